@@ -1,9 +1,6 @@
 #include "certificate/certificate_facts.h"
 
-#include <arpa/inet.h>
-
 #include <cstdint>
-#include <ctime>
 #include <utility>
 
 #include "base/status_macros.h"
@@ -11,8 +8,6 @@
 
 namespace keel {
 namespace {
-
-constexpr int kIpv4Bytes = 4;
 
 // Who made the certificate chose the text: what a terminal would obey is written as an escape.
 std::string Printable(const ASN1_STRING* text) {
@@ -23,14 +18,7 @@ std::string Printable(const ASN1_STRING* text) {
 std::string NameOf(const X509_NAME* name) {
   const int at = X509_NAME_get_index_by_NID(name, NID_commonName, -1);
   if (at >= 0) return Printable(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)));
-  return WrittenBy([&](BIO* bio) { X509_NAME_print_ex(bio, name, 0, XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB); });
-}
-
-std::string AddressOf(const ASN1_OCTET_STRING* bytes) {
-  char text[INET6_ADDRSTRLEN] = "";
-  const int size = ASN1_STRING_length(bytes);
-  inet_ntop(size == kIpv4Bytes ? AF_INET : AF_INET6, ASN1_STRING_get0_data(bytes), text, sizeof text);
-  return text;
+  return TextOf(name);
 }
 
 std::vector<std::string> HostsOf(const X509* certificate) {
@@ -40,18 +28,10 @@ std::vector<std::string> HostsOf(const X509* certificate) {
   for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
     const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names.get(), i);
     if (name->type == GEN_DNS) hosts.push_back(Printable(name->d.dNSName));
-    constexpr int kIpv6Bytes = 16;
-    const bool is_address = name->type == GEN_IPADD && (ASN1_STRING_length(name->d.iPAddress) == kIpv4Bytes ||
-                                                        ASN1_STRING_length(name->d.iPAddress) == kIpv6Bytes);
-    if (is_address) hosts.push_back(AddressOf(name->d.iPAddress));
+    if (name->type != GEN_IPADD) continue;
+    if (std::string address = AddressOf(name->d.iPAddress); !address.empty()) hosts.push_back(std::move(address));
   }
   return hosts;
-}
-
-absl::Time TimeOf(const ASN1_TIME* time) {
-  std::tm parts{};
-  if (ASN1_TIME_to_tm(time, &parts) != 1) return absl::InfinitePast();
-  return absl::FromTM(parts, absl::UTCTimeZone());
 }
 
 CertificateFacts FactsOf(X509* certificate) {

@@ -1,6 +1,6 @@
 #pragma once
 
-// OpenSSL's objects, owned as C++ owns things, and its errors as text.
+// OpenSSL's objects, owned as C++ owns things, read out of files, and as text.
 
 #include <openssl/bio.h>
 #include <openssl/evp.h>
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 
 namespace keel {
 
@@ -41,9 +42,26 @@ std::string WrittenBy(Write write) {
   return {bytes, static_cast<size_t>(size)};
 }
 
-// All certificates of a text in PEM format, at least one. The error goes on from the name of the file.
+// For OpenSSL to read; `bytes` outlives it.
+OpenSslPtr<BIO> OpenBytes(const std::string& bytes);
+// What OpenSSL calls for the passphrase of what is encrypted. It has none: by default, the process would wait at a
+// terminal.
+int RefusePassphrase(char* out, int size, int for_writing, void* user);
+
+// All certificates of a text in PEM format, perhaps none. The error goes on from the name of the file.
+absl::StatusOr<std::vector<OpenSslPtr<X509>>> FindCertificates(const std::string& pem);
+// The same, at least one: else the error says what the text holds instead.
 absl::StatusOr<std::vector<OpenSslPtr<X509>>> ParseCertificates(const std::string& pem);
-// The first private key. Nobody is asked for the passphrase of an encrypted one; it is refused.
+// The first private key; null: there is none, or it has a passphrase.
+OpenSslPtr<EVP_PKEY> FindPrivateKey(const std::string& pem);
+// The same; the error, as above, says which.
 absl::StatusOr<OpenSslPtr<EVP_PKEY>> ParsePrivateKey(const std::string& pem);
+
+// InfinitePast: it is none.
+absl::Time TimeOf(const ASN1_TIME* time);
+// "10.0.0.1", "::1"; empty: these are neither four bytes nor sixteen.
+std::string AddressOf(const ASN1_OCTET_STRING* bytes);
+// "CN=name" and the like.
+std::string TextOf(const X509_NAME* name);
 
 }  // namespace keel

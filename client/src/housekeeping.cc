@@ -7,9 +7,8 @@
 
 #include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
-#include "client/src/convert.h"
 #include "client/src/leader_inquiry.h"
-#include "client/src/unary_call.h"
+#include "client/src/status_round.h"
 #include "keel/cluster.h"
 
 namespace keel::client {
@@ -37,16 +36,11 @@ class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
       term_ = 0;
       leader_.clear();
     }
-    constexpr CallTraits kOneAttempt = {
-        .call_class = CallClass::kRepeatable, .is_write = false, .attempts_max = 1, .counts = false};
-    for (const std::string& endpoint : endpoints) {
-      StartCall<&Connection::maintenance, &etcdserverpb::Maintenance::Stub::AsyncStatus, StatusResponse>(
-          core_, kOneAttempt, {.timeout = kStatusTimeout, .endpoint = endpoint},
-          [](etcdserverpb::StatusRequest*) { return absl::OkStatus(); }, kByFromProto,
-          [self = shared_from_this(), endpoint](const absl::StatusOr<StatusResponse>& status) {
-            self->Answered(endpoint, status);
-          });
-    }
+    AskForStatus(
+        core_, endpoints, kStatusTimeout,
+        [self = shared_from_this()](const std::string& endpoint, const absl::StatusOr<StatusResponse>& status) {
+          self->Answered(endpoint, status);
+        });
   }
 
   // An endpoint has failed: perhaps somebody else leads now.

@@ -4,8 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/src/convert.h"
-#include "client/src/unary_call.h"
+#include "client/src/status_round.h"
 
 namespace keel::client {
 namespace {
@@ -41,16 +40,10 @@ void LeaderInquiry::Begin() {
     pending_ = endpoints.size();
     answers_.clear();
   }
-  constexpr CallTraits kOneAttempt = {
-      .call_class = CallClass::kRepeatable, .is_write = false, .attempts_max = 1, .counts = false};
-  for (const std::string& endpoint : endpoints) {
-    StartCall<&Connection::maintenance, &etcdserverpb::Maintenance::Stub::AsyncStatus, StatusResponse>(
-        core_, kOneAttempt, {.timeout = kAnswerTimeout, .endpoint = endpoint},
-        [](etcdserverpb::StatusRequest*) { return absl::OkStatus(); }, kByFromProto,
-        [self = shared_from_this(), endpoint](const absl::StatusOr<StatusResponse>& status) {
-          self->Answered(endpoint, status);
-        });
-  }
+  AskForStatus(core_, endpoints, kAnswerTimeout,
+               [self = shared_from_this()](const std::string& endpoint, const absl::StatusOr<StatusResponse>& status) {
+                 self->Answered(endpoint, status);
+               });
 }
 
 void LeaderInquiry::Answered(const std::string& endpoint, const absl::StatusOr<StatusResponse>& status) {

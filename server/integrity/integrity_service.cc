@@ -3,20 +3,11 @@
 #include <memory>
 #include <string>
 
-#include "absl/strings/str_format.h"
 #include "proto/integrity.pb.h"
+#include "server/peer/peer_identity.h"
 #include "server/peer/peer_method.h"
 
 namespace keel::server {
-namespace {
-
-absl::Status CheckCluster(uint64_t theirs, uint64_t ours) {
-  if (theirs == ours) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrFormat("cluster ID mismatch: caller is of cluster %x, this member of %x", theirs, ours));
-}
-
-}  // namespace
 
 void IntegrityService::AddTo(RpcMethods* methods) {
   constexpr char kIntegrity[] = "keel.integrity.Integrity";

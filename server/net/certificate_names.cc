@@ -1,33 +1,18 @@
 #include "server/net/certificate_names.h"
 
-#include <arpa/inet.h>
 #include <openssl/x509v3.h>
-#include <sys/socket.h>
-
-#include <array>
-#include <memory>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "certificate/openssl.h"
 
 namespace keel::server {
 namespace {
 
 static_assert(kHostFlags == (X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS));
 
-std::string TextOf(const ASN1_STRING* bytes) {
+std::string BytesOf(const ASN1_STRING* bytes) {
   return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(bytes)), static_cast<size_t>(ASN1_STRING_length(bytes))};
-}
-
-// Four bytes, or sixteen. Empty: neither.
-std::string AddressOf(const ASN1_OCTET_STRING* bytes) {
-  constexpr int kV4Bytes = 4;
-  constexpr int kV6Bytes = 16;
-  const int size = ASN1_STRING_length(bytes);
-  if (size != kV4Bytes && size != kV6Bytes) return "";
-  std::array<char, INET6_ADDRSTRLEN> text{};
-  inet_ntop(size == kV4Bytes ? AF_INET : AF_INET6, ASN1_STRING_get0_data(bytes), text.data(), text.size());
-  return text.data();
 }
 
 }  // namespace
@@ -40,13 +25,11 @@ std::string CertificateNames::ToString() const {
 
 CertificateNames NamesOf(const X509* certificate) {
   CertificateNames names;
-  const auto free = [](GENERAL_NAMES* found) { GENERAL_NAMES_free(found); };
-  const std::unique_ptr<GENERAL_NAMES, decltype(free)> found(
-      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)), free);
-  if (found == nullptr) return names;
+  const OpenSslPtr<GENERAL_NAMES> found(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
   for (int i = 0; i < sk_GENERAL_NAME_num(found.get()); ++i) {
     const GENERAL_NAME* const name = sk_GENERAL_NAME_value(found.get(), i);
-    if (name->type == GEN_DNS) names.hosts.push_back(TextOf(name->d.dNSName));
+    if (name->type == GEN_DNS) names.hosts.push_back(BytesOf(name->d.dNSName));
     if (name->type == GEN_IPADD) names.addresses.push_back(AddressOf(name->d.iPAddress));
   }
   return names;
@@ -62,7 +45,7 @@ std::string CommonNameOf(const X509* certificate) {
   const X509_NAME* const subject = X509_get_subject_name(certificate);
   const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
   if (at < 0) return "";
-  return TextOf(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+  return BytesOf(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
 }
 
 }  // namespace keel::server

@@ -9,7 +9,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <ctime>
 #include <fstream>
 #include <functional>
 #include <sstream>
@@ -22,6 +21,7 @@
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
+#include "certificate/openssl.h"
 #include "server/net/certificate_names.h"
 #include "server/net/tls_session.h"
 
@@ -34,42 +34,19 @@ constexpr char kCiphers[] = "ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES:!aNULL";
 constexpr long kSessionSeconds = 3600;
 constexpr unsigned char kSessionContext[] = "keel";
 
-template <typename Thing, void (*kFree)(Thing*)>
-struct Freed {
-  void operator()(Thing* thing) const { kFree(thing); }
-};
-using Bio = std::unique_ptr<BIO, Freed<BIO, BIO_free_all>>;
-using Certificate = std::unique_ptr<X509, Freed<X509, X509_free>>;
-using RevocationList = std::unique_ptr<X509_CRL, Freed<X509_CRL, X509_CRL_free>>;
+using Certificate = OpenSslPtr<X509>;
+using RevocationList = OpenSslPtr<X509_CRL>;
 
 absl::Status Refused(absl::string_view file, absl::string_view why) {
   return absl::InvalidArgumentError(absl::StrCat(file, ": ", why));
 }
 
-Bio OpenBytes(const std::string& bytes) { return Bio(BIO_new_mem_buf(bytes.data(), static_cast<int>(bytes.size()))); }
-
-// An encrypted key is refused; asked for its passphrase, the process would wait at a terminal.
-int NoPassphrase(char*, int, int, void*) { return -1; }
-
-// All certificates in the bytes of a file.
-absl::StatusOr<std::vector<Certificate>> ParseCertificates(const std::string& path, const std::string& bytes) {
-  const Bio bio = OpenBytes(bytes);
-  std::vector<Certificate> certificates;
-  while (X509* const certificate = PEM_read_bio_X509(bio.get(), nullptr, &NoPassphrase, nullptr)) {
-    certificates.emplace_back(certificate);
-  }
-  const unsigned long error = ERR_peek_last_error();
-  const bool at_end = ERR_GET_LIB(error) == ERR_LIB_PEM && ERR_GET_REASON(error) == PEM_R_NO_START_LINE;
-  const std::string why = TakeSslErrors();
-  if (!at_end) return Refused(path, absl::StrCat("holds a damaged certificate: ", why));
-  if (certificates.empty()) return Refused(path, "holds no certificate in PEM format");
+// All certificates in the bytes of the file `path`, at least one.
+absl::StatusOr<std::vector<Certificate>> CertificatesOf(const std::string& path, const std::string& bytes) {
+  absl::StatusOr<std::vector<Certificate>> certificates = FindCertificates(bytes);
+  if (!certificates.ok()) return Refused(path, certificates.status().message());
+  if (certificates->empty()) return Refused(path, "holds no certificate in PEM format");
   return certificates;
-}
-
-absl::Time TimeOf(const ASN1_TIME* time) {
-  std::tm parts{};
-  if (ASN1_TIME_to_tm(time, &parts) != 1) return absl::InfinitePast();
-  return absl::FromTM(parts, absl::UTCTimeZone());
 }
 
 std::string Day(absl::Time time) { return absl::FormatTime("%Y-%m-%d %H:%M UTC", time, absl::UTCTimeZone()); }
@@ -135,8 +112,8 @@ TlsContext::TlsContext(const TlsOptions& options)
     : options_(options),
       context_(SSL_CTX_new(options.role == TlsRole::kServer ? TLS_server_method() : TLS_client_method())),
       revocations_(std::make_unique<Revocations>()) {
-  KEEL_CHECK(context_ != nullptr) << TakeSslErrors();
-  SSL_CTX_set_default_passwd_cb(context_, &NoPassphrase);
+  KEEL_CHECK(context_ != nullptr) << TakeOpenSslErrors();
+  SSL_CTX_set_default_passwd_cb(context_, &RefusePassphrase);
   SSL_CTX_set_options(context_, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                                     SSL_OP_PRIORITIZE_CHACHA | SSL_OP_IGNORE_UNEXPECTED_EOF);
   // The chain is that of the file. Else it would be made anew for each connection, out of the trusted authorities.
@@ -173,28 +150,25 @@ absl::StatusOr<std::string> TlsContext::ReadFile(const std::string& path) {
 absl::Status TlsContext::LoadCertificate() {
   if (options_.cert_file.empty() && options_.role == TlsRole::kClient) return absl::OkStatus();
   KEEL_ASSIGN_OR_RETURN(const std::string certificates, ReadFile(options_.cert_file));
-  KEEL_ASSIGN_OR_RETURN(const std::vector<Certificate> chain, ParseCertificates(options_.cert_file, certificates));
+  KEEL_ASSIGN_OR_RETURN(const std::vector<Certificate> chain, CertificatesOf(options_.cert_file, certificates));
   for (const Certificate& certificate : chain) {
     expires_ = std::min(expires_, TimeOf(X509_get0_notAfter(certificate.get())));
     const bool added = certificate == chain.front() ? SSL_CTX_use_certificate(context_, certificate.get()) == 1
                                                     : SSL_CTX_add1_chain_cert(context_, certificate.get()) == 1;
-    if (!added) return Refused(options_.cert_file, TakeSslErrors());
+    if (!added) return Refused(options_.cert_file, TakeOpenSslErrors());
   }
   KEEL_ASSIGN_OR_RETURN(const std::string bytes, ReadFile(options_.key_file));
-  const Bio bio = OpenBytes(bytes);
-  const std::unique_ptr<EVP_PKEY, Freed<EVP_PKEY, EVP_PKEY_free>> key(
-      PEM_read_bio_PrivateKey(bio.get(), nullptr, &NoPassphrase, nullptr));
+  const OpenSslPtr<EVP_PKEY> key = FindPrivateKey(bytes);
   if (key == nullptr) {
-    TakeSslErrors();
     return Refused(options_.key_file, absl::StrContains(bytes, "ENCRYPTED") ? "the private key has a passphrase"
                                                                             : "holds no private key in PEM format");
   }
   if (X509_check_private_key(chain.front().get(), key.get()) != 1) {
-    TakeSslErrors();
+    TakeOpenSslErrors();
     return Refused(options_.key_file,
                    absl::StrCat("the private key does not belong to the certificate in ", options_.cert_file));
   }
-  if (SSL_CTX_use_PrivateKey(context_, key.get()) != 1) return Refused(options_.key_file, TakeSslErrors());
+  if (SSL_CTX_use_PrivateKey(context_, key.get()) != 1) return Refused(options_.key_file, TakeOpenSslErrors());
   WarnOfOpenKey(options_.key_file);
   if (expires_ < absl::Now()) {
     KEEL_LOG_WARN("the certificate has expired, and will be refused",
@@ -210,12 +184,12 @@ absl::Status TlsContext::LoadAuthorities() {
     return absl::OkStatus();
   }
   KEEL_ASSIGN_OR_RETURN(const std::string bytes, ReadFile(options_.trusted_ca_file));
-  KEEL_ASSIGN_OR_RETURN(revocations_->authorities, ParseCertificates(options_.trusted_ca_file, bytes));
+  KEEL_ASSIGN_OR_RETURN(revocations_->authorities, CertificatesOf(options_.trusted_ca_file, bytes));
   X509_STORE* const store = SSL_CTX_get_cert_store(context_);
   // An intermediate authority that is trusted by itself is enough, as it is for other programs.
   X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
   for (const Certificate& authority : revocations_->authorities) {
-    if (X509_STORE_add_cert(store, authority.get()) != 1) return Refused(options_.trusted_ca_file, TakeSslErrors());
+    if (X509_STORE_add_cert(store, authority.get()) != 1) return Refused(options_.trusted_ca_file, TakeOpenSslErrors());
     // By their names the client finds the certificate that it is asked for.
     SSL_CTX_add_client_CA(context_, authority.get());
   }
@@ -225,18 +199,18 @@ absl::Status TlsContext::LoadAuthorities() {
 absl::Status TlsContext::LoadRevocations() {
   if (options_.crl_file.empty()) return absl::OkStatus();
   KEEL_ASSIGN_OR_RETURN(const std::string bytes, ReadFile(options_.crl_file));
-  const Bio bio = OpenBytes(bytes);
+  const OpenSslPtr<BIO> bio = OpenBytes(bytes);
   std::vector<RevocationList> lists;
   if (!absl::StrContains(bytes, "-----BEGIN")) {
     if (X509_CRL* const list = d2i_X509_CRL_bio(bio.get(), nullptr)) lists.emplace_back(list);
   } else {
-    while (X509_CRL* const list = PEM_read_bio_X509_CRL(bio.get(), nullptr, &NoPassphrase, nullptr)) {
+    while (X509_CRL* const list = PEM_read_bio_X509_CRL(bio.get(), nullptr, &RefusePassphrase, nullptr)) {
       lists.emplace_back(list);
     }
     const unsigned long error = ERR_peek_last_error();
     if (ERR_GET_REASON(error) != PEM_R_NO_START_LINE) lists.clear();
   }
-  const std::string why = TakeSslErrors();
+  const std::string why = TakeOpenSslErrors();
   if (lists.empty()) return Refused(options_.crl_file, absl::StrCat("holds no list of revoked certificates: ", why));
   for (RevocationList& list : lists) {
     const X509_NAME* const issuer = X509_CRL_get_issuer(list.get());
@@ -261,7 +235,7 @@ absl::Status TlsContext::LimitVersionsAndCiphers() {
   }
   const std::string list = ciphers.empty() ? kCiphers : absl::StrJoin(ciphers, ":");
   if (SSL_CTX_set_cipher_list(context_, list.c_str()) != 1) {
-    return absl::InvalidArgumentError(absl::StrCat("--cipher-suites: none of them can be used: ", TakeSslErrors()));
+    return absl::InvalidArgumentError(absl::StrCat("--cipher-suites: none of them can be used: ", TakeOpenSslErrors()));
   }
   return absl::OkStatus();
 }
@@ -299,23 +273,6 @@ absl::StatusOr<TlsVersion> ParseTlsVersion(std::string_view text) {
 absl::Status CheckCipherSuite(const std::string& name) {
   if (FindCipher(name) != nullptr) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat("unexpected TLS cipher suite \"", name, "\""));
-}
-
-std::string TakeSslErrors() {
-  std::string text;
-  while (const unsigned long error = ERR_get_error()) {
-    const char* const reason = ERR_reason_error_string(error);
-    absl::StrAppend(&text, text.empty() ? "" : "; ", reason != nullptr ? reason : "unknown error");
-  }
-  return text;
-}
-
-std::string SubjectOf(const X509* certificate) {
-  const Bio bio(BIO_new(BIO_s_mem()));
-  X509_NAME_print_ex(bio.get(), X509_get_subject_name(certificate), 0, XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB);
-  char* bytes = nullptr;
-  const long size = BIO_get_mem_data(bio.get(), &bytes);
-  return {bytes, static_cast<size_t>(size)};
 }
 
 }  // namespace keel::server

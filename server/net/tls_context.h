@@ -93,9 +93,4 @@ absl::StatusOr<TlsVersion> ParseTlsVersion(std::string_view text);
 // kInvalidArgument: no cipher suite of that name is there.
 absl::Status CheckCipherSuite(const std::string& name);
 
-// What OpenSSL has noted of its last failure, as one line; the notes are gone then.
-std::string TakeSslErrors();
-// "CN=name" and the like.
-std::string SubjectOf(const X509* certificate);
-
 }  // namespace keel::server

@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/check.h"
+#include "certificate/openssl.h"
 #include "server/net/certificate_names.h"
 
 namespace keel::server {
@@ -97,8 +98,9 @@ struct TlsSession::Hooks {
         static_cast<const SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
     auto& self = *static_cast<TlsSession*>(SSL_get_app_data(ssl));
     X509* const certificate = X509_STORE_CTX_get_current_cert(store);
-    const std::string who = absl::StrCat(self.context_->role() == TlsRole::kServer ? "client" : "server",
-                                         " certificate ", certificate == nullptr ? "" : SubjectOf(certificate), ": ");
+    const std::string who =
+        absl::StrCat(self.context_->role() == TlsRole::kServer ? "client" : "server", " certificate ",
+                     certificate == nullptr ? "" : TextOf(X509_get_subject_name(certificate)), ": ");
     if (valid != 1) {
       const int error = X509_STORE_CTX_get_error(store);
       const bool other_host = error == X509_V_ERR_HOSTNAME_MISMATCH || error == X509_V_ERR_IP_ADDRESS_MISMATCH;
@@ -175,7 +177,8 @@ bool TlsSession::IsStillValid() {
   if (SSL_session_reused(ssl_) == 0 || !context_->asks_for_certificate()) return true;
   const X509* const certificate = SSL_get0_peer_certificate(ssl_);
   if (certificate != nullptr && X509_cmp_current_time(X509_get0_notAfter(certificate)) > 0) return true;
-  error_ = absl::StrCat("client certificate ", certificate == nullptr ? "" : SubjectOf(certificate), ": has expired");
+  error_ = absl::StrCat("client certificate ", certificate == nullptr ? "" : TextOf(X509_get_subject_name(certificate)),
+                        ": has expired");
   return false;
 }
 
@@ -188,7 +191,7 @@ TlsSession::Progress TlsSession::Handshake() {
   const int error = result == 1 ? SSL_ERROR_NONE : SSL_get_error(ssl_, result);
   if (result == 1 && !IsStillValid()) return Progress::kFailed;
   if (error != SSL_ERROR_NONE && error != SSL_ERROR_WANT_READ) {
-    const std::string why = TakeSslErrors();
+    const std::string why = TakeOpenSslErrors();
     if (error_.empty()) error_ = at_end_ ? "the other side closed the connection" : why;
     if (!at_end_ && speaks_tls()) Flush();  // The other side is told why.
     return Progress::kFailed;
@@ -218,7 +221,7 @@ ssize_t TlsSession::Read(char* out, size_t size) {
     return -1;
   }
   if (error == SSL_ERROR_ZERO_RETURN || at_end_) return 0;
-  error_ = TakeSslErrors();
+  error_ = TakeOpenSslErrors();
   errno = EPROTO;
   return -1;
 }

@@ -2,20 +2,14 @@
 
 #include <utility>
 
-#include "absl/strings/str_format.h"
 #include "proto/peer.pb.h"
+#include "server/peer/peer_identity.h"
 #include "server/peer/peer_method.h"
 
 namespace keel::server {
 namespace {
 
 constexpr char kLeaseForward[] = "keel.peer.LeaseForward";
-
-absl::Status CheckCluster(uint64_t theirs, uint64_t ours) {
-  if (theirs == ours) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrFormat("cluster ID mismatch: caller is of cluster %x, this member of %x", theirs, ours));
-}
 
 absl::Status NotReady() { return absl::UnavailableError("etcdserver: not leader"); }
 

@@ -21,6 +21,12 @@ constexpr char kRejoin[] = "remove the member and add it again with an empty dir
 
 std::string HexId(uint64_t id) { return absl::StrFormat("%x", id); }
 
+absl::Status CheckCluster(uint64_t theirs, uint64_t ours) {
+  if (theirs == ours) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrFormat("cluster ID mismatch: caller is of cluster %x, this member of %x", theirs, ours));
+}
+
 std::vector<Url> UsableUrls(const std::vector<std::string>& texts) {
   std::vector<Url> urls;
   for (const std::string& text : texts) {
@@ -135,10 +141,8 @@ PeerIdentity::Verdict PeerIdentity::JudgeLocked(const raftpb::PeerHello& hello) 
                   absl::StrFormat("peer protocol format mismatch: caller speaks %d, this member %d", hello.format(),
                                   kPeerFormat));
   }
-  if (hello.cluster_id() != self_.cluster_id) {
-    return Refuse(PeerAck::OTHER_CLUSTER,
-                  absl::StrFormat("cluster ID mismatch: caller is of cluster %x, this member of %x", hello.cluster_id(),
-                                  self_.cluster_id));
+  if (const absl::Status same = CheckCluster(hello.cluster_id(), self_.cluster_id); !same.ok()) {
+    return Refuse(PeerAck::OTHER_CLUSTER, std::string(same.message()));
   }
   if (hello.to() != self_.id.value()) {
     return Refuse(PeerAck::OTHER_MEMBER,

@@ -34,6 +34,9 @@ struct PeerAddress {
 std::string HexId(uint64_t id);
 inline std::string HexId(raft::MemberId id) { return HexId(id.value()); }
 
+// Whether the cluster that a caller names is this member's.
+absl::Status CheckCluster(uint64_t theirs, uint64_t ours);
+
 // The URLs of `texts` that can be dialled.
 std::vector<Url> UsableUrls(const std::vector<std::string>& texts);
 

@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "base/url.h"
-#include "server/net/tls_context.h"
+#include "certificate/openssl.h"
 
 namespace keel::server {
 
@@ -57,7 +57,7 @@ class TlsClient {
                           static_cast<unsigned int>(options.protocols.size()));
     }
     if (options.session != nullptr) SSL_set_session(ssl_, options.session);
-    if (SSL_connect(ssl_) != 1) error_ = TakeSslErrors();
+    if (SSL_connect(ssl_) != 1) error_ = TakeOpenSslErrors();
   }
   ~TlsClient() {
     SSL_free(ssl_);
@@ -75,7 +75,7 @@ class TlsClient {
     std::string answer;
     char chunk[16384];
     for (int size; (size = SSL_read(ssl_, chunk, sizeof chunk)) > 0;) answer.append(chunk, static_cast<size_t>(size));
-    const std::string error = TakeSslErrors();
+    const std::string error = TakeOpenSslErrors();
     return answer.empty() ? error : answer;
   }
 

@@ -8,6 +8,7 @@
 #include "tools/keelctl/certificate_report.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/expiry.h"
+#include "tools/keelctl/json_line.h"
 
 namespace keel::ctl {
 namespace {
@@ -45,7 +46,7 @@ Outcome SayMade(Context& context, const CertArguments& arguments, const absl::St
   if (context.flags.format == Format::kJson) {
     auto rows = nlohmann::ordered_json::array();
     AddReportJson({.file = issued->files.cert, .certificates = {facts}, .key_file = issued->files.key}, now, &rows);
-    context.out << rows.front().dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) << "\n";
+    context.out << JsonLine(rows.front());
     return Outcome::Ok();
   }
   const std::string hosts = facts.hosts.empty() ? "" : absl::StrCat(" at ", absl::StrJoin(facts.hosts, ", "));
@@ -90,9 +91,7 @@ Outcome RunShow(Context& context, const std::vector<std::string>& names) {
       context.out << ReportText(*file, now);
     }
   }
-  if (context.flags.format == Format::kJson) {
-    context.out << rows.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) << "\n";
-  }
+  if (context.flags.format == Format::kJson) context.out << JsonLine(rows);
   if (!errors.empty()) return {kExitIo, absl::StrJoin(errors, "; ")};
   return {any_warning ? kExitError : kExitOk};
 }

@@ -10,6 +10,7 @@
 #include "keel/client.h"
 #include "tools/keelctl/checkup.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/json_line.h"
 
 namespace keel::ctl {
 namespace {
@@ -114,9 +115,7 @@ Outcome RunDoctor(Context& context) {
     context.out << absl::StrFormat("%-8s %-13s %s\n", SeverityName(finding.severity), finding.subject, finding.text);
     if (!finding.advice.empty()) context.out << absl::StrFormat("%-22s what to do: %s\n", "", finding.advice);
   }
-  if (context.flags.format == Format::kJson) {
-    context.out << json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) << "\n";
-  }
+  if (context.flags.format == Format::kJson) context.out << JsonLine(json);
   return {static_cast<int>(worst)};
 }
 

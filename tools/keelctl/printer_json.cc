@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "absl/strings/str_cat.h"
+#include "tools/keelctl/json_line.h"
 #include "tools/keelctl/text.h"
 
 namespace keel::ctl {
@@ -298,10 +299,10 @@ class JsonPrinter : public Printer {
     return AsText(keys) ? key : Base64(key);
   }
 
-  // The replacement is for texts of servers; keys and values that are not UTF-8 are base64 here.
+  // Keys and values that are not UTF-8 are base64 here, so that nothing of theirs is replaced.
   void Line(Json json) {
     if (hex_) AddHexIds(json);
-    out_ << json.dump(-1, ' ', false, Json::error_handler_t::replace) << "\n";
+    out_ << JsonLine(json);
     out_.flush();
   }
 

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "tools/keelctl/json_line.h"
 #include "tools/keelctl/text.h"
 
 namespace keel::ctl {
@@ -89,7 +90,7 @@ std::string TopJson(const TopView& view) {
       json["prefixes"].push_back(each);
     }
   }
-  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+  return JsonLine(json);
 }
 
 }  // namespace keel::ctl
