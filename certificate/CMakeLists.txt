@@ -1,1 +1,1 @@
-keel_room(keel_certificate PUBLIC keel_base PRIVATE OpenSSL::Crypto)
+keel_room(keel_certificate UNITY PUBLIC keel_base PRIVATE OpenSSL::Crypto)

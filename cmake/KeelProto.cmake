@@ -26,16 +26,15 @@ function(keel_proto name)
       WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
       VERBATIM)
     list(APPEND sources ${outputs})
-    # Messages of different files share names that only their own file should see; services do not.
-    set_source_files_properties("${out}.pb.cc" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   endforeach()
   list(REMOVE_ITEM sources ${service_sources} "")
   add_library(${name} STATIC ${sources})
-  set_target_properties(${name} PROPERTIES UNITY_BUILD ${KEEL_UNITY} UNITY_BUILD_BATCH_SIZE 12)
   target_include_directories(${name} SYSTEM PUBLIC "$<BUILD_INTERFACE:${KEEL_GEN_DIR}>")
   target_link_libraries(${name} PUBLIC protobuf::libprotobuf)
   if(ARG_GRPC)
     add_library(${name}_grpc STATIC ${service_sources})
+    # Generated messages cannot be compiled together: their files define the same internal names.
+    keel_compile_together(${name}_grpc)
     target_link_libraries(${name}_grpc PUBLIC ${name} gRPC::grpc++)
   endif()
 endfunction()

@@ -1,11 +1,11 @@
 include(GoogleTest)
 
-option(KEEL_UNITY "Compile a dozen files at once where most of the time goes into common headers" ON)
+option(KEEL_UNITY "Compile many files as one unit, because most of the time goes into common headers" ON)
 
 # For targets made with UNITY. A file whose names cannot stand beside those of others has SKIP_UNITY_BUILD_INCLUSION.
 function(keel_compile_together target)
   if(KEEL_UNITY)
-    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 12)
+    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 32)
     # A class of one file may hold what only this file knows; there it looks like a header's.
     target_compile_options(${target} PRIVATE -Wno-subobject-linkage)
   endif()
@@ -67,6 +67,8 @@ function(keel_test name)
   add_executable(${name} ${sources})
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE ${ARG_LIBS} GTest::gmock GTest::gtest GTest::gtest_main keel_warnings)
+  # Optimising a test case takes longer than running it. The libraries under test keep the flags of the build.
+  target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-Og>)
   if(ARG_UNITY)
     keel_compile_together(${name})
   endif()

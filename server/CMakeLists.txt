@@ -11,7 +11,7 @@ keel_room(keel_server_lock UNITY
   DIRS lock
   PUBLIC keel_server_apply keel_server_watch
   PRIVATE absl::flat_hash_map)
-keel_room(keel_server_net
+keel_room(keel_server_net UNITY
   DIRS net
   PUBLIC keel_base Boost::headers Threads::Threads
   PRIVATE keel_certificate OpenSSL::SSL ZLIB::ZLIB absl::cleanup)
@@ -27,7 +27,7 @@ keel_room(keel_server_api UNITY
   DIRS api
   PUBLIC keel_server_apply keel_server_lock keel_server_watch keel_server_rpc
   PRIVATE keel_storage_files absl::flat_hash_map)
-keel_room(keel_server_http
+keel_room(keel_server_http UNITY
   DIRS http
   PUBLIC keel_server_apply keel_server_watch
   PRIVATE keel_server_net Boost::headers Threads::Threads)
@@ -35,7 +35,7 @@ keel_room(keel_server_gateway UNITY
   DIRS gateway
   PUBLIC keel_server_http keel_server_rpc
   PRIVATE keel_proto Boost::headers absl::flat_hash_map Threads::Threads)
-keel_room(keel_server_integrity
+keel_room(keel_server_integrity UNITY
   DIRS integrity
   PUBLIC keel_server_apply keel_proto keel_server_rpc
   PRIVATE keel_server_api keel_server_peer)
@@ -47,7 +47,8 @@ keel_room(keel_server UNITY
          keel_storage_state
   PRIVATE keel_server_net prometheus-cpp::core OpenSSL::Crypto absl::flat_hash_map)
 # Offline: data directories out of backups.
-keel_room(keel_server_restore
+keel_room(keel_server_restore UNITY
   DIRS restore
   PUBLIC keel_server keel_storage_import
   PRIVATE keel_storage_files absl::cleanup)
+set_source_files_properties(integrity/initial_check.cc space_alarm.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -1,8 +1,8 @@
 # Two halves: the log knows Raft's value types, the state machine's data knows nothing of Raft.
-keel_room(keel_storage_files
+keel_room(keel_storage_files UNITY
   DIRS . snapshot
   PUBLIC keel_base)
-keel_room(keel_storage_log
+keel_room(keel_storage_log UNITY
   DIRS log
   PUBLIC keel_raft keel_storage_files)
 keel_room(keel_storage_state UNITY
@@ -11,7 +11,8 @@ keel_room(keel_storage_state UNITY
   PRIVATE RocksDB::rocksdb Boost::headers absl::btree absl::flat_hash_map absl::flat_hash_set absl::hash)
 set_source_files_properties(state/index_entry.cc state/manifest_tail.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # Ways in for other stores' data.
-keel_room(keel_storage_import
+keel_room(keel_storage_import UNITY
   DIRS import
   PUBLIC keel_storage_state
   PRIVATE keel_storage_files)
+set_source_files_properties(snapshot/snapshot_stream.cc direct_appends.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

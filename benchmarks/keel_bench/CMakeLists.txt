@@ -1,5 +1,6 @@
 file(GLOB keel_bench_sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.cc")
 add_executable(keel-bench ${keel_bench_sources})
+keel_compile_together(keel-bench)
 target_include_directories(keel-bench PRIVATE ${CMAKE_SOURCE_DIR})
 target_include_directories(keel-bench SYSTEM PRIVATE ${KEEL_CLI11_INCLUDE} ${KEEL_JSON_INCLUDE})
 target_link_libraries(keel-bench PRIVATE keel_client keel_base keel_warnings)

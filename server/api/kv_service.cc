@@ -15,14 +15,14 @@ constexpr RpcName KvRpc(const char* method) { return {"etcdserverpb.KV", method}
 struct TxnReply {
   etcdserverpb::TxnResponse response;
   std::shared_ptr<ReplyShare> share;  // Null: it may have written something.
-};
 
-Payload ToPayload(const TxnReply& reply) {
-  Payload payload(reply.response.SerializeAsString());
-  // Without it the connection counts the bytes.
-  if (reply.share != nullptr && reply.share->counted_bytes() > 0) payload.held = reply.share;
-  return payload;
-}
+  friend Payload ToPayload(const TxnReply& reply) {
+    Payload payload(reply.response.SerializeAsString());
+    // Without it the connection counts the bytes.
+    if (reply.share != nullptr && reply.share->counted_bytes() > 0) payload.held = reply.share;
+    return payload;
+  }
+};
 
 // Pieces are cut in the order of the keys. A range in another order is one piece, and may take what a reply may.
 PagedStream::Pieces SortedRange(const KvHandlers& handlers, const Call& call, const etcdserverpb::RangeRequest& asked) {

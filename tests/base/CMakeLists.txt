@@ -1,2 +1,2 @@
-keel_test(base_test LIBS keel_base)
+keel_test(base_test UNITY LIBS keel_base)
 target_compile_definitions(base_test PRIVATE KEEL_SOURCE_DIR="${CMAKE_SOURCE_DIR}")

@@ -1,6 +1,6 @@
-keel_room(keel_differential_library
+keel_room(keel_differential_library UNITY
   PUBLIC keel_proto_grpc keel_local_cluster)
-keel_test(differential_test DIRS test LIBS keel_differential_library)
+keel_test(differential_test UNITY DIRS test LIBS keel_differential_library)
 if(TARGET keeld)
   add_executable(keel-differential main/keel_differential.cc)
   add_dependencies(keel-differential keeld)
@@ -13,3 +13,4 @@ if(TARGET keeld)
   add_test(NAME Differential.AnswersAreEtcds COMMAND keel-differential --duration 40)
   set_tests_properties(Differential.AnswersAreEtcds PROPERTIES TIMEOUT 240 LABELS differential)
 endif()
+set_source_files_properties(method.cc watch_player.cc test/shrinker_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

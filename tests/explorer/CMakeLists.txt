@@ -1,4 +1,4 @@
-keel_room(keel_explorer
+keel_room(keel_explorer UNITY
   PUBLIC keel_raft keel_scenarios
   PRIVATE absl::flat_hash_set)
 # Look-ups by the million: unoptimised it would see a tenth of it.

@@ -3,7 +3,7 @@
 if(NOT TARGET keeld)
   return()
 endif()
-keel_room(keel_interop_library PUBLIC keel_local_cluster keel_client PRIVATE keel_certificate)
+keel_room(keel_interop_library UNITY PUBLIC keel_local_cluster keel_client PRIVATE keel_certificate)
 add_executable(keel-interop main/keel_interop.cc)
 add_dependencies(keel-interop keeld)
 target_include_directories(keel-interop PRIVATE ${KEEL_CLI11_INCLUDE})

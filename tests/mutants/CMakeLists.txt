@@ -8,7 +8,8 @@ add_executable(keel-mutants ${sources})
 target_include_directories(keel-mutants PRIVATE ${root})
 keel_compile_together(keel-mutants)
 set_source_files_properties(${root}/tests/raft/fast_election_test.cc ${root}/tests/scenarios/interpreter.cc
-  ${root}/tests/scenarios/oracle.cc ${root}/tests/scenarios/text.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  ${root}/tests/scenarios/oracle.cc ${root}/tests/scenarios/text.cc ${root}/tests/sim/isolation.cc
+  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_compile_definitions(keel-mutants PRIVATE
   KEEL_MUTANTS=1
   KEEL_STORIES_DIR="${root}/tests/scenarios/stories"

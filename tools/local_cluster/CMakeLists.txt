@@ -1,1 +1,1 @@
-keel_room(keel_local_cluster PUBLIC keel_base)
+keel_room(keel_local_cluster UNITY PUBLIC keel_base)
