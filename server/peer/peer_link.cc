@@ -93,6 +93,7 @@ class PeerLink::Stream final {
     if (!ack.ParseFromString(message)) return Cancel();
     if (ack.refusal() == raftpb::PeerAck::NONE) {
       link_.OnAccepted(this);
+      link_.events_.acknowledged(ack);
     } else {
       link_.OnRefused(this, ack);
     }

@@ -43,6 +43,8 @@ struct PeerLinkEvents {
   std::function<void(const std::vector<Url>& urls)> broken;
   // The peer does not want us.
   std::function<void(raftpb::PeerAck::Refusal refusal, const std::string& reason)> refused;
+  // What the peer said when it accepted a stream.
+  std::function<void(const raftpb::PeerAck& ack)> acknowledged = [](const raftpb::PeerAck&) {};
 };
 
 // Raft messages to one peer, over one stream that is dialled again, soon and for ever, when it breaks.

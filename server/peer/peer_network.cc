@@ -86,7 +86,8 @@ class PeerNetworkImpl final : public PeerNetwork {
         raft_service_(
             &identity_, &delivery_, options.snapshots,
             {.newcomer = [this](const PeerAddress& peer, uint64_t index) { Expect(peer, index); },
-             .caller = [this](raft::MemberId peer, const std::vector<Url>& moved_to) { Meet(peer, moved_to); }}),
+             .caller = [this](raft::MemberId peer, const std::vector<Url>& moved_to) { Meet(peer, moved_to); },
+             .acknowledge = [this](raftpb::PeerAck* ack) { ReportAddresses(ack); }}),
         port_(&io_,
               {.message_bytes_max = options.message_bytes_max,
                .tls = options.tls.server,
@@ -388,7 +389,8 @@ class PeerNetworkImpl final : public PeerNetwork {
             .unreachable = [this, id] { delivery_.WithNode([id](raft::Node& node) { node.ReportUnreachable(id); }); },
             .broken = [this, id](const std::vector<Url>& urls) { Probe(id, urls); },
             .refused = [this](raftpb::PeerAck::Refusal refusal,
-                              const std::string& reason) { Refused(refusal, reason); }});
+                              const std::string& reason) { Refused(refusal, reason); },
+            .acknowledged = [this](const raftpb::PeerAck& ack) { LearnAddresses(ack); }});
   }
 
   // By the list of members it is there. If that is news, it is newer than what the peer has said when it called.
@@ -396,6 +398,7 @@ class PeerNetworkImpl final : public PeerNetwork {
     if (peer->addresses.listed == urls) return;
     peer->addresses.listed = std::move(urls);
     peer->addresses.moved_to.clear();
+    peer->addresses.reported.clear();
     Readdress(peer);
   }
 
@@ -405,9 +408,36 @@ class PeerNetworkImpl final : public PeerNetwork {
     const auto found = peers_.find(id);
     if (found == peers_.end()) return;
     found->second.addresses.hints.clear();
+    // A peer whose move is in the log names no address, and this member's list may still lack the move.
+    if (!moved_to.empty()) found->second.addresses.reported.clear();
     found->second.addresses.moved_to = moved_to;
     Readdress(&found->second);
     found->second.link->DialNow();
+  }
+
+  // Two members that have both moved cannot call each other. A third one, which both have called, tells the later
+  // caller where the earlier one is.
+  void ReportAddresses(raftpb::PeerAck* ack) const {
+    absl::ReaderMutexLock lock(&mu_);
+    for (const auto& [id, peer] : peers_) {
+      raftpb::PeerAck::Address* const address = ack->add_addresses();
+      address->set_member_id(id.value());
+      const PeerAddresses& known = peer.addresses;
+      for (const Url& url : known.moved_to.empty() ? known.listed : known.moved_to) {
+        address->add_peer_urls(url.ToString());
+      }
+    }
+  }
+
+  void LearnAddresses(const raftpb::PeerAck& ack) {
+    absl::MutexLock lock(&mu_);
+    if (stopped_) return;
+    for (const raftpb::PeerAck::Address& address : ack.addresses()) {
+      const auto found = peers_.find(raft::MemberId(address.member_id()));
+      if (found == peers_.end() || found->second.link->connected()) continue;
+      found->second.addresses.Report(UsableUrls({address.peer_urls().begin(), address.peer_urls().end()}));
+      Readdress(&found->second);
+    }
   }
 
   // Where it is dialled from now on; a connection that is there stays.

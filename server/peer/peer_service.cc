@@ -161,6 +161,7 @@ StreamAnswer IncomingPeer::Take(raftpb::PeerFrame* frame) {
     epoch_ = service_.identity_.epoch();
     traffic_ = service_.traffic(raft::MemberId(hello_.from()));
     answer.ack.emplace().set_format(kPeerFormat);
+    service_.events_.acknowledge(&*answer.ack);
   } else if (const uint64_t epoch = service_.identity_.epoch(); epoch != epoch_) {
     // Who is a member has changed under the stream.
     epoch_ = epoch;

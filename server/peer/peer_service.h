@@ -39,6 +39,8 @@ class PeerService {
     std::function<void(const PeerAddress&, uint64_t index)> newcomer;
     // Every accepted stream; after `newcomer`. `moved_to` as in the verdict.
     std::function<void(raft::MemberId peer, const std::vector<Url>& moved_to)> caller;
+    // Adds to the acknowledgement of an accepted stream; after `caller`.
+    std::function<void(raftpb::PeerAck* ack)> acknowledge = [](raftpb::PeerAck*) {};
   };
   // `snapshots` may be null.
   PeerService(PeerIdentity* identity, Delivery* delivery, SnapshotObserver* snapshots, Events events);

@@ -102,6 +102,23 @@ TEST_F(MovedMembersTest, AllComeBackElsewhereAtOnce) {
   ExpectListed(at_);
 }
 
+TEST_F(MovedMembersTest, AMovedMemberFindsALeaderThatMovedWhileItWasDown) {
+  Begin(3);
+  // --initial-cluster stays as it was, so no flag says where the other one is.
+  const auto move = [&](int member) {
+    at_[member] = FreeUrl();
+    cluster_->SetFlags(member, {"--listen-peer-urls=" + at_[member], "--initial-advertise-peer-urls=" + at_[member]});
+    ASSERT_TRUE(cluster_->Start(member).ok());
+    ExpectServing(member);
+    ExpectListed(at_);
+  };
+  cluster_->Kill(2);
+  cluster_->Kill(0);
+  move(0);
+  MakeLeader(*client_, 0);
+  move(2);
+}
+
 TEST_F(MovedMembersTest, TwoExchangeTheirAddresses) {
   Begin(3);
   for (const int i : {0, 1}) cluster_->Kill(i);
