@@ -53,6 +53,7 @@ CertificateFacts FactsOf(X509* certificate) {
 absl::StatusOr<std::vector<CertificateFacts>> ReadCertificates(const std::string& pem) {
   KEEL_ASSIGN_OR_RETURN(const std::vector<OpenSslPtr<X509>> certificates, ParseCertificates(pem));
   std::vector<CertificateFacts> facts;
+  facts.reserve(certificates.size());
   for (const OpenSslPtr<X509>& certificate : certificates) facts.push_back(FactsOf(certificate.get()));
   return facts;
 }

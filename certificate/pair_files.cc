@@ -59,7 +59,7 @@ absl::Status Replace(const std::string& path, const std::string& bytes, const Ac
   unlink(unfinished.c_str());  // Of an attempt that was killed.
   KEEL_RETURN_IF_ERROR(WriteNew(unfinished, bytes, access, is_there ? &before : nullptr));
   if (rename(unfinished.c_str(), path.c_str()) == 0) return absl::OkStatus();
-  const absl::Status failed = WriteError(path);
+  absl::Status failed = WriteError(path);
   unlink(unfinished.c_str());
   return failed;
 }

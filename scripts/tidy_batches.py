@@ -2,9 +2,10 @@
 
     tidy_batches.py BUILD_DIR OUT_DIR < files
 
-Headers take nearly all of the time that clang-tidy needs for a file. So the files of a target are put into one source
-that includes them all, with the compile command of the first. Prints the sources; OUT_DIR then holds them and their
-compile_commands.json. Files whose names do not bear others beside them (KEEL_LINT_ALONE in their text) stay alone.
+Headers take nearly all of the time that clang-tidy needs for a file. So the files of a top-level directory, or of a
+directory of tests, are put into one source that includes them all. Prints the sources; OUT_DIR then holds them and
+their compile_commands.json. A file with main() stays alone, and so does one with KEEL_LINT_ALONE in its text: the way
+out when names of two files collide.
 """
 
 import json
@@ -13,15 +14,14 @@ import sys
 from collections import defaultdict
 from pathlib import Path
 
-BATCH_MAX = 12
+BATCH_MAX = 64
+FLAG = re.compile(r' (?:-D|-I|-isystem )(?:\\.|"(?:\\.|[^"])*"|\S)+')
 
 
-def target_of(entry: dict[str, str]) -> str:
-    """The target that a compile command belongs to, as its folder of objects."""
-    output = re.search(r" -o (\S+)", entry["command"])
-    if output is None:
-        raise ValueError(f"a compile command without output: {entry['command']}")
-    return re.sub(r"(\.dir)/.*", r"\1", output.group(1))
+def command_of(batch: list[dict[str, str]], source: Path) -> str:
+    """The compile command of the first file, with the definitions and include directories of all."""
+    flags = (flag for entry in batch for flag in FLAG.findall(entry["command"]))
+    return batch[0]["command"].replace(batch[0]["file"], str(source)) + "".join(dict.fromkeys(flags))
 
 
 def main() -> None:
@@ -33,19 +33,20 @@ def main() -> None:
         if file not in wanted:
             continue
         wanted.remove(file)
-        alone = "KEEL_LINT_ALONE" in Path(file).read_text()
-        batches[f"{target_of(entry)}/{file if alone else ''}"].append(entry)
+        alone = re.search(r"KEEL_LINT_ALONE|^int main\(", Path(file).read_text(), re.MULTILINE)
+        top, below = Path(file).relative_to(Path.cwd()).parts[:2]
+        batches[file if alone else f"tests/{below}" if top == "tests" else top].append(entry)
     if wanted:
         sys.exit(f"lint: no target compiles {', '.join(sorted(wanted))}")
 
     out.mkdir(parents=True, exist_ok=True)
     commands: list[dict[str, str]] = []
-    for entries in batches.values():
+    for entries in sorted(batches.values(), key=len, reverse=True):
         for first in range(0, len(entries), BATCH_MAX):
             batch = entries[first : first + BATCH_MAX]
             source = out / f"batch_{len(commands)}.cc"
             source.write_text("".join(f'#include "{entry["file"]}"\n' for entry in batch))
-            command = batch[0]["command"].replace(batch[0]["file"], str(source))
+            command = command_of(batch, source)
             commands.append({"directory": batch[0]["directory"], "command": command, "file": str(source)})
             print(source)
     (out / "compile_commands.json").write_text(json.dumps(commands))

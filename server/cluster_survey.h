@@ -20,10 +20,12 @@ template <typename Question, typename Ask>
 auto AskAll(const std::vector<Question>& questions, Ask ask) {
   using Answer = decltype(ask(questions[0]));
   std::vector<std::future<Answer>> asked;
+  asked.reserve(questions.size());
   for (const Question& question : questions) {
     asked.push_back(std::async(std::launch::async, [&ask, &question] { return ask(question); }));
   }
   std::vector<Answer> answers;
+  answers.reserve(asked.size());
   for (auto& answer : asked) answers.push_back(answer.get());
   return answers;
 }

@@ -79,7 +79,7 @@ class CaSwapTest : public ClusterTest {
 
   // A new authority, and pairs signed by it for everybody, in a directory of their own.
   std::string MakeCertificates(const std::string& name) {
-    const std::string dir = absl::StrCat(dir_.path(), "/", name);
+    std::string dir = absl::StrCat(dir_.path(), "/", name);
     std::vector<std::vector<std::string>> commands = {{"ca", "--name=" + name}, {"client", "writer"}};
     for (int i = 1; i <= kMembers; ++i) commands.push_back({"member", absl::StrCat("n", i)});
     for (std::vector<std::string>& command : commands) {
@@ -118,7 +118,7 @@ class CaSwapTest : public ClusterTest {
   std::string in_use_;
 };
 
-TEST_F(CaSwapTest, NoRequestFailsWhileTheAuthorityIsReplaced) {
+TEST_F(CaSwapTest, S17_NoRequestFailsWhileTheAuthorityIsReplaced) {
   in_use_ = MakeCertificates("old");
   auto cluster =
       tools::LocalCluster::Create({.keeld = KEELD_PATH, .dir = dir_.path(), .members = kMembers, .tls_dir = in_use_});

@@ -18,7 +18,7 @@ using ::testing::Not;
 
 class CertTest : public ClusterTest {
  protected:
-  tools::CommandResult RunProgram(std::vector<std::string> argv) {
+  tools::CommandResult RunProgram(const std::vector<std::string>& argv) {
     const auto result = tools::RunCommand({.argv = argv, .environment = {"ETCDCTL_API=3"}}, absl::Seconds(60));
     EXPECT_TRUE(result.ok()) << absl::StrJoin(argv, " ") << ": " << result.status();
     return result.value_or(tools::CommandResult());

@@ -52,6 +52,7 @@ TEST_F(PlainToTlsTest, MembersChangeOneAfterTheOther) {
   Cert({"ca"});
   for (int i = 0; i < cluster_->size(); ++i) Cert({"member", cluster_->name(i)});
   std::vector<std::string> endpoints;
+  endpoints.reserve(cluster_->size());
   for (int i = 0; i < cluster_->size(); ++i) endpoints.push_back(cluster_->endpoint(i));
   const auto client = Client::Create({.endpoints = endpoints, .timeout = absl::Seconds(5)});
   ASSERT_TRUE(client.ok());

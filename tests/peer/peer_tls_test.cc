@@ -66,7 +66,7 @@ class PeerTlsTest : public PeerNetworkTest {
     ::testing::internal::CaptureStderr();
     const auto a = StartWith(a_, first);
     const auto b = StartWith(b_, second);
-    const std::string log = LogUntil(line);
+    std::string log = LogUntil(line);
     EXPECT_EQ(a->network->connected() + b->network->connected(), 0);
     return log;
   }

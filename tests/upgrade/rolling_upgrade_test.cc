@@ -48,6 +48,9 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
     const auto old = UnpackKeeld(GetParam(), dir_.path());
     ASSERT_TRUE(old.ok()) << old.status();
     old_ = *old;
+    if (const auto ran = tools::RunCommand({.argv = {old_, "--version"}}); ran.ok() && ran->exit_code == 127) {
+      GTEST_SKIP() << "built for another system: " << ran->err;
+    }
     auto cluster = tools::LocalCluster::Create(
         {.keeld = old_,
          .dir = dir_.path(),
@@ -152,6 +155,7 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
 
 TEST_P(RollingUpgradeTest, ClientsGoOnWhileMembersAreReplacedAndBackAgain) {
   std::vector<std::string> endpoints;
+  endpoints.reserve(kMembers);
   for (int i = 0; i < kMembers; ++i) endpoints.push_back(cluster_->endpoint(i));
   Traffic traffic(endpoints);
   // A snapshot of many pieces.
