@@ -30,8 +30,10 @@ namespace {
 
 // HTTP/2 wants these of TLS 1.2 (RFC 9113, section 9.2.2); the others are for old clients of HTTP/1.1.
 constexpr char kCiphers[] = "ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES:!aNULL";
+constexpr char kTls13Ciphers[] = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 // A client that comes again within that time need not prove again who it is.
 constexpr long kSessionSeconds = 3600;
+constexpr long kCachedSessionsMax = 2048;  // Of some 8 KB each.
 constexpr unsigned char kSessionContext[] = "keel";
 
 using Certificate = OpenSslPtr<X509>;
@@ -55,6 +57,18 @@ void WarnOfOpenKey(const std::string& path) {
   struct stat facts {};
   if (stat(path.c_str(), &facts) != 0 || (facts.st_mode & S_IROTH) == 0) return;
   KEEL_LOG_WARN("everybody on this machine can read the private key; chmod 600 it", {{"file", path}});
+}
+
+// To seal a session into a ticket, OpenSSL parses the client's certificate once more, which is a quarter of the
+// handshake. A ticket of TLS 1.3 can name a cached session instead; some clients of TLS 1.2 resume sealed ones only.
+int CacheTls13Sessions(SSL* ssl, int*, void*) {
+  const unsigned char* versions = nullptr;
+  size_t size = 0;
+  SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_supported_versions, &versions, &size);
+  for (size_t i = 1; i + 1 < size; i += 2) {
+    if ((versions[i] << 8 | versions[i + 1]) == TLS1_3_VERSION) SSL_set_options(ssl, SSL_OP_NO_TICKET);
+  }
+  return SSL_CLIENT_HELLO_SUCCESS;
 }
 
 int ProtocolOf(TlsVersion version) {
@@ -120,9 +134,14 @@ TlsContext::TlsContext(const TlsOptions& options)
   SSL_CTX_set_mode(context_, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_read_ahead(context_, 1);
   SSL_CTX_set_alpn_select_cb(context_, &TlsSession::ChooseProtocol, nullptr);
-  // Tickets hold what a session needs to go on, so nothing is kept here. They end with this context: whoever was
-  // verified by older files is verified anew.
+  SSL_CTX_set_ciphersuites(context_, kTls13Ciphers);
+  // Tickets and cached sessions end with this context: whoever was verified by older files is verified anew.
   SSL_CTX_set_session_cache_mode(context_, SSL_SESS_CACHE_OFF);
+  if (options.role == TlsRole::kServer && options.asks_for_certificate() && options.max_version != TlsVersion::k12) {
+    SSL_CTX_set_session_cache_mode(context_, SSL_SESS_CACHE_SERVER);
+    SSL_CTX_sess_set_cache_size(context_, kCachedSessionsMax);
+    SSL_CTX_set_client_hello_cb(context_, &CacheTls13Sessions, nullptr);
+  }
   SSL_CTX_set_session_id_context(context_, kSessionContext, sizeof kSessionContext - 1);
   SSL_CTX_set_timeout(context_, kSessionSeconds);
   SSL_CTX_set_num_tickets(context_, 1);

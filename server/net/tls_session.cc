@@ -33,6 +33,11 @@ std::string* Out() {
   return &out;
 }
 
+// Looking costs a fraction of clearing, and there is hardly ever anything.
+void ClearStaleErrors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 }  // namespace
 
 // What OpenSSL calls, on its own terms.
@@ -146,7 +151,10 @@ std::unique_ptr<TlsSession> TlsSession::ForClient(std::shared_ptr<const TlsConte
   return session;
 }
 
-TlsSession::~TlsSession() { SSL_free(ssl_); }
+TlsSession::~TlsSession() {
+  SSL_set_shutdown(ssl_, SSL_SENT_SHUTDOWN);  // Else OpenSSL drops the session of a broken connection from its cache.
+  SSL_free(ssl_);
+}
 
 const X509* TlsSession::peer_certificate() {
   absl::MutexLock lock(&mu_);
@@ -204,7 +212,7 @@ ssize_t TlsSession::Read(char* out, size_t size) {
   absl::MutexLock lock(&mu_);
   out_ = Out();
   drained_ = false;
-  ERR_clear_error();
+  ClearStaleErrors();
   size_t total = 0;
   int error = SSL_ERROR_NONE;
   while (total < size && error == SSL_ERROR_NONE) {
@@ -212,6 +220,7 @@ ssize_t TlsSession::Read(char* out, size_t size) {
     const int result = SSL_read_ex(ssl_, out + total, size - total, &count);
     total += count;
     if (result != 1) error = SSL_get_error(ssl_, result);
+    if (result == 1 && drained_ && SSL_has_pending(ssl_) == 0) break;
   }
   // Reading may have something to answer, a change of keys. It leaves at the latest with the next write.
   if (!out_->empty()) Flush();
@@ -230,7 +239,7 @@ ssize_t TlsSession::Write(std::span<const iovec> parts) {
   absl::MutexLock lock(&mu_);
   out_ = Out();
   if (accepted_ == 0) {
-    ERR_clear_error();
+    ClearStaleErrors();
     for (const iovec& part : parts) {
       size_t count = 0;
       if (accepted_ == kWriteBytes) break;
