@@ -19,7 +19,7 @@ include(KeelInstall)
 # The arrows between the rooms, as docs/ARCHITECTURE.md draws them:
 #   base <- proto <- raft <- storage <- server <- tools/keeld
 #   base <- proto <- client <- tools/keelctl, benchmarks/keel-bench
-#   base <- certificate <- server/net, tools/keelctl, tools/demo
+#   base <- certificate <- server/net, server/auth, tools/keelctl, tools/demo
 add_subdirectory(base)
 add_subdirectory(proto)
 add_subdirectory(client)

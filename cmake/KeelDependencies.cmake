@@ -43,6 +43,7 @@ find_package(CURL REQUIRED)
 find_package(ZLIB REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
+pkg_check_modules(CRYPT REQUIRED IMPORTED_TARGET libcrypt)
 find_path(KEEL_CLI11_INCLUDE CLI/CLI.hpp REQUIRED)
 
 if(KEEL_TESTS)

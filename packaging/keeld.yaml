@@ -18,3 +18,6 @@ initial-advertise-peer-urls: 'http://localhost:2380'
 initial-cluster: 'n1=http://localhost:2380'
 initial-cluster-token: 'keel'
 initial-cluster-state: 'new'
+
+# Who did what: a JSON line for each write, login and refusal. `keelctl help auth` says how to make users.
+#audit-log: '/var/log/keel/audit.log'

@@ -1,10 +1,10 @@
-set(client_messages kv)
+set(client_messages auth kv)
 set(client_services etcdserver_kv etcdserver_watch etcdserver_lease etcdserver_cluster etcdserver_maintenance
-    keel_cluster)
+    etcdserver_auth keel_cluster)
 if(KEEL_CLIENT_ONLY)
   keel_proto(keel_proto PROTOS ${client_messages} GRPC ${client_services})
 else()
   keel_proto(keel_proto
-    PROTOS ${client_messages} command health
-    GRPC ${client_services} etcdserver_auth lock election raft peer integrity)
+    PROTOS ${client_messages} command health keel_auth
+    GRPC ${client_services} lock election raft peer integrity)
 endif()

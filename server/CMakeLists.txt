@@ -1,5 +1,5 @@
 keel_room(keel_server_apply UNITY
-  DIRS apply lease
+  DIRS apply lease rights
   FILES disk_watch.cc proposer.cc space_alarm.cc
   PUBLIC keel_raft keel_storage_state
   PRIVATE absl::flat_hash_map absl::btree)
@@ -23,9 +23,13 @@ keel_room(keel_server_peer UNITY
   DIRS peer
   PUBLIC keel_raft keel_storage_state keel_server_net keel_server_rpc
   PRIVATE keel_storage_files absl::flat_hash_map)
+keel_room(keel_server_auth UNITY
+  DIRS auth
+  PUBLIC keel_server_apply absl::flat_hash_map
+  PRIVATE keel_certificate OpenSSL::Crypto PkgConfig::CRYPT absl::cleanup)
 keel_room(keel_server_api UNITY
   DIRS api
-  PUBLIC keel_server_apply keel_server_lock keel_server_watch keel_server_rpc
+  PUBLIC keel_server_apply keel_server_auth keel_server_lock keel_server_watch keel_server_rpc
   PRIVATE keel_storage_files absl::flat_hash_map)
 keel_room(keel_server_http UNITY
   DIRS http

@@ -3,7 +3,6 @@
 #include <openssl/evp.h>
 
 #include <algorithm>
-#include <boost/locale/utf.hpp>
 #include <set>
 
 #include "absl/strings/ascii.h"
@@ -15,6 +14,7 @@
 #include "base/check.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
+#include "base/utf8.h"
 #include "server/auto_compactor.h"
 
 namespace keel::server {
@@ -126,14 +126,6 @@ absl::Status CheckLimits(const Config& config) {
   return absl::OkStatus();
 }
 
-bool IsUtf8(std::string_view text) {
-  namespace utf = boost::locale::utf;
-  for (const char *at = text.data(), *end = at + text.size(); at != end;) {
-    if (!utf::is_valid_codepoint(utf::utf_traits<char>::decode(at, end))) return false;
-  }
-  return true;
-}
-
 // What clients are told of the members: none would read a message with anything else in it.
 absl::Status CheckTexts(const Config& config) {
   for (const auto& [flag, text] :
@@ -163,6 +155,7 @@ void FillZeros(Config* config) {
 absl::Status Config::Validate() {
   if (name.empty()) return absl::InvalidArgumentError("--name is empty; give this member a name");
   if (data_dir.empty()) data_dir = absl::StrCat(name, ".keel");
+  if (audit_reads && audit_log.empty()) return absl::InvalidArgumentError("--audit-reads needs --audit-log=FILE");
 
   if (advertise_client_urls.empty() && !listen_client_urls.empty()) {
     return absl::InvalidArgumentError(

@@ -74,6 +74,12 @@ struct Config {
   bool peer_skip_client_san_verification = false;
   TlsLimits tls_limits;
 
+  std::string auth_token = "simple";
+  uint32_t auth_token_ttl = 300;  // Seconds.
+  int bcrypt_cost = 10;
+  std::string audit_log;  // Empty: none.
+  bool audit_reads = false;
+
   MetricsDetail metrics = MetricsDetail::kBasic;
   absl::Duration warning_apply_duration = absl::Milliseconds(100);
   LogLevel log_level = LogLevel::kInfo;

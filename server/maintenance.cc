@@ -113,6 +113,7 @@ class MaintenanceImpl final : public Maintenance {
       proposed_->in_flight = true;
     }
     command::Command command;
+    command.set_internal(true);
     command.mutable_compaction()->set_revision(target.value());
     KEEL_LOG_INFO("starting auto compaction", {{"revision", target}});
     proposer_.Submit(std::move(command), now + options_.request_timeout,

@@ -21,6 +21,7 @@
 
 namespace keel::server {
 
+class AuditLog;
 class MemberChanger;
 class Metrics;
 class SpaceAlarm;
@@ -49,6 +50,8 @@ struct Member {
   MemberChanger* changer = nullptr;
   SpaceAlarm* space_alarm = nullptr;
   Metrics* metrics = nullptr;
+  AuditLog* audit = nullptr;       // Null: there is none.
+  bool certificate_users = false;  // --client-cert-auth: the common name of a client certificate is a user name.
 
   // False: this member has just started, and its state may be older than what it answered before.
   bool HasCaughtUp() const { return start_gate == nullptr || start_gate->is_open(); }

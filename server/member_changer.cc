@@ -17,6 +17,7 @@
 #include "raft/membership.h"
 #include "server/config.h"
 #include "server/peer/member_forward.h"
+#include "server/rights/authorize.h"
 #include "server/stopped.h"
 #include "server/stored_membership.h"
 
@@ -240,6 +241,10 @@ class MemberChangerImpl final : public MemberChanger {
     const absl::Time deadline = std::min(client_deadline, clock_.Now() + options_.request_timeout);
     while (true) {
       KEEL_RETURN_IF_ERROR(AwaitCurrent(request, deadline));
+      // The member that was asked may lag behind a revocation.
+      if (request.has_caller()) {
+        KEEL_RETURN_IF_ERROR(Authorize(*store_.auth(), store_, request.caller(), {.who = Needs::Who::kRoot}));
+      }
       absl::StatusOr<Plan> made = MakePlan(request, View());
       if (made.status() == NotInSync()) {
         if (!AwaitNews()) return ServerStopped();

@@ -17,6 +17,7 @@
 #include "base/string_view.h"
 #include "base/version.h"
 #include "server/apply/apply_observer.h"
+#include "server/auth/audit_log.h"
 #include "server/member.h"
 #include "server/metrics/client_requests.h"
 #include "server/metrics/peer_metrics.h"
@@ -26,6 +27,7 @@
 #include "server/metrics/two_names.h"
 #include "server/metrics/unmoved.h"
 #include "server/peer/peer_network.h"
+#include "storage/state/auth_book.h"
 
 namespace keel::server {
 namespace {
@@ -67,6 +69,7 @@ class MetricsImpl final : public Metrics {
     leader_changes_ = &registry_.AddCounter("etcd_server_leader_changes_seen_total", "Leader changes seen.");
     health_ok_ = &registry_.AddCounter("etcd_server_health_success", "Successful health checks.");
     health_failed_ = &registry_.AddCounter("etcd_server_health_failures", "Failed health checks.");
+    audit_dropped_ = &registry_.AddCounter("keel_audit_dropped_total", "Audit records that could not be written.");
     hash_checks_ =
         &registry_.AddCounter("keel_state_hash_checks_total", "Comparisons of states that this leader made.");
     hash_comparisons_ =
@@ -321,6 +324,8 @@ class MetricsImpl final : public Metrics {
     add("etcd_server_quota_backend_bytes",
         "Bytes of data at which puts are refused; without a quota, as many as the disk has room for. Negative: no "
         "limit.");
+    add("etcd_debugging_auth_revision", "Grows with every change of users and roles.");
+    add("keel_auth_enabled", "1 while authentication is enabled.");
     add("keel_disk_room_bytes", "Bytes that the disk takes before puts are refused.");
     add("etcd_mvcc_db_total_size_in_bytes", "Bytes of the state that the quota counts.");
     add("etcd_debugging_mvcc_db_total_size_in_bytes", "The same under the name that old dashboards ask for.");
@@ -378,6 +383,9 @@ class MetricsImpl final : public Metrics {
     Set("etcd_server_proposals_pending", static_cast<double>(member.proposer->waiting()));
     Set("keel_disk_low", status.core.room != raft::Room::kEnough);
     Set("keel_member_spared", member.IsSpared());
+    Set("etcd_debugging_auth_revision", static_cast<double>(member.store->auth()->revision()));
+    Set("keel_auth_enabled", member.store->auth()->enabled());
+    if (member.audit != nullptr) Follow(*audit_dropped_, static_cast<double>(member.audit->dropped()));
     rpcs_.ShowTimes(member.proposer);
 
     const storage::StateSizes sizes = member.store->sizes();
@@ -558,6 +566,7 @@ class MetricsImpl final : public Metrics {
   Gauge* is_leader_ = nullptr;
   Counter* watch_events_ = nullptr;
   Counter* reply_waits_ = nullptr;
+  Counter* audit_dropped_ = nullptr;
   Counter* hash_checks_ = nullptr;
   Counter* hash_comparisons_ = nullptr;
   Counter* hash_mismatches_ = nullptr;

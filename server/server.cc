@@ -23,6 +23,8 @@
 #include "server/api/api_services.h"
 #include "server/apply/applier.h"
 #include "server/attribute_publisher.h"
+#include "server/auth/audit_log.h"
+#include "server/auth/root_reset.h"
 #include "server/bootstrap.h"
 #include "server/disk_watch.h"
 #include "server/gateway/gateway.h"
@@ -34,6 +36,7 @@
 #include "server/lease/lease_keeper.h"
 #include "server/maintenance.h"
 #include "server/member.h"
+#include "server/member_auth.h"
 #include "server/member_changer.h"
 #include "server/member_tls.h"
 #include "server/metrics.h"
@@ -110,6 +113,9 @@ size_t HttpBodyBytesMax(const Config& config) {
   return (config.max_request_bytes + kGrpcOverheadBytes) / 3 * 4 + kHttpOverheadBytes;
 }
 
+// Clients that all reconnect at once leave half of the processors to those that are connected.
+int HandshakeThreads() { return std::clamp(static_cast<int>(std::thread::hardware_concurrency() / 2), 1, 8); }
+
 class SyncTimes final : public storage::RaftLogObserver {
  public:
   explicit SyncTimes(Metrics* metrics) : metrics_(*metrics) {}
@@ -157,12 +163,18 @@ class ServerImpl final : public Server {
   absl::Status Start() {
     KEEL_RETURN_IF_ERROR(config_.Validate());
     LogStart(config_);
-    KEEL_ASSIGN_OR_RETURN(listener_, ClientListener::Bind({.listen = config_.listen_client_urls,
-                                                           .http_body_bytes_max = HttpBodyBytesMax(config_)}));
+    KEEL_ASSIGN_OR_RETURN(listener_,
+                          ClientListener::Bind({.listen = config_.listen_client_urls,
+                                                .http_body_bytes_max = HttpBodyBytesMax(config_),
+                                                .handshakes = {.endpoint = "client", .threads = HandshakeThreads()}}));
     KEEL_ASSIGN_OR_RETURN(metrics_listener_, ClientListener::Bind({.listen = config_.listen_metrics_urls,
                                                                    .descriptors_kept_for_else = 100,
                                                                    .handshakes = {.endpoint = "metrics"}}));
     KEEL_RETURN_IF_ERROR(tls_.ReadFiles());
+    KEEL_ASSIGN_OR_RETURN(auth_, ReadAuthOptions(config_));
+    auth_.check_members = [this] {
+      return CheckMembersSupportAuth(*data_.store, data_.identity.member_id, tls_.peers().client);
+    };
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_peer_urls));
     storage::DataDir::RemoveLeftovers(config_.data_dir);
     KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
@@ -173,6 +185,9 @@ class ServerImpl final : public Server {
     }
     CheckOwnAddress();
     KEEL_RETURN_IF_ERROR(tls_.MakeCertificates());
+    if (!config_.audit_log.empty()) {
+      KEEL_ASSIGN_OR_RETURN(audit_, AuditLog::Open({.path = config_.audit_log, .reads = config_.audit_reads}));
+    }
     CreateParts();
     KEEL_RETURN_IF_ERROR(StartRaft());
     KEEL_RETURN_IF_ERROR(StartServing());
@@ -216,6 +231,7 @@ class ServerImpl final : public Server {
     if (maintenance_ != nullptr) maintenance_->Stop();
     StopServing();
     if (peers_ != nullptr) peers_->Stop();
+    if (audit_ != nullptr) audit_->Close();
     if (data_.store != nullptr) {
       if (const absl::Status status = data_.store->Close(); !status.ok()) {
         KEEL_LOG_ERROR("the state was not closed cleanly; the log makes up for it", {{"error", status}});
@@ -451,6 +467,8 @@ class ServerImpl final : public Server {
     member_.changer = changer_.get();
     member_.space_alarm = space_alarm_.get();
     member_.metrics = metrics_.get();
+    member_.audit = audit_.get();
+    member_.certificate_users = config_.client_tls.files.client_cert_auth;
   }
 
   // The gates that --feature-gates takes; most stand for what is always done here, or for what there is no need of.
@@ -481,7 +499,8 @@ class ServerImpl final : public Server {
     });
     services_ = ApiServices::Start(
         &member_, {.election_timeout = ElectionTimeout(),
-                   .replies = {.total_bytes = config_.reply_memory_bytes, .request_bytes = config_.max_reply_bytes}});
+                   .replies = {.total_bytes = config_.reply_memory_bytes, .request_bytes = config_.max_reply_bytes},
+                   .auth = auth_});
     metrics_->SetReplies([this] { return services_->reply_stats(); });
     const size_t message_bytes_max = config_.max_request_bytes + kGrpcOverheadBytes;
     rpc_ = RpcServer::Start(
@@ -567,6 +586,7 @@ class ServerImpl final : public Server {
   // The member's own announcement has been applied, and with it all that came before.
   void Published() {
     start_gate_.Open();
+    ProposeRootReset(data_.data_dir->path(), member_);
     KEEL_LOG_INFO(
         "published local member to cluster through raft",
         {{"local-member-id", absl::StrCat(absl::Hex(member_.member_id))},
@@ -658,6 +678,8 @@ class ServerImpl final : public Server {
   SyncTimes sync_times_{metrics_.get()};
   ApplyTimes apply_times_{metrics_.get()};
   raft::MemberId leader_ = raft::kNobody;  // The raft thread's.
+  AuthOptions auth_;
+  std::unique_ptr<AuditLog> audit_;
   Bootstrapped data_;
   std::unique_ptr<Proposer> proposer_;
   std::unique_ptr<SpaceAlarm> space_alarm_;

@@ -139,6 +139,7 @@ bool SpaceAlarm::IsRaised() const {
 void SpaceAlarm::Propose(etcdserverpb::AlarmRequest::AlarmAction action, uint64_t member_id,
                          absl::AnyInvocable<void()> ended) {
   command::Command command;
+  command.set_internal(true);
   etcdserverpb::AlarmRequest* alarm = command.mutable_alarm();
   alarm->set_action(action);
   alarm->set_memberid(member_id);

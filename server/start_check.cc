@@ -5,6 +5,7 @@
 #include "absl/status/statusor.h"
 #include "base/status_macros.h"
 #include "server/bootstrap.h"
+#include "server/member_auth.h"
 #include "server/member_tls.h"
 #include "storage/data_dir.h"
 #include "storage/log/log_format.h"
@@ -15,6 +16,7 @@ namespace keel::server {
 absl::Status CheckStart(Config config) {
   KEEL_RETURN_IF_ERROR(config.Validate());
   KEEL_RETURN_IF_ERROR(MemberTls(&config).ReadFiles());
+  KEEL_RETURN_IF_ERROR(ReadAuthOptions(config).status());
   KEEL_ASSIGN_OR_RETURN(const std::optional<storage::MemberIdentity> identity,
                         storage::DataDir::ReadIdentity(config.data_dir));
   if (!identity.has_value()) return CheckFirstStart(config);

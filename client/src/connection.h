@@ -11,6 +11,7 @@
 #include "absl/time/time.h"
 #include "base/url.h"
 #include "keel/options.h"
+#include "proto/etcdserver_auth.grpc.pb.h"
 #include "proto/etcdserver_cluster.grpc.pb.h"
 #include "proto/etcdserver_kv.grpc.pb.h"
 #include "proto/etcdserver_lease.grpc.pb.h"
@@ -33,6 +34,7 @@ struct Connection {
   std::unique_ptr<etcdserverpb::Cluster::Stub> cluster;
   std::unique_ptr<api::Cluster::Stub> keel_cluster;
   std::unique_ptr<etcdserverpb::Maintenance::Stub> maintenance;
+  std::unique_ptr<etcdserverpb::Auth::Stub> auth;
   absl::Time made_at;  // By Clock::Real().
 
   // True if `status` can only have been made on this side, because no transport was there to take the call: it is one

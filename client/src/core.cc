@@ -31,11 +31,7 @@ absl::StatusOr<std::shared_ptr<Core>> Core::Create(const ClientOptions& options)
         absl::StrCat("leader_refresh and sync_interval must be at least ", absl::FormatDuration(kShortestInterval)));
   }
   if (options.in_flight_max < 1) return absl::InvalidArgumentError("in_flight_max must be at least 1");
-  if (!options.user.empty() || !options.password.empty()) {
-    return absl::UnimplementedError(absl::StrCat("user '", options.user,
-                                                 "': this release cannot log in; leave user and password empty and use "
-                                                 "a client certificate where the servers ask for one"));
-  }
+  KEEL_RETURN_IF_ERROR(TokenSource::Check(options));
   KEEL_ASSIGN_OR_RETURN(std::unique_ptr<TlsCredentials> tls,
                         TlsCredentials::Create(options.tls.value_or(TlsOptions{})));
   std::shared_ptr<Core> core(new Core(options));

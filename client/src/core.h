@@ -26,6 +26,7 @@
 #include "client/src/key_prefix.h"
 #include "client/src/timer_thread.h"
 #include "client/src/tls_credentials.h"
+#include "client/src/token_source.h"
 #include "keel/options.h"
 
 namespace keel::client {
@@ -79,6 +80,8 @@ class Core : public std::enable_shared_from_this<Core> {
 
   const ClientOptions& options() const { return options_; }
   const KeyPrefix& key_prefix() const { return key_prefix_; }
+  // Where the rights of this client's user last allowed a helper key (see Ledger), so that few requests are refused.
+  std::atomic<bool>& helper_keys_beside_name() { return helper_keys_beside_name_; }
 
   // False after Shutdown() began: the activity must then not touch a completion queue.
   bool Register(Activity* activity);
@@ -131,6 +134,7 @@ class Core : public std::enable_shared_from_this<Core> {
   absl::Status SetEndpoints(const std::vector<std::string>& endpoints);
 
   double Jitter();
+  TokenSource& tokens() { return tokens_; }
   TimerThread& timers() { return timers_; }
   CallbackThreads& callbacks() { return callbacks_; }
 
@@ -173,6 +177,7 @@ class Core : public std::enable_shared_from_this<Core> {
   Activity* activities_ ABSL_GUARDED_BY(registry_mu_) = nullptr;
   bool looks_for_overdue_ ABSL_GUARDED_BY(registry_mu_) = false;
   std::atomic<bool> stopping_ = false;  // Set with registry_mu_ held.
+  std::atomic<bool> helper_keys_beside_name_ = false;
 
   mutable absl::Mutex mu_;
   Random random_ ABSL_GUARDED_BY(mu_);
@@ -183,6 +188,7 @@ class Core : public std::enable_shared_from_this<Core> {
   // Of calls that named their endpoint, where endpoints_ has no usable one.
   absl::flat_hash_map<std::string, std::shared_ptr<Connection>> named_ ABSL_GUARDED_BY(mu_);
 
+  TokenSource tokens_{this, options_};
   TimerThread timers_;
   CallbackThreads callbacks_{timers_};
 };

@@ -28,7 +28,7 @@ bool EndsWith(const Txn& txn, LeaseId lease) {
 }  // namespace
 
 Ledger::Ledger(Patience& patience, std::string_view name)
-    : patience_(patience), prefix_(absl::StrCat("__", ToAbsl(name), "/")), random_(Random::EntropySeed()) {}
+    : patience_(patience), name_(name), random_(Random::EntropySeed()) {}
 
 Ledger::~Ledger() {
   const CallOptions call = {.timeout = kLeaveTimeout};
@@ -46,14 +46,19 @@ Ledger::~Ledger() {
 }
 
 std::unique_ptr<Ledger::Page> Ledger::TakePage() {
-  absl::MutexLock lock(&mu_);
-  if (!free_.empty()) {
+  if (absl::MutexLock lock(&mu_); !free_.empty()) {
     std::unique_ptr<Page> page = std::move(free_.back());
     free_.pop_back();
     return page;
   }
+  return NewPage(patience_.client().core().helper_keys_beside_name());
+}
+
+std::unique_ptr<Ledger::Page> Ledger::NewPage(bool beside_name) {
   auto page = std::make_unique<Page>();
-  page->key = absl::StrCat(prefix_, absl::Hex(random_, absl::kZeroPad16), "-", ++marks_);
+  page->beside_name = beside_name;
+  page->key = absl::StrCat(beside_name ? name_ + ".__/" : "__" + name_ + "/", absl::Hex(random_, absl::kZeroPad16), "-",
+                           NewMark());
   return page;
 }
 
@@ -97,6 +102,11 @@ absl::StatusOr<Ledger::Outcome> Ledger::Commit(const Txn& txn, Deadline deadline
   KEEL_ASSIGN_OR_RETURN(LeaseId lease, Lease(deadline));
   std::unique_ptr<Page> page = TakePage();
   absl::StatusOr<Outcome> outcome = CommitOn(*page, lease, txn, deadline);
+  if (absl::IsPermissionDenied(outcome.status()) && page->revision == 0 && page->is_certain) {
+    page = NewPage(!page->beside_name);
+    outcome = CommitOn(*page, lease, txn, deadline);
+    if (outcome.ok()) patience_.client().core().helper_keys_beside_name() = page->beside_name;
+  }
   if (absl::IsNotFound(outcome.status()) && patience_.session() == nullptr) {
     // Our own lease went before its time: it was revoked, or the servers have been restored from a snapshot.
     Forget(lease);

@@ -26,7 +26,8 @@ namespace keel::client {
 // give up, turning the page makes sure that it never will be.
 //
 // Pages are "__" + name + "/" + a random number, and belong to a lease, the session's or one of our own, so that they
-// go when we do. Transactions at the same time use pages of their own, which are used again. Thread-safe.
+// go when we do. Transactions at the same time use pages of their own, which are used again. A user whose rights
+// end at a prefix may not write those keys, and gets name + ".__/" + the number. Thread-safe.
 class Ledger {
  public:
   // `patience` must outlive it. Without a session it grants leases itself, as long as it is used.
@@ -58,6 +59,7 @@ class Ledger {
  private:
   struct Page {
     std::string key;
+    bool beside_name = false;  // Which of the two forms `key` has.
     std::string mark;        // Of the last transaction.
     int64_t revision = 0;    // mod_revision; 0: it does not exist.
     bool is_certain = true;  // That `revision` is right.
@@ -68,6 +70,7 @@ class Ledger {
   // Owned by the caller until it is put back.
   std::unique_ptr<Page> TakePage();
   void PutBack(std::unique_ptr<Page> page);
+  std::unique_ptr<Page> NewPage(bool beside_name);
   absl::StatusOr<LeaseId> Lease(Deadline deadline);
   // Has the next Lease() grant another one than `lease`, which is our own.
   void Forget(LeaseId lease);
@@ -78,7 +81,7 @@ class Ledger {
   std::string NewMark();
 
   Patience& patience_;
-  const std::string prefix_;
+  const std::string name_;
 
   absl::Mutex mu_;
   std::vector<std::unique_ptr<Page>> free_ ABSL_GUARDED_BY(mu_);

@@ -18,6 +18,8 @@ constexpr absl::Duration kConnectSlice = absl::Milliseconds(100);
 constexpr absl::Duration kOverdueAfter = absl::Milliseconds(500);
 // Answers take a fraction of it, and so does an election.
 constexpr absl::Duration kDelayedAfter = absl::Milliseconds(500);
+// Every change of users and roles outdates a JWT, so one more login is not always enough.
+constexpr int kRejectedTokensMax = 10;
 
 }  // namespace
 
@@ -46,6 +48,10 @@ void CallBase::Start() {
 }
 
 void CallBase::Attempt(absl::Time now) {
+  if (traits_.has_token) {
+    token_ = core_->tokens().Current();
+    if (token_ == nullptr) return AwaitLogin();
+  }
   if (!options_.endpoint.empty()) {
     absl::StatusOr<Route> route = core_->PickExactly(options_.endpoint);
     if (!route.ok()) return End(route.status());
@@ -53,7 +59,7 @@ void CallBase::Attempt(absl::Time now) {
   } else {
     route_ = tour_.Next(*core_);
   }
-  if (++attempts_ > 1) {
+  if (++attempts_ + rejected_tokens_ > 1) {
     DropAttempt();
     const bool may_go_on = core_->ChangeUnlessStopping([this] { context_.emplace(); });
     if (!may_go_on) return End(Core::ClosedError());
@@ -68,7 +74,26 @@ void CallBase::Attempt(absl::Time now) {
   overdue_at_ = absl::ToUnixNanos(attempt_deadline_ + kOverdueAfter);
   if (attempt_deadline_ < absl::InfiniteFuture()) context_->set_deadline(GrpcDeadlineIn(attempt_deadline_ - now));
   if (options_.require_leader) context_->AddMetadata("hasleader", "true");
+  if (token_ != nullptr && !token_->empty()) context_->AddMetadata("token", *token_);
   ConnectOrSend();
+}
+
+void CallBase::AwaitLogin() {
+  core_->tokens().AwaitLogin([this](const absl::Status& login) {
+    if (cancelled_) return End(CancelledByCaller());
+    const absl::Time now = Clock::Real().Now();
+    const bool is_final = !login.ok() && !IsLoginWorthRepeating(login);
+    if (!is_final && now < retry_until_) {
+      if (login.ok()) return Attempt(now);
+      if (options_.wait_for_ready || !absl::IsUnavailable(login)) return AttemptAfter(kConnectSlice);
+    }
+    std::string text(login.ok() ? "no answer to the login in time" : login.message());
+    if (const std::string why = core_->why_no_leader(); login.ok() && !why.empty()) absl::StrAppend(&text, "; ", why);
+    if (traits_.is_write && maybe_executed_) return End(absl::UnknownError(text));
+    if (!is_final) return End(absl::UnavailableError(text));
+    // kUnknown would say that the call may have been executed.
+    End(absl::IsUnknown(login) ? absl::InvalidArgumentError(text) : login);
+  });
 }
 
 void CallBase::ConnectOrSend() {
@@ -117,6 +142,12 @@ void CallBase::AttemptEnded(const grpc::Status& status, bool sent) {
     core_->NoteConnected();
   } else {
     tour_.Refused(route_.connection->endpoint, message, now);
+  }
+  if (core_->tokens().Reject(token_, message) && MayBeRepeated() && rejected_tokens_ < kRejectedTokensMax) {
+    ++rejected_tokens_;
+    --attempts_;
+    tour_ = Tour();
+    return Attempt(now);
   }
   const AttemptResult result = {
       .code = static_cast<absl::StatusCode>(status.error_code()), .message = message, .sent = sent};

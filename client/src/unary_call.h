@@ -32,9 +32,12 @@ struct CallTraits {
   // Answers may come for as long as they will: only a timeout that the caller names bounds the call, and the client's
   // own only how long to look for a server that begins to answer.
   bool is_stream = false;
+  bool has_token = true;
 };
 inline constexpr CallTraits kRead = {.call_class = CallClass::kRepeatable, .is_write = false};
 inline constexpr CallTraits kWrite = {.call_class = CallClass::kOnce, .is_write = true};
+inline constexpr CallTraits kLogin = {
+    .call_class = CallClass::kRepeatable, .is_write = false, .counts = false, .has_token = false};
 // Writes that may be executed twice, and whose callers need not know whether they were.
 inline constexpr CallTraits kHarmlessWrite = {.call_class = CallClass::kRepeatable, .is_write = false};
 
@@ -71,6 +74,8 @@ class CallBase : public QueueTag, public Activity {
 
   // `now`: about the time.
   void Attempt(absl::Time now);
+  // Attempts once there is a token.
+  void AwaitLogin();
   // Sends once the channel is connected or refuses to be.
   void ConnectOrSend();
   void Done(bool ok) final;
@@ -99,7 +104,9 @@ class CallBase : public QueueTag, public Activity {
   bool counted_ = false;
   Route route_;
   Tour tour_;
+  TokenSource::Token token_;  // Of this attempt.
   int attempts_ = 0;
+  int rejected_tokens_ = 0;  // Such attempts are not in `attempts_`.
   bool connecting_ = false;  // The tag under way is of the channel, not of the call.
   bool maybe_executed_ = false;
   std::atomic<bool> cancelled_ = false;         // Set in Core::ChangeUnlessStopping, as context_ is.

@@ -42,7 +42,9 @@ class WatchStream::Attempt {
   Attempt(std::shared_ptr<WatchStream> watch, Route route) : watch_(std::move(watch)), route_(std::move(route)) {}
 
   // These need the watch's mu_.
-  void Open() {
+  void Open(TokenSource::Token token) {
+    token_ = std::move(token);
+    if (!token_->empty()) context_.AddMetadata("token", *token_);
     if (watch_->options_.require_leader) context_.AddMetadata("hasleader", "true");
     stream_ = route_.connection->watch->AsyncWatch(&context_, route_.connection->queue, &opened_);
   }
@@ -107,7 +109,9 @@ class WatchStream::Attempt {
   void HasRead(bool ok) {
     absl::MutexLock lock(&watch_->mu_);
     reading_ = false;
-    if (ok && !watch_->ended_) {
+    if (ok && in_.canceled() && watch_->core_->tokens().Reject(token_, in_.cancel_reason())) {
+      context_.TryCancel();  // The next stream has a new token.
+    } else if (ok && !watch_->ended_) {
       watch_->Receive(in_);
       if (!watch_->ended_) {
         if (watch_->has_room()) Read();
@@ -149,6 +153,7 @@ class WatchStream::Attempt {
 
   const std::shared_ptr<WatchStream> watch_;
   const Route route_;
+  TokenSource::Token token_;
   grpc::ClientContext context_;
   std::unique_ptr<grpc::ClientAsyncReaderWriter<etcdserverpb::WatchRequest, etcdserverpb::WatchResponse>> stream_;
   etcdserverpb::WatchResponse in_;
@@ -211,6 +216,8 @@ WatchStream::WatchStream(std::shared_ptr<Core> core, const WatchOptions& options
       down_since_(absl::Now()) {}
 
 void WatchStream::Connect() {
+  TokenSource::Token token = core_->tokens().Current();
+  if (token == nullptr) return AwaitLogin();
   bool is_over = false;
   {
     absl::MutexLock lock(&mu_);
@@ -231,10 +238,28 @@ void WatchStream::Connect() {
             if (watch->connects_ != number || watch->attempt_ == nullptr) return;
             if (!watch->attempt_->is_created()) watch->attempt_->Cancel();
           }));
-      attempt_->Open();
+      attempt_->Open(std::move(token));
     }
   }
   if (is_over) Settle();
+}
+
+void WatchStream::AwaitLogin() {
+  core_->tokens().AwaitLogin([this, self = shared_from_this()](const absl::Status& login) {
+    absl::ReleasableMutexLock lock(&mu_);
+    if (!login.ok()) {
+      last_error_ = login;
+      const bool is_patient = options_.wait_for_ready || core_->has_connected();
+      if (!is_patient || !IsLoginWorthRepeating(login)) EndWith(login);
+      ++failures_;
+    }
+    const bool is_over = ended_;
+    const int round = failures_;
+    lock.Release();
+    if (is_over) return Settle();
+    if (login.ok()) return Connect();
+    ConnectAfter(RoundBackoff(round, core_->Jitter()));
+  });
 }
 
 void WatchStream::ConnectAfter(absl::Duration delay) {

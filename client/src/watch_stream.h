@@ -53,6 +53,7 @@ class WatchStream final : public Activity, public std::enable_shared_from_this<W
 
   void CancelFromCore() override;
   void Connect();
+  void AwaitLogin();
   void ConnectAfter(absl::Duration delay);
   // Forgets the last hold on this object; nothing happens any more.
   void Settle();

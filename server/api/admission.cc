@@ -3,38 +3,13 @@
 #include <string_view>
 #include <utility>
 
+#include "base/utf8.h"
 #include "server/apply/request_check.h"
 #include "server/space_alarm.h"
 #include "server/stopped.h"
 
 namespace keel::server {
 namespace {
-
-// Well-formed as RFC 3629 says: no overlong forms, surrogates, or code points above U+10FFFF.
-bool IsUtf8(std::string_view s) {
-  for (size_t i = 0; i < s.size();) {
-    const auto lead = static_cast<unsigned char>(s[i]);
-    if (lead < 0x80) {
-      ++i;
-      continue;
-    }
-    const size_t length = lead >= 0xC2 && lead <= 0xDF   ? 2
-                          : (lead & 0xF0) == 0xE0        ? 3
-                          : lead >= 0xF0 && lead <= 0xF4 ? 4
-                                                         : 0;
-    if (length == 0 || s.size() - i < length) return false;
-    for (size_t j = 1; j < length; ++j) {
-      if ((static_cast<unsigned char>(s[i + j]) & 0xC0) != 0x80) return false;
-    }
-    const auto second = static_cast<unsigned char>(s[i + 1]);
-    if ((lead == 0xE0 && second < 0xA0) || (lead == 0xED && second > 0x9F) || (lead == 0xF0 && second < 0x90) ||
-        (lead == 0xF4 && second > 0x8F)) {
-      return false;
-    }
-    i += length;
-  }
-  return true;
-}
 
 absl::Status NoLeader() { return absl::UnavailableError("etcdserver: no leader"); }
 // Clients turn to another member by it, also with a write.
@@ -64,8 +39,6 @@ absl::Status Admission::Admit(const Call& call, CallClass call_class) const {
   if (call_class != CallClass::kLearnersToo && spared_.load(std::memory_order_relaxed)) {
     return call_class == CallClass::kStream ? NoLeader() : NotForLearners();
   }
-  // Who the caller is (call.token) and what it may do are decided here once users and roles exist. Until then everybody
-  // may do everything, as with authentication switched off, where even an invalid token is ignored.
   return absl::OkStatus();
 }
 

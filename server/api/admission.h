@@ -1,7 +1,6 @@
 #pragma once
 
-// The one choke point before every call: whatever decides whether a caller may go on at all decides it here, in the
-// order of rpc.md section 2.1.
+// Whether this member serves a call at all, in the order of rpc.md section 2.1. Rights come next: request_guard.h.
 
 #include <atomic>
 #include <cstdint>

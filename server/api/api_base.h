@@ -17,6 +17,8 @@
 
 namespace keel::server {
 
+class Tokens;
+
 // Borrowed by every handler; owned by ApiServices.
 struct ApiBase {
   const Member* member = nullptr;
@@ -27,6 +29,7 @@ struct ApiBase {
   WorkerPool* hashes = nullptr;     // For what goes over the whole history.
   WorkerPool* snapshots = nullptr;  // For the reading of checkpoints, which takes longer.
   ReplyBudget* replies = nullptr;   // The memory for what is read.
+  Tokens* tokens = nullptr;
 };
 
 // What an ended ReadIndex means to a caller who asked with `call`: kUnavailable "etcdserver: request timed out" or
@@ -47,6 +50,7 @@ void AwaitCaughtUp(const Member& member, const Call& call, Done done);
 // the command where apply left it at 0.
 template <typename Response>
 void Propose(const Member& member, const Call& call, command::Command command, Response* response, Done done) {
+  if (call.identity != nullptr) *command.mutable_caller() = *call.identity;
   member.proposer->Submit(std::move(command), call.deadline,
                           [&member, response, done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
                             if (!result.ok()) return done(std::move(result).status());

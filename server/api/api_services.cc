@@ -16,6 +16,7 @@
 #include "server/api/stream_monitor.h"
 #include "server/api/watch_service.h"
 #include "server/api/worker_pool.h"
+#include "server/auth/tokens.h"
 #include "server/lock/ownership_queue.h"
 
 namespace keel::server {
@@ -25,6 +26,7 @@ class ApiServicesImpl final : public ApiServices {
  public:
   ApiServicesImpl(const Member* member, const Options& options)
       : admission_(member, options.election_timeout),
+        tokens_(options.auth.tokens, member->cluster_id),
         readers_(std::max(1, options.read_threads)),
         hashes_(1),
         senders_(1),
@@ -43,13 +45,14 @@ class ApiServicesImpl final : public ApiServices {
               .readers = &readers_,
               .hashes = &hashes_,
               .snapshots = &snapshots_,
-              .replies = replies_.get()},
+              .replies = replies_.get(),
+              .tokens = &tokens_},
         kv_(&base_),
         watch_(&base_, &senders_),
         lease_(&base_),
         cluster_(&base_),
         maintenance_(&base_),
-        auth_(&base_),
+        auth_(&base_, options.auth),
         lock_(&base_, queue_.get()),
         election_(&base_, queue_.get()),
         health_(&base_) {
@@ -66,12 +69,16 @@ class ApiServicesImpl final : public ApiServices {
     monitor_.Start();
   }
 
-  ~ApiServicesImpl() override { Stop(); }
+  ~ApiServicesImpl() override {
+    Stop();
+    Join();
+  }
 
   const RpcMethods* methods() const override { return &methods_; }
 
   void Stop() override {
     admission_.Stop();
+    auth_.Stop();
     queue_->Stop();
     replies_->Stop();
     monitor_.Stop();
@@ -79,6 +86,7 @@ class ApiServicesImpl final : public ApiServices {
 
   void Join() override {
     readers_.Stop();
+    auth_.Join();
     hashes_.Stop();
     senders_.Stop();
     snapshots_.Stop();
@@ -88,6 +96,7 @@ class ApiServicesImpl final : public ApiServices {
 
  private:
   Admission admission_;
+  Tokens tokens_;
   PointReads points_;
   WorkerPool readers_;
   WorkerPool hashes_;

@@ -1,11 +1,12 @@
 #pragma once
 
-// The client-facing services, put together: KV, Watch, Lease, Cluster, Maintenance, Lock, Election and the standard
-// health service, over the handlers they adapt.
+// The client-facing services, put together: KV, Watch, Lease, Cluster, Maintenance, Auth, Lock, Election and the
+// standard health service, over the handlers they adapt.
 
 #include <memory>
 
 #include "absl/time/time.h"
+#include "server/api/auth_options.h"
 #include "server/api/reply_budget.h"
 #include "server/member.h"
 #include "server/rpc/rpc_methods.h"
@@ -20,6 +21,7 @@ class ApiServices {
     absl::Duration election_timeout = absl::Seconds(1);
     int read_threads = 2;  // Execute range reads, so that neither raft nor apply waits for a disk.
     ReplyBudget::Options replies;
+    AuthOptions auth;
   };
 
   // `member` is complete and outlives it.

@@ -9,8 +9,17 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "proto/keel_auth.pb.h"
+#include "server/net/client_origin.h"
 
 namespace keel::server {
+
+// An RPC's name as metrics and the audit log know it; string literals.
+struct RpcName {
+  const char* service;       // "etcdserverpb.KV"
+  const char* method;        // "Put"
+  bool hides_codes = false;  // Errors from below keep their text, and come as kUnknown.
+};
 
 struct Call {
   // When the caller gives up, by Member::clock; InfiniteFuture: never. Bounds only what may wait for ever.
@@ -20,11 +29,14 @@ struct Call {
 
   bool requires_leader = false;    // Metadata "hasleader: true".
   std::string client_api_version;  // Metadata "client-api-version"; empty: not said.
-  std::string token;               // Metadata "token", else "authorization" without its "Bearer ".
+
+  std::shared_ptr<const auth::Identity> identity;  // Null: nobody has said who calls.
+  const ClientOrigin* origin = nullptr;            // Valid until the call ends; null: not known.
 
   // Turns true when the caller has gone; null: nobody will tell. Long work looks at it between steps.
   std::shared_ptr<const std::atomic<bool>> cancelled;
 
+  const auth::Identity& caller() const { return identity != nullptr ? *identity : auth::Identity::default_instance(); }
   bool is_cancelled() const { return cancelled != nullptr && cancelled->load(std::memory_order_acquire); }
 };
 

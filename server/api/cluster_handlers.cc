@@ -8,7 +8,6 @@ namespace keel::server {
 
 void ClusterHandlers::MemberList(const Call& call, const etcdserverpb::MemberListRequest& request,
                                  etcdserverpb::MemberListResponse* response, Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   auto list = [member = base_->member, response, done = std::move(done)](absl::Status readable) mutable {
     if (!readable.ok()) return done(std::move(readable));
     for (storage::MemberRecord& record : member->store->members()) {
@@ -28,7 +27,7 @@ void ClusterHandlers::MemberList(const Call& call, const etcdserverpb::MemberLis
 
 template <typename Response>
 void ClusterHandlers::Change(const Call& call, peer::ChangeRequest change, Response* response, Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
+  *change.mutable_caller() = call.caller();
   base_->member->changer->Change(
       std::move(change), call,
       [member = base_->member, response, done = std::move(done)](absl::StatusOr<peer::ChangeResponse> changed) mutable {

@@ -10,13 +10,12 @@ constexpr RpcName ClusterRpc(const char* method) { return {"etcdserverpb.Cluster
 }  // namespace
 
 void ClusterService::AddTo(RpcMethods* methods) const {
-  const Member* const member = base_->member;
-  AddPatient(methods, member, ClusterRpc("MemberAdd"), &handlers_, &ClusterHandlers::MemberAdd);
-  AddPatient(methods, member, ClusterRpc("MemberRemove"), &handlers_, &ClusterHandlers::MemberRemove);
-  AddPatient(methods, member, ClusterRpc("MemberUpdate"), &handlers_, &ClusterHandlers::MemberUpdate);
-  AddUnary(methods, member, ClusterRpc("MemberList"), &handlers_, &ClusterHandlers::MemberList);
-  AddPatient(methods, member, ClusterRpc("MemberPromote"), &handlers_, &ClusterHandlers::MemberPromote);
-  AddPatient(methods, member, {"keel.api.Cluster", "MemberReplace"}, &handlers_, &ClusterHandlers::MemberReplace);
+  AddPatient(methods, base_, ClusterRpc("MemberAdd"), &handlers_, &ClusterHandlers::MemberAdd);
+  AddPatient(methods, base_, ClusterRpc("MemberRemove"), &handlers_, &ClusterHandlers::MemberRemove);
+  AddPatient(methods, base_, ClusterRpc("MemberUpdate"), &handlers_, &ClusterHandlers::MemberUpdate);
+  AddUnary(methods, base_, ClusterRpc("MemberList"), &handlers_, &ClusterHandlers::MemberList);
+  AddPatient(methods, base_, ClusterRpc("MemberPromote"), &handlers_, &ClusterHandlers::MemberPromote);
+  AddPatient(methods, base_, {"keel.api.Cluster", "MemberReplace"}, &handlers_, &ClusterHandlers::MemberReplace);
 }
 
 }  // namespace keel::server

@@ -19,22 +19,17 @@ using v3electionpb::ProclaimResponse;
 using v3electionpb::ResignRequest;
 using v3electionpb::ResignResponse;
 
-constexpr RpcName ElectionRpc(const char* method) { return {"v3electionpb.Election", method}; }
+constexpr RpcName ElectionRpc(const char* method) { return {"v3electionpb.Election", method, /*hides_codes=*/true}; }
 
 // Takes the next leader when the one before has left, so a slow client skips values instead of gathering them.
 class ObserveHandler final : public StreamHandler {
  public:
-  ObserveHandler(const ApiBase& base, std::shared_ptr<ServerCall> call)
-      : StreamHandler(base.member, base.monitor, std::move(call), ElectionRpc("Observe"), RpcKind::kServerStream),
-        admission_(*base.admission) {}
+  using StreamHandler::StreamHandler;
 
-  void Start(ElectionApi* api, const Call& call, const std::string& bytes) {
-    Open(call.requires_leader);
-    LeaderRequest request;
-    if (absl::Status status = ParseMessage(bytes, &request); !status.ok()) return End(std::move(status));
-    if (absl::Status status = admission_.Admit(call, CallClass::kStream); !status.ok()) return End(std::move(status));
+  void Start(ElectionApi* api, const LeaderRequest& request) {
     {
       absl::MutexLock lock(&mu_);
+      if (ended_) return;
       observation_ = api->Observe(request);
     }
     OnRoom();
@@ -50,6 +45,10 @@ class ObserveHandler final : public StreamHandler {
     });
   }
   void OnEnding() override {
+    {
+      absl::MutexLock lock(&mu_);
+      ended_ = true;
+    }
     if (const std::shared_ptr<Observation> observation = Observed()) observation->Cancel();
   }
   std::shared_ptr<Observation> Observed() {
@@ -57,8 +56,8 @@ class ObserveHandler final : public StreamHandler {
     return observation_;
   }
 
-  const Admission& admission_;
   absl::Mutex mu_;
+  bool ended_ ABSL_GUARDED_BY(mu_) = false;
   std::shared_ptr<Observation> observation_ ABSL_GUARDED_BY(mu_);  // Null: not admitted.
 };
 
@@ -67,54 +66,44 @@ class ObserveHandler final : public StreamHandler {
 void ElectionService::AddTo(RpcMethods* methods) {
   AddCampaign(methods);
   AddProclaim(methods);
-  AddUnary<LeaderRequest, LeaderResponse>(
-      methods, base_->member, ElectionRpc("Leader"),
-      [this](const Call& call, const LeaderRequest& request, LeaderResponse* response, Done done) {
-        if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
-        api_.Leader(request, Fill(response, std::move(done)));
-      });
+  AddUnary<LeaderRequest, LeaderResponse>(methods, base_, ElectionRpc("Leader"),
+                                          [this](const Call&, const LeaderRequest& request, LeaderResponse* response,
+                                                 Done done) { api_.Leader(request, Fill(response, std::move(done))); });
   AddUnary<ResignRequest, ResignResponse>(
-      methods, base_->member, ElectionRpc("Resign"),
+      methods, base_, ElectionRpc("Resign"),
       [this](const Call& call, const ResignRequest& request, ResignResponse* response, Done done) {
-        if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
-        api_.Resign(request, Fill(response, std::move(done)));
+        api_.Resign(request, Fill(response, std::move(done)), call.caller());
       });
-  AddStream(methods, ElectionRpc("Observe"), [this](std::shared_ptr<ServerCall> call, const std::string& bytes) {
-    const Call read = ReadCall(*call, *base_->member, RpcKind::kServerStream);
-    std::make_shared<ObserveHandler>(*base_, std::move(call))->Start(&api_, read, bytes);
-  });
+  AddServerStream<LeaderRequest, ObserveHandler>(
+      methods, base_, ElectionRpc("Observe"), CallClass::kStream,
+      [this](ObserveHandler& handler, const Call&, const LeaderRequest& request) { handler.Start(&api_, request); });
 }
 
 void ElectionService::AddCampaign(RpcMethods* methods) {
   AddPatient<CampaignRequest, CampaignResponse>(
-      methods, base_->member, ElectionRpc("Campaign"),
+      methods, base_, ElectionRpc("Campaign"),
       [this](const Call& call, const CampaignRequest& request, CampaignResponse* response,
              Done done) -> std::shared_ptr<PendingCall> {
-        if (absl::Status status = base_->admission->Admit(call); !status.ok()) {
-          done(std::move(status));
-          return nullptr;
-        }
         const int64_t cost = QueueCost(request.name(), request.value(), request.lease());
         if (const absl::Status status = base_->admission->AdmitBytes(cost); !status.ok()) {
           base_->admission->RefuseBytes(AsUnknown(status), std::move(done));
           return nullptr;
         }
-        return api_.Campaign(request, Fill(response, std::move(done)));
+        return api_.Campaign(request, Fill(response, std::move(done)), call.caller());
       });
 }
 
 void ElectionService::AddProclaim(RpcMethods* methods) {
   AddUnary<ProclaimRequest, ProclaimResponse>(
-      methods, base_->member, ElectionRpc("Proclaim"),
+      methods, base_, ElectionRpc("Proclaim"),
       [this](const Call& call, const ProclaimRequest& request, ProclaimResponse* response, Done done) {
-        if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
         etcdserverpb::PutRequest put;
         put.set_key(request.leader().key());
         put.set_value(request.value());
         if (const absl::Status status = base_->admission->AdmitBytes(QuotaCost(put)); !status.ok()) {
           return base_->admission->RefuseBytes(AsUnknown(status), std::move(done));
         }
-        api_.Proclaim(request, Fill(response, std::move(done)));
+        api_.Proclaim(request, Fill(response, std::move(done)), call.caller());
       });
 }
 

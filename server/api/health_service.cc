@@ -24,14 +24,9 @@ HealthCheckResponse::ServingStatus StatusOf(const Member& member) {
 // Says how it is once: while the server serves, nothing changes.
 class HealthWatchHandler final : public StreamHandler {
  public:
-  HealthWatchHandler(const ApiBase& base, std::shared_ptr<ServerCall> call)
-      : StreamHandler(base.member, base.monitor, std::move(call), HealthRpc("Watch"), RpcKind::kServerStream) {}
+  using StreamHandler::StreamHandler;
 
-  void Start(const Call& call, const Admission& admission, const std::string& bytes) {
-    Open(call.requires_leader);
-    if (absl::Status status = admission.Admit(call); !status.ok()) return End(std::move(status));
-    HealthCheckRequest request;
-    if (absl::Status status = ParseMessage(bytes, &request); !status.ok()) return End(std::move(status));
+  void Start(const HealthCheckRequest& request) {
     // Until it has caught up the member says nothing: clients take that for a connection that is not ready.
     WhenCaughtUp([this, known = request.service().empty()] {
       HealthCheckResponse response;
@@ -45,24 +40,21 @@ class HealthWatchHandler final : public StreamHandler {
 
 void HealthService::AddTo(RpcMethods* methods) const {
   AddUnary<HealthCheckRequest, HealthCheckResponse>(
-      methods, base_->member, HealthRpc("Check"),
-      [this](const Call& call, const HealthCheckRequest& request, HealthCheckResponse* response, Done done) {
-        if (absl::Status status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
+      methods, base_, HealthRpc("Check"),
+      [this](const Call&, const HealthCheckRequest& request, HealthCheckResponse* response, Done done) {
         if (!request.service().empty()) return done(absl::NotFoundError("unknown service"));
         response->set_status(StatusOf(*base_->member));
         done(absl::OkStatus());
       });
   AddUnary<HealthListRequest, HealthListResponse>(
-      methods, base_->member, HealthRpc("List"),
-      [this](const Call& call, const HealthListRequest&, HealthListResponse* response, Done done) {
-        if (absl::Status status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
+      methods, base_, HealthRpc("List"),
+      [this](const Call&, const HealthListRequest&, HealthListResponse* response, Done done) {
         (*response->mutable_statuses())[""].set_status(StatusOf(*base_->member));
         done(absl::OkStatus());
       });
-  AddStream(methods, HealthRpc("Watch"), [this](std::shared_ptr<ServerCall> call, const std::string& bytes) {
-    const Call read = ReadCall(*call, *base_->member, RpcKind::kServerStream);
-    std::make_shared<HealthWatchHandler>(*base_, std::move(call))->Start(read, *base_->admission, bytes);
-  });
+  AddServerStream<HealthCheckRequest, HealthWatchHandler>(
+      methods, base_, HealthRpc("Watch"), CallClass::kOrdinary,
+      [](HealthWatchHandler& handler, const Call&, const HealthCheckRequest& request) { handler.Start(request); });
 }
 
 }  // namespace keel::server

@@ -68,8 +68,6 @@ absl::Status CheckStreamable(const etcdserverpb::RangeRequest& request) {
 }  // namespace
 
 void KvHandlers::Range(const Call& call, const etcdserverpb::RangeRequest& request, WireReply* reply, Done done) const {
-  const CallClass call_class = request.serializable() ? CallClass::kLearnersToo : CallClass::kOrdinary;
-  if (auto status = base_->admission->Admit(call, call_class); !status.ok()) return done(std::move(status));
   if (auto status = CheckRange(request); !status.ok()) return done(std::move(status));
   const Member* member = base_->member;
   WhenReadable(*base_, call, request.serializable(), SizeOf(request), std::move(done),
@@ -91,7 +89,6 @@ void KvHandlers::Range(const Call& call, const etcdserverpb::RangeRequest& reque
 
 absl::StatusOr<std::shared_ptr<RangePager>> KvHandlers::RangeStream(const Call& call,
                                                                     const etcdserverpb::RangeRequest& request) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return status;
   if (auto status = CheckRange(request); !status.ok()) return status;
   if (auto status = CheckStreamable(request); !status.ok()) return status;
   RangePager::Options options;
@@ -101,7 +98,6 @@ absl::StatusOr<std::shared_ptr<RangePager>> KvHandlers::RangeStream(const Call& 
 
 void KvHandlers::Put(const Call& call, const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response,
                      Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   if (auto status = base_->admission->AdmitBytes(QuotaCost(request)); !status.ok()) {
     return base_->admission->RefuseBytes(std::move(status), std::move(done));
   }
@@ -113,7 +109,6 @@ void KvHandlers::Put(const Call& call, const etcdserverpb::PutRequest& request, 
 
 void KvHandlers::DeleteRange(const Call& call, const etcdserverpb::DeleteRangeRequest& request,
                              etcdserverpb::DeleteRangeResponse* response, Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   if (auto status = CheckDeleteRange(request); !status.ok()) return done(std::move(status));
   command::Command command;
   *command.mutable_delete_range() = request;
@@ -122,7 +117,6 @@ void KvHandlers::DeleteRange(const Call& call, const etcdserverpb::DeleteRangeRe
 
 void KvHandlers::Txn(const Call& call, const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse* response,
                      Done done, std::shared_ptr<ReplyShare>* held) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   if (auto status = base_->admission->AdmitBytes(QuotaCost(request)); !status.ok()) {
     return base_->admission->RefuseBytes(std::move(status), std::move(done));
   }
@@ -155,7 +149,6 @@ void KvHandlers::Txn(const Call& call, const etcdserverpb::TxnRequest& request, 
 
 void KvHandlers::Compact(const Call& call, const etcdserverpb::CompactionRequest& request,
                          etcdserverpb::CompactionResponse* response, Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   command::Command command;
   *command.mutable_compaction() = request;
   if (!request.physical()) {

@@ -16,6 +16,8 @@ struct TxnReply {
   etcdserverpb::TxnResponse response;
   std::shared_ptr<ReplyShare> share;  // Null: it may have written something.
 
+  int64_t revision() const { return response.header().revision(); }
+
   friend Payload ToPayload(const TxnReply& reply) {
     Payload payload(reply.response.SerializeAsString());
     // Without it the connection counts the bytes.
@@ -43,9 +45,7 @@ PagedStream::Pieces SortedRange(const KvHandlers& handlers, const Call& call, co
 }
 
 absl::StatusOr<PagedStream::Pieces> RangePieces(const KvHandlers& handlers, const Call& call,
-                                                const std::string& bytes) {
-  etcdserverpb::RangeRequest request;
-  KEEL_RETURN_IF_ERROR(ParseMessage(bytes, &request));
+                                                const etcdserverpb::RangeRequest& request) {
   KEEL_ASSIGN_OR_RETURN(std::shared_ptr<RangePager> pager, handlers.RangeStream(call, request));
   if (request.sort_target() != etcdserverpb::RangeRequest::KEY) return SortedRange(handlers, call, request);
   return [pager = std::move(pager)](PagedStream::PieceDone done) {
@@ -59,21 +59,20 @@ absl::StatusOr<PagedStream::Pieces> RangePieces(const KvHandlers& handlers, cons
 }  // namespace
 
 void KvService::AddTo(RpcMethods* methods) const {
-  const Member* const member = base_->member;
-  AddUnary(methods, member, KvRpc("Range"), &handlers_, &KvHandlers::Range);
-  AddUnary(methods, member, KvRpc("Put"), &handlers_, &KvHandlers::Put);
-  AddUnary(methods, member, KvRpc("DeleteRange"), &handlers_, &KvHandlers::DeleteRange);
+  AddUnary(methods, base_, KvRpc("Range"), &handlers_, &KvHandlers::Range);
+  AddUnary(methods, base_, KvRpc("Put"), &handlers_, &KvHandlers::Put);
+  AddUnary(methods, base_, KvRpc("DeleteRange"), &handlers_, &KvHandlers::DeleteRange);
   AddUnary<etcdserverpb::TxnRequest, TxnReply>(
-      methods, member, KvRpc("Txn"),
+      methods, base_, KvRpc("Txn"),
       [this](const Call& call, const etcdserverpb::TxnRequest& request, TxnReply* reply, Done done) {
         handlers_.Txn(call, request, &reply->response, std::move(done), &reply->share);
       });
-  AddPatient(methods, member, KvRpc("Compact"), &handlers_, &KvHandlers::Compact);
-  AddStream(methods, KvRpc("RangeStream"), [this](std::shared_ptr<ServerCall> call, const std::string& bytes) {
-    Call read = ReadCall(*call, *base_->member, RpcKind::kServerStream);
-    std::make_shared<PagedStream>(*base_, std::move(call), KvRpc("RangeStream"))
-        ->Serve(std::move(read), [&](const Call& asked) { return RangePieces(handlers_, asked, bytes); });
-  });
+  AddPatient(methods, base_, KvRpc("Compact"), &handlers_, &KvHandlers::Compact);
+  AddServerStream<etcdserverpb::RangeRequest, PagedStream>(
+      methods, base_, KvRpc("RangeStream"), CallClass::kOrdinary,
+      [this](PagedStream& stream, const Call& call, const etcdserverpb::RangeRequest& request) {
+        stream.Serve(call, [&](const Call& asked) { return RangePieces(handlers_, asked, request); });
+      });
 }
 
 }  // namespace keel::server

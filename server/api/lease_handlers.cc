@@ -8,7 +8,6 @@ namespace keel::server {
 
 void LeaseHandlers::LeaseGrant(const Call& call, const etcdserverpb::LeaseGrantRequest& request,
                                etcdserverpb::LeaseGrantResponse* response, Done done) {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   if (auto status = base_->admission->AdmitBytes(QuotaCost(request)); !status.ok()) {
     return base_->admission->RefuseBytes(std::move(status), std::move(done));
   }
@@ -24,7 +23,6 @@ void LeaseHandlers::LeaseGrant(const Call& call, const etcdserverpb::LeaseGrantR
 
 void LeaseHandlers::LeaseRevoke(const Call& call, const etcdserverpb::LeaseRevokeRequest& request,
                                 etcdserverpb::LeaseRevokeResponse* response, Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   command::Command command;
   *command.mutable_lease_revoke() = request;
   Propose(*base_->member, call, std::move(command), response, std::move(done));
@@ -32,7 +30,6 @@ void LeaseHandlers::LeaseRevoke(const Call& call, const etcdserverpb::LeaseRevok
 
 void LeaseHandlers::LeaseTimeToLive(const Call& call, const etcdserverpb::LeaseTimeToLiveRequest& request,
                                     etcdserverpb::LeaseTimeToLiveResponse* response, Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   const Member* const member = base_->member;
   const storage::LeaseId id{request.id()};
   auto look = [member, id, keys = request.keys(), deadline = call.deadline, response,
@@ -59,7 +56,6 @@ void LeaseHandlers::LeaseTimeToLive(const Call& call, const etcdserverpb::LeaseT
 
 void LeaseHandlers::LeaseLeases(const Call& call, const etcdserverpb::LeaseLeasesRequest&,
                                 etcdserverpb::LeaseLeasesResponse* response, Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   AwaitCaughtUp(*base_->member, call,
                 [member = base_->member, response, done = std::move(done)](absl::Status caught_up) mutable {
                   if (!caught_up.ok()) return done(std::move(caught_up));

@@ -22,18 +22,12 @@ constexpr size_t kRenewalsMax = 128;
 
 // Renews while it reads on, so that a client with many leases does not wait a round trip for each, and answers in the
 // order of the requests.
-class KeepAliveHandler final : public StreamHandler {
+class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
  public:
-  KeepAliveHandler(const ApiBase& base, const LeaseHandlers& handlers, std::shared_ptr<ServerCall> call)
-      : StreamHandler(base.member, base.monitor, std::move(call), LeaseRpc("LeaseKeepAlive"), RpcKind::kBidiStream),
-        base_(base),
-        handlers_(handlers) {}
+  KeepAliveHandler(const ApiBase& base, std::shared_ptr<ServerCall> call, RpcName name, const LeaseHandlers* handlers)
+      : BidiHandler(base, std::move(call), name), handlers_(*handlers) {}
 
-  void Start(const Call& call) {
-    Open(call.requires_leader);
-    if (absl::Status status = base_.admission->Admit(call, CallClass::kStream); !status.ok()) return End(std::move(status));
-    Read();
-  }
+  void Start() { Read(); }
 
  private:
   struct Renewal {
@@ -42,10 +36,16 @@ class KeepAliveHandler final : public StreamHandler {
     bool done = false;
   };
 
-  void OnMessage(std::string bytes) override {
-    CountReceived(bytes);
-    LeaseKeepAliveRequest request;
-    if (absl::Status status = ParseMessage(bytes, &request); !status.ok()) return End(std::move(status));
+  // The stream ends with the refusal, after the answers to earlier requests.
+  void OnRefused(const LeaseKeepAliveRequest&, absl::Status refusal) override {
+    {
+      absl::MutexLock lock(&mu_);
+      renewals_.push_back(std::make_shared<Renewal>(Renewal{.status = std::move(refusal), .done = true}));
+    }
+    Advance();
+  }
+
+  void OnRequest(const LeaseKeepAliveRequest& request, const std::shared_ptr<const auth::Identity>&) override {
     auto renewal = std::make_shared<Renewal>();
     bool read_on;
     {
@@ -119,7 +119,6 @@ class KeepAliveHandler final : public StreamHandler {
     return room;
   }
 
-  const ApiBase& base_;
   const LeaseHandlers& handlers_;
 
   absl::Mutex mu_;
@@ -132,22 +131,15 @@ class KeepAliveHandler final : public StreamHandler {
 }  // namespace
 
 void LeaseService::AddTo(RpcMethods* methods) {
-  const Member* const member = base_->member;
   AddUnary<LeaseGrantRequest, LeaseGrantResponse>(
-      methods, member, LeaseRpc("LeaseGrant"),
+      methods, base_, LeaseRpc("LeaseGrant"),
       [this](const Call& call, const LeaseGrantRequest& request, LeaseGrantResponse* response, Done done) {
         handlers_.LeaseGrant(call, request, response, std::move(done));
       });
-  AddUnary(methods, member, LeaseRpc("LeaseRevoke"), &handlers_, &LeaseHandlers::LeaseRevoke);
-  AddUnary(methods, member, LeaseRpc("LeaseTimeToLive"), &handlers_, &LeaseHandlers::LeaseTimeToLive);
-  AddUnary(methods, member, LeaseRpc("LeaseLeases"), &handlers_, &LeaseHandlers::LeaseLeases);
-  AddStream(
-      methods, LeaseRpc("LeaseKeepAlive"),
-      [this](std::shared_ptr<ServerCall> call, const std::string&) {
-        const Call read = ReadCall(*call, *base_->member, RpcKind::kBidiStream);
-        std::make_shared<KeepAliveHandler>(*base_, handlers_, std::move(call))->Start(read);
-      },
-      /*client_streams=*/true);
+  AddUnary(methods, base_, LeaseRpc("LeaseRevoke"), &handlers_, &LeaseHandlers::LeaseRevoke);
+  AddUnary(methods, base_, LeaseRpc("LeaseTimeToLive"), &handlers_, &LeaseHandlers::LeaseTimeToLive);
+  AddUnary(methods, base_, LeaseRpc("LeaseLeases"), &handlers_, &LeaseHandlers::LeaseLeases);
+  AddBidiStream<LeaseKeepAliveRequest, KeepAliveHandler>(methods, base_, LeaseRpc("LeaseKeepAlive"), &handlers_);
 }
 
 }  // namespace keel::server

@@ -66,7 +66,6 @@ absl::Status NotLeader() { return absl::FailedPreconditionError("etcdserver: not
 
 void MaintenanceHandlers::Alarm(const Call& call, const etcdserverpb::AlarmRequest& request,
                                 etcdserverpb::AlarmResponse* response, Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   if (auto status = CheckAlarm(request); !status.ok()) return done(std::move(status));
   if (request.action() != etcdserverpb::AlarmRequest::GET) {
     command::Command command;
@@ -86,11 +85,8 @@ void MaintenanceHandlers::Alarm(const Call& call, const etcdserverpb::AlarmReque
   AwaitReadable(*base_->member, call, std::move(list));
 }
 
-void MaintenanceHandlers::Status(const Call& call, const etcdserverpb::StatusRequest&,
+void MaintenanceHandlers::Status(const Call&, const etcdserverpb::StatusRequest&,
                                  etcdserverpb::StatusResponse* response, Done done) const {
-  if (auto status = base_->admission->Admit(call, CallClass::kLearnersToo); !status.ok()) {
-    return done(std::move(status));
-  }
   const Member& member = *base_->member;
   const raft::CoreStatus core = member.node->status().core;
   const storage::StateSizes sizes = member.store->sizes();
@@ -115,9 +111,9 @@ void MaintenanceHandlers::Status(const Call& call, const etcdserverpb::StatusReq
   done(absl::OkStatus());
 }
 
-void MaintenanceHandlers::Defragment(const Call& call, const etcdserverpb::DefragmentRequest&,
+void MaintenanceHandlers::Defragment(const Call&, const etcdserverpb::DefragmentRequest&,
                                      etcdserverpb::DefragmentResponse*, Done done) const {
-  done(base_->admission->Admit(call));
+  done(absl::OkStatus());
 }
 
 void MaintenanceHandlers::RunHash(const Call& call, Done done, absl::AnyInvocable<void(Done)> hash) const {
@@ -133,7 +129,6 @@ void MaintenanceHandlers::RunHash(const Call& call, Done done, absl::AnyInvocabl
 
 void MaintenanceHandlers::Hash(const Call& call, const etcdserverpb::HashRequest&, etcdserverpb::HashResponse* response,
                                Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   RunHash(call, std::move(done), [member = base_->member, response](Done answer) {
     auto hash = member->store->HashKv(storage::Revision{0});
     if (!hash.ok()) return answer(std::move(hash).status());
@@ -145,7 +140,6 @@ void MaintenanceHandlers::Hash(const Call& call, const etcdserverpb::HashRequest
 
 void MaintenanceHandlers::HashKV(const Call& call, const etcdserverpb::HashKVRequest& request,
                                  etcdserverpb::HashKVResponse* response, Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   RunHash(call, std::move(done),
           [member = base_->member, answered = answered_hashes_, &request, response](Done answer) {
             const auto computed = member->store->HashKv(storage::Revision{request.revision()});
@@ -163,13 +157,11 @@ void MaintenanceHandlers::HashKV(const Call& call, const etcdserverpb::HashKVReq
 
 absl::StatusOr<std::shared_ptr<SnapshotPager>> MaintenanceHandlers::Snapshot(
     const Call& call, const etcdserverpb::SnapshotRequest&) const {
-  if (auto status = base_->admission->Admit(call, CallClass::kLearnersToo); !status.ok()) return status;
   return SnapshotPager::Create(base_, call, snapshot_slots_);
 }
 
 void MaintenanceHandlers::MoveLeader(const Call& call, const etcdserverpb::MoveLeaderRequest& request,
                                      etcdserverpb::MoveLeaderResponse*, Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   const Member& member = *base_->member;
   if (member.node->leader() != raft::MemberId(member.member_id)) return done(NotLeader());
   member.node->TransferLeadership(
@@ -185,7 +177,6 @@ void MaintenanceHandlers::MoveLeader(const Call& call, const etcdserverpb::MoveL
 
 void MaintenanceHandlers::Downgrade(const Call& call, const etcdserverpb::DowngradeRequest& request,
                                     etcdserverpb::DowngradeResponse* response, Done done) const {
-  if (auto status = base_->admission->Admit(call); !status.ok()) return done(std::move(status));
   if (!etcdserverpb::DowngradeRequest::DowngradeAction_IsValid(request.action())) {
     return done(absl::UnknownError("etcdserver: unknown method"));
   }

@@ -13,9 +13,7 @@ namespace {
 constexpr RpcName MaintenanceRpc(const char* method) { return {"etcdserverpb.Maintenance", method}; }
 
 absl::StatusOr<PagedStream::Pieces> SnapshotPieces(const MaintenanceHandlers& handlers, const Call& call,
-                                                   const std::string& bytes) {
-  etcdserverpb::SnapshotRequest request;
-  KEEL_RETURN_IF_ERROR(ParseMessage(bytes, &request));
+                                                   const etcdserverpb::SnapshotRequest& request) {
   KEEL_ASSIGN_OR_RETURN(std::shared_ptr<SnapshotPager> pager, handlers.Snapshot(call, request));
   return [pager = std::move(pager)](PagedStream::PieceDone done) {
     auto response = std::make_shared<etcdserverpb::SnapshotResponse>();
@@ -29,19 +27,18 @@ absl::StatusOr<PagedStream::Pieces> SnapshotPieces(const MaintenanceHandlers& ha
 }  // namespace
 
 void MaintenanceService::AddTo(RpcMethods* methods) const {
-  const Member* const member = base_->member;
-  AddUnary(methods, member, MaintenanceRpc("Alarm"), &handlers_, &MaintenanceHandlers::Alarm);
-  AddUnary(methods, member, MaintenanceRpc("Status"), &handlers_, &MaintenanceHandlers::Status);
-  AddUnary(methods, member, MaintenanceRpc("Defragment"), &handlers_, &MaintenanceHandlers::Defragment);
-  AddPatient(methods, member, MaintenanceRpc("Hash"), &handlers_, &MaintenanceHandlers::Hash);
-  AddPatient(methods, member, MaintenanceRpc("HashKV"), &handlers_, &MaintenanceHandlers::HashKV);
-  AddUnary(methods, member, MaintenanceRpc("MoveLeader"), &handlers_, &MaintenanceHandlers::MoveLeader);
-  AddUnary(methods, member, MaintenanceRpc("Downgrade"), &handlers_, &MaintenanceHandlers::Downgrade);
-  AddStream(methods, MaintenanceRpc("Snapshot"), [this](std::shared_ptr<ServerCall> call, const std::string& bytes) {
-    Call read = ReadCall(*call, *base_->member, RpcKind::kServerStream);
-    std::make_shared<PagedStream>(*base_, std::move(call), MaintenanceRpc("Snapshot"))
-        ->Serve(std::move(read), [&](const Call& asked) { return SnapshotPieces(handlers_, asked, bytes); });
-  });
+  AddUnary(methods, base_, MaintenanceRpc("Alarm"), &handlers_, &MaintenanceHandlers::Alarm);
+  AddUnary(methods, base_, MaintenanceRpc("Status"), &handlers_, &MaintenanceHandlers::Status);
+  AddUnary(methods, base_, MaintenanceRpc("Defragment"), &handlers_, &MaintenanceHandlers::Defragment);
+  AddPatient(methods, base_, MaintenanceRpc("Hash"), &handlers_, &MaintenanceHandlers::Hash);
+  AddPatient(methods, base_, MaintenanceRpc("HashKV"), &handlers_, &MaintenanceHandlers::HashKV);
+  AddUnary(methods, base_, MaintenanceRpc("MoveLeader"), &handlers_, &MaintenanceHandlers::MoveLeader);
+  AddUnary(methods, base_, MaintenanceRpc("Downgrade"), &handlers_, &MaintenanceHandlers::Downgrade);
+  AddServerStream<etcdserverpb::SnapshotRequest, PagedStream>(
+      methods, base_, MaintenanceRpc("Snapshot"), CallClass::kLearnersToo,
+      [this](PagedStream& stream, const Call& call, const etcdserverpb::SnapshotRequest& request) {
+        stream.Serve(call, [&](const Call& asked) { return SnapshotPieces(handlers_, asked, request); });
+      });
 }
 
 }  // namespace keel::server

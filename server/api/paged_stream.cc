@@ -5,7 +5,6 @@
 namespace keel::server {
 
 void PagedStream::Serve(Call call, const std::function<absl::StatusOr<Pieces>(const Call& call)>& make) {
-  Open(call.requires_leader);
   call.cancelled = cancelled_;
   absl::StatusOr<Pieces> pieces = make(call);
   if (!pieces.ok()) return End(std::move(pieces).status());

@@ -22,12 +22,9 @@ class PagedStream final : public StreamHandler {
   // Makes the next piece; `done` may come on any thread, one piece at a time.
   using Pieces = std::function<void(PieceDone done)>;
 
-  // `base` outlives it.
-  PagedStream(const ApiBase& base, std::shared_ptr<ServerCall> call, RpcName name)
-      : StreamHandler(base.member, base.monitor, std::move(call), name, RpcKind::kServerStream) {}
+  using StreamHandler::StreamHandler;
 
   // Has the stream `make` its pieces out of what the caller asks for, with the call's cancellation; an error ends it.
-  // From RpcMethod::serve.
   void Serve(Call call, const std::function<absl::StatusOr<Pieces>(const Call& call)>& make);
 
  private:

@@ -1,7 +1,6 @@
 #include "server/api/rpc_call.h"
 
 #include <algorithm>
-#include <string_view>
 
 #include "absl/strings/str_cat.h"
 
@@ -15,7 +14,6 @@ constexpr size_t kLargeAnswersBytesMax = 128u << 20;
 }  // namespace
 
 Call ReadCall(const ServerCall& call, const Member& member, RpcKind kind) {
-  constexpr std::string_view kBearer = "Bearer ";
   const RpcHeaders& headers = call.headers();
   const absl::Time now = member.clock->Now();
   Call read;
@@ -24,12 +22,7 @@ Call ReadCall(const ServerCall& call, const Member& member, RpcKind kind) {
   read.requires_leader = headers.has_leader == "true";
   if (headers.client_api_version.has_value()) read.client_api_version = *headers.client_api_version;
   if (member.metrics != nullptr) member.metrics->ClientCalled(kind, read.client_api_version);
-  if (headers.token.has_value() && !headers.token->empty()) {
-    read.token = *headers.token;
-  } else if (headers.authorization.has_value()) {
-    read.token = *headers.authorization;
-    if (std::string_view(read.token).starts_with(kBearer)) read.token.erase(0, kBearer.size());
-  }
+  read.origin = headers.origin.get();
   return read;
 }
 
@@ -66,6 +59,46 @@ bool CountUntilSent(ReplyBudget* answers, Payload* answer) {
   if (bytes <= kLargeAnswerBytes || answer->held != nullptr) return true;
   answer->held = answers->TakeNow(bytes);
   return answer->held != nullptr;
+}
+
+void ExchangeBase::Run(std::unique_ptr<ExchangeBase> exchange, std::string* bytes) {
+  ExchangeBase& self = *exchange;
+  self.record_.Received(bytes->size());
+  if (absl::Status status = self.Parse(bytes); !status.ok()) return self.Fail(std::move(status));
+  self.read_ = ReadCall(*self.call_, *self.base_.member, RpcKind::kUnary);
+  if (absl::Status status = self.base_.admission->Admit(self.read_, self.Class()); !status.ok())
+    return self.Fail(std::move(status));
+  self.guard_.emplace(&self.base_, self.name_, &self.call_->headers(), self.RequestNeeds());
+  self.guard_->Check(self.read_, [&self, exchange = std::move(exchange)](const absl::Status& allowed) mutable {
+    if (!allowed.ok()) {
+      absl::Status refusal = self.Form(self.base_.member->limits);
+      refusal.Update(allowed);
+      self.guard_->Audit(refusal);
+      return self.Fail(std::move(refusal));
+    }
+    self.read_.identity = self.guard_->identity();
+    self.Handle(std::move(self.read_),
+                [exchange = std::move(exchange)](absl::Status status) { exchange->End(std::move(status)); });
+  });
+}
+
+void ExchangeBase::End(absl::Status status) {
+  const int64_t revision = status.ok() ? Examine(&*guard_) : 0;
+  // An error, too, may tell something of the state.
+  if (absl::Status allowed = guard_->CheckAgain(); !allowed.ok()) status = std::move(allowed);
+  guard_->Audit(status, revision);
+  if (!status.ok()) return Fail(std::move(status));
+  Payload payload = Answer();
+  // By this clients know that a write may or may not have been carried out.
+  if (!CountUntilSent(&answers_, &payload)) return Fail(absl::UnavailableError("etcdserver: request timed out"));
+  record_.Sent(payload.size());
+  record_.Handled(status);
+  call_->Finish(std::move(status), std::move(payload));
+}
+
+void ExchangeBase::Fail(absl::Status status) {
+  record_.Handled(status);
+  call_->Finish(std::move(status));
 }
 
 void Patience::SetPending(std::shared_ptr<PendingCall> pending) {

@@ -5,6 +5,7 @@
 #include <google/protobuf/message_lite.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -12,9 +13,13 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
+#include "server/api/access_rules.h"
 #include "server/api/call.h"
 #include "server/api/reply_budget.h"
+#include "server/api/request_guard.h"
 #include "server/api/wire_reply.h"
+#include "server/apply/request_check.h"
+#include "server/auth/password.h"
 #include "server/lock/pending_call.h"
 #include "server/member.h"
 #include "server/metrics.h"
@@ -25,12 +30,6 @@ namespace keel::server {
 
 // Deadline and metadata of `call`; `cancelled` is left null. Counts the call: once for each.
 Call ReadCall(const ServerCall& call, const Member& member, RpcKind kind);
-
-// An RPC's name as metrics know it; string literals.
-struct RpcName {
-  const char* service;  // "etcdserverpb.KV"
-  const char* method;   // "Put"
-};
 
 // Counts one RPC from its construction to Handled(). Thread-compatible.
 class RpcRecord {
@@ -61,68 +60,119 @@ std::shared_ptr<ReplyBudget> NewAnswerBudget();
 // Has `answer` counted until it has left, if it is large and nobody counts it yet. False: there is no room for it.
 bool CountUntilSent(ReplyBudget* answers, Payload* answer);
 
-// One request and one response of a unary call.
-template <typename Request, typename Response>
-class Exchange {
+template <typename Request>
+concept CarriesPassword = requires(Request request) {
+  request.mutable_password();
+};
+
+// What the protocol reports of a malformed request before it looks at rights.
+inline absl::Status CheckForm(const google::protobuf::MessageLite&, const Limits&) { return absl::OkStatus(); }
+inline absl::Status CheckForm(const etcdserverpb::RangeRequest& request, const Limits&) { return CheckRange(request); }
+inline absl::Status CheckForm(const etcdserverpb::PutRequest& request, const Limits&) { return CheckPut(request); }
+inline absl::Status CheckForm(const etcdserverpb::DeleteRangeRequest& request, const Limits&) {
+  return CheckDeleteRange(request);
+}
+inline absl::Status CheckForm(const etcdserverpb::TxnRequest& request, const Limits& limits) {
+  return CheckTxn(request, limits.txn_ops_max);
+}
+
+// What all unary calls share, whatever their messages.
+class ExchangeBase {
  public:
   // `answers` are those of the method, and outlive it.
-  Exchange(const Member* member, RpcName name, ReplyBudget* answers, std::shared_ptr<ServerCall> call)
-      : call_(std::move(call)), answers_(*answers), record_(member, name, RpcKind::kUnary) {}
+  ExchangeBase(const ApiBase* base, RpcName name, ReplyBudget* answers, std::shared_ptr<ServerCall> call)
+      : base_(*base),
+        name_(name),
+        call_(std::move(call)),
+        answers_(*answers),
+        record_(base->member, name, RpcKind::kUnary) {}
+  virtual ~ExchangeBase() = default;
 
-  // False: it was none, and the call has ended.
-  bool Begin(const std::string& bytes) {
-    record_.Received(bytes.size());
-    absl::Status status = ParseMessage(bytes, &request);
-    if (status.ok()) return true;
-    End(std::move(status));
-    return false;
-  }
-  void End(absl::Status status) {
-    if (!status.ok()) {
-      record_.Handled(status);
-      return call_->Finish(std::move(status));
-    }
-    Payload payload = ToPayload(response);
-    // By this clients know that a write may or may not have been carried out.
-    if (!CountUntilSent(&answers_, &payload)) return End(absl::UnavailableError("etcdserver: request timed out"));
-    record_.Sent(payload.size());
-    record_.Handled(status);
-    call_->Finish(std::move(status), std::move(payload));
-  }
-  const ServerCall& call() const { return *call_; }
-
-  Request request;
-  Response response;
+  // Parses the request, and hands it to the handler if the caller is admitted and has the rights.
+  static void Run(std::unique_ptr<ExchangeBase> exchange, std::string* bytes);
 
  private:
+  virtual absl::Status Parse(std::string* bytes) = 0;
+  virtual CallClass Class() const = 0;
+  virtual Needs RequestNeeds() const = 0;
+  virtual absl::Status Form(const Limits& limits) const = 0;
+  virtual void Handle(Call call, Done done) = 0;
+  // Tells `guard` of keys that only the response names. Returns the response's revision; 0: it has none.
+  virtual int64_t Examine(RequestGuard* guard) const = 0;
+  virtual Payload Answer() = 0;
+
+  // With what the handler says.
+  void End(absl::Status status);
+  void Fail(absl::Status status);
+
+  const ApiBase& base_;
+  const RpcName name_;
   const std::shared_ptr<ServerCall> call_;
   ReplyBudget& answers_;
   RpcRecord record_;
+  Call read_;
+  std::optional<RequestGuard> guard_;
+};
+
+// One request and one response of a unary call, for handle(call, request, response, done).
+template <typename Request, typename Response, typename Handler>
+class Exchange final : public ExchangeBase {
+ public:
+  Exchange(const ApiBase* base, RpcName name, ReplyBudget* answers, std::shared_ptr<ServerCall> call, Handler handle)
+      : ExchangeBase(base, name, answers, std::move(call)), handle_(std::move(handle)) {}
+  ~Exchange() override {
+    if constexpr (CarriesPassword<Request>) Wipe(request_.mutable_password());
+  }
+
+ private:
+  absl::Status Parse(std::string* bytes) override {
+    absl::Status status = ParseMessage(*bytes, &request_);
+    if constexpr (CarriesPassword<Request>) {
+      ForbidCoreDumps();
+      Wipe(bytes);
+    }
+    return status;
+  }
+  CallClass Class() const override { return ClassOf(request_); }
+  Needs RequestNeeds() const override { return NeedsOf(request_); }
+  absl::Status Form(const Limits& limits) const override { return CheckForm(request_, limits); }
+  void Handle(Call call, Done done) override {
+    const Handler handle = std::move(handle_);  // `done` owns this exchange, which may be gone before `handle` returns.
+    handle(std::move(call), request_, &response_, std::move(done));
+  }
+  int64_t Examine([[maybe_unused]] RequestGuard* guard) const override {
+    if constexpr (requires { response_.keys(); }) {
+      for (const std::string& key : response_.keys()) guard->Reveals(key);
+    }
+    if constexpr (requires { response_.header(); }) return response_.header().revision();
+    if constexpr (requires { response_.revision(); }) return response_.revision();
+    return 0;
+  }
+  Payload Answer() override { return ToPayload(response_); }
+
+  Handler handle_;
+  Request request_;
+  Response response_;
 };
 
 // Has a unary method served that ends by itself within the server's request timeout: handle(call, request, response,
 // done). A client that has gone is not listened to, the answer goes nowhere.
 template <typename Request, typename Response, typename Handle>
-void AddUnary(RpcMethods* methods, const Member* member, RpcName name, Handle handle) {
-  auto serve = [member, name, answers = NewAnswerBudget(), handle = std::move(handle)](std::shared_ptr<ServerCall> call,
-                                                                                       std::string bytes) {
-    auto exchange = std::make_unique<Exchange<Request, Response>>(member, name, answers.get(), std::move(call));
-    if (!exchange->Begin(bytes)) return;
-    const Call read = ReadCall(exchange->call(), *member, RpcKind::kUnary);
-    Exchange<Request, Response>* const running = exchange.get();
-    handle(read, running->request, &running->response,
-           Done([exchange = std::move(exchange)](absl::Status status) { exchange->End(std::move(status)); }));
+void AddUnary(RpcMethods* methods, const ApiBase* base, RpcName name, Handle handle) {
+  auto serve = [base, name, answers = NewAnswerBudget(), handle](std::shared_ptr<ServerCall> call, std::string bytes) {
+    ExchangeBase::Run(
+        std::make_unique<Exchange<Request, Response, Handle>>(base, name, answers.get(), std::move(call), handle),
+        &bytes);
   };
-  methods->Add(name.service, name.method, {.serve = std::move(serve)});
+  methods->Add(name.service, name.method, {.carries_password = CarriesPassword<Request>, .serve = std::move(serve)});
 }
 
 // By a method of `handlers`, which outlives the calls.
 template <typename Handlers, typename Request, typename Response>
-void AddUnary(RpcMethods* methods, const Member* member, RpcName name, const Handlers* handlers,
+void AddUnary(RpcMethods* methods, const ApiBase* base, RpcName name, const Handlers* handlers,
               void (Handlers::*handle)(const Call&, const Request&, Response*, Done) const) {
   AddUnary<Request, Response>(
-      methods, member, name,
-      [handlers, handle](const Call& call, const Request& request, Response* response, Done done) {
+      methods, base, name, [handlers, handle](const Call& call, const Request& request, Response* response, Done done) {
         (handlers->*handle)(call, request, response, std::move(done));
       });
 }
@@ -146,32 +196,30 @@ class Patience final : public CallHandler {
 // The same of a method that may last as long as its caller waits, and whose handler looks at Call::cancelled, or
 // returns a PendingCall to be cancelled.
 template <typename Request, typename Response, typename Handle>
-void AddPatient(RpcMethods* methods, const Member* member, RpcName name, Handle handle) {
-  auto serve = [member, name, answers = NewAnswerBudget(), handle = std::move(handle)](std::shared_ptr<ServerCall> call,
-                                                                                       std::string bytes) {
+void AddPatient(RpcMethods* methods, const ApiBase* base, RpcName name, Handle handle) {
+  auto serve = [base, name, answers = NewAnswerBudget(), handle](std::shared_ptr<ServerCall> call, std::string bytes) {
     const auto patience = std::make_shared<Patience>();
     call->Listen(patience);
-    auto exchange = std::make_unique<Exchange<Request, Response>>(member, name, answers.get(), std::move(call));
-    if (!exchange->Begin(bytes)) return;
-    Call read = ReadCall(exchange->call(), *member, RpcKind::kUnary);
-    read.cancelled = patience->cancelled();
-    Exchange<Request, Response>* const running = exchange.get();
-    Done done([exchange = std::move(exchange)](absl::Status status) { exchange->End(std::move(status)); });
-    if constexpr (std::is_void_v<decltype(handle(read, running->request, &running->response, std::move(done)))>) {
-      handle(read, running->request, &running->response, std::move(done));
-    } else {
-      patience->SetPending(handle(read, running->request, &running->response, std::move(done)));
-    }
+    auto wait = [patience, handle](Call read, const Request& request, Response* response, Done done) {
+      read.cancelled = patience->cancelled();
+      if constexpr (std::is_void_v<decltype(handle(read, request, response, std::move(done)))>) {
+        handle(read, request, response, std::move(done));
+      } else {
+        patience->SetPending(handle(read, request, response, std::move(done)));
+      }
+    };
+    ExchangeBase::Run(
+        std::make_unique<Exchange<Request, Response, decltype(wait)>>(base, name, answers.get(), std::move(call), wait),
+        &bytes);
   };
   methods->Add(name.service, name.method, {.lasts = true, .serve = std::move(serve)});
 }
 
 template <typename Handlers, typename Request, typename Response>
-void AddPatient(RpcMethods* methods, const Member* member, RpcName name, const Handlers* handlers,
+void AddPatient(RpcMethods* methods, const ApiBase* base, RpcName name, const Handlers* handlers,
                 void (Handlers::*handle)(const Call&, const Request&, Response*, Done) const) {
   AddPatient<Request, Response>(
-      methods, member, name,
-      [handlers, handle](const Call& call, const Request& request, Response* response, Done done) {
+      methods, base, name, [handlers, handle](const Call& call, const Request& request, Response* response, Done done) {
         (handlers->*handle)(call, request, response, std::move(done));
       });
 }

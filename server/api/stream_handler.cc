@@ -4,9 +4,23 @@
 
 namespace keel::server {
 
-void StreamHandler::Open(bool requires_leader) {
+bool StreamHandler::Open(CallClass call_class) {
   call_->Listen(shared_from_this());
-  monitor_id_ = monitor_->Add(std::static_pointer_cast<OpenStream>(shared_from_this()), requires_leader);
+  monitor_id_ = base_.monitor->Add(std::static_pointer_cast<OpenStream>(shared_from_this()), read_.requires_leader);
+  const absl::Status admitted = base_.admission->Admit(read_, call_class);
+  if (!admitted.ok()) End(admitted);
+  return admitted.ok();
+}
+
+void StreamHandler::Guard(std::shared_ptr<const void> request, Needs needs,
+                          absl::AnyInvocable<void(const Call&)> serve) {
+  request_ = std::move(request);
+  guard_.emplace(&base_, name_, &call_->headers(), std::move(needs));
+  guard_->Check(read_, [this, self = shared_from_this(), serve = std::move(serve)](absl::Status allowed) mutable {
+    guard_->Audit(allowed);
+    if (!allowed.ok()) return End(std::move(allowed));
+    serve(read_);
+  });
 }
 
 bool StreamHandler::Send(Payload message, bool more_follows) {
@@ -14,24 +28,30 @@ bool StreamHandler::Send(Payload message, bool more_follows) {
     absl::MutexLock lock(&mu_);
     if (ending_) return false;
   }
+  if (absl::Status allowed = guard_.has_value() ? guard_->CheckAgain() : absl::OkStatus(); !allowed.ok()) {
+    guard_->Audit(allowed);
+    End(std::move(allowed));
+    return false;
+  }
   record_.Sent(message.size());
   return call_->Send(std::move(message), more_follows);
 }
 
 void StreamHandler::WhenCaughtUp(absl::AnyInvocable<void()> then) {
-  if (member_->HasCaughtUp()) return then();
-  const absl::Time deadline = member_->clock->Now() + member_->limits.request_timeout;
-  member_->start_gate->Await(
-      member_->node, deadline, [self = shared_from_this(), then = std::move(then)](absl::Status status) mutable {
-        {
-          absl::MutexLock lock(&self->mu_);
-          if (self->ending_) return;
-        }
-        if (status.ok()) return then();
-        // Tried again as long as the client waits, but in attempts, so that who has gone is soon forgotten.
-        if (absl::IsDeadlineExceeded(status)) return self->WhenCaughtUp(std::move(then));
-        self->End(absl::IsUnavailable(status) ? ServerStopped() : std::move(status));
-      });
+  if (base_.member->HasCaughtUp()) return then();
+  const absl::Time deadline = base_.member->clock->Now() + base_.member->limits.request_timeout;
+  base_.member->start_gate->Await(base_.member->node, deadline,
+                                  [self = shared_from_this(), then = std::move(then)](absl::Status status) mutable {
+                                    {
+                                      absl::MutexLock lock(&self->mu_);
+                                      if (self->ending_) return;
+                                    }
+                                    if (status.ok()) return then();
+                                    // Tried again as long as the client waits, but in attempts, so that who has gone is
+                                    // soon forgotten.
+                                    if (absl::IsDeadlineExceeded(status)) return self->WhenCaughtUp(std::move(then));
+                                    self->End(absl::IsUnavailable(status) ? ServerStopped() : std::move(status));
+                                  });
 }
 
 void StreamHandler::End(absl::Status status) {
@@ -46,7 +66,7 @@ void StreamHandler::End(absl::Status status) {
 
 void StreamHandler::OnClosed() {
   End(CancelStatus());
-  monitor_->Remove(monitor_id_);
+  base_.monitor->Remove(monitor_id_);
 }
 
 }  // namespace keel::server

@@ -1,6 +1,6 @@
 #pragma once
 
-#include <functional>
+#include <concepts>
 #include <memory>
 #include <string>
 #include <utility>
@@ -16,20 +16,30 @@ namespace keel::server {
 // What everybody who serves a stream shares: one end, whoever calls for it. Kept alive by its call until that is over,
 // and by whoever holds a shared_ptr meanwhile. Thread-safe.
 //
-// Subclasses call Open() once after construction, Read() and Send() as they like, and End() once or more; they hear
-// OnEnding() once when it begins to end.
+// Subclasses call Read() and Send() as they like, and End() once or more; they hear OnEnding() once when it begins to
+// end.
 class StreamHandler : public CallHandler, public OpenStream, public std::enable_shared_from_this<StreamHandler> {
  public:
-  StreamHandler(const Member* member, StreamMonitor* monitor, std::shared_ptr<ServerCall> call, RpcName name,
-                RpcKind kind)
-      : member_(member), call_(std::move(call)), monitor_(monitor), record_(member, name, kind) {}
+  // `base` outlives it.
+  StreamHandler(const ApiBase& base, std::shared_ptr<ServerCall> call, RpcName name,
+                RpcKind kind = RpcKind::kServerStream)
+      : base_(base),
+        name_(name),
+        call_(std::move(call)),
+        read_(ReadCall(*call_, *base.member, kind)),
+        record_(base.member, name, kind) {}
+
+  // From RpcMethod::serve, before anything else can happen to it. False: not admitted, and ended.
+  bool Open(CallClass call_class);
+  // Of a stream with one request, which `needs` refer to: calls `serve` if the caller has the rights, and checks them
+  // again before each message.
+  void Guard(std::shared_ptr<const void> request, Needs needs, absl::AnyInvocable<void(const Call&)> serve);
 
   void End(absl::Status status) final;
   void Abort() final { call_->Abort(); }
 
  protected:
-  // From RpcMethod::serve, before anything else can happen to it.
-  void Open(bool requires_leader);
+  const RpcHeaders& headers() const { return call_->headers(); }
 
   // True: there is room for another message. False: OnRoom() tells, or the stream is ending. `more_follows`: see
   // ServerCall.
@@ -46,24 +56,82 @@ class StreamHandler : public CallHandler, public OpenStream, public std::enable_
   virtual void OnEnding() {}
   virtual absl::Status CancelStatus() const { return absl::CancelledError("context canceled"); }
 
+  const ApiBase& base_;
+  const RpcName name_;
+
  private:
   void OnClosed() final;
 
-  const Member* const member_;
   const std::shared_ptr<ServerCall> call_;
-  StreamMonitor* const monitor_;
+  const Call read_;
   RpcRecord record_;
   StreamMonitor::Id monitor_id_ = 0;
+  std::shared_ptr<const void> request_;
+  std::optional<RequestGuard> guard_;  // Of `request_`.
 
   absl::Mutex mu_;
   bool ending_ ABSL_GUARDED_BY(mu_) = false;
 };
 
-// Has the calls of a method that streams served: serve(call, first message). One with `client_streams` has none.
-inline void AddStream(RpcMethods* methods, RpcName name,
-                      std::function<void(std::shared_ptr<ServerCall>, std::string)> serve,
-                      bool client_streams = false) {
-  methods->Add(name.service, name.method, {.client_streams = client_streams, .lasts = true, .serve = std::move(serve)});
+// A stream whose client sends requests, each of which passes a guard of its own.
+template <typename Request>
+class BidiHandler : public StreamHandler {
+ public:
+  BidiHandler(const ApiBase& base, std::shared_ptr<ServerCall> call, RpcName name)
+      : StreamHandler(base, std::move(call), name, RpcKind::kBidiStream) {}
+
+ protected:
+  // One of these for each Read(). `identity` as in RequestGuard.
+  virtual void OnRequest(const Request& request, const std::shared_ptr<const auth::Identity>& identity) = 0;
+  virtual void OnRefused(const Request& request, absl::Status refusal) = 0;
+  virtual void OnMalformed(absl::Status status) { End(std::move(status)); }
+
+ private:
+  struct Pending {
+    Request request;
+    std::optional<RequestGuard> guard;
+  };
+
+  void OnMessage(std::string bytes) final {
+    CountReceived(bytes);
+    auto pending = std::make_unique<Pending>();
+    if (absl::Status status = ParseMessage(bytes, &pending->request); !status.ok())
+      return OnMalformed(std::move(status));
+    WhenCaughtUp([this, pending = std::move(pending)]() mutable { Check(std::move(pending)); });
+  }
+
+  void Check(std::unique_ptr<Pending> pending) {
+    RequestGuard& guard = pending->guard.emplace(&base_, name_, &headers(), NeedsOf(pending->request));
+    const Call call{.deadline = base_.member->clock->Now() + base_.member->limits.request_timeout};
+    guard.Check(call, [this, self = shared_from_this(), pending = std::move(pending)](absl::Status allowed) {
+      pending->guard->Audit(allowed);
+      if (!allowed.ok()) return OnRefused(pending->request, std::move(allowed));
+      OnRequest(pending->request, pending->guard->identity());
+    });
+  }
+};
+
+// Has a method served that answers one request with a stream: serve(handler, call, request), for a new Handler.
+template <typename Request, typename Handler, typename Serve>
+void AddServerStream(RpcMethods* methods, const ApiBase* base, RpcName name, CallClass call_class, Serve serve) {
+  auto begin = [=](std::shared_ptr<ServerCall> call, const std::string& bytes) {
+    const auto handler = std::make_shared<Handler>(*base, std::move(call), name);
+    if (!handler->Open(call_class)) return;
+    const auto request = std::make_shared<Request>();
+    if (absl::Status status = ParseMessage(bytes, request.get()); !status.ok()) return handler->End(std::move(status));
+    handler->Guard(request, NeedsOf(*request), [=](const Call& read) { serve(*handler, read, *request); });
+  };
+  methods->Add(name.service, name.method, {.lasts = true, .serve = std::move(begin)});
+}
+
+// The same for a stream of requests: a new Handler(base, call, name, part) is told to Start().
+template <typename Request, std::derived_from<BidiHandler<Request>> Handler, typename Part>
+void AddBidiStream(RpcMethods* methods, const ApiBase* base, RpcName name, Part* part) {
+  auto begin = [=](std::shared_ptr<ServerCall> call, const std::string&) {
+    const auto handler = std::make_shared<Handler>(*base, std::move(call), name, part);
+    if (handler->Open(CallClass::kStream)) handler->Start();
+  };
+  methods->Add(name.service, name.method, {.client_streams = true, .lasts = true, .serve = std::move(begin)});
 }
 
 }  // namespace keel::server

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "server/api/rpc_call.h"
 #include "server/api/stream_handler.h"
 #include "server/watch/watch_hub.h"
@@ -16,41 +17,58 @@ using etcdserverpb::WatchRequest;
 // Messages of one stream before another one has its turn.
 constexpr int kMessagesPerTurn = 512;
 
+// A refusal for want of rights, as Go prints a gRPC error: clients parse that. Empty: `status` is none.
+std::string CancelReason(const absl::Status& status) {
+  const char* const code = absl::IsPermissionDenied(status)  ? "PermissionDenied"
+                           : absl::IsUnauthenticated(status) ? "Unauthenticated"
+                                                             : "InvalidArgument";
+  return status.ok() ? "" : absl::StrCat("rpc error: code = ", code, " desc = ", status.message());
+}
+
 // One client's watch stream. Takes messages from the hub as long as the connection has room; in between the hub's call
 // arms it again. Half-close does not end it: watchers run until the client cancels the call (rpc.md section 2.8).
-class WatchHandler final : public StreamHandler {
+class WatchHandler final : public BidiHandler<WatchRequest> {
  public:
-  WatchHandler(const ApiBase& base, WorkerPool* senders, std::shared_ptr<ServerCall> call)
-      : StreamHandler(base.member, base.monitor, std::move(call), {"etcdserverpb.Watch", "Watch"},
-                      RpcKind::kBidiStream),
-        base_(base),
-        senders_(senders) {}
+  WatchHandler(const ApiBase& base, std::shared_ptr<ServerCall> call, RpcName name, WorkerPool* senders)
+      : BidiHandler(base, std::move(call), name), senders_(senders) {}
 
-  void Start(const Call& call) {
-    Open(call.requires_leader);
-    if (absl::Status status = base_.admission->Admit(call, CallClass::kStream); !status.ok()) return End(std::move(status));
+  void Start() {
     // Called under the hub's locks, so it may neither take from the hub nor let go of what might be the last reference.
     stream_ = base_.member->watch->OpenStream([senders = senders_, weak = Weak()] {
       senders->Run([weak] {
         if (auto self = weak.lock()) self->Deliver();
       });
     });
+    GuardAs(nullptr);
     Read();
     Deliver();
   }
 
  private:
-  void OnMessage(std::string bytes) override {
-    CountReceived(bytes);
-    WatchRequest request;
-    if (absl::Status status = ParseMessage(bytes, &request); !status.ok()) {
-      if (base_.member->metrics != nullptr) base_.member->metrics->StreamRefused("watch");
-      return End(std::move(status));
-    }
-    WhenCaughtUp([this, request = std::move(request)] { Serve(request); });
+  // The hub asks no more once `stream_` is gone, which is before the headers are.
+  void GuardAs(const std::shared_ptr<const auth::Identity>& identity) {
+    is_identified_ = identity != nullptr;
+    stream_->SetGuard([&base = base_, &sent = headers(), identity](std::string_view key, std::string_view range_end) {
+      return CancelReason(AuthorizeRunning(base, sent, identity.get(), NeedsToRead(key, range_end)));
+    });
   }
 
-  void Serve(const WatchRequest& request) {
+  void OnMalformed(absl::Status status) override {
+    if (base_.member->metrics != nullptr) base_.member->metrics->StreamRefused("watch");
+    End(std::move(status));
+  }
+
+  void OnRefused(const WatchRequest& request, absl::Status refusal) override {
+    // No quorum has confirmed the refusal: the client opens its stream elsewhere.
+    if (absl::IsUnavailable(refusal) || absl::IsResourceExhausted(refusal)) return End(std::move(refusal));
+    const bool malformed = request.create_request().start_revision() < 0;
+    stream_->Refuse(malformed ? "etcdserver: mvcc: required revision has been compacted" : CancelReason(refusal));
+    read_paused_.store(true, std::memory_order_release);
+    ReadOn();
+  }
+
+  void OnRequest(const WatchRequest& request, const std::shared_ptr<const auth::Identity>& identity) override {
+    if (identity != nullptr && !is_identified_) GuardAs(identity);
     switch (request.request_union_case()) {
       case WatchRequest::kCreateRequest:
         stream_->Create(request.create_request());
@@ -142,10 +160,10 @@ class WatchHandler final : public StreamHandler {
   std::weak_ptr<WatchHandler> Weak() { return std::static_pointer_cast<WatchHandler>(shared_from_this()); }
   absl::Status CancelStatus() const override { return absl::CancelledError("etcdserver: watch canceled"); }
 
-  const ApiBase& base_;
   WorkerPool* const senders_;
   std::atomic<bool> read_paused_{false};  // No read is on its way, and one is wanted.
   std::unique_ptr<WatchStream> stream_;   // Null: not admitted, and then nothing is read.
+  bool is_identified_ = false;
 
   // Whoever delivers.
   WatchTurn turn_;
@@ -160,13 +178,7 @@ class WatchHandler final : public StreamHandler {
 }  // namespace
 
 void WatchService::AddTo(RpcMethods* methods) const {
-  AddStream(
-      methods, {"etcdserverpb.Watch", "Watch"},
-      [this](std::shared_ptr<ServerCall> call, const std::string&) {
-        const Call read = ReadCall(*call, *base_->member, RpcKind::kBidiStream);
-        std::make_shared<WatchHandler>(*base_, senders_, std::move(call))->Start(read);
-      },
-      /*client_streams=*/true);
+  AddBidiStream<WatchRequest, WatchHandler>(methods, base_, {"etcdserverpb.Watch", "Watch"}, senders_);
 }
 
 }  // namespace keel::server

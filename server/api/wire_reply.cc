@@ -51,6 +51,7 @@ bool WireReply::Hold(size_t bytes) {
 }
 
 void WireReply::PutHeader(const etcdserverpb::ResponseHeader& header) {
+  revision_ = header.revision();
   const std::string encoded = header.SerializeAsString();
   std::string field(Prefix(kHeaderTag, encoded.size()).view());
   field += encoded;

@@ -41,6 +41,7 @@ class WireReply final : public storage::RangeSink {
   // Makes of the RangeResponse so far the RangeStreamResponse that holds it.
   void WrapInPiece();
 
+  int64_t revision() const { return revision_; }  // Of the header.
   size_t pairs() const { return pairs_; }
   // As Add() got it; valid until ToPayload(). Empty: no pair yet.
   std::string_view last_pair() const { return last_pair_; }
@@ -63,6 +64,7 @@ class WireReply final : public storage::RangeSink {
   size_t size_ = 0;
   size_t allocated_ = 0;
   size_t held_ = 0;  // By the read, beside the blocks.
+  int64_t revision_ = 0;
   size_t pairs_ = 0;
   std::string_view last_pair_;
 };

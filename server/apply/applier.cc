@@ -94,6 +94,7 @@ class ApplierImpl final : public Applier {
     executor_.Reload();
     KEEL_LOG_INFO("installed a snapshot",
                   {{"index", meta.last.index}, {"term", meta.last.term}, {"revision", store_->current_revision()}});
+    watch_->ReviewRights();
     watch_->OnStateReplaced();
     leases_->OnStateReplaced();
     if (member_events_.applied) member_events_.applied();
@@ -160,6 +161,7 @@ class ApplierImpl final : public Applier {
       KEEL_ASSIGN_OR_RETURN(revisions, batch.Commit());
       Observe(&effects, Stopwatch::now() - commit);
     }
+    if (effects.rights) watch_->ReviewRights();
     // Watchers first: whoever is told that a write is done may ask for the progress of a watch that must show it. Lease
     // deadlines before the calls, so that a lease can be renewed once its grant is answered.
     if (!revisions.empty()) watch_->Publish(revisions);

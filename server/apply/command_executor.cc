@@ -4,6 +4,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/apply/request_check.h"
+#include "server/rights/auth_change.h"
+#include "server/rights/authorize.h"
 
 namespace keel::server {
 namespace {
@@ -49,7 +51,8 @@ absl::Status CommandExecutor::Execute(const command::Command& command, storage::
             .result = result,
             .effects = effects};
   room_ = {.bytes = options_.answer_bytes_max};
-  absl::Status status = Dispatch(command, &step);
+  result->status = Authorize(*batch, command);
+  absl::Status status = result->status.ok() ? Dispatch(command, &step) : absl::OkStatus();
   if (!room_.exceeded) answered_bytes_ += options_.answer_bytes_max - room_.bytes;
   result->revision = batch->revision().value();
   if (status.ok()) return status;
@@ -83,6 +86,9 @@ absl::Status CommandExecutor::Dispatch(const command::Command& command, Step* st
       return Alarm(command, step);
     case Command::kMemberAttributes:
       return MemberAttributes(command.member_attributes(), step);
+    case Command::kAuth:  // Under any alarm too: root has to log in to disarm it.
+      step->effects->rights |= MayRevoke(command.auth());
+      return step->batch->EditAuth([&](storage::AuthBook* book) { return ApplyAuthChange(command.auth(), book); });
     case Command::BODY_NOT_SET:
       break;
   }

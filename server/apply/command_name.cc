@@ -24,6 +24,8 @@ const char* CommandName(command::Command::BodyCase body) {
       return "Alarm";
     case Command::kMemberAttributes:
       return "ClusterMemberAttrSet";
+    case Command::kAuth:
+      return "Auth";
     case Command::BODY_NOT_SET:
       break;
   }

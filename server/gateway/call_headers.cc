@@ -86,6 +86,7 @@ absl::Status AddMetadata(absl::string_view name, const std::string& value, CallH
 
 absl::StatusOr<CallHeaders> ReadCallHeaders(const HttpRequest& request, absl::Time now) {
   CallHeaders headers;
+  if (request.origin != nullptr) headers.client_address = request.origin->address;
   for (const auto& [name_as_sent, value] : request.headers) {
     const std::string name = absl::AsciiStrToLower(name_as_sent);
     if (name == "grpc-timeout") {

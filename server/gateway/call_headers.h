@@ -16,6 +16,7 @@ struct CallHeaders {
   absl::Time deadline = absl::InfiniteFuture();  // Grpc-Timeout, from when the request was read.
   // As gRPC allows them: names in lower case, values printable unless the name ends in "-bin".
   std::vector<std::pair<std::string, std::string>> metadata;
+  std::string client_address;
 };
 
 // kInvalidArgument names the header that cannot be understood. Headers that mean nothing here are left out.

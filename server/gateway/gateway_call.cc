@@ -39,6 +39,8 @@ void OpenCalls::Stop() {
 RpcHeaders ToRpcHeaders(const CallHeaders& headers, const Route& route, absl::Time now) {
   RpcHeaders read;
   read.path = route.method;
+  // No common name: browsers send a client certificate along with the requests of any page.
+  read.origin = std::make_shared<ClientOrigin>(ClientOrigin{.address = headers.client_address});
   if (headers.deadline != absl::InfiniteFuture()) read.timeout = headers.deadline - now;
   for (const auto& [name, value] : headers.metadata) read.AddMetadata(name, value);
   return read;

@@ -187,6 +187,7 @@ void HttpConnection::BecomeWebSocket() {
   parser_.reset();
   HttpRequest request = ToRequest(upgrade);
   request.is_tls = stream_.is_tls();
+  request.origin = stream_.origin();
   web_socket_ = std::make_shared<WebSocket>(std::move(stream_), std::move(request),
                                             WebSocket::Options{
                                                 .message_bytes_max = context_.options.http_body_bytes_max,
@@ -231,6 +232,7 @@ void HttpConnection::OnRequest(boost::system::error_code error) {
   caller_ = std::make_shared<GoneCaller>();
   request.caller = caller_;
   request.is_tls = stream_.is_tls();
+  request.origin = stream_.origin();
   WatchForLeaving();
   // The answer may come from any thread and after this connection, or its listener, has ended.
   context_.handler->Handle(std::move(request), OnIoThread(context_.post, weak_from_this(), &HttpConnection::Respond));

@@ -11,6 +11,7 @@
 #include "server/http/query.h"
 #include "server/metrics.h"
 #include "server/net/gzip.h"
+#include "storage/state/auth_book.h"
 
 namespace keel::server {
 namespace {
@@ -118,6 +119,11 @@ class HttpHandlerImpl final : public HttpHandler {
         done({.headers = {{"Content-Type", "application/json; charset=utf-8"}}, .body = DebugVars(member_)});
       }
     } else if (gateway_ != nullptr && IsGatewayPath(request.path)) {
+      if (member_.certificate_users && request.origin != nullptr && !request.origin->common_name.empty() &&
+          member_.store->auth()->enabled()) {
+        return done(ErrorText(
+            400, "CommonName of client sending a request against gateway will be ignored and not used as expected"));
+      }
       gateway_->Handle(std::move(request), std::move(done));
     } else if (!HandleForMetrics(request, &done)) {
       done(NotFound());

@@ -37,6 +37,7 @@ class HttpTransport {
   executor_type get_executor() { return state_->timer.get_executor(); }
   bool is_open() const { return state_->stream.is_open(); }
   bool is_tls() const { return state_->stream.is_tls(); }
+  const std::shared_ptr<const ClientOrigin>& origin() { return state_->stream.origin(); }
   int fd() { return state_->stream.fd(); }
 
   // For each operation that begins from now on. When the time is over, all that are under way end.

@@ -151,6 +151,7 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   // If it fails, the next check finds the same again.
   void Raise(uint64_t member_id) {
     command::Command command;
+    command.set_internal(true);
     etcdserverpb::AlarmRequest* alarm = command.mutable_alarm();
     alarm->set_action(etcdserverpb::AlarmRequest::ACTIVATE);
     alarm->set_memberid(member_id);

@@ -22,9 +22,9 @@ v3electionpb::LeaderResponse ToResponse(const Member& member, OwnershipQueue::Fo
 }
 
 // A transaction that runs only while `leader` stands. `done` gets its result when it was applied.
-void SubmitWhileLeading(const Member* member, const LeaderKey& leader, etcdserverpb::RequestOp op,
-                        absl::AnyInvocable<void(absl::StatusOr<ApplyResult>)> done) {
-  command::Command command;
+void SubmitWhileLeading(const Member* member, const auth::Identity& caller, const LeaderKey& leader,
+                        etcdserverpb::RequestOp op, absl::AnyInvocable<void(absl::StatusOr<ApplyResult>)> done) {
+  command::Command command = CommandOf(caller);
   etcdserverpb::TxnRequest* txn = command.mutable_txn();
   etcdserverpb::Compare* compare = txn->add_compare();
   compare->set_key(leader.key());
@@ -75,13 +75,14 @@ class ElectionObservation final : public Observation {
 
 std::shared_ptr<PendingCall> ElectionApi::Campaign(
     const v3electionpb::CampaignRequest& request,
-    absl::AnyInvocable<void(absl::StatusOr<v3electionpb::CampaignResponse>)> done) {
+    absl::AnyInvocable<void(absl::StatusOr<v3electionpb::CampaignResponse>)> done, const auth::Identity& caller) {
   return queue_->AwaitTurn(
       {.prefix = request.name() + "/",
        .lease = request.lease(),
        .value = request.value(),
        .on_existing = TurnRequest::OnExisting::kReplaceValue,
-       .gone_text = "election: session is expired"},
+       .gone_text = "election: session is expired",
+       .caller = caller},
       [member = member_, name = request.name(), done = std::move(done)](absl::StatusOr<Turn> turn) mutable {
         if (!turn.ok()) {
           done(turn.status());
@@ -99,7 +100,8 @@ std::shared_ptr<PendingCall> ElectionApi::Campaign(
 }
 
 void ElectionApi::Proclaim(const v3electionpb::ProclaimRequest& request,
-                           absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ProclaimResponse>)> done) {
+                           absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ProclaimResponse>)> done,
+                           const auth::Identity& caller) {
   if (absl::Status status = CheckLeader(request.has_leader(), request.leader()); !status.ok()) {
     done(std::move(status));
     return;
@@ -111,7 +113,7 @@ void ElectionApi::Proclaim(const v3electionpb::ProclaimRequest& request,
   // A leader key that names no lease keeps the one it has: without any it would never end.
   put->set_lease(request.leader().lease());
   put->set_ignore_lease(request.leader().lease() == 0);
-  SubmitWhileLeading(member_, request.leader(), std::move(op),
+  SubmitWhileLeading(member_, caller, request.leader(), std::move(op),
                      [member = member_, done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
                        if (!result.ok()) {
                          done(result.status());
@@ -140,14 +142,15 @@ void ElectionApi::Leader(const v3electionpb::LeaderRequest& request,
 }
 
 void ElectionApi::Resign(const v3electionpb::ResignRequest& request,
-                         absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ResignResponse>)> done) {
+                         absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ResignResponse>)> done,
+                         const auth::Identity& caller) {
   if (absl::Status status = CheckLeader(request.has_leader(), request.leader()); !status.ok()) {
     done(std::move(status));
     return;
   }
   etcdserverpb::RequestOp op;
   op.mutable_request_delete_range()->set_key(request.leader().key());
-  SubmitWhileLeading(member_, request.leader(), std::move(op),
+  SubmitWhileLeading(member_, caller, request.leader(), std::move(op),
                      [member = member_, done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
                        if (!result.ok()) {
                          done(result.status());

@@ -31,14 +31,17 @@ class ElectionApi {
 
   // Waits until this candidate leads. The handle may be dropped; only Cancel() ends the wait early.
   std::shared_ptr<PendingCall> Campaign(const v3electionpb::CampaignRequest& request,
-                                        absl::AnyInvocable<void(absl::StatusOr<v3electionpb::CampaignResponse>)> done);
+                                        absl::AnyInvocable<void(absl::StatusOr<v3electionpb::CampaignResponse>)> done,
+                                        const auth::Identity& caller = {});
 
   void Proclaim(const v3electionpb::ProclaimRequest& request,
-                absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ProclaimResponse>)> done);
+                absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ProclaimResponse>)> done,
+                const auth::Identity& caller = {});
   void Leader(const v3electionpb::LeaderRequest& request,
               absl::AnyInvocable<void(absl::StatusOr<v3electionpb::LeaderResponse>)> done);
   void Resign(const v3electionpb::ResignRequest& request,
-              absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ResignResponse>)> done);
+              absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ResignResponse>)> done,
+              const auth::Identity& caller = {});
 
   std::shared_ptr<Observation> Observe(const v3electionpb::LeaderRequest& request);
 

@@ -5,12 +5,14 @@
 namespace keel::server {
 
 std::shared_ptr<PendingCall> LockApi::Lock(const v3lockpb::LockRequest& request,
-                                           absl::AnyInvocable<void(absl::StatusOr<v3lockpb::LockResponse>)> done) {
+                                           absl::AnyInvocable<void(absl::StatusOr<v3lockpb::LockResponse>)> done,
+                                           const auth::Identity& caller) {
   return queue_->AwaitTurn({.prefix = request.name() + "/",
                             .lease = request.lease(),
                             .value = "",
                             .on_existing = TurnRequest::OnExisting::kKeepValue,
-                            .gone_text = "mutex: session is expired"},
+                            .gone_text = "mutex: session is expired",
+                            .caller = caller},
                            [member = member_, done = std::move(done)](absl::StatusOr<Turn> turn) mutable {
                              if (!turn.ok()) {
                                done(turn.status());
@@ -24,12 +26,13 @@ std::shared_ptr<PendingCall> LockApi::Lock(const v3lockpb::LockRequest& request,
 }
 
 void LockApi::Unlock(const v3lockpb::UnlockRequest& request,
-                     absl::AnyInvocable<void(absl::StatusOr<v3lockpb::UnlockResponse>)> done) {
+                     absl::AnyInvocable<void(absl::StatusOr<v3lockpb::UnlockResponse>)> done,
+                     const auth::Identity& caller) {
   if (request.key().empty()) {
     done(absl::UnknownError("etcdserver: key is not provided"));
     return;
   }
-  command::Command command;
+  command::Command command = CommandOf(caller);
   command.mutable_delete_range()->set_key(request.key());
   member_->proposer->Submit(std::move(command), member_->clock->Now() + member_->limits.request_timeout,
                             [member = member_, done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {

@@ -24,10 +24,12 @@ class LockApi {
 
   // Waits until the lock is held. The handle may be dropped; only Cancel() ends the wait early.
   std::shared_ptr<PendingCall> Lock(const v3lockpb::LockRequest& request,
-                                    absl::AnyInvocable<void(absl::StatusOr<v3lockpb::LockResponse>)> done);
+                                    absl::AnyInvocable<void(absl::StatusOr<v3lockpb::LockResponse>)> done,
+                                    const auth::Identity& caller = {});
 
   void Unlock(const v3lockpb::UnlockRequest& request,
-              absl::AnyInvocable<void(absl::StatusOr<v3lockpb::UnlockResponse>)> done);
+              absl::AnyInvocable<void(absl::StatusOr<v3lockpb::UnlockResponse>)> done,
+              const auth::Identity& caller = {});
 
  private:
   const Member* member_;

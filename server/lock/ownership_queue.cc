@@ -113,6 +113,12 @@ absl::Status AsUnknown(const absl::Status& status) {
   return status.ok() ? status : absl::UnknownError(status.message());
 }
 
+command::Command CommandOf(const auth::Identity& caller) {
+  command::Command command;
+  if (!caller.user().empty()) *command.mutable_caller() = caller;
+  return command;
+}
+
 std::shared_ptr<OwnershipQueue> OwnershipQueue::Create(const Member* member, const Options& options) {
   return std::make_shared<OwnershipQueueImpl>(member, options);
 }

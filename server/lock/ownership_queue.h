@@ -30,6 +30,8 @@ std::string OwnershipKey(std::string_view prefix, int64_t lease);
 std::string PrefixEnd(std::string_view prefix);
 // Errors from below lose their code and keep their text.
 absl::Status AsUnknown(const absl::Status& status);
+// An empty command, to be executed with the rights of `caller`.
+command::Command CommandOf(const auth::Identity& caller);
 
 // What a caller who stands in line brings along.
 struct TurnRequest {
@@ -40,6 +42,7 @@ struct TurnRequest {
   // so that it belongs to the call that came last, unless it is known to have its turn.
   enum class OnExisting { kKeepValue, kReplaceValue } on_existing = OnExisting::kKeepValue;
   const char* gone_text = "";  // The kUnknown error when the own key vanishes before its turn has come.
+  auth::Identity caller = {};
 };
 
 // Whose turn it is.

@@ -31,7 +31,7 @@ void TurnCall::Begin() {
     Queue();
     return;
   }
-  command::Command command;
+  command::Command command = CommandOf(request_.caller);
   etcdserverpb::LeaseGrantRequest* grant = command.mutable_lease_grant();
   grant->set_ttl(kOwnLeaseTtl);
   ChooseLease(core_->member().leases->minimum_ttl(), core_->random(), grant);
@@ -60,7 +60,7 @@ etcdserverpb::PutRequest TurnCall::OwnPut() const {
 
 void TurnCall::Queue() {
   turn_.key = OwnershipKey(request_.prefix, turn_.lease);
-  command::Command command;
+  command::Command command = CommandOf(request_.caller);
   etcdserverpb::TxnRequest* txn = command.mutable_txn();
   CompareCreate(turn_.key, storage::Revision{0}, txn);
   *txn->add_success()->mutable_request_put() = OwnPut();
@@ -108,7 +108,7 @@ void TurnCall::OnExistingKey(const mvccpb::KeyValue& own, storage::Revision now)
 // key.
 void TurnCall::TakeOver(const mvccpb::KeyValue& own) {
   version_ = own.version();
-  command::Command command;
+  command::Command command = CommandOf(request_.caller);
   etcdserverpb::TxnRequest* txn = command.mutable_txn();
   CompareOwn(txn);
   etcdserverpb::PutRequest* put = txn->add_success()->mutable_request_put();
@@ -230,6 +230,7 @@ void TurnCall::Abort(absl::Status why) {
 
 void TurnCall::Withdraw() {
   command::Command command;
+  command.set_internal(true);  // A caller that has lost its rights must still leave the queue.
   if (granted_here_) {
     // Takes the key along.
     command.mutable_lease_revoke()->set_id(turn_.lease);

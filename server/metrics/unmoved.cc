@@ -24,7 +24,6 @@ void AddUnmoved(MetricRegistry* registry) {
   registry->AddCounter("etcd_debugging_store_expires_total", kNoSecondStore);
   registry->AddCounter("etcd_debugging_store_watch_requests_total", kNoSecondStore);
   registry->AddGauge("etcd_debugging_store_watchers", kNoSecondStore);
-  registry->AddGauge("etcd_debugging_auth_revision", "Always 1: no user or role has been made yet.").Set(1);
   registry->Gauges("etcd_server_go_version", "Dashboards show it; what runs here is not written in Go, and says so.")
       .Add({{"server_go_version", "none"}})
       .Set(1);

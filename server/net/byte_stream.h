@@ -11,6 +11,7 @@
 #include <string>
 #include <utility>
 
+#include "server/net/client_origin.h"
 #include "server/net/connection.h"
 #include "server/net/tls_session.h"
 
@@ -32,6 +33,10 @@ class ByteStream {
   bool is_open() const { return descriptor_.is_open(); }
   bool is_tls() const { return tls_ != nullptr; }
   int fd() { return descriptor_.native_handle(); }
+  const std::shared_ptr<const ClientOrigin>& origin() {
+    if (origin_ == nullptr) origin_ = std::make_shared<ClientOrigin>(OriginOf(fd(), tls_.get()));
+    return origin_;
+  }
   // What TLS says of a Read() that has failed; empty: nothing, see errno.
   std::string error() const { return tls_ == nullptr ? "" : tls_->error(); }
 
@@ -83,6 +88,7 @@ class ByteStream {
  private:
   std::unique_ptr<TlsSession> tls_;  // Null: plain.
   boost::asio::posix::stream_descriptor descriptor_;
+  std::shared_ptr<const ClientOrigin> origin_;
 };
 
 }  // namespace keel::server

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "server/net/client_origin.h"
 
 namespace keel::server {
 
@@ -52,9 +53,10 @@ struct HttpRequest {
   std::string query;  // Without '?'.
   HttpHeaders headers;
   std::string body;
-  bool is_tls = false;                 // The client has seen who answers, whatever name it came by.
-  std::shared_ptr<HttpCaller> caller;  // Null: nobody will tell.
-  std::shared_ptr<HttpInput> input;    // Null: the body is all.
+  bool is_tls = false;                         // The client has seen who answers, whatever name it came by.
+  std::shared_ptr<HttpCaller> caller;          // Null: nobody will tell.
+  std::shared_ptr<HttpInput> input;            // Null: the body is all.
+  std::shared_ptr<const ClientOrigin> origin;  // Null: not known.
 };
 
 struct HttpResponse {

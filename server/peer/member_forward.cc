@@ -77,6 +77,7 @@ peer::ListResponse MemberService::List() const {
   peer::ListResponse response;
   if (store_ != nullptr) response = ListMembers(*store_);
   response.set_cluster_id(identity_.cluster_id());
+  response.set_supports_auth(true);
   return response;
 }
 

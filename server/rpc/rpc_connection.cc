@@ -4,6 +4,7 @@
 #include <boost/asio/post.hpp>
 #include <cerrno>
 #include <chrono>
+#include <cstring>
 #include <utility>
 
 #include "base/clock.h"
@@ -162,6 +163,7 @@ void RpcConnection::OnReadable() {
     if (size <= 0) return End();
     heard_ = true;
     if (!lingering_) Turn({io_->buffer.data(), static_cast<size_t>(size)});
+    if (std::exchange(io_->holds_password, false)) explicit_bzero(io_->buffer.data(), static_cast<size_t>(size));
     if (static_cast<size_t>(size) < io_->buffer.size()) return AwaitInput();
   }
   // There is more, perhaps not in the socket any more; others have their turn first.
@@ -289,6 +291,8 @@ void RpcConnection::Handle(RpcSession::Event event) {
 void RpcConnection::BeginCall(RpcSession::Event event) {
   const RpcMethod& method = *event.method;
   const std::optional<absl::Duration> timeout = event.headers.timeout;
+  event.headers.origin = stream_.origin();
+  io_->holds_password |= method.carries_password;
   auto call =
       std::make_shared<ConnectionCall>(shared_from_this(), event.call, std::move(event.headers),
                                        method.lasts ? ConnectionCall::Kind::kLasting : ConnectionCall::Kind::kShort);
@@ -306,6 +310,7 @@ void RpcConnection::BeginHttp(RpcSession::Event event) {
   auto exchange = std::make_shared<HttpExchange>(call);
   call->Listen(exchange);
   event.http->is_tls = stream_.is_tls();
+  event.http->origin = stream_.origin();
   exchange->Start(std::move(*event.http), io_->options.serve_http);
 }
 

@@ -42,6 +42,7 @@ struct RpcIo {
   // The I/O thread's.
   std::unordered_map<RpcConnection*, std::shared_ptr<RpcConnection>> connections;
   std::array<char, 64 << 10> buffer;
+  bool holds_password = false;  // `buffer` is to be wiped.
   bool stopping = false;
 };
 

@@ -3,17 +3,20 @@
 // What a call's headers say, as far as anybody here wants to know.
 
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "absl/time/time.h"
+#include "server/net/client_origin.h"
 
 namespace keel::server {
 
 struct RpcHeaders {
   std::string path;  // "/etcdserverpb.KV/Put"
   std::optional<absl::Duration> timeout;
+  std::shared_ptr<const ClientOrigin> origin;  // Null: not known.
 
   // Metadata; the first one of a name counts.
   std::optional<std::string> has_leader;

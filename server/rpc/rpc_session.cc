@@ -30,6 +30,10 @@ constexpr size_t kOutputBytes = 128u << 10;
 constexpr size_t kUnreadBytesMax = 64u << 20;
 constexpr int kTurnedDownMax = 10000;
 constexpr size_t kStrayFramesMax = 10000;
+// Calls that a client may reset before their answer has begun: so many at once, as when it cancels all that it has in
+// flight, and one more for each interval.
+constexpr int kResetBurst = 100000;
+constexpr absl::Duration kResetInterval = absl::Milliseconds(1);
 // What a call takes besides its headers, and a refusal that is not sent yet besides its text.
 constexpr size_t kCallBytes = 512;
 constexpr size_t kRefusalBytes = 512;
@@ -113,6 +117,7 @@ struct RpcSession::Callbacks {
   static int OnFrameReceived(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
     RpcSession& self = Of(user);
     if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) self.OnPing();
+    if (frame->hd.type == NGHTTP2_RST_STREAM) self.OnReset(Find(session, frame->hd.stream_id));
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
     Stream* const stream = Find(session, frame->hd.stream_id);
     if (stream == nullptr) return 0;
@@ -382,6 +387,12 @@ void RpcSession::OnHalfClose(Stream* stream) {
                   std::nullopt);
   }
   if (stream->method->client_streams) Tell(Event::Kind::kHalfClose, *stream);
+}
+
+void RpcSession::OnReset(const Stream* stream) {
+  if (stream == nullptr || stream->answering) return;
+  resets_paid_at_ = std::max(resets_paid_at_, now_) + kResetInterval;
+  if (resets_paid_at_ - now_ > kResetBurst * kResetInterval) SendAway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_resets");
 }
 
 void RpcSession::OnPing() {

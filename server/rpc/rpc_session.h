@@ -127,6 +127,7 @@ class RpcSession {
   void CountPart(Stream* stream);
   void DropPart(Stream* stream);
   void OnHalfClose(Stream* stream);
+  void OnReset(const Stream* stream);
   void OnPing();
   // For what the client may leave open or unread.
   void Charge(Stream* stream, size_t bytes);
@@ -152,6 +153,7 @@ class RpcSession {
   nghttp2_session* session_ = nullptr;
   LongHeaders long_headers_;
   PingGuard pings_;
+  absl::Time resets_paid_at_ = absl::InfinitePast();  // When the allowance of resets is whole again.
   bool speaks_http_ = false;  // The last request was none of gRPC's.
   absl::Time now_;            // Of what is being received.
   absl::flat_hash_map<int32_t, std::unique_ptr<Stream>> streams_;

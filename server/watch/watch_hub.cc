@@ -129,6 +129,10 @@ void WatchHubImpl::CreateWatcher(WatchStreamImpl* stream, const WatchCreateReque
   if (request.start_revision() < 0) {
     return Refuse(stream, "etcdserver: mvcc: required revision has been compacted");
   }
+  if (const WatchStream::Guard& guard = stream->state().guard) {
+    const std::string reason = guard(spec->keys.begin, request.range_end());
+    if (!reason.empty()) return Refuse(stream, reason.c_str());
+  }
   if (!range_ok) return Refuse(stream, "mvcc: watcher range is empty");
   WatchStreamImpl::State& state = stream->state();
   if (spec->id != 0 && state.IdInUse(spec->id)) {
@@ -173,6 +177,37 @@ void WatchHubImpl::CancelWatcher(WatchStreamImpl* stream, int64_t watch_id) {
   WatchResponse canceled = Answer(std::max(store_.current_revision(), published_), watch_id);
   canceled.set_canceled(true);
   stream->queue().Push(std::move(canceled));
+}
+
+void WatchHubImpl::RefuseWatcher(WatchStreamImpl* stream, const std::string& reason) {
+  absl::MutexLock lock(&mu_);
+  if (!stopped_) Refuse(stream, reason.c_str());
+}
+
+void WatchHubImpl::SetGuard(WatchStreamImpl* stream, WatchStream::Guard guard) {
+  absl::MutexLock lock(&mu_);
+  stream->state().guard.swap(guard);
+}
+
+void WatchHubImpl::ReviewRights() {
+  absl::MutexLock lock(&mu_);
+  if (stopped_) return;
+  for (auto& [serial, stream] : streams_) {
+    const WatchStreamImpl::State& state = stream->state();
+    if (!state.guard) continue;
+    std::vector<std::shared_ptr<Watcher>> revoked;
+    for (const auto& [id, watcher] : state.watchers) {
+      const KeyRange& keys = watcher->spec->keys;
+      std::string reason = state.guard(keys.begin, keys.kind == KeyRange::Kind::kFromKey ? kFirstKey : keys.end);
+      if (reason.empty()) continue;
+      WatchResponse canceled = Answer(published_, id);
+      canceled.set_canceled(true);
+      canceled.set_cancel_reason(std::move(reason));
+      stream->queue().Push(std::move(canceled));
+      revoked.push_back(watcher);
+    }
+    for (const std::shared_ptr<Watcher>& watcher : revoked) Remove(watcher);
+  }
 }
 
 // The only place that moves a watcher in and out of the index and the counts.

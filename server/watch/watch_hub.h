@@ -9,6 +9,8 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -32,6 +34,13 @@ class WatchStream {
   virtual void Create(const etcdserverpb::WatchCreateRequest& request) = 0;
   virtual void Cancel(int64_t watch_id) = 0;
   virtual void RequestProgress() = 0;
+
+  // Why the client may not watch these keys now, as a cancel reason; empty: it may. Asked under the hub's lock when a
+  // watcher is created, and by WatchHub::ReviewRights(). A stream without a guard may watch everything.
+  using Guard = std::function<std::string(std::string_view key, std::string_view range_end)>;
+  virtual void SetGuard(Guard guard) = 0;
+  // Answers a create request with a refusal.
+  virtual void Refuse(const std::string& reason) = 0;
 
   struct Taken {
     bool any = false;           // False: nothing now; `ready` is called once when that changes.
@@ -83,6 +92,8 @@ class WatchHub {
   virtual void Publish(const std::vector<storage::RevisionEventsPtr>& revisions) = 0;
   // A snapshot replaced the state: watchers go on from history.
   virtual void OnStateReplaced() = 0;
+  // Before either, when rights have changed: cancels the watchers that their stream's guard no longer allows.
+  virtual void ReviewRights() {}
 
   struct Stats {
     int64_t streams = 0;

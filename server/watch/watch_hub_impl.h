@@ -43,10 +43,13 @@ class WatchHubImpl final : public WatchHub {
   std::unique_ptr<WatchStream> OpenStream(std::function<void()> ready) override;
   void Publish(const std::vector<storage::RevisionEventsPtr>& revisions) override;
   void OnStateReplaced() override;
+  void ReviewRights() override;
   Stats stats() const override;
 
   // --- From streams.
   void CreateWatcher(WatchStreamImpl* stream, const etcdserverpb::WatchCreateRequest& request);
+  void RefuseWatcher(WatchStreamImpl* stream, const std::string& reason);
+  void SetGuard(WatchStreamImpl* stream, WatchStream::Guard guard);
   void CancelWatcher(WatchStreamImpl* stream, int64_t watch_id);
   void RequestProgress(WatchStreamImpl* stream);
   // The stream's queue has room again.

@@ -30,6 +30,10 @@ void WatchStreamImpl::Create(const etcdserverpb::WatchCreateRequest& request) { 
 
 void WatchStreamImpl::Cancel(int64_t watch_id) { hub_.CancelWatcher(this, watch_id); }
 
+void WatchStreamImpl::SetGuard(Guard guard) { hub_.SetGuard(this, std::move(guard)); }
+
+void WatchStreamImpl::Refuse(const std::string& reason) { hub_.RefuseWatcher(this, reason); }
+
 void WatchStreamImpl::RequestProgress() {
   if (congested()) return;  // It would be one more answer that nobody reads.
   hub_.RequestProgress(this);

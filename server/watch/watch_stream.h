@@ -25,6 +25,7 @@ class WatchStreamImpl final : public WatchStream {
   // What the hub keeps about a stream, under the hub's lock.
   struct State {
     uint64_t serial = 0;
+    Guard guard;
     absl::btree_map<int64_t, std::shared_ptr<Watcher>> watchers;  // By watch id.
     absl::btree_set<int64_t> compacted_ids;  // Of watchers cancelled by a compaction; taken until the client cancels.
     std::vector<std::shared_ptr<Watcher>> blocked;  // Those in State::kBlocked.
@@ -43,6 +44,8 @@ class WatchStreamImpl final : public WatchStream {
   void Create(const etcdserverpb::WatchCreateRequest& request) override;
   void Cancel(int64_t watch_id) override;
   void RequestProgress() override;
+  void SetGuard(Guard guard) override;
+  void Refuse(const std::string& reason) override;
   Taken NextWire(const etcdserverpb::ResponseHeader& header, absl::FunctionRef<uint8_t*(size_t)> room) override;
   bool congested() const override;
 

@@ -11,6 +11,7 @@
 #include "proto/kv.pb.h"
 #include "storage/import/bbolt_image.h"
 #include "storage/snapshot/backup_file.h"
+#include "storage/state/auth_book.h"
 #include "storage/state/state_builder.h"
 
 namespace keel::storage {
@@ -75,6 +76,38 @@ absl::Status ReadAuth(const BboltImage& image, EtcdImport* found) {
   };
   KEEL_RETURN_IF_ERROR(image.ForEach("authUsers", count(&found->users)));
   return image.ForEach("authRoles", count(&found->roles));
+}
+
+absl::Status AddAuth(const BboltImage& image, const EtcdImport& found, StateBuilder* builder) {
+  if (!found.auth_enabled && found.users == 0 && found.roles == 0) return absl::OkStatus();
+  AuthBook book;
+  KEEL_RETURN_IF_ERROR(image.ForEach("authRoles", [&](std::string_view key, std::string_view value, uint64_t offset) {
+    authpb::Role role;
+    if (!role.ParseFromString(std::string(value)) || role.name() != key) {
+      return BadEntry("authRoles", offset, "an entry is not a role");
+    }
+    book.PutRole(std::move(role));
+    return absl::OkStatus();
+  }));
+  KEEL_RETURN_IF_ERROR(image.ForEach("authUsers", [&](std::string_view key, std::string_view value, uint64_t offset) {
+    authpb::User user;
+    if (!user.ParseFromString(std::string(value)) || user.name() != key) {
+      return BadEntry("authUsers", offset, "an entry is not a user");
+    }
+    book.PutUser(std::move(user));
+    return absl::OkStatus();
+  }));
+  uint64_t revision = 2;  // That of the first user or role.
+  KEEL_RETURN_IF_ERROR(image.ForEach("auth", [&](std::string_view key, std::string_view value, uint64_t) {
+    if (key == "authRevision" && value.size() == 8) revision = std::max(revision, ReadBigEndian64(value.data()));
+    return absl::OkStatus();
+  }));
+  auth::Settings settings;
+  settings.set_enabled(found.auth_enabled);
+  settings.set_revision(revision);
+  book.SetSettings(std::move(settings));
+  builder->AddAuth(&book);
+  return absl::OkStatus();
 }
 
 // The revision to which history is compacted, or is about to be.
@@ -144,16 +177,11 @@ absl::StatusOr<EtcdImport> ImportEtcdSnapshot(std::string_view file, const std::
   KEEL_ASSIGN_OR_RETURN(const BboltImage image, BboltImage::Open(*bytes));
   EtcdImport found;
   KEEL_RETURN_IF_ERROR(ReadAuth(image, &found));
-  if ((found.auth_enabled || found.users > 0 || found.roles > 0) && !options.drop_auth) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "the snapshot has ", found.users, " users and ", found.roles, " roles, authentication ",
-        found.auth_enabled ? "on" : "off",
-        "; they cannot be kept. Pass --drop-auth to go on without them and let every client do everything"));
-  }
   KEEL_ASSIGN_OR_RETURN(found.compact, ReadCompactRevision(image));
   KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<StateBuilder> builder, StateBuilder::Create(dir, std::move(medium)));
   KEEL_RETURN_IF_ERROR(AddKeys(image, builder.get(), &found));
   KEEL_RETURN_IF_ERROR(AddLeases(image, builder.get(), &found));
+  if (!options.drop_auth) KEEL_RETURN_IF_ERROR(AddAuth(image, found, builder.get()));
   found.current = std::max(builder->last_revision(), found.compact);
   KEEL_RETURN_IF_ERROR(builder->Finish(found.compact));
   return found;

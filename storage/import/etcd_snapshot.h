@@ -1,7 +1,7 @@
 #pragma once
 
 // A snapshot file that etcd saved, as a state of our own: keys with their history, versions and revisions, the compact
-// revision, leases. Members, alarms and what the Raft log knew are another cluster's and stay behind.
+// revision, leases, users and roles. Members, alarms and the Raft log are another cluster's and are left out.
 
 #include <cstdint>
 #include <memory>
@@ -29,14 +29,13 @@ struct EtcdImport {
 struct EtcdImportOptions {
   // A copy of a member's database has no digest at its end; a saved snapshot has.
   bool skip_hash_check = false;
-  // Users and roles cannot be kept. Without this a file that has any is refused: whoever reads it would find everything
-  // open that was closed.
+  // Leaves users and roles out, and authentication disabled.
   bool drop_auth = false;
 };
 
 // Writes the state in `file` as a database into `dir`, which must not exist; what an error leaves there is the caller's
 // to remove.
-//   kInvalidArgument     no digest where one was asked for, or authentication is in use; says what to do
+//   kInvalidArgument     no digest where one was asked for; says what to do
 //   kDataLoss            damaged; the message has the offset and the reason
 absl::StatusOr<EtcdImport> ImportEtcdSnapshot(std::string_view file, const std::string& dir,
                                               const EtcdImportOptions& options,

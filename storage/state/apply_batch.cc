@@ -413,6 +413,26 @@ MemberBook* ApplyBatch::Impl::EditMembers() {
 
 // --- Commit.
 
+bool ApplyBatch::Impl::LeaseKeysWithin(LeaseId id, const KeySet& keys) const {
+  const auto is_attached = [&](const std::string& key) {
+    const KeyChange* const change = ChangeOf(key);
+    return change == nullptr || change->entry.lease == id;
+  };
+  const auto added = attached_.find(id);
+  if (added != attached_.end() && !keys.CoversAll(added->second, is_attached)) return false;
+  absl::ReaderMutexLock lock(&generation_->mu);
+  return keys.CoversAll(generation_->published.leases.KeysOf(id), is_attached);
+}
+
+absl::Status ApplyBatch::Impl::EditAuth(absl::FunctionRef<absl::Status(AuthBook*)> edit) {
+  if (edited_auth_ == nullptr) edited_auth_ = std::make_shared<AuthBook>(*committed_auth_);
+  KEEL_RETURN_IF_ERROR(edit(edited_auth_.get()));
+  const std::vector<MetaWrite> writes = edited_auth_->TakeWrites();
+  AddWrites(writes, writes_.get());
+  for (const MetaWrite& write : writes) Hash('u', write.key, write.value.value_or(""));
+  return absl::OkStatus();
+}
+
 absl::StatusOr<std::vector<RevisionEventsPtr>> ApplyBatch::Impl::Commit() {
   KEEL_CHECK(!in_entry_ && !spent_);
   spent_ = true;
@@ -435,6 +455,8 @@ absl::StatusOr<std::vector<RevisionEventsPtr>> ApplyBatch::Impl::Commit() {
 }
 
 void ApplyBatch::Impl::Publish(size_t changes) {
+  // First, so that nothing written after a revocation is read under the rights of before.
+  if (edited_auth_ != nullptr) generation_->PublishAuth(edited_auth_);
   // An entry that is newer than a reader's point leads it to the older records, so the index may run ahead of the
   // point; and no lock is held for longer than some dozens of entries take.
   constexpr size_t kSetAtOnce = 64;
@@ -531,6 +553,9 @@ void ApplyBatch::SetMembership(StoredMembership membership, const std::vector<Me
   impl_->EditMembers()->SetMembership(membership, upserts, impl_->member_writes());
 }
 
+bool ApplyBatch::LeaseKeysWithin(LeaseId id, const KeySet& keys) const { return impl_->LeaseKeysWithin(id, keys); }
+const AuthBook& ApplyBatch::auth() const { return impl_->auth(); }
+absl::Status ApplyBatch::EditAuth(absl::FunctionRef<absl::Status(AuthBook*)> edit) { return impl_->EditAuth(edit); }
 absl::Status ApplyBatch::SetMemberAttributes(uint64_t member_id, std::string_view name,
                                              std::vector<std::string> client_urls, const DirectoryRecord& directory) {
   return impl_->EditMembers()->SetAttributes(member_id, name, std::move(client_urls), directory,

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "proto/etcdserver_kv.pb.h"
@@ -51,6 +52,7 @@ class ApplyBatch final : public KeyspaceReader {
   // --- Leases.
   bool LeaseExists(LeaseId id) const;
   std::optional<LeaseRecord> Lease(LeaseId id) const;
+  bool LeaseKeysWithin(LeaseId id, const KeySet& keys) const;
   // kFailedPrecondition "etcdserver: lease already exists". TTL in seconds, already within its limits.
   absl::Status LeaseGrant(LeaseId id, int64_t ttl);
   // Deletes the attached keys, ascending, in the entry's revision. kNotFound "etcdserver: requested lease not found".
@@ -64,6 +66,11 @@ class ApplyBatch final : public KeyspaceReader {
   // False when it stands, or does not, already. One that a member has raised is a hand's once a hand raises it, too.
   bool RaiseAlarm(uint64_t member_id, etcdserverpb::AlarmType alarm, RaisedBy by = RaisedBy::kMember);
   bool DisarmAlarm(uint64_t member_id, etcdserverpb::AlarmType alarm);
+
+  // --- Users and roles.
+  const AuthBook& auth() const;  // Valid until the next EditAuth().
+  // `edit` changes nothing when it returns an error.
+  absl::Status EditAuth(absl::FunctionRef<absl::Status(AuthBook*)> edit);
 
   // --- Members.
   std::optional<MemberRecord> Member(uint64_t id) const;

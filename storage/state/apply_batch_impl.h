@@ -48,6 +48,7 @@ class ApplyBatch::Impl final : public VersionSource {
                            etcdserverpb::DeleteRangeResponse* response);
 
   std::optional<LeaseRecord> Lease(LeaseId id) const;
+  bool LeaseKeysWithin(LeaseId id, const KeySet& keys) const;
   absl::Status LeaseGrant(LeaseId id, int64_t ttl);
   absl::Status LeaseRevoke(LeaseId id);
   void LeaseCheckpoint(LeaseId id, int64_t remaining_ttl);
@@ -62,6 +63,9 @@ class ApplyBatch::Impl final : public VersionSource {
   // To change, and where what that has to write goes.
   MemberBook* EditMembers();
   std::vector<MetaWrite>* member_writes() { return &member_writes_; }
+
+  const AuthBook& auth() const { return edited_auth_ != nullptr ? *edited_auth_ : *committed_auth_; }
+  absl::Status EditAuth(absl::FunctionRef<absl::Status(AuthBook*)> edit);
 
   Revision revision() const { return changes_in_entry_ > 0 ? point_.current + 1 : point_.current; }
   Revision compact_revision() const { return point_.compact; }
@@ -141,6 +145,8 @@ class ApplyBatch::Impl final : public VersionSource {
   std::optional<MemberBook> members_;                     // Set by the first change.
   std::vector<MetaWrite> member_writes_;
   std::map<Alarm, std::optional<RaisedBy>> alarms_;  // What the batch changes; nullopt: it ends.
+  const std::shared_ptr<const AuthBook> committed_auth_ = generation_->auth();
+  std::shared_ptr<AuthBook> edited_auth_;  // Set by the first edit.
 };
 
 }  // namespace keel::storage

@@ -71,13 +71,14 @@ absl::Status Generation::ReadMeta() {
     return engine_->Write(batch.get());
   }
   KEEL_RETURN_IF_ERROR(CheckFormat(dir_, *format));
-  if (*format != EncodeFormat(kFormat)) {
+  if (*format == EncodeFormat(kFormatWithoutRuns)) {
     // Before anything that an older version would take for damage.
     const std::unique_ptr<EngineBatch> batch = engine_->NewBatch();
     batch->PutMeta(kFormatKey, EncodeFormat(kFormat));
     KEEL_RETURN_IF_ERROR(engine_->Write(batch.get()));
   }
 
+  auto auth_book = std::make_shared<AuthBook>();
   bool has_point = false;
   int64_t marked_bytes = 0;
   auto it = engine_->MetaIterator();
@@ -104,6 +105,8 @@ absl::Status Generation::ReadMeta() {
       if (good) advanced_ = Revision(static_cast<int64_t>(*revision));
     } else if (const std::optional<bool> loaded = published.members.Load(key, value); loaded.has_value()) {
       good = *loaded;
+    } else if (const std::optional<bool> taken = auth_book->Load(key, value); taken.has_value()) {
+      good = *taken;
     } else if (key.starts_with(kAlarmPrefix)) {
       const std::optional<Alarm> alarm = DecodeAlarmKey(key);
       const std::optional<RaisedBy> by = DecodeRaisedBy(value);
@@ -118,6 +121,7 @@ absl::Status Generation::ReadMeta() {
   }
   KEEL_RETURN_IF_ERROR(it->status("scan of meta"));
   if (!has_point) return Damaged(dir_, "its applied position is missing");
+  PublishAuth(std::move(auth_book));
   sweep_->SetMarked(marked_bytes);
   absl::MutexLock durable_lock(&durable_mu_);
   durable_ = published.point.applied;
@@ -243,6 +247,16 @@ absl::Status Generation::LoadMany(const std::vector<ChangeId>& changes, Caching 
     (*records)[places[i]] = std::move(loaded[i]);
   }
   return absl::OkStatus();
+}
+
+std::shared_ptr<const AuthBook> Generation::auth() const {
+  absl::ReaderMutexLock lock(&auth_mu_);
+  return auth_;
+}
+
+void Generation::PublishAuth(std::shared_ptr<const AuthBook> book) {
+  absl::MutexLock lock(&auth_mu_);
+  auth_.swap(book);
 }
 
 StatePoint Generation::point() const {

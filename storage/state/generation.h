@@ -18,6 +18,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
+#include "storage/state/auth_book.h"
 #include "storage/state/engine.h"
 #include "storage/state/hash_trail.h"
 #include "storage/state/index_checkpoint.h"
@@ -67,6 +68,10 @@ class Generation final : public VersionSource {
   std::optional<KeyIndex::Latest> LatestWithLineage(std::string_view key) const;
   void LookUp(std::span<KeyIndex::Lookup> lookups) const;
 
+  // Not under `mu`: every request asks, and must not wait for a batch that is being published.
+  std::shared_ptr<const AuthBook> auth() const;
+  void PublishAuth(std::shared_ptr<const AuthBook> book);
+
   StatePoint point() const;
   // The point a crash now would come back to.
   AppliedPosition durable_applied() const;
@@ -106,6 +111,9 @@ class Generation final : public VersionSource {
   mutable ViewFloors floors_;
   mutable HashTrail trail_;
   std::atomic<bool> obsolete_ = false;
+
+  mutable absl::Mutex auth_mu_;
+  std::shared_ptr<const AuthBook> auth_ ABSL_GUARDED_BY(auth_mu_) = std::make_shared<AuthBook>();
 
   mutable absl::Mutex durable_mu_;
   mutable AppliedPosition durable_ ABSL_GUARDED_BY(durable_mu_);

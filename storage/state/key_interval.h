@@ -19,6 +19,9 @@ struct KeyInterval {
     return key >= first && (unbounded || key < end);
   }
   bool empty() const { return !single && !unbounded && end <= first; }
+  bool Overlaps(const KeyInterval& other) const {
+    return !empty() && !other.empty() && (Contains(other.first) || other.Contains(first));
+  }
   // "\0" is the smallest key there is.
   bool everything() const { return unbounded && first <= std::string_view("\0", 1); }
 };

@@ -3,7 +3,7 @@
 // Keys and values of column family `meta`: everything of the state machine that is not history. Integers in keys are
 // big-endian, in values little-endian.
 //
-//   "format"                         4 bytes: kFormat
+//   "format"                         4 bytes: kFormat, or kFormatWithAuth
 //   "point"                          applied index, applied term, current revision, compact revision, running hash,
 //                                    bytes of all records ever written: 8 bytes each
 //   "compaction"                     next record to look at: revision 8, sub 4; finished revision 8; bytes of all
@@ -24,6 +24,9 @@
 //                                    count 4 and that many ids of 8
 //   "alarm/" member id (8) type (4)  1 byte, 1: raised by hand; empty: by the member
 //   "lease/" id (8)                  granted TTL, remaining TTL, grant index: 8 bytes each
+//   "auth"                           keel.auth.Settings, wire bytes
+//   "user/" name                     authpb.User, wire bytes
+//   "role/" name                     authpb.Role, wire bytes
 
 #include <cstdint>
 #include <optional>
@@ -38,6 +41,8 @@ namespace keel::storage {
 inline constexpr uint32_t kFormat = 2;
 // Every record lies by itself (record_run.h).
 inline constexpr uint32_t kFormatWithoutRuns = 1;
+// From the first user or role on. A state without any stays at kFormat, which released versions open.
+inline constexpr uint32_t kFormatWithAuth = 3;
 
 inline constexpr std::string_view kFormatKey = "format";
 inline constexpr std::string_view kPointKey = "point";
@@ -55,6 +60,9 @@ inline constexpr std::string_view kRemovedPrefix = "removed/";
 inline constexpr std::string_view kMembershipKey = "membership";
 inline constexpr std::string_view kAlarmPrefix = "alarm/";
 inline constexpr std::string_view kLeasePrefix = "lease/";
+inline constexpr std::string_view kAuthKey = "auth";
+inline constexpr std::string_view kUserPrefix = "user/";
+inline constexpr std::string_view kRolePrefix = "role/";
 
 // Where the state stands: written with every batch, in one value, so that its parts can never disagree.
 struct StatePoint {

@@ -6,6 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
+#include "storage/state/auth_book.h"
+#include "storage/state/member_book.h"
 
 namespace keel::storage {
 namespace {
@@ -63,6 +65,12 @@ void StateBuilder::AddLease(const LeaseRecord& lease) {
   const std::string value = EncodeLease(lease);
   batch_->PutMeta(key, value);
   hash_.Add('l', key, value);
+}
+
+void StateBuilder::AddAuth(AuthBook* book) {
+  const std::vector<MetaWrite> writes = book->TakeWrites();
+  AddWrites(writes, batch_.get());
+  for (const MetaWrite& write : writes) hash_.Add('u', write.key, write.value.value_or(""));
 }
 
 absl::Status StateBuilder::WriteOut() {

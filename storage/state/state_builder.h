@@ -28,6 +28,8 @@ class StateBuilder {
   // have happened after what was added before.
   absl::Status Add(ChangeId change, const KeyValueFields& kv);
   void AddLease(const LeaseRecord& lease);
+  // Takes the writes of `book`.
+  void AddAuth(AuthBook* book);
 
   // Writes the rest and closes. The current revision is that of the last change, or `compact` when that is higher; it
   // is compacted to `compact` (-1: never).

@@ -35,9 +35,9 @@ absl::Status CheckFormat(const std::string& dir, const std::string& stored) {
                                             ": its format number is damaged; remove this member and add it again, or "
                                             "restore it from a snapshot"));
   }
-  if (*number == kFormat || *number == kFormatWithoutRuns) return absl::OkStatus();
+  if (*number >= kFormatWithoutRuns && *number <= kFormatWithAuth) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat("state: ", dir, " has format ", *number,
-                                                    "; this version knows up to format ", kFormat,
+                                                    "; this version knows up to format ", kFormatWithAuth,
                                                     ": use the version that wrote it"));
 }
 

@@ -54,6 +54,8 @@ class StateStoreImpl final : public StateStore {
   std::vector<etcdserverpb::AlarmMember> alarms() const override;
   std::optional<RaisedBy> AlarmRaisedBy(uint64_t member_id, etcdserverpb::AlarmType alarm) const override;
 
+  std::shared_ptr<const AuthBook> auth() const override { return Current()->auth(); }
+
   ReadView View() const override { return ReadView(std::make_unique<ReadView::Impl>(Current())); }
   absl::StatusOr<SharedBytes> RecordAt(ChangeId change) const override;
   absl::StatusOr<std::vector<RevisionEventsPtr>> History(Revision first, Revision last,
@@ -63,6 +65,7 @@ class StateStoreImpl final : public StateStore {
   std::optional<LeaseRecord> Lease(LeaseId id) const override;
   std::vector<LeaseRecord> Leases() const override;
   std::vector<std::string> LeaseKeys(LeaseId id) const override;
+  bool LeaseKeysWithin(LeaseId id, const KeySet& keys) const override;
   absl::StatusOr<HashResult> HashKv(Revision revision) const override {
     return HashHistory(Pin(Current()), revision, ended_);
   }
@@ -269,6 +272,12 @@ std::vector<std::string> StateStoreImpl::LeaseKeys(LeaseId id) const {
   return {keys.begin(), keys.end()};
 }
 
+bool StateStoreImpl::LeaseKeysWithin(LeaseId id, const KeySet& keys) const {
+  std::shared_ptr<Generation> generation = Current();
+  absl::ReaderMutexLock lock(&generation->mu);
+  return keys.CoversAll(generation->published.leases.KeysOf(id), [](const std::string&) { return true; });
+}
+
 absl::StatusOr<bool> StateStoreImpl::CompactStep(int64_t revisions_max) {
   absl::MutexLock lock(&compacting_);
   RemovedHistory removed;
@@ -392,6 +401,8 @@ absl::Status StateStoreImpl::Close() {
 }
 
 }  // namespace
+
+std::shared_ptr<const AuthBook> StateStore::auth() const { return std::make_shared<AuthBook>(); }
 
 absl::StatusOr<std::unique_ptr<StateStore>> StateStore::Open(const StateOptions& options) {
   auto store = std::make_unique<StateStoreImpl>(options);

@@ -38,6 +38,8 @@
 namespace keel::storage {
 
 class ApplyBatch;
+class AuthBook;
+class KeySet;
 class StateMedium;
 
 struct StateOptions {
@@ -172,6 +174,9 @@ class StateStore {
     return std::nullopt;
   }
 
+  // Users and roles, at least as new as any view taken before. Cheap.
+  virtual std::shared_ptr<const AuthBook> auth() const;
+
   // --- Reads.
 
   // The keyspace as of now, fixed: later applies and compactions do not change what it shows. Cheap.
@@ -189,6 +194,8 @@ class StateStore {
   virtual std::optional<LeaseRecord> Lease(LeaseId id) const = 0;
   virtual std::vector<LeaseRecord> Leases() const = 0;               // By id, ascending.
   virtual std::vector<std::string> LeaseKeys(LeaseId id) const = 0;  // Ascending.
+  // Whether `keys` hold every key that is attached to the lease.
+  virtual bool LeaseKeysWithin(LeaseId /*id*/, const KeySet& /*keys*/) const { return false; }
 
   // Hash of the history up to `revision` (0: current), skipping what compaction removes, so that members agree whatever
   // their physical progress. kOutOfRange with the exact v3 texts for compacted and future revisions.

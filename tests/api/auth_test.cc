@@ -1,3 +1,5 @@
+#include <future>
+
 #include "proto/etcdserver_auth.grpc.pb.h"
 #include "tests/api/member_fixture.h"
 
@@ -29,6 +31,40 @@ TEST(AuthTest, WhoLogsInIsToldThatThereIsNoNeed) {
   etcdserverpb::AuthenticateResponse response;
   EXPECT_THAT(etcdserverpb::Auth::NewStub(member.channel())->Authenticate(&context, request, &response),
               Fails(StatusCode::FAILED_PRECONDITION, "etcdserver: authentication is not enabled"));
+}
+
+// Proposes what it takes to enable authentication, as if through another member.
+void ProposeToEnableAuth(const TestMember& member) {
+  for (const auto operation : {auth::Change::ADD_USER, auth::Change::GRANT_ROLE, auth::Change::ENABLE}) {
+    command::Command command;
+    command.mutable_auth()->set_operation(operation);
+    command.mutable_auth()->set_user("root");
+    command.mutable_auth()->set_role("root");
+    member.member().proposer->Submit(std::move(command), absl::InfiniteFuture(), [](const auto&) {});
+  }
+}
+
+TEST(AuthTest, AWriteIsJudgedAtItsPlaceInTheLog) {
+  TestMember member;
+  member.node().HoldProposals();
+  ProposeToEnableAuth(member);
+  etcdserverpb::PutResponse response;
+  auto put = std::async(std::launch::async, [&] { return Put(&member, PutOf("k", "v"), &response); });
+  ASSERT_TRUE(Await([&] { return member.node().proposals() == 4; }));
+  member.node().ReleaseProposals();
+  EXPECT_THAT(put.get(), Fails(StatusCode::INVALID_ARGUMENT, "etcdserver: user name is empty"));
+  EXPECT_EQ(member.store().current_revision().value(), 1);
+}
+
+TEST(AuthTest, AReadIsJudgedAgainAfterItHasWaited) {
+  TestMember member;
+  member.node().HoldReads();
+  etcdserverpb::RangeResponse response;
+  auto read = std::async(std::launch::async, [&] { return Range(&member, RangeOf("k"), &response); });
+  ASSERT_TRUE(Await([&] { return member.node().held_reads() >= 1; }));
+  ProposeToEnableAuth(member);
+  member.node().ReleaseReads();
+  EXPECT_THAT(read.get(), Fails(StatusCode::INVALID_ARGUMENT, "etcdserver: user name is empty"));
 }
 
 TEST(AuthTest, LearnersDoNotAnswer) {

@@ -46,6 +46,8 @@ const std::set<std::string>& TellTimeOfDay() {
       "client/src/deadline.h",
       "client/src/list_watcher.cc",
       "client/src/watch_stream.cc",
+      "server/auth/audit_log.cc",
+      "server/auth/tokens.h",
       "server/http/http_connection.cc",
       "server/member_changer.cc",
       "server/metrics.cc",

@@ -15,6 +15,7 @@
 #include "keel/queue.h"
 #include "keel/stm.h"
 #include "tests/client/test_cluster.h"
+#include "tools/local_cluster/free_port.h"
 
 namespace keel {
 namespace {
@@ -199,10 +200,14 @@ TEST(InFlightTest, OneCallTooManyIsRefusedAndThereIsRoomWhenOneEnds) {
   EXPECT_EQ(client->kv().Get("k").status().code(), absl::StatusCode::kUnavailable);
 }
 
-TEST(ClientTest, AUserIsRefusedAsLongAsNobodyCanLogIn) {
-  const absl::Status status = Client::Create({.endpoints = {"127.0.0.1:1"}, .user = "root", .password = "x"}).status();
-  EXPECT_EQ(status.code(), absl::StatusCode::kUnimplemented);
-  EXPECT_THAT(std::string(status.message()), AllOf(HasSubstr("'root'"), ::testing::Not(HasSubstr("x;"))));
+TEST(ClientTest, ALoginSaysWhoDoesNotAnswer) {
+  const std::string nobody = absl::StrCat("127.0.0.1:", *tools::FreePort());
+  const auto client = Client::Create({.endpoints = {nobody}, .user = "root", .password = "hunter2"});
+  ASSERT_TRUE(client.ok()) << client.status();
+  for (const absl::Status& status : {(*client)->kv().Put("k", "v").status(), (*client)->Watch("k")->Next().status()}) {
+    EXPECT_EQ(status.code(), absl::StatusCode::kUnavailable);
+    EXPECT_THAT(std::string(status.message()), AllOf(HasSubstr(nobody), ::testing::Not(HasSubstr("hunter2"))));
+  }
 }
 
 }  // namespace

@@ -161,7 +161,7 @@ TEST_F(GatewayTest, ErrorsHaveTheirBodyAndStatus) {
       {"/v3/cluster/member/remove", R"({"ID":5})", 404, ErrorBody(5, "etcdserver: member not found")},
       {"/v3/auth/authenticate", R"({"name":"a","password":"b"})", 400,
        ErrorBody(9, "etcdserver: authentication is not enabled")},
-      {"/v3/auth/enable", "{}", 501, ErrorBody(12, "unknown method AuthEnable for service etcdserverpb.Auth")},
+      {"/v3/auth/enable", "{}", 400, ErrorBody(9, "etcdserver: root user does not exist")},
       {"/v3/kv/nothing", "{}", 404, ErrorBody(5, "Not Found")},
   };
   for (const Case& c : cases) {

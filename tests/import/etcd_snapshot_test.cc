@@ -155,11 +155,11 @@ TEST_F(EtcdSnapshotTest, TheDigestIsChecked) {
   EXPECT_TRUE(absl::IsDataLoss(Import("", {.skip_hash_check = true}).status()));
 }
 
-TEST_F(EtcdSnapshotTest, UsersAreNotDroppedSilently) {
+TEST_F(EtcdSnapshotTest, ADamagedUserIsNotDroppedSilently) {
   const std::string file = Snapshot(4096, Keys(), {}, {{"root", "x"}});
   const auto refused = Import(file);
-  EXPECT_TRUE(absl::IsInvalidArgument(refused.status()));
-  EXPECT_THAT(refused.status().message(), HasSubstr("1 users"));
+  EXPECT_TRUE(absl::IsDataLoss(refused.status()));
+  EXPECT_THAT(refused.status().message(), HasSubstr("an entry is not a user"));
   const auto dropped = Import(file, {.drop_auth = true});
   ASSERT_TRUE(dropped.ok()) << dropped.status();
   EXPECT_EQ(dropped->users, 1);

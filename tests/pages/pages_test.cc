@@ -56,9 +56,10 @@ failed() {
 trap 'failed $? "$BASH_COMMAND"' ERR
 sudo() { echo 'what changes the machine is to be marked as not tested'; return 1; }
 )");
-  for (const std::string page : {"README.md", "docs/operations.md", "docs/tls.md"}) {
-    if (page == "docs/tls.md") {  // It has a cluster of its own, at the same ports.
-      absl::StrAppend(&script, "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir tls && cd tls\n");
+  for (const std::string page : {"README.md", "docs/operations.md", "docs/tls.md", "docs/auth.md"}) {
+    if (page == "docs/tls.md" || page == "docs/auth.md") {  // Each has a cluster of its own, at the same ports.
+      absl::StrAppend(&script,
+                      "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir own && cd own\nunset ${!KEELCTL_*}\n");
     }
     for (const ShellBlock& block : ShellBlocks(Contents(absl::StrCat(KEEL_SOURCE_DIR, "/", page)))) {
       const std::string place = absl::StrCat(page, ":", block.line);
@@ -92,6 +93,7 @@ TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   EXPECT_THAT(said, HasSubstr("--- README.md:"));
   EXPECT_THAT(said, HasSubstr("--- docs/operations.md:"));
   EXPECT_THAT(said, HasSubstr("--- docs/tls.md:"));
+  EXPECT_THAT(said, HasSubstr("yes: alice may put /billing/rate"));
 }
 
 }  // namespace

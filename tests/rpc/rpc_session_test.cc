@@ -406,6 +406,26 @@ TEST_F(RpcSessionTest, WhoResetsCallsAndReadsNothingIsSentAway) {
   EXPECT_LT(reset, 20000);
 }
 
+TEST_F(RpcSessionTest, S14_RapidResetsEndTheConnectionAndSlowOnesDoNot) {
+  Exchange();
+  absl::Time now = absl::UnixEpoch();
+  const auto resets_taken = [&](absl::Duration interval) {
+    int reset = 0;
+    for (; !session_->sends_away() && reset < 120000; ++reset) {
+      const int32_t call = Submit("request");
+      std::string there = TakeRequests();
+      nghttp2_submit_rst_stream(client_, NGHTTP2_FLAG_NONE, call, NGHTTP2_CANCEL);
+      there += TakeRequests();
+      EXPECT_TRUE(session_->Receive(there, now += interval).ok());
+      session_->TakeEvents(&events_);
+      events_.clear();
+    }
+    return reset;
+  };
+  EXPECT_EQ(resets_taken(absl::Milliseconds(1)), 120000);
+  EXPECT_EQ(resets_taken(absl::ZeroDuration()), 100000);
+}
+
 TEST_F(RpcSessionTest, WhatHasEndedTakesNoMemory) {
   size_t warm = 0;
   for (int i = 0; i < 20000; ++i) {

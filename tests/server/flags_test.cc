@@ -98,7 +98,6 @@ TEST(FlagsTest, WhatCannotBeDoneIsRefusedRatherThanIgnored) {
     const char* want;
   };
   const Case kCases[] = {
-      {{"--auth-token=jwt"}, "authentication"},
       {{"--discovery-srv=example.com"}, "discovery"},
       {{"--unsafe-no-fsync"}, "never acknowledges"},
       {{"--enable-grpc-gateway=false"}, "Keel always does this"},

@@ -255,7 +255,7 @@ TEST_F(TlsListenerTest, WhoNeverFinishesItsHandshakeIsClosed) {
 }
 
 // They take up the room that there is, and others come in all the same.
-TEST_F(TlsListenerTest, HandshakesThatNeverEndHoldUpNobody) {
+TEST_F(TlsListenerTest, S7_HandshakesThatNeverEndHoldUpNobody) {
   Start({.handshakes = {.endpoint = "client", .handshakes_max = 100}});
   std::vector<int> stalled;
   for (int i = 0; i < 300; ++i) {

@@ -146,6 +146,26 @@ TEST_F(TlsMemberTest, AStrangerGetsNoAnswer) {
   EXPECT_EQ(HttpCall(url_, "GET", "/health").status, 0) << "HTTP/1.0 400";
 }
 
+TEST_F(TlsMemberTest, S8_ARevokedCertificateIsRefusedOnEveryPortAndProtocol) {
+  const std::string revoked = dir_.path() + "/revoked.pem";
+  WriteWhole(revoked, authority_.Revoke({client_files_.pair.certificate}));
+  Config config = OneMember(dir_.path());
+  config.client_tls.files = {
+      .cert_file = server_files_.cert, .key_file = server_files_.key, .trusted_ca_file = authority_.file()};
+  config.client_tls.files.crl_file = revoked;
+  config.peer_tls = config.client_tls;
+  const Url peer{.scheme = Url::Scheme::kHttps, .host = "127.0.0.1", .port = FreePort()};
+  config.listen_peer_urls.push_back(peer);
+  Start(config);
+  EXPECT_EQ(Put(Dial().get(), "k", "v").error_code(), grpc::StatusCode::UNAVAILABLE);
+  EXPECT_EQ(Curl(CURL_HTTP_VERSION_2TLS).Call(url_.ToString() + "/version").status, 0);
+  for (const Url& url : {url_, metrics_url_, peer}) {
+    TlsClient client(url,
+                     {.ca_file = authority_.file(), .cert_file = client_files_.cert, .key_file = client_files_.key});
+    EXPECT_THAT(client.Get("/health"), HasSubstr("certificate revoked")) << url.ToString();
+  }
+}
+
 // Certificates and authorities of both sides are changed while a client writes.
 TEST_F(TlsMemberTest, TheWholeAuthorityIsReplacedWithoutAFailedRequest) {
   StartMutual();
@@ -172,7 +192,7 @@ TEST_F(TlsMemberTest, TheWholeAuthorityIsReplacedWithoutAFailedRequest) {
   EXPECT_TRUE(Put(old_client.get(), "k", "still there").ok());
 }
 
-TEST_F(TlsMemberTest, WithoutFilesTheMemberMakesItsOwnCertificateAndKeepsIt) {
+TEST_F(TlsMemberTest, S13_WithoutFilesTheMemberMakesItsOwnCertificateAndKeepsIt) {
   Config config = OneMember(dir_.path());
   config.client_tls.auto_tls = true;
   Start(config);

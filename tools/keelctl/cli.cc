@@ -8,6 +8,7 @@
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/completion.h"
 #include "tools/keelctl/help_page.h"
+#include "tools/keelctl/password_prompt.h"
 #include "tools/keelctl/suggestion.h"
 
 namespace keel::ctl {
@@ -82,6 +83,7 @@ Context::~Context() = default;
 
 absl::StatusOr<Client*> Context::client() {
   if (client_ == nullptr) {
+    KEEL_RETURN_IF_ERROR(CompleteLogin(&flags.user, &flags.password, in, err));
     KEEL_ASSIGN_OR_RETURN(client_, Client::Create(flags.client_options()));
   }
   return client_.get();
@@ -102,6 +104,9 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddTopCommand(app, context, outcome);
   AddDoctorCommand(app, context, outcome);
   AddCertCommands(app, context, outcome);
+  AddAuthCommands(app, context, outcome);
+  AddCanCommand(app, context, outcome);
+  AddAuditCommand(app, context, outcome);
   AddToolCommands(app, context, outcome);
   KeepWordsAsTyped(app);
   PutIntoGroup(app, kKeyValueGroup, {"put", "get", "del", "txn", "watch", "history", "diff", "compaction"});
@@ -109,6 +114,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   PutIntoGroup(app, kOperationsGroup,
                {"member", "endpoint", "alarm", "move-leader", "defrag", "downgrade", "snapshot", "make-mirror", "check",
                 "top", "doctor", "cert"});
+  PutIntoGroup(app, kAccessGroup, {"auth", "user", "role", "can", "audit"});
   PutIntoGroup(app, kToolGroup, {"completion", "man", "version"});
 }
 
@@ -180,6 +186,9 @@ int Run(const Invocation& invocation, std::istream& in, std::ostream& out, std::
   if (!out.good() && outcome.code == kExitOk) outcome = {kExitIo, "the output cannot be written"};
   if (!outcome.message.empty()) {
     err << "Error: " << outcome.message << EndpointsAdvice(context.flags, outcome.message) << "\n";
+    if (outcome.message.ends_with("user name is empty") && context.flags.user.empty()) {
+      err << "Where authentication is enabled, log in with --user NAME.\n";
+    }
   }
   return outcome.code;
 }

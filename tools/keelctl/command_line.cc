@@ -6,6 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/string_view.h"
+#include "tools/keelctl/commands.h"
 
 namespace keel::ctl {
 
@@ -37,15 +38,16 @@ std::string CommandPath(const CLI::App& command) {
 }
 
 const CLI::App* FindCommand(const CLI::App& parent, const std::string& word) {
-  const CLI::App* found = nullptr;
-  int matches = 0;
+  std::vector<const CLI::App*> matches;
   for (const CLI::App* command : parent.get_subcommands([](const CLI::App*) { return true; })) {
     if (command->get_name() == word) return command;
     if (word.empty() || command->get_group().empty() || !absl::StartsWith(command->get_name(), word)) continue;
-    found = command;
-    ++matches;
+    matches.push_back(command);
   }
-  return matches == 1 ? found : nullptr;
+  // Scripts that abbreviate `alarm` as "a" keep working.
+  if (matches.size() > 1)
+    std::erase_if(matches, [](const CLI::App* each) { return each->get_group() == kAccessGroup; });
+  return matches.size() == 1 ? matches.front() : nullptr;
 }
 
 const CLI::Option* FindOption(const CLI::App& command, const std::string& word) {

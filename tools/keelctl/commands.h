@@ -23,6 +23,9 @@ void AddMirrorCommand(CLI::App& app, Context& context, Outcome& outcome);     //
 void AddTopCommand(CLI::App& app, Context& context, Outcome& outcome);        // top
 void AddDoctorCommand(CLI::App& app, Context& context, Outcome& outcome);     // doctor
 void AddCertCommands(CLI::App& app, Context& context, Outcome& outcome);      // cert ...
+void AddAuthCommands(CLI::App& app, Context& context, Outcome& outcome);      // auth, user, role ...
+void AddCanCommand(CLI::App& app, Context& context, Outcome& outcome);        // can
+void AddAuditCommand(CLI::App& app, Context& context, Outcome& outcome);      // audit
 void AddToolCommands(CLI::App& app, Context& context, Outcome& outcome);      // completion, man, version
 
 // All of these, in the groups of the help page.
@@ -41,6 +44,7 @@ enum class Formats {
 inline constexpr const char kKeyValueGroup[] = "Keys and values";
 inline constexpr const char kCoordinationGroup[] = "Coordination";
 inline constexpr const char kOperationsGroup[] = "Operating a cluster";
+inline constexpr const char kAccessGroup[] = "Users and roles";
 inline constexpr const char kToolGroup[] = "About keelctl";
 
 // Adds a command whose body runs after parsing.

@@ -80,7 +80,9 @@ ClusterFacts Gather(const Context& context, Client& client) {
   }
   const absl::Time start = absl::Now();
   auto read = client.kv().Get("health", {.count_only = true});
-  facts.read = read.ok() ? absl::StatusOr<absl::Duration>(absl::Now() - start) : read.status();
+  // A refusal, too, has been confirmed by a quorum.
+  const bool answered = read.ok() || absl::IsPermissionDenied(read.status());
+  facts.read = answered ? absl::StatusOr<absl::Duration>(absl::Now() - start) : read.status();
   for (auto& each : asked) each.get();
   return facts;
 }

@@ -5,6 +5,14 @@
 namespace keel::ctl {
 namespace {
 
+constexpr std::string_view kFirstUsers = R"(keelctl user add root                      # asks for a password
+keelctl role add billing
+keelctl role grant-permission billing readwrite --prefix /billing/
+keelctl user add alice
+keelctl user grant-role alice billing
+keelctl auth enable
+keelctl --user alice put /billing/rate 7   # asks for her password)";
+
 constexpr struct {
   std::string_view command;
   std::string_view text;
@@ -105,6 +113,34 @@ zstd -dc backup.zst | keelctl snapshot status -)"},
   --initial-advertise-peer-urls=http://10.0.0.1:2380 --bump-revision=1000000000 --mark-compacted)"},
     {"keelctl snapshot import-etcd", R"(etcdctl snapshot save etcd.db
 keelctl snapshot import-etcd etcd.db --name=n1 --data-dir=/var/lib/keel)"},
+    {"keelctl auth", kFirstUsers},
+    {"keelctl auth enable", kFirstUsers},
+    {"keelctl auth disable", R"(keelctl auth disable --user root)"},
+    {"keelctl auth status", R"(keelctl auth status)"},
+    {"keelctl auth reset-root", R"(keelctl auth reset-root --data-dir /var/lib/keel/data
+systemctl restart keeld)"},
+    {"keelctl user add", R"(keelctl user add alice                     # asks for the password
+keelctl user add alice < password.txt
+keelctl user add backup --no-password      # for a certificate with this name)"},
+    {"keelctl user delete", R"(keelctl user delete alice)"},
+    {"keelctl user get", R"(keelctl user get alice --detail)"},
+    {"keelctl user list", R"(keelctl user list)"},
+    {"keelctl user passwd", R"(keelctl user passwd alice --user root)"},
+    {"keelctl user grant-role", R"(keelctl user grant-role alice billing
+keelctl user grant-role bob root           # bob may do everything)"},
+    {"keelctl user revoke-role", R"(keelctl user revoke-role alice billing)"},
+    {"keelctl role add", R"(keelctl role add billing)"},
+    {"keelctl role delete", R"(keelctl role delete billing)"},
+    {"keelctl role get", R"(keelctl role get billing)"},
+    {"keelctl role list", R"(keelctl role list)"},
+    {"keelctl role grant-permission", R"(keelctl role grant-permission billing readwrite --prefix /billing/
+keelctl role grant-permission billing read /config/currency)"},
+    {"keelctl role revoke-permission", R"(keelctl role revoke-permission billing --prefix /billing/)"},
+    {"keelctl can", R"(keelctl can alice put /billing/rate        # exit status 0: yes, 1: no
+keelctl can alice get --prefix /config/)"},
+    {"keelctl audit", R"(keelctl audit audit.log --outcome denied --since 24h
+keelctl audit n*.audit --touches /billing/rate | sort   # who has changed it?
+tail -F audit.log | keelctl audit - --by alice)"},
     {"keelctl cert ca", R"(keelctl cert ca                            # ca.crt and ca.key in this directory
 keelctl cert ca --dir=certs --name="Example CA" --days=7300)"},
     {"keelctl cert member", R"(keelctl cert member n1 10.0.0.1 n1.example.com

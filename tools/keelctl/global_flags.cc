@@ -66,7 +66,10 @@ ClientOptions GlobalFlags::client_options() const {
           .dial_timeout = dial_timeout,
           .keepalive_time = keepalive_time,
           .keepalive_timeout = keepalive_timeout,
-          .tls = tls};
+          .tls = tls,
+          .user = user,
+          .password = password,
+          .token = token};
 }
 
 std::string EndpointsAdvice(const GlobalFlags& flags, const std::string& error) {
@@ -119,6 +122,11 @@ void RawFlags::AddTo(CLI::App& app, bool base64) {
   AddText(app, "--cacert", "cacert", tls_.cacert, "the CA bundle that servers are checked with", "FILE");
   AddText(app, "--cert", "cert", tls_.cert, "this client's certificate", "FILE");
   AddText(app, "--key", "key", tls_.key, "the key of --cert", "FILE");
+  // The help page must not show what the environment has set.
+  AddText(app, "--user", "user", user_, "log in as NAME or NAME:PASSWORD; a missing password is asked for", "NAME")
+      ->default_str("");
+  AddText(app, "--password", "password", password_, "the password of --user")->default_str("");
+  AddText(app, "--auth-jwt-token", "auth-jwt-token", token_, "a token in place of --user", "TOKEN")->default_str("");
   AddSwitch(app, "insecure-transport", tls_.insecure_transport, "no TLS for endpoints without a scheme (the default)");
   AddSwitch(app, "insecure-skip-tls-verify", tls_.insecure_skip_tls_verify,
             "trust any server certificate; for tests only");
@@ -142,6 +150,11 @@ Outcome RawFlags::Resolve(GlobalFlags* flags) const {
   flags->endpoints = tls_.Endpoints(endpoints_);
   if (flags->endpoints.empty()) return Outcome::BadArguments("--endpoints: no endpoint given");
   flags->tls = tls_.options();
+  flags->user = user_;
+  // --user NAME:PASSWORD overrules a password in the environment.
+  const bool is_complete = app_->count("--user") > 0 && absl::StrContains(user_, ":") && app_->count("--password") == 0;
+  flags->password = is_complete ? "" : password_;
+  flags->token = token_;
   flags->hex = hex_;
   flags->base64 = base64_;
   flags->debug = debug_;
@@ -191,6 +204,7 @@ std::string RawFlags::Describe() const {
   line("cacert", tls_.cacert);
   line("cert", tls_.cert);
   line("key", tls_.key);
+  if (!user_.empty()) line("user", user_.substr(0, user_.find(':')));
   line("insecure-transport", tls_.insecure_transport ? "true" : "false");
   line("insecure-skip-tls-verify", tls_.insecure_skip_tls_verify ? "true" : "false");
   return text;

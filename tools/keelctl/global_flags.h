@@ -28,6 +28,9 @@ struct GlobalFlags {
   absl::Duration keepalive_time = absl::Seconds(10);
   absl::Duration keepalive_timeout = absl::Seconds(6);
   std::optional<TlsOptions> tls = std::nullopt;
+  std::string user;  // Perhaps "name:password"; see CompleteLogin().
+  std::string password;
+  std::string token;
 
   // What a Client for these endpoints is made with.
   ClientOptions client_options() const;
@@ -73,6 +76,9 @@ class RawFlags {
   std::string command_timeout_ = "5s";
   std::string keepalive_time_ = "10s";
   std::string keepalive_timeout_ = "6s";
+  std::string user_;
+  std::string password_;
+  std::string token_;
   bool hex_ = false;
   bool base64_ = false;
   bool debug_ = false;

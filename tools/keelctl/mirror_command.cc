@@ -4,6 +4,7 @@
 #include "absl/time/clock.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/mirror.h"
+#include "tools/keelctl/password_prompt.h"
 #include "tools/keelctl/progress_bar.h"
 
 namespace keel::ctl {
@@ -20,6 +21,8 @@ struct MirrorFlags {
   size_t txn_ops_max = 128;
   std::string position_key;
   RawTlsFlags tls;
+  std::string user;
+  std::string password;
   CLI::Option* dest_prefix_option = nullptr;
 };
 
@@ -35,6 +38,11 @@ Outcome RunMirror(Context& context, const MirrorFlags& flags) {
   ClientOptions options = context.flags.client_options();
   options.endpoints = flags.tls.Endpoints(flags.destinations[0]);
   options.tls = flags.tls.options();
+  options.user = flags.user;  // The source's credentials never go to the destination.
+  options.password = flags.password;
+  options.token.clear();
+  if (auto read = CompleteLogin(&options.user, &options.password, context.in, context.err); !read.ok())
+    return Outcome::Of(read);
   auto destination = Client::Create(options);
   if (!destination.ok()) return Outcome::Of(destination.status(), kExitBadConnection);
 
@@ -86,6 +94,8 @@ void AddMirrorCommand(CLI::App& app, Context& context, Outcome& outcome) {
       ->capture_default_str();
   command->add_option("--resume", flags->position_key,
                       "a key of the destination that remembers how far the mirror has come; it goes on from there");
+  command->add_option("--dest-user", flags->user, "NAME or NAME:PASSWORD at the destination");
+  command->add_option("--dest-password", flags->password, "the password of --dest-user");
   command->add_option("--dest-cacert", flags->tls.cacert, "the CA bundle for the destination")->type_name("FILE");
   command->add_option("--dest-cert", flags->tls.cert, "this client's certificate there")->type_name("FILE");
   command->add_option("--dest-key", flags->tls.key, "the key of --dest-cert")->type_name("FILE");

@@ -16,6 +16,7 @@ std::string ErrorText(const absl::Status& status) {
 
 Outcome Outcome::Of(const absl::Status& status, int code) {
   if (status.ok()) return Ok();
+  if (absl::StrContains(status.message(), ": authentication failed, ")) code = kExitBadConnection;
   if (status.code() == absl::StatusCode::kDeadlineExceeded) {
     absl::string_view why = status.message();
     // The same in gRPC's words and in the server's, where the client knows the reason.

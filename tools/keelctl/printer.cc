@@ -4,6 +4,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "tools/keelctl/permission_text.h"
 #include "tools/keelctl/printer_fields.h"
 #include "tools/keelctl/printer_json.h"
 #include "tools/keelctl/printer_protobuf.h"
@@ -144,6 +145,23 @@ class SimplePrinter : public Printer {
   void Hashes(const std::vector<EndpointHash>& rows) override {
     for (const EndpointHash& row : rows) {
       out_ << row.endpoint << ", " << row.hash.hash << ", " << row.hash.hash_revision << "\n";
+    }
+  }
+  void AuthChanged(const std::string& sentence, const AuthResponse&) override { out_ << sentence << "\n"; }
+  void AuthStatus(const AuthStatusResponse& response) override {
+    out_ << "Authentication Status: " << (response.enabled ? "true" : "false")
+         << "\nAuthRevision: " << response.auth_revision << "\n";
+  }
+  void Names(NameList, const NamesResponse& response) override {
+    for (const std::string& name : response.names) out_ << name << "\n";
+  }
+  void Role(const std::string& name, const RoleResponse& response) override {
+    out_ << "Role " << name << "\n";
+    for (const Permission::Type type : {Permission::Type::kRead, Permission::Type::kWrite}) {
+      out_ << (type == Permission::Type::kRead ? "KV Read:\n" : "KV Write:\n");
+      for (const Permission& each : response.permissions) {
+        if (Includes(each, type)) out_ << "\t" << PermissionText(each) << "\n";
+      }
     }
   }
   void Alarms(const AlarmResponse& response) override {

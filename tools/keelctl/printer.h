@@ -34,6 +34,8 @@ struct EndpointHash {
   HashKvResponse hash;
 };
 
+enum class NameList { kUsers, kRoles };
+
 // One per format; owned by one thread. Not every command has every format: asking for another one is refused before the
 // command runs (see Formats).
 class Printer {
@@ -58,6 +60,10 @@ class Printer {
   virtual void Status(const std::vector<EndpointStatus>& rows) = 0;
   virtual void Hashes(const std::vector<EndpointHash>& rows) = 0;
   virtual void Alarms(const AlarmResponse& response) = 0;
+  virtual void AuthChanged(const std::string& sentence, const AuthResponse& response) = 0;
+  virtual void AuthStatus(const AuthStatusResponse& response) = 0;
+  virtual void Names(NameList list, const NamesResponse& response) = 0;
+  virtual void Role(const std::string& name, const RoleResponse& response) = 0;
 };
 
 // In the format the command line asked for, to the context's streams.

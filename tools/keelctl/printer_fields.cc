@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "tools/keelctl/permission_text.h"
 #include "tools/keelctl/text.h"
 
 namespace keel::ctl {
@@ -123,6 +124,27 @@ class FieldsPrinter : public Printer {
       Line("Hash", absl::StrCat(row.hash.hash));
       Number("HashRevision", row.hash.hash_revision);
       out_ << "\n";
+    }
+  }
+  void AuthChanged(const std::string&, const AuthResponse& response) override { Header(response.header); }
+  void AuthStatus(const AuthStatusResponse& response) override {
+    Header(response.header);
+    Line("Enabled", response.enabled ? "true" : "false");
+    Line("AuthRevision", absl::StrCat(response.auth_revision));
+  }
+  void Names(NameList list, const NamesResponse& response) override {
+    Header(response.header);
+    out_ << (list == NameList::kUsers ? "\"Users\" :" : "\"Roles\" :");
+    for (const std::string& name : response.names) out_ << " " << GoQuote(name);
+    out_ << "\n";
+  }
+  void Role(const std::string&, const RoleResponse& response) override {
+    Header(response.header);
+    for (const Permission& each : response.permissions) {
+      Line("PermType", absl::StrCat(" ", Includes(each, Permission::Type::kRead) ? "READ" : "",
+                                    Includes(each, Permission::Type::kWrite) ? "WRITE" : ""));
+      Line("Key", GoQuote(each.key));
+      Line("RangeEnd", GoQuote(each.range_end));
     }
   }
   void Alarms(const AlarmResponse& response) override {

@@ -256,6 +256,29 @@ class JsonPrinter : public Printer {
     Line(j);
   }
 
+  void AuthChanged(const std::string&, const AuthResponse& response) override { Line(WithHeader(response.header)); }
+  void AuthStatus(const AuthStatusResponse& response) override {
+    Json j = WithHeader(response.header);
+    Set(j, "enabled", response.enabled);
+    SetUnsigned(j, "authRevision", response.auth_revision);
+    Line(j);
+  }
+  void Names(NameList list, const NamesResponse& response) override {
+    Json j = WithHeader(response.header);
+    if (!response.names.empty()) j[list == NameList::kUsers ? "users" : "roles"] = response.names;
+    Line(j);
+  }
+  void Role(const std::string&, const RoleResponse& response) override {
+    Json j = WithHeader(response.header);
+    for (const Permission& each : response.permissions) {
+      Json permission = Json::object();
+      Set(permission, "permType", static_cast<int64_t>(each.type));
+      pairs_.SetBytes(permission, "key", each.key);
+      pairs_.SetBytes(permission, "range_end", each.range_end);
+      j["perm"].push_back(permission);
+    }
+    Line(j);
+  }
   void Alarms(const AlarmResponse& response) override {
     Json j = response.header.cluster_id == 0 ? Json::object() : WithHeader(response.header);
     for (const Alarm& alarm : response.alarms) {

@@ -1,6 +1,7 @@
 #include "tools/keelctl/printer_protobuf.h"
 
 #include "base/check.h"
+#include "proto/etcdserver_auth.pb.h"
 #include "proto/etcdserver_cluster.pb.h"
 #include "proto/etcdserver_kv.pb.h"
 #include "proto/etcdserver_lease.pb.h"
@@ -140,6 +141,35 @@ class ProtobufPrinter : public Printer {
   }
   void LeaderMoved(uint64_t /*from*/, uint64_t /*to*/) override { Write(etcdserverpb::MoveLeaderResponse()); }
 
+  void AuthChanged(const std::string&, const AuthResponse& response) override {
+    etcdserverpb::AuthEnableResponse message;  // The responses to all changes have the same bytes.
+    Fill(response.header, message.mutable_header());
+    Write(message);
+  }
+  void AuthStatus(const AuthStatusResponse& response) override {
+    etcdserverpb::AuthStatusResponse message;
+    Fill(response.header, message.mutable_header());
+    message.set_enabled(response.enabled);
+    message.set_authrevision(response.auth_revision);
+    Write(message);
+  }
+  void Names(NameList, const NamesResponse& response) override {
+    etcdserverpb::AuthRoleListResponse message;  // A list of users has the same bytes.
+    Fill(response.header, message.mutable_header());
+    for (const std::string& name : response.names) message.add_roles(name);
+    Write(message);
+  }
+  void Role(const std::string&, const RoleResponse& response) override {
+    etcdserverpb::AuthRoleGetResponse message;
+    Fill(response.header, message.mutable_header());
+    for (const Permission& each : response.permissions) {
+      authpb::Permission* const permission = message.add_perm();
+      permission->set_permtype(static_cast<authpb::Permission::Type>(each.type));
+      permission->set_key(each.key);
+      permission->set_range_end(each.range_end);
+    }
+    Write(message);
+  }
   void Alarms(const AlarmResponse& response) override {
     etcdserverpb::AlarmResponse message;
     if (response.header.cluster_id != 0) Fill(response.header, message.mutable_header());

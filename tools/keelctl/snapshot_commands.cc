@@ -189,7 +189,7 @@ void AddSnapshotCommands(CLI::App& app, Context& context, Outcome& outcome) {
       AddCommand(*snapshot, "import-etcd", "the same, out of a snapshot that etcd saved", Formats::kIgnored, context,
                  outcome, [&context, flags] { return RunRestore(context, *flags, server::RestoreEtcdSnapshot); });
   AddRestoreFlags(import, flags.get());
-  import->add_flag("--drop-auth", flags->drop_auth, "leave users and roles behind: every client may do everything");
+  import->add_flag("--drop-auth", flags->drop_auth, "leave users and roles out: every client may do everything");
 }
 
 }  // namespace keel::ctl

@@ -171,15 +171,6 @@ std::string_view QuotedAtFront(std::string_view text) {
   return end < text.size() ? text.substr(0, end + 1) : std::string_view();
 }
 
-bool IsUtf8(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const size_t length = Utf8Length(bytes);
-    if (length == 0) return false;
-    bytes.remove_prefix(length);
-  }
-  return true;
-}
-
 std::string HexEscape(std::string_view bytes) {
   std::string out;
   for (const char c : bytes) absl::StrAppendFormat(&out, "\\x%02x", static_cast<unsigned char>(c));

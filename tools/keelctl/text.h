@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/utf8.h"
 
 namespace keel::ctl {
 
@@ -17,8 +18,6 @@ std::string GoQuote(std::string_view bytes);
 absl::StatusOr<std::string> GoUnquote(std::string_view literal);
 // The literal that `text` begins with: up to the quote that closes its first character. Empty: none does.
 std::string_view QuotedAtFront(std::string_view text);
-// Well-formed UTF-8 as of RFC 3629: no overlong forms, no surrogates.
-bool IsUtf8(std::string_view bytes);
 // Every byte as \x66.
 std::string HexEscape(std::string_view bytes);
 // Standard alphabet with padding.

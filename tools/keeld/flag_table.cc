@@ -243,7 +243,6 @@ absl::Status SetTlsVersion(std::string_view text, Config* config) {
   return absl::OkStatus();
 }
 
-constexpr std::string_view kNoAuth = "authentication is not available in this version of Keel";
 constexpr std::string_view kNoDiscovery = "discovery is not available in Keel; list the members in --initial-cluster";
 constexpr std::string_view kNoSplit = "Keel serves HTTP beside gRPC on the client URLs";
 constexpr std::string_view kNotYet = "not available in this version of Keel";
@@ -424,6 +423,27 @@ constexpr Flag kFlags[] = {
     {.name = "tls-max-version",
      .help = "As above (default: the newest).",
      .set = SetTlsVersion<&TlsLimits::max_version>},
+    // Authentication.
+    {.name = "auth-token",
+     .default_text = "simple",
+     .help = "'simple', or 'jwt,sign-method=ES256,priv-key=FILE[,pub-key=FILE][,ttl=5m]'; the same on all members.",
+     .set = SetText<&Config::auth_token>},
+    {.name = "auth-token-ttl",
+     .default_text = "300",
+     .help = "Seconds for which a simple token stays valid without being used.",
+     .set = SetNumber<&Config::auth_token_ttl>},
+    {.name = "bcrypt-cost",
+     .default_text = "10",
+     .help = "Cost of hashing a new password, 4 to 31; each step doubles the time.",
+     .set = SetNumber<&Config::bcrypt_cost>},
+    {.name = "audit-log",
+     .help = "File that gets a JSON line for each write, login, administrative call and refusal.",
+     .set = SetText<&Config::audit_log>},
+    {.name = "audit-reads",
+     .kind = kBool,
+     .default_text = "false",
+     .help = "The audit log also gets reads, watches and lease renewals.",
+     .set = SetBool<&Config::audit_reads>},
     // Forming a cluster.
     {.name = "initial-cluster",
      .help = "Members of a new cluster: name=url,name=url,... (default: this member alone).",
@@ -535,8 +555,6 @@ constexpr Flag kFlags[] = {
     {.name = "experimental-enable-lease-checkpoint-persist", .kind = kBool, .default_text = "true"},
     {.name = "experimental-txn-mode-write-with-shared-buffer", .kind = kBool, .default_text = "true"},
     {.name = "experimental-stop-grpc-service-on-defrag", .kind = kBool, .default_text = "false"},
-    {.name = "auth-token-ttl", .default_text = "300"},
-    {.name = "bcrypt-cost", .default_text = "10"},
     {.name = "log-rotation-config-json"},
 
     // Settings that had lost their meaning before Keel began.
@@ -589,7 +607,6 @@ constexpr Flag kFlags[] = {
     {.name = "discovery-user", .refusal = kNoDiscovery},
     {.name = "discovery-password", .refusal = kNoDiscovery},
     {.name = "discovery", .refusal = kNoDiscovery},
-    {.name = "auth-token", .default_text = "simple", .refusal = kNoAuth},
     {.name = "enable-v2", .kind = kBool, .default_text = "false", .refusal = "Keel serves the v3 protocol only"},
     {.name = "proxy", .default_text = "off", .refusal = "Keel is no proxy"},
     {.name = "enable-log-rotation", .kind = kBool, .default_text = "false", .refusal = kNotYet},

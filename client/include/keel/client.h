@@ -20,6 +20,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "keel/auth.h"
 #include "keel/cluster.h"
 #include "keel/kv.h"
 #include "keel/lease.h"
@@ -36,7 +37,7 @@ namespace keel {
 class Client {
  public:
   // Does not wait for a connection. kInvalidArgument: no endpoint, or one that cannot be read; kNotFound: a file of
-  // the TLS options cannot be read; kUnimplemented: a user is given.
+  // the TLS options cannot be read. A wrong password is reported by the first call.
   static absl::StatusOr<std::unique_ptr<Client>> Create(const ClientOptions& options);
   ~Client();
   Client(const Client&) = delete;
@@ -46,6 +47,7 @@ class Client {
   Leases& leases() { return leases_; }
   Cluster& cluster() { return cluster_; }
   Maintenance& maintenance() { return maintenance_; }
+  Auth& auth() { return auth_; }
 
   // Starts a watch (see Watcher). An invalid key or option is reported by the first Next().
   std::unique_ptr<Watcher> Watch(std::string_view key, const WatchOptions& options = {});
@@ -73,6 +75,7 @@ class Client {
   Leases leases_;
   Cluster cluster_;
   Maintenance maintenance_;
+  Auth auth_;
 };
 
 }  // namespace keel

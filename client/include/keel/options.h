@@ -73,10 +73,12 @@ struct ClientOptions {
   // calls can pile up; one more is refused with kResourceExhausted, unsent. Renewals of sessions do not count.
   int64_t in_flight_max = 65536;
   std::optional<TlsOptions> tls = std::nullopt;
-  // Whom to log in as. This release has no authentication: Create() refuses a user with kUnimplemented rather than run
-  // without one. Certificates (`tls`) work.
+  // Whom to log in as. The first call logs in, and so does any call whose token has expired. While authentication is
+  // disabled, calls go without a token. A wrong password ends calls with kInvalidArgument.
   std::string user = {};
   std::string password = {};
+  // In place of a user: a token that was issued elsewhere. Calls end with kUnauthenticated once it has expired.
+  std::string token = {};
 };
 
 // When a call whose outcome is unknown may be sent again by the client.

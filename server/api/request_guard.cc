@@ -1,0 +1,107 @@
+#include "server/api/request_guard.h"
+
+#include <utility>
+
+#include "base/status_macros.h"
+#include "server/auth/audit_log.h"
+#include "server/auth/tokens.h"
+#include "server/lock/ownership_queue.h"
+#include "server/rights/auth_errors.h"
+
+namespace keel::server {
+namespace {
+
+std::string_view TokenOf(const RpcHeaders& headers) {
+  constexpr std::string_view kBearer = "Bearer ";
+  const std::optional<std::string>& sent =
+      headers.token.has_value() && !headers.token->empty() ? headers.token : headers.authorization;
+  if (!sent.has_value()) return {};
+  return std::string_view(*sent).substr(sent->starts_with(kBearer) ? kBearer.size() : 0);
+}
+
+// Null: there is neither token nor certificate.
+absl::StatusOr<std::shared_ptr<const auth::Identity>> Identify(const ApiBase& base, const RpcHeaders& headers,
+                                                               const storage::AuthBook& book) {
+  if (const std::string_view token = TokenOf(headers); !token.empty()) {
+    if (!book.enabled()) return nullptr;
+    std::shared_ptr<const auth::Identity> identity = base.tokens->Identify(token, book);
+    if (identity == nullptr) return InvalidToken();
+    return identity;
+  }
+  if (!base.member->certificate_users || headers.origin == nullptr || headers.origin->common_name.empty())
+    return nullptr;
+  auto identity = std::make_shared<auth::Identity>();
+  identity->set_user(headers.origin->common_name);
+  identity->set_proof(auth::Identity::CERTIFICATE);
+  return identity;
+}
+
+const auth::Identity& OrNobody(const auth::Identity* identity) {
+  return identity == nullptr ? auth::Identity::default_instance() : *identity;
+}
+
+}  // namespace
+
+absl::Status AuthorizeRunning(const ApiBase& base, const RpcHeaders& headers, const auth::Identity* identity,
+                              const Needs& needs) {
+  const storage::StateStore& store = *base.member->store;
+  const std::shared_ptr<const storage::AuthBook> book = store.auth();
+  if (!book->enabled()) return absl::OkStatus();
+  if (identity != nullptr) return Authorize(*book, store, *identity, needs, CallStage::kRunning);
+  KEEL_ASSIGN_OR_RETURN(const auto found, Identify(base, headers, *book));
+  return Authorize(*book, store, OrNobody(found.get()), needs);
+}
+
+absl::Status RequestGuard::Decide() {
+  if (needs_.who == Needs::Who::kAnybody) return absl::OkStatus();
+  const Member& member = *base_.member;
+  book_ = member.store->auth();
+  // A member that is starting may yet replay the entry that enables authentication.
+  if (!book_->in_use() && member.audit == nullptr && member.HasCaughtUp()) return absl::OkStatus();
+  KEEL_ASSIGN_OR_RETURN(identity_, Identify(base_, headers_, *book_));
+  return Authorize(*book_, *member.store, OrNobody(identity_.get()), needs_);
+}
+
+void RequestGuard::ConfirmRefusal(const Call& call, absl::Status refusal, Done done) {
+  // A stranger is not kept waiting for an election.
+  if (refusal == UserNameEmpty() && base_.member->node->leader() == raft::kNobody)
+    return done(Phrase(std::move(refusal)));
+  AwaitReadable(*base_.member, call, [this, done = std::move(done)](absl::Status readable) mutable {
+    if (!readable.ok()) return done(std::move(readable));
+    // Off the threads of Raft: a signature may have to be verified.
+    base_.readers->Run([this, done = std::move(done)]() mutable { done(Phrase(Decide())); });
+  });
+}
+
+absl::Status RequestGuard::CheckAgain() {
+  if (needs_.kind == Needs::Kind::kChange || needs_.who == Needs::Who::kAnybody) return absl::OkStatus();
+  if (book_ == base_.member->store->auth()) return absl::OkStatus();
+  return Phrase(AuthorizeRunning(base_, headers_, identity_.get(), needs_));
+}
+
+void RequestGuard::Reveals(std::string_view key) {
+  needs_.keys.push_back({Access::kRead, key});
+  book_ = nullptr;
+}
+
+void RequestGuard::Audit(const absl::Status& outcome, int64_t revision) const {
+  AuditLog* const log = base_.member->audit;
+  if (log == nullptr || !log->Wants(needs_, outcome)) return;
+  AuditLog::Decision decision{.caller = OrNobody(identity_.get()),
+                              .address = headers_.origin == nullptr ? "" : headers_.origin->address,
+                              .service = name_.service,
+                              .method = name_.method,
+                              .revision = revision,
+                              .status = outcome};
+  if (needs_.who != Needs::Who::kAnybody) return log->Record(std::move(decision), needs_);
+  // A login. A name that is no user's may be a password in the wrong field.
+  decision.caller.set_proof(auth::Identity::PASSWORD);
+  if (base_.member->store->auth()->FindUser(needs_.user) != nullptr) decision.caller.set_user(std::string(needs_.user));
+  log->Record(std::move(decision), {});
+}
+
+absl::Status RequestGuard::Phrase(absl::Status status) const {
+  return name_.hides_codes ? AsUnknown(status) : std::move(status);
+}
+
+}  // namespace keel::server

@@ -1,0 +1,59 @@
+#pragma once
+
+// The choke point. The wrappers that register a method (rpc_call.h, stream_handler.h) pass every parsed request through
+// a guard before its handler sees it, whatever transport it came by.
+
+#include <cstdint>
+#include <memory>
+
+#include "server/api/api_base.h"
+#include "server/rights/authorize.h"
+#include "server/rpc/rpc_headers.h"
+
+namespace keel::server {
+
+// Of one request. Thread-compatible.
+class RequestGuard {
+ public:
+  // `base`, `headers` and the request of `needs` outlive it.
+  RequestGuard(const ApiBase* base, RpcName name, const RpcHeaders* headers, Needs needs)
+      : base_(*base), name_(name), headers_(*headers), needs_(std::move(needs)) {}
+
+  // Calls done(status) once: at once when this member's state allows the request. Before a refusal the member catches
+  // up with the leader, since the login or the grant may have been made through another member a moment ago.
+  template <typename Then>
+  void Check(const Call& call, Then done) {
+    absl::Status status = Decide();
+    if (status.ok()) return done(std::move(status));
+    ConfirmRefusal(call, std::move(status), std::move(done));
+  }
+
+  // Before the answer to a read leaves: the rights may have changed while the read waited.
+  absl::Status CheckAgain();
+  // The answer names `key`, which the request did not. `key` outlives the guard.
+  void Reveals(std::string_view key);
+
+  void Audit(const absl::Status& outcome, int64_t revision = 0) const;
+
+  // Null: nobody has said who calls.
+  const std::shared_ptr<const auth::Identity>& identity() const { return identity_; }
+
+ private:
+  absl::Status Decide();
+  void ConfirmRefusal(const Call& call, absl::Status refusal, Done done);
+  // In the form that the service has for errors.
+  absl::Status Phrase(absl::Status status) const;
+
+  const ApiBase& base_;
+  const RpcName name_;
+  const RpcHeaders& headers_;
+  Needs needs_;
+  std::shared_ptr<const storage::AuthBook> book_;  // Of the last decision.
+  std::shared_ptr<const auth::Identity> identity_;
+};
+
+// Whether the client of a stream, known as `identity` (null: not yet), has these rights now.
+absl::Status AuthorizeRunning(const ApiBase& base, const RpcHeaders& headers, const auth::Identity* identity,
+                              const Needs& needs);
+
+}  // namespace keel::server

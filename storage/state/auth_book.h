@@ -1,0 +1,84 @@
+#pragma once
+
+// Users, roles and authentication settings. A value: an apply batch changes a copy, which is published with the batch
+// and never changes afterwards. Copies share their records.
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proto/auth.pb.h"
+#include "proto/keel_auth.pb.h"
+#include "storage/state/key_set.h"
+
+namespace keel::storage {
+
+struct MetaWrite;
+
+// The user that must exist while authentication is enabled, and the role that allows everything.
+inline constexpr char kRootName[] = "root";
+
+// The union of the permissions of a user's roles.
+struct Grants {
+  bool root = false;
+  KeySet read;
+  KeySet write;
+};
+
+bool HasRole(const authpb::User& user, std::string_view role);
+
+// Const methods are thread-safe.
+class AuthBook {
+ public:
+  AuthBook() { settings_.set_revision(1); }
+
+  const auth::Settings& settings() const { return settings_; }
+  bool enabled() const { return settings_.enabled(); }
+  uint64_t revision() const { return settings_.revision(); }
+  // False until the first user or role is made.
+  bool in_use() const { return revision() > 1; }
+
+  // Null: there is none.
+  const authpb::User* FindUser(std::string_view name) const;
+  const authpb::Role* FindRole(std::string_view name) const;
+  const Grants* GrantsOf(std::string_view user) const;
+  // Sorted.
+  std::vector<std::string> UserNames() const;
+  std::vector<std::string> RoleNames() const;
+
+  void SetSettings(auth::Settings settings);
+  void PutUser(authpb::User user);
+  void DeleteUser(const std::string& name);
+  void PutRole(authpb::Role role);
+  // Also takes the role from its holders.
+  void DeleteRole(const std::string& name);
+  // What to store for the changes since the last call, so that Load() comes back to this book; by key.
+  std::vector<MetaWrite> TakeWrites();
+
+  // Takes in one stored entry; nullopt: not an entry of this book. False: damaged.
+  std::optional<bool> Load(std::string_view key, std::string_view value);
+
+ private:
+  // Replaced whenever the user or one of the user's roles changes, so `grants` hold in every book that shares it.
+  struct Account {
+    explicit Account(authpb::User stored) : user(std::move(stored)) {}
+
+    const authpb::User user;
+    std::once_flag merged;
+    Grants grants;  // Computed on first use: a role may have thousands of holders.
+  };
+
+  Grants Merge(const authpb::User& user) const;
+
+  auth::Settings settings_;
+  std::map<std::string, std::shared_ptr<Account>, std::less<>> accounts_;
+  std::map<std::string, std::shared_ptr<const authpb::Role>, std::less<>> roles_;
+  std::map<std::string, std::optional<std::string>> unwritten_;
+};
+
+}  // namespace keel::storage
