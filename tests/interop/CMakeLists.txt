@@ -27,7 +27,7 @@ endfunction()
 
 foreach(client etcdctl go python gateway node rust java)
   interop_case(${client}.build COMMAND build ${client} BUILDS ${client} TIMEOUT 420)
-  interop_case(${client} COMMAND run ${client} --tls NEEDS ${client} TIMEOUT 240)
+  interop_case(${client} COMMAND run ${client} --auth NEEDS ${client} TIMEOUT 240)
 endforeach()
 # Pairs that share a lock protocol, in plain text.
 foreach(pair "etcdctl;go" "gateway;go" "python;node" "go;java" "go;rust" "rust;java")

@@ -45,7 +45,10 @@ ClientProgram Python(const std::string& dir) {
           .folder = "python",
           .client = "PyPI's etcd3 0.12.0",
           .needs = {"python3"},
-          .environment = {absl::StrCat("PYTHONPATH=", dir, "/packages"), "PYTHONDONTWRITEBYTECODE=1"},
+          // A failed channel of grpcio reconnects one step for each background poll. At the default of 5 s, a TLS
+          // handshake outlasts the attempt's 20 s, and the channel never recovers.
+          .environment = {absl::StrCat("PYTHONPATH=", dir, "/packages"), "PYTHONDONTWRITEBYTECODE=1",
+                          "GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS=50"},
           .locks = {"requirements.txt"},
           .download = {{{"python3", "-m", "pip", "install", "--quiet", "--no-deps", "--upgrade", "--cache-dir",
                          dir + "/cache", "--target", dir + "/packages", "-r", "requirements.txt"},

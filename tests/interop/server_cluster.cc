@@ -16,6 +16,7 @@ namespace {
 constexpr absl::Duration kPatience = absl::Seconds(60);
 constexpr absl::Duration kPause = absl::Milliseconds(20);  // Between two looks at another process.
 constexpr int kDays = 2;                                   // For which certificates are good.
+constexpr char kPassword[] = "stories";                    // Of root, since the stories compact.
 
 // An authority, and what it has signed for three members and a client.
 absl::Status MakeCertificates(const std::string& dir) {
@@ -31,13 +32,17 @@ absl::Status MakeCertificates(const std::string& dir) {
 absl::StatusOr<std::unique_ptr<ServerCluster>> ServerCluster::Start(const std::string& server, Transport transport) {
   std::string dir = (std::filesystem::temp_directory_path() / "keel-interop-XXXXXX").string();
   if (mkdtemp(dir.data()) == nullptr) return absl::InternalError("cannot make a temporary folder");
-  const std::string tls_dir = transport == Transport::kMutualTls ? dir + "/certs" : "";
+  const std::string tls_dir = transport != Transport::kPlain ? dir + "/certs" : "";
   if (!tls_dir.empty()) KEEL_RETURN_IF_ERROR(MakeCertificates(tls_dir));
-  auto cluster = tools::LocalCluster::Create({.keeld = server, .dir = dir, .tls_dir = tls_dir});
+  const bool login = transport == Transport::kMutualTlsAndLogin;
+  // Certificates are still demanded, by the authority's file, but name no user: else JSON requests would be refused.
+  std::vector<std::string> flags;
+  if (login) flags = {"--client-cert-auth=false", "--bcrypt-cost=4"};
+  auto cluster = tools::LocalCluster::Create({.keeld = server, .dir = dir, .extra_flags = flags, .tls_dir = tls_dir});
   KEEL_RETURN_IF_ERROR(cluster.status());
   std::vector<std::string> endpoints;
   for (int i = 0; i < cluster->size(); ++i) endpoints.push_back(cluster->endpoint(i));
-  ClientOptions options = {.endpoints = endpoints};
+  ClientOptions options = {.endpoints = endpoints, .user = login ? "root" : "", .password = login ? kPassword : ""};
   if (!tls_dir.empty()) {
     options.tls = {
         .ca_file = tls_dir + "/ca.crt", .cert_file = tls_dir + "/client.crt", .key_file = tls_dir + "/client.key"};
@@ -48,7 +53,17 @@ absl::StatusOr<std::unique_ptr<ServerCluster>> ServerCluster::Start(const std::s
   KEEL_RETURN_IF_ERROR(started->cluster_.StartAll());
   const absl::Status ready = started->AwaitAll();
   if (!ready.ok()) return absl::InternalError(absl::StrCat(ready.message(), "\n", started->LogTails()));
+  if (login) KEEL_RETURN_IF_ERROR(started->EnableAuth());
   return started;
+}
+
+absl::Status ServerCluster::EnableAuth() {
+  const CallOptions patient{.timeout = kPatience};
+  KEEL_RETURN_IF_ERROR(client_->auth().AddUser("root", kPassword, patient).status());
+  KEEL_RETURN_IF_ERROR(client_->auth().GrantRole("root", "root", patient).status());
+  KEEL_RETURN_IF_ERROR(client_->auth().Enable(patient).status());
+  demands_login_ = true;
+  return AwaitAll();
 }
 
 ServerCluster::~ServerCluster() {
@@ -66,8 +81,14 @@ std::vector<std::string> ServerCluster::environment() const {
   const std::string ca = tls_dir_ + "/ca.crt";
   const std::string cert = tls_dir_ + "/client.crt";
   const std::string key = tls_dir_ + "/client.key";
-  return {"STORIES_CA=" + ca,     "STORIES_CERT=" + cert, "STORIES_KEY=" + key,
-          "ETCDCTL_CACERT=" + ca, "ETCDCTL_CERT=" + cert, "ETCDCTL_KEY=" + key};
+  std::vector<std::string> variables = {"STORIES_CA=" + ca,     "STORIES_CERT=" + cert, "STORIES_KEY=" + key,
+                                        "ETCDCTL_CACERT=" + ca, "ETCDCTL_CERT=" + cert, "ETCDCTL_KEY=" + key};
+  if (!demands_login_) return variables;
+  for (const char* reader : {"STORIES", "ETCDCTL"}) {
+    variables.push_back(absl::StrCat(reader, "_USER=root"));
+    variables.push_back(absl::StrCat(reader, "_PASSWORD=", kPassword));
+  }
+  return variables;
 }
 
 absl::StatusOr<std::string> ServerCluster::KillNext() {

@@ -13,8 +13,8 @@
 
 namespace keel::interop {
 
-// How members and clients speak: in plain text, or with certificates on both sides.
-enum class Transport { kPlain, kMutualTls };
+// How members and clients speak: in plain text, with certificates on both sides, or with those and a login.
+enum class Transport { kPlain, kMutualTls, kMutualTlsAndLogin };
 
 // Owned by one thread. The destructor kills the members and removes their data.
 class ServerCluster {
@@ -40,6 +40,7 @@ class ServerCluster {
   ServerCluster(std::string dir, std::string tls_dir, tools::LocalCluster cluster, std::unique_ptr<Client> client)
       : dir_(std::move(dir)), tls_dir_(std::move(tls_dir)), cluster_(std::move(cluster)), client_(std::move(client)) {}
   absl::Status AwaitAll();
+  absl::Status EnableAuth();
   absl::StatusOr<int> Leader();
 
   const std::string dir_;
@@ -48,6 +49,7 @@ class ServerCluster {
   std::unique_ptr<Client> client_;
   std::vector<bool> was_killed_ = {false, false, false};
   std::optional<int> down_;
+  bool demands_login_ = false;
 };
 
 }  // namespace keel::interop

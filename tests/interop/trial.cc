@@ -164,6 +164,7 @@ absl::Status ShareLock(const ClientProgram& one, const ClientProgram& other, Ser
 }
 
 const char* HowSpoken(Transport transport) {
+  if (transport == Transport::kMutualTlsAndLogin) return ", over mutual TLS, with a login";
   return transport == Transport::kMutualTls ? ", over mutual TLS" : ", in plain text";
 }
 

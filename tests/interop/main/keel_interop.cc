@@ -71,6 +71,7 @@ int Main(int argc, char** argv) {
   std::string other;
   std::string server = KEELD_PATH;
   bool tls = false;
+  bool auth = false;
   CLI::App app("Runs etcd clients of other languages against three members of keeld, or of another server.");
   app.require_subcommand(1);
   CLI::App* list = app.add_subcommand("list", "the client programs");
@@ -80,6 +81,7 @@ int Main(int argc, char** argv) {
   run->add_option("client", name)->required();
   run->add_option("--server", server, "keeld or etcd: a path, or a name in PATH");
   run->add_flag("--tls", tls, "certificates on both sides");
+  run->add_flag("--auth", auth, "as --tls, and a login by password");
   CLI::App* pair = app.add_subcommand("pair", "let two share a lock");
   pair->add_option("client", name)->required();
   pair->add_option("other", other)->required();
@@ -90,7 +92,9 @@ int Main(int argc, char** argv) {
   if (list->parsed()) return List();
   if (build->parsed()) return Build(name);
   return Run(pair->parsed() ? std::vector<std::string>{name, other} : std::vector<std::string>{name}, server,
-             tls ? Transport::kMutualTls : Transport::kPlain);
+             auth  ? Transport::kMutualTlsAndLogin
+             : tls ? Transport::kMutualTls
+                   : Transport::kPlain);
 }
 
 }  // namespace

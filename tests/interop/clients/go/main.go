@@ -70,6 +70,8 @@ func connect(endpoints string) *clientv3.Client {
 		DialTimeout: 10 * time.Second,
 		Logger:      zap.NewNop(),
 		TLS:         mutualTLS(),
+		Username:    os.Getenv("STORIES_USER"),
+		Password:    os.Getenv("STORIES_PASSWORD"),
 	}))
 }
 

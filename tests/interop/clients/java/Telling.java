@@ -97,6 +97,9 @@ final class Telling {
       File key = new File(System.getenv("STORIES_KEY"));
       builder.sslContext(tls -> tls.trustManager(new File(authority)).keyManager(certificate, key));
     }
+    if (System.getenv("STORIES_USER") != null) {
+      builder.user(bytes(System.getenv("STORIES_USER"))).password(bytes(System.getenv("STORIES_PASSWORD")));
+    }
     Client client = builder.build();
     get(client.getKVClient().get(bytes("first call")));
     return client;

@@ -14,7 +14,8 @@ const credentials = STORIES_CA && {
   rootCertificate: readFileSync(STORIES_CA), certChain: readFileSync(STORIES_CERT), privateKey: readFileSync(STORIES_KEY),
 };
 const scheme = credentials ? 'https' : 'http';
-const connect = (endpoints) => new Etcd3({ hosts: endpoints.map((e) => `${scheme}://${e}`), credentials });
+const auth = process.env.STORIES_USER && { username: process.env.STORIES_USER, password: process.env.STORIES_PASSWORD };
+const connect = (endpoints) => new Etcd3({ hosts: endpoints.map((e) => `${scheme}://${e}`), credentials, auth });
 
 async function tellKV(endpoints) {
   const c = connect(endpoints);

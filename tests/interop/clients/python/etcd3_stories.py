@@ -22,6 +22,8 @@ def connect(endpoint):
         ca_cert=os.environ.get("STORIES_CA"),  # Without these: plain text.
         cert_cert=os.environ.get("STORIES_CERT"),
         cert_key=os.environ.get("STORIES_KEY"),
+        user=os.environ.get("STORIES_USER"),
+        password=os.environ.get("STORIES_PASSWORD"),
         timeout=5,
     )
 

@@ -25,6 +25,7 @@ def mutual_tls():
 
 
 TLS = mutual_tls()
+HEADERS = {"Content-Type": "application/json"}
 
 
 def b64(text):
@@ -45,11 +46,15 @@ class Refused(Exception):
 
 
 def request(endpoint, path, body, timeout=5):
+    if "STORIES_USER" in os.environ and "Authorization" not in HEADERS and path != "auth/authenticate":
+        # One token for the whole run: it has to hold on every member, and through their restarts.
+        login = {"name": os.environ["STORIES_USER"], "password": os.environ["STORIES_PASSWORD"]}
+        HEADERS["Authorization"] = json.load(request(endpoint, "auth/authenticate", login))["token"]
     if TLS is None:
         connection = http.client.HTTPConnection(endpoint, timeout=timeout)
     else:
         connection = http.client.HTTPSConnection(endpoint, timeout=timeout, context=TLS)
-    connection.request("POST", "/v3/" + path, json.dumps(body), {"Content-Type": "application/json"})
+    connection.request("POST", "/v3/" + path, json.dumps(body), HEADERS)
     return connection.getresponse()
 
 

@@ -47,6 +47,9 @@ pub async fn connect(endpoints: &[&str]) -> Result<Client> {
     if let Some(tls) = mutual_tls()? {
         options = options.with_tls(tls);
     }
+    if let Ok(user) = std::env::var("STORIES_USER") {
+        options = options.with_user(user, std::env::var("STORIES_PASSWORD")?);
+    }
     Ok(Client::connect(endpoints, Some(options)).await?)
 }
 
