@@ -128,6 +128,8 @@ int Main(int argc, char** argv) {
   CLI::Option* key = app.add_option("--key", options.tls.key_file, "TLS: the key of --cert");
   cert->needs(key);
   key->needs(cert);
+  app.add_option("--user", options.user, "whom to log in as");
+  app.add_option("--password", options.password, "the password of --user");
   app.add_option("--clients", options.clients,
                  "requests in flight, with --rate at most; for lock: sessions that contend")
       ->check(CLI::PositiveNumber)
@@ -176,6 +178,7 @@ int Main(int argc, char** argv) {
   app.add_subcommand("lease", "renewals of one lease per client");
   CLI::App* lock = app.add_subcommand("lock", "lock and unlock, in turn with the other clients");
   lock->add_option("--locks", options.locks, "names to contend for")->check(CLI::PositiveNumber)->capture_default_str();
+  app.add_subcommand("login", "log in as --user, again and again");
   CLI11_PARSE(app, argc, argv);
 
   options.name = app.get_subcommands().at(0)->get_name();

@@ -30,7 +30,9 @@ ClientOptions ToClientOptions(const WorkloadOptions& options) {
           .balance = Balance::kRoundRobin,
           .connections_per_endpoint = std::max(1, (options.connections + endpoints - 1) / endpoints),
           .io_threads = options.io_threads,
-          .tls = options.tls};
+          .tls = options.tls,
+          .user = options.user,
+          .password = options.password};
 }
 
 // Opens every connection, so that the first requests do not pay for it.
@@ -47,6 +49,13 @@ Send PutSender(Kv& kv, const KeySource& keys) {
   return [&kv, &keys](const Request& request, Done done) {
     kv.PutAsync(keys.KeyAt(request.number), keys.value(), {}, {},
                 [done = std::move(done)](absl::StatusOr<PutResponse> r) { done(r.status()); });
+  };
+}
+
+Send LoginSender(Auth& auth, const WorkloadOptions& options) {
+  return [&auth, &options](const Request&, Done done) {
+    auth.AuthenticateAsync(options.user, options.password, {},
+                           [done = std::move(done)](absl::StatusOr<AuthenticateResponse> r) { done(r.status()); });
   };
 }
 
@@ -107,6 +116,7 @@ Send Sender(const WorkloadOptions& options, Client& client, const KeySource& key
   if (options.name == "mixed") return MixedSender(kv, keys, options.reads_percent);
   if (options.name == "txn") return TxnSender(kv, keys, options.txn_ops);
   if (options.name == "cas") return CompareAndPutSender(kv, keys, options.clients);
+  if (options.name == "login") return LoginSender(client.auth(), options);
   return PutSender(kv, keys);
 }
 

@@ -16,9 +16,11 @@
 namespace keel::bench {
 
 struct WorkloadOptions {
-  std::string name = "put";  // put, range, mixed, txn, cas, watch, lease or lock
+  std::string name = "put";  // put, range, mixed, txn, cas, watch, lease, lock or login
   std::vector<std::string> endpoints = {"127.0.0.1:2379"};
   TlsOptions tls;       // For the endpoints with https://.
+  std::string user;
+  std::string password;
   int clients = 1;      // Requests in flight, with a rate at most (for lock: sessions that contend).
   double rate = 0;      // Requests a second, sent when they are due; 0: each answer sends the next one.
   int connections = 1;  // TCP connections, spread over the endpoints.

@@ -74,7 +74,7 @@ absl::Status ConnectOnce(SSL_CTX* context, uint16_t port) {
   setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
   const std::unique_ptr<SSL, FreeContext> ssl(SSL_new(context));
   SSL_set_fd(ssl.get(), fd);
-  const absl::Status status = AskVersion(ssl.get());
+  absl::Status status = AskVersion(ssl.get());
   close(fd);
   return status;
 }
@@ -143,6 +143,7 @@ absl::Status CountConnections(const TlsTarget& target, int threads, absl::Durati
   std::atomic<uint64_t> connections = 0;
   std::vector<absl::Status> failures(static_cast<size_t>(threads));
   std::vector<std::thread> clients;
+  clients.reserve(failures.size());
   for (absl::Status& failure : failures) {
     clients.emplace_back([&] {
       for (SteadyClock::time_point begin; failure.ok() && (begin = SteadyClock::now()) < end;) {

@@ -1,0 +1,71 @@
+#pragma once
+
+// What programs share that start clusters of several servers and measure them in alternating rounds.
+
+#include <CLI/CLI.hpp>
+#include <functional>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "benchmarks/keel_bench/workload.h"
+#include "tools/local_cluster/local_cluster.h"
+
+namespace keel::bench {
+
+struct RoundOptions {
+  std::vector<std::string> servers;
+  int rounds = 5;
+  double seconds = 4;
+  int clients = 100;
+  bool json = false;
+  std::string dir;
+};
+
+// Members of one program, ready for requests.
+struct Cluster {
+  std::string server;
+  bool tls = false;
+  tools::LocalCluster members;
+
+  std::vector<pid_t> pids() {
+    std::vector<pid_t> all;
+    all.reserve(members.size());
+    for (int i = 0; i < members.size(); ++i) all.push_back(members.process(i).pid());
+    return all;
+  }
+};
+
+class Rounds {
+ protected:
+  Rounds(const RoundOptions& options, const std::string& dir) : certs_(dir + "/certs"), options_(options), dir_(dir) {}
+
+  absl::StatusOr<Cluster> Start(const std::string& server, int members, bool tls);
+  // Puts of one client, for the length of a round.
+  WorkloadOptions LoadOf(const Cluster& cluster) const;
+  // Returns the CPU time of the members while it ran.
+  static absl::StatusOr<absl::Duration> Load(Cluster& cluster, const WorkloadOptions& load,
+                                             WorkloadResult* result = nullptr);
+  // Runs `load` with all clients, and adds its rate and its CPU.
+  absl::Status Throughput(Cluster& cluster, WorkloadOptions load, const std::string& condition);
+
+  void Add(const Cluster& cluster, const std::string& what, double figure);
+  // The rows that have come since the last time.
+  void Print();
+
+  const std::string certs_;  // Where a cluster with TLS finds ca.crt, n1.crt to n3.crt and client.crt.
+
+ private:
+  const RoundOptions& options_;
+  const std::string dir_;
+  int clusters_ = 0;
+  std::vector<std::pair<std::string, std::string>> rows_;  // What, and of which program.
+  std::map<std::pair<std::string, std::string>, std::vector<double>> figures_;
+};
+
+// Adds the flags of `options`, parses, and calls `run` with a directory that is removed afterwards. The exit code.
+int RunRounds(CLI::App& app, int argc, char** argv, RoundOptions& options,
+              const std::function<absl::Status(const std::string& dir)>& run);
+
+}  // namespace keel::bench
