@@ -31,7 +31,7 @@ bool IsLoopback(const Url& url) {
   return url.is_unix() || url.host == "localhost" || url.host == "::1" || absl::StartsWith(url.host, "127.");
 }
 
-std::string WhyUnreachable(const PeerPort& port) {
+std::string WhyUnreachable(const PeerPortFacts& port) {
   const auto is_heard = [&port](const Url& url) {
     return std::any_of(port.listen.begin(), port.listen.end(),
                        [&url](const Url& listen) { return Hears(listen, url); });

@@ -13,13 +13,13 @@ namespace keel::server {
 bool IsLoopback(const Url& url);
 
 // Why no other member can come to `advertised`, as far as this machine can tell; empty: nothing speaks against it.
-struct PeerPort {
+struct PeerPortFacts {
   std::vector<Url> listen;                 // --listen-peer-urls
   std::vector<Url> advertised;             // --initial-advertise-peer-urls
   std::vector<Url> others;                 // Where the other members are.
   std::vector<std::string> own_addresses;  // Of this machine's network interfaces.
 };
-std::string WhyUnreachable(const PeerPort& port);
+std::string WhyUnreachable(const PeerPortFacts& port);
 
 // Why a member has no leader some time after its start.
 struct Contacts {

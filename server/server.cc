@@ -315,10 +315,10 @@ class ServerImpl final : public Server {
   // Says before anybody has tried it that no other member comes to where this one tells them to. An address of which
   // that is known is not published either.
   void CheckOwnAddress() {
-    PeerPort port{.listen = config_.listen_peer_urls,
-                  .advertised = config_.initial_advertise_peer_urls,
-                  .others = {},
-                  .own_addresses = InterfaceAddresses()};
+    PeerPortFacts port{.listen = config_.listen_peer_urls,
+                       .advertised = config_.initial_advertise_peer_urls,
+                       .others = {},
+                       .own_addresses = InterfaceAddresses()};
     for (const PeerAddress& peer : data_.peers)
       port.others.insert(port.others.end(), peer.urls.begin(), peer.urls.end());
     for (const storage::MemberRecord& member : data_.store->members()) {
