@@ -150,11 +150,11 @@ TEST_F(DurabilityTest, NobodyReadsPastADamagedBlock) {
 
 TEST_F(DurabilityTest, ANewerFormatIsRefusedAndNamed) {
   Tamper([](rocksdb::DB* db, rocksdb::ColumnFamilyHandle* meta, rocksdb::ColumnFamilyHandle*) {
-    ASSERT_TRUE(db->Put(rocksdb::WriteOptions(), meta, "format", std::string("\3\0\0\0", 4)).ok());
+    ASSERT_TRUE(db->Put(rocksdb::WriteOptions(), meta, "format", std::string("\4\0\0\0", 4)).ok());
   });
   auto store = StateStore::Open(Options());
   EXPECT_TRUE(absl::IsFailedPrecondition(store.status()));
-  EXPECT_THAT(std::string(store.status().message()), HasSubstr("format 3; this version knows up to format 2"));
+  EXPECT_THAT(std::string(store.status().message()), HasSubstr("format 4; this version knows up to format 3"));
   EXPECT_EQ(CheckStateFormat(Options().dir), store.status());
 }
 
