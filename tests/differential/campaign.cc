@@ -11,6 +11,7 @@
 #include "tests/differential/generator.h"
 #include "tests/differential/known_differences.h"
 #include "tests/differential/shrinker.h"
+#include "tools/local_cluster/child_process.h"
 
 namespace keel::differential {
 namespace {
@@ -116,6 +117,11 @@ bool Campaign::PlayOne(const Sequence& sequence) {
 }
 
 bool Campaign::DirectedMeetAll() const {
+  const auto version = tools::RunCommand({.argv = {options_.servers.etcd, "--version"}});
+  if (version.ok() && !version->out.starts_with("etcd Version: 3.4.")) {
+    Print("This etcd is newer than 3.4, so some known differences need not show.\n");
+    return true;
+  }
   bool all = true;
   for (const KnownDifference& known : KnownDifferences()) {
     if (!known.not_shown.empty() || counts_.known.count(known.name) != 0) continue;

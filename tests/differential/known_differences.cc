@@ -71,6 +71,16 @@ std::vector<KnownDifference> Table() {
                     d.field.path == "message" && d.field.keel == "(none)";
            },
        .shown_by = "watch_progress"},
+      {.name = "progress-while-syncing",
+       .reason = "etcd drops that request also until its timer has looked at a watcher that starts in the past, up to "
+                 "100 ms later",
+       .explains =
+           [](const Divergence& d) {
+             const auto* watch = dynamic_cast<const etcdserverpb::WatchRequest*>(d.request);
+             return watch != nullptr && watch->has_progress_request() && !d.stream_has_waiting &&
+                    d.field.path == "message" && d.field.etcd == "(none)";
+           },
+       .not_shown = "3.4.23 answers every request for progress"},
       {.name = "watch-backlog",
        .reason =
            "live, both send a watcher one response for each revision. When its stream is not read, its revisions "
@@ -118,6 +128,13 @@ std::vector<KnownDifference> Table() {
                     d.etcd.status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
            },
        .shown_by = "newer_rpcs"},
+      {.name = "downgrade-cancel",
+       .reason = "since 3.6 cancelling succeeds when no downgrade is under way",
+       .explains =
+           [](const Divergence& d) {
+             return d.keel.status.ok() && d.etcd.status.error_message() == "etcdserver: no inflight downgrade job";
+           },
+       .not_shown = "3.4 has no Downgrade"},
       {.name = "downgrade-enable",
        .reason = "a downgrade is checked as in etcd, but never begins: it tells operators to put an earlier release in "
                  "the place of each member, and none can read what this one has written",
@@ -149,6 +166,18 @@ std::vector<KnownDifference> Table() {
                         static_cast<const etcdserverpb::HashKVRequest*>(d.request)->revision();
            },
        .shown_by = "maintenance"},
+      {.name = "hash-kept-from-compaction",
+       .reason = "at the revision of a recent compaction etcd answers with the hash that it took while compacting, and "
+                 "so with the compaction before; Keel hashes what is there",
+       .explains =
+           [](const Divergence& d) {
+             if (d.step.method->word != "hashkv" || !d.etcd.status.ok()) return false;
+             if (!d.keel.status.ok())
+               return d.keel.status.error_message() == "etcdserver: mvcc: required revision has been compacted";
+             const auto& ours = static_cast<const etcdserverpb::HashKVResponse&>(*d.keel.messages[0]);
+             return d.field.path == "compact_revision" && ours.hash_revision() == ours.compact_revision();
+           },
+       .not_shown = "3.4 keeps no hashes"},
       {.name = "negative-start-revision",
        .reason = "since 3.4.38 a watch from a negative revision is refused at once; before, it was created and then "
                  "cancelled as compacted",

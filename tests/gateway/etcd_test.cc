@@ -72,6 +72,7 @@ class EtcdComparisonTest : public ::testing::Test {
     theirs_url_ = client;
     ours_.emplace(ours_url_);
     theirs_.emplace(theirs_url_);
+    is_34_ = theirs_->Call("GET", "/version").body.find(R"("etcdserver":"3.4.)") != std::string::npos;
   }
   void TearDown() override {
     if (server_ != nullptr) server_->Stop();
@@ -83,11 +84,13 @@ class EtcdComparisonTest : public ::testing::Test {
     const Answer ours = ours_->Post(request.path, request.body, request.headers);
     const Answer theirs = theirs_->Post(request.path, request.body, request.headers);
     EXPECT_EQ(ours.status, theirs.status) << ours.body << "\n" << theirs.body;
-    EXPECT_EQ(ours.headers["Content-Type"], theirs.headers["Content-Type"]);
+    if (is_34_ || !theirs.body.empty()) {
+      EXPECT_EQ(ours.headers["Content-Type"], theirs.headers["Content-Type"]);
+    }
     ExpectEqualLines(ours.body, theirs.body);
     ++compared_;
   }
-  static void ExpectEqualLines(const std::string& ours, const std::string& theirs) {
+  void ExpectEqualLines(const std::string& ours, const std::string& theirs) const {
     const std::vector<std::string> our_lines = absl::StrSplit(ours, '\n');
     const std::vector<std::string> their_lines = absl::StrSplit(theirs, '\n');
     ASSERT_EQ(our_lines.size(), their_lines.size()) << ours << "\n" << theirs;
@@ -97,6 +100,8 @@ class EtcdComparisonTest : public ::testing::Test {
       json theirs_json = json::parse(their_lines[i], nullptr, false);
       Normalise(&ours_json);
       Normalise(&theirs_json);
+      // Keel keeps the copy of "message" that clients of 3.4 read.
+      if (!is_34_ && ours_json.contains("message")) ours_json.erase("error");
       EXPECT_FALSE(theirs_json.is_discarded()) << their_lines[i];
       EXPECT_EQ(ours_json, theirs_json);
     }
@@ -110,7 +115,7 @@ class EtcdComparisonTest : public ::testing::Test {
     EXPECT_EQ(theirs.status, 400u) << theirs.body;
     EXPECT_EQ(ours.json()["code"], theirs.json()["code"]);
     EXPECT_EQ(ours.json()["error"], ours.json()["message"]);
-    EXPECT_TRUE(theirs.json().contains("error") && theirs.json().contains("message"));
+    EXPECT_TRUE(theirs.json().contains("error") == is_34_ && theirs.json().contains("message"));
     ++compared_;
   }
 
@@ -121,6 +126,7 @@ class EtcdComparisonTest : public ::testing::Test {
   Url theirs_url_;
   std::optional<HttpClient> ours_;
   std::optional<HttpClient> theirs_;
+  bool is_34_ = false;  // Debian 12 has etcd 3.4; the 3.5 of Debian 13 is built with the gateway of later releases.
   int compared_ = 0;
 };
 
@@ -195,28 +201,28 @@ TEST_F(EtcdComparisonTest, AnswersAreTheSameBodyByBody) {
 TEST_F(EtcdComparisonTest, KnownDifferencesAreThoseOfTheOlderRelease) {
   Compare({"/v3/lease/grant", R"({"ID":"7","TTL":"600"})"});
   const Request taken = {"/v3/lease/grant", R"({"ID":"7","TTL":"600"})"};
-  EXPECT_EQ(theirs_->Post(taken.path, taken.body).status, 412u);
+  EXPECT_EQ(theirs_->Post(taken.path, taken.body).status, is_34_ ? 412u : 400u);
   EXPECT_EQ(ours_->Post(taken.path, taken.body).status, 400u);
   const Request login = {"/v3/auth/authenticate", R"({"name":"root","password":"x"})"};
-  EXPECT_EQ(theirs_->Post(login.path, login.body).status, 412u);
+  EXPECT_EQ(theirs_->Post(login.path, login.body).status, is_34_ ? 412u : 400u);
   EXPECT_EQ(ours_->Post(login.path, login.body).status, 400u);
   EXPECT_EQ(ours_->Post(login.path, login.body).json()["message"],
             theirs_->Post(login.path, login.body).json()["message"]);
   const Request alarms = {"/v3/maintenance/alarm", R"({"action":"GET","memberID":"0","alarm":"NOSPACE"})"};
-  EXPECT_EQ(theirs_->Post(alarms.path, alarms.body).body, "{}");
+  EXPECT_EQ(theirs_->Post(alarms.path, alarms.body).body == "{}", is_34_);
   EXPECT_EQ(ours_->Post(alarms.path, alarms.body).json().size(), 1u);
   EXPECT_TRUE(ours_->Post(alarms.path, alarms.body).json().contains("header"));
   // Without users nobody asks who somebody is.
   const Request token = {"/v3/kv/range", R"({"key":"Zm9v"})", {{"Authorization", "nobody"}}};
-  EXPECT_EQ(theirs_->Post(token.path, token.body, token.headers).status, 401u);
+  EXPECT_EQ(theirs_->Post(token.path, token.body, token.headers).status, is_34_ ? 401u : 200u);
   EXPECT_EQ(ours_->Post(token.path, token.body, token.headers).status, 200u);
   const Request url_alphabet = {"/v3/kv/range", R"({"key":"-_8="})"};
-  EXPECT_EQ(theirs_->Post(url_alphabet.path, url_alphabet.body).status, 400u);
+  EXPECT_EQ(theirs_->Post(url_alphabet.path, url_alphabet.body).status, is_34_ ? 400u : 200u);
   EXPECT_EQ(ours_->Post(url_alphabet.path, url_alphabet.body).status, 200u);
   const Request unknown_name = {"/v3/kv/range", R"({"key":"Zm9v","sort_order":"BOGUS"})"};
-  EXPECT_EQ(theirs_->Post(unknown_name.path, unknown_name.body).status, 400u);
+  EXPECT_EQ(theirs_->Post(unknown_name.path, unknown_name.body).status, is_34_ ? 400u : 200u);
   EXPECT_EQ(ours_->Post(unknown_name.path, unknown_name.body).status, 200u);
-  EXPECT_EQ(theirs_->Call("GET", "/v3/kv/range").status, 405u);
+  EXPECT_EQ(theirs_->Call("GET", "/v3/kv/range").status, is_34_ ? 405u : 501u);
   EXPECT_EQ(ours_->Call("GET", "/v3/kv/range").status, 501u);
 }
 
