@@ -153,6 +153,7 @@ class EtcdctlComparisonTest : public ClusterTest {
   void SetUp() override {
     if (EtcdctlPath().empty()) GTEST_SKIP() << "etcdctl is not installed (Debian package etcd-client)";
     StartCluster(1);  // So that both speak of the same member, and the leader is the one that was asked.
+    is_34_ = absl::StrContains(Run(EtcdctlPath(), {"version"}, "").out, "version: 3.4.");
     Must({"put", "a", "1"});
     Must({"put", "b", "two\nlines"});
     Must({"put", "a", "3"});
@@ -195,7 +196,7 @@ class EtcdctlComparisonTest : public ClusterTest {
         const std::string my_text = as_message ? ReadMessage(c.message, mine.out) : Normalise(mine.out);
         const std::string their_text = as_message ? ReadMessage(c.message, theirs.out) : Normalise(theirs.out);
         if (const char* why = reasons_.For(c.args, format); why != nullptr) {
-          EXPECT_TRUE(my_text != their_text || mine.exit_code != theirs.exit_code)
+          EXPECT_TRUE(!is_34_ || my_text != their_text || mine.exit_code != theirs.exit_code)
               << "they are the same now, although: " << why;
           continue;
         }
@@ -206,6 +207,7 @@ class EtcdctlComparisonTest : public ClusterTest {
   }
 
   Reasons reasons_;
+  bool is_34_ = false;  // A later etcdctl shows only some of the differences.
 };
 
 TEST_F(EtcdctlComparisonTest, CommandByCommand) {

@@ -98,7 +98,7 @@ TEST_F(WallClockTest, IsSetForAProcess) {
     absl::SleepFor(kShort / 4);
     clock.Step(kStep);
   });
-  EXPECT_LT(Took([&] { mu.AwaitWithTimeout(absl::Condition(&never), kStep / 2); }), kPatience);
+  EXPECT_LT(Took([&] { mu.AwaitWithDeadline(absl::Condition(&never), absl::Now() + kStep / 2); }), kPatience);
   setter.join();
 }
 
