@@ -8,7 +8,7 @@ namespace keel::server {
 
 ClientOrigin OriginOf(int fd, TlsSession* tls) {
   const X509* const certificate = tls == nullptr ? nullptr : tls->peer_certificate();
-  return {.address = PeerAddress(fd), .common_name = certificate == nullptr ? "" : CommonNameOf(certificate)};
+  return {.address = RemoteAddress(fd), .common_name = certificate == nullptr ? "" : CommonNameOf(certificate)};
 }
 
 }  // namespace keel::server

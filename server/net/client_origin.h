@@ -8,7 +8,7 @@ class TlsSession;
 
 // What a connection tells of its client.
 struct ClientOrigin {
-  std::string address;      // As PeerAddress() has it.
+  std::string address;      // As RemoteAddress() has it.
   std::string common_name;  // Of the verified client certificate; empty: none.
 };
 

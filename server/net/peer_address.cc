@@ -10,7 +10,7 @@
 
 namespace keel::server {
 
-std::string PeerAddress(int fd) {
+std::string RemoteAddress(int fd) {
   sockaddr_storage address{};
   socklen_t size = sizeof address;
   if (getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) != 0) return "";

@@ -23,7 +23,7 @@ void RefusalLog::Write(int fd, std::string_view why) {
     return;
   }
   KEEL_LOG_WARN(absl::StrCat("rejected connection on ", endpoint_, " endpoint"),
-                {{"remote-addr", PeerAddress(fd)}, {"error", why}, {"others-unlogged", std::exchange(unlogged_, 0)}});
+                {{"remote-addr", RemoteAddress(fd)}, {"error", why}, {"others-unlogged", std::exchange(unlogged_, 0)}});
 }
 
 }  // namespace keel::server

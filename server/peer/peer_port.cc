@@ -180,7 +180,7 @@ void PeerPort::Stop() {
 void PeerPort::OnTlsAccepted(Connection connection) {
   const X509* const certificate = connection.peer_certificate();
   if (!options_.checks_addresses || certificate == nullptr) return OnAccepted(std::move(connection));
-  const std::string address = HostOf(PeerAddress(connection.fd()));
+  const std::string address = HostOf(RemoteAddress(connection.fd()));
   const CertificateNames names = NamesOf(certificate);
   if (address.empty() || IsForAddress(names, address)) return OnAccepted(std::move(connection));
 
