@@ -13,6 +13,7 @@ include(KeelDependencies)
 include(KeelRoom)
 include(KeelProto)
 include(KeelAllocator)
+include(KeelStaticRuntime)
 include(KeelSnippet)
 include(KeelInstall)
 
