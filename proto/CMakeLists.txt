@@ -5,6 +5,6 @@ if(KEEL_CLIENT_ONLY)
   keel_proto(keel_proto PROTOS ${client_messages} GRPC ${client_services})
 else()
   keel_proto(keel_proto
-    PROTOS ${client_messages} command health keel_auth
+    PROTOS ${client_messages} command health keel_auth renewals
     GRPC ${client_services} lock election raft peer integrity)
 endif()

@@ -7,7 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "raft/mailbox.h"
+#include "raft/inbox.h"
 #include "raft/types.h"
 
 namespace keel::raft {
@@ -16,16 +16,14 @@ namespace keel::raft {
 //
 // Thread-safe. Callbacks run on the calling thread, without a lock held. After Close every read is answered with its
 // status at once.
-class AppliedWaiters {
+class AppliedWaiters final : public ReadWaiters {
  public:
   explicit AppliedWaiters(Index applied) : applied_(applied) {}
 
-  // Answers at once those that need not wait.
-  void Add(Index index, std::vector<PendingRead> reads);
+  void Add(Index index, std::vector<PendingRead> reads) override;
+  void Expire(absl::Time now) override;
   // Everything up to `index` is applied.
   void Advance(Index index);
-  // Answers those past their deadline with kDeadlineExceeded.
-  void Expire(absl::Time now);
   void Close(absl::Status status);
 
  private:

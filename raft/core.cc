@@ -56,7 +56,12 @@ void Core::OnSnapshotInstalled(const SnapshotMeta& meta) { impl_->OnSnapshotInst
 void Core::OnLogTruncated(Index through) { impl_->OnLogTruncated(through); }
 bool Core::HasReady() const { return impl_->HasReady(); }
 Ready Core::TakeReady() { return impl_->TakeReady(); }
-CoreStatus Core::status() const { return impl_->status(); }
+CoreStatus Core::status() const {
+  CoreStatus status;
+  CopyStatus(&status);
+  return status;
+}
+void Core::CopyStatus(CoreStatus* out) const { impl_->CopyStatus(out); }
 std::vector<FollowerStatus> Core::followers() const { return impl_->followers(); }
 Index Core::ReplicatedEverywhere() const { return impl_->ReplicatedEverywhere(); }
 
@@ -143,6 +148,12 @@ absl::Status Core::Impl::Step(Message message) {
     const auto* response = std::get_if<VoteResponse>(&message.body);
     const bool asks_pre_vote = request != nullptr && request->pre_vote;
     const bool grants_pre_vote = response != nullptr && response->pre_vote && response->granted;
+    // A leader never asks for votes. This one has stepped down, and its last heartbeats were delayed on the way.
+    if (asks_pre_vote && message.from == leader()) {
+      BecomeFollower(term_, kNobody);
+      hurry_until_ = ticks_ + election_ticks();
+      ResetElectionTimerInHurry();
+    }
     // The group has a leader; whoever asks only cannot hear it, and must not depose it (Thesis §4.2.3).
     if (request != nullptr && !request->transfer && IsSticky()) {
       ReassureCandidate(message.from);
@@ -201,6 +212,10 @@ absl::Status Core::Impl::Dispatch(Message message) {
     } else if (const auto* installed = std::get_if<SnapshotInstalled>(&message.body)) {
       return HandleSnapshotInstalled(*leader, from, *installed);
     }
+  } else if (resigned_term_ == term_ && std::holds_alternative<HeartbeatResponse>(message.body)) {
+    // The sender follows this member again, and would refuse every candidate for an election timeout. A pre-vote ends
+    // that.
+    if (std::exchange(corrected_at_, ticks_) != ticks_) Campaign();
   }
   // The rest is for a leader that this member is no more: late, not wrong.
   return absl::OkStatus();
@@ -338,22 +353,24 @@ Ready Core::Impl::TakeReady() {
 
 // --- Facts.
 
-CoreStatus Core::Impl::status() const {
+void Core::Impl::CopyStatus(CoreStatus* out) const {
   const LeaderRole* leading = leader_role();
-  return {.id = options_.id,
-          .role = role(),
-          .term = term_,
-          .leader = leader(),
-          .commit = log_.commit(),
-          .applied = log_.applied(),
-          .last = log_.last(),
-          .first = log_.first(),
-          .membership = membership(),
-          .membership_index = memberships_.index(),
-          .transfer_target = leading != nullptr && leading->transfer ? leading->transfer->target : kNobody,
-          .data_loss = data_loss_,
-          .room = room_,
-          .need = OwnNeed()};
+  out->id = options_.id;
+  out->role = role();
+  out->term = term_;
+  out->leader = leader();
+  out->commit = log_.commit();
+  out->applied = log_.applied();
+  out->last = log_.last();
+  out->first = log_.first();
+  out->membership = membership();
+  out->membership_index = memberships_.index();
+  out->transfer_target = leading != nullptr && leading->transfer ? leading->transfer->target : kNobody;
+  out->data_loss = data_loss_;
+  out->room = room_;
+  out->need = OwnNeed();
+  out->durable_term = durable_term_;
+  out->previous_term = leading != nullptr ? leading->previous_term : Term(0);
 }
 
 std::vector<FollowerStatus> Core::Impl::followers() const {

@@ -63,6 +63,8 @@ struct CoreStatus {
   bool data_loss = false;
   Room room = Room::kEnough;
   Need need = Need::kUnsaid;  // Of this member, while it lacks room.
+  Term durable_term;          // The term that a restart would find.
+  Term previous_term;         // Leader: the term of the last entry in its log when it was elected.
 };
 
 // One follower, as its leader sees it.
@@ -163,6 +165,8 @@ class Core {
   // --- Facts.
 
   CoreStatus status() const;
+  // The same into `out`, whose memory is reused.
+  void CopyStatus(CoreStatus* out) const;
   // Empty unless leader. Without this member.
   std::vector<FollowerStatus> followers() const;
   // The highest index every active follower is known to have; the leader's own last index when it is alone. The caller

@@ -31,6 +31,7 @@ void Core::Impl::AppendFingerprint(std::string* out) const {
   // Of time, only what has come true: how long a timer has to run decides nothing before it ends.
   sink(IsSticky(), DiskIsSlow(), DiskIsStalled(), ticks_ < hurry_until_);
   sink(room_, OwnNeed(), LeavesElectionToOthers());
+  sink(resigned_term_ == term_ && corrected_at_ != ticks_, resigned_term_ == term_);
   sink(role_.index());
   if (const auto* follower = std::get_if<FollowerRole>(&role_)) {
     sink(follower->leader);

@@ -53,7 +53,7 @@ class Core::Impl {
   bool HasReady() const;
   Ready TakeReady();
 
-  CoreStatus status() const;
+  void CopyStatus(CoreStatus* out) const;
   std::vector<FollowerStatus> followers() const;
   Index ReplicatedEverywhere() const;
 
@@ -206,6 +206,8 @@ class Core::Impl {
   // Until this tick elections need not wait a whole timeout: this member has just started and heard of no leader yet,
   // or its leader's process has died. Only pre-votes are hurried, and they change nothing anywhere.
   uint64_t hurry_until_ = 0;
+  std::optional<Term> resigned_term_;  // The last term in which this member stepped down for lack of a quorum.
+  uint64_t corrected_at_ = 0;          // Tick at which it last told the followers of that term so.
   bool data_loss_ = false;
 
   Room room_ = Room::kEnough;

@@ -13,6 +13,7 @@ namespace keel::raft {
 void Core::Impl::BecomeLeader() {
   KEEL_CHECK(role() == Role::kCandidate);
   LeaderRole& leader = role_.emplace<LeaderRole>(options_, memberships_, log_.last().index, ticks_, read_round_);
+  leader.previous_term = log_.last().term;
   // Commits what earlier terms have left (Raft §5.4.2, §8), and allows reads.
   if (!KEEL_MUTANT(kNoNoop)) AppendOwn(leader, EntryType::kNoop, Payload());
   ReleaseHeld();
@@ -32,6 +33,7 @@ void Core::Impl::TickLeader(LeaderRole& leader) {
   // A leader that cannot write holds everybody up; alone, it has nobody to yield to.
   const bool lost_disk = !KEEL_MUTANT(kStalledDiskLeads) && DiskIsStalled() && leader.tracker.HasOtherVoter();
   if (lost_quorum || lost_disk) {
+    if (lost_quorum) resigned_term_ = term_;
     BecomeFollower(term_, kNobody);
     return;
   }

@@ -149,7 +149,7 @@ void Log::OnStable(const AppendTicket& ticket) {
 }
 
 std::optional<ApplyWork> Log::TakeApplicable() {
-  const Index end = std::min(commit_, stable_);
+  const Index end = KEEL_MUTANT(kApplyAheadOfLog) ? commit_ : std::min(commit_, stable_);
   if (handed_ >= end) return std::nullopt;
   ApplyWork work{.first = handed_ + 1, .last = end, .entries = {}};
   // What has left memory goes first, alone; the shell reads it from the log. So it does when apply has fallen behind:

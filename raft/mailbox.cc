@@ -5,19 +5,9 @@
 
 namespace keel::raft {
 
-void Inbox::Clear() {
-  messages.clear();
-  proposals.clear();
-  reads.clear();
-  events.clear();
-  appends_done = 0;
-  appended.reset();
-  applied = Index(0);
-}
-
-void Mailbox::Announce(Bringer bringer) {
+void Mailbox::Announce(ProducerThread producer) {
   if (on_arrival_) {
-    on_arrival_(bringer);
+    on_arrival_(producer);
   } else {
     Wake();
   }
@@ -36,7 +26,7 @@ Mailbox::PushResult Mailbox::PushProposal(PendingProposal proposal) {
     inbox_.proposals.push_back(std::move(proposal));
     pending_ = true;
   }
-  Announce(Bringer::kMustNotWait);
+  Announce(ProducerThread::kMustNotWait);
   return PushResult::kOk;
 }
 
@@ -48,7 +38,7 @@ Mailbox::PushResult Mailbox::PushRead(PendingRead&& read) {
     inbox_.reads.push_back(std::move(read));
     pending_ = true;
   }
-  Announce(Bringer::kMustNotWait);
+  Announce(ProducerThread::kMustNotWait);
   return PushResult::kOk;
 }
 
@@ -66,7 +56,7 @@ void Mailbox::PushMessages(std::vector<Message> messages) {
     }
     pending_ = true;
   }
-  Announce(Bringer::kMayWait);
+  Announce(ProducerThread::kMayWait);
 }
 
 bool Mailbox::PushEvent(Event&& event) {
@@ -76,7 +66,7 @@ bool Mailbox::PushEvent(Event&& event) {
     inbox_.events.push_back(std::move(event));
     pending_ = true;
   }
-  Announce(Bringer::kMustNotWait);
+  Announce(ProducerThread::kMustNotWait);
   return true;
 }
 
@@ -88,7 +78,7 @@ void Mailbox::PostAppended(std::optional<AppendTicket> ticket, size_t jobs) {
     inbox_.appends_done += jobs;
     pending_ = true;
   }
-  Announce(Bringer::kMayWait);
+  Announce(ProducerThread::kMayWait);
 }
 
 void Mailbox::PostApplied(Index index) {

@@ -53,6 +53,12 @@ enum class Mutant {
   // Snapshots and restart.
   kStaleSnapshotInstalls,
   kAppliesAgainAfterRestart,
+  // The driver, the start of a member, and leases.
+  kDriverSendsBeforeSync,
+  kApplyAheadOfLog,
+  kWaitingReadLost,
+  kServeBeforeReplay,
+  kRenewWithoutQuorum,
   // The log on disk.
   kDamageTakenForTornTail,
   kSyncErrorIgnored,

@@ -18,7 +18,7 @@
 // asleep (work_queue.h). Nobody else writes the log than its own thread: heartbeats must not stand behind a disk, a
 // leader's followers or reads would give up.
 //
-// Thread-safe. Holds no policy: it executes Ready in the order ready.h asks for.
+// Thread-safe. Holds no policy: the driver (driver.h) decides what happens in a turn.
 
 #include <functional>
 #include <memory>

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "raft/mutant.h"
+
 namespace keel::raft {
 namespace {
 
@@ -50,7 +52,7 @@ void ReadBatcher::OnResult(const ReadResult& result) {
   attempts_.erase(it);
   if (result.status.ok()) {
     waiters_.Add(result.index, std::move(reads));
-  } else {
+  } else if (!KEEL_MUTANT(kWaitingReadLost)) {
     MoveAll(&reads, &waiting_);
     backing_off_ = true;
   }

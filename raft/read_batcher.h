@@ -6,8 +6,7 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "raft/applied_waiters.h"
-#include "raft/mailbox.h"
+#include "raft/inbox.h"
 #include "raft/ready.h"
 #include "raft/types.h"
 
@@ -17,11 +16,11 @@ namespace keel::raft {
 // is one round trip. An attempt that fails or stays without an answer is given up, and its reads go into a later one
 // with a fresh id (an id is never used again: an answer to an old attempt must not pass for one to a newer read).
 //
-// Owned by the raft thread. Callbacks run there.
+// Part of the driver. Callbacks run in a turn.
 class ReadBatcher {
  public:
   // Ids count from `first_id`. Answered reads go to `waiters`, which must outlive this.
-  ReadBatcher(ReadId first_id, AppliedWaiters* waiters) : next_id_(first_id), waiters_(*waiters) {}
+  ReadBatcher(ReadId first_id, ReadWaiters* waiters) : next_id_(first_id), waiters_(*waiters) {}
 
   void Add(std::vector<PendingRead>* reads);
 
@@ -30,6 +29,7 @@ class ReadBatcher {
   std::optional<ReadId> StartAttempt(absl::Time now);
   bool is_waiting() const { return !waiting_.empty(); }  // For an attempt to begin.
   size_t size() const;                                   // All that have no answer yet.
+  ReadId next_id() const { return next_id_; }
   void OnResult(const ReadResult& result);
   // Whoever leads now may answer: try again at once.
   void OnLeaderChange() { backing_off_ = false; }
@@ -44,7 +44,7 @@ class ReadBatcher {
   };
 
   ReadId next_id_;
-  AppliedWaiters& waiters_;
+  ReadWaiters& waiters_;
   std::vector<PendingRead> waiting_;
   std::map<ReadId, Attempt> attempts_;
   bool backing_off_ = false;

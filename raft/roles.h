@@ -45,6 +45,7 @@ struct LeaderRole {
   ProgressTracker tracker;
   ReadRounds reads;
   Index term_start;              // The no-op of this term.
+  Term previous_term;            // Of the entry before term_start.
   uint64_t since;                // Tick at which this role began.
   size_t uncommitted_bytes = 0;  // Of entries from term_start on.
   int heartbeat_elapsed = 0;

@@ -1,6 +1,6 @@
 keel_room(keel_server_apply UNITY
   DIRS apply lease rights
-  FILES disk_watch.cc proposer.cc space_alarm.cc
+  FILES disk_watch.cc lifecycle.cc proposer.cc space_alarm.cc
   PUBLIC keel_raft keel_storage_state
   PRIVATE absl::flat_hash_map absl::btree)
 keel_room(keel_server_watch UNITY
@@ -22,7 +22,7 @@ keel_room(keel_server_rpc UNITY
 keel_room(keel_server_peer UNITY
   DIRS peer
   PUBLIC keel_raft keel_storage_state keel_server_net keel_server_rpc
-  PRIVATE keel_storage_files absl::flat_hash_map)
+  PRIVATE keel_server_apply keel_storage_files absl::flat_hash_map)
 keel_room(keel_server_auth UNITY
   DIRS auth
   PUBLIC keel_server_apply absl::flat_hash_map
@@ -45,7 +45,7 @@ keel_room(keel_server_integrity UNITY
   PRIVATE keel_server_api keel_server_peer)
 keel_room(keel_server UNITY
   DIRS . metrics
-  EXCEPT disk_watch.cc proposer.cc space_alarm.cc
+  EXCEPT disk_watch.cc lifecycle.cc proposer.cc space_alarm.cc
   PUBLIC keel_server_integrity keel_server_api keel_server_gateway keel_server_http keel_server_peer keel_server_apply
          keel_server_watch keel_storage_log
          keel_storage_state
@@ -56,3 +56,5 @@ keel_room(keel_server_restore UNITY
   PUBLIC keel_server keel_storage_import
   PRIVATE keel_storage_files absl::cleanup)
 set_source_files_properties(integrity/initial_check.cc space_alarm.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# keel-mutants replaces these two objects by its own.
+set_source_files_properties(lifecycle.cc lease/renewal_quorum.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

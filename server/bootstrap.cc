@@ -253,14 +253,11 @@ absl::Status Restart(const Config& config, storage::RaftLogObserver* observer, B
 absl::Status Recover(Bootstrapped* out) {
   const storage::RaftLog::Recovered& log = out->log->recovered();
   KEEL_ASSIGN_OR_RETURN(Reconciled reconciled,
-                        Reconcile(log, out->store->applied(), FromStored(out->store->membership())));
-  if (reconciled.reset_log) {
-    // A directory that has never been started on has no log yet.
-    if (out->identity.starts > 0) {
-      KEEL_LOG_WARN("the state is ahead of the log; the log continues after it",
-                    {{"applied-index", out->store->applied().index}, {"log-last-index", log.last}});
-    }
-    KEEL_RETURN_IF_ERROR(out->log->ResetTo(reconciled.initial.snapshot));
+                        RecoverLog(out->log.get(), out->store->applied(), FromStored(out->store->membership())));
+  // A directory that has never been started on has no log yet.
+  if (reconciled.reset_log && out->identity.starts > 0) {
+    KEEL_LOG_WARN("the state is ahead of the log; the log continues after it",
+                  {{"applied-index", out->store->applied().index}, {"log-last-index", log.last}});
   }
   if (log.torn_bytes > 0) KEEL_LOG_INFO("cut an unfinished write off the log", {{"bytes", log.torn_bytes}});
   out->initial = std::move(reconciled.initial);

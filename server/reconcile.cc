@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
 
 namespace keel::server {
 namespace {
@@ -54,6 +55,13 @@ absl::StatusOr<Reconciled> Reconcile(const storage::RaftLog::Recovered& log, sto
   }
   initial.hard_state.commit = std::clamp(initial.hard_state.commit, position.index, initial.last);
   return result;
+}
+
+absl::StatusOr<Reconciled> RecoverLog(storage::RaftLog* log, storage::AppliedPosition applied,
+                                      raft::Membership membership) {
+  KEEL_ASSIGN_OR_RETURN(Reconciled reconciled, Reconcile(log->recovered(), applied, std::move(membership)));
+  if (reconciled.reset_log) KEEL_RETURN_IF_ERROR(log->ResetTo(reconciled.initial.snapshot));
+  return reconciled;
 }
 
 }  // namespace keel::server

@@ -21,4 +21,8 @@ struct Reconciled {
 absl::StatusOr<Reconciled> Reconcile(const storage::RaftLog::Recovered& log, storage::AppliedPosition applied,
                                      raft::Membership membership);
 
+// The recovery step of every start: Reconcile(), then the reset of `log` if one is needed.
+absl::StatusOr<Reconciled> RecoverLog(storage::RaftLog* log, storage::AppliedPosition applied,
+                                      raft::Membership membership);
+
 }  // namespace keel::server

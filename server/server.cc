@@ -34,6 +34,7 @@
 #include "server/integrity/integrity_checker.h"
 #include "server/integrity/integrity_service.h"
 #include "server/lease/lease_keeper.h"
+#include "server/lifecycle.h"
 #include "server/maintenance.h"
 #include "server/member.h"
 #include "server/member_auth.h"
@@ -246,6 +247,8 @@ class ServerImpl final : public Server {
                        .peer = peers_->refused_handshakes()});
   }
 
+  ReplicatedParts Parts() const { return {node_.get(), proposer_.get(), watch_.get(), leases_.get()}; }
+
   absl::Duration ElectionTimeout() const { return absl::Milliseconds(config_.election_ms); }
 
   raft::Room RoomOnDisk() {
@@ -422,7 +425,7 @@ class ServerImpl final : public Server {
     (void)disk_watch_.emplace([this] { return RoomOnDisk(); }, node_.get()).Poll();
     peers_->SetRefusalListener(
         [this](raftpb::PeerAck::Refusal refusal, const std::string& reason) { RefusedByPeer(refusal, reason); });
-    proposer_->Attach(node_.get());
+    StartParts(Parts(), peers_.get(), &start_gate_);
     changer_ =
         MemberChanger::Start({.cluster_id = data_.identity.cluster_id,
                               .member_id = data_.identity.member_id,
@@ -439,9 +442,6 @@ class ServerImpl final : public Server {
     if (config_.advertise_peer_urls_given) address.urls = UrlTexts(config_.initial_advertise_peer_urls);
     address_keeper_ = AddressKeeper::Start(address, &Clock::Real(), node_.get(), data_.store.get(), peers_.get(),
                                            changer_.get(), [this] { AddressSettled(); });
-    leases_->Attach(node_.get(), proposer_.get(), peers_.get());
-    leases_->Start();
-    watch_->Start();
     peers_->Attach(node_.get(), leases_.get(),
                    [this](const raft::SnapshotMeta& meta) { return applier_->IncomingSnapshotDir(meta); });
     return absl::OkStatus();
@@ -561,9 +561,6 @@ class ServerImpl final : public Server {
           .checks = counts.checks, .comparisons = counts.comparisons, .mismatches = counts.mismatches};
     });
 
-    // Not left to the first client: /readyz goes by it, too.
-    start_gate_.Await(node_.get(), absl::InfiniteFuture(), [](const absl::Status&) {});
-
     AttributePublisher::Options publish;
     publish.attributes.set_member_id(data_.identity.member_id);
     publish.attributes.set_name(config_.name);
@@ -616,7 +613,8 @@ class ServerImpl final : public Server {
       absl::SleepFor(std::min(kFarewell, 3 * absl::Milliseconds(config_.heartbeat_ms)));
       return;
     }
-    const raft::MemberId successor = Successor();
+    const raft::MemberId successor = ChooseSuccessor(
+        node_->status(), [this](raft::MemberId id) { return peers_->connected_since(id) != absl::InfiniteFuture(); });
     if (successor == raft::kNobody) return;
     KEEL_LOG_INFO("handing leadership over before stopping", {{"to", absl::StrCat(absl::Hex(successor.value()))}});
     struct Handover {
@@ -635,22 +633,6 @@ class ServerImpl final : public Server {
     }
   }
 
-  // The voter that can take over soonest; kNobody when this member does not lead or there is none.
-  raft::MemberId Successor() const {
-    const raft::NodeStatus status = node_->status();
-    if (status.core.role != raft::Role::kLeader) return raft::kNobody;
-    const raft::FollowerStatus* best = nullptr;
-    for (const raft::FollowerStatus& follower : status.followers) {
-      if (!follower.recently_active || !status.core.membership.IsVoter(follower.id)) continue;
-      if (peers_->connected_since(follower.id) == absl::InfiniteFuture()) continue;
-      const auto fitness = [](const raft::FollowerStatus& f) {
-        return std::pair(f.room == raft::Room::kEnough, f.match);
-      };
-      if (best == nullptr || fitness(follower) > fitness(*best)) best = &follower;
-    }
-    return best == nullptr ? raft::kNobody : best->id;
-  }
-
   // Nobody is let in any more. Calls in progress get a moment to end by themselves; then the parts they wait for stop,
   // which ends the rest; then their connections end.
   void StopServing() {
@@ -658,11 +640,8 @@ class ServerImpl final : public Server {
     if (services_ != nullptr) services_->Stop();
     const absl::Time drained = Clock::Real().Now() + kDrain;
     while (metrics_->CallsInProgress() > 0 && Clock::Real().Now() < drained) absl::SleepFor(absl::Milliseconds(1));
-    if (watch_ != nullptr) watch_->Stop();
-    if (leases_ != nullptr) leases_->Stop();
-    if (proposer_ != nullptr) proposer_->Stop();
+    StopParts(Parts());
     if (peers_ != nullptr) peers_->SetChangeTarget(nullptr);
-    if (node_ != nullptr) node_->Stop();
     if (changer_ != nullptr) changer_->Stop();
     if (gateway_ != nullptr) gateway_->Stop();
     if (listener_ != nullptr) listener_->Stop();

@@ -47,6 +47,7 @@ struct LeaseCallGroup {
   // Of a group that asks a quorum: when its earliest call arrived, and Raft's time when it set out.
   absl::Time arrived;
   absl::Duration raft_time;
+  bool records = false;  // The quorum records the renewals; not so in the round before the survey.
   std::vector<LeaseCallPtr> calls;
 };
 

@@ -19,6 +19,7 @@
 #include "base/timed_wait.h"
 #include "server/lease/lease_call.h"
 #include "server/lease/lease_table.h"
+#include "server/lease/renewal_quorum.h"
 #include "server/stopped.h"
 
 namespace keel::server {
@@ -47,13 +48,20 @@ bool Applied(const absl::StatusOr<ApplyResult>& result) { return result.ok() && 
 class LeaseKeeperImpl final : public LeaseKeeper {
  public:
   LeaseKeeperImpl(const Options& options, raft::MemberId self, const Clock* clock, storage::StateStore* store)
-      : options_(options), self_(self), clock_(clock), store_(store), table_(options.checkpoint_interval) {}
+      : options_(options),
+        self_(self),
+        clock_(clock),
+        store_(store),
+        memory_(self, clock, store),
+        state_loaded_(clock->Now()),
+        table_(options.checkpoint_interval) {}
   ~LeaseKeeperImpl() override { Stop(); }
 
   void Attach(raft::Node* node, Proposer* proposer, LeaseForwarder* forwarder) override {
     node_ = node;
     proposer_ = proposer;
     forwarder_ = forwarder;
+    memory_.Attach(node);
   }
 
   void Start() override {
@@ -151,7 +159,10 @@ class LeaseKeeperImpl final : public LeaseKeeper {
 
   uint64_t renewals() const override { return renewals_.load(std::memory_order_relaxed); }
 
+  RenewalMemory* renewal_memory() override { return &memory_; }
+
   void OnGranted(const storage::LeaseRecord& lease) override {
+    memory_.OnGranted(lease);
     absl::MutexLock lock(&mutex_);
     if (promotion_changes_.has_value()) promotion_changes_->push_back(lease);
     if (IsPromoted()) table_.Grant(lease, clock_->Now());
@@ -171,6 +182,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   // A member that installs a snapshot does not lead; the next promotion reads the new state.
   void OnStateReplaced() override {
     absl::MutexLock lock(&mutex_);
+    state_loaded_ = clock_->Now();
     promoted_epoch_ = 0;
     Wake();
   }
@@ -284,7 +296,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     if (IsPromoted() && expire_at_once_ && !expiring_) {
       check = std::min(check, std::max(expiries_not_before_ - clock_->Now(), absl::ZeroDuration()));
     }
-    return open_.empty() ? check : std::min(check, kDeadlineTick);
+    return open_.empty() && confirmed_ == nullptr ? check : std::min(check, kDeadlineTick);
   }
 
   void Work(Actions* actions) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
@@ -294,6 +306,10 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     if (confirmed_ != nullptr && IsPromoted()) ServeConfirmed(now, actions);
     RouteQueued(now, actions);
     if (IsPromoted()) {
+      if (now >= next_announcement_) {
+        next_announcement_ = now + options_.check_interval;
+        actions->push_back([this] { quorum_->AnnounceHorizon(); });
+      }
       ProposeExpiries(now, actions);
       ProposeCheckpoints(now, actions);
     }
@@ -308,7 +324,8 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     expiring_ = false;
     expire_at_once_ = false;
     expiries_not_before_ = now;
-    next_check_ = now;
+    next_check_ = next_announcement_ = now;
+    surveying_ = false;
     ending_.clear();
     if (!IsPromoted()) table_.Clear();
     queued_.clear();
@@ -373,18 +390,33 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     confirming_->epoch = epoch_;
     confirming_->started = confirming_->arrived = now;
     confirming_->raft_time = node_->raft_time();
+    confirming_->records = IsPromoted();
     absl::Time deadline = now + options_.election_timeout;
+    std::vector<storage::LeaseId> renewed;
     for (LeaseCallPtr& call : queued_) {
       if (call->stage != Stage::kQueued) continue;
       call->stage = Stage::kConfirming;
       confirming_->arrived = std::min(confirming_->arrived, call->arrived);
       deadline = std::max(deadline, call->deadline);
+      if (call->kind == Kind::kRenew && confirming_->records) renewed.push_back(call->id);
       confirming_->calls.push_back(std::move(call));
     }
     queued_.clear();
-    actions->push_back([this, deadline, group = confirming_]() mutable {
-      node_->ReadIndex(deadline, [this, group = std::move(group)](const absl::Status& status, raft::Index /*at*/) {
+    actions->push_back([this, deadline, group = confirming_, renewed = std::move(renewed)] {
+      const auto confirmed = [this, group](const absl::Status& status, raft::Index /*at*/) {
         OnConfirmed(group, status);
+      };
+      if (renewed.empty()) return node_->ReadIndex(deadline, confirmed);
+      // The round that records the renewals also does the work of a read index (Thesis §6.4).
+      quorum_->Record(renewed, [this, deadline, confirmed, commit = node_->commit()](RenewalQuorum::Outcome outcome) {
+        switch (outcome) {
+          case RenewalQuorum::Outcome::kConfirmed:
+            return node_->WaitApplied(commit, deadline, confirmed);
+          case RenewalQuorum::Outcome::kRecorded:
+            return node_->ReadIndex(deadline, confirmed);
+          case RenewalQuorum::Outcome::kFailed:
+            return confirmed(NotLeader(), commit);
+        }
       });
     });
   }
@@ -405,16 +437,35 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   // A confirmed leader's table: the leases of the state, which now holds all that former leaders have committed.
   void Promote() {
     uint64_t epoch = 0;
+    raft::Term term;
+    absl::Time state_loaded;
     {
       absl::MutexLock lock(&mutex_);
       if (confirmed_ == nullptr || confirmed_->epoch != epoch_ || !IsLeader() || IsPromoted()) return;
       epoch = epoch_;
+      term = term_;
+      state_loaded = state_loaded_;
+    }
+    if (!std::exchange(surveying_, true)) {
+      quorum_ = std::make_shared<RenewalQuorum>(RenewalQuorum::Parts{clock_, node_, store_, forwarder_, &memory_}, term,
+                                                state_loaded, options_.election_timeout);
+    }
+    const std::optional<RenewalSurvey> survey = quorum_->PollSurvey([this] {
+      absl::MutexLock lock(&mutex_);
+      Wake();
+    });
+    if (!survey.has_value()) return;
+    surveying_ = false;
+    {
+      absl::MutexLock lock(&mutex_);
       promotion_changes_.emplace();
     }
     // The lock is not held while the leases are read and sorted; what changes meanwhile is made up for.
     const absl::Time now = clock_->Now();
     LeaseTable table(options_.checkpoint_interval);
-    for (const storage::LeaseRecord& lease : store_->Leases()) table.Inherit(lease, now, options_.election_timeout);
+    for (const storage::LeaseRecord& lease : store_->Leases()) {
+      table.Inherit(lease, now, options_.election_timeout, survey->LastRequest(lease));
+    }
     absl::MutexLock lock(&mutex_);
     const std::vector<LeaseChange> changes = *std::exchange(promotion_changes_, std::nullopt);
     const absl::Time later = clock_->Now();
@@ -434,13 +485,11 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   }
 
   // A quorum has said that this member led at some moment since the group set out, thus after its renewals had arrived.
-  // A successor, if there is one by now, gave every lease its full TTL after that moment. So the renewals are good
-  // however long the answer took: it also waits until all that was committed is applied.
+  // A successor, if there is one by now, knows of the renewals. So they hold, counted from the request, however long
+  // the answer took: the answer also waits until all that was committed is applied.
   //
-  // Who counts the TTL from the answer on, not from the request, needs more. A leader steps down when it has heard from
-  // no quorum for an election timeout of Raft's time, before which nobody else is elected unless it hands over; and a
-  // successor gives every lease an election timeout on top. One whose Raft has lost time since the group set out (a
-  // stopped process, a disk that hangs) may have been deposed long ago without knowing: it asks again.
+  // A leader whose Raft has lost time since the group set out (a stopped process, a disk that hangs) may have been
+  // deposed long ago without knowing. It asks again, for clients that count the TTL from the answer.
   void ServeConfirmed(absl::Time now, Actions* actions) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     const LeaseCallGroupPtr group = std::exchange(confirmed_, nullptr);
     const absl::Duration took = now - group->started;
@@ -450,14 +499,19 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       return;
     }
     ClearingCalls to_clear;
+    std::vector<storage::LeaseId> slow;  // Recorded again, so that a successor counts from the answer too.
     for (const LeaseCallPtr& call : group->calls) {
       if (call->stage == Stage::kDone) continue;
       if (call->kind == Kind::kTimeToLive) {
         Finish(call, LookUp(call->id, now), actions);
+      } else if (!group->records) {
+        Requeue(call, absl::InfinitePast());
       } else {
+        if (took > LeaseTable::kAnswerTime) slow.push_back(call->id);
         ServeRenewal(call, now, now - group->arrived, &to_clear, actions);
       }
     }
+    if (!slow.empty()) actions->push_back([this, slow = std::move(slow)] { quorum_->Record(slow, [](auto) {}); });
     if (!to_clear.empty()) ClearCheckpoints(std::move(to_clear), now, actions);
   }
 
@@ -693,11 +747,18 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   raft::Node* node_ = nullptr;
   Proposer* proposer_ = nullptr;
   LeaseForwarder* forwarder_ = nullptr;
+  RenewalMemory memory_;
+
+  // The worker's.
+  std::shared_ptr<RenewalQuorum> quorum_;  // Of the last term in which this member led.
+  bool surveying_ = false;
+  absl::Time next_announcement_ = absl::InfinitePast();
 
   // A leaf: nothing of other rooms but the clock and the store's look-up of one lease is called under it.
   mutable absl::Mutex mutex_;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
   bool work_ ABSL_GUARDED_BY(mutex_) = false;  // The worker has something to look at.
+  absl::Time state_loaded_ ABSL_GUARDED_BY(mutex_);  // From the disk or from a snapshot.
 
   // Who leads. The epoch counts the changes; what was begun in another one is void.
   raft::Role role_ ABSL_GUARDED_BY(mutex_) = raft::Role::kFollower;

@@ -1,7 +1,8 @@
 #pragma once
 
 // Keeps the promise of leases: renews them while somebody asks, proposes their end when nobody does. Deadlines live on
-// the leader's monotonic clock only; a member that does not lead forwards to the one that does.
+// the leader's monotonic clock; a member that does not lead forwards to the one that does. README.md says how deadlines
+// survive a change of leader.
 
 #include <functional>
 #include <memory>
@@ -13,11 +14,14 @@
 #include "absl/time/time.h"
 #include "base/clock.h"
 #include "base/drive.h"
+#include "proto/renewals.pb.h"
 #include "raft/node.h"
 #include "server/proposer.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
+
+class RenewalMemory;
 
 struct LeaseTimeToLive {
   int64_t ttl = -1;         // Seconds left, truncated; -1: no such lease.
@@ -27,7 +31,7 @@ struct LeaseTimeToLive {
 // To a peer, instead of a renewed lease's TTL: it has expired, and its end is on the way; to be asked again.
 inline constexpr int64_t kLeaseIsEnding = -1;
 
-// How a member reaches the leader; server/peer implements it.
+// How a member reaches the leader, and the leader its voters; server/peer implements it.
 class LeaseForwarder {
  public:
   virtual ~LeaseForwarder() = default;
@@ -36,6 +40,18 @@ class LeaseForwarder {
                      absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done) = 0;
   virtual void TimeToLive(raft::MemberId leader, storage::LeaseId id, absl::Time deadline,
                           absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) = 0;
+
+  // The service Renewals of member `to`. kUnimplemented: the member keeps no record of renewals.
+  using Recorded = absl::AnyInvocable<void(absl::Status)>;
+  using Recalled = absl::AnyInvocable<void(absl::StatusOr<peer::RecallRenewalsResponse>)>;
+  virtual void RecordRenewals(raft::MemberId /*to*/, const peer::RecordRenewalsRequest& /*request*/,
+                              absl::Time /*deadline*/, Recorded done) {
+    done(absl::UnimplementedError("renewals are not recorded"));
+  }
+  virtual void RecallRenewals(raft::MemberId /*to*/, const peer::RecallRenewalsRequest& /*request*/,
+                              absl::Time /*deadline*/, Recalled done) {
+    done(absl::UnimplementedError("renewals are not recorded"));
+  }
 };
 
 // Thread-safe.
@@ -71,7 +87,7 @@ class LeaseKeeper {
   virtual int64_t minimum_ttl() const = 0;
 
   // Renews for its full TTL and answers it; 0: no such lease (also when it has expired and its end is on the way; the
-  // answer then waits for that end). Leadership is confirmed by a quorum first. Forwards when not leader.
+  // answer then waits for that end). A quorum records the renewal first. Forwards when not leader.
   // kUnavailable "etcdserver: no leader", "etcdserver: request timed out"; kUnknown "not a primary lessor".
   virtual void Renew(storage::LeaseId id, absl::Time deadline,
                      absl::AnyInvocable<void(absl::StatusOr<int64_t>)> done) = 0;
@@ -91,11 +107,14 @@ class LeaseKeeper {
   // Renewals that this member has answered as the leader so far.
   virtual uint64_t renewals() const = 0;
 
+  // Serves the service Renewals. Null: this keeper records nothing.
+  virtual RenewalMemory* renewal_memory() { return nullptr; }
+
   // --- From the apply thread, after the commit of the change; and from raft events.
   virtual void OnGranted(const storage::LeaseRecord& lease) = 0;
   virtual void OnRevoked(storage::LeaseId id) = 0;
   virtual void OnStateReplaced() = 0;  // A snapshot was installed.
-  // A new leader gives every lease its remaining TTL plus one election timeout, never less.
+  // A new leader continues the deadlines that a quorum knows. Other leases get their TTL plus one election timeout.
   virtual void OnLeadership(raft::Role role, raft::Term term, raft::MemberId leader) = 0;
 };
 

@@ -21,9 +21,11 @@ void LeaseTable::Grant(const storage::LeaseRecord& lease, absl::Time now) {
   Insert(lease, now, absl::Seconds(lease.granted_ttl));
 }
 
-void LeaseTable::Inherit(const storage::LeaseRecord& lease, absl::Time now, absl::Duration grace) {
+void LeaseTable::Inherit(const storage::LeaseRecord& lease, absl::Time now, absl::Duration grace,
+                         absl::Time last_request) {
   const int64_t left = lease.remaining_ttl > 0 ? lease.remaining_ttl : lease.granted_ttl;
-  Insert(lease, now, absl::Seconds(left) + grace);
+  const absl::Duration known = last_request + kAnswerTime + absl::Seconds(lease.granted_ttl) - now;
+  Insert(lease, now, std::min(std::max(known, grace), absl::Seconds(left) + grace));
 }
 
 void LeaseTable::Insert(const storage::LeaseRecord& lease, absl::Time now, absl::Duration lifetime) {

@@ -30,9 +30,12 @@ class LeaseTable {
 
   // A lease that has just been granted. Of the same life (grant_index) as one that is there: no effect.
   void Grant(const storage::LeaseRecord& lease, absl::Time now);
-  // A lease that this member inherits by becoming leader: it may have been renewed up to now, so it gets all that may
-  // be left of it and `grace` on top.
-  void Inherit(const storage::LeaseRecord& lease, absl::Time now, absl::Duration grace);
+  // A lease that this member inherits by becoming leader, granted or renewed by a request no later than `last_request`.
+  // It gets at least `grace`, because its holder could not renew during the election, and at most its TTL plus `grace`.
+  void Inherit(const storage::LeaseRecord& lease, absl::Time now, absl::Duration grace,
+               absl::Time last_request = absl::InfiniteFuture());
+  // Added to `last_request`, for clients that count the TTL from the answer.
+  static constexpr absl::Duration kAnswerTime = absl::Milliseconds(500);
   void Remove(storage::LeaseId id);
 
   enum class Renewal {

@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "base/status_macros.h"
 #include "proto/peer.pb.h"
+#include "server/lease/renewal_memory.h"
 #include "server/peer/peer_identity.h"
 #include "server/peer/peer_method.h"
 
@@ -43,9 +45,34 @@ void TimeToLive(storage::LeaseId id, absl::Time deadline, Delivery* delivery,
   if (!asked) answer(NotReady());
 }
 
+template <typename Request, typename Response, typename Serve>
+void AddRenewalsMethod(RpcMethods* methods, const char* name, uint64_t cluster_id, Delivery* delivery, Serve serve) {
+  AddPeerMethod<Request, Response>(
+      methods, "keel.peer.Renewals", name,
+      [=](const Request& request, absl::Time /*deadline*/, const PeerAnswer<Response>& answer) {
+        if (const absl::Status status = CheckCluster(request.cluster_id(), cluster_id); !status.ok())
+          return answer(status);
+        const bool asked = delivery->WithLeases([&](LeaseKeeper& leases) {
+          RenewalMemory* const memory = leases.renewal_memory();
+          if (memory == nullptr) return answer(absl::UnimplementedError("renewals are not recorded"));
+          answer(serve(*memory, request));
+        });
+        if (!asked) answer(absl::UnavailableError("the member is starting or stopping"));
+      });
+}
+
 }  // namespace
 
 void AddLeaseForwardMethods(RpcMethods* methods, uint64_t cluster_id, Delivery* delivery) {
+  AddRenewalsMethod<peer::RecordRenewalsRequest, peer::RecordRenewalsResponse>(
+      methods, "Record", cluster_id, delivery,
+      [](RenewalMemory& memory, const auto& request) -> absl::StatusOr<peer::RecordRenewalsResponse> {
+        KEEL_RETURN_IF_ERROR(memory.Record(request));
+        return peer::RecordRenewalsResponse();
+      });
+  AddRenewalsMethod<peer::RecallRenewalsRequest, peer::RecallRenewalsResponse>(
+      methods, "Recall", cluster_id, delivery,
+      [](RenewalMemory& memory, const auto& request) { return memory.Recall(request); });
   AddPeerMethod<peer::RenewRequest, peer::RenewResponse>(
       methods, kLeaseForward, "Renew",
       [cluster_id, delivery](const peer::RenewRequest& request, absl::Time deadline,
@@ -91,6 +118,18 @@ void LeaseForwardClient::TimeToLive(RpcChannel* channel, storage::LeaseId id, ab
         if (!response.ok()) return done(response.status());
         done(LeaseTimeToLive{.ttl = response->ttl(), .granted_ttl = response->granted_ttl()});
       });
+}
+
+void LeaseForwardClient::RecordRenewals(RpcChannel* channel, const peer::RecordRenewalsRequest& request,
+                                        absl::Time deadline, LeaseForwarder::Recorded done) {
+  calls_.Ask(
+      channel, "/keel.peer.Renewals/Record", request.SerializeAsString(), deadline,
+      [done = std::move(done)](const absl::StatusOr<std::string>& response) mutable { done(response.status()); });
+}
+
+void LeaseForwardClient::RecallRenewals(RpcChannel* channel, const peer::RecallRenewalsRequest& request,
+                                        absl::Time deadline, LeaseForwarder::Recalled done) {
+  calls_.Ask<peer::RecallRenewalsResponse>(channel, "/keel.peer.Renewals/Recall", request, deadline, std::move(done));
 }
 
 }  // namespace keel::server

@@ -1,6 +1,7 @@
 #pragma once
 
-// The LeaseForward service between members: a follower's clients renew and ask through their member's leader.
+// The lease services between members. LeaseForward: a follower's clients renew and ask through the leader. Renewals:
+// the leader records renewals on the voters, and its successor recalls them.
 
 #include <cstdint>
 #include <memory>
@@ -28,6 +29,10 @@ class LeaseForwardClient {
              absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done);
   void TimeToLive(RpcChannel* channel, storage::LeaseId id, absl::Time deadline,
                   absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done);
+  void RecordRenewals(RpcChannel* channel, const peer::RecordRenewalsRequest& request, absl::Time deadline,
+                      LeaseForwarder::Recorded done);
+  void RecallRenewals(RpcChannel* channel, const peer::RecallRenewalsRequest& request, absl::Time deadline,
+                      LeaseForwarder::Recalled done);
 
   // Cancels what is under way, whose `done` is then called with an error, and waits for it. Idempotent.
   void Stop() { calls_.Stop(); }

@@ -179,6 +179,22 @@ class PeerNetworkImpl final : public PeerNetwork {
     lease_client_.TimeToLive(channel.get(), id, deadline, std::move(done));
   }
 
+  void RecordRenewals(raft::MemberId to, const peer::RecordRenewalsRequest& request, absl::Time deadline,
+                      Recorded done) override {
+    // Without the check, every round would dial a member that is down.
+    const std::shared_ptr<RpcChannel> channel = Reaches(to) ? ChannelTo(to) : nullptr;
+    if (channel == nullptr) return done(absl::UnavailableError("the member is not connected"));
+    lease_client_.RecordRenewals(channel.get(), request, deadline, std::move(done));
+  }
+
+  void RecallRenewals(raft::MemberId to, const peer::RecallRenewalsRequest& request, absl::Time deadline,
+                      Recalled done) override {
+    // Without the check, every round would dial a member that is down.
+    const std::shared_ptr<RpcChannel> channel = Reaches(to) ? ChannelTo(to) : nullptr;
+    if (channel == nullptr) return done(absl::UnavailableError("the member is not connected"));
+    lease_client_.RecallRenewals(channel.get(), request, deadline, std::move(done));
+  }
+
   // --- PeerNetwork
 
   void Attach(raft::Node* node, LeaseKeeper* leases, Delivery::IncomingDir incoming_dir) override {

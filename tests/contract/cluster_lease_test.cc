@@ -67,6 +67,27 @@ TEST_F(ClusterContract, B074_AfterAChangeOfLeadersALeaseLivesAtLeastItsTtl) {
   }
 }
 
+TEST_F(ClusterContract, ALeaseKeepsItsTimeWhenTheLeaderIsKilled) {
+  if (is_etcd()) GTEST_SKIP() << "etcd starts the TTL again";
+  // An overloaded machine may hold a second election, after which the TTL is allowed to start again.
+  for (int attempt = 0; attempt < 3; ++attempt) {
+    members().Heal();
+    const int leader = Leader();
+    const int other = (leader + 1) % kMembers;
+    Lease lease(&at(other), NewLeaseId(), 100);
+    const absl::Time renewed = absl::Now();
+    ASSERT_EQ(KeepAlive(other, lease.id()), 100);
+    const auto left = [&] { return at(other).Ok<LeaseTimeToLiveResponse>(lease.line("timetolive")).ttl(); };
+    Await([&] { return left() <= 96; }, "the lease does not age");
+    members().processes().Kill(leader);
+    Leader(/*except=*/leader);
+    const int64_t after = left();
+    EXPECT_GE(after + 1, 100 - absl::ToInt64Seconds(absl::Now() - renewed));
+    if (after <= 97) return;
+  }
+  FAIL() << "the TTL started again after every election";
+}
+
 TEST_F(ClusterContract, B076_FollowersRenewThroughTheLeader) {
   Lease lease(&at(0), NewLeaseId(), 100);
   for (int i = 0; i < kMembers; ++i) EXPECT_EQ(KeepAlive(i, lease.id()), 100);

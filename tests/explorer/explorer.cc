@@ -110,7 +110,7 @@ State Search::Begin() {
   for (bool busy = true; busy;) {
     busy = false;
     for (size_t m = 0; m < 3; ++m) {
-      for (; !members_.at(state.members[m]).writes.empty(); busy = true) act(m, Input::kSync, 0);
+      for (; !members_.at(state.members[m]).node->log_jobs().empty(); busy = true) act(m, Input::kSync, 0);
     }
     if (state.parcels.empty()) continue;
     busy = true;
@@ -196,7 +196,7 @@ void Search::Expand(const State& state) {
   for (size_t m = 0; m < 3; ++m) {
     const Member& member = members_.at(state.members[m]);
     const bool leads = member.status.role == Role::kLeader;
-    if (!member.writes.empty()) input(m, Input::kSync);
+    if (!member.node->log_jobs().empty()) input(m, Input::kSync);
     if (state.used.timeouts < world_.timeouts_max && (leads || member.status.term.value() < world_.terms_max)) {
       input(m, Input::kTimeout);
     }

@@ -48,9 +48,58 @@ std::string Text(const Parcel& parcel) {
                       " members=", raft::scenario::Text(meta.membership));
 }
 
+void Member::OnWriteQueued(const StableBatch& batch) { written.Write(batch.entries); }
+
+absl::Status Member::Append(const StableBatch& batch) {
+  if (batch.hard_state) hard_state = *batch.hard_state;
+  durable.Write(batch.entries);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::vector<Entry>> Member::Read(Index first, Index /*last*/, size_t /*bytes_max*/) const {
+  if (first <= durable.base().index || first > durable.last().index) return absl::NotFoundError("no such entry");
+  return std::vector<Entry>{durable.At(first)};
+}
+
+absl::Status Member::TruncatePrefix(Index through) {
+  durable.TruncatePrefix(through);
+  written.TruncatePrefix(through);
+  return absl::OkStatus();
+}
+
+absl::Status Member::ResetTo(EntryId last) {
+  durable.Reset(last);
+  written.Reset(last);
+  return absl::OkStatus();
+}
+
+absl::Status Member::Apply(std::span<const Entry> entries) {
+  for (const Entry& entry : entries) {
+    KEEL_CHECK(durable.Covers(entry.id)) << "apply is ahead of the log";
+    KEEL_CHECK_EQ(entry.id.index, machine.applied.index + 1) << "apply has a gap or a repeat";
+    machine.applied = entry.id;
+    if (entry.type == EntryType::kMembership)
+      machine.membership = raft::DecodeMembershipEntry(entry.payload.view())->membership;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Member::Install(const SnapshotMeta& meta) {
+  machine = durable_machine = {.applied = meta.last, .membership = meta.membership};
+  return absl::OkStatus();
+}
+
+void Member::Send(std::vector<Message> messages) {
+  for (Message& message : messages) outbox.push_back({message.from, message.to, message.term, std::move(message)});
+}
+
+void Member::SendSnapshot(MemberId follower, Term term) {
+  outbox.push_back({node->core().status().id, follower, term, SnapshotMeta{machine.applied, machine.membership}});
+}
+
 Members::Members(const World& world) : world_(world) {}
 
-std::unique_ptr<Core> Members::Start(const Member& member, MemberId id) const {
+void Members::Start(Member& member, MemberId id) const {
   raft::CoreOptions options;
   options.id = id;
   options.seed = 7;
@@ -65,7 +114,8 @@ std::unique_ptr<Core> Members::Start(const Member& member, MemberId id) const {
   initial.applied = member.machine.applied.index;
   initial.membership = member.machine.membership;
   initial.memberships = MembershipsIn(member.durable);
-  return std::make_unique<Core>(options, std::move(initial));
+  member.node = std::make_unique<ManualNode>(options, initial, &member);
+  member.node->Inject([](Core&) {});
 }
 
 Number Members::First(MemberId id) {
@@ -92,7 +142,7 @@ Number Members::First(MemberId id) {
   member->durable.Write(entries);
   member->written = member->durable;
   member->durable_machine = member->machine;
-  member->core = Start(*member, id);
+  Start(*member, id);
   std::vector<Number> sent;
   Settle(member.get(), &sent);
   KEEL_CHECK(sent.empty());
@@ -101,11 +151,10 @@ Number Members::First(MemberId id) {
 
 std::unique_ptr<Member> Members::Copy(const Member& member) const {
   auto copy = std::make_unique<Member>();
-  copy->core = member.core->Clone();
+  copy->node = std::make_unique<ManualNode>(*member.node, copy.get());
   copy->hard_state = member.hard_state;
   copy->durable = member.durable;
   copy->written = member.written;
-  copy->writes = member.writes;
   copy->machine = member.machine;
   copy->durable_machine = member.durable_machine;
   return copy;
@@ -122,13 +171,10 @@ const Members::Step& Members::Do(Number from, Input input, Number argument) {
     case Input::kDeliver: {
       const Parcel parcel = parcels_[argument];
       if (const auto* message = std::get_if<Message>(&parcel.what)) {
-        (void)member->core->Step(*message).ok();  // What it refuses changes nothing.
+        (void)member->node->Deliver(*message).ok();  // What it refuses changes nothing.
       } else {
-        const SnapshotMeta& meta = std::get<SnapshotMeta>(parcel.what);
-        if (member->core->OfferSnapshot(parcel.from, parcel.term, meta)) {
-          while (!member->writes.empty()) SyncOne(member.get(), &step.sent);
-          Settle(member.get(), &step.sent);
-        }
+        member->node->Post(
+            raft::SnapshotOffer{parcel.from, parcel.term, std::get<SnapshotMeta>(parcel.what), [](bool) {}});
       }
       break;
     }
@@ -136,28 +182,26 @@ const Members::Step& Members::Do(Number from, Input input, Number argument) {
       PassTime(member.get(), &step.sent);
       break;
     case Input::kBeat:
-      member->core->Tick();
+      member->node->Tick();
       break;
     case Input::kSync:
-      SyncOne(member.get(), &step.sent);
+      KEEL_CHECK_OK(member->node->RunLogJob());
       break;
     case Input::kCrash:
-      member->writes.clear();
       member->written = member->durable;
       member->machine = member->durable_machine;
-      member->core = Start(*member, id);
+      Start(*member, id);
       break;
     case Input::kPropose:
-      (void)member->core->Propose({raft::Payload(absl::StrCat("x", argument))}).ok();
+      member->node->Inject([&](Core& core) { (void)core.Propose({raft::Payload(absl::StrCat("x", argument))}).ok(); });
       break;
     case Input::kChange:
-      (void)member->core->ProposeMembership(world_.change, raft::Payload()).ok();
+      member->node->Inject([&](Core& core) { (void)core.ProposeMembership(world_.change, raft::Payload()).ok(); });
       break;
     case Input::kSnapshot:
       member->durable_machine = member->machine;
-      member->durable.TruncatePrefix(member->machine.applied.index);
-      member->written.TruncatePrefix(member->machine.applied.index);
-      member->core->OnLogTruncated(member->machine.applied.index);
+      KEEL_CHECK_OK(member->TruncatePrefix(member->machine.applied.index));
+      member->node->Post(raft::LogTruncated{member->machine.applied.index});
       break;
   }
   Settle(member.get(), &step.sent);
@@ -167,28 +211,28 @@ const Members::Step& Members::Do(Number from, Input input, Number argument) {
 
 // Until it asks for votes or, a leader, gives up; what it says before that is lost on the way.
 void Members::PassTime(Member* member, std::vector<Number>* sent) {
-  const Role before = member->core->status().role;
+  const Role before = member->node->core().status().role;
   for (int i = 0; i < 10 * kElectionTicks; ++i) {
-    member->core->Tick();
+    member->node->Tick();
     std::vector<Number> said;
     Settle(member, &said);
     const bool asks = std::any_of(said.begin(), said.end(), [&](Number n) {
       const auto* message = std::get_if<Message>(&parcels_[n].what);
       return message != nullptr && std::holds_alternative<raft::VoteRequest>(message->body);
     });
-    if (!asks && (before != Role::kLeader || member->core->status().role == Role::kLeader)) continue;
+    if (!asks && (before != Role::kLeader || member->node->core().status().role == Role::kLeader)) continue;
     if (before == Role::kLeader || !world_.quick_votes) {
       sent->insert(sent->end(), said.begin(), said.end());
       return;
     }
-    const CoreStatus status = member->core->status();
+    const CoreStatus status = member->node->core().status();
     for (MemberId voter : status.membership.voters) {
-      if (voter == status.id || member->core->status().role != Role::kPreCandidate) continue;
-      (void)member->core
-          ->Step({.from = voter,
-                  .to = status.id,
-                  .term = status.term + 1,
-                  .body = raft::VoteResponse{.granted = true, .pre_vote = true}})
+      if (voter == status.id || member->node->core().status().role != Role::kPreCandidate) continue;
+      (void)member->node
+          ->Deliver({.from = voter,
+                     .to = status.id,
+                     .term = status.term + 1,
+                     .body = raft::VoteResponse{.granted = true, .pre_vote = true}})
           .ok();
     }
     return;
@@ -196,91 +240,45 @@ void Members::PassTime(Member* member, std::vector<Number>* sent) {
 }
 
 void Members::Settle(Member* member, std::vector<Number>* sent) {
-  Core& core = *member->core;
-  const MemberId id = core.status().id;
-  int rounds = 0;
-  for (;;) {
-    if (!core.HasReady()) {
-      if (world_.slow_disks || member->writes.empty()) return;
-      SyncOne(member, sent);
-      continue;
-    }
-    KEEL_CHECK_LT(++rounds, 1000) << "TakeReady never ends";
-    raft::Ready ready = core.TakeReady();
-    for (Message& message : ready.messages) {
-      sent->push_back(Keep({message.from, message.to, message.term, std::move(message)}));
-    }
-    if (ready.append || !ready.messages_after_append.empty()) {
-      Member::Write write;
-      if (ready.append) member->written.Write(ready.append->entries);
-      write.append = std::move(ready.append);
-      for (Message& message : ready.messages_after_append) {
-        write.parcels.push_back(Keep({message.from, message.to, message.term, std::move(message)}));
+  ManualNode& node = *member->node;
+  // An install is one step: the writes before its reset of the log do not wait.
+  const auto writes_at_once = [&] {
+    return !world_.slow_disks || std::holds_alternative<raft::LogReset>(node.log_jobs().back());
+  };
+  for (int rounds = 0;; ++rounds) {
+    KEEL_CHECK_LT(rounds, 1000) << "the jobs never end";
+    if (!member->outbox.empty()) {
+      for (const Parcel& parcel : std::exchange(member->outbox, {})) {
+        sent->push_back(Keep(parcel));
+        if (const auto* meta = std::get_if<SnapshotMeta>(&parcel.what))
+          node.Post(raft::SnapshotSent{parcel.to, absl::OkStatus(), meta->last});
       }
-      member->writes.push_back(std::move(write));
+    } else if (!node.apply_jobs().empty()) {
+      node.RunApplyJob();
+    } else if (node.has_fetch()) {
+      node.RunFetch();
+    } else if (!node.log_jobs().empty() && writes_at_once()) {
+      KEEL_CHECK_OK(node.RunLogJob());
+    } else {
+      return;
     }
-    if (ready.apply) {
-      for (Index i = ready.apply->first; i <= ready.apply->last; ++i) {
-        const Entry& entry = member->durable.At(i);
-        KEEL_CHECK_EQ(i, member->machine.applied.index + 1) << "apply has a gap or a repeat";
-        member->machine.applied = entry.id;
-        if (entry.type == EntryType::kMembership) {
-          member->machine.membership = raft::DecodeMembershipEntry(entry.payload.view())->membership;
-        }
-      }
-      core.OnApplied(ready.apply->last);
-    }
-    for (const raft::FetchWork& fetch : ready.fetches) {
-      std::vector<Entry> entries;
-      if (fetch.first > member->durable.base().index && fetch.first <= member->durable.last().index) {
-        entries.push_back(member->durable.At(fetch.first));
-      }
-      core.OnFetched(fetch.follower, std::move(entries));
-    }
-    for (const raft::SnapshotWork& work : ready.snapshots) {
-      const SnapshotMeta meta{.last = member->machine.applied, .membership = member->machine.membership};
-      sent->push_back(Keep({id, work.follower, work.term, meta}));
-      core.OnSnapshotSent(work.follower, absl::OkStatus(), meta.last);
-    }
-    if (ready.install) Install(member, *ready.install);
   }
-}
-
-void Members::SyncOne(Member* member, std::vector<Number>* sent) {
-  if (member->writes.empty()) return;
-  Member::Write write = std::move(member->writes.front());
-  member->writes.pop_front();
-  if (write.append) {
-    if (write.append->hard_state) member->hard_state = *write.append->hard_state;
-    member->durable.Write(write.append->entries);
-  }
-  sent->insert(sent->end(), write.parcels.begin(), write.parcels.end());
-  if (write.append) member->core->OnAppended(write.append->ticket);
-}
-
-void Members::Install(Member* member, const SnapshotMeta& meta) {
-  member->machine = member->durable_machine = {.applied = meta.last, .membership = meta.membership};
-  member->durable.Reset(meta.last);
-  member->written.Reset(meta.last);
-  member->core->OnSnapshotInstalled(meta);
 }
 
 Number Members::Keep(std::unique_ptr<Member> member) {
-  member->status = member->core->status();
-  member->followers = member->core->followers();
+  member->status = member->node->core().status();
+  member->followers = member->node->core().followers();
   std::string bytes;
   raft::Fingerprint sink(&bytes);
   sink(member->status.id);
-  member->core->AppendFingerprint(&bytes);
+  member->node->core().AppendFingerprint(&bytes);
   sink(member->hard_state, member->durable.base(), member->durable.entries(), member->written.base(),
-       member->written.entries(), member->writes.size());
-  for (const Member::Write& write : member->writes) {
-    sink(write.append.has_value());
-    if (write.append) {
-      sink(write.append->hard_state, write.append->entries, write.append->ticket.generation, write.append->ticket.last,
-           write.append->ticket.term);
-    }
-    sink(write.parcels);
+       member->written.entries(), member->node->log_jobs().size());
+  for (const raft::LogJob& job : member->node->log_jobs()) {
+    const auto& write = std::get<raft::LogAppend>(job);
+    sink(write.ticket.has_value(), write.batch.hard_state, write.batch.entries, write.after.size());
+    if (write.ticket) sink(write.ticket->generation, write.ticket->last, write.ticket->term);
+    for (const Message& message : write.after) sink(Keep({message.from, message.to, message.term, message}));
   }
   for (const Machine& machine : {member->machine, member->durable_machine}) sink(machine.applied, machine.membership);
   const auto [it, is_new] = numbers_.try_emplace(std::move(bytes), static_cast<Number>(members_.size()));

@@ -4,7 +4,6 @@
 // are kept once and named by a number; so are the messages. Owned by one search.
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -15,11 +14,11 @@
 
 #include "raft/core.h"
 #include "tests/explorer/explorer.h"
+#include "tests/scenarios/manual_node.h"
 #include "tests/scenarios/oracle.h"
 
 namespace keel::explorer {
 
-using raft::AppendWork;
 using raft::Core;
 using raft::CoreStatus;
 using raft::Entry;
@@ -33,8 +32,10 @@ using raft::Membership;
 using raft::Message;
 using raft::Role;
 using raft::SnapshotMeta;
+using raft::StableBatch;
 using raft::Term;
 using raft::scenario::LogImage;
+using raft::scenario::ManualNode;
 
 using Number = uint32_t;
 
@@ -53,16 +54,22 @@ struct Machine {
   Membership membership;
 };
 
-struct Member {
-  std::unique_ptr<Core> core;
+struct Member final : ManualNode::Owner {
+  void OnWriteQueued(const StableBatch& batch) override;
+  absl::Status Append(const StableBatch& batch) override;
+  absl::StatusOr<std::vector<Entry>> Read(Index first, Index last, size_t bytes_max) const override;
+  absl::Status TruncatePrefix(Index through) override;
+  absl::Status ResetTo(EntryId last) override;
+  absl::Status Apply(std::span<const Entry> entries) override;
+  absl::Status Install(const SnapshotMeta& meta) override;
+  void Send(std::vector<Message> messages) override;
+  void SendSnapshot(MemberId follower, Term term) override;
+
+  std::unique_ptr<ManualNode> node;
+  std::vector<Parcel> outbox;  // Empty between steps.
   HardState hard_state;  // Durable.
   LogImage durable;
   LogImage written;  // With what is on its way to the disk.
-  struct Write {
-    std::optional<AppendWork> append;
-    std::vector<Number> parcels;  // Leave when it is durable.
-  };
-  std::deque<Write> writes;
   Machine machine;
   Machine durable_machine;
   // Facts of the core, read once.
@@ -93,11 +100,9 @@ class Members {
 
  private:
   std::unique_ptr<Member> Copy(const Member& member) const;
-  std::unique_ptr<Core> Start(const Member& member, MemberId id) const;
-  // Carries out what the core wants; `sent` may leave now.
+  void Start(Member& member, MemberId id) const;
+  // Runs the jobs that take no time in this world; `sent` may leave now.
   void Settle(Member* member, std::vector<Number>* sent);
-  void SyncOne(Member* member, std::vector<Number>* sent);
-  void Install(Member* member, const SnapshotMeta& meta);
   void PassTime(Member* member, std::vector<Number>* sent);
   Number Keep(std::unique_ptr<Member> member);
   Number Keep(Parcel parcel);

@@ -1,7 +1,8 @@
 # Raft and the log once more, with every planted bug in it and none switched on, and the nets over that.
 set(root ${CMAKE_SOURCE_DIR})
 file(GLOB sources CONFIGURE_DEPENDS ${root}/raft/*.cc ${root}/storage/log/*.cc ${root}/tests/scenarios/*.cc
-     ${root}/tests/explorer/*.cc ${root}/tests/sim/*.cc ${root}/server/reconcile.cc ${root}/tests/raft/*_test.cc *.cc)
+     ${root}/tests/explorer/*.cc ${root}/tests/sim/*.cc ${root}/server/reconcile.cc ${root}/tests/raft/*_test.cc *.cc
+     ${root}/server/lifecycle.cc ${root}/server/lease/renewal_quorum.cc)
 list(FILTER sources EXCLUDE REGEX "scenario_test\\.cc$|topology_test\\.cc$")
 
 add_executable(keel-mutants ${sources})
@@ -14,9 +15,10 @@ target_compile_definitions(keel-mutants PRIVATE
   KEEL_MUTANTS=1
   KEEL_STORIES_DIR="${root}/tests/scenarios/stories"
   KEEL_RECORDED_CHECKS="${CMAKE_CURRENT_SOURCE_DIR}/recorded.txt")
-# Unoptimised, the seeds would take too long.
-target_compile_options(keel-mutants PRIVATE $<$<CONFIG:Debug>:-O1>)
-target_link_libraries(keel-mutants PRIVATE keel_base keel_proto keel_storage_files absl::any_invocable absl::btree
+# Unoptimised, the seeds would take too long; fully optimised, the build would.
+target_compile_options(keel-mutants PRIVATE -Og)
+# The rest of a whole member comes from the ordinary libraries; the linker takes from them only what is missing.
+target_link_libraries(keel-mutants PRIVATE keel_sim_full keel_base keel_proto keel_storage_files absl::any_invocable absl::btree
                       absl::flat_hash_map absl::flat_hash_set GTest::gmock GTest::gtest keel_warnings)
 add_test(NAME keel-mutants COMMAND keel-mutants)
 set_tests_properties(keel-mutants PROPERTIES TIMEOUT 300)

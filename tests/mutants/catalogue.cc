@@ -48,6 +48,11 @@ const std::vector<Planted>& Catalogue() {
       PLANTED(AppliesAgainAfterRestart, "45", "the last applied entry is executed again after a restart"),
       PLANTED(DamageTakenForTornTail, "46", "damage in the middle of the log is cut like a torn tail"),
       PLANTED(SyncErrorIgnored, "47", "a failed sync is ignored"),
+      PLANTED(DriverSendsBeforeSync, "9", "an acknowledgement overtakes a write that an earlier Ready has queued"),
+      PLANTED(ApplyAheadOfLog, "-", "committed entries are applied before this member's log has them on disk"),
+      PLANTED(WaitingReadLost, "-", "the reads of a failed attempt are never answered"),
+      PLANTED(ServeBeforeReplay, "-", "a restarted member serves before it has replayed its log"),
+      PLANTED(RenewWithoutQuorum, "-", "a renewal is acknowledged when only the leader knows it"),
   };
 #undef PLANTED
   return catalogue;

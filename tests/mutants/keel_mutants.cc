@@ -23,9 +23,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "base/check.h"
+#include "base/log.h"
 #include "tests/mutants/catalogue.h"
 #include "tests/mutants/checks.h"
 #include "tests/mutants/isolated.h"
+#include "tests/sim_full/cluster.h"
 
 namespace keel::mutants {
 namespace {
@@ -198,4 +201,8 @@ int Main(int argc, char** argv) {
 }  // namespace
 }  // namespace keel::mutants
 
-int main(int argc, char** argv) { return keel::mutants::Main(argc, argv); }
+int main(int argc, char** argv) {
+  KEEL_CHECK_OK(keel::ConfigureLog({.level = keel::LogLevel::kError}));  // The driver logs every election.
+  keel::sim::Profiles().push_back(keel::sim::FullProfile());
+  return keel::mutants::Main(argc, argv);
+}

@@ -147,20 +147,21 @@ TEST(AppliedWaitersTest, EveryReadIsAnsweredExactlyOnce) {
 }
 
 TEST(MailboxTest, TellsAfterEachPushThatSomethingHasArrived) {
-  std::vector<Bringer> arrivals;
+  std::vector<ProducerThread> arrivals;
   Mailbox* self = nullptr;
-  Mailbox mailbox({.items_max = 3, .bytes_max = 100}, [&](Bringer bringer) {
-    arrivals.push_back(bringer);
+  Mailbox mailbox({.items_max = 3, .bytes_max = 100}, [&](ProducerThread producer) {
+    arrivals.push_back(producer);
     EXPECT_TRUE(self->pending());  // Not under its lock.
   });
   self = &mailbox;
   mailbox.PostAppended(std::nullopt, 1);
   mailbox.PostApplied(Index(1));  // Can wait.
-  EXPECT_THAT(arrivals, ElementsAre(Bringer::kMayWait));
+  EXPECT_THAT(arrivals, ElementsAre(ProducerThread::kMayWait));
   EXPECT_TRUE(mailbox.PushEvent(Unreachable{MemberId(2)}));
   EXPECT_EQ(mailbox.PushProposal({.payload = Payload("p"), .deadline = absl::InfiniteFuture()}),
             Mailbox::PushResult::kOk);
-  EXPECT_THAT(arrivals, ElementsAre(Bringer::kMayWait, Bringer::kMustNotWait, Bringer::kMustNotWait));
+  EXPECT_THAT(arrivals,
+              ElementsAre(ProducerThread::kMayWait, ProducerThread::kMustNotWait, ProducerThread::kMustNotWait));
 }
 
 TEST(MailboxTest, RefusesBeyondItsLimitsAndTakesAllAtOnce) {

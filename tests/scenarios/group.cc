@@ -21,6 +21,10 @@ std::string OneLine(const absl::Status& status) {
   return std::string(status.message().data(), status.message().size());
 }
 
+bool HasEntriesToApply(const ManualNode& node) {
+  return !node.apply_jobs().empty() && std::holds_alternative<ApplyWork>(node.apply_jobs().front());
+}
+
 }  // namespace
 
 Entry StoredEntry(Index index, Term term) {
@@ -33,6 +37,7 @@ Entry StoredEntry(Index index, Term term) {
 
 absl::Status Group::Add(const NewMember& options) {
   Member& member = members_[options.id];
+  member.group = this;
   member.options = options;
   member.disk = std::make_unique<MemoryDisk>();
   if (!options.blank) member.durable_machine.membership = options.membership;
@@ -74,7 +79,7 @@ std::vector<MemberId> Group::ids() const {
 
 bool Group::IsUp(MemberId id) const {
   const auto it = members_.find(id);
-  return it != members_.end() && it->second.core != nullptr;
+  return it != members_.end() && it->second.node != nullptr;
 }
 
 absl::Status Group::OpenLog(Member& member) {
@@ -105,13 +110,7 @@ absl::Status Group::Start(Member& member) {
     member.durable.Write(*entries);
   }
   member.written = member.durable;
-  member.writes.clear();
-  member.applies.clear();
-  member.fetches.clear();
-  member.install.reset();
   member.offered.reset();
-  member.reads.clear();
-  member.committed_before.clear();
   member.held.clear();
 
   InitialState initial;
@@ -127,90 +126,68 @@ absl::Status Group::Start(Member& member) {
   options.seed = 1000 * next_start_++;
   ++member.starts;
   oracle_.OnStart(member.options.id, found.hard_state);
-  member.core = std::make_unique<Core>(options, std::move(initial));
+  member.node = std::make_unique<ManualNode>(options, initial, &member);
   if (found.torn_bytes > 0) {
     Note(absl::StrCat(Text(member.options.id), " cuts ", found.torn_bytes, " torn bytes off its log"));
   }
-  Drain(member);
+  Input(member.options.id, [](Core&) {});
   return absl::OkStatus();
 }
 
 void Group::Input(MemberId id, const std::function<void(Core&)>& input) {
   Member& member = members_.at(id);
-  input(*member.core);
-  Drain(member);
+  member.node->Inject(input);
+  Check(member);
+}
+
+void Group::Tick(MemberId id) {
+  Member& member = members_.at(id);
+  member.node->Tick();
+  Check(member);
 }
 
 void Group::Read(MemberId id, const std::string& name) {
   Member& member = members_.at(id);
-  const ReadId read(next_read_++);
-  member.reads[read] = name;
-  member.committed_before[read] = oracle_.CommittedNow();
-  Input(id, [&](Core& core) { core.ReadIndex(read); });
+  member.node->Read([this, id, name, committed = oracle_.CommittedNow()](const absl::Status& status, Index index) {
+    KEEL_CHECK_OK(status);  // The read has no deadline.
+    oracle_.OnRead(id, committed, index);
+    Note(absl::StrCat(Text(id), " answers read ", name, " at index ", Text(index)));
+  });
+  Check(member);
 }
 
-void Group::Drain(Member& member) {
-  int rounds = 0;
-  while (member.core->HasReady()) {
-    KEEL_CHECK_LT(++rounds, kRoundsMax) << "TakeReady never ends";
-    Execute(member, member.core->TakeReady());
-  }
+void Group::Check(Member& member) {
   std::map<MemberId, const LogImage*> all;
   for (const auto& [id, other] : members_) all[id] = &other.durable;
   oracle_.OnStep(ViewOf(member), all);
   NoteChange(member);
 }
 
-void Group::Execute(Member& member, Ready ready) {
-  const MemberId id = member.options.id;
-  Send(member, ready.messages);
-  if (ready.append) {
-    oracle_.OnWrite(id, member.written, ready.append->hard_state, ready.append->entries);
-    member.written.Write(ready.append->entries);
-  }
-  if (ready.append || !ready.messages_after_append.empty()) {
-    member.writes.push_back({std::move(ready.append), std::move(ready.messages_after_append)});
-  }
-  if (ready.apply) member.applies.push_back(std::move(*ready.apply));
-  if (ready.install) member.install = ready.install;
-  for (const FetchWork& fetch : ready.fetches) member.fetches.push_back(fetch);
-  for (const SnapshotWork& work : ready.snapshots) {
-    network_.push_back({next_parcel_++, id, work.follower, Snapshot{work.term, member.machine}});
-    if (show_messages_) Note(Text(network_.back()));
-  }
-  for (const ReadResult& read : ready.reads) {
-    const std::string name = member.reads.at(read.id);
-    if (read.status.ok()) {
-      oracle_.OnRead(id, member.committed_before.at(read.id), read.index);
-      Note(absl::StrCat(Text(id), " answers read ", name, " at index ", Text(read.index)));
-    } else {
-      Note(absl::StrCat(Text(id), " fails read ", name, ": ", OneLine(read.status)));
-    }
-    member.reads.erase(read.id);
-    member.committed_before.erase(read.id);
+void Group::Member::Send(std::vector<Message> messages) {
+  for (const Message& message : messages) {
+    group->oracle_.OnSend(message, group->ViewOf(*this));
+    group->network_.push_back({group->next_parcel_++, message.from, message.to, message});
+    if (group->show_messages_) group->Note(Text(message));
   }
 }
 
-void Group::Send(const Member& member, const std::vector<Message>& messages) {
-  for (const Message& message : messages) {
-    oracle_.OnSend(message, ViewOf(member));
-    network_.push_back({next_parcel_++, message.from, message.to, message});
-    if (show_messages_) Note(Text(message));
-  }
+void Group::Member::SendSnapshot(MemberId follower, Term term) {
+  group->network_.push_back({group->next_parcel_++, options.id, follower, Snapshot{term, machine}});
+  if (group->show_messages_) group->Note(Text(group->network_.back()));
 }
 
 View Group::ViewOf(const Member& member) const {
-  return {.status = member.core->status(),
+  return {.status = member.node->core().status(),
           .written = &member.written,
           .durable = &member.durable,
           .membership = &member.machine.membership,
           .hard_state = member.hard_state,
-          .is_installing = member.install.has_value() || member.offered.has_value(),
-          .followers = member.core->followers()};
+          .is_installing = member.offered.has_value(),
+          .followers = member.node->core().followers()};
 }
 
 void Group::NoteChange(Member& member) {
-  const CoreStatus status = member.core->status();
+  const CoreStatus status = member.node->core().status();
   // Of several changes within one command only the last is of interest.
   const auto note = [&](std::string* last, const std::string& verb, const std::string& now) {
     if (now == *last) return;
@@ -225,72 +202,90 @@ void Group::NoteChange(Member& member) {
 
 // --- Disk and state machine.
 
+void Group::Member::OnWriteQueued(const StableBatch& batch) {
+  group->oracle_.OnWrite(options.id, written, batch.hard_state, batch.entries);
+  written.Write(batch.entries);
+}
+
+absl::Status Group::Member::Append(const StableBatch& batch) {
+  KEEL_RETURN_IF_ERROR(log->Append(batch));
+  if (batch.hard_state) hard_state = *batch.hard_state;
+  durable.Write(batch.entries);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::vector<Entry>> Group::Member::Read(Index first, Index last, size_t bytes_max) const {
+  return log->Read(first, last, bytes_max);
+}
+
+absl::Status Group::Member::TruncatePrefix(Index through) {
+  durable.TruncatePrefix(through);
+  written.TruncatePrefix(through);
+  return log->TruncatePrefix(through);
+}
+
+absl::Status Group::Member::ResetTo(EntryId last) {
+  durable.Reset(last);
+  written.Reset(last);
+  offered.reset();
+  return log->ResetTo(last);
+}
+
+absl::Status Group::Member::Apply(std::span<const Entry> entries) {
+  for (const Entry& entry : entries) {
+    KEEL_CHECK(durable.At(entry.id.index) == entry) << "handed another entry";
+    KEEL_CHECK_EQ(entry.id.index, machine.last.index + 1) << "apply has a gap or a repeat";
+    group->oracle_.OnApply(options.id, entry);
+    machine.last = entry.id;
+    if (entry.type == EntryType::kCommand) machine.commands.emplace_back(entry.payload.view());
+    if (entry.type == EntryType::kMembership)
+      machine.membership = DecodeMembershipEntry(entry.payload.view())->membership;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Group::Member::Install(const SnapshotMeta& meta) {
+  KEEL_CHECK(offered.has_value() && offered->last == meta.last) << "an install nobody offered";
+  machine = durable_machine = *offered;
+  group->Note(absl::StrCat(Text(options.id), " installs the snapshot ", Text(meta.last)));
+  return absl::OkStatus();
+}
+
 bool Group::Sync(MemberId id, size_t n) {
   Member& member = members_.at(id);
-  for (; n > 0 && !member.writes.empty(); --n) {
-    Write write = std::move(member.writes.front());
-    member.writes.pop_front();
-    if (write.append) {
-      const absl::Status status =
-          member.log->Append({.hard_state = write.append->hard_state, .entries = write.append->entries});
-      if (!status.ok()) {
-        // What the disk holds is unknown from here on; the process ends.
-        Note(absl::StrCat(Text(id), " stops: ", OneLine(status)));
-        Crash(id);
-        return false;
-      }
-      if (write.append->hard_state) member.hard_state = *write.append->hard_state;
-      member.durable.Write(write.append->entries);
+  for (; n > 0 && queued_writes(id) > 0; --n) {
+    if (const absl::Status status = member.node->RunLogJob(); !status.ok()) {
+      // What the disk holds is unknown from here on; the process ends.
+      Note(absl::StrCat(Text(id), " stops: ", OneLine(status)));
+      Crash(id);
+      return false;
     }
-    Send(member, write.messages);
-    if (write.append) Input(id, [&](Core& core) { core.OnAppended(write.append->ticket); });
+    Check(member);
   }
   return true;
 }
 
 void Group::Apply(MemberId id) {
   Member& member = members_.at(id);
-  while (!member.applies.empty()) {
-    const ApplyWork work = std::move(member.applies.front());
-    member.applies.pop_front();
-    for (Index i = work.first; i <= work.last; ++i) {
-      const Entry& entry = member.durable.At(i);
-      if (!work.entries.empty()) KEEL_CHECK(work.entries.at(i - work.first) == entry) << "handed another entry";
-      KEEL_CHECK_EQ(i, member.machine.last.index + 1) << "apply has a gap or a repeat";
-      oracle_.OnApply(id, entry);
-      member.machine.last = entry.id;
-      if (entry.type == EntryType::kCommand) member.machine.commands.emplace_back(entry.payload.view());
-      if (entry.type == EntryType::kMembership) {
-        member.machine.membership = DecodeMembershipEntry(entry.payload.view())->membership;
-      }
-    }
-    Input(id, [&](Core& core) { core.OnApplied(work.last); });
+  while (HasEntriesToApply(*member.node)) {
+    member.node->RunApplyJob();
+    Check(member);
   }
 }
 
 void Group::Install(MemberId id) {
   Member& member = members_.at(id);
-  if (!member.install) return;
-  const SnapshotMeta meta = *std::exchange(member.install, std::nullopt);
-  KEEL_CHECK(member.offered.has_value() && member.offered->last == meta.last) << "an install nobody offered";
-  member.applies.clear();
-  member.machine = member.durable_machine = *std::exchange(member.offered, std::nullopt);
-  KEEL_CHECK_OK(member.log->ResetTo(meta.last));
-  member.durable.Reset(meta.last);
-  member.written.Reset(meta.last);
-  Note(absl::StrCat(Text(id), " installs the snapshot ", Text(meta.last)));
-  Input(id, [&](Core& core) { core.OnSnapshotInstalled(meta); });
-  ReportSnapshot(member.offered_by, id, absl::OkStatus(), meta.last);
+  if (!member.offered) return;
+  Apply(id);
+  member.node->RunApplyJob();
+  if (Sync(id, queued_writes(id))) ReportSnapshot(member.offered_by, id, absl::OkStatus(), member.machine.last);
 }
 
 void Group::Fetch(MemberId id) {
   Member& member = members_.at(id);
-  while (!member.fetches.empty()) {
-    const FetchWork work = member.fetches.front();
-    member.fetches.pop_front();
-    auto entries = member.log->Read(work.first, work.last, work.bytes_max);
-    if (!entries.ok()) entries = std::vector<Entry>();
-    Input(id, [&](Core& core) { core.OnFetched(work.follower, *std::move(entries)); });
+  while (member.node->has_fetch()) {
+    member.node->RunFetch();
+    Check(member);
   }
 }
 
@@ -301,23 +296,20 @@ void Group::Flush(MemberId id) {
 
 void Group::Truncate(MemberId id, Index through) {
   Member& member = members_.at(id);
-  KEEL_CHECK_OK(member.log->TruncatePrefix(through));
-  member.durable.TruncatePrefix(through);
-  member.written.TruncatePrefix(through);
-  Input(id, [&](Core& core) { core.OnLogTruncated(through); });
+  KEEL_CHECK_OK(member.TruncatePrefix(through));
+  member.node->Post(LogTruncated{through});
+  Check(member);
 }
 
 void Group::Crash(MemberId id, std::optional<size_t> torn) {
   Member& member = members_.at(id);
-  if (torn && !member.writes.empty() && member.writes.front().append) {
-    const AppendWork& work = *member.writes.front().append;
+  if (torn && queued_writes(id) > 0) {
     member.disk->TearNextWrite(*torn);
-    (void)member.log->Append({.hard_state = work.hard_state, .entries = work.entries}).ok();
+    (void)member.log->Append(std::get<LogAppend>(member.node->log_jobs().front()).batch).ok();
   }
-  member.core.reset();
+  member.node.reset();
   member.log.reset();
   member.disk->Crash();
-  member.writes.clear();
   member.summary.clear();
   member.membership.clear();
   if (member.offered) {
@@ -330,7 +322,7 @@ absl::Status Group::Restart(MemberId id) { return Start(members_.at(id)); }
 
 void Group::Wipe(MemberId id) {
   Member& member = members_.at(id);
-  if (member.core != nullptr) Crash(id);
+  if (member.node != nullptr) Crash(id);
   member.disk->Wipe();
   oracle_.OnWipe(id);
   member.durable = member.written = LogImage();
@@ -372,50 +364,53 @@ void Group::Deliver(Parcel parcel) {
   EncodeMessage(std::get<Message>(parcel.what), &pb);
   absl::StatusOr<Message> message = DecodeMessage(std::move(pb));
   KEEL_CHECK_OK(message.status());
-  absl::Status status;
-  Input(parcel.to, [&](Core& core) { status = core.Step(*std::move(message)); });
+  Member& receiver = members_.at(parcel.to);
+  const absl::Status status = receiver.node->Deliver(*std::move(message));
+  Check(receiver);
   if (!status.ok()) Note(absl::StrCat(Text(parcel.to), " refuses: ", OneLine(status)));
 }
 
 void Group::DeliverSnapshot(Member& to, MemberId from, Snapshot snapshot) {
   const SnapshotMeta meta{.last = snapshot.state.last, .membership = snapshot.state.membership};
   bool is_news = false;
-  // Before the core speaks: it may ask for the install at once.
-  const std::optional<Machine> before = to.offered;
-  Input(to.options.id, [&](Core& core) {
-    is_news = core.OfferSnapshot(from, snapshot.term, meta);
+  const auto decided = [&](bool accepted) {
+    is_news = accepted;
     if (!is_news) return;
-    KEEL_CHECK(!before.has_value()) << "a second snapshot was accepted during an install";
+    KEEL_CHECK(!to.offered.has_value()) << "a second snapshot was accepted during an install";
     to.offered = std::move(snapshot.state);
     to.offered_by = from;
-  });
+  };
+  to.node->Post(SnapshotOffer{from, snapshot.term, meta, decided});
+  Check(to);
   if (is_news) return;
   Note(absl::StrCat(Text(to.options.id), " ignores the snapshot ", Text(meta.last), " of ", Text(from)));
-  const bool has_it = to.core->status().commit >= meta.last.index;
+  const bool has_it = to.node->core().status().commit >= meta.last.index;
   ReportSnapshot(from, to.options.id, has_it ? absl::OkStatus() : absl::UnavailableError("not wanted"), meta.last);
 }
 
 void Group::ReportSnapshot(MemberId sender, MemberId to, const absl::Status& status, EntryId last) {
   if (!IsUp(sender)) return;
-  Input(sender, [&](Core& core) { core.OnSnapshotSent(to, status, last); });
+  Member& member = members_.at(sender);
+  member.node->Post(SnapshotSent{to, status, last});
+  Check(member);
 }
 
 // --- A healthy world.
 
 bool Group::WorkOn(Member& member) {
-  if (member.core == nullptr || member.held.contains(Held::kAll)) return false;
+  if (member.node == nullptr || member.held.contains(Held::kAll)) return false;
   const MemberId id = member.options.id;
   bool worked = false;
   if (!member.held.contains(Held::kDisk)) {
-    worked |= !member.writes.empty() || !member.fetches.empty();
+    worked |= queued_writes(id) > 0 || member.node->has_fetch();
     if (!Sync(id)) return true;
     Fetch(id);
-    if (member.install) {
+    if (member.offered) {
       worked = true;
       Install(id);
     }
   }
-  if (!member.held.contains(Held::kApply) && !member.applies.empty()) {
+  if (!member.held.contains(Held::kApply) && IsUp(id) && HasEntriesToApply(*member.node)) {
     worked = true;
     Apply(id);
   }
@@ -446,8 +441,8 @@ void Group::Stabilize(const std::set<MemberId>& only) {
 void Group::Run(int rounds) {
   for (; rounds > 0 && oracle_.violation().empty(); --rounds) {
     for (auto& [id, member] : members_) {
-      if (member.core == nullptr || member.held.contains(Held::kTicks) || member.held.contains(Held::kAll)) continue;
-      Input(id, [](Core& core) { core.Tick(); });
+      if (member.node == nullptr || member.held.contains(Held::kTicks) || member.held.contains(Held::kAll)) continue;
+      Tick(id);
     }
     Stabilize();
   }
@@ -457,8 +452,8 @@ MemberId Group::leader() const {
   MemberId leader = kNobody;
   Term newest;
   for (const auto& [id, member] : members_) {
-    if (member.core == nullptr) continue;
-    const CoreStatus status = member.core->status();
+    if (member.node == nullptr) continue;
+    const CoreStatus status = member.node->core().status();
     if (status.role != Role::kLeader || status.term <= newest) continue;
     leader = id;
     newest = status.term;

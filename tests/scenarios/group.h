@@ -1,6 +1,6 @@
 #pragma once
 
-// Members of a Raft group in the hands of a script: production cores, the production log on disks in memory, and a
+// Members of a Raft group in the hands of a script: production drivers, the production log on disks in memory, and a
 // network that delivers what and when it is told. Nothing happens by itself; Stabilize() and Run() do what a healthy
 // world would do. An oracle checks every step.
 //
@@ -20,6 +20,7 @@
 #include "absl/status/status.h"
 #include "raft/core.h"
 #include "storage/log/raft_log.h"
+#include "tests/scenarios/manual_node.h"
 #include "tests/scenarios/memory_disk.h"
 #include "tests/scenarios/oracle.h"
 
@@ -71,22 +72,23 @@ class Group {
   bool Knows(MemberId id) const { return members_.contains(id); }
   bool IsUp(MemberId id) const;
   // REQUIRES: it is up.
-  Core& core(MemberId id) { return *members_.at(id).core; }
+  const Core& core(MemberId id) const { return members_.at(id).node->core(); }
   const Machine& machine(MemberId id) const { return members_.at(id).machine; }
   const LogImage& durable_log(MemberId id) const { return members_.at(id).durable; }
   const LogImage& written_log(MemberId id) const { return members_.at(id).written; }
   HardState hard_state(MemberId id) const { return members_.at(id).hard_state; }
   MemoryDisk& disk(MemberId id) { return *members_.at(id).disk; }
-  size_t queued_writes(MemberId id) const { return members_.at(id).writes.size(); }
+  size_t queued_writes(MemberId id) const { return IsUp(id) ? members_.at(id).node->log_jobs().size() : 0; }
 
   // Any input to a core; what follows from it is collected. REQUIRES: it is up.
   void Input(MemberId id, const std::function<void(Core&)>& input);
+  void Tick(MemberId id);
   void Read(MemberId id, const std::string& name);
 
   // The oldest `n` queued writes become durable, in one go. False: the disk failed and the member went down.
   bool Sync(MemberId id, size_t n = SIZE_MAX);
   void Apply(MemberId id);
-  // Receives the snapshot it was offered.
+  // Installs the snapshot it was offered, after the applies and writes that were queued before.
   void Install(MemberId id);
   void Fetch(MemberId id);
   // The state machine becomes durable.
@@ -122,29 +124,30 @@ class Group {
   const Oracle& oracle() const { return oracle_; }
 
  private:
-  struct Write {
-    std::optional<AppendWork> append;
-    std::vector<Message> messages;
-  };
-  struct Member {
+  struct Member final : ManualNode::Owner {
+    void OnWriteQueued(const StableBatch& batch) override;
+    absl::Status Append(const StableBatch& batch) override;
+    absl::StatusOr<std::vector<Entry>> Read(Index first, Index last, size_t bytes_max) const override;
+    absl::Status TruncatePrefix(Index through) override;
+    absl::Status ResetTo(EntryId last) override;
+    absl::Status Apply(std::span<const Entry> entries) override;
+    absl::Status Install(const SnapshotMeta& meta) override;
+    void Send(std::vector<Message> messages) override;
+    void SendSnapshot(MemberId follower, Term term) override;
+
+    Group* group = nullptr;
     NewMember options;
     std::unique_ptr<MemoryDisk> disk;
     std::unique_ptr<storage::RaftLog> log;
-    std::unique_ptr<Core> core;  // Null: down.
+    std::unique_ptr<ManualNode> node;  // Null: down.
     uint64_t starts = 0;
     HardState hard_state;  // Durable.
     LogImage durable;
     LogImage written;
-    std::deque<Write> writes;
-    std::deque<ApplyWork> applies;
-    std::optional<SnapshotMeta> install;
     std::optional<Machine> offered;
     MemberId offered_by;
-    std::deque<FetchWork> fetches;
     Machine machine;
     Machine durable_machine;
-    std::map<ReadId, std::string> reads;
-    std::map<ReadId, Index> committed_before;
     std::set<Held> held;
     std::string summary;  // As last noted.
     std::string membership;
@@ -152,9 +155,8 @@ class Group {
 
   absl::Status Start(Member& member);
   absl::Status OpenLog(Member& member);
-  void Drain(Member& member);
-  void Execute(Member& member, Ready ready);
-  void Send(const Member& member, const std::vector<Message>& messages);
+  // After every turn.
+  void Check(Member& member);
   View ViewOf(const Member& member) const;
   void NoteChange(Member& member);
   void DeliverSnapshot(Member& to, MemberId from, Snapshot snapshot);
@@ -169,7 +171,6 @@ class Group {
   std::vector<std::string> notes_;
   bool show_messages_ = false;
   uint64_t next_parcel_ = 1;
-  uint64_t next_read_ = 1;
   uint64_t next_start_ = 1;
 };
 

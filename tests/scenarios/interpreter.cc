@@ -99,7 +99,7 @@ Interpreter::Interpreter() {
     const auto n = Number(c.words.size() > 1 ? c.words[1] : "1");
     KEEL_RETURN_IF_ERROR(n.status());
     return ForEach(c, [&](MemberId id) {
-      for (uint64_t i = 0; i < *n; ++i) group_.Input(id, [](Core& core) { core.Tick(); });
+      for (uint64_t i = 0; i < *n; ++i) group_.Tick(id);
     });
   };
   handlers_["propose"] = [this](const Command& c) { return Propose(c); };
@@ -498,7 +498,7 @@ absl::Status Interpreter::Timeout(const Command& command) {
     const uint64_t sent_before = group_.network().empty() ? 0 : group_.network().back().number;
     const bool led = group_.core(id).status().role == Role::kLeader;
     for (int i = 0; i < 1000; ++i) {
-      group_.Input(id, [](Core& core) { core.Tick(); });
+      group_.Tick(id);
       const bool leads = group_.core(id).status().role == Role::kLeader;
       if (led != leads) return;
       if (std::any_of(group_.network().rbegin(), group_.network().rend(), [&](const Parcel& parcel) {
@@ -524,7 +524,7 @@ absl::Status Interpreter::Elect(const Command& command) {
   for (MemberId voter : *voters) {
     // Until it has forgotten the leader; what it says about that in between is not heard.
     for (int i = 0; i < 10 && group_.core(voter).status().leader != kNobody; ++i) {
-      group_.Input(voter, [](Core& core) { core.Tick(); });
+      group_.Tick(voter);
     }
   }
   for (int round = 0; round < 8 && !leads(); ++round) {

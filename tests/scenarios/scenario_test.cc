@@ -13,6 +13,8 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
+#include "base/log.h"
 #include "tests/scenarios/script.h"
 
 namespace keel::raft::scenario {
@@ -78,6 +80,7 @@ TEST(StoriesTest, EveryHistoricalFailureHasOne) {
 }  // namespace keel::raft::scenario
 
 int main(int argc, char** argv) {
+  KEEL_CHECK_OK(keel::ConfigureLog({.level = keel::LogLevel::kError}));  // The driver logs every election.
   testing::InitGoogleTest(&argc, argv);
   using keel::raft::scenario::Story;
   for (int i = 1; i < argc; ++i) keel::raft::scenario::rewrite |= std::strcmp(argv[i], "--rewrite") == 0;

@@ -189,7 +189,7 @@ void Checker::OnStarted(const Member& member) {
 
 // --- What is written and said.
 
-void Checker::OnWrite(const Member& member, const raft::AppendWork& work) {
+void Checker::OnWrite(const Member& member, const raft::StableBatch& work) {
   Seen& seen = seen_[member.id()];
   const LogMirror& log = member.written();
   if (work.hard_state) {
@@ -287,7 +287,7 @@ void Checker::CheckAck(const Member& member, const Message& message, const Appen
 // --- After every event.
 
 void Checker::OnEvent(const Member& member) {
-  const CoreStatus status = member.status();
+  const CoreStatus& status = member.status();
   Seen& seen = seen_[member.id()];
   term_monotonic_.Require(status.term >= seen.term, [&] { return absl::StrCat(Text(member), ": the term went back"); });
   newest_term_ = std::max(newest_term_, status.term);

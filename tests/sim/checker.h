@@ -31,7 +31,7 @@ class Checker {
 
   void OnRecovered(const Member& member, storage::RaftLog& log);
   void OnStarted(const Member& member);
-  void OnWrite(const Member& member, const raft::AppendWork& work);
+  void OnWrite(const Member& member, const raft::StableBatch& work);
   void OnSend(const Member& member, const raft::Message& message);
   void OnHandedToApply(const Member& member, const raft::ApplyWork& work);
   void OnApplied(const Member& member, std::span<const raft::Entry> entries);

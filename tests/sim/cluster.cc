@@ -119,7 +119,7 @@ void Cluster::OnStopping(const Member& ended) {
     if (node == ended.node() || !random_.Chance(options_.report_died)) continue;
     world_.At(random_.Between(100, 5 * kMillisecond), [this, node, peer = ended.id()] {
       Member& m = member(node);
-      if (m.is_up() && !m.is_paused()) m.Input([peer](raft::Core& core) { core.OnPeerDied(peer); });
+      if (m.is_up() && !m.is_paused()) m.raft().ReportPeerDied(peer);
     });
   }
 }
@@ -195,20 +195,20 @@ void Cluster::OnInstalled(const Member& member) {
   checker_.OnInstalled(member);
 }
 
-void Cluster::OnStepped(const Member& member, const raft::Message& message, const absl::Status& status) {
+void Cluster::OnStepped(const Member& member, const char* message, raft::MemberId from, const absl::Status& status) {
   if (!status.ok()) ++ledger_.totals["messages refused"];
   // Whoever has left, or is not known yet, is not listened to.
   const bool is_stranger =
       absl::IsFailedPrecondition(status) && (options_.spares > 0 || damaged_.count(member.node()) != 0);
   accepts_.Require(status.ok() || is_stranger || absl::IsDataLoss(status), [&] {
-    return absl::StrCat("member ", member.node(), " refused a ", raft::MessageName(message), " of member ",
-                        message.from.value(), ": ", status.ToString());
+    return absl::StrCat("member ", member.node(), " refused a ", message, " of member ", from.value(), ": ",
+                        status.ToString());
   });
 }
 
 void Cluster::OnEvent(const Member& member) {
   checker_.OnEvent(member);
-  const raft::CoreStatus status = member.status();
+  const raft::CoreStatus& status = member.status();
   if (status.role == raft::Role::kLeader && terms_led_.insert(status.term).second) {
     ++elections_;
     world_.Trace(member.node(), " leads term ", status.term.value());

@@ -87,7 +87,7 @@ class Cluster final : public MemberHost {
   void OnStarted(const Member& member) override;
   void OnStopping(const Member& member) override;
   void OnLost(const Member& member, const absl::Status& why) override;
-  void OnWrite(const Member& member, const raft::AppendWork& work) override { checker_.OnWrite(member, work); }
+  void OnWrite(const Member& member, const raft::StableBatch& work) override { checker_.OnWrite(member, work); }
   void OnHandedToApply(const Member& member, const raft::ApplyWork& work) override {
     checker_.OnHandedToApply(member, work);
   }
@@ -95,7 +95,7 @@ class Cluster final : public MemberHost {
     checker_.OnApplied(member, entries);
   }
   void OnInstalled(const Member& member) override;
-  void OnStepped(const Member& member, const raft::Message& message, const absl::Status& status) override;
+  void OnStepped(const Member& member, const char* message, raft::MemberId from, const absl::Status& status) override;
   void OnEvent(const Member& member) override;
 
  private:

@@ -67,7 +67,7 @@ void Cluster::Apply(const FaultEvent& event) {
     case FaultKind::kTruncate:
       // An operator's copy of the directory, to come back to later.
       if (victim.is_up() && victim.is_idle()) older_directories_[target] = victim.Save();
-      if (victim.is_up() && !victim.is_paused()) victim.FlushAndTruncate();
+      if (victim.is_up() && !victim.is_paused()) (void)victim.machine().Flush();
       return;
     case FaultKind::kPeerDied:
       if (victim.is_up() && !victim.is_paused()) {
@@ -100,9 +100,9 @@ void Cluster::RestartAfter(int node, SimTime delay) {
 void Cluster::Transfer(int to) {
   const int leader = Leader();
   if (leader == 0 || member(leader).is_paused()) return;
-  member(leader).Input([&](raft::Core& core) {
-    transfers_begun_.Reached(core.TransferLeadership(MemberId(static_cast<uint64_t>(to))).ok());
-  });
+  member(leader).raft().TransferLeadership(
+      MemberId(static_cast<uint64_t>(to)), absl::InfiniteFuture(),
+      [this](const absl::Status& status) { transfers_begun_.Reached(status.ok()); });
 }
 
 void Cluster::ChangeMembership(const FaultEvent& event, int target) {
@@ -136,9 +136,9 @@ void Cluster::ChangeMembership(const FaultEvent& event, int target) {
       takes_spare = true;
   }
   if (takes_spare && !has_spare) return;
-  absl::Status status;
-  member(leader).Input(
-      [&](raft::Core& core) { status = core.ProposeMembership(change, raft::Payload(event.ToString())); });
+  absl::Status status;  // Set before the call returns: the producer takes the turn.
+  member(leader).raft().ProposeMembership(change, raft::Payload(event.ToString()), absl::InfiniteFuture(),
+                                          [&status](absl::Status result) { status = std::move(result); });
   world_.Trace("membership change at ", leader, ": ", status.ToString());
   if (!status.ok()) return;
   changes_begun_.Reached();

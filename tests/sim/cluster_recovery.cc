@@ -109,7 +109,7 @@ int Cluster::LeaderAmong(const std::set<int>& among) const {
   for (const int node : among) {
     const Member& m = *members_[static_cast<size_t>(node)];
     if (!m.is_up()) continue;
-    const raft::CoreStatus status = m.status();
+    const raft::CoreStatus& status = m.status();
     if (status.role == raft::Role::kLeader && status.term > newest) {
       newest = status.term;
       leader = node;
@@ -123,7 +123,7 @@ bool Cluster::HaveCaughtUp(const std::set<int>& among) const {
   return std::all_of(among.begin(), among.end(), [&](int node) {
     const Member& m = *members_[static_cast<size_t>(node)];
     if (!m.is_up() || m.waiting_reads() != 0) return false;
-    const raft::CoreStatus status = m.status();
+    const raft::CoreStatus& status = m.status();
     return status.commit == newest && status.applied == newest;
   });
 }
@@ -137,7 +137,7 @@ std::string Cluster::Describe(const std::set<int>& among) const {
       absl::StrAppend(&text, m.is_lost() ? " lost" : " down");
       continue;
     }
-    const raft::CoreStatus status = m.status();
+    const raft::CoreStatus& status = m.status();
     absl::StrAppend(&text, " ", raft::RoleName(status.role), " term ", status.term.value(), " log ",
                     status.first.value(), "..", status.last.index.value(), " commit ", status.commit.value(),
                     " applied ", status.applied.value(), " reads ", m.waiting_reads());

@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "raft/log_writer.h"
 #include "server/reconcile.h"
 
 namespace keel::sim {
@@ -70,7 +69,7 @@ void Member::Start() {
   paused_until_ = stalled_until_ = 0;
   if (const absl::Status status = Open(); !status.ok()) {
     world_.Trace(node(), " cannot start: ", status.ToString());
-    core_.reset();
+    node_.reset();
     log_.reset();
     if (absl::IsDataLoss(status)) {
       lost_ = true;
@@ -85,18 +84,12 @@ void Member::Start() {
     });
     return;
   }
-  const raft::CoreStatus status = core_->status();
+  const raft::CoreStatus status = this->status();
   world_.Trace(node(), " starts: term ", status.term.value(), " log ", status.first.value(), "..",
                status.last.index.value(), " applied ", status.applied.value());
   host_.OnStarted(*this);
-  After(random_.Between(0, options_.tick), [this] { Tick(); });
-  core_->SetRoom(room_);
-  // Alone, there is nobody to wait for.
-  if (status.membership.voters == std::vector<MemberId>{id_} && !status.membership.is_joint()) {
-    Input([](raft::Core& core) { core.Campaign(); });
-  } else {
-    Pump();
-  }
+  node_->ReportRoom(room_);
+  node_->Start();
 }
 
 absl::Status Member::Open() {
@@ -110,14 +103,13 @@ absl::Status Member::Open() {
   KEEL_ASSIGN_OR_RETURN(log_, storage::RaftLog::Open(log_options));
   host_.OnRecovered(*this, *log_);
   const raft::EntryId applied = machine_->applied();
-  KEEL_ASSIGN_OR_RETURN(
-      server::Reconciled reconciled,
-      server::Reconcile(log_->recovered(), {.index = applied.index.value(), .term = applied.term.value()},
-                        machine_->membership()));
-  if (reconciled.reset_log) {
-    interrupted_reset_ = reconciled.initial.snapshot;
-    KEEL_RETURN_IF_ERROR(log_->ResetTo(reconciled.initial.snapshot));
+  absl::StatusOr<server::Reconciled> recovered = server::RecoverLog(
+      log_.get(), {.index = applied.index.value(), .term = applied.term.value()}, machine_->membership());
+  if (!recovered.ok()) {
+    interrupted_reset_ = applied;
+    return recovered.status();
   }
+  server::Reconciled& reconciled = *recovered;
 
   // The mirrors begin anew from what is really there.
   durable_ = LogMirror();
@@ -137,11 +129,8 @@ absl::Status Member::Open() {
   interrupted_.reset();
   interrupted_reset_.reset();
 
-  raft::CoreOptions core_options = options_.core;
-  core_options.id = id_;
-  core_options.seed = random_.Next();
-  truncation_.emplace(options_.log_entries_kept, options_.log_bytes_kept_max);
-  core_ = std::make_unique<raft::Core>(core_options, std::move(reconciled.initial));
+  node_.reset(
+      new SimNode(&options_, id_, random_.Next(), std::move(reconciled.initial), this, this, this, &clock_, this));
   return absl::OkStatus();
 }
 
@@ -161,31 +150,14 @@ void Member::Stop(Machine::CrashKind kind, const std::function<void()>& crash_di
   }
   host_.OnStopping(*this);
   ++life_;
-  if (!running_.empty()) {
-    // The log writer is somewhere in the middle of this.
-    disk_.StopAfter(random_.Below(kOperationsOfOneWrite));
-    for (Job& job : running_) {
-      if (auto* append = std::get_if<AppendJob>(&job)) {
-        if (!interrupted_) interrupted_.emplace();
-        interrupted_->hard_state = append->batch.hard_state ? append->batch.hard_state : interrupted_->hard_state;
-        raft::MergeInto(&*interrupted_, append->batch);
-      } else if (auto* reset = std::get_if<ResetJob>(&job)) {
-        interrupted_reset_ = reset->meta.last;
-      }
-    }
-    (void)RunJobs(&running_);
-  }
+  if (!is_idle()) disk_.StopAfter(random_.Below(kOperationsOfOneWrite));
+  node_->Crash();
   if (random_.Chance(0.3)) (void)machine_->Flush();  // It flushes when it likes.
-  core_.reset();
+  node_.reset();
   log_.reset();
   crash_disk();
   machine_->Crash(kind);
-  jobs_.clear();
-  running_.clear();
-  tasks_.clear();
-  reads_.clear();
-  outstanding_appends_ = 0;
-  truncating_ = applying_ = false;
+  waiting_reads_ = 0;
   auto offer = std::exchange(offer_, std::nullopt);
   if (offer) offer->done(absl::UnavailableError("the receiver ended"));
 }
@@ -206,7 +178,7 @@ void Member::Fail(const absl::Status& status) {
 
 void Member::SetRoom(raft::Room room) {
   room_ = room;
-  if (is_up()) Input([room](raft::Core& core) { core.SetRoom(room); });
+  if (is_up()) node_->ReportRoom(room);
 }
 
 std::optional<Member::Directory> Member::Save() {
@@ -257,15 +229,21 @@ void Member::RunOnce(const std::shared_ptr<std::function<void()>>& held) {
   if (const std::function<void()> action = std::exchange(*held, nullptr)) action();
 }
 
-// --- The raft thread.
-
-void Member::Tick() {
-  After(static_cast<SimTime>(static_cast<double>(options_.tick) * clock_rate_) + random_.Between(-1000, 1000),
-        [this] { Tick(); });
-  if (random_.Chance(options_.flush)) (void)machine_->Flush();
-  Input([](raft::Core& core) { core.Tick(); });
-  if (is_up()) MaybeTruncate();
+void Member::AfterDisk(SimTime delay, std::function<void()> action) {
+  // A stall ends with the faults, also for a write that has begun.
+  if (stalled_until_ > world_.now()) return Postpone(std::move(action), stalled_until_ + delay);
+  After(delay, std::move(action));
 }
+
+void Member::OnFatal(const absl::Status& why) {
+  After(0, [this, why] { Fail(why); });
+}
+
+void Member::OnTick() {
+  if (random_.Chance(options_.flush)) (void)machine_->Flush();
+}
+
+// --- Inputs.
 
 void Member::Deliver(raft::Message message) {
   if (is_paused()) {
@@ -275,319 +253,132 @@ void Member::Deliver(raft::Message message) {
     world_.Trace(message.from.value(), "->", node(), " ", raft::MessageName(message), " term ", message.term.value(),
                  Describe(message.body));
   }
-  raft::Message copy = message;
-  const absl::Status status = core_->Step(std::move(copy));
-  host_.OnStepped(*this, message, status);
-  // The process ends, saying so.
-  if (absl::IsDataLoss(status)) return Fail(status);
-  Pump();
+  const char* const name = raft::MessageName(message);
+  const MemberId from = message.from;
+  std::vector<raft::Message> messages;
+  messages.push_back(std::move(message));
+  node_->Deliver(std::move(messages));
+  host_.OnStepped(*this, name, from, std::exchange(refusal_, absl::OkStatus()));
 }
 
 absl::Status Member::Propose(std::vector<raft::Payload> payloads) {
-  const absl::Status status = core_->Propose(std::move(payloads));
-  Pump();
-  return status;
+  for (raft::Payload& payload : payloads) KEEL_RETURN_IF_ERROR(node_->Propose(std::move(payload), Deadline()));
+  return absl::OkStatus();
 }
 
 void Member::Read(ReadDone done) {
-  if (options_.broken_rule == BrokenRule::kReadWithoutQuorum) return done(absl::OkStatus());
-  // Never used twice, in no life of any member.
-  const raft::ReadId read(life_ << 32 | ++next_read_);
-  reads_.emplace(read, PendingRead{.done = std::move(done), .index = std::nullopt});
-  Input([&](raft::Core& core) { core.ReadIndex(read); });
+  ++waiting_reads_;
+  node_->ReadIndex(Deadline(), [this, done = std::move(done)](const absl::Status& status, Index) {
+    --waiting_reads_;
+    done(status);
+  });
 }
 
 void Member::OfferSnapshot(MemberId from, raft::Term term, const raft::SnapshotMeta& meta, std::string bytes,
                            std::function<void(absl::Status)> decided) {
-  const bool is_news = core_->OfferSnapshot(from, term, meta);
-  if (is_news) {
-    offer_ = Offer{.meta = meta, .bytes = std::move(bytes), .done = std::move(decided)};
-  } else if (core_->status().commit >= meta.last.index) {
-    decided(absl::OkStatus());
-  } else {
-    decided(absl::UnavailableError("not taken"));
-  }
-  Pump();
+  node_->OfferSnapshot(
+      from, term, meta,
+      [this, last = meta.last.index, offer = Offer{std::move(bytes), std::move(decided)}](bool is_news) {
+        if (is_news) {
+          offer_ = offer;
+        } else {
+          offer.done(core().status().commit >= last ? absl::OkStatus() : absl::UnavailableError("not taken"));
+        }
+      });
 }
 
-void Member::Input(const std::function<void(raft::Core&)>& input) {
-  input(*core_);
-  Pump();
-}
+// --- The log.
 
-void Member::Pump() {
-  static constexpr int kRoundsMax = 1000;
-  int rounds = 0;
-  while (core_->HasReady()) {
-    if (++rounds > kRoundsMax) throw Violation{"ready-ends", absl::StrCat("member ", node(), ": TakeReady never ends")};
-    Execute(core_->TakeReady());
+void Member::OnLogJob(const raft::LogJob& job) {
+  const auto* append = std::get_if<raft::LogAppend>(&job);
+  if (append == nullptr || !append->ticket) return;
+  host_.OnWrite(*this, append->batch);
+  const std::vector<Entry>& entries = append->batch.entries;
+  if (!entries.empty()) {
+    world_.Trace(node(), " writes ", entries.front().id.index.value(), "..", entries.back().id.index.value(), " term ",
+                 append->ticket->term.value());
   }
-  FinishReads();
-  host_.OnEvent(*this);
-}
-
-// In the order of ready.h, as raft::Node does.
-void Member::Execute(raft::Ready ready) {
-  SendAll(std::move(ready.messages));
-  const bool waits = ready.append.has_value() || outstanding_appends_ > 0;
-  if (ready.append) {
-    host_.OnWrite(*this, *ready.append);
-    if (world_.tracing() && !ready.append->entries.empty()) {
-      world_.Trace(node(), " writes ", ready.append->entries.front().id.index.value(), "..",
-                   ready.append->entries.back().id.index.value(), " term ", ready.append->ticket.term.value());
-    }
-    if (!written_.Write(ready.append->entries)) {
-      throw Violation{"log-without-gaps", absl::StrCat("member ", node(), " wrote entries after a gap")};
-    }
-  }
-  if (!waits || options_.broken_rule == BrokenRule::kAckBeforeSync) {
-    SendAll(std::exchange(ready.messages_after_append, {}));
-  }
-  if (ready.append) {
-    ++outstanding_appends_;
-    jobs_.push_back(
-        AppendJob{.ticket = ready.append->ticket,
-                  .batch = {.hard_state = ready.append->hard_state, .entries = std::move(ready.append->entries)},
-                  .after = std::move(ready.messages_after_append)});
-  } else if (!ready.messages_after_append.empty()) {
-    ++outstanding_appends_;
-    jobs_.push_back(AppendJob{.ticket = std::nullopt, .batch = {}, .after = std::move(ready.messages_after_append)});
-  }
-  StartWriting();
-  if (ready.apply) {
-    host_.OnHandedToApply(*this, *ready.apply);
-    tasks_.push_back({.work = std::move(*ready.apply), .install = std::nullopt});
-  }
-  if (ready.install) tasks_.push_back({.work = {}, .install = std::move(ready.install)});
-  StartApplying();
-  for (const raft::FetchWork& fetch : ready.fetches) Fetch(fetch);
-  for (const raft::SnapshotWork& snapshot : ready.snapshots) StartSnapshot(snapshot);
-  for (const raft::ReadResult& result : ready.reads) OnReadResult(result);
-}
-
-void Member::SendAll(std::vector<raft::Message> messages) {
-  for (const raft::Message& message : messages) {
-    if (host_.Send(*this, message) || !random_.Chance(options_.report_lost)) continue;
-    After(kMillisecond, [this, peer = message.to] { Input([&](raft::Core& core) { core.OnUnreachable(peer); }); });
+  if (!written_.Write(entries)) {
+    throw Violation{"log-without-gaps", absl::StrCat("member ", node(), " wrote entries after a gap")};
   }
 }
 
-// --- The log writer.
-
-void Member::StartWriting() {
-  if (!running_.empty() || jobs_.empty()) return;
-  // A job of another kind is carried out by itself.
-  const auto other =
-      std::find_if(jobs_.begin(), jobs_.end(), [](const Job& job) { return !std::holds_alternative<AppendJob>(job); });
-  const auto end = other == jobs_.begin() ? jobs_.begin() + 1 : other;
-  running_.assign(std::make_move_iterator(jobs_.begin()), std::make_move_iterator(end));
-  jobs_.erase(jobs_.begin(), end);
-  const SimTime stall = std::max<SimTime>(0, stalled_until_ - world_.now());
-  const SimTime sync = faults_ ? options_.sync_max : std::min(options_.sync_max, 5 * kMillisecond);
-  const SimTime takes = stall + random_.Between(0, sync);
-  // A stall ends with the faults, also for what has begun.
-  if (stall > 0) return Postpone([this] { FinishWriting(); }, world_.now() + takes);
-  After(takes, [this] { FinishWriting(); });
-}
-
-void Member::FinishWriting() {
-  std::vector<Job> jobs = std::exchange(running_, {});
-  // Still on the disk's account while it runs: should it fail, what it was writing may or may not be there.
-  for (Job& job : jobs) {
-    if (auto* append = std::get_if<AppendJob>(&job)) {
-      if (!interrupted_) interrupted_.emplace();
-      raft::MergeInto(&*interrupted_, append->batch);
-    } else if (auto* reset = std::get_if<ResetJob>(&job)) {
-      interrupted_reset_ = reset->meta.last;
-    }
+absl::Status Member::Append(const raft::StableBatch& batch) {
+  if (options_.broken_rule == BrokenRule::kForgetVote && batch.hard_state && batch.hard_state->vote != raft::kNobody) {
+    raft::StableBatch forgetful = batch;
+    forgetful.hard_state->vote = raft::kNobody;
+    return Append(forgetful);
   }
-  if (const absl::Status status = RunJobs(&jobs); !status.ok()) return Fail(status);
-  interrupted_.reset();
-  interrupted_reset_.reset();
-  std::optional<raft::AppendTicket> ticket;
-  for (Job& job : jobs) {
-    if (auto* append = std::get_if<AppendJob>(&job)) {
-      if (append->ticket) ticket = append->ticket;
-      --outstanding_appends_;
-    }
+  if (absl::Status status = log_->Append(batch); !status.ok()) {
+    interrupted_ = batch;  // The next start may find any part of the batch.
+    return status;
   }
-  std::vector<raft::Message> after;
-  for (Job& job : jobs) {
-    if (auto* append = std::get_if<AppendJob>(&job)) {
-      after.insert(after.end(), std::make_move_iterator(append->after.begin()),
-                   std::make_move_iterator(append->after.end()));
-    }
-  }
-  raft::KeepNewestAcks(&after);
-  SendAll(std::move(after));
-  StartWriting();
-  if (ticket) return Input([&](raft::Core& core) { core.OnAppended(*ticket); });
-  if (auto* truncate = std::get_if<TruncateJob>(&jobs.front())) {
-    truncating_ = false;
-    return Input([&](raft::Core& core) { core.OnLogTruncated(truncate->through); });
-  }
-  if (auto* reset = std::get_if<ResetJob>(&jobs.front())) FinishInstall(reset->meta);
-}
-
-absl::Status Member::RunJobs(std::vector<Job>* jobs) {
-  if (auto* truncate = std::get_if<TruncateJob>(&jobs->front())) {
-    KEEL_RETURN_IF_ERROR(log_->TruncatePrefix(truncate->through));
-    durable_.TruncatePrefix(log_->first_index() - 1);
-    written_.TruncatePrefix(log_->first_index() - 1);
-    return absl::OkStatus();
-  }
-  if (auto* reset = std::get_if<ResetJob>(&jobs->front())) {
-    KEEL_RETURN_IF_ERROR(log_->ResetTo(reset->meta.last));
-    durable_.Reset(reset->meta.last);
-    written_.Reset(reset->meta.last);
-    return absl::OkStatus();
-  }
-  raft::StableBatch batch;
-  for (Job& job : *jobs) raft::MergeInto(&batch, std::get<AppendJob>(job).batch);
-  if (!batch.hard_state && batch.entries.empty()) return absl::OkStatus();
-  if (options_.broken_rule == BrokenRule::kForgetVote && batch.hard_state) {
-    batch.hard_state->vote = raft::kNobody;
-  }
-  KEEL_RETURN_IF_ERROR(log_->Append(batch));
   if (batch.hard_state) durable_hard_state_ = *batch.hard_state;
   durable_.Write(batch.entries);
   return absl::OkStatus();
 }
 
-// --- The apply thread, the log reader, the snapshot sender.
-
-void Member::StartApplying() {
-  if (applying_ || tasks_.empty()) return;
-  applying_ = true;
-  const SimTime longest = faults_ ? options_.apply_max : std::min(options_.apply_max, 5 * kMillisecond);
-  After(random_.Between(0, longest), [this] { FinishApplying(); });
+absl::Status Member::TruncatePrefix(Index through) {
+  world_.Trace(node(), " truncates through ", through.value());
+  ++ledger_.totals["truncations"];
+  KEEL_RETURN_IF_ERROR(log_->TruncatePrefix(through));
+  durable_.TruncatePrefix(log_->first_index() - 1);
+  written_.TruncatePrefix(log_->first_index() - 1);
+  return absl::OkStatus();
 }
 
-void Member::FinishApplying() {
-  ApplyTask& task = tasks_.front();
-  if (task.install) {
-    const raft::SnapshotMeta meta = *std::move(task.install);
-    tasks_.pop_front();
-    if (const absl::Status status = machine_->Install(offer_->bytes); !status.ok()) return Fail(status);
-    world_.Trace(node(), " installs ", meta.last.index.value());
-    host_.OnInstalled(*this);
-    // The core learns of it when the log has been cut, too.
-    jobs_.push_back(ResetJob{meta});
-    applying_ = false;
-    StartWriting();
-    StartApplying();
-    return;
+absl::Status Member::ResetTo(raft::EntryId last) {
+  interrupted_reset_ = last;
+  KEEL_RETURN_IF_ERROR(log_->ResetTo(last));
+  interrupted_reset_.reset();
+  durable_.Reset(last);
+  written_.Reset(last);
+  std::exchange(offer_, std::nullopt)->done(absl::OkStatus());
+  return absl::OkStatus();
+}
+
+// --- The state machine.
+
+void Member::OnApplyJob(const raft::ApplyJob& job) {
+  if (const auto* work = std::get_if<raft::ApplyWork>(&job)) host_.OnHandedToApply(*this, *work);
+}
+
+absl::Status Member::Apply(std::span<const Entry> entries) {
+  KEEL_RETURN_IF_ERROR(machine_->Apply(entries));
+  host_.OnApplied(*this, entries);
+  return absl::OkStatus();
+}
+
+absl::Status Member::Install(const raft::SnapshotMeta& meta) {
+  KEEL_RETURN_IF_ERROR(machine_->Install(offer_->bytes));
+  world_.Trace(node(), " installs ", meta.last.index.value());
+  host_.OnInstalled(*this);
+  return absl::OkStatus();
+}
+
+// --- The network.
+
+void Member::Send(std::vector<raft::Message> messages) {
+  for (const raft::Message& message : messages) {
+    if (host_.Send(*this, message) || !random_.Chance(options_.report_lost)) continue;
+    After(kMillisecond, [this, peer = message.to] { node_->ReportUnreachable(peer); });
   }
-  absl::StatusOr<std::vector<Entry>> group = NextGroup(task.work);
-  if (!group.ok()) return Fail(group.status());
-  if (const absl::Status status = machine_->Apply(*group); !status.ok()) return Fail(status);
-  const Index last = group->back().id.index;
-  if (last == task.work.last) {
-    tasks_.pop_front();
-  } else {
-    task.work.entries.erase(
-        task.work.entries.begin(),
-        task.work.entries.begin() + static_cast<std::ptrdiff_t>(std::min(group->size(), task.work.entries.size())));
-    task.work.first = last + 1;
-  }
-  host_.OnApplied(*this, *group);
-  applying_ = false;
-  StartApplying();
-  Input([&](raft::Core& core) { core.OnApplied(last); });
 }
 
-absl::StatusOr<std::vector<Entry>> Member::NextGroup(const raft::ApplyWork& work) const {
-  const size_t count = std::min<size_t>(options_.apply_group_max, work.last - work.first + 1);
-  if (!work.entries.empty()) {
-    return std::vector<Entry>(work.entries.begin(), work.entries.begin() + static_cast<std::ptrdiff_t>(count));
-  }
-  KEEL_ASSIGN_OR_RETURN(std::vector<Entry> entries, log_->Read(work.first, work.first + (count - 1), 1 << 16));
-  if (entries.empty()) return absl::DataLossError("the log has no such entry");
-  return entries;
-}
-
-void Member::FinishInstall(const raft::SnapshotMeta& meta) {
-  Input([&](raft::Core& core) { core.OnSnapshotInstalled(meta); });
-  auto offer = std::exchange(offer_, std::nullopt);
-  if (offer) offer->done(absl::OkStatus());
-}
-
-void Member::Fetch(const raft::FetchWork& work) {
-  ++ledger_.totals["fetches"];
-  After(random_.Between(0, 20 * kMillisecond), [this, work] {
-    absl::StatusOr<std::vector<Entry>> entries = log_->Read(work.first, work.last, work.bytes_max);
-    if (absl::IsNotFound(entries.status())) entries = std::vector<Entry>();  // Truncated meanwhile.
-    if (!entries.ok()) return Fail(entries.status());
-    Input([&](raft::Core& core) { core.OnFetched(work.follower, *std::move(entries)); });
-  });
-}
-
-void Member::StartSnapshot(const raft::SnapshotWork& work) {
+void Member::SendSnapshot(MemberId follower, raft::Term term) {
   ++ledger_.totals["snapshots sent"];
-  truncation_->OnSnapshotStarted(work.follower, machine_->applied().index);
-  After(random_.Between(0, 50 * kMillisecond), [this, work] {
+  After(random_.Between(0, 50 * kMillisecond), [this, follower, term] {
     const raft::SnapshotMeta meta{.last = machine_->applied(), .membership = machine_->membership()};
     absl::StatusOr<std::string> bytes = machine_->TakeSnapshot();
     if (!bytes.ok()) return Fail(bytes.status());
-    world_.Trace(node(), " sends snapshot ", meta.last.index.value(), " to ", work.follower.value());
-    host_.SendSnapshot(*this, work, meta, *std::move(bytes),
-                       [this, life = life_, work, meta](const absl::Status& status) {
+    world_.Trace(node(), " sends snapshot ", meta.last.index.value(), " to ", follower.value());
+    host_.SendSnapshot(*this, {follower, term}, meta, *std::move(bytes),
+                       [this, life = life_, follower, last = meta.last](const absl::Status& status) {
                          if (life_ != life) return;
-                         After(kMillisecond, [this, work, meta, status] {
-                           truncation_->OnSnapshotSent(work.follower, status, meta.last);
-                           Input([&](raft::Core& core) { core.OnSnapshotSent(work.follower, status, meta.last); });
-                         });
+                         After(kMillisecond,
+                               [this, follower, last, status] { node_->ReportSnapshotSent(follower, status, last); });
                        });
   });
-}
-
-// --- Reads.
-
-void Member::OnReadResult(const raft::ReadResult& result) {
-  const auto read = reads_.find(result.id);
-  if (read == reads_.end() || read->second.index.has_value()) {
-    throw Violation{"read-answered-once", absl::StrCat("member ", node(), " answered a read twice")};
-  }
-  if (result.status.ok()) {
-    read->second.index = result.index;
-    return;
-  }
-  const ReadDone done = std::move(read->second.done);
-  reads_.erase(read);
-  done(result.status);
-}
-
-void Member::FinishReads() {
-  const Index applied = machine_->applied().index;
-  for (auto it = reads_.begin(); it != reads_.end();) {
-    if (!it->second.index.has_value() || *it->second.index > applied) {
-      ++it;
-      continue;
-    }
-    const ReadDone done = std::move(it->second.done);
-    it = reads_.erase(it);
-    done(absl::OkStatus());
-  }
-}
-
-// --- Truncation.
-
-void Member::MaybeTruncate() {
-  if (truncating_) return;
-  const std::optional<Index> through =
-      truncation_->Choose(core_->status(), core_->followers(), core_->ReplicatedEverywhere(),
-                          machine_->durable_applied().index, [this](Index index) { return log_->BytesAfter(index); });
-  if (!through) return;
-  world_.Trace(node(), " truncates through ", through->value());
-  ++ledger_.totals["truncations"];
-  truncating_ = true;
-  jobs_.push_back(TruncateJob{*through});
-  StartWriting();
-}
-
-void Member::FlushAndTruncate() {
-  (void)machine_->Flush();
-  MaybeTruncate();
 }
 
 }  // namespace keel::sim

@@ -1,34 +1,30 @@
 #pragma once
 
-// One simulated member: the production core, log and truncation policy, a state machine, and in place of the threads of
-// raft::Node a model of them. The raft thread reacts at once; the log writer takes everything queued, as the real one
-// does, and needs simulated time for it; the apply thread and the log reader come when they come. A crash hits the log
-// writer between any two operations of its disk.
+// One simulated member: a SimNode over the production log and a state machine. The member stands between the node and
+// its log, state machine and network, and reports to its host what passes. A crash hits the log writer between any two
+// operations of its disk.
 //
 // Owned by one thread (the world's).
 
 #include <cstdint>
-#include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <span>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "base/random.h"
 #include "raft/core.h"
-#include "raft/truncation_policy.h"
 #include "storage/log/raft_log.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/log_mirror.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/options.h"
+#include "tests/sim/sim_node.h"
 #include "tests/sim/world.h"
 
 namespace keel::sim {
@@ -54,17 +50,18 @@ class MemberHost {
   // It is given up for good: its data is damaged.
   virtual void OnLost(const Member& member, const absl::Status& why) = 0;
   // It handed out a write, before the mirror knows.
-  virtual void OnWrite(const Member& member, const raft::AppendWork& work) = 0;
+  virtual void OnWrite(const Member& member, const raft::StableBatch& work) = 0;
   virtual void OnHandedToApply(const Member& member, const raft::ApplyWork& work) = 0;
   virtual void OnApplied(const Member& member, std::span<const raft::Entry> entries) = 0;
   virtual void OnInstalled(const Member& member) = 0;
   // Its core was given a message.
-  virtual void OnStepped(const Member& member, const raft::Message& message, const absl::Status& status) = 0;
+  virtual void OnStepped(const Member& member, const char* message, raft::MemberId from,
+                         const absl::Status& status) = 0;
   // After every input and all that followed from it.
   virtual void OnEvent(const Member& member) = 0;
 };
 
-class Member {
+class Member final : SimNode::Process, raft::StableStore, raft::StateMachine, raft::Transport {
  public:
   // OK: everything that was committed when the read began is applied on this member. Called once, unless the member
   // ends before.
@@ -72,7 +69,7 @@ class Member {
 
   Member(World* world, Ledger* ledger, const SimOptions* options, raft::MemberId id, std::unique_ptr<Machine> machine,
          MemberHost* host);
-  ~Member();
+  ~Member() override;
 
   // --- Its life.
 
@@ -98,7 +95,7 @@ class Member {
   // From now on it is not slow, and its clock is right.
   void EndFaults();
 
-  bool is_up() const { return core_ != nullptr; }
+  bool is_up() const { return node_ != nullptr; }
   // Grows with every start and end.
   uint64_t life() const { return life_; }
   raft::Room room() const { return room_; }
@@ -115,16 +112,15 @@ class Member {
   void OfferSnapshot(raft::MemberId from, raft::Term term, const raft::SnapshotMeta& meta, std::string bytes,
                      std::function<void(absl::Status)> decided);
   // Anything else.
-  void Input(const std::function<void(raft::Core&)>& input);
-  // The state becomes durable, and the log before it may go.
-  void FlushAndTruncate();
+  raft::Node& raft() { return *node_; }
+  void Input(absl::FunctionRef<void(raft::Core&)> input) { node_->Inject(input); }
 
   // --- Facts.
 
   raft::MemberId id() const { return id_; }
   int node() const { return static_cast<int>(id_.value()); }
-  const raft::Core& core() const { return *core_; }
-  raft::CoreStatus status() const { return core_->status(); }
+  const raft::Core& core() const { return node_->core(); }
+  const raft::CoreStatus& status() const { return node_->core_status(); }
   Machine& machine() { return *machine_; }
   const Machine& machine() const { return *machine_; }
   SimDisk& disk() { return disk_; }
@@ -136,61 +132,53 @@ class Member {
   const raft::HardState& durable_hard_state() const { return durable_hard_state_; }
   const std::optional<raft::StableBatch>& interrupted() const { return interrupted_; }
   const std::optional<raft::EntryId>& interrupted_reset() const { return interrupted_reset_; }
-  size_t waiting_reads() const { return reads_.size(); }
+  size_t waiting_reads() const { return waiting_reads_; }
   // It has applied all it knows to be committed, and has nothing left to do for it.
-  bool is_idle() const { return jobs_.empty() && running_.empty() && tasks_.empty(); }
+  bool is_idle() const { return node_->is_idle(); }
 
  private:
-  struct AppendJob {
-    std::optional<raft::AppendTicket> ticket;
-    raft::StableBatch batch;
-    std::vector<raft::Message> after;
-  };
-  struct TruncateJob {
-    raft::Index through;
-  };
-  struct ResetJob {
-    raft::SnapshotMeta meta;
-  };
-  using Job = std::variant<AppendJob, TruncateJob, ResetJob>;
-  struct ApplyTask {
-    raft::ApplyWork work;  // From its `first` on, what is still to be done.
-    std::optional<raft::SnapshotMeta> install;
-  };
-  struct PendingRead {
-    ReadDone done;
-    std::optional<raft::Index> index;  // Answered; waits for apply.
-  };
+  // SimNode::Process
+  void After(SimTime delay, std::function<void()> action) override;
+  void AfterDisk(SimTime delay, std::function<void()> action) override;
+  bool has_faults() const override { return faults_; }
+  double clock_rate() const override { return 1 / clock_rate_; }
+  void OnFatal(const absl::Status& why) override;
+  void OnRefused(const absl::Status& why) override { refusal_ = why; }
+  void OnTurn() override { host_.OnEvent(*this); }
+  void OnTick() override;
+  void OnLogJob(const raft::LogJob& job) override;
+  void OnApplyJob(const raft::ApplyJob& job) override;
+  void OnFetch() override { ++ledger_.totals["fetches"]; }
+
+  // raft::StableStore
+  absl::Status Append(const raft::StableBatch& batch) override;
+  absl::StatusOr<std::vector<raft::Entry>> Read(raft::Index first, raft::Index last, size_t bytes_max) const override {
+    return log_->Read(first, last, bytes_max);
+  }
+  uint64_t BytesAfter(raft::Index index) const override { return log_->BytesAfter(index); }
+  absl::Status TruncatePrefix(raft::Index through) override;
+  absl::Status ResetTo(raft::EntryId last) override;
+
+  // raft::StateMachine
+  absl::Status Apply(std::span<const raft::Entry> entries) override;
+  bool IsQuick(const raft::Entry& entry) const override { return entry.type == raft::EntryType::kCommand; }
+  absl::Status Install(const raft::SnapshotMeta& meta) override;
+  raft::Index DurableApplied() const override { return machine_->durable_applied().index; }
+  void OnLeadership(raft::Role, raft::Term, raft::MemberId) override {}
+
+  // raft::Transport
+  void Send(std::vector<raft::Message> messages) override;
+  void SendSnapshot(raft::MemberId follower, raft::Term term) override;
+
   struct Offer {
-    raft::SnapshotMeta meta;
     std::string bytes;
     std::function<void(absl::Status)> done;
   };
 
-  // Void if the member has ended meanwhile; postponed while it is paused.
-  void After(SimTime delay, std::function<void()> action);
   // Until then, or until all faults end: of a pause, or of a disk that stands still.
   void Postpone(std::function<void()> action, SimTime until);
   static void RunOnce(const std::shared_ptr<std::function<void()>>& held);
-  void Tick();
-  void Pump();
-  void Execute(raft::Ready ready);
-  void SendAll(std::vector<raft::Message> messages);
-
-  void StartWriting();
-  void FinishWriting();
-  // What the log writer does with its jobs; false when it failed, and the member has ended or will.
-  absl::Status RunJobs(std::vector<Job>* jobs);
-  absl::Status RunAppend(AppendJob* job);
-  void StartApplying();
-  void FinishApplying();
-  absl::StatusOr<std::vector<raft::Entry>> NextGroup(const raft::ApplyWork& work) const;
-  void FinishInstall(const raft::SnapshotMeta& meta);
-  void Fetch(const raft::FetchWork& work);
-  void StartSnapshot(const raft::SnapshotWork& work);
-  void OnReadResult(const raft::ReadResult& result);
-  void FinishReads();
-  void MaybeTruncate();
+  absl::Time Deadline() const { return clock_.Now() + absl::Microseconds(options_.patience); }
 
   absl::Status Open();
   void Stop(Machine::CrashKind kind, const std::function<void()>& crash_disk);
@@ -205,6 +193,7 @@ class Member {
   Random random_;
   std::unique_ptr<Machine> machine_;
   SimDisk disk_;
+  SimClock clock_{&world_};
   double clock_rate_ = 1;
   bool faults_ = true;
   bool lost_ = false;
@@ -226,16 +215,9 @@ class Member {
 
   // Of this life.
   std::unique_ptr<storage::RaftLog> log_;
-  std::unique_ptr<raft::Core> core_;
-  std::optional<raft::TruncationPolicy> truncation_;
-  std::deque<Job> jobs_;      // Wait for the log writer.
-  std::vector<Job> running_;  // It works on them.
-  size_t outstanding_appends_ = 0;
-  bool truncating_ = false;
-  std::deque<ApplyTask> tasks_;
-  bool applying_ = false;
-  std::map<raft::ReadId, PendingRead> reads_;
-  uint64_t next_read_ = 0;
+  std::unique_ptr<SimNode> node_;
+  absl::Status refusal_;  // Of the message being delivered.
+  size_t waiting_reads_ = 0;
   std::optional<Offer> offer_;  // The snapshot being installed.
 };
 

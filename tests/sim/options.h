@@ -51,6 +51,10 @@ struct SimOptions {
   SimTime sync_max = 5 * kMillisecond;
   SimTime apply_max = 5 * kMillisecond;
   size_t apply_group_max = 64;
+  // Chances of the hand-overs (sim_node.h). The checker of the register profiles must see the core after every input,
+  // so there the producer always takes the turn.
+  double producer_takes_turn = 1;
+  double producer_applies = 0.3;
   double flush = 0.2;          // Chance per tick that the state becomes durable.
   double clock_skew = 0;       // Members' clocks run up to this much faster or slower.
   double report_lost = 0.5;    // Chance that a lost message is reported unreachable.

@@ -23,7 +23,7 @@ Client::Client(Clientele* shared, int id)
       write_matches_(&shared->ledger, "write-answer-matches"),
       read_matches_(&shared->ledger, "read-answer-matches"),
       real_time_(&shared->ledger, "real-time-order"),
-      stale_monotone_(&shared->ledger, "stale-reads-monotone"),
+      never_goes_back_(&shared->ledger, "member-never-goes-back"),
       header_(&shared->ledger, "header-true"),
       keep_alive_(&shared->ledger, "keepalive-answer-true"),
       lock_held_(&shared->ledger, "lock-held-when-answered"),
@@ -59,7 +59,17 @@ SimTime Client::Delay() {
   return random_.Between(100, shared_.faults && random_.Chance(0.05) ? 300 * kMillisecond : 2000);
 }
 
-Replica& Client::PickReplica() { return *shared_.replicas[random_.Below(shared_.replicas.size())]; }
+Replica& Client::PickReplica() {
+  return *shared_.replicas[forced_node_ != 0 ? static_cast<size_t>(forced_node_ - 1)
+                                             : random_.Below(shared_.replicas.size())];
+}
+
+void Client::OnMemberStarted(int node) {
+  forced_node_ = node;
+  if (BeginStep()) DoRange();
+  if (random_.Chance(0.3)) RefreshWatches();
+  forced_node_ = 0;
+}
 
 Client::Begun Client::Begin(const Replica& replica) {
   return {.at = world_.now(),
@@ -67,7 +77,7 @@ Client::Begun Client::Begin(const Replica& replica) {
           .compact = shared_.highest_compact,
           .node = replica.node(),
           .life = replica.life(),
-          .seen = seen_by_member_[{replica.node(), replica.life()}]};
+          .seen = shared_.highest_by_member[replica.node()]};
 }
 
 bool Client::Current(const Begun& begun) const {
@@ -78,13 +88,19 @@ void Client::Learn(int64_t revision) { shared_.highest_revision = std::max(share
 
 // --- One thing after another.
 
-void Client::Step() {
-  world_.At(1 + static_cast<SimTime>(random_.Below(2 * static_cast<uint64_t>(shared_.options.sim.think))),
-            [this] { Step(); });
-  if (!shared_.open || busy_ || shared_.operations >= shared_.operations_max) return;
+bool Client::BeginStep() {
+  if (!shared_.open || busy_ || shared_.operations >= shared_.operations_max) return false;
   ++shared_.operations;
   busy_ = true;
   ArmPatience(++step_);
+  return true;
+}
+
+void Client::Step() {
+  world_.At(1 + static_cast<SimTime>(random_.Below(2 * static_cast<uint64_t>(shared_.options.sim.think))),
+            [this] { Step(); });
+  if (!BeginStep()) return;
+  if (random_.Chance(shared_.options.lease_calls)) return leases_.empty() ? DoGrant() : DoKeepAlive();
   using Do = void (Client::*)();
   static constexpr std::pair<int, Do> kThings[] = {
       {20, &Client::DoPut},    {8, &Client::DoDelete},     {14, &Client::DoTxn},     {18, &Client::DoRange},
@@ -130,6 +146,11 @@ void Client::CheckHeader(const etcdserverpb::ResponseHeader& header, const Begun
   header_.Require(header.cluster_id() != 0 && header.member_id() == static_cast<uint64_t>(begun.node) &&
                       header.revision() <= oracle_.model().revision(),
                   [&] { return absl::StrCat("member ", begun.node, " answered with ", header.ShortDebugString()); });
+  never_goes_back_.Require(header.revision() >= begun.seen, [&] {
+    return absl::StrCat("member ", begun.node, " went back from revision ", begun.seen, " to ", header.revision());
+  });
+  int64_t& highest = shared_.highest_by_member[begun.node];
+  highest = std::max(highest, header.revision());
   Learn(header.revision());
 }
 

@@ -35,6 +35,7 @@ struct Clientele {
   uint64_t operations_max = UINT64_MAX;
   int64_t highest_revision = 1;  // Of any answer that a client has received.
   int64_t highest_compact = -1;  // Confirmed.
+  std::map<int, int64_t> highest_by_member = {};  // Revisions answered, by node, across restarts.
 };
 
 class Client {
@@ -43,6 +44,8 @@ class Client {
   ~Client();
 
   void Start();
+  // The member has just started: this client reads and watches there at once, before the replay can be over.
+  void OnMemberStarted(int node);
   // The member's process has ended.
   void OnMemberStopping(int node);
   // Every watch asks how far it is; those without a stream get one.
@@ -70,7 +73,7 @@ class Client {
     int64_t compact = -1;
     int node = 0;
     uint64_t life = 0;
-    int64_t seen = 0;  // The newest revision of a stale read that this life of the member has answered.
+    int64_t seen = 0;  // The newest revision that the member had answered, in any of its lives.
     uint64_t request_id = 0;
   };
   template <typename Request, typename Response>
@@ -85,6 +88,8 @@ class Client {
     uint64_t stream = 0;  // Grows with every stream: wake-ups of earlier ones are void.
   };
 
+  // False: the client is busy, or has done all it may.
+  bool BeginStep();
   void Step();
   void Finish();
   void ArmPatience(uint64_t step);
@@ -162,18 +167,18 @@ class Client {
   std::optional<Holding> lock_;
   std::optional<v3electionpb::LeaderKey> leadership_;
   std::shared_ptr<server::PendingCall> pending_;
+  int forced_node_ = 0;  // For PickReplica(); 0: any.
   int pending_node_ = 0;
   std::vector<std::unique_ptr<Watch>> watches_;
   std::shared_ptr<server::Observation> observation_;
   int observation_node_ = 0;
   uint64_t observation_generation_ = 0;
   int64_t observed_create_ = 0;
-  std::map<std::pair<int, uint64_t>, int64_t> seen_by_member_;  // Serializable reads: by member and life.
 
   Invariant write_matches_;
   Invariant read_matches_;
   Invariant real_time_;
-  Invariant stale_monotone_;
+  Invariant never_goes_back_;
   Invariant header_;
   Invariant keep_alive_;
   Invariant lock_held_;

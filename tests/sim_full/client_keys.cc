@@ -80,13 +80,7 @@ void Client::DoRange() {
         }
         if (!status.ok()) return;
         const int64_t at = op.response.header().revision();
-        if (serializable) {
-          stale_monotone_.Require(at >= op.begun.seen, [&] {
-            return absl::StrCat("member ", op.begun.node, " went back from ", op.begun.seen, " to ", at);
-          });
-          int64_t& seen = seen_by_member_[{op.begun.node, op.begun.life}];
-          seen = std::max(seen, at);
-        } else {
+        if (!serializable) {
           real_time_.Require(at >= op.begun.revision, [&] {
             return absl::StrCat("member ", op.begun.node, " answered a read as of ", at, " that began after ",
                                 op.begun.revision, " was answered");

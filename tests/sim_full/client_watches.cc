@@ -21,7 +21,8 @@ void Client::TendWatches() {
 
 void Client::OpenWatch(size_t i) {
   Replica& replica = PickReplica();
-  if (!replica.is_up() || replica.is_paused()) return;
+  // The watch service holds a new stream back until the start gate is open.
+  if (!replica.is_up() || replica.is_paused() || !replica.has_caught_up()) return;
   Watch& watch = *watches_[i];
   watch.node = replica.node();
   const uint64_t stream = ++watch.stream;
@@ -30,7 +31,8 @@ void Client::OpenWatch(size_t i) {
     const bool slow = shared_.faults && random_.Chance(0.2);
     replica.After(random_.Between(0, slow ? kSecond : kMillisecond), [this, i, stream] { ReadWatch(i, stream); });
   };
-  watch.checker.Open(replica.hub().OpenStream(ready));
+  if (random_.Chance(0.2)) watch.checker.ForgetPosition();
+  watch.checker.Open(replica.hub().OpenStream(ready), shared_.highest_by_member[replica.node()]);
   replica.PollSoon();
   // What was queued before anybody asked.
   replica.After(0, [this, i, stream] { ReadWatch(i, stream); });

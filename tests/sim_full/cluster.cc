@@ -28,6 +28,7 @@ FullCluster::FullCluster(const FullOptions& options, const RunOptions& run, Ledg
       live_(ledger, "live-after-faults"),
       converged_(ledger, "converged-after-faults"),
       leases_end_(ledger, "leases-end-in-time"),
+      lease_keeps_time_(ledger, "lease-keeps-its-time"),
       watches_catch_up_(ledger, "watches-catch-up") {
   schedule_ = run.schedule ? *run.schedule
                            : DrawSchedule(options_.sim.faults, nodes(), options_.sim.safety, world_.Stream("faults"));
@@ -127,6 +128,9 @@ void FullCluster::Apply(const FaultEvent& event) {
   const auto loss = static_cast<SimDisk::Loss>(event.param % 4);
   switch (event.kind) {
     case FaultKind::kKill:
+      if (event.param % 3 == 0 && victim.is_up() && !victim.is_paused()) {
+        return victim.Terminate([this, target, down] { RestartAfter(target, faults_ ? down : 0); });
+      }
       victim.Kill();
       return RestartAfter(target, down);
     case FaultKind::kPowerCut:
@@ -172,10 +176,73 @@ void FullCluster::SetRoom(int node, raft::Room room) {
 }
 
 void FullCluster::RestartAfter(int node, SimTime delay) {
-  world_.At(delay, [this, node] { replica(node).Start(); });
+  world_.At(delay, [this, node] {
+    if (replica(node).is_up()) return;
+    replica(node).Start();
+    for (const auto& client : clients_) client->OnMemberStarted(node);
+  });
 }
 
 // --- In the end.
+
+// A lease is renewed once and abandoned; then the leader is killed or paused. The lease must not start its TTL again.
+void FullCluster::CheckLeaseKeepsItsTime() {
+  static constexpr int64_t kTtl = 7;
+  static constexpr int64_t kId = 77;
+  const int leader = Leader();
+  // Old heartbeats that are replayed delay elections without bound.
+  if (nodes() < 3 || leader == 0 || options_.released_members > 0 || options_.sim.network.replay > 0) return;
+  Replica& member = replica(leader);
+  const raft::Term term = member.raft().term();
+  struct Calls {
+    etcdserverpb::LeaseGrantRequest grant;
+    etcdserverpb::LeaseGrantResponse granted;
+    etcdserverpb::LeaseKeepAliveRequest renew;
+    etcdserverpb::LeaseKeepAliveResponse renewed;
+  };
+  const auto calls = std::make_shared<Calls>();
+  calls->grant.set_id(kId);
+  calls->grant.set_ttl(kTtl);
+  calls->renew.set_id(kId);
+  server::Call call;
+  call.deadline = member.clock().Now() + member.request_timeout();
+  member.leases().LeaseGrant(call, calls->grant, &calls->granted, [calls](const absl::Status&) {});
+  world_.RunFor(kSecond);
+  const SimTime renewed_at = world_.now();
+  member.leases().KeepAlive(calls->renew, &calls->renewed, [calls](const absl::Status&) {});
+  world_.RunFor(3 * kSecond);
+  if (calls->renewed.ttl() != kTtl || Leader() != leader || member.raft().term() != term) return;
+  oracle_.OnLeaseHeld(kId, kTtl, renewed_at, options_.max_clock_rate());
+
+  if (random_.Chance(0.5)) {
+    // A last renewal reaches the leader when its links are cut. If the leader acknowledges it, it is a promise too.
+    for (int node = 1; node <= nodes(); ++node) network_.SetLink(leader, node, false);
+    calls->renewed.Clear();
+    member.leases().KeepAlive(calls->renew, &calls->renewed,
+                              [this, calls, sent = world_.now()](const absl::Status& status) {
+                                if (status.ok())
+                                  oracle_.OnLeaseHeld(kId, calls->renewed.ttl(), sent, options_.max_clock_rate());
+                              });
+    world_.RunFor(100 * kMillisecond);
+    member.Kill();
+    network_.Heal();
+  } else {
+    member.PauseUntil(world_.now() + 4 * kSecond);
+  }
+  live_.Require(world_.RunUntil([&] { return Leader() != 0 && Leader() != leader; }, kCatchUpMax) || Leader() != 0,
+                [] { return std::string("no leader after the leader's end"); });
+  const auto slowest = [this](SimTime time) {
+    return static_cast<SimTime>(static_cast<double>(time) / (1 - options_.sim.clock_skew));
+  };
+  const SimTime election = options_.sim.tick * options_.sim.core.election_ticks;
+  const SimTime due = std::max(renewed_at + slowest(kTtl * kSecond), world_.now()) + slowest(kSecond + election);
+  lease_keeps_time_.Require(world_.RunUntil([this] { return oracle_.LeaseGoneSince(kId) != 0; }, due - world_.now()),
+                            [&] {
+                              return absl::StrCat("a lease of ", kTtl, " s, last renewed at ", FormatTime(renewed_at),
+                                                  ", lives at ", FormatTime(due));
+                            });
+  member.Start();
+}
 
 void FullCluster::CheckLiveness() {
   world_.Trace("faults end");
@@ -202,6 +269,7 @@ void FullCluster::CheckLiveness() {
   const auto slowest = static_cast<SimTime>(static_cast<double>(kLeaseTtlMax) / (1 - options_.sim.clock_skew));
   leases_end_.Require(world_.RunUntil([this] { return oracle_.model().leases().empty(); }, 2 * slowest + 30 * kSecond),
                       [this] { return absl::StrCat(oracle_.model().leases().size(), " leases do not end"); });
+  if (random_.Chance(0.25)) CheckLeaseKeepsItsTime();
   const auto all_there = [this] {
     for (int node = 1; node <= nodes(); ++node) {
       if (replica(node).raft().applied().value() != oracle_.last() || !replica(node).raft().is_idle()) return false;

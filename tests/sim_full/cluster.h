@@ -44,6 +44,7 @@ class FullCluster {
   void Maintain(int node);
   void SendSnapshot(int from, int to, SnapshotInFlight snapshot, std::shared_ptr<TransferReport> report);
   void CheckLiveness();
+  void CheckLeaseKeepsItsTime();
 
   const FullOptions options_;
   Ledger& ledger_;
@@ -61,6 +62,7 @@ class FullCluster {
   Invariant live_;
   Invariant converged_;
   Invariant leases_end_;
+  Invariant lease_keeps_time_;
   Invariant watches_catch_up_;
 };
 

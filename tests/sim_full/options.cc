@@ -37,16 +37,19 @@ FullOptions DrawFullOptions(uint64_t seed) {
   if (tiny()) o.leases.expiries_per_entry_max = 1;
   if (tiny()) o.value_cache_bytes = 0;
   if (tiny()) o.compact_step = 1;
-  if (tiny()) o.log_bytes_kept_max = 4000;
+  s.log_bytes_kept_max = tiny() ? 4000 : 1 << 30;
   // Followers that were away for a moment only then need a snapshot. From a source of its own: old seeds stay what they
   // were.
   Random later(Mix(HashOf("short logs"), seed));
   if (later.Chance(0.25)) {
     s.log_entries_kept = 1;
     s.flush = 0.3;
-    o.log_bytes_kept_max = 500;
+    s.log_bytes_kept_max = 500;
   }
   if (later.Chance(0.5)) o.hub.stream_backlog_bytes = later.Below(300);
+  s.producer_takes_turn = static_cast<double>(later.Below(3)) / 2;
+  if (later.Chance(0.15)) o.released_members = static_cast<int>(later.Between(1, s.members));
+  if (later.Chance(0.3)) o.lease_calls = 0.5;
   o.poll_max = tiny() ? 200 * kMillisecond : kMillisecond;
   return o;
 }
@@ -58,7 +61,9 @@ std::string FullOptions::ToString() const {
                       " lease_check=", absl::FormatDuration(leases.check_interval),
                       " lease_checkpoint=", absl::FormatDuration(leases.checkpoint_interval),
                       " expiries=", leases.expiries_per_entry_max, " cache=", value_cache_bytes,
-                      " compact_step=", compact_step, " log_kept_max=", log_bytes_kept_max, " poll=", poll_max);
+                      " compact_step=", compact_step, " log_kept_max=", sim.log_bytes_kept_max,
+                      " released=", released_members, " producer_takes_turn=", sim.producer_takes_turn,
+                      " poll=", poll_max);
 }
 
 }  // namespace keel::sim

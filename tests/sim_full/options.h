@@ -16,10 +16,11 @@ struct FullOptions {
   SimOptions sim;
   server::WatchHub::Options hub;
   server::LeaseKeeper::Options leases;
-  uint64_t log_bytes_kept_max = uint64_t{1} << 30;
+  int released_members = 0;  // The first members speak the released version of the lease messages.
   size_t value_cache_bytes = 1 << 20;
   int64_t compact_step = 100;       // Records looked at in one step of physical compaction.
   SimTime poll_max = kMillisecond;  // How late background parts look at their work.
+  double lease_calls = 0;           // Share of the calls that are renewals, on top of the usual mix.
   int watches = 2;                  // Per client.
   double equivalence = 0.02;        // Chance per second and member of a check of restart or snapshot.
   absl::Duration request_timeout = absl::Seconds(3);

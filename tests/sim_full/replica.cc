@@ -44,7 +44,7 @@ Replica::Replica(World* world, Ledger* ledger, Oracle* oracle, const FullOptions
 }
 
 Replica::~Replica() {
-  if (is_up()) Stop([] {}, /*lose_state=*/false);
+  if (is_up()) Stop([] {}, Ending::kCrash);
 }
 
 storage::StateOptions Replica::StateOptionsOn(std::shared_ptr<storage::MemoryMedium> medium) const {
@@ -86,8 +86,7 @@ absl::Status Replica::Open(Parts* parts) {
                                                        .spare_work = storage::SpareWork::kByCaller,
                                                        .disk = &disk_}));
   KEEL_ASSIGN_OR_RETURN(server::Reconciled reconciled,
-                        server::Reconcile(p.log->recovered(), p.store->applied(), MembershipOf(*p.store)));
-  if (reconciled.reset_log) KEEL_RETURN_IF_ERROR(p.log->ResetTo(reconciled.initial.snapshot));
+                        server::RecoverLog(p.log.get(), p.store->applied(), MembershipOf(*p.store)));
 
   server::Proposer::Options proposer;
   proposer.drive = Drive::kOwner;
@@ -106,25 +105,9 @@ absl::Status Replica::Open(Parts* parts) {
                                       p.leases.get());
   p.machine = std::make_unique<Machine>(this, p.applier.get());
   p.wire = std::make_unique<Wire>(this);
-  raft::CoreOptions core = options_.sim.core;
-  core.id = self;
-  core.seed = random_.Next();
-  SimNode::Host host{
-      .after = [this](SimTime delay, std::function<void()> action) { After(delay, std::move(action)); },
-      .on_propose = [this](std::string_view payload) { oracle_.OnPropose(payload); },
-      .on_turn = [this] { PollSoon(); },
-      .on_fatal = [this](const absl::Status& status) { Fail(status); },
-      .stall = [this] { return std::max<SimTime>(0, stalled_until_ - world_.now()); },
-      .rate = clock_rate_,
-  };
-  p.node = std::make_unique<SimNode>(&options_.sim, options_.log_bytes_kept_max, core, std::move(reconciled.initial),
-                                     random_.Next(), p.log.get(), p.wire.get(), p.machine.get(), clock_.get(),
-                                     std::move(host));
-  if (!faults_) p.node->EndFaults();
-  p.proposer->Attach(p.node.get());
-  p.leases->Attach(p.node.get(), p.proposer.get(), p.wire.get());
-  p.leases->Start();
-  p.hub->Start();
+  p.node = std::make_unique<SimNode>(&options_.sim, self, random_.Next(), std::move(reconciled.initial), p.log.get(),
+                                     p.wire.get(), p.machine.get(), clock_.get(), this);
+  server::StartParts(p.replicated(), p.wire.get(), &p.start_gate);
 
   p.member.cluster_id = kClusterId;
   p.member.member_id = static_cast<uint64_t>(node_);
@@ -132,6 +115,7 @@ absl::Status Replica::Open(Parts* parts) {
   p.member.limits.request_timeout = options_.request_timeout;
   p.member.clock = clock_.get();
   p.member.node = p.node.get();
+  p.member.start_gate = &p.start_gate;
   p.member.store = p.store.get();
   p.member.proposer = p.proposer.get();
   p.member.watch = p.hub.get();
@@ -153,18 +137,23 @@ absl::Status Replica::Open(Parts* parts) {
   return absl::OkStatus();
 }
 
-void Replica::Stop(const std::function<void()>& crash_disk, bool lose_state) {
+void Replica::Stop(const std::function<void()>& crash_disk, Ending ending) {
   if (!is_up()) return crash_disk();
   ++life_;
   host_.on_stopping();
   const std::unique_ptr<Parts> parts = std::move(parts_);
-  // The log writer is somewhere in the middle of what it does.
-  disk_.StopAfter(random_.Below(kOperationsOfOneWrite));
-  parts->node->WriteOn();
+  if (ending != Ending::kOrderly) {
+    // The log writer is somewhere in the middle of a write.
+    disk_.StopAfter(random_.Below(kOperationsOfOneWrite));
+    parts->node->Crash();
+  }
   parts->queue->Stop();
-  parts->proposer->Stop();
-  parts->leases->Stop();
-  parts->hub->Stop();
+  server::ReplicatedParts stopping = parts->replicated();
+  if (ending != Ending::kOrderly) stopping.node = nullptr;  // A crashed node answers nobody.
+  server::StopParts(stopping);
+  if (ending == Ending::kOrderly) {
+    if (const absl::Status closed = parts->store->Close(); !closed.ok()) Fail(closed);
+  }
   for (const std::string& path : parts->incoming) (void)medium_->Remove(path);
   parts->queue.reset();
   parts->node.reset();
@@ -172,19 +161,34 @@ void Replica::Stop(const std::function<void()>& crash_disk, bool lose_state) {
   parts->store.reset();
   crash_disk();
   // It flushes when it likes.
-  const bool flushed = !lose_state || random_.Chance(0.2);
+  const bool flushed = ending != Ending::kCrashLosingState || random_.Chance(0.2);
   medium_->Crash([&](size_t unflushed) { return flushed ? random_.Below(unflushed + 1) : size_t{0}; });
   poll_due_ = false;
 }
 
 void Replica::Kill() {
   world_.Trace(node_, " is killed");
-  Stop([this] { disk_.Restart(); }, /*lose_state=*/random_.Chance(0.5));
+  Stop([this] { disk_.Restart(); }, random_.Chance(0.5) ? Ending::kCrashLosingState : Ending::kCrash);
+}
+
+void Replica::Terminate(const std::function<void()>& stopped) {
+  world_.Trace(node_, " is terminated");
+  const auto stop = [this, life = life_, stopped](const absl::Status& /*handover*/) {
+    if (life_ != life) return;
+    After(0, [this, stopped] {
+      ++ledger_.totals["orderly stops"];
+      Stop([this] { disk_.Restart(); }, Ending::kOrderly);
+      stopped();
+    });
+  };
+  const raft::MemberId successor = server::ChooseSuccessor(raft().status(), [](raft::MemberId) { return true; });
+  if (successor == raft::kNobody) return stop(absl::OkStatus());
+  raft().TransferLeadership(successor, clock_->Now() + absl::Milliseconds(400), stop);
 }
 
 void Replica::PowerCut(SimDisk::Loss loss) {
   world_.Trace(node_, " loses power");
-  Stop([this, loss] { disk_.PowerCut(loss); }, /*lose_state=*/true);
+  Stop([this, loss] { disk_.PowerCut(loss); }, Ending::kCrashLosingState);
 }
 
 void Replica::Fail(const absl::Status& status) {
@@ -195,7 +199,6 @@ void Replica::EndFaults() {
   faults_ = false;
   paused_until_ = stalled_until_ = 0;
   disk_.Disarm();
-  if (is_up()) parts_->node->EndFaults();
 }
 
 void Replica::After(SimTime delay, std::function<void()> action) {
@@ -216,6 +219,7 @@ server::KvHandlers& Replica::kv() { return *parts_->kv; }
 server::LeaseHandlers& Replica::leases() { return *parts_->lease_handlers; }
 server::LockApi& Replica::lock() { return *parts_->lock; }
 server::ElectionApi& Replica::election() { return *parts_->election; }
+bool Replica::has_caught_up() const { return parts_->member.HasCaughtUp(); }
 absl::Duration Replica::request_timeout() const { return options_.request_timeout; }
 
 void Replica::PollSoon() {

@@ -33,10 +33,10 @@
 #include "tests/sim/ledger.h"
 #include "tests/sim/network.h"
 #include "tests/sim/options.h"
+#include "tests/sim/sim_node.h"
 #include "tests/sim/world.h"
 #include "tests/sim_full/options.h"
 #include "tests/sim_full/oracle.h"
-#include "tests/sim_full/sim_node.h"
 
 namespace keel::sim {
 
@@ -64,7 +64,7 @@ struct SnapshotInFlight {
   std::string path;
 };
 
-class Replica {
+class Replica final : public SimNode::Process {
  public:
   struct Host {
     // False: lost, and the sender's connection shows it.
@@ -75,13 +75,15 @@ class Replica {
   };
 
   Replica(World* world, Ledger* ledger, Oracle* oracle, const FullOptions* options, int node, Host host);
-  ~Replica();
+  ~Replica() override;
 
   // --- Its life.
   void Start();
   // The process ends, or the machine with it.
   void Kill();
   void PowerCut(SimDisk::Loss loss);
+  // As on SIGTERM: a leader hands over, the parts stop, the state is closed. `stopped` is not called after a crash.
+  void Terminate(const std::function<void()>& stopped);
   void PauseUntil(SimTime time) { paused_until_ = std::max(paused_until_, time); }
   void StallDiskUntil(SimTime time) { stalled_until_ = std::max(stalled_until_, time); }
   void EndFaults();
@@ -95,7 +97,7 @@ class Replica {
   void Deliver(int from, const std::string& bytes);
   void DeliverSnapshot(int from, SnapshotInFlight snapshot, std::shared_ptr<TransferReport> report);
   // Void when the member has ended meanwhile, later when it stands still.
-  void After(SimTime delay, std::function<void()> action);
+  void After(SimTime delay, std::function<void()> action) override;
 
   // --- The parts. REQUIRES: is_up().
   SimNode& raft();
@@ -105,6 +107,7 @@ class Replica {
   server::LeaseHandlers& leases();
   server::LockApi& lock();
   server::ElectionApi& election();
+  bool has_caught_up() const;
   const Clock& clock() const { return *clock_; }
   absl::Duration request_timeout() const;
 
@@ -125,9 +128,23 @@ class Replica {
   class Hub;
   class Wire;
 
+  // SimNode::Process
+  void AfterDisk(SimTime delay, std::function<void()> action) override {
+    After(std::max<SimTime>(0, stalled_until_ - world_.now()) + delay, std::move(action));
+  }
+  bool has_faults() const override { return faults_; }
+  double clock_rate() const override { return clock_rate_; }
+  void OnFatal(const absl::Status& why) override { Fail(why); }
+  void OnRefused(const absl::Status& why) override { throw Violation{"messages-accepted", std::string(why.message())}; }
+  void OnTurn() override { PollSoon(); }
+  void OnPropose(const raft::Payload& payload) override { oracle_.OnPropose(payload.view()); }
+
+  // The member runs the released version, which neither records nor shares renewals.
+  bool is_released_version() const { return node_ <= options_.released_members; }
   bool breaks(BrokenRule rule) const { return options_.sim.broken_rule == rule; }
   absl::Status Open(Parts* parts);
-  void Stop(const std::function<void()>& crash_disk, bool lose_state);
+  enum class Ending { kOrderly, kCrash, kCrashLosingState };
+  void Stop(const std::function<void()>& crash_disk, Ending ending);
   void Poll();
   void PollNowAndThen();
   void Fail(const absl::Status& status);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/lease/renewal_memory.h"
 #include "tests/sim_full/replica_parts.h"
 
 namespace keel::sim {
@@ -11,10 +12,17 @@ namespace keel::sim {
 void Replica::Wire::Serve(int from, Frame frame, uint64_t call, const std::string& body) {
   const absl::Time deadline = replica_.clock_->Now() + replica_.request_timeout();
   const uint64_t life = replica_.life_;
-  const auto answer = [&replica = replica_, life, from, call](bool ok, const std::string& bytes) {
+  const auto answer = [&replica = replica_, life, from, call](const absl::Status& status, const std::string& bytes) {
     if (replica.life_ != life) return;
-    replica.host_.send(from, Pack(Frame::kAnswer, call, absl::StrCat(ok ? "+" : "-", bytes)));
+    replica.host_.send(from, Pack(Frame::kAnswer, call, static_cast<char>(status.code()) + bytes));
   };
+  if (frame == Frame::kRecord || frame == Frame::kRecall) {
+    if (replica_.is_released_version()) return answer(absl::UnimplementedError(""), "");
+    server::RenewalMemory& memory = *replica_.parts_->leases->renewal_memory();
+    if (frame == Frame::kRecord) return answer(memory.Record(Parsed<peer::RecordRenewalsRequest>(body)), "");
+    const auto recalled = memory.Recall(Parsed<peer::RecallRenewalsRequest>(body));
+    return answer(recalled.status(), recalled.ok() ? recalled->SerializeAsString() : "");
+  }
   if (frame == Frame::kRenew) {
     peer::RenewRequest request;
     if (!request.ParseFromString(body)) throw Violation{"messages-accepted", "a renewal does not parse"};
@@ -26,7 +34,7 @@ void Replica::Wire::Serve(int from, Frame frame, uint64_t call, const std::strin
                                              if (ttls.ok()) {
                                                for (const int64_t ttl : *ttls) response.add_ttls(ttl);
                                              }
-                                             answer(ttls.ok(), response.SerializeAsString());
+                                             answer(ttls.status(), response.SerializeAsString());
                                            });
   } else {
     peer::TimeToLiveRequest request;
@@ -38,7 +46,7 @@ void Replica::Wire::Serve(int from, Frame frame, uint64_t call, const std::strin
                                                     response.set_ttl(ttl->ttl);
                                                     response.set_granted_ttl(ttl->granted_ttl);
                                                   }
-                                                  answer(ttl.ok(), response.SerializeAsString());
+                                                  answer(ttl.status(), response.SerializeAsString());
                                                 });
   }
 }
@@ -68,7 +76,7 @@ void Replica::Deliver(int from, const std::string& bytes) {
   std::copy_n(bytes.data() + 1, sizeof(call), reinterpret_cast<char*>(&call));
   const std::string body = bytes.substr(1 + sizeof(call));
   if (frame == Frame::kAnswer) {
-    parts_->wire->OnAnswer(call, body.at(0) == '+', body.substr(1));
+    parts_->wire->OnAnswer(call, static_cast<absl::StatusCode>(body.at(0)), body.substr(1));
   } else {
     parts_->wire->Serve(from, frame, call, body);
   }

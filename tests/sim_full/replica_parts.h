@@ -15,8 +15,10 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "proto/peer.pb.h"
+#include "proto/renewals.pb.h"
 #include "raft/wire.h"
 #include "server/apply/applier.h"
+#include "server/lifecycle.h"
 #include "storage/log/raft_log.h"
 #include "tests/sim_full/replica.h"
 
@@ -25,7 +27,15 @@ namespace keel::sim {
 inline constexpr uint64_t kClusterId = 0xc1;
 
 // The first byte of what travels between members.
-enum class Frame : char { kRaft = 'r', kOnce = 'o', kRenew = 'n', kTimeToLive = 't', kAnswer = 'a' };
+enum class Frame : char {
+  kRaft = 'r',
+  kOnce = 'o',
+  kRenew = 'n',
+  kTimeToLive = 't',
+  kRecord = 'd',
+  kRecall = 'l',
+  kAnswer = 'a'
+};
 
 inline raft::Membership MembershipOf(const storage::StateStore& store) {
   raft::Membership membership;
@@ -42,8 +52,11 @@ class Replica::Machine final : public raft::StateMachine {
     for (const raft::Entry& entry : entries) replica_.oracle_.OnApply(replica_.node_, entry);
     KEEL_RETURN_IF_ERROR(applier_.Apply(entries));
     replica_.oracle_.OnApplied(replica_.node_, replica_.store());
+    replica_.PollSoon();
     return absl::OkStatus();
   }
+  bool Accepts(const raft::Payload& command) const override { return applier_.Accepts(command); }
+  bool IsQuick(const raft::Entry& entry) const override { return applier_.IsQuick(entry); }
   absl::Status Install(const raft::SnapshotMeta& meta) override {
     KEEL_RETURN_IF_ERROR(applier_.Install(meta));
     replica_.snapshot_installed_.Reached();
@@ -174,15 +187,39 @@ class Replica::Wire final : public raft::Transport, public server::LeaseForwarde
         });
   }
 
+  void RecordRenewals(raft::MemberId to, const peer::RecordRenewalsRequest& request, absl::Time deadline,
+                      Recorded done) override {
+    if (replica_.is_released_version()) return done(absl::UnimplementedError("not sent"));
+    Ask(to, Frame::kRecord, request.SerializeAsString(), deadline,
+        [done = std::move(done)](const absl::StatusOr<std::string>& bytes) mutable { done(bytes.status()); });
+  }
+
+  void RecallRenewals(raft::MemberId to, const peer::RecallRenewalsRequest& request, absl::Time deadline,
+                      Recalled done) override {
+    if (replica_.is_released_version()) return done(absl::UnimplementedError("not sent"));
+    Ask(to, Frame::kRecall, request.SerializeAsString(), deadline,
+        [done = std::move(done)](const absl::StatusOr<std::string>& bytes) mutable {
+          if (!bytes.ok()) return done(bytes.status());
+          done(Parsed<peer::RecallRenewalsResponse>(*bytes));
+        });
+  }
+
   void Serve(int from, Frame frame, uint64_t call, const std::string& body);
-  void OnAnswer(uint64_t call, bool ok, std::string body) {
+  void OnAnswer(uint64_t call, absl::StatusCode code, std::string body) {
     auto node = calls_.extract(call);
     if (node.empty()) return;
-    if (ok) {
+    if (code == absl::StatusCode::kOk) {
       node.mapped()(std::move(body));
     } else {
-      node.mapped()(absl::UnavailableError("etcdserver: not leader"));
+      node.mapped()(absl::Status(code, "refused by the peer"));
     }
+  }
+
+  template <typename Message>
+  static Message Parsed(const std::string& bytes) {
+    Message message;
+    if (!message.ParseFromString(bytes)) throw Violation{"messages-accepted", "a lease message does not parse"};
+    return message;
   }
 
   static std::string Pack(Frame frame, uint64_t call, std::string_view body) {
@@ -223,6 +260,7 @@ struct Replica::Parts {
   std::unique_ptr<Machine> machine;
   std::unique_ptr<Wire> wire;
   std::unique_ptr<SimNode> node;
+  server::StartGate start_gate;
   server::Member member;
   std::unique_ptr<server::Admission> admission;
   server::PointReads points;
@@ -235,6 +273,8 @@ struct Replica::Parts {
   std::unique_ptr<server::LockApi> lock;
   std::unique_ptr<server::ElectionApi> election;
   std::set<std::string> incoming;
+
+  server::ReplicatedParts replicated() const { return {node.get(), proposer.get(), hub.get(), leases.get()}; }
 };
 
 }  // namespace keel::sim

@@ -21,12 +21,14 @@ WatchChecker::WatchChecker(Ledger* ledger, const Oracle* oracle, etcdserverpb::W
       previous_(ledger, "watch-previous-pair"),
       compacted_(ledger, "watch-compaction-is-true"),
       ended_(ledger, "watch-ends-with-reason"),
+      begins_now_(ledger, "watch-from-now-begins-now"),
       resumed_(ledger, "watch-resumed"),
       saw_compaction_(ledger, "watch-cancelled-by-compaction"),
       saw_fragment_(ledger, "watch-response-in-fragments"),
       caught_up_many_(ledger, "watch-caught-up-over-revisions") {}
 
-void WatchChecker::Open(std::unique_ptr<server::WatchStream> stream) {
+void WatchChecker::Open(std::unique_ptr<server::WatchStream> stream, int64_t answered) {
+  answered_ = answered;
   resumed_.Reached(next_ > 0 && next_ != request_.start_revision());
   stream_ = std::move(stream);
   fragments_.clear();
@@ -69,7 +71,12 @@ bool WatchChecker::Take(const etcdserverpb::WatchResponse& response) {
     return false;
   }
   if (response.created()) {
-    if (next_ == 0) next_ = header + 1;
+    if (next_ != 0) return true;
+    begins_now_.Require(header >= answered_, [&] {
+      return absl::StrCat("a watch from now begins after revision ", header, " on a member that had answered ",
+                          answered_);
+    });
+    next_ = header + 1;
     return true;
   }
   if (response.events().empty()) {

@@ -21,8 +21,10 @@ class WatchChecker {
  public:
   WatchChecker(Ledger* ledger, const Oracle* oracle, etcdserverpb::WatchCreateRequest request);
 
-  // A stream of some member, new and empty.
-  void Open(std::unique_ptr<server::WatchStream> stream);
+  // A stream of some member, new and empty. The member has answered revision `answered` before.
+  void Open(std::unique_ptr<server::WatchStream> stream, int64_t answered);
+  // The next Open() watches "from now".
+  void ForgetPosition() { next_ = 0; }
   // The connection is gone.
   void Close();
   bool is_open() const { return stream_ != nullptr; }
@@ -46,6 +48,7 @@ class WatchChecker {
   std::unique_ptr<server::WatchStream> stream_;
   bool refused_ = false;  // As a range without keys must be; there is nothing to wait for.
   int64_t next_;          // 0: from whatever the first answer says.
+  int64_t answered_ = 0;
   std::vector<mvccpb::Event> fragments_;
 
   Invariant delivers_;
@@ -53,6 +56,7 @@ class WatchChecker {
   Invariant previous_;
   Invariant compacted_;
   Invariant ended_;
+  Invariant begins_now_;
   Mark resumed_;
   Mark saw_compaction_;
   Mark saw_fragment_;

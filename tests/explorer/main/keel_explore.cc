@@ -11,6 +11,8 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
+#include "base/log.h"
 #include "tests/explorer/explorer.h"
 
 namespace {
@@ -75,4 +77,7 @@ int Main(int argc, char** argv) {
 
 }  // namespace
 
-int main(int argc, char** argv) { return Main(argc, argv); }
+int main(int argc, char** argv) {
+  KEEL_CHECK_OK(keel::ConfigureLog({.level = keel::LogLevel::kError}));  // The driver logs every election.
+  return Main(argc, argv);
+}

@@ -1,6 +1,8 @@
 # After every profile, so that the one binary has them all.
 add_executable(keel-sim keel_sim.cc)
 target_include_directories(keel-sim PRIVATE ${CMAKE_SOURCE_DIR})
+keel_static_runtime(keel-sim)
+keel_fast_malloc(keel-sim)
 target_link_libraries(keel-sim PRIVATE keel_sim keel_sim_full keel_warnings)
 
 # keel_sim_profile(NAME SEEDS): so many fixed seeds, and fresh ones for a minute and a quarter (KEEL_SIM_MINUTES says

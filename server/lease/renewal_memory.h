@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+
+#include "absl/container/flat_hash_map.h"
+#include "absl/status/statusor.h"
+#include "absl/synchronization/mutex.h"
+#include "absl/time/time.h"
+#include "base/clock.h"
+#include "proto/renewals.pb.h"
+#include "raft/node.h"
+#include "storage/state/state_store.h"
+
+namespace keel::server {
+
+// An age on the wire, and back. Both round towards `now`, which can only make a lease live longer.
+uint64_t AgeOf(absl::Time time, absl::Time now);
+absl::Time TimeOfAge(uint64_t age, absl::Time now);
+
+// When this member last heard of each lease, in memory only. Every member keeps one for the next leader to ask
+// (README.md). Thread-safe.
+class RenewalMemory {
+ public:
+  // With more leases than this, everything is forgotten and a change of leader restarts the TTLs. Bounds the memory,
+  // and keeps the answer of Recall() at about 10 MB.
+  static constexpr size_t kLeasesMax = 400000;
+
+  RenewalMemory(raft::MemberId self, const Clock* clock, const storage::StateStore* store)
+      : self_(self), clock_(*clock), store_(*store), since_(clock->Now()) {}
+  // Before Record() and Recall().
+  void Attach(const raft::Node* node) { node_ = node; }
+
+  // OK also confirms that this member had not voted in a later term when the renewals were recorded.
+  absl::Status Record(const peer::RecordRenewalsRequest& request);
+  // After an answer, every Record() of an earlier term is refused, also after a restart.
+  absl::StatusOr<peer::RecallRenewalsResponse> Recall(const peer::RecallRenewalsRequest& request) const;
+
+  void OnGranted(const storage::LeaseRecord& lease);
+
+ private:
+  struct Heard {
+    absl::Time renewed = absl::InfinitePast();
+    absl::Time granted;
+    uint64_t grant_index = 0;
+    uint64_t commit = 0;  // Until this index is applied, a lease that the state lacks may still exist.
+  };
+
+  absl::Status CheckAddressee(uint64_t to) const;
+  // Drops the leases that have ended, whenever the map has doubled.
+  void Sweep(absl::Time now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  const raft::MemberId self_;
+  const Clock& clock_;
+  const storage::StateStore& store_;
+  const raft::Node* node_ = nullptr;
+
+  mutable absl::Mutex mutex_;
+  absl::Time since_ ABSL_GUARDED_BY(mutex_);
+  absl::flat_hash_map<storage::LeaseId, Heard> leases_ ABSL_GUARDED_BY(mutex_);
+  size_t sweep_at_ ABSL_GUARDED_BY(mutex_) = 0;
+  peer::RenewalHorizon horizon_ ABSL_GUARDED_BY(mutex_);
+  absl::Time horizon_time_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace keel::server
