@@ -14,7 +14,7 @@ keel_room(keel_server_lock UNITY
 keel_room(keel_server_net UNITY
   DIRS net
   PUBLIC keel_base Boost::headers Threads::Threads
-  PRIVATE keel_certificate OpenSSL::SSL ZLIB::ZLIB absl::cleanup)
+  PRIVATE keel_certificate OpenSSL::SSL ZLIB::ZLIB absl::cleanup absl::flat_hash_map)
 keel_room(keel_server_rpc UNITY
   DIRS rpc
   PUBLIC keel_base keel_server_net

@@ -24,6 +24,7 @@
 #include "certificate/openssl.h"
 #include "server/net/certificate_names.h"
 #include "server/net/tls_session.h"
+#include "server/net/verified_chains.h"
 
 namespace keel::server {
 namespace {
@@ -69,6 +70,10 @@ int CacheTls13Sessions(SSL* ssl, int*, void*) {
     if ((versions[i] << 8 | versions[i + 1]) == TLS1_3_VERSION) SSL_set_options(ssl, SSL_OP_NO_TICKET);
   }
   return SSL_CLIENT_HELLO_SUCCESS;
+}
+
+int VerifyClientChain(X509_STORE_CTX* store, void* verified) {
+  return static_cast<VerifiedChains*>(verified)->Verify(store, absl::Now()) ? 1 : 0;
 }
 
 int ProtocolOf(TlsVersion version) {
@@ -141,6 +146,11 @@ TlsContext::TlsContext(const TlsOptions& options)
     SSL_CTX_set_session_cache_mode(context_, SSL_SESS_CACHE_SERVER);
     SSL_CTX_sess_set_cache_size(context_, kCachedSessionsMax);
     SSL_CTX_set_client_hello_cb(context_, &CacheTls13Sessions, nullptr);
+  }
+  // Not for clients: the verification of a server also depends on the host that was dialled.
+  if (options.role == TlsRole::kServer) {
+    verified_ = std::make_unique<VerifiedChains>();
+    SSL_CTX_set_cert_verify_callback(context_, &VerifyClientChain, verified_.get());
   }
   SSL_CTX_set_session_id_context(context_, kSessionContext, sizeof kSessionContext - 1);
   SSL_CTX_set_timeout(context_, kSessionSeconds);

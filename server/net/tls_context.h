@@ -47,6 +47,8 @@ struct TlsOptions {
   }
 };
 
+class VerifiedChains;
+
 // Immutable; sessions keep the one they began with. Thread-safe.
 class TlsContext {
  public:
@@ -84,6 +86,7 @@ class TlsContext {
   const TlsOptions options_;
   SSL_CTX* const context_;
   const std::unique_ptr<Revocations> revocations_;
+  std::unique_ptr<VerifiedChains> verified_;  // A server's.
   absl::Time expires_ = absl::InfiniteFuture();
   uint64_t fingerprint_ = 0;
 };
