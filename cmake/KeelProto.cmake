@@ -1,18 +1,19 @@
-# keel_proto(NAME PROTOS... [GRPC protos that also define services...])
+# keel_proto(NAME PROTOS... [GRPC protos that also define services...] [TEST_GRPC more such protos...])
 # Generates and compiles protocol buffers below <build>/gen; included as "proto/kv.pb.h". NAME has the messages,
-# NAME_grpc the services as the gRPC library has them ("proto/kv.grpc.pb.h").
+# NAME_grpc the services as the gRPC library has them ("proto/kv.grpc.pb.h"). NAME_test_grpc has the services of
+# TEST_GRPC, which only tests call through that library.
 set(KEEL_GEN_DIR "${PROJECT_BINARY_DIR}/gen")
 
 function(keel_proto name)
-  cmake_parse_arguments(ARG "" "" "PROTOS;GRPC" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "PROTOS;GRPC;TEST_GRPC" ${ARGN})
   set(sources)
   set(service_sources)
-  foreach(proto IN LISTS ARG_PROTOS ARG_GRPC)
+  foreach(proto IN LISTS ARG_PROTOS ARG_GRPC ARG_TEST_GRPC)
     set(in "${PROJECT_SOURCE_DIR}/proto/${proto}.proto")
     set(out "${KEEL_GEN_DIR}/proto/${proto}")
     set(outputs "${out}.pb.cc" "${out}.pb.h")
     set(plugin)
-    if(proto IN_LIST ARG_GRPC)
+    if(proto IN_LIST ARG_GRPC OR proto IN_LIST ARG_TEST_GRPC)
       list(APPEND outputs "${out}.grpc.pb.cc" "${out}.grpc.pb.h")
       list(APPEND service_sources "${out}.grpc.pb.cc" "${out}.grpc.pb.h")
       set(plugin "--grpc_out=${KEEL_GEN_DIR}" "--plugin=protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin>")
@@ -31,6 +32,13 @@ function(keel_proto name)
   add_library(${name} STATIC ${sources})
   target_include_directories(${name} SYSTEM PUBLIC "$<BUILD_INTERFACE:${KEEL_GEN_DIR}>")
   target_link_libraries(${name} PUBLIC protobuf::libprotobuf)
+  if(ARG_TEST_GRPC)
+    list(TRANSFORM ARG_TEST_GRPC REPLACE ".+" "${KEEL_GEN_DIR}/proto/\\0.grpc.pb.cc" OUTPUT_VARIABLE test_sources)
+    list(REMOVE_ITEM service_sources ${test_sources})
+    add_library(${name}_test_grpc STATIC EXCLUDE_FROM_ALL ${test_sources})
+    keel_compile_together(${name}_test_grpc)
+    target_link_libraries(${name}_test_grpc PUBLIC ${name}_grpc)
+  endif()
   if(ARG_GRPC)
     add_library(${name}_grpc STATIC ${service_sources})
     # Generated messages cannot be compiled together: their files define the same internal names.

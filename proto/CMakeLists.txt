@@ -6,5 +6,6 @@ if(KEEL_CLIENT_ONLY)
 else()
   keel_proto(keel_proto
     PROTOS ${client_messages} command health keel_auth renewals
-    GRPC ${client_services} lock election raft peer integrity)
+    GRPC ${client_services}
+    TEST_GRPC lock election raft peer integrity)
 endif()

@@ -16,3 +16,5 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main/keelctl_main.cc)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/_keelctl TYPE DATA RENAME zsh/site-functions/_keelctl)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/keelctl.fish TYPE DATA RENAME fish/vendor_completions.d/keelctl.fish)
 endif()
+# The commands wait for the network, and are the largest part of the programs to compile.
+target_compile_options(keel_ctl PRIVATE $<$<CONFIG:Release>:-O1>)
