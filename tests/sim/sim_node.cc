@@ -15,6 +15,7 @@ raft::NodeOptions NodeOptionsOf(const SimOptions& sim, raft::MemberId id, uint64
                             .apply_batch_entries_max = sim.apply_group_max,
                             .log_entries_kept = sim.log_entries_kept,
                             .log_bytes_kept_max = sim.log_bytes_kept_max};
+  if (seed % 4 == 0) options.apply_lag_max = 3;  // So that proposals are refused now and then.
   options.core.id = id;
   options.core.seed = seed;
   return options;
