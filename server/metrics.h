@@ -18,6 +18,7 @@
 namespace keel::server {
 
 struct Member;
+struct MemberActivity;
 struct OperationCounts;
 struct PeerCounters;
 
@@ -28,7 +29,7 @@ struct WatchTurn {
   bool answers = false;  // Watchers created and cancelled. Else, without events: progress.
 };
 
-enum class MetricsDetail { kBasic, kExtensive };  // --metrics; extensive adds latency histograms per method.
+enum class MetricsDetail { kBasic, kExtensive };  // --metrics; extensive adds latency histograms for streams.
 
 // Thread-safe; recording costs a lookup and an atomic add.
 class Metrics {
@@ -60,6 +61,7 @@ class Metrics {
   // See ApplyObserver.
   virtual void Executed(std::string_view /*op*/, bool /*ok*/, absl::Duration /*took*/) {}
   virtual void Committed(const OperationCounts& /*operations*/, absl::Duration /*took*/) {}
+  virtual void BatchApplied(absl::Duration /*took*/) {}
   virtual void LeaseGranted(int64_t /*ttl*/) {}
   virtual void SnapshotInstalling(bool /*now*/) {}
   // This leader has promoted a learner, or has been asked to and has not.
@@ -72,6 +74,8 @@ class Metrics {
   virtual void PeerAnswered(uint64_t /*member_id*/, absl::Duration /*took*/) {}
   // Those of snapshots between members; null: nobody counts them.
   virtual SnapshotObserver* snapshots() { return nullptr; }
+  // When the log was written and batches were applied lately; null: not recorded.
+  virtual const MemberActivity* activity() const { return nullptr; }
   virtual void LeaderChanged(bool has_leader, bool is_leader) = 0;
   virtual void HealthChecked(bool ok) = 0;
   // One check of a probe, e.g. "readyz", "linearizable_read".

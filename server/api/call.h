@@ -14,6 +14,8 @@
 
 namespace keel::server {
 
+struct RequestTimeline;
+
 // An RPC's name as metrics and the audit log know it; string literals.
 struct RpcName {
   const char* service;       // "etcdserverpb.KV"
@@ -32,6 +34,8 @@ struct Call {
 
   std::shared_ptr<const auth::Identity> identity;  // Null: nobody has said who calls.
   const ClientOrigin* origin = nullptr;            // Valid until the call ends; null: not known.
+  // For the slow log and traces. May be written only by whoever holds the call's Done; null: stages are not recorded.
+  RequestTimeline* timeline = nullptr;
 
   // Turns true when the caller has gone; null: nobody will tell. Long work looks at it between steps.
   std::shared_ptr<const std::atomic<bool>> cancelled;

@@ -39,6 +39,8 @@ class ApplyObserver {
   virtual void OnExecuted(std::string_view op, bool ok, absl::Duration took) = 0;
   // A group, with all it did, is in the state.
   virtual void OnCommitted(const OperationCounts& operations, absl::Duration took) = 0;
+  // A group has been parsed, executed, stored and published to watchers; its calls are answered next.
+  virtual void OnBatchApplied(absl::Duration /*took*/) {}
   // For so many seconds; before OnCommitted.
   virtual void OnLeaseGranted(int64_t ttl) = 0;
   // A snapshot begins to become the state, or has.

@@ -6,6 +6,7 @@
 #include "proto/etcdserver_kv.pb.h"
 #include "proto/etcdserver_lease.pb.h"
 #include "proto/etcdserver_maintenance.pb.h"
+#include "server/apply/apply_timing.h"
 
 namespace keel::server {
 
@@ -20,6 +21,7 @@ struct ApplyResult {
                etcdserverpb::CompactionResponse, etcdserverpb::LeaseGrantResponse, etcdserverpb::LeaseRevokeResponse,
                etcdserverpb::AlarmResponse>
       response;
+  ApplyTiming timing = {};  // Unlike the fields above, local to this member.
 };
 
 }  // namespace keel::server
