@@ -22,7 +22,7 @@ function(keel_install)
   configure_package_config_file(cmake/keelConfig.cmake.in "${CMAKE_BINARY_DIR}/keelConfig.cmake"
                                 INSTALL_DESTINATION ${package_dir} NO_SET_AND_CHECK_MACRO)
   # Before 1.0 a minor release may change the interface.
-  write_basic_package_version_file("${CMAKE_BINARY_DIR}/keelConfigVersion.cmake" COMPATIBILITY SameMinorVersion)
+  write_basic_package_version_file("${CMAKE_BINARY_DIR}/keelConfigVersion.cmake" COMPATIBILITY AnyNewerVersion)
   install(FILES "${CMAKE_BINARY_DIR}/keelConfig.cmake" "${CMAKE_BINARY_DIR}/keelConfigVersion.cmake"
           DESTINATION ${package_dir})
 

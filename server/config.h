@@ -14,6 +14,7 @@
 #include "base/url.h"
 #include "server/metrics.h"
 #include "server/tls_config.h"
+#include "server/trace/trace_options.h"
 
 namespace keel::server {
 
@@ -64,6 +65,7 @@ struct Config {
   absl::Duration corrupt_check_time = absl::ZeroDuration();
   bool initial_corrupt_check = false;  // Compare with the other members before serving.
   absl::Duration compact_hash_check_time = absl::Seconds(5);
+  absl::Duration downgrade_check_time = absl::Seconds(5);
   absl::Duration watch_progress_notify_interval = absl::Minutes(10);
   absl::Duration grpc_keepalive_min_time = absl::Seconds(5);
   absl::Duration grpc_keepalive_interval = absl::Hours(2);
@@ -82,6 +84,7 @@ struct Config {
 
   MetricsDetail metrics = MetricsDetail::kBasic;
   absl::Duration warning_apply_duration = absl::Milliseconds(100);
+  TraceOptions trace;
   LogLevel log_level = LogLevel::kInfo;
   LogFormat log_format = LogFormat::kJson;
   std::vector<std::string> log_outputs = {"default"};

@@ -25,6 +25,7 @@ class AuditLog;
 class MemberChanger;
 class Metrics;
 class SpaceAlarm;
+class VersionKeeper;
 
 struct Limits {
   size_t request_bytes_max = 1572864;
@@ -48,6 +49,7 @@ struct Member {
   WatchHub* watch = nullptr;
   LeaseKeeper* leases = nullptr;
   MemberChanger* changer = nullptr;
+  VersionKeeper* versions = nullptr;
   SpaceAlarm* space_alarm = nullptr;
   Metrics* metrics = nullptr;
   AuditLog* audit = nullptr;       // Null: there is none.

@@ -233,6 +233,19 @@ class MetricsImpl final : public Metrics {
     replies_ = std::move(replies);
   }
 
+  void AddSeries(const Series& series) override {
+    absl::MutexLock lock(&mu_);
+    if (series.kind == Series::Kind::kGauge) {
+      added_.emplace_back([&gauge = registry_.AddGauge(series.name, series.help), value = series.value] {
+        gauge.Set(value());
+      });
+    } else {
+      added_.emplace_back([&counter = registry_.AddCounter(series.name, series.help), value = series.value] {
+        Follow(counter, value());
+      });
+    }
+  }
+
   void SetTls(std::function<std::vector<Tls>()> tls) override {
     absl::MutexLock lock(&mu_);
     tls_ = std::move(tls);
@@ -417,6 +430,7 @@ class MetricsImpl final : public Metrics {
       Follow(*hash_mismatches_, static_cast<double>(integrity.mismatches));
     }
 
+    for (const std::function<void()>& update : added_) update();
     if (replies_) {
       const ReplyBudget::Stats replies = replies_();
       Set("keel_reply_memory_bytes", static_cast<double>(replies.in_use_bytes));
@@ -580,6 +594,7 @@ class MetricsImpl final : public Metrics {
   std::function<Refusals()> refusals_ ABSL_GUARDED_BY(mu_);
   std::function<std::vector<Tls>()> tls_ ABSL_GUARDED_BY(mu_);
   std::function<ReplyBudget::Stats()> replies_ ABSL_GUARDED_BY(mu_);
+  std::vector<std::function<void()>> added_ ABSL_GUARDED_BY(mu_);  // Each brings one of AddSeries() up to date.
   std::map<prometheus::Labels, Gauge*> alarms_seen_ ABSL_GUARDED_BY(mu_);
   std::map<std::string, Gauge*> votes_seen_ ABSL_GUARDED_BY(mu_);  // By member id.
 };

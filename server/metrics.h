@@ -122,6 +122,17 @@ class Metrics {
   };
   virtual void SetTls(std::function<std::vector<Tls>()> /*tls*/) {}
 
+  // A series without labels whose value Render() reads from its owner. As above.
+  struct Series {
+    enum class Kind { kGauge, kCounter };
+
+    std::string name;
+    std::string help;
+    Kind kind = Kind::kGauge;
+    std::function<double()> value;
+  };
+  virtual void AddSeries(const Series& /*series*/) {}
+
   // Prometheus text format 0.0.4. Gauges are read off `member` now.
   virtual std::string Render(const Member& member) = 0;
 };

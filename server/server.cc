@@ -40,6 +40,7 @@
 #include "server/member_auth.h"
 #include "server/member_changer.h"
 #include "server/member_tls.h"
+#include "server/member_versions.h"
 #include "server/metrics.h"
 #include "server/net/listen_socket.h"
 #include "server/peer/peer_network.h"
@@ -135,6 +136,7 @@ class ApplyTimes final : public ApplyObserver {
   void OnCommitted(const OperationCounts& operations, absl::Duration took) override {
     metrics_.Committed(operations, took);
   }
+  void OnBatchApplied(absl::Duration took) override { metrics_.BatchApplied(took); }
   void OnLeaseGranted(int64_t ttl) override { metrics_.LeaseGranted(ttl); }
   void OnInstalling(bool now) override { metrics_.SnapshotInstalling(now); }
 
@@ -173,9 +175,7 @@ class ServerImpl final : public Server {
                                                                    .handshakes = {.endpoint = "metrics"}}));
     KEEL_RETURN_IF_ERROR(tls_.ReadFiles());
     KEEL_ASSIGN_OR_RETURN(auth_, ReadAuthOptions(config_));
-    auth_.check_members = [this] {
-      return CheckMembersSupportAuth(*data_.store, data_.identity.member_id, tls_.peers().client);
-    };
+    auth_.check_members = [this] { return versions_->Require(kUsersAndRoles); };
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_peer_urls));
     storage::DataDir::RemoveLeftovers(config_.data_dir);
     KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
@@ -228,6 +228,7 @@ class ServerImpl final : public Server {
     if (data_.store != nullptr) data_.store->EndLongReads();
     if (publisher_ != nullptr) publisher_->Stop();
     if (address_keeper_ != nullptr) address_keeper_->Stop();
+    if (versions_ != nullptr) versions_->Stop();
     if (integrity_ != nullptr) integrity_->Stop();
     if (maintenance_ != nullptr) maintenance_->Stop();
     StopServing();
@@ -488,6 +489,12 @@ class ServerImpl final : public Server {
 
   absl::Status StartServing() {
     FillMember();
+    const auto ask_versions = [this](const std::vector<storage::MemberRecord>& members) {
+      return AskVersions(members, data_.identity.cluster_id, tls_.peers().client);
+    };
+    versions_ = std::make_unique<VersionKeeper>(
+        VersionKeeper::Options{.ask = ask_versions, .interval = config_.downgrade_check_time}, &member_);
+    member_.versions = versions_.get();
     metrics_->SetPeers([this] { return peers_->counters(); });
     metrics_->SetLateHeartbeats([this] { return peers_->late_heartbeats(); });
     metrics_->SetFeatures(Features());
@@ -500,7 +507,8 @@ class ServerImpl final : public Server {
     services_ = ApiServices::Start(
         &member_, {.election_timeout = ElectionTimeout(),
                    .replies = {.total_bytes = config_.reply_memory_bytes, .request_bytes = config_.max_reply_bytes},
-                   .auth = auth_});
+                   .auth = auth_,
+                   .trace = config_.trace});
     metrics_->SetReplies([this] { return services_->reply_stats(); });
     const size_t message_bytes_max = config_.max_request_bytes + kGrpcOverheadBytes;
     rpc_ = RpcServer::Start(
@@ -567,6 +575,7 @@ class ServerImpl final : public Server {
     for (const Url& url : config_.advertise_client_urls) publish.attributes.add_client_urls(url.ToString());
     publish.attributes.set_directory_id(data_.identity.directory_id);
     publish.attributes.set_starts(data_.identity.starts);
+    publish.attributes.set_version(OwnVersion());
     publish.attempt_timeout = RequestTimeout();
     publisher_ = AttributePublisher::Start(
         publish, proposer_.get(), &Clock::Real(), [this] { Published(); },
@@ -673,6 +682,7 @@ class ServerImpl final : public Server {
   StartGate start_gate_;
   std::unique_ptr<AddressKeeper> address_keeper_;
   Member member_;
+  std::unique_ptr<VersionKeeper> versions_;
   std::unique_ptr<ApiServices> services_;
   std::unique_ptr<RpcServer> rpc_;
   std::unique_ptr<Gateway> gateway_;

@@ -122,6 +122,34 @@ void Maintenance::DowngradeAsync(DowngradeAction action, std::string_view versio
       std::move(done));
 }
 
+void Maintenance::UpgradeStatusAsync(std::string_view endpoint, const CallOptions& call,
+                                     Callback<UpgradeStatusResponse> done) {
+  client::StartCall<&Connection::keel_cluster, &api::Cluster::Stub::AsyncUpgradeStatus, UpgradeStatusResponse>(
+      core_, kRead, At(endpoint, call), [](api::UpgradeStatusRequest*) { return absl::OkStatus(); },
+      [](api::UpgradeStatusResponse& r) {
+        UpgradeStatusResponse status{.header = client::FromProto(r.header()),
+                                     .cluster_version = r.cluster_version(),
+                                     .downgrade_target = r.downgrade_target()};
+        for (const auto& member : r.members()) {
+          status.members.push_back({.id = member.id(),
+                                    .name = member.name(),
+                                    .version = member.version(),
+                                    .answers = member.answers(),
+                                    .ready_for_downgrade = member.ready_for_downgrade()});
+        }
+        for (const auto& feature : r.features()) {
+          status.features.push_back(
+              {.name = feature.name(), .since_version = feature.since_version(), .available = feature.available()});
+        }
+        return status;
+      },
+      std::move(done));
+}
+
+absl::StatusOr<UpgradeStatusResponse> Maintenance::UpgradeStatus(std::string_view endpoint, const CallOptions& call) {
+  return Await<UpgradeStatusResponse>([&](auto done) { UpgradeStatusAsync(endpoint, call, std::move(done)); });
+}
+
 absl::StatusOr<StatusResponse> Maintenance::Status(std::string_view endpoint, const CallOptions& call) {
   return Await<StatusResponse>([&](auto done) { StatusAsync(endpoint, call, std::move(done)); });
 }

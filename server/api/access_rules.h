@@ -41,6 +41,9 @@ Needs NeedsOf(const v3electionpb::LeaderRequest& request);
 inline Needs NeedsOf(const etcdserverpb::MemberListRequest&) {
   return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
 }
+inline Needs NeedsOf(const api::UpgradeStatusRequest&) {
+  return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
+}
 inline Needs NeedsOf(const etcdserverpb::StatusRequest&) {
   return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
 }
@@ -121,6 +124,7 @@ Needs NeedsOf(const etcdserverpb::AuthRoleRevokePermissionRequest& request);
 
 inline CallClass ClassOf(const google::protobuf::MessageLite&) { return CallClass::kOrdinary; }
 inline CallClass ClassOf(const etcdserverpb::StatusRequest&) { return CallClass::kLearnersToo; }
+inline CallClass ClassOf(const api::UpgradeStatusRequest&) { return CallClass::kLearnersToo; }
 inline CallClass ClassOf(const etcdserverpb::RangeRequest& request) {
   return request.serializable() ? CallClass::kLearnersToo : CallClass::kOrdinary;
 }

@@ -10,6 +10,7 @@
 #include "server/api/reply_budget.h"
 #include "server/member.h"
 #include "server/rpc/rpc_methods.h"
+#include "server/trace/trace_options.h"
 
 namespace keel::server {
 
@@ -22,6 +23,7 @@ class ApiServices {
     int read_threads = 2;  // Execute range reads, so that neither raft nor apply waits for a disk.
     ReplyBudget::Options replies;
     AuthOptions auth;
+    TraceOptions trace;
   };
 
   // `member` is complete and outlives it.

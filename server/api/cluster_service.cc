@@ -1,6 +1,9 @@
 #include "server/api/cluster_service.h"
 
+#include <utility>
+
 #include "server/api/rpc_call.h"
+#include "server/upgrade/upgrade_handlers.h"
 
 namespace keel::server {
 namespace {
@@ -16,6 +19,11 @@ void ClusterService::AddTo(RpcMethods* methods) const {
   AddUnary(methods, base_, ClusterRpc("MemberList"), &handlers_, &ClusterHandlers::MemberList);
   AddPatient(methods, base_, ClusterRpc("MemberPromote"), &handlers_, &ClusterHandlers::MemberPromote);
   AddPatient(methods, base_, {"keel.api.Cluster", "MemberReplace"}, &handlers_, &ClusterHandlers::MemberReplace);
+  AddUnary<api::UpgradeStatusRequest, api::UpgradeStatusResponse>(
+      methods, base_, {"keel.api.Cluster", "UpgradeStatus"},
+      [member = base_->member](const Call& /*call*/, const auto& /*request*/, auto* response, Done done) {
+        HandleUpgradeStatus(*member, response, std::move(done));
+      });
 }
 
 }  // namespace keel::server

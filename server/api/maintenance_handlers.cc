@@ -7,12 +7,12 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "base/version.h"
 #include "raft/membership.h"
 #include "server/apply/request_check.h"
+#include "server/upgrade/cluster_version.h"
+#include "server/upgrade/upgrade_handlers.h"
 
 namespace keel::server {
 namespace {
@@ -21,40 +21,6 @@ namespace {
 std::string AlarmLine(const etcdserverpb::AlarmMember& alarm) {
   const std::string member = alarm.memberid() == 0 ? "" : absl::StrCat("memberID:", alarm.memberid(), " ");
   return absl::StrCat(member, "alarm:", etcdserverpb::AlarmType_Name(alarm.alarm()), " ");
-}
-
-struct MinorVersion {
-  int64_t major = 0;
-  int64_t minor = 0;
-
-  std::string ToString() const { return absl::StrCat(major, ".", minor); }
-  friend bool operator==(const MinorVersion&, const MinorVersion&) = default;
-};
-
-// Of "3.5", "3.5.9" or "3.5.9-rc.1+build"; nullopt: it is no version.
-std::optional<MinorVersion> ParseVersion(absl::string_view text) {
-  const std::vector<absl::string_view> parts = absl::StrSplit(text.substr(0, text.find_first_of("-+")), '.');
-  const auto is_number = [](absl::string_view part) {
-    return !part.empty() && part.find_first_not_of("0123456789") == absl::string_view::npos;
-  };
-  MinorVersion version;
-  if (parts.size() < 2 || parts.size() > 3 || !std::all_of(parts.begin(), parts.end(), is_number) ||
-      !absl::SimpleAtoi(parts[0], &version.major) || !absl::SimpleAtoi(parts[1], &version.minor)) {
-    return std::nullopt;
-  }
-  return version;
-}
-
-// May this cluster go back to `target`, as far as that is a question of numbers?
-absl::Status CheckDowngrade(absl::string_view target) {
-  const std::optional<MinorVersion> wanted = ParseVersion(target);
-  if (!wanted.has_value()) {
-    return absl::InvalidArgumentError("etcdserver: wrong downgrade target version format");
-  }
-  MinorVersion before = *ParseVersion(kProtocolClusterVersion);
-  --before.minor;
-  if (*wanted != before) return absl::InvalidArgumentError("etcdserver: invalid downgrade target version");
-  return absl::OkStatus();
 }
 
 // One of StatusResponse.errors.
@@ -100,7 +66,11 @@ void MaintenanceHandlers::Status(const Call&, const etcdserverpb::StatusRequest&
   response->set_raftappliedindex(core.applied.value());
   response->set_islearner(member.IsLearner());
   response->set_storageversion(kProtocolClusterVersion);
-  response->mutable_downgradeinfo();  // Present and all false: no downgrade is under way.
+  etcdserverpb::DowngradeInfo* const downgrade = response->mutable_downgradeinfo();  // Always present.
+  if (const uint32_t target = DowngradeTarget(member.store->members()); target != 0) {
+    downgrade->set_enabled(true);
+    downgrade->set_targetversion(FormatVersion(target) + ".0");
+  }
   if (core.leader == raft::kNobody) response->add_errors("etcdserver: no leader");
   if (!member.HasCaughtUp()) {
     response->add_errors("the member is starting: it has yet to learn from a quorum how far its state has to go");
@@ -177,24 +147,7 @@ void MaintenanceHandlers::MoveLeader(const Call& call, const etcdserverpb::MoveL
 
 void MaintenanceHandlers::Downgrade(const Call& call, const etcdserverpb::DowngradeRequest& request,
                                     etcdserverpb::DowngradeResponse* response, Done done) const {
-  if (!etcdserverpb::DowngradeRequest::DowngradeAction_IsValid(request.action())) {
-    return done(absl::UnknownError("etcdserver: unknown method"));
-  }
-  auto answer = [member = base_->member, &request, response, done = std::move(done)](absl::Status readable) mutable {
-    if (!readable.ok()) return done(std::move(readable));
-    if (request.action() != etcdserverpb::DowngradeRequest::CANCEL) {
-      if (auto status = CheckDowngrade(request.version()); !status.ok()) return done(std::move(status));
-    }
-    // No earlier release could read this one's data, so whoever replaced the members by it would lose them: none ever
-    // begins. VALIDATE only says, as etcd's does, whether the version is the one to ask for.
-    if (request.action() == etcdserverpb::DowngradeRequest::ENABLE) {
-      return done(absl::UnimplementedError("etcdserver: downgrades are not supported by this release"));
-    }
-    response->set_version(ParseVersion(kProtocolClusterVersion)->ToString());
-    member->FillHeader(member->store->current_revision().value(), response->mutable_header());
-    done(absl::OkStatus());
-  };
-  AwaitReadable(*base_->member, call, std::move(answer));
+  HandleDowngrade(*base_->member, call, request, response, std::move(done));
 }
 
 }  // namespace keel::server

@@ -161,6 +161,7 @@ class ApplierImpl final : public Applier {
       KEEL_ASSIGN_OR_RETURN(revisions, batch.Commit());
       Observe(&effects, Stopwatch::now() - commit);
     }
+    if (effects.flush) KEEL_RETURN_IF_ERROR(store_->Flush());
     if (effects.rights) watch_->ReviewRights();
     // Watchers first: whoever is told that a write is done may ask for the progress of a watch that must show it. Lease
     // deadlines before the calls, so that a lease can be renewed once its grant is answered.

@@ -57,10 +57,15 @@ absl::Status CommandExecutor::Alarm(const command::Command& command, Step* step)
 
 absl::Status CommandExecutor::MemberAttributes(const command::MemberAttributes& attributes, Step* step) {
   step->effects->members = true;
-  return step->batch->SetMemberAttributes(
+  KEEL_RETURN_IF_ERROR(step->batch->SetMemberAttributes(
       attributes.member_id(), attributes.name(),
       std::vector<std::string>(attributes.client_urls().begin(), attributes.client_urls().end()),
-      {.id = attributes.directory_id(), .starts = attributes.starts()});
+      {.id = attributes.directory_id(), .starts = attributes.starts()}));
+  // The downgrade of a member is complete when the member has started with the target version.
+  const uint32_t target = step->batch->Member(attributes.member_id())->version.downgrade_target;
+  step->batch->SetMemberVersion(attributes.member_id(), {.running = attributes.version(),
+                                                         .downgrade_target = attributes.version() > target ? target : 0});
+  return absl::OkStatus();
 }
 
 }  // namespace keel::server

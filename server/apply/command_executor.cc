@@ -81,12 +81,15 @@ absl::Status CommandExecutor::Dispatch(const command::Command& command, Step* st
     case Command::kLeaseExpire:
       return LeaseExpire(command.lease_expire(), step);
     case Command::kLeaseCheckpoint:
+      if (command.has_version_change()) return VersionChange(command.version_change(), step);
       return LeaseCheckpoint(command.lease_checkpoint(), step);
     case Command::kAlarm:
       return Alarm(command, step);
     case Command::kMemberAttributes:
       return MemberAttributes(command.member_attributes(), step);
     case Command::kAuth:  // Under any alarm too: root has to log in to disarm it.
+      // Refused during a downgrade, unless proposed just before it. Version 0.1 could not replay this entry.
+      SetDowngradeTarget(0, step);
       step->effects->rights |= MayRevoke(command.auth());
       return step->batch->EditAuth([&](storage::AuthBook* book) { return ApplyAuthChange(command.auth(), book); });
     case Command::BODY_NOT_SET:

@@ -28,6 +28,7 @@ struct ApplyEffects {
   bool over_quota = false;          // A write found this member over its quota.
   bool members = false;             // Who the members are, or what they say of themselves, has changed.
   bool rights = false;              // Somebody may have lost a right.
+  bool flush = false;               // The entries so far must not be replayed: an older version may start next.
   OperationCounts operations;
 };
 
@@ -81,6 +82,9 @@ class CommandExecutor {
   // apply_alarm.cc
   absl::Status Alarm(const command::Command& command, Step* step);
   absl::Status MemberAttributes(const command::MemberAttributes& attributes, Step* step);
+  // apply_version.cc
+  static absl::Status VersionChange(const command::VersionChange& change, Step* step);
+  static void SetDowngradeTarget(uint32_t target, Step* step);
   // Counts `cost` bytes as written; true when that takes this member over its quota.
   bool TakesOverQuota(int64_t cost);
 

@@ -1,3 +1,4 @@
+#include "base/version.h"
 #include "server/peer/member_forward.h"
 
 #include <string>
@@ -75,9 +76,12 @@ void MemberService::AddTo(RpcMethods* methods) {
 
 peer::ListResponse MemberService::List() const {
   peer::ListResponse response;
-  if (store_ != nullptr) response = ListMembers(*store_);
+  if (store_ != nullptr) {
+    response = ListMembers(*store_);
+    response.set_downgrade_target(storage::DowngradeTarget(store_->members()));
+  }
   response.set_cluster_id(identity_.cluster_id());
-  response.set_supports_auth(true);
+  response.set_release(kVersion);
   return response;
 }
 

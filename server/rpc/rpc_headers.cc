@@ -42,6 +42,14 @@ void RpcHeaders::AddMetadata(std::string_view name, std::string_view value) {
     Keep(value, &token);
   } else if (name == "authorization") {
     Keep(value, &authorization);
+  } else if (name == "traceparent") {
+    Keep(value, &traceparent);
+  } else if (name == "tracestate") {
+    Keep(value, &tracestate);
+  } else if (name == "keel-snapshot-format") {
+    Keep(value, &snapshot_format);
+  } else if (name == "user-agent") {
+    is_plain_grpc_cpp = value.starts_with("grpc-c++/");
   }
 }
 

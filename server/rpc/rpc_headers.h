@@ -23,6 +23,11 @@ struct RpcHeaders {
   std::optional<std::string> client_api_version;
   std::optional<std::string> token;
   std::optional<std::string> authorization;
+  std::optional<std::string> traceparent;  // W3C Trace Context.
+  std::optional<std::string> tracestate;
+  std::optional<std::string> snapshot_format;  // "keel-snapshot-format"
+  // The user agent is that of gRPC's C++ library, without an application's name in front.
+  bool is_plain_grpc_cpp = false;
 
   // One that is metadata; others are ignored.
   void AddMetadata(std::string_view name, std::string_view value);

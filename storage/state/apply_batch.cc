@@ -548,6 +548,12 @@ bool ApplyBatch::DisarmAlarm(uint64_t member_id, etcdserverpb::AlarmType alarm) 
 
 std::optional<MemberRecord> ApplyBatch::Member(uint64_t id) const { return impl_->members().Find(id); }
 
+std::vector<MemberRecord> ApplyBatch::Members() const { return impl_->members().All(); }
+
+void ApplyBatch::SetMemberVersion(uint64_t member_id, const VersionRecord& version) {
+  impl_->EditMembers()->SetVersion(member_id, version, impl_->member_writes());
+}
+
 void ApplyBatch::SetMembership(StoredMembership membership, const std::vector<MemberRecord>& upserts) {
   membership.index = impl_->applied().index;
   impl_->EditMembers()->SetMembership(membership, upserts, impl_->member_writes());

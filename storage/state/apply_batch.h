@@ -74,6 +74,9 @@ class ApplyBatch final : public KeyspaceReader {
 
   // --- Members.
   std::optional<MemberRecord> Member(uint64_t id) const;
+  std::vector<MemberRecord> Members() const;  // By id, ascending.
+  // No effect when the member is unknown.
+  void SetMemberVersion(uint64_t member_id, const VersionRecord& version);
   // The membership that this entry brings; its index is the entry's. Of `upserts`, which it must hold, the peer URLs
   // count, of new members and new ones of old members, and `learner`: one that is not, but has no vote yet, awaits it.
   // Who is in it no more is removed and its id never returns.

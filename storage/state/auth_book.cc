@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "storage/state/member_book.h"
 #include "storage/state/meta_codec.h"
 
@@ -62,6 +63,13 @@ std::vector<std::string> AuthBook::RoleNames() const { return NamesIn(roles_); }
 
 void AuthBook::SetSettings(auth::Settings settings) {
   settings_ = std::move(settings);
+  settings_.set_retired(false);
+  unwritten_[std::string(kAuthKey)] = settings_.SerializeAsString();
+}
+
+void AuthBook::Retire() {
+  KEEL_CHECK(empty() && !enabled());
+  settings_.set_retired(true);
   unwritten_[std::string(kAuthKey)] = settings_.SerializeAsString();
 }
 
@@ -100,7 +108,9 @@ void AuthBook::DeleteRole(const std::string& name) {
 std::vector<MetaWrite> AuthBook::TakeWrites() {
   std::vector<MetaWrite> writes;
   // An older version would ignore these entries and let everybody in.
-  if (!unwritten_.empty()) unwritten_[std::string(kFormatKey)] = EncodeFormat(kFormatWithAuth);
+  if (!unwritten_.empty()) {
+    unwritten_[std::string(kFormatKey)] = EncodeFormat(settings_.retired() ? kFormat : kFormatWithAuth);
+  }
   for (auto& [key, value] : std::exchange(unwritten_, {})) writes.push_back({key, std::move(value)});
   return writes;
 }

@@ -40,8 +40,9 @@ class AuthBook {
   const auth::Settings& settings() const { return settings_; }
   bool enabled() const { return settings_.enabled(); }
   uint64_t revision() const { return settings_.revision(); }
-  // False until the first user or role is made.
-  bool in_use() const { return revision() > 1; }
+  // False until the first user or role is made, and again after Retire().
+  bool in_use() const { return revision() > 1 && !settings_.retired(); }
+  bool empty() const { return accounts_.empty() && roles_.empty(); }
 
   // Null: there is none.
   const authpb::User* FindUser(std::string_view name) const;
@@ -57,6 +58,9 @@ class AuthBook {
   void PutRole(authpb::Role role);
   // Also takes the role from its holders.
   void DeleteRole(const std::string& name);
+  // Returns the state to the format that version 0.1 opens. The revision is kept, so that no old token becomes valid
+  // for a later user of the same name. The next SetSettings() undoes it. REQUIRES: empty().
+  void Retire();
   // What to store for the changes since the last call, so that Load() comes back to this book; by key.
   std::vector<MetaWrite> TakeWrites();
 

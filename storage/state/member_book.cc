@@ -21,6 +21,12 @@ bool StoredMembership::Contains(uint64_t id) const {
 
 bool StoredMembership::IsLearner(uint64_t id) const { return Holds(learners, id) || Holds(next_learners, id); }
 
+uint32_t DowngradeTarget(const std::vector<MemberRecord>& members) {
+  uint32_t target = 0;
+  for (const MemberRecord& member : members) target = std::max(target, member.version.downgrade_target);
+  return target;
+}
+
 void AddWrites(const std::vector<MetaWrite>& writes, EngineBatch* batch) {
   for (const MetaWrite& write : writes) {
     if (write.value.has_value()) {
@@ -199,6 +205,14 @@ absl::Status MemberBook::SetAttributes(uint64_t id, std::string_view name, std::
   }
   Put(member, writes);
   return absl::OkStatus();
+}
+
+void MemberBook::SetVersion(uint64_t id, const VersionRecord& version, std::vector<MetaWrite>* writes) {
+  const auto found = members_.find(id);
+  if (found == members_.end() || found->second.version == version) return;
+  MemberRecord member = found->second;
+  member.version = version;
+  Put(member, writes);
 }
 
 }  // namespace keel::storage

@@ -54,6 +54,8 @@ class MemberBook {
   // speaks from another data directory than the member had, or from an older copy of it.
   absl::Status SetAttributes(uint64_t id, std::string_view name, std::vector<std::string> client_urls,
                              const DirectoryRecord& directory, std::vector<MetaWrite>* writes);
+  // No effect when the member is unknown.
+  void SetVersion(uint64_t id, const VersionRecord& version, std::vector<MetaWrite>* writes);
 
   friend bool operator==(const MemberBook&, const MemberBook&) = default;
 

@@ -5,6 +5,9 @@
 namespace keel::storage {
 namespace {
 
+constexpr int kRunningVersionField = 1001;
+constexpr int kDowngradeTargetField = 1002;
+
 void AppendInt(int64_t v, std::string* out) { AppendLittleEndian64(static_cast<uint64_t>(v), out); }
 int64_t IntAt(std::string_view value, size_t offset) {
   return static_cast<int64_t>(ReadLittleEndian64(value.data() + offset));
@@ -107,16 +110,28 @@ std::string EncodeMember(const MemberRecord& member) {
   message.set_name(member.name);
   for (const std::string& url : member.peer_urls) message.add_peerurls(url);
   for (const std::string& url : member.client_urls) message.add_clienturls(url);
+  google::protobuf::UnknownFieldSet* const extra = message.GetReflection()->MutableUnknownFields(&message);
+  if (member.version.running != 0) extra->AddVarint(kRunningVersionField, member.version.running);
+  if (member.version.downgrade_target != 0) extra->AddVarint(kDowngradeTargetField, member.version.downgrade_target);
   return message.SerializeAsString();
 }
 
 std::optional<MemberRecord> DecodeMember(std::string_view value) {
   etcdserverpb::Member message;
   if (!message.ParseFromArray(value.data(), static_cast<int>(value.size()))) return std::nullopt;
+  VersionRecord version;
+  const google::protobuf::UnknownFieldSet& extra = message.GetReflection()->GetUnknownFields(message);
+  for (int i = 0; i < extra.field_count(); ++i) {
+    const google::protobuf::UnknownField& field = extra.field(i);
+    if (field.type() != google::protobuf::UnknownField::TYPE_VARINT) continue;
+    if (field.number() == kRunningVersionField) version.running = static_cast<uint32_t>(field.varint());
+    if (field.number() == kDowngradeTargetField) version.downgrade_target = static_cast<uint32_t>(field.varint());
+  }
   return MemberRecord{.id = message.id(),
                       .name = message.name(),
                       .peer_urls = {message.peerurls().begin(), message.peerurls().end()},
-                      .client_urls = {message.clienturls().begin(), message.clienturls().end()}};
+                      .client_urls = {message.clienturls().begin(), message.clienturls().end()},
+                      .version = version};
 }
 
 std::string DirectoryKey(uint64_t member_id) { return IdKey(kDirectoryPrefix, member_id); }

@@ -16,7 +16,8 @@
 //   "cluster"                        cluster id: 8 bytes
 //   "beginning"                      fingerprint of the state that the cluster began with: 8 bytes; absent in clusters
 //                                    that were founded before there was one
-//   "member/" id (8)                 etcdserverpb.Member, wire bytes; isLearner is not set
+//   "member/" id (8)                 etcdserverpb.Member, wire bytes; isLearner is not set. The extra varint fields
+//                                    1001 and 1002 hold the member's VersionRecord, and are absent when 0
 //   "directory/" id (8)              the member's data directory: its id 8, starts 8; absent when not known
 //   "awaits/" id (8)                 empty; a learner that is to become a voter by itself
 //   "removed/" id (8)                empty; a member's id that never returns

@@ -80,6 +80,15 @@ struct DirectoryRecord {
   friend bool operator==(const DirectoryRecord&, const DirectoryRecord&) = default;
 };
 
+// Versions of Keel, numbered as in server/upgrade/cluster_version.h. Version 0.1 drops both whenever it rewrites a
+// member's record, so members may differ in these for a while, and no other part of the state may depend on them.
+struct VersionRecord {
+  uint32_t running = 0;           // 0: version 0.1, or not recorded.
+  uint32_t downgrade_target = 0;  // Not 0: the member is to be restarted with this version.
+
+  friend bool operator==(const VersionRecord&, const VersionRecord&) = default;
+};
+
 // A member as the cluster knows it.
 struct MemberRecord {
   uint64_t id = 0;
@@ -91,9 +100,13 @@ struct MemberRecord {
   // no quorum ever has to wait for a member that was never started.
   bool awaits_vote = false;
   DirectoryRecord directory = {};  // As of its last start that the cluster was told of.
+  VersionRecord version = {};
 
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
+
+// The version that a downgrade leads to; 0: none is enabled, or every member has started with that version.
+uint32_t DowngradeTarget(const std::vector<MemberRecord>& members);
 
 // Who votes and who listens, as consensus needs it back after a restart. Member ids, ascending. The only place where
 // that is kept: a snapshot's membership is read from here too.

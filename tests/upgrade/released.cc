@@ -34,6 +34,11 @@ std::vector<std::string> ReleasedVersions() {
   return versions;
 }
 
+std::vector<std::string> VersionsOrNone() {
+  const std::vector<std::string> versions = ReleasedVersions();
+  return versions.empty() ? std::vector<std::string>{""} : versions;
+}
+
 absl::StatusOr<std::string> UnpackKeeld(const std::string& version, const std::string& dir) {
   const std::string program = absl::StrCat(dir, "/keeld-", version);
   KEEL_ASSIGN_OR_RETURN(const tools::CommandResult unpacked,

@@ -15,6 +15,8 @@ std::string ReleasedDir();
 
 // The versions whose daemon is there, by name.
 std::vector<std::string> ReleasedVersions();
+// The same, or one empty name, so that a parameterised test can say why it skips.
+std::vector<std::string> VersionsOrNone();
 
 // Unpacks the daemon of `version` into `dir`; its path.
 absl::StatusOr<std::string> UnpackKeeld(const std::string& version, const std::string& dir);

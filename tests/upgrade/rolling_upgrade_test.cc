@@ -190,11 +190,6 @@ TEST_P(RollingUpgradeTest, ClientsGoOnWhileMembersAreReplacedAndBackAgain) {
   EXPECT_TRUE(alarms->alarms.empty());
 }
 
-std::vector<std::string> VersionsOrNone() {
-  const std::vector<std::string> versions = ReleasedVersions();
-  return versions.empty() ? std::vector<std::string>{""} : versions;
-}
-
 INSTANTIATE_TEST_SUITE_P(From, RollingUpgradeTest, ::testing::ValuesIn(VersionsOrNone()),
                          [](const auto& from) { return from.param.empty() ? "nothing" : from.param; });
 

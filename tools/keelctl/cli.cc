@@ -97,6 +97,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddLeaseCommands(app, context, outcome);
   AddLockCommands(app, context, outcome);
   AddClusterCommands(app, context, outcome);
+  AddUpgradeCommands(app, context, outcome);
   AddEndpointCommands(app, context, outcome);
   AddSnapshotCommands(app, context, outcome);
   AddCheckCommands(app, context, outcome);
@@ -112,8 +113,8 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   PutIntoGroup(app, kKeyValueGroup, {"put", "get", "del", "txn", "watch", "history", "diff", "compaction"});
   PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "elect"});
   PutIntoGroup(app, kOperationsGroup,
-               {"member", "endpoint", "alarm", "move-leader", "defrag", "downgrade", "snapshot", "make-mirror", "check",
-                "top", "doctor", "cert"});
+               {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot",
+                "make-mirror", "check", "top", "doctor", "cert"});
   PutIntoGroup(app, kAccessGroup, {"auth", "user", "role", "can", "audit"});
   PutIntoGroup(app, kToolGroup, {"completion", "man", "version"});
 }
@@ -148,7 +149,8 @@ int Run(const Invocation& invocation, std::istream& in, std::ostream& out, std::
   app.set_help_flag();
   app.require_subcommand(1);
   // Under the name that scripts know, JSON is what they know.
-  raw.AddTo(app, /*base64=*/absl::StrContains(invocation.program, "etcdctl"));
+  context.is_named_etcdctl = absl::StrContains(invocation.program, "etcdctl");
+  raw.AddTo(app, /*base64=*/context.is_named_etcdctl);
   // Runs after the flags are read and before the command's own callback.
   app.parse_complete_callback([&] {
     outcome = raw.Resolve(&context.flags);

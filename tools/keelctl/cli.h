@@ -33,6 +33,7 @@ class Context {
   // For watch: what stood after "--" on the command line, which is somebody else's command.
   std::vector<std::string> after_dashes;
   bool had_dashes = false;
+  bool is_named_etcdctl = false;  // The program was called by that name.
 
   // Connected on first use; owned here.
   absl::StatusOr<Client*> client();

@@ -170,15 +170,6 @@ Outcome RunAlarmDisarm(Context& context) {
   return Outcome::Ok();
 }
 
-Outcome RunDowngrade(Context& context, const char* what, DowngradeAction action, const std::string& version) {
-  auto client = context.client();
-  if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
-  auto response = (*client)->maintenance().Downgrade(action, version);
-  if (!response.ok()) return Outcome::Of(response.status());
-  context.out << "Downgrade " << what << " success, cluster version " << response->version << "\n";
-  return Outcome::Ok();
-}
-
 Outcome RunDefrag(Context& context, bool whole_cluster) {
   auto client = context.client();
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
@@ -272,18 +263,6 @@ void AddClusterCommands(CLI::App& app, Context& context, Outcome& outcome) {
              [&context] { return RunAlarmList(context); });
   AddCommand(*alarm, "disarm", "clear all alarms", Formats::kNoTable, context, outcome,
              [&context] { return RunAlarmDisarm(context); });
-
-  CLI::App* downgrade = AddGroup(app, "downgrade", "bring the cluster to an older protocol version");
-  auto version = std::make_shared<std::string>();
-  const auto add_downgrade = [&](const char* name, const char* help, DowngradeAction action) {
-    return AddCommand(*downgrade, name, help, Formats::kIgnored, context, outcome,
-                      [&context, version, name, action] { return RunDowngrade(context, name, action, *version); });
-  };
-  for (CLI::App* command : {add_downgrade("validate", "whether it could be done", DowngradeAction::kValidate),
-                            add_downgrade("enable", "begin", DowngradeAction::kEnable)}) {
-    command->add_option("version", *version, "target version, such as 3.5")->required();
-  }
-  add_downgrade("cancel", "stay", DowngradeAction::kCancel);
 
   auto whole_cluster = std::make_shared<bool>(false);
   AddCommand(app, "defrag", "accepted for compatibility: there is nothing to defragment", Formats::kIgnored, context,

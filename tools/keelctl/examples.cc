@@ -84,8 +84,10 @@ keelctl member remove 8211f1d0f64f3269     # the id as `member list` shows it)"}
     {"keelctl alarm list", R"(keelctl alarm list)"},
     {"keelctl alarm disarm", R"(keelctl alarm disarm                       # after the cause is gone)"},
     {"keelctl defrag", R"(keelctl defrag --cluster)"},
-    {"keelctl downgrade validate", R"(keelctl downgrade validate 3.5)"},
-    {"keelctl downgrade enable", R"(keelctl downgrade enable 3.5)"},
+    {"keelctl upgrade status", R"(keelctl upgrade status                     # who runs what, and what that holds back
+keelctl upgrade status -w json)"},
+    {"keelctl downgrade validate", R"(keelctl downgrade validate 0.1)"},
+    {"keelctl downgrade enable", R"(keelctl downgrade enable 0.1               # then replace the programs one by one)"},
     {"keelctl downgrade cancel", R"(keelctl downgrade cancel)"},
     {"keelctl endpoint health", R"(keelctl endpoint health --cluster          # every member, not only --endpoints
 keelctl endpoint health --wait=30s         # of servers that have just been started)"},
@@ -111,6 +113,7 @@ zstd -dc backup.zst | keelctl snapshot status -)"},
     {"keelctl snapshot restore", R"(keelctl snapshot restore backup --name=n1 --data-dir=/var/lib/keel \
   --initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380 \
   --initial-advertise-peer-urls=http://10.0.0.1:2380 --bump-revision=1000000000 --mark-compacted)"},
+    {"keelctl snapshot export-etcd", R"(keelctl snapshot export-etcd backup etcd.db   # for etcdutl snapshot restore)"},
     {"keelctl snapshot import-etcd", R"(etcdctl snapshot save etcd.db
 keelctl snapshot import-etcd etcd.db --name=n1 --data-dir=/var/lib/keel)"},
     {"keelctl auth", kFirstUsers},

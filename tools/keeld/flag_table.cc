@@ -22,6 +22,7 @@ using server::TlsConfig;
 using server::TlsLimits;
 using server::TlsOptions;
 using server::TlsVersion;
+using server::TraceOptions;
 
 absl::Status Bad(std::string_view why) { return absl::InvalidArgumentError(ToAbsl(why)); }
 
@@ -55,11 +56,45 @@ absl::Status SetBool(std::string_view text, Config* config) {
   return ReadSwitch(text, &(config->*field));
 }
 
-template <absl::Duration Config::*field>
-absl::Status SetDuration(std::string_view text, Config* config) {
+absl::Status ReadDurationInto(std::string_view text, absl::Duration* field) {
   const std::optional<absl::Duration> duration = ReadDuration(text);
   if (!duration.has_value()) return Bad("parse error: no duration, which is written like 300ms, 5s or 1h30m");
-  config->*field = *duration;
+  *field = *duration;
+  return absl::OkStatus();
+}
+
+template <absl::Duration Config::*field>
+absl::Status SetDuration(std::string_view text, Config* config) {
+  return ReadDurationInto(text, &(config->*field));
+}
+
+// A duration that is not positive stands for the default.
+absl::Status ReadIntervalInto(std::string_view text, absl::Duration default_value, absl::Duration* field) {
+  KEEL_RETURN_IF_ERROR(ReadDurationInto(text, field));
+  if (*field <= absl::ZeroDuration()) *field = default_value;
+  return absl::OkStatus();
+}
+
+absl::Status SetDowngradeCheckTime(std::string_view text, Config* config) {
+  return ReadIntervalInto(text, Config().downgrade_check_time, &config->downgrade_check_time);
+}
+
+absl::Status SetSlowRequest(std::string_view text, Config* config) {
+  return ReadIntervalInto(text, TraceOptions().slow_request, &config->trace.slow_request);
+}
+
+absl::Status SetTracing(std::string_view text, Config* config) { return ReadSwitch(text, &config->trace.enabled); }
+
+template <std::string TraceOptions::*field>
+absl::Status SetTraceText(std::string_view text, Config* config) {
+  config->trace.*field = std::string(text);
+  return absl::OkStatus();
+}
+
+absl::Status SetSamplingRate(std::string_view text, Config* config) {
+  KEEL_ASSIGN_OR_RETURN(const WholeNumber number, ReadWholeNumber(text));
+  if (number.magnitude > (number.negative ? 0 : 1000000)) return Bad("must be within 0 to 1000000");
+  config->trace.samples_per_million = static_cast<int64_t>(number.magnitude);
   return absl::OkStatus();
 }
 
@@ -522,6 +557,36 @@ constexpr Flag kFlags[] = {
      .default_text = "100ms",
      .help = "A command that takes longer to apply is logged, and counted as slow.",
      .set = SetDuration<&Config::warning_apply_duration>},
+    {.name = "warning-unary-request-duration",
+     .kind = kDuration,
+     .default_text = "300ms",
+     .help = "A request that takes longer is logged with its user, its keys and where its time went.",
+     .set = SetSlowRequest},
+    {.name = "enable-distributed-tracing",
+     .kind = kBool,
+     .default_text = "false",
+     .help = "Sends traces of requests to an OpenTelemetry collector.",
+     .set = SetTracing},
+    {.name = "distributed-tracing-address",
+     .default_text = "localhost:4317",
+     .help = "Host and port at which the collector takes OTLP over gRPC.",
+     .set = SetTraceText<&TraceOptions::address>},
+    {.name = "distributed-tracing-service-name",
+     .default_text = "etcd",
+     .help = "The service.name of the traces.",
+     .set = SetTraceText<&TraceOptions::service_name>},
+    {.name = "distributed-tracing-instance-id",
+     .help = "The service.instance.id of the traces.",
+     .set = SetTraceText<&TraceOptions::instance_id>},
+    {.name = "distributed-tracing-sampling-rate",
+     .default_text = "0",
+     .help = "How many of a million requests are traced, beside those that the client has sampled.",
+     .set = SetSamplingRate},
+    {.name = "downgrade-check-time",
+     .kind = kDuration,
+     .default_text = "5s",
+     .help = "How often a member whose version is not recorded yet is asked for it.",
+     .set = SetDowngradeCheckTime},
     {.name = "logger", .default_text = "zap", .set = SetLogger},
 
     {.name = "feature-gates",
@@ -546,8 +611,6 @@ constexpr Flag kFlags[] = {
     {.name = "raft-write-timeout", .kind = kDuration, .default_text = "5s"},
     {.name = "socket-reuse-address", .kind = kBool, .default_text = "false"},
     {.name = "memory-mlock", .kind = kBool, .default_text = "false"},
-    {.name = "warning-unary-request-duration", .kind = kDuration, .default_text = "300ms"},
-    {.name = "downgrade-check-time", .kind = kDuration, .default_text = "5s"},
     {.name = "enable-pprof", .kind = kBool, .default_text = "false"},
     {.name = "v2-deprecation"},
     {.name = "experimental-compact-hash-check-enabled", .kind = kBool, .default_text = "false"},
@@ -610,11 +673,6 @@ constexpr Flag kFlags[] = {
     {.name = "enable-v2", .kind = kBool, .default_text = "false", .refusal = "Keel serves the v3 protocol only"},
     {.name = "proxy", .default_text = "off", .refusal = "Keel is no proxy"},
     {.name = "enable-log-rotation", .kind = kBool, .default_text = "false", .refusal = kNotYet},
-    {.name = "enable-distributed-tracing", .kind = kBool, .default_text = "false", .refusal = kNotYet},
-    {.name = "distributed-tracing-address", .default_text = "localhost:4317", .refusal = kNotYet},
-    {.name = "distributed-tracing-service-name", .default_text = "etcd", .refusal = kNotYet},
-    {.name = "distributed-tracing-instance-id", .refusal = kNotYet},
-    {.name = "distributed-tracing-sampling-rate", .default_text = "0", .refusal = kNotYet},
 };
 
 }  // namespace

@@ -92,6 +92,7 @@ struct SnapshotChunk {
 struct SavedSnapshot {
   uint64_t bytes = 0;        // Of the file, its digest included.
   std::string version = {};  // Of the storage it came from; empty from servers that do not say.
+  bool is_etcd_database = false;  // False: Keel's own format.
 };
 
 enum class DowngradeAction { kValidate, kEnable, kCancel };
@@ -99,6 +100,28 @@ enum class DowngradeAction { kValidate, kEnable, kCancel };
 struct DowngradeResponse {
   ResponseHeader header = {};
   std::string version = {};
+};
+
+struct UpgradeStatusResponse {
+  struct Member {
+    uint64_t id = 0;
+    std::string name = {};
+    // "0.2.0". Of a member that does not answer: the last one recorded, as "0.2"; empty if there is none.
+    std::string version = {};
+    bool answers = false;
+    bool ready_for_downgrade = false;  // The program can be replaced by that of `downgrade_target` now.
+  };
+  struct Feature {
+    std::string name = {};
+    std::string since_version = {};
+    bool available = false;
+  };
+
+  ResponseHeader header = {};
+  std::string cluster_version = {};   // "0.2": what every member supports, or the target of a downgrade.
+  std::string downgrade_target = {};  // Empty: no downgrade is enabled.
+  std::vector<Member> members = {};   // By id.
+  std::vector<Feature> features = {};
 };
 
 // Thread-safe; valid as long as its Client. Codes as for Kv. Calls that name an endpoint make one attempt, there;
@@ -125,6 +148,8 @@ class Maintenance {
                                                 const CallOptions& call = {});
   absl::StatusOr<DowngradeResponse> Downgrade(DowngradeAction action, std::string_view version,
                                               const CallOptions& call = {});
+  // Keel's own; works without a quorum. kUnimplemented: the member runs version 0.1.
+  absl::StatusOr<UpgradeStatusResponse> UpgradeStatus(std::string_view endpoint, const CallOptions& call = {});
 
   // The same without waiting; see Callback. `done` may run before the call returns.
   void StatusAsync(std::string_view endpoint, const CallOptions& call, Callback<StatusResponse> done);
@@ -138,6 +163,7 @@ class Maintenance {
                        Callback<MoveLeaderResponse> done);
   void DowngradeAsync(DowngradeAction action, std::string_view version, const CallOptions& call,
                       Callback<DowngradeResponse> done);
+  void UpgradeStatusAsync(std::string_view endpoint, const CallOptions& call, Callback<UpgradeStatusResponse> done);
 
   // Streams a snapshot of the member into `sink`, on this thread, until it ends or `sink` returns an error (which is
   // then returned). The default timeout does not apply: only one in `call` does.
@@ -156,6 +182,11 @@ class Maintenance {
   using SnapshotProgress = std::function<void(uint64_t received_bytes, uint64_t remaining_bytes)>;
   absl::StatusOr<SavedSnapshot> SaveSnapshot(std::string_view endpoint, const std::string& path,
                                              const SnapshotProgress& progress = nullptr, const CallOptions& call = {});
+  // The same as a database file that etcd's tools restore. A member of version 0.1 sends Keel's own format all the
+  // same: see SavedSnapshot::is_etcd_database.
+  absl::StatusOr<SavedSnapshot> SaveEtcdSnapshot(std::string_view endpoint, const std::string& path,
+                                                 const SnapshotProgress& progress = nullptr,
+                                                 const CallOptions& call = {});
 
  private:
   client::Core& core_;

@@ -1,0 +1,22 @@
+#include "server/member_versions.h"
+
+#include "server/cluster_survey.h"
+#include "server/peer/member_forward.h"
+#include "server/peer/peer_identity.h"
+
+namespace keel::server {
+
+VersionKeeper::Answers AskVersions(const std::vector<storage::MemberRecord>& members, uint64_t cluster_id,
+                                   const std::shared_ptr<TlsSource>& tls) {
+  constexpr absl::Duration kAnswerTimeout = absl::Seconds(2);
+  return AskAll(members, [&](const storage::MemberRecord& member) -> std::optional<MemberVersion::Answer> {
+    for (const Url& url : UsableUrls(member.peer_urls)) {
+      const absl::StatusOr<peer::ListResponse> list = FetchMembers(url, tls, kAnswerTimeout);
+      if (!list.ok() || list->cluster_id() != cluster_id) continue;
+      return MemberVersion::Answer{.release = list->release(), .downgrade_target = list->downgrade_target()};
+    }
+    return std::nullopt;
+  });
+}
+
+}  // namespace keel::server

@@ -1,0 +1,20 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "absl/time/time.h"
+
+namespace keel::server {
+
+// The slow log and the traces of requests.
+struct TraceOptions {
+  absl::Duration slow_request = absl::Milliseconds(300);  // --warning-unary-request-duration.
+  bool enabled = false;                                   // --enable-distributed-tracing.
+  std::string address = "localhost:4317";                 // Of the OTLP collector.
+  std::string service_name = "etcd";
+  std::string instance_id;
+  int64_t samples_per_million = 0;
+};
+
+}  // namespace keel::server
