@@ -1,0 +1,81 @@
+package main
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// cutPower stops the processes first, because no process sees the errors of a disk without power. The hosts go silent:
+// peers and clients get no TCP reset until the power is back.
+func (c *cluster) cutPower(members []*member) (restore func()) {
+	signalAll(members, unix.SIGSTOP)
+	for _, m := range members {
+		m.awaitStopped()
+		m.disk.cutPower()
+	}
+	others := append(hostsOf(c.except(members...)...), observer, clientsA, clientsB)
+	reconnect := c.network.partition(hostsOf(members...), others)
+	signalAll(members, unix.SIGKILL)
+	return func() {
+		for _, m := range members {
+			m.kill()
+			m.disk.restorePower()
+		}
+		reconnect()
+		for _, m := range members {
+			m.start()
+		}
+	}
+}
+
+func powerLoss(who target) func(*injection) error {
+	return func(in *injection) error { return in.hold(in.random.seconds(0, 3), in.cutPower(who(in))) }
+}
+
+// powerLossOfLastCopy makes the newest writes depend on one follower's disk; otherwise the leader would hide a loss by
+// replicating them again. A minority lags while the others commit. Then the follower loses power and forms the next
+// quorum with that minority.
+func powerLossOfLastCopy(in *injection) error {
+	others := in.except(in.leader, in.follower)
+	lagging := others[:len(in.members)/2]
+	current := append(leader(in), others[len(lagging):]...)
+	healLagging := in.isolate(lagging, bothWays)
+	time.Sleep(in.random.seconds(0.5, 1.5))
+
+	restore := in.cutPower(follower(in))
+	in.markInjected()
+	defer in.isolate(current, bothWays)()
+	healLagging()
+	restore()
+	return in.awaitWrites(in.follower)
+}
+
+func diskStall(who target) func(*injection) error {
+	return func(in *injection) error { return in.hold(in.outage(), who(in)[0].disk.freeze()) }
+}
+
+func diskFull(who target) func(*injection) error {
+	return func(in *injection) error {
+		disk := who(in)[0].disk
+		defer disk.unfill()
+		for range 10 + in.random.IntN(15) {
+			disk.fill()
+			in.markInjected()
+			time.Sleep(200 * time.Millisecond)
+		}
+		return nil
+	}
+}
+
+func diskFullThenKill(in *injection) error {
+	in.follower.disk.fill()
+	in.markInjected()
+	time.Sleep(2 * time.Second)
+	in.follower.kill()
+	// The others have space and a quorum.
+	err := in.awaitWrites(in.except(in.follower)...)
+	in.follower.disk.unfill()
+	in.follower.start()
+	return err
+}
