@@ -86,9 +86,10 @@ func (m *member) launch(mayRefuse bool) {
 
 func (p *process) exitIsExpected(status syscall.WaitStatus) bool {
 	if status.Signaled() {
-		return status.Signal() == unix.SIGKILL && p.killed.Load()
+		// After an orderly stop keeld raises SIGTERM again.
+		return status.Signal() == unix.SIGKILL && p.killed.Load() || status.Signal() == unix.SIGTERM && p.terminated.Load()
 	}
-	return p.mayRefuse.Load() || p.terminated.Load() && status.ExitStatus() == 0
+	return p.mayRefuse.Load()
 }
 
 func (m *member) running() bool {
