@@ -71,6 +71,7 @@ class Driver {
   const CoreStatus& status() const { return status_; }
   size_t waiting_proposals() const { return proposals_.size(); }
   size_t waiting_proposal_bytes() const { return proposal_bytes_; }
+  bool is_appending() const { return outstanding_appends_ > 0; }
   size_t waiting_reads() const { return reads_.size(); }
 
  private:

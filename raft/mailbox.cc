@@ -24,6 +24,10 @@ Mailbox::PushResult Mailbox::PushProposal(PendingProposal proposal) {
     if (full) return PushResult::kFull;
     proposal_bytes_ += bytes;
     inbox_.proposals.push_back(std::move(proposal));
+    if (defers_) {
+      has_deferred_ = true;
+      return PushResult::kOk;
+    }
     pending_ = true;
   }
   Announce(ProducerThread::kMustNotWait);
@@ -46,13 +50,19 @@ void Mailbox::PushMessages(std::vector<Message> messages) {
   {
     std::lock_guard<std::mutex> lock(mu_);
     if (closed_ || messages.empty()) return;
+    bool only_proposals = true;
     for (Message& message : messages) {
+      only_proposals = only_proposals && std::holds_alternative<ForwardProposal>(message.body);
       const size_t bytes = MessageBytes(message);
       const bool full = inbox_.messages.size() >= limits_.items_max ||
                         (!inbox_.messages.empty() && message_bytes_ + bytes > limits_.bytes_max);
       if (full) continue;
       message_bytes_ += bytes;
       inbox_.messages.push_back(std::move(message));
+    }
+    if (defers_ && only_proposals) {
+      has_deferred_ = true;
+      return;
     }
     pending_ = true;
   }
@@ -86,6 +96,12 @@ void Mailbox::PostApplied(Index index) {
   if (!closed_) inbox_.applied = std::max(inbox_.applied, index);
 }
 
+void Mailbox::DeferProposals(bool defer) {
+  std::lock_guard<std::mutex> lock(mu_);
+  defers_ = defer;
+  if (!defer && has_deferred_) pending_ = true;
+}
+
 bool Mailbox::Wait(std::chrono::nanoseconds timeout) {
   std::unique_lock<std::mutex> lock(mu_);
   if (!pending_ && !closed_ && timeout.count() > 0) {
@@ -113,7 +129,7 @@ void Mailbox::Take(Inbox* inbox) {
   std::lock_guard<std::mutex> lock(mu_);
   std::swap(*inbox, inbox_);
   message_bytes_ = proposal_bytes_ = 0;
-  pending_ = false;
+  pending_ = has_deferred_ = false;
 }
 
 bool Mailbox::pending() const {

@@ -47,6 +47,10 @@ class Mailbox {
   // Tells nobody: the news only frees memory and log, and can wait for the next turn.
   void PostApplied(Index index);
 
+  // While true, proposals, forwarded ones too, are queued without being announced: they are taken with the next other
+  // input. For a consumer that knows that such an input is about to come.
+  void DeferProposals(bool defer);
+
   // Waits until something has arrived, `timeout` has passed, or the mailbox is closed. False when closed: nothing more
   // will come, but something may be left.
   bool Wait(std::chrono::nanoseconds timeout);
@@ -54,7 +58,7 @@ class Mailbox {
   void Wake();
   // Moves everything into `inbox`, which must be clear.
   void Take(Inbox* inbox);
-  // Something is there (other than what PostApplied left).
+  // Something is there (other than deferred proposals and what PostApplied left).
   bool pending() const;
 
   void Close();
@@ -71,6 +75,8 @@ class Mailbox {
   size_t message_bytes_ = 0;   // Of inbox_.messages.
   size_t proposal_bytes_ = 0;  // Of inbox_.proposals.
   bool pending_ = false;       // Something is in inbox_.
+  bool defers_ = false;
+  bool has_deferred_ = false;
   bool sleeping_ = false;
   bool closed_ = false;
 };

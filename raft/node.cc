@@ -123,6 +123,11 @@ class ThreadedNode final : public NodeBase {
     quiet_turns_ = items > kQuietItemsMax ? 0 : std::min(quiet_turns_ + 1, kQuietTurns);
     pace_.Set(quiet_turns_ < kQuietTurns);
     Turn(now, ticks);
+    // Under load, a turn for each proposal costs every member a message, a wake-up and a share of a sync. While the
+    // log is being written, new entries could not be synced here anyway. A slow disk delays nothing, because the
+    // message that commits the entries ends the deferral too; nor does a slow network, because the write ends it.
+    const CoreStatus& status = driver_.status();
+    mailbox_.DeferProposals(pace_.busy() && driver_.is_appending() && status.commit < status.last.index);
   }
 
   // After a pause of the process what its peers say is news; how many ticks it missed is not.

@@ -164,6 +164,34 @@ TEST(MailboxTest, TellsAfterEachPushThatSomethingHasArrived) {
               ElementsAre(ProducerThread::kMayWait, ProducerThread::kMustNotWait, ProducerThread::kMustNotWait));
 }
 
+TEST(MailboxTest, DeferredProposalsAreTakenWithTheNextOtherInput) {
+  int arrivals = 0;
+  Mailbox mailbox({.items_max = 9, .bytes_max = 1000}, [&](ProducerThread) { ++arrivals; });
+  const auto propose = [&] {
+    EXPECT_EQ(mailbox.PushProposal({.payload = Payload("p"), .deadline = absl::InfiniteFuture()}),
+              Mailbox::PushResult::kOk);
+  };
+  const Message forwarded{.body = ForwardProposal{.payloads = {Payload("f")}}};
+  mailbox.DeferProposals(true);
+  propose();
+  mailbox.PushMessages({forwarded});
+  EXPECT_EQ(arrivals, 0);
+  EXPECT_FALSE(mailbox.pending());
+  mailbox.PushMessages({forwarded, Message{.body = Heartbeat{}}});
+  EXPECT_EQ(arrivals, 1);
+  Inbox inbox;
+  mailbox.Take(&inbox);
+  EXPECT_EQ(inbox.proposals.size(), 1u);
+  EXPECT_EQ(inbox.messages.size(), 3u);
+
+  // One that came during the turn that ends the deferral is not left waiting.
+  propose();
+  mailbox.DeferProposals(false);
+  EXPECT_TRUE(mailbox.pending());
+  propose();
+  EXPECT_EQ(arrivals, 2);
+}
+
 TEST(MailboxTest, RefusesBeyondItsLimitsAndTakesAllAtOnce) {
   Mailbox mailbox({.items_max = 3, .bytes_max = 400});
   const auto propose = [&](size_t bytes) {
