@@ -136,8 +136,8 @@ std::vector<KnownDifference> Table() {
            },
        .not_shown = "3.4 has no Downgrade"},
       {.name = "downgrade-enable",
-       .reason = "a downgrade is checked as in etcd, but never begins: it tells operators to put an earlier release in "
-                 "the place of each member, and none can read what this one has written",
+       .reason = "a downgrade to 3.5 is checked as in etcd, but cannot be enabled: no release of Keel speaks that "
+                 "version. Downgrades name Keel's own versions",
        .explains = [](const Divergence&) { return false; },
        .not_shown = "3.4 has no Downgrade"},
       {.name = "tombstone-at-compaction",
