@@ -46,6 +46,7 @@ const std::set<std::string>& TellTimeOfDay() {
       "client/src/deadline.h",
       "client/src/list_watcher.cc",
       "client/src/watch_stream.cc",
+      "server/archive/archiver.cc",
       "server/auth/audit_log.cc",
       "server/auth/tokens.h",
       "server/http/http_connection.cc",
@@ -55,6 +56,7 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/net/tls_context.cc",
       "server/net/tls_source.cc",
       "server/rpc/http_exchange.cc",
+      "server/trace/trace_exporter.cc",
   };
   return files;
 }
