@@ -226,6 +226,15 @@ absl::StatusOr<Restored> Restore(const RestoreOptions& options, const Unpack& un
   return restored;
 }
 
+absl::StatusOr<Restored> RestoreEtcdDatabase(const RestoreOptions& options, const storage::MappedFile& file) {
+  return Restore(options, [&](const std::string& dir) {
+    return InFile(options.file,
+                  storage::ImportEtcdSnapshot(
+                      file.bytes(), dir, {.skip_hash_check = options.skip_hash_check, .drop_auth = options.drop_auth})
+                      .status());
+  });
+}
+
 // A directory for what is only looked at.
 class ScratchDir {
  public:
@@ -258,12 +267,11 @@ std::string RestoreWorkDir(const std::string& data_dir) {
 absl::StatusOr<Restored> RestoreSnapshot(const RestoreOptions& options) {
   KEEL_RETURN_IF_ERROR(CheckTarget(options.data_dir));
   KEEL_ASSIGN_OR_RETURN(const auto file, OpenBackup(options.file, options.data_dir));
+  // A database of etcd's begins with the number of its first page, 0.
+  if (file->bytes().starts_with('\0')) return RestoreEtcdDatabase(options, *file);
   KEEL_ASSIGN_OR_RETURN(const auto image, ImageIn(options.file, *file, options.skip_hash_check));
   if (!storage::IsSnapshotStream(image)) {
-    return absl::InvalidArgumentError(absl::StrCat(BackupName(options.file),
-                                                   " is no snapshot of Keel's; if etcd saved it, use: keelctl snapshot "
-                                                   "import-etcd ",
-                                                   options.file));
+    return absl::InvalidArgumentError(absl::StrCat(BackupName(options.file), " is no snapshot of Keel's or etcd's"));
   }
   return Restore(options,
                  [&](const std::string& dir) { return InFile(options.file, storage::UnpackSnapshot(image, dir)); });
@@ -276,12 +284,7 @@ absl::StatusOr<Restored> RestoreEtcdSnapshot(const RestoreOptions& options) {
     return absl::InvalidArgumentError(absl::StrCat(
         BackupName(options.file), " is a snapshot of Keel's; use: keelctl snapshot restore ", options.file));
   }
-  return Restore(options, [&](const std::string& dir) {
-    return InFile(options.file,
-                  storage::ImportEtcdSnapshot(
-                      file->bytes(), dir, {.skip_hash_check = options.skip_hash_check, .drop_auth = options.drop_auth})
-                      .status());
-  });
+  return RestoreEtcdDatabase(options, *file);
 }
 
 absl::StatusOr<BackupFacts> ExamineBackup(const std::string& path) {

@@ -41,7 +41,7 @@ struct Restored {
 //   kInvalidArgument     flags that do not fit together, or a file that is no backup
 //   kFailedPrecondition  the directory, who uses it, or what an earlier attempt left, is in the way
 //   kDataLoss            the file is damaged; the message says where
-absl::StatusOr<Restored> RestoreSnapshot(const RestoreOptions& options);
+absl::StatusOr<Restored> RestoreSnapshot(const RestoreOptions& options);  // Takes either format.
 absl::StatusOr<Restored> RestoreEtcdSnapshot(const RestoreOptions& options);
 
 // Where a restore into `data_dir` that begins now works: beside it, or, when it is there and empty, in it, since a file
