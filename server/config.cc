@@ -156,6 +156,14 @@ absl::Status Config::Validate() {
   if (name.empty()) return absl::InvalidArgumentError("--name is empty; give this member a name");
   if (data_dir.empty()) data_dir = absl::StrCat(name, ".keel");
   if (audit_reads && audit_log.empty()) return absl::InvalidArgumentError("--audit-reads needs --audit-log=FILE");
+  if (trace.enabled) {
+    const absl::StatusOr<Url> collector = ParseEndpoint(trace.address);
+    if (!collector.ok() || collector->is_tls() || (!collector->is_unix() && collector->port == 0)) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "--distributed-tracing-address '", trace.address,
+          "' is not usable; give the HOST:PORT at which a collector takes OTLP over gRPC without TLS"));
+    }
+  }
 
   if (advertise_client_urls.empty() && !listen_client_urls.empty()) {
     return absl::InvalidArgumentError(
