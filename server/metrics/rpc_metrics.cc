@@ -4,6 +4,7 @@
 #include "server/apply/command_name.h"
 #include "server/proposer.h"
 #include "server/rpc_catalogue.h"
+#include "server/trace/waits_by_design.h"
 
 namespace keel::server {
 namespace {
@@ -42,7 +43,7 @@ RpcMetrics::RpcMetrics(MetricRegistry* registry, MetricsDetail detail, TwoNames*
       handled_(registry_.Counters("grpc_server_handled_total", "RPCs ended, by code.")),
       received_(registry_.Counters("grpc_server_msg_received_total", "Messages received by RPCs.")),
       sent_(registry_.Counters("grpc_server_msg_sent_total", "Messages sent by RPCs.")),
-      seconds_(registry_.Histograms("grpc_server_handling_seconds", "Seconds from start to end of a unary RPC.")),
+      seconds_(registry_.Histograms("grpc_server_handling_seconds", "Seconds from start to end of an RPC.")),
       request_seconds_(registry_.Histograms("etcd_server_request_duration_seconds",
                                             "Seconds that a request took, by kind and outcome.")),
       range_seconds_(
@@ -88,12 +89,12 @@ void RpcMetrics::Handled(std::string_view service, std::string_view method, RpcK
   if (rpc->in_flight != nullptr) rpc->in_flight->Decrement();
   if (rpc->occasional != nullptr && ok) rpc->occasional->Observe(seconds);
   if (rpc->is_range && ok) ranges_.Increment(1);
+  if (rpc->seconds != nullptr) rpc->seconds->Add(took);
   if (kind != RpcKind::kUnary) return;
   if (rpc->is_range) {
     range_durations_[ok].Add(took);
     range_requests_[ok].Add(took);
   }
-  if (rpc->seconds != nullptr) rpc->seconds->Observe(seconds);
   if (IsFailedProposal(service, method, code)) proposals_failed_.Increment();
 }
 
@@ -104,8 +105,12 @@ void RpcMetrics::Add(const CataloguedRpc& method, MetricsDetail detail) {
   rpc.started = &started_.Add(labels);
   rpc.received = &received_.Add(labels);
   rpc.sent = &sent_.Add(labels);
-  if (detail == MetricsDetail::kExtensive) {
-    rpc.seconds = &seconds_.Add(labels, MetricRegistry::Bounds{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10});
+  // The usual alert on slow unary RPCs would fire for clients that wait for a lock.
+  if (detail == MetricsDetail::kExtensive ||
+      (method.kind == RpcKind::kUnary && !WaitsByDesign(method.service, method.method))) {
+    Handling& handling = handling_.emplace_back();
+    handling.histogram = &seconds_.Add(labels, HandlingDurations::Bounds());
+    rpc.seconds = &handling.durations;
   }
   for (size_t i = 0; i < kCodes; ++i) {
     prometheus::Labels with_code = labels;
@@ -130,6 +135,7 @@ void RpcMetrics::AddOccasionalTimes() {
 }
 
 void RpcMetrics::ShowTimes(Proposer* proposer) {
+  for (Handling& handling : handling_) handling.durations.MoveTo(handling.histogram);
   for (const bool ok : {false, true}) {
     range_durations_[ok].MoveTo(&range_seconds_.Add({{"success", ok ? "true" : "false"}}, RangeDurations::Bounds()));
   }

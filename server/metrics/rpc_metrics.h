@@ -3,6 +3,7 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <string_view>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "absl/time/time.h"
 #include "server/metrics.h"
 #include "server/metrics/durations.h"
+#include "server/metrics/handling_durations.h"
 #include "server/metrics/registry.h"
 #include "server/metrics/two_names.h"
 
@@ -45,12 +47,18 @@ class RpcMetrics {
   static constexpr size_t kCodes = 17;
   using RangeDurations = Durations<100, 20>;  // Of etcd_server_range_duration_seconds.
 
+  // One method's series of grpc_server_handling_seconds.
+  struct Handling {
+    HandlingDurations durations;
+    prometheus::Histogram* histogram = nullptr;
+  };
+
   struct Rpc {
     prometheus::Counter* started = nullptr;
     prometheus::Counter* received = nullptr;
     prometheus::Counter* sent = nullptr;
-    prometheus::Histogram* seconds = nullptr;  // Extensive only: it costs a lock.
-    bool is_range = false;                     // Range and RangeStream.
+    HandlingDurations* seconds = nullptr;  // For streams and calls that wait by design: extensive only.
+    bool is_range = false;                 // Range and RangeStream.
     // Of what is called now and then, and takes its time.
     prometheus::Histogram* occasional = nullptr;
     prometheus::Gauge* in_flight = nullptr;
@@ -75,6 +83,7 @@ class RpcMetrics {
   prometheus::Counter& client_sent_;
   prometheus::Counter& proposals_failed_;
   absl::flat_hash_map<std::pair<absl::string_view, absl::string_view>, Rpc> rpcs_;  // Fixed after construction.
+  std::deque<Handling> handling_;  // Likewise.
   std::atomic<int64_t> in_progress_{0};
   // By whether they succeeded.
   std::array<RangeDurations, 2> range_durations_;

@@ -73,6 +73,10 @@ std::vector<Selector> Selectors() {
       {"etcdHighNumberOfLeaderChanges", "etcd_server_leader_changes_seen_total"},
       {"etcdHighNumberOfFailedGRPCRequests", "grpc_server_handled_total", {{"grpc_code", kFailureCodes}}},
       {"etcdHighNumberOfFailedGRPCRequests, over all", "grpc_server_handled_total"},
+      {"etcdGRPCRequestsSlow",
+       "grpc_server_handling_seconds_bucket",
+       {{"grpc_type", "unary"}, {"le", "0\\.25"}},
+       {{"grpc_method", "Defragment"}}},
       {"etcdMemberCommunicationSlow", "etcd_network_peer_round_trip_time_seconds_bucket", {{"To", ".+"}, {"le", ".+"}}},
       {"etcdHighNumberOfFailedProposals", "etcd_server_proposals_failed_total"},
       {"etcdHighFsyncDurations", "etcd_disk_wal_fsync_duration_seconds_bucket", {{"le", "0\\.512"}}},
@@ -105,14 +109,6 @@ std::vector<Selector> Selectors() {
       {"Snapshot save duration", "etcd_debugging_snap_save_total_duration_seconds_bucket"},
       {"old dashboards", "etcd_debugging_mvcc_db_total_size_in_bytes"},
   };
-}
-
-// The one that needs --metrics=extensive.
-Selector SlowRpcs() {
-  return {"etcdGRPCRequestsSlow",
-          "grpc_server_handling_seconds_bucket",
-          {{"grpc_type", "unary"}, {"le", "0\\.25"}},
-          {{"grpc_method", "Defragment"}}};
 }
 
 // Every metric of the contract (operations.md sections 3.1 to 3.5) that a member shows before anything has happened.
@@ -294,10 +290,14 @@ std::pair<int, std::string> AlertsTest::Post(int member, const std::string& path
   return {status, result->out.substr(0, end)};
 }
 
-TEST_F(AlertsTest, TheTimesOfRpcsAreThereWhenAskedFor) {
+TEST_F(AlertsTest, TheTimesOfStreamsAreThereWhenAskedFor) {
   StartCluster(1, {"--metrics=extensive"});
-  const std::vector<Series> all = Scrape(0);
-  EXPECT_TRUE(std::any_of(all.begin(), all.end(), [](const Series& series) { return Matches(SlowRpcs(), series); }));
+  EXPECT_EQ(Post(0, "/v3/lease/keepalive", R"({"ID":"7"})").first, 200);
+  const Selector streams = {"", "grpc_server_handling_seconds_count", {{"grpc_method", "LeaseKeepAlive"}}};
+  EXPECT_TRUE(Eventually([&] {
+    const std::vector<Series> all = Scrape(0);
+    return std::any_of(all.begin(), all.end(), [&](const Series& s) { return Matches(streams, s) && s.value == 1; });
+  }));
 }
 
 TEST_F(AlertsTest, TheOperatorSaysWhichAppliesAreSlow) {
