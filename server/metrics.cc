@@ -13,6 +13,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/string_view.h"
 #include "base/version.h"
@@ -27,6 +28,7 @@
 #include "server/metrics/two_names.h"
 #include "server/metrics/unmoved.h"
 #include "server/peer/peer_network.h"
+#include "server/trace/member_activity.h"
 #include "storage/state/auth_book.h"
 
 namespace keel::server {
@@ -39,6 +41,11 @@ using prometheus::Histogram;
 constexpr absl::Duration kSlowReadIndex = absl::Milliseconds(500);
 
 double NowSeconds() { return absl::ToDoubleSeconds(absl::Now() - absl::UnixEpoch()); }
+
+TimeInterval JustEnded(absl::Duration took) {
+  const absl::Time now = Clock::Real().Now();
+  return {.began = now - took, .ended = now};
+}
 
 // Lock order: mu_ only; recording takes no lock.
 class MetricsImpl final : public Metrics {
@@ -133,6 +140,10 @@ class MetricsImpl final : public Metrics {
     leases_revoked_->Increment(static_cast<double>(operations.leases_revoked));
   }
 
+  void BatchApplied(absl::Duration took) override { activity_.apply_batches.Add(JustEnded(took)); }
+
+  const MemberActivity* activity() const override { return &activity_; }
+
   void HistoryRemoved(absl::Duration took, std::optional<absl::Duration> ended) override {
     compaction_step_->Observe(absl::ToDoubleMilliseconds(took));
     if (!ended) return;
@@ -202,6 +213,7 @@ class MetricsImpl final : public Metrics {
   }
 
   void LogSynced(absl::Duration wrote, absl::Duration synced, size_t bytes) override {
+    activity_.log_syncs.Add(JustEnded(synced));  // `synced` includes `wrote`.
     log_write_->Observe(absl::ToDoubleSeconds(wrote));
     log_sync_->Observe(absl::ToDoubleSeconds(synced));
     log_written_->Increment(static_cast<double>(bytes));
@@ -498,6 +510,7 @@ class MetricsImpl final : public Metrics {
   }
 
   const absl::Duration slow_apply_;
+  MemberActivity activity_;
   MetricRegistry registry_;
   ClientRequests client_requests_{&registry_};
   PeerMetrics peer_metrics_{&registry_};

@@ -18,9 +18,9 @@ void AwaitReadable(const Member& member, const Call& call, Done done) {
   const absl::Time asked = member.metrics == nullptr ? absl::Time() : member.clock->Now();
   member.node->ReadIndex(
       call.deadline, [call, &member, asked, done = std::move(done)](const absl::Status& status, raft::Index) mutable {
-        if (member.metrics != nullptr) {
-          member.metrics->ReadIndexEnded(status.ok(), member.clock->Now() - asked);
-        }
+        const absl::Time now = member.clock->Now();
+        if (member.metrics != nullptr) member.metrics->ReadIndexEnded(status.ok(), now - asked);
+        if (call.timeline != nullptr) call.timeline->End(RequestTimeline::Stage::kReadIndex, now);
         if (!status.ok()) return done(ReadError(status, call));
         if (member.start_gate != nullptr) member.start_gate->Open();
         done(absl::OkStatus());

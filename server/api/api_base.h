@@ -14,9 +14,11 @@
 #include "server/api/stream_monitor.h"
 #include "server/api/worker_pool.h"
 #include "server/member.h"
+#include "server/trace/request_timeline.h"
 
 namespace keel::server {
 
+class RequestObserver;
 class Tokens;
 
 // Borrowed by every handler; owned by ApiServices.
@@ -30,7 +32,13 @@ struct ApiBase {
   WorkerPool* snapshots = nullptr;  // For the reading of checkpoints, which takes longer.
   ReplyBudget* replies = nullptr;   // The memory for what is read.
   Tokens* tokens = nullptr;
+  RequestObserver* observer = nullptr;  // Null: no slow log and no traces.
 };
+
+// Records that a stage of a request ends now. `timeline` is Call::timeline.
+inline void EndStage(const Member& member, RequestTimeline* timeline, RequestTimeline::Stage stage) {
+  if (timeline != nullptr) timeline->End(stage, member.clock->Now());
+}
 
 // What an ended ReadIndex means to a caller who asked with `call`: kUnavailable "etcdserver: request timed out" or
 // "etcdserver: server stopped", kDeadlineExceeded "context deadline exceeded" when it was the caller's own deadline.
@@ -52,8 +60,11 @@ template <typename Response>
 void Propose(const Member& member, const Call& call, command::Command command, Response* response, Done done) {
   if (call.identity != nullptr) *command.mutable_caller() = *call.identity;
   member.proposer->Submit(std::move(command), call.deadline,
-                          [&member, response, done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
+                          [&member, response, timeline = call.timeline,
+                           done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
+                            EndStage(member, timeline, RequestTimeline::Stage::kProposal);
                             if (!result.ok()) return done(std::move(result).status());
+                            if (timeline != nullptr) timeline->apply = result->timing;
                             if (!result->status.ok()) return done(std::move(result->status));
                             if (auto* applied = std::get_if<Response>(&result->response))
                               *response = std::move(*applied);

@@ -18,6 +18,7 @@
 #include "server/api/worker_pool.h"
 #include "server/auth/tokens.h"
 #include "server/lock/ownership_queue.h"
+#include "server/trace/request_observer.h"
 
 namespace keel::server {
 namespace {
@@ -25,7 +26,8 @@ namespace {
 class ApiServicesImpl final : public ApiServices {
  public:
   ApiServicesImpl(const Member* member, const Options& options)
-      : admission_(member, options.election_timeout),
+      : observer_(options.trace, member->name, member->metrics),
+        admission_(member, options.election_timeout),
         tokens_(options.auth.tokens, member->cluster_id),
         readers_(std::max(1, options.read_threads)),
         hashes_(1),
@@ -46,7 +48,8 @@ class ApiServicesImpl final : public ApiServices {
               .hashes = &hashes_,
               .snapshots = &snapshots_,
               .replies = replies_.get(),
-              .tokens = &tokens_},
+              .tokens = &tokens_,
+              .observer = &observer_},
         kv_(&base_),
         watch_(&base_, &senders_),
         lease_(&base_),
@@ -90,11 +93,13 @@ class ApiServicesImpl final : public ApiServices {
     hashes_.Stop();
     senders_.Stop();
     snapshots_.Stop();
+    observer_.Stop();
   }
 
   ReplyBudget::Stats reply_stats() const override { return replies_->stats(); }
 
  private:
+  RequestObserver observer_;
   Admission admission_;
   Tokens tokens_;
   PointReads points_;

@@ -20,10 +20,14 @@ void Try(const ApiBase& base, Call call, const std::shared_ptr<ReplyShare>& shar
 void TryLater(const ApiBase& base, Call call, size_t bytes, ReadAttempt attempt, Done done) {
   auto granted = [&base, call, attempt = std::move(attempt),
                   done = std::move(done)](absl::StatusOr<std::shared_ptr<ReplyShare>> share) mutable {
-    if (!share.ok()) return done(std::move(share).status());
+    if (!share.ok()) {
+      EndStage(*base.member, call.timeline, RequestTimeline::Stage::kQueue);
+      return done(std::move(share).status());
+    }
     base.readers->Run([&base, call = std::move(call), share = *std::move(share), attempt = std::move(attempt),
                        done = std::move(done)]() mutable {
       const std::shared_ptr<ReplyShare> granted_share = std::exchange(share, nullptr);
+      EndStage(*base.member, call.timeline, RequestTimeline::Stage::kQueue);
       if (IsTooLate(base, call)) return done(ReadError(absl::DeadlineExceededError(""), call));
       Try(base, std::move(call), granted_share, std::move(attempt), std::move(done));
     });
@@ -33,6 +37,7 @@ void TryLater(const ApiBase& base, Call call, size_t bytes, ReadAttempt attempt,
 
 void Try(const ApiBase& base, Call call, const std::shared_ptr<ReplyShare>& share, ReadAttempt attempt, Done done) {
   absl::Status status = attempt(share);
+  EndStage(*base.member, call.timeline, RequestTimeline::Stage::kRead);
   switch (share->refusal()) {
     case ReplyShare::Refusal::kNone:
       return done(std::move(status));

@@ -26,6 +26,7 @@ void WhenReadable(const ApiBase& base, const Call& call, bool serializable, Read
       return base.points->Ran(begin, clock.Now());
     }
     base.readers->Run([&base, call = std::move(call), done = std::move(done), attempt = std::move(attempt)]() mutable {
+      EndStage(*base.member, call.timeline, RequestTimeline::Stage::kQueue);
       if (IsTooLate(base, call)) return done(ReadError(absl::DeadlineExceededError(""), call));
       ReadWithinBudget(base, call, std::move(attempt), std::move(done));
     });
@@ -164,7 +165,9 @@ void KvHandlers::Compact(const Call& call, const etcdserverpb::CompactionRequest
     if (!status.ok() && !was_compacted) return done(std::move(status));
     base->monitor->Poll(
         call, [store, target] { return store->compacted_physically() >= target; },
-        [status = std::move(status), done = std::move(done)](absl::Status waited) mutable {
+        [base, timeline = call.timeline, status = std::move(status),
+         done = std::move(done)](absl::Status waited) mutable {
+          EndStage(*base->member, timeline, RequestTimeline::Stage::kCompaction);
           done(waited.ok() ? std::move(status) : std::move(waited));
         });
   };

@@ -37,6 +37,7 @@ class RequestGuard {
 
   // Null: nobody has said who calls.
   const std::shared_ptr<const auth::Identity>& identity() const { return identity_; }
+  const Needs& needs() const { return needs_; }
 
  private:
   absl::Status Decide();

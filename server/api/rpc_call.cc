@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "server/trace/request_observer.h"
 
 namespace keel::server {
 namespace {
@@ -26,10 +27,9 @@ Call ReadCall(const ServerCall& call, const Member& member, RpcKind kind) {
   return read;
 }
 
-RpcRecord::RpcRecord(const Member* member, RpcName name, RpcKind kind) : member_(member), name_(name), kind_(kind) {
-  if (member_->metrics == nullptr) return;
-  started_ = member_->clock->Now();
-  member_->metrics->RpcStarted(name_.service, name_.method, kind_);
+RpcRecord::RpcRecord(const Member* member, RpcName name, RpcKind kind)
+    : member_(member), name_(name), kind_(kind), started_(member->clock->Now()) {
+  if (member_->metrics != nullptr) member_->metrics->RpcStarted(name_.service, name_.method, kind_);
 }
 
 void RpcRecord::Received(size_t bytes) {
@@ -40,9 +40,12 @@ void RpcRecord::Sent(size_t bytes) {
   if (member_->metrics != nullptr) member_->metrics->MessageSent(name_.service, name_.method, bytes);
 }
 
-void RpcRecord::Handled(const absl::Status& status) {
-  if (member_->metrics == nullptr) return;
-  member_->metrics->RpcHandled(name_.service, name_.method, kind_, status.code(), member_->clock->Now() - started_);
+TimeInterval RpcRecord::Handled(const absl::Status& status) {
+  const TimeInterval interval{.began = started_, .ended = member_->clock->Now()};
+  if (member_->metrics != nullptr) {
+    member_->metrics->RpcHandled(name_.service, name_.method, kind_, status.code(), interval.length());
+  }
+  return interval;
 }
 
 absl::Status ParseMessage(const std::string& bytes, google::protobuf::MessageLite* message) {
@@ -63,6 +66,7 @@ bool CountUntilSent(ReplyBudget* answers, Payload* answer) {
 
 void ExchangeBase::Run(std::unique_ptr<ExchangeBase> exchange, std::string* bytes) {
   ExchangeBase& self = *exchange;
+  self.request_bytes_ = bytes->size();
   self.record_.Received(bytes->size());
   if (absl::Status status = self.Parse(bytes); !status.ok()) return self.Fail(std::move(status));
   self.read_ = ReadCall(*self.call_, *self.base_.member, RpcKind::kUnary);
@@ -77,12 +81,15 @@ void ExchangeBase::Run(std::unique_ptr<ExchangeBase> exchange, std::string* byte
       return self.Fail(std::move(refusal));
     }
     self.read_.identity = self.guard_->identity();
+    self.read_.timeline = &self.timeline_;
+    EndStage(*self.base_.member, &self.timeline_, RequestTimeline::Stage::kAdmit);
     self.Handle(std::move(self.read_),
                 [exchange = std::move(exchange)](absl::Status status) { exchange->End(std::move(status)); });
   });
 }
 
 void ExchangeBase::End(absl::Status status) {
+  if (timeline_.is_handling()) EndStage(*base_.member, &timeline_, RequestTimeline::Stage::kHandle);
   const int64_t revision = status.ok() ? Examine(&*guard_) : 0;
   // An error, too, may tell something of the state.
   if (absl::Status allowed = guard_->CheckAgain(); !allowed.ok()) status = std::move(allowed);
@@ -92,13 +99,30 @@ void ExchangeBase::End(absl::Status status) {
   // By this clients know that a write may or may not have been carried out.
   if (!CountUntilSent(&answers_, &payload)) return Fail(absl::UnavailableError("etcdserver: request timed out"));
   record_.Sent(payload.size());
-  record_.Handled(status);
+  Record(status, payload.size(), revision);
   call_->Finish(std::move(status), std::move(payload));
 }
 
 void ExchangeBase::Fail(absl::Status status) {
-  record_.Handled(status);
+  Record(status);
   call_->Finish(std::move(status));
+}
+
+void ExchangeBase::Record(const absl::Status& status, size_t response_bytes, int64_t revision) {
+  const TimeInterval interval = record_.Handled(status);
+  if (base_.observer == nullptr || !base_.observer->Wants(interval.length())) return;
+  const auth::Identity* const caller = guard_.has_value() ? guard_->identity().get() : nullptr;
+  base_.observer->Observe({.service = name_.service,
+                           .method = name_.method,
+                           .headers = call_->headers(),
+                           .status = status,
+                           .interval = interval,
+                           .timeline = &timeline_,
+                           .needs = guard_.has_value() ? &guard_->needs() : nullptr,
+                           .user = caller != nullptr ? std::string_view(caller->user()) : std::string_view(),
+                           .request_bytes = request_bytes_,
+                           .response_bytes = response_bytes,
+                           .revision = revision});
 }
 
 void Patience::SetPending(std::shared_ptr<PendingCall> pending) {

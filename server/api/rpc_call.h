@@ -25,6 +25,7 @@
 #include "server/metrics.h"
 #include "server/rpc/rpc_methods.h"
 #include "server/rpc/server_call.h"
+#include "server/trace/member_activity.h"
 
 namespace keel::server {
 
@@ -38,7 +39,8 @@ class RpcRecord {
   // One message, by its size on the wire.
   void Received(size_t bytes);
   void Sent(size_t bytes);
-  void Handled(const absl::Status& status);
+  // Returns when the RPC began and ended.
+  TimeInterval Handled(const absl::Status& status);
 
  private:
   const Member* member_;
@@ -104,6 +106,8 @@ class ExchangeBase {
   // With what the handler says.
   void End(absl::Status status);
   void Fail(absl::Status status);
+  // Tells the metrics, the slow log and the traces how the call has ended.
+  void Record(const absl::Status& status, size_t response_bytes = 0, int64_t revision = 0);
 
   const ApiBase& base_;
   const RpcName name_;
@@ -112,6 +116,8 @@ class ExchangeBase {
   RpcRecord record_;
   Call read_;
   std::optional<RequestGuard> guard_;
+  RequestTimeline timeline_;
+  size_t request_bytes_ = 0;
 };
 
 // One request and one response of a unary call, for handle(call, request, response, done).

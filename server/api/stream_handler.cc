@@ -1,6 +1,7 @@
 #include "server/api/stream_handler.h"
 
 #include "server/stopped.h"
+#include "server/trace/request_observer.h"
 
 namespace keel::server {
 
@@ -60,7 +61,11 @@ void StreamHandler::End(absl::Status status) {
     if (std::exchange(ending_, true)) return;
   }
   OnEnding();
-  record_.Handled(status);
+  const TimeInterval interval = record_.Handled(status);
+  if (base_.observer != nullptr) {
+    base_.observer->Observe(
+        {.service = name_.service, .method = name_.method, .headers = headers(), .status = status, .interval = interval});
+  }
   call_->Finish(std::move(status));
 }
 

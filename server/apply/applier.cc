@@ -141,6 +141,7 @@ class ApplierImpl final : public Applier {
     std::vector<Completion> completions;
     std::vector<storage::RevisionEventsPtr> revisions;
     size_t applied = 0;
+    const auto began = Stopwatch::now();
     {
       storage::ApplyBatch batch = store_->BeginBatch();
       executor_.BeginBatch();
@@ -159,7 +160,15 @@ class ApplierImpl final : public Applier {
       }
       const auto commit = Stopwatch::now();
       KEEL_ASSIGN_OR_RETURN(revisions, batch.Commit());
-      Observe(&effects, Stopwatch::now() - commit);
+      const auto committed = Stopwatch::now();
+      Observe(&effects, committed - commit);
+      for (Completion& completion : completions) {
+        ApplyTiming& timing = completion.result.timing;
+        timing.batch_entries = applied;
+        timing.batch_began = began;
+        timing.store_began = commit;
+        timing.store_ended = committed;
+      }
     }
     if (effects.flush) KEEL_RETURN_IF_ERROR(store_->Flush());
     if (effects.rights) watch_->ReviewRights();
@@ -174,6 +183,7 @@ class ApplierImpl final : public Applier {
       }
     }
     if (effects.members && member_events_.applied) member_events_.applied();
+    if (options_.observer != nullptr) options_.observer->OnBatchApplied(absl::FromChrono(Stopwatch::now() - began));
     if (effects.over_quota) AnswerRefused(&completions);
     for (Completion& completion : completions) {
       proposer_->Complete(completion.request_id, std::move(completion.result));
@@ -235,10 +245,12 @@ class ApplierImpl final : public Applier {
         KEEL_RETURN_IF_ERROR(executor_.Execute(
             *command, position, waiting ? CommandExecutor::Response::kWanted : CommandExecutor::Response::kUnread,
             batch, &result, effects));
+        const auto end = Stopwatch::now();
         if (options_.observer != nullptr) {
           options_.observer->OnExecuted(CommandName(command->body_case()), result.status.ok(),
-                                        absl::FromChrono(Stopwatch::now() - begin));
+                                        absl::FromChrono(end - begin));
         }
+        result.timing = {.index = position.index, .execute_began = begin, .execute_ended = end};
         if (waiting) completions->push_back({command->request_id(), std::move(result)});
         break;
       }

@@ -1,0 +1,97 @@
+// What the slow log, traces and grpc_server_handling_seconds add to one put.
+
+#include <benchmark/benchmark.h>
+
+#include <chrono>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "server/metrics/handling_durations.h"
+#include "server/rights/needs.h"
+#include "server/trace/otlp_encoding.h"
+#include "server/trace/request_observer.h"
+
+namespace keel::server {
+namespace {
+
+// The timestamps that a put takes only for its stages.
+RequestTimeline TimeOnePut(const ApplyTiming& applied) {
+  RequestTimeline timeline;
+  timeline.End(RequestTimeline::Stage::kAdmit, Clock::Real().Now());
+  timeline.End(RequestTimeline::Stage::kProposal, Clock::Real().Now());
+  timeline.apply = applied;
+  return timeline;
+}
+
+void HandlingHistogram(benchmark::State& state) {
+  HandlingDurations durations;
+  absl::Duration took = absl::Microseconds(700);
+  for (auto _ : state) {
+    benchmark::DoNotOptimize(took);
+    durations.Add(took);
+  }
+}
+BENCHMARK(HandlingHistogram);
+
+// On the member that takes the request.
+void TracingOffPerPut(benchmark::State& state) {
+  const RequestObserver observer({}, "n1", nullptr);
+  for (auto _ : state) {
+    RequestTimeline timeline = TimeOnePut({.index = 7});
+    benchmark::DoNotOptimize(timeline);
+    benchmark::DoNotOptimize(observer.Wants(absl::Microseconds(700)));
+  }
+}
+BENCHMARK(TracingOffPerPut);
+
+// On every member, for one log sync and one applied batch, however many puts they hold.
+void TracingOffPerBatch(benchmark::State& state) {
+  const auto activity = std::make_unique<MemberActivity>();
+  for (auto _ : state) {
+    const absl::Time synced = Clock::Real().Now();
+    activity->log_syncs.Add({.began = synced - absl::Microseconds(200), .ended = synced});
+    const auto began = std::chrono::steady_clock::now();
+    const absl::Duration took = absl::FromChrono(std::chrono::steady_clock::now() - began);
+    const absl::Time applied = Clock::Real().Now();
+    activity->apply_batches.Add({.began = applied - took, .ended = applied});
+  }
+}
+BENCHMARK(TracingOffPerBatch);
+
+SampledRequest SampleOnePut() {
+  static const auto& headers =
+      *new RpcHeaders{.origin = std::make_shared<ClientOrigin>(ClientOrigin{.address = "10.0.0.7:51234"})};
+  const Needs needs{.keys = {{Access::kWrite, "/registry/pods/ns007/pod-0000042"}}};
+  const absl::Time now = Clock::Real().Now();
+  const RequestTimeline timeline = TimeOnePut({.index = 7});
+  const absl::Status status;
+  return {.context = {},
+          .report = ReportOf({.service = "etcdserverpb.KV",
+                              .method = "Put",
+                              .headers = headers,
+                              .status = status,
+                              .interval = {.began = now, .ended = now + absl::Milliseconds(1)},
+                              .timeline = &timeline,
+                              .needs = &needs},
+                             nullptr)};
+}
+
+// On the thread that ends the request.
+void ReportSampledPut(benchmark::State& state) {
+  for (auto _ : state) benchmark::DoNotOptimize(SampleOnePut());
+}
+BENCHMARK(ReportSampledPut);
+
+// On the export thread.
+void EncodeSampledPuts(benchmark::State& state) {
+  const std::vector<SampledRequest> batch(256, SampleOnePut());
+  Random ids(1);
+  for (auto _ : state) benchmark::DoNotOptimize(EncodeSpans({}, batch, absl::ZeroDuration(), &ids));
+  state.SetItemsProcessed(state.iterations() * static_cast<int64_t>(batch.size()));
+}
+BENCHMARK(EncodeSampledPuts);
+
+}  // namespace
+}  // namespace keel::server
