@@ -33,7 +33,7 @@ var catalog = []fault{
 	{name: "rolling-restart", description: "SIGTERM and a restart, one member after the other", inject: rollingRestart},
 
 	{name: "cut-leader", description: "no packets to or from its peers", inject: cut(leader, bothWays), early: true},
-	{name: "cut-leader-briefly", description: "the same for 1.6 s: healed around the election", inject: cutLeaderBriefly, early: true},
+	{name: "cut-leader-briefly", description: "the same for 1.2 to 1.6 s: healed around the election", inject: cutLeaderBriefly, early: true},
 	{name: "cut-leader-inbound", description: "no packets from its peers", inject: cut(leader, inbound)},
 	{name: "cut-leader-outbound", description: "no packets to its peers", inject: cut(leader, outbound)},
 	{name: "cut-follower", description: "no packets to or from its peers", inject: cut(follower, bothWays)},

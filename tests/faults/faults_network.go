@@ -33,7 +33,7 @@ func cut(who target, way direction) func(*injection) error {
 // cutLeaderBriefly heals after the leader has stepped down, and often before the followers have elected another. TCP
 // then delivers heartbeats of a member that no longer leads.
 func cutLeaderBriefly(in *injection) error {
-	return in.hold(1600*time.Millisecond, in.isolate(leader(in), bothWays))
+	return in.hold(in.random.seconds(1.2, 1.6), in.isolate(leader(in), bothWays))
 }
 
 func cutLeaderLink(in *injection) error {
