@@ -60,15 +60,13 @@ func newClient(name string, source host, members []host, o *options, record reco
 	c := &client{name: name, source: source, members: members, connections: map[host]*grpc.ClientConn{},
 		random: newRandom(o.Seed, name), record: record}
 	c.current.Store(c.random.Int64N(int64(len(members))))
+	redial := backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.3, MaxDelay: 200 * time.Millisecond}
 	for _, h := range members {
 		connection, err := grpc.NewClient("passthrough:///"+h.endpoint(),
 			grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithContextDialer(c.dial),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-			grpc.WithConnectParams(grpc.ConnectParams{
-				Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.3, MaxDelay: 200 * time.Millisecond},
-				MinConnectTimeout: callLimit,
-			}),
+			grpc.WithConnectParams(grpc.ConnectParams{Backoff: redial, MinConnectTimeout: callLimit}),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(256<<20)))
 		must(err)
 		c.connections[h] = connection

@@ -56,7 +56,7 @@ func (l *lab) growLog(members []*member) error {
 	return nil
 }
 
-// rejoinDamaged starts a member that has lost writes it had acknowledged. The checker sees to it that the member
+// rejoinDamaged starts a member that has lost writes it had acknowledged. The checker verifies that the member
 // serves nothing stale. Then the member is removed and added, as the operations manual says.
 func (c *cluster) rejoinDamaged(m *member) error {
 	m.startDamaged()

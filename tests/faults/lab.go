@@ -140,11 +140,36 @@ func (l *lab) inject(f fault) error {
 		return err
 	}
 	in.times.Healed = now()
-	if err := l.awaitWrites(l.members...); err != nil {
+	if err := l.awaitRecovery(); err != nil {
 		return err
 	}
 	in.times.Recovered = now()
 	l.record.add(history.Record{Fault: &in.times})
+	return nil
+}
+
+// awaitRecovery waits until every member has served a write, a linearizable read and a renewal. Each of the three
+// reaches the leader in its own way.
+func (l *lab) awaitRecovery() error {
+	if err := l.awaitWrites(l.members...); err != nil {
+		return err
+	}
+	for _, m := range l.members {
+		probe := l.probes[m.host]
+		err := retry(fmt.Sprint("read and renew through ", m), callLimit, func(ctx context.Context) error {
+			if err := probe.callMember(ctx, m.host, &history.Call{Read: &history.Read{Key: probe.name}}); err != nil {
+				return err
+			}
+			lease, err := probe.grant(shortTTL)
+			if err != nil {
+				return err
+			}
+			return probe.renew(lease)
+		})
+		if err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -201,7 +226,8 @@ func (l *lab) finish() (*history.Final, error) {
 	}
 	for _, w := range l.watchers {
 		final.Watchers = append(final.Watchers, w.name)
-		err = errors.Join(err, waitUntil("see the last key on "+w.name, func() bool { return w.position.Load() >= final.Revision }))
+		caughtUp := func() bool { return w.position.Load() >= final.Revision }
+		err = errors.Join(err, waitUntil("see the last key on "+w.name, caughtUp))
 	}
 	return final, errors.Join(err, retry("hash the members", adminLimit, func(ctx context.Context) error {
 		final.Hashes = map[int]uint32{}

@@ -21,8 +21,8 @@ import (
 
 const (
 	leasePrefix  = "lease/"
-	holderTTL    = 2 * time.Second
-	renewalLimit = 700 * time.Millisecond
+	shortTTL     = 2 * time.Second
+	renewalLimit = time.Second
 )
 
 func (c *client) grant(ttl time.Duration) (*history.Lease, error) {
@@ -143,7 +143,7 @@ func lockHolderMain(name string, o *options) {
 	defer stop()
 	c := newClient(name, pick(newRandom(o.Seed, name), []host{clientsA, clientsB}), hostRange(o.Members), o, newRecorder(o))
 	for sleep(ctx, c.random.seconds(0.05, 0.2)) {
-		lease, err := c.grant(holderTTL)
+		lease, err := c.grant(shortTTL)
 		if err != nil {
 			continue
 		}
@@ -185,7 +185,7 @@ func runLockHolder(ctx context.Context, name string, o *options) {
 	random := newRandom(o.Seed, "pauses of "+name)
 	for sleep(ctx, random.seconds(3, 15)) {
 		must(holder.Process.Signal(unix.SIGSTOP))
-		sleep(ctx, holderTTL+random.seconds(0, 2))
+		sleep(ctx, shortTTL+random.seconds(0, 2))
 		must(holder.Process.Signal(unix.SIGCONT))
 	}
 	must(holder.Process.Signal(unix.SIGTERM))

@@ -108,10 +108,11 @@ func (w *watcher) watchOnce(ctx context.Context) error {
 		return err
 	}
 	create := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: w.position.Load() + 1}
+	progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
 	go func() { // Recv reports the stream's errors.
 		stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
 		for sleep(ctx, time.Second) {
-			stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}})
+			stream.Send(&pb.WatchRequest{RequestUnion: progress})
 		}
 	}()
 	for {

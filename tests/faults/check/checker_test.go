@@ -202,35 +202,52 @@ func TestPlantedViolationsAreCaught(t *testing.T) {
 			s.events[11] = []history.Event{{Pair: pair("c", "6", 10, 11, 2)}}
 		}},
 		{"value that nobody wrote", UnknownWriter, func(s *scenario) { delete(s.calls, "executed") }},
-		{"deletion that nobody asked for", UnknownWriter, func(s *scenario) { s.events[11] = []history.Event{deletion("c", 11)} }},
+		{"deletion that nobody asked for", UnknownWriter, func(s *scenario) {
+			s.events[11] = []history.Event{deletion("c", 11)}
+		}},
 		{"transaction loses a put", NotAtomic, func(s *scenario) {
 			s.calls["swap"].Puts = append(s.calls["swap"].Puts, history.Put{Key: "d", Value: "9"})
 		}},
-		{"transaction loses a deletion", NotAtomic, func(s *scenario) { s.events[4] = s.events[4][:1]; delete(s.calls, "absent") }},
+		{"transaction loses a deletion", NotAtomic, func(s *scenario) {
+			s.events[4] = s.events[4][:1]
+			delete(s.calls, "absent")
+		}},
 		{"put loses its lease", NotAtomic, func(s *scenario) { s.calls["put"].Puts[0].Lease = 7 }},
 		{"comparison is ignored", WrongBranch, func(s *scenario) { s.calls["swap"].Compares[1].Revision = 2 }},
 		{"refusal without a cause", WrongBranch, func(s *scenario) { s.calls["refused"].Compares[0].Revision = 3 }},
 		{"refused write is executed", WrongBranch, func(s *scenario) { s.calls["swap"].Wrote = false }},
 		{"wrong version", WrongMetadata, func(s *scenario) { s.events[10][0].Version = 2 }},
 		{"wrong create revision", WrongMetadata, func(s *scenario) { s.events[4][0].CreateRevision = 4 }},
-		{"absent key is deleted", WrongMetadata, func(s *scenario) { s.events[11] = []history.Event{deletion("lock/x/y", 11)} }},
+		{"absent key is deleted", WrongMetadata, func(s *scenario) {
+			s.events[11] = []history.Event{deletion("lock/x/y", 11)}
+		}},
 
 		{"read returns a wrong value", WrongRead, func(s *scenario) { s.calls["get"].Pairs[0].Value = "1" }},
 		{"list misses a key", WrongRead, func(s *scenario) { s.calls["list"].Pairs = s.calls["list"].Pairs[:1] }},
 		{"deleted key is read", WrongRead, func(s *scenario) { s.calls["absent"].Pairs = s.calls["get"].Pairs }},
-		{"read of the past returns a later version", WrongRead, func(s *scenario) { s.calls["past"].Pairs = s.calls["get"].Pairs }},
+		{"read of the past returns a later version", WrongRead, func(s *scenario) {
+			s.calls["past"].Pairs = s.calls["get"].Pairs
+		}},
 		{"failed transaction reads wrongly", WrongRead, func(s *scenario) { s.calls["refused"].Pairs = nil }},
-		{"linearizable read from a lagging member", Stale, func(s *scenario) { s.calls["lagging"].Read.Serializable = false }},
+		{"linearizable read from a lagging member", Stale, func(s *scenario) {
+			s.calls["lagging"].Read.Serializable = false
+		}},
 		{"read misses what only a watcher has seen", Stale, func(s *scenario) {
 			s.calls["late"] = read(10, history.Read{Key: "c"})
 			s.calls["late"].Revision = 9
 		}},
-		{"write is ordered before an earlier one", Stale, func(s *scenario) { s.calls["put"].Start, s.calls["put"].End = at(3.2), at(3.3) }},
+		{"write is ordered before an earlier one", Stale, func(s *scenario) {
+			s.calls["put"].Start, s.calls["put"].End = at(3.2), at(3.3)
+		}},
 		{"write is seen before it was sent", Stale, func(s *scenario) { s.calls["executed"].Start = at(10.05) }},
 		{"member forgets what it has shown", MemberWentBack, func(s *scenario) { s.calls["lagging"].Member = 2 }},
 
-		{"watcher misses a revision", WatchOrder, secondWatcher(func(all messages) messages { return slices.Delete(all, 2, 3) })},
-		{"watcher gets a revision twice", WatchOrder, secondWatcher(func(all messages) messages { return slices.Insert(all, 2, all[2]) })},
+		{"watcher misses a revision", WatchOrder, secondWatcher(func(all messages) messages {
+			return slices.Delete(all, 2, 3)
+		})},
+		{"watcher gets a revision twice", WatchOrder, secondWatcher(func(all messages) messages {
+			return slices.Insert(all, 2, all[2])
+		})},
 		{"watcher stops early", WatchOrder, secondWatcher(func(all messages) messages { return all[:5] })},
 		{"progress overtakes an event", WatchOrder, withNotice(4, 4, history.WatchMessage{Progress: 4})},
 		{"progress goes back", WatchOrder, withNotice(4, 4, history.WatchMessage{Progress: 2})},
@@ -244,8 +261,12 @@ func TestPlantedViolationsAreCaught(t *testing.T) {
 		})},
 
 		{"kept revision is refused", WrongCompaction, func(s *scenario) { s.calls["compacted"].Read.Revision = 4 }},
-		{"refusal precedes the compaction", WrongCompaction, func(s *scenario) { s.compaction.Start, s.compaction.End = at(9), at(9.1) }},
-		{"compacted revision is served", WrongCompaction, func(s *scenario) { s.compaction.Start, s.compaction.End = at(4.2), at(4.3) }},
+		{"refusal precedes the compaction", WrongCompaction, func(s *scenario) {
+			s.compaction.Start, s.compaction.End = at(9), at(9.1)
+		}},
+		{"compacted revision is served", WrongCompaction, func(s *scenario) {
+			s.compaction.Start, s.compaction.End = at(4.2), at(4.3)
+		}},
 		{"watch is cancelled at a kept revision", WrongCompaction, withNotice(4, 4, history.WatchMessage{CompactRevision: 4})},
 		{"watch is cancelled without a compaction", WrongCompaction, withNotice(2, 5, history.WatchMessage{CompactRevision: 5})},
 
@@ -253,7 +274,9 @@ func TestPlantedViolationsAreCaught(t *testing.T) {
 			s.calls["guarded"].Compares[0] = history.Compare{Key: "lock/x/second", Revision: 7}
 		}},
 		{"lease ends a millisecond early", LeaseEndedEarly, func(s *scenario) { s.lease.Renewed = at(6.001) }},
-		{"lease ends before its revocation", LeaseEndedEarly, func(s *scenario) { s.lease.TTL, s.lease.Revoked = at(30), at(9.1) }},
+		{"lease ends before its revocation", LeaseEndedEarly, func(s *scenario) {
+			s.lease.TTL, s.lease.Revoked = at(30), at(9.1)
+		}},
 		{"live lease is not found", LeaseEndedEarly, func(s *scenario) { s.lease.NotFound = at(8) }},
 		{"lease outlives the run", LeaseNeverEnded, func(s *scenario) { s.lease.Key = "lock/x/first" }},
 

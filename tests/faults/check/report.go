@@ -38,7 +38,7 @@ type Report struct {
 type FaultTimes struct {
 	NextWrite  []time.Duration // From the injection until a write that started after it was accepted.
 	LongestGap []time.Duration // Between two accepted writes, from the fault's start until the recovery.
-	Recovery   []time.Duration // From the healing until every member had accepted a write.
+	Recovery   []time.Duration // From the healing until every member served again.
 }
 
 func (c *Checker) summarise() {

@@ -119,7 +119,7 @@ type Lease struct {
 type Fault struct {
 	Name                    string
 	Start, Injected, Healed time.Duration
-	Recovered               time.Duration // When every member had accepted a write again.
+	Recovered               time.Duration // When every member had served a write, a read and a renewal again.
 }
 
 // Handover is the time from a dead client's last renewal until a waiter got its lock, with a change of leader between.
