@@ -15,4 +15,9 @@ keel_room(keel_storage_import UNITY
   DIRS import
   PUBLIC keel_storage_state
   PRIVATE keel_storage_files)
+# The way back: a state as the database file of etcd.
+keel_room(keel_storage_export UNITY
+  DIRS export
+  PUBLIC keel_storage_files
+  PRIVATE keel_storage_state RocksDB::rocksdb)
 set_source_files_properties(snapshot/snapshot_stream.cc direct_appends.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -50,6 +50,64 @@ void CallAlarm(client::Core& core, AlarmRequest::AlarmAction action, const Alarm
       client::kByFromProto, std::move(done));
 }
 
+using SnapshotCall = client::StreamCall<etcdserverpb::SnapshotRequest, etcdserverpb::SnapshotResponse>;
+
+// etcd and members of the first release ignore this metadata, and send the one format that they have.
+constexpr char kSnapshotFormatKey[] = "keel-snapshot-format";
+
+std::unique_ptr<SnapshotCall::Reader> OpenKeelSnapshot(Connection& connection, grpc::ClientContext* context,
+                                                       const etcdserverpb::SnapshotRequest& request,
+                                                       grpc::CompletionQueue* queue) {
+  context->AddMetadata(kSnapshotFormatKey, "keel");
+  return connection.maintenance->PrepareAsyncSnapshot(context, request, queue);
+}
+
+std::unique_ptr<SnapshotCall::Reader> OpenEtcdSnapshot(Connection& connection, grpc::ClientContext* context,
+                                                       const etcdserverpb::SnapshotRequest& request,
+                                                       grpc::CompletionQueue* queue) {
+  context->AddMetadata(kSnapshotFormatKey, "etcd");
+  return connection.maintenance->PrepareAsyncSnapshot(context, request, queue);
+}
+
+void StartSnapshot(client::Core& core, SnapshotCall::Method open, const CallOptions& call,
+                   std::function<void(SnapshotChunk, Taken)> sink, std::function<void(absl::Status)> done) {
+  auto stream = std::make_unique<SnapshotCall>(
+      core.shared_from_this(), call, open,
+      [sink = std::move(sink)](etcdserverpb::SnapshotResponse& piece, Taken taken) {
+        sink(SnapshotChunk{.remaining_bytes = piece.remaining_bytes(),
+                           .blob = std::move(*piece.mutable_blob()),
+                           .version = piece.version()},
+             std::move(taken));
+      },
+      [done = std::move(done)](absl::Status status, bool) { done(std::move(status)); });
+  stream.release()->Start();  // It owns itself from here.
+}
+
+absl::Status AwaitSnapshot(client::Core& core, SnapshotCall::Method open, const CallOptions& call,
+                           const std::function<absl::Status(const SnapshotChunk&)>& sink) {
+  return client::AwaitStream<SnapshotChunk, absl::Status>(
+      [&](auto async_sink, auto done) { StartSnapshot(core, open, call, std::move(async_sink), std::move(done)); },
+      sink);
+}
+
+absl::StatusOr<SavedSnapshot> SaveSnapshotTo(client::Core& core, SnapshotCall::Method open, const CallOptions& call,
+                                             const std::string& path, const Maintenance::SnapshotProgress& progress) {
+  client::SnapshotFile file(path);
+  KEEL_RETURN_IF_ERROR(file.Open());
+  SavedSnapshot saved;
+  KEEL_RETURN_IF_ERROR(AwaitSnapshot(core, open, call, [&](const SnapshotChunk& chunk) {
+    if (!chunk.version.empty()) saved.version = chunk.version;
+    // A bbolt file begins with the number of its first page, Keel's format with letters.
+    if (file.bytes() == 0) saved.is_etcd_database = chunk.blob.starts_with('\0');
+    const absl::Status appended = file.Append(chunk.blob);
+    if (appended.ok() && progress) progress(file.bytes(), chunk.remaining_bytes);
+    return appended;
+  }));
+  KEEL_RETURN_IF_ERROR(file.Finish());
+  saved.bytes = file.bytes();
+  return saved;
+}
+
 }  // namespace
 
 void Maintenance::StatusAsync(std::string_view endpoint, const CallOptions& call, Callback<StatusResponse> done) {
@@ -191,47 +249,23 @@ absl::StatusOr<DowngradeResponse> Maintenance::Downgrade(DowngradeAction action,
 
 void Maintenance::SnapshotAsync(std::string_view endpoint, std::function<void(SnapshotChunk, Taken)> sink,
                                 const CallOptions& call, std::function<void(absl::Status)> done) {
-  using Call = client::StreamCall<etcdserverpb::SnapshotRequest, etcdserverpb::SnapshotResponse>;
-  auto stream = std::make_unique<Call>(
-      core_.shared_from_this(), At(endpoint, call),
-      [](Connection& connection, grpc::ClientContext* context, const etcdserverpb::SnapshotRequest& request,
-         grpc::CompletionQueue* queue) {
-        return connection.maintenance->PrepareAsyncSnapshot(context, request, queue);
-      },
-      [sink = std::move(sink)](etcdserverpb::SnapshotResponse& piece, Taken taken) {
-        sink(SnapshotChunk{.remaining_bytes = piece.remaining_bytes(),
-                           .blob = std::move(*piece.mutable_blob()),
-                           .version = piece.version()},
-             std::move(taken));
-      },
-      [done = std::move(done)](absl::Status status, bool) { done(std::move(status)); });
-  stream.release()->Start();  // It owns itself from here.
+  StartSnapshot(core_, OpenKeelSnapshot, At(endpoint, call), std::move(sink), std::move(done));
 }
 
 absl::Status Maintenance::Snapshot(std::string_view endpoint,
                                    const std::function<absl::Status(const SnapshotChunk&)>& sink,
                                    const CallOptions& call) {
-  return client::AwaitStream<SnapshotChunk, absl::Status>(
-      [&](auto async_sink, auto done) { SnapshotAsync(endpoint, std::move(async_sink), call, std::move(done)); }, sink);
+  return AwaitSnapshot(core_, OpenKeelSnapshot, At(endpoint, call), sink);
 }
 
 absl::StatusOr<SavedSnapshot> Maintenance::SaveSnapshot(std::string_view endpoint, const std::string& path,
                                                         const SnapshotProgress& progress, const CallOptions& call) {
-  client::SnapshotFile file(path);
-  KEEL_RETURN_IF_ERROR(file.Open());
-  SavedSnapshot saved;
-  KEEL_RETURN_IF_ERROR(Snapshot(
-      endpoint,
-      [&](const SnapshotChunk& chunk) {
-        if (!chunk.version.empty()) saved.version = chunk.version;
-        const absl::Status appended = file.Append(chunk.blob);
-        if (appended.ok() && progress) progress(file.bytes(), chunk.remaining_bytes);
-        return appended;
-      },
-      call));
-  KEEL_RETURN_IF_ERROR(file.Finish());
-  saved.bytes = file.bytes();
-  return saved;
+  return SaveSnapshotTo(core_, OpenKeelSnapshot, At(endpoint, call), path, progress);
+}
+
+absl::StatusOr<SavedSnapshot> Maintenance::SaveEtcdSnapshot(std::string_view endpoint, const std::string& path,
+                                                            const SnapshotProgress& progress, const CallOptions& call) {
+  return SaveSnapshotTo(core_, OpenEtcdSnapshot, At(endpoint, call), path, progress);
 }
 
 }  // namespace keel

@@ -125,9 +125,9 @@ void MaintenanceHandlers::HashKV(const Call& call, const etcdserverpb::HashKVReq
           });
 }
 
-absl::StatusOr<std::shared_ptr<SnapshotPager>> MaintenanceHandlers::Snapshot(
-    const Call& call, const etcdserverpb::SnapshotRequest&) const {
-  return SnapshotPager::Create(base_, call, snapshot_slots_);
+absl::StatusOr<std::shared_ptr<SnapshotPager>> MaintenanceHandlers::Snapshot(const Call& call,
+                                                                             SnapshotFormat format) const {
+  return SnapshotPager::Create(base_, call, format, snapshot_slots_);
 }
 
 void MaintenanceHandlers::MoveLeader(const Call& call, const etcdserverpb::MoveLeaderRequest& request,

@@ -36,8 +36,7 @@ class MaintenanceHandlers {
 
   // Of this member's state, whether or not there is a leader; but after a start only once there has been one. kResourceExhausted "etcdserver: too many requests" when
   // too many are being sent.
-  absl::StatusOr<std::shared_ptr<SnapshotPager>> Snapshot(const Call& call,
-                                                          const etcdserverpb::SnapshotRequest& request) const;
+  absl::StatusOr<std::shared_ptr<SnapshotPager>> Snapshot(const Call& call, SnapshotFormat format) const;
 
   // On the leader only; a target that has no vote is refused.
   void MoveLeader(const Call& call, const etcdserverpb::MoveLeaderRequest& request,

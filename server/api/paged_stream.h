@@ -22,6 +22,7 @@ class PagedStream final : public StreamHandler {
   // Makes the next piece; `done` may come on any thread, one piece at a time.
   using Pieces = std::function<void(PieceDone done)>;
 
+  using StreamHandler::headers;
   using StreamHandler::StreamHandler;
 
   // Has the stream `make` its pieces out of what the caller asks for, with the call's cancellation; an error ends it.

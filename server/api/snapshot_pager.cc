@@ -8,11 +8,13 @@
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "base/version.h"
+#include "storage/export/etcd_database.h"
 #include "storage/state/file_check.h"
 
 namespace keel::server {
 
 absl::StatusOr<std::shared_ptr<SnapshotPager>> SnapshotPager::Create(const ApiBase* base, Call call,
+                                                                     SnapshotFormat format,
                                                                      std::shared_ptr<Slots> slots) {
   const std::string& scratch = base->member->scratch_dir;
   if (scratch.empty()) return absl::FailedPreconditionError("etcdserver: this member has no place for a snapshot");
@@ -21,7 +23,8 @@ absl::StatusOr<std::shared_ptr<SnapshotPager>> SnapshotPager::Create(const ApiBa
     return absl::ResourceExhaustedError("etcdserver: too many requests");
   }
   std::string dir = absl::StrCat(scratch, "/backup-", slots->made.fetch_add(1));
-  return std::shared_ptr<SnapshotPager>(new SnapshotPager(base, std::move(call), std::move(slots), std::move(dir)));
+  return std::shared_ptr<SnapshotPager>(
+      new SnapshotPager(base, std::move(call), format, std::move(slots), std::move(dir)));
 }
 
 SnapshotPager::~SnapshotPager() {
@@ -42,40 +45,62 @@ void SnapshotPager::Next(etcdserverpb::SnapshotResponse* response, PieceDone don
   AwaitCaughtUp(*base_->member, call_,
                 [self = shared_from_this(), response, done = std::move(done)](absl::Status caught_up) mutable {
                   if (!caught_up.ok()) return done(std::move(caught_up));
-                  WorkerPool* const snapshots = self->base_->snapshots;
-                  snapshots->Run([self = std::move(self), response, done = std::move(done)]() mutable {
-                    self->FillAndTell(response, std::move(done));
-                  });
+                  self->FillLater(response, std::move(done));
                 });
+}
+
+void SnapshotPager::FillLater(etcdserverpb::SnapshotResponse* response, PieceDone done) {
+  base_->snapshots->Run([self = shared_from_this(), response, done = std::move(done)]() mutable {
+    self->FillAndTell(response, std::move(done));
+  });
 }
 
 void SnapshotPager::FillAndTell(etcdserverpb::SnapshotResponse* response, PieceDone done) {
   if (call_.is_cancelled()) return done(absl::CancelledError("context canceled"));
-  absl::StatusOr<bool> last = Fill(response);
+  const absl::StatusOr<bool> preparing = Prepare();
+  // Between two steps the thread serves other snapshots, and a cancellation is noticed.
+  if (preparing.ok() && *preparing) return FillLater(response, std::move(done));
+  absl::StatusOr<bool> last = preparing.ok() ? Fill(response) : preparing;
   if (!last.ok() && !absl::IsCancelled(last.status())) {
     KEEL_LOG_WARN("a snapshot for a client failed", {{"dir", dir_}, {"error", last.status()}});
   }
   done(std::move(last));
 }
 
+absl::StatusOr<bool> SnapshotPager::Prepare() {
+  if (sent_ > 0) return false;
+  if (reader_ == nullptr) KEEL_RETURN_IF_ERROR(Begin());
+  if (measuring_ != nullptr) {
+    KEEL_ASSIGN_OR_RETURN(const bool more, measuring_->MeasureStep());
+    if (more) return true;
+    measuring_ = nullptr;
+  }
+  KEEL_LOG_INFO("sending a snapshot to a client",
+                {{"bytes", reader_->total_bytes()}, {"format", format_ == SnapshotFormat::kEtcd ? "etcd" : "keel"}});
+  return false;
+}
+
 absl::Status SnapshotPager::Begin() {
   absl::Status begun = base_->member->store->Checkpoint(dir_).status();
-  if (begun.ok()) {
-    auto reader = storage::SnapshotReader::Open(dir_, storage::CheckStateFile);
-    if (reader.ok()) {
-      reader_ = *std::move(reader);
-      KEEL_LOG_INFO("sending a snapshot to a client", {{"bytes", reader_->total_bytes()}});
-      return absl::OkStatus();
-    }
-    begun = reader.status();
-  }
+  if (begun.ok()) begun = OpenReader();
+  if (begun.ok()) return begun;
   std::error_code ignored;
   std::filesystem::remove_all(dir_, ignored);
   return begun;
 }
 
+absl::Status SnapshotPager::OpenReader() {
+  if (format_ == SnapshotFormat::kKeel) {
+    KEEL_ASSIGN_OR_RETURN(reader_, storage::SnapshotReader::Open(dir_, storage::CheckStateFile));
+    return absl::OkStatus();
+  }
+  KEEL_ASSIGN_OR_RETURN(std::unique_ptr<storage::EtcdDatabase> database, storage::EtcdDatabase::Open(dir_));
+  measuring_ = database.get();
+  reader_ = std::move(database);
+  return absl::OkStatus();
+}
+
 absl::StatusOr<bool> SnapshotPager::Fill(etcdserverpb::SnapshotResponse* piece) {
-  if (reader_ == nullptr) KEEL_RETURN_IF_ERROR(Begin());
   piece->Clear();
   piece->set_version(kProtocolVersion);
   KEEL_ASSIGN_OR_RETURN(std::string bytes, reader_->Next(kPieceBytes));

@@ -1,7 +1,7 @@
 #pragma once
 
-// A member's state in pieces: what Maintenance/Snapshot sends (rpc.md section 2.11). The bytes are the stream that
-// followers get of a checkpoint (storage/README.md), then, in a piece of its own, their SHA-256.
+// A member's state in pieces: what Maintenance/Snapshot sends (rpc.md section 2.11). The bytes are a checkpoint in
+// one of two formats, then, in a piece of its own, their SHA-256.
 
 #include <atomic>
 #include <cstdint>
@@ -15,7 +15,16 @@
 #include "server/api/api_base.h"
 #include "storage/snapshot/snapshot_stream.h"
 
+namespace keel::storage {
+class EtcdDatabase;
+}  // namespace keel::storage
+
 namespace keel::server {
+
+enum class SnapshotFormat {
+  kKeel,  // The stream that followers get (storage/README.md).
+  kEtcd,  // etcd's database file (storage/export/README.md).
+};
 
 // Owned by one call. Holds one piece in memory. The checkpoint is hard links in the member's scratch directory, made
 // with the first piece and removed with this object; until then the files it names take space even after compaction.
@@ -32,7 +41,7 @@ class SnapshotPager : public std::enable_shared_from_this<SnapshotPager> {
 
   // `base` outlives it. kResourceExhausted: kRunningMax are running; kFailedPrecondition: the member has no place for
   // a checkpoint.
-  static absl::StatusOr<std::shared_ptr<SnapshotPager>> Create(const ApiBase* base, Call call,
+  static absl::StatusOr<std::shared_ptr<SnapshotPager>> Create(const ApiBase* base, Call call, SnapshotFormat format,
                                                                std::shared_ptr<Slots> slots);
   ~SnapshotPager();
   SnapshotPager(const SnapshotPager&) = delete;
@@ -44,19 +53,25 @@ class SnapshotPager : public std::enable_shared_from_this<SnapshotPager> {
   void Next(etcdserverpb::SnapshotResponse* response, PieceDone done);
 
  private:
-  SnapshotPager(const ApiBase* base, Call call, std::shared_ptr<Slots> slots, std::string dir)
-      : base_(base), call_(std::move(call)), slots_(std::move(slots)), dir_(std::move(dir)) {}
+  SnapshotPager(const ApiBase* base, Call call, SnapshotFormat format, std::shared_ptr<Slots> slots, std::string dir)
+      : base_(base), call_(std::move(call)), format_(format), slots_(std::move(slots)), dir_(std::move(dir)) {}
 
+  void FillLater(etcdserverpb::SnapshotResponse* response, PieceDone done);
   void FillAndTell(etcdserverpb::SnapshotResponse* response, PieceDone done);
+  // One step of what comes before the first piece. True: more to do.
+  absl::StatusOr<bool> Prepare();
   absl::Status Begin();
+  absl::Status OpenReader();
   absl::StatusOr<bool> Fill(etcdserverpb::SnapshotResponse* piece);
 
   const ApiBase* const base_;
   const Call call_;
+  const SnapshotFormat format_;
   const std::shared_ptr<Slots> slots_;
   const std::string dir_;
 
   std::unique_ptr<storage::SnapshotReader> reader_;  // Null before the first piece.
+  storage::EtcdDatabase* measuring_ = nullptr;       // The reader, until its length is known.
   uint64_t sent_ = 0;
   Sha256 digest_;
 };

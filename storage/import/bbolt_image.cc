@@ -8,20 +8,23 @@
 #include "base/bytes.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
+#include "storage/import/bbolt_format.h"
 
 namespace keel::storage {
 namespace {
 
-constexpr uint64_t kPageHeaderBytes = 16;
-constexpr uint64_t kMetaBytes = 64;
-constexpr uint64_t kBucketBytes = 16;
-constexpr uint64_t kElementBytes = 16;  // Of a branch as of a leaf.
-constexpr uint32_t kMagic = 0xED0CDAED;
-constexpr uint32_t kVersion = 2;
-constexpr uint16_t kBranch = 1;
-constexpr uint16_t kLeaf = 2;
-constexpr uint16_t kMeta = 4;
-constexpr uint32_t kBucketElement = 1;
+using bbolt::Fnv1a;
+using bbolt::kBranch;
+using bbolt::kBucketBytes;
+using bbolt::kBucketElement;
+using bbolt::kElementBytes;
+using bbolt::kLeaf;
+using bbolt::kMagic;
+using bbolt::kMeta;
+using bbolt::kMetaBytes;
+using bbolt::kPageHeaderBytes;
+using bbolt::kVersion;
+
 constexpr size_t kPageBytesMin = 512;
 constexpr size_t kPageBytesMax = 64 << 10;
 // A tree of 2^64 pages with two children each is no deeper.
@@ -32,12 +35,6 @@ uint16_t Read16(std::string_view bytes, uint64_t at) {
 }
 uint32_t Read32(std::string_view bytes, uint64_t at) { return ReadLittleEndian32(bytes.data() + at); }
 uint64_t Read64(std::string_view bytes, uint64_t at) { return ReadLittleEndian64(bytes.data() + at); }
-
-uint64_t Fnv1a(std::string_view bytes) {
-  uint64_t hash = 0xcbf29ce484222325u;
-  for (const char c : bytes) hash = (hash ^ static_cast<uint8_t>(c)) * 0x100000001b3u;
-  return hash;
-}
 
 absl::Status Damaged(uint64_t offset, std::string_view what) {
   return absl::DataLossError(absl::StrCat("the etcd database is damaged at offset ", offset, ": ", ToAbsl(what)));

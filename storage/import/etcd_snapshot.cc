@@ -130,7 +130,8 @@ absl::Status AddKeys(const BboltImage& image, StateBuilder* builder, EtcdImport*
     const std::optional<ChangeId> change = DecodeEtcdRevision(tombstone ? key.substr(0, kRevisionBytes) : key);
     if (!change) return BadEntry("key", offset, "a key is not a revision");
     // What a restore with --bump-revision leaves: no change, only its revision, which `meta` has as well.
-    if (!tombstone && value.empty()) return absl::OkStatus();
+    // etcdutl writes it as a put, storage/export as a tombstone.
+    if (value.empty()) return absl::OkStatus();
     kv.Clear();
     if (value.size() > static_cast<size_t>(std::numeric_limits<int>::max()) ||
         !kv.ParseFromArray(value.data(), static_cast<int>(value.size()))) {

@@ -331,6 +331,7 @@ class RocksEngine final : public Engine {
  public:
   static absl::StatusOr<std::unique_ptr<Engine>> Open(const std::string& dir, const StateOptions& options,
                                                       std::shared_ptr<FlushSignal> signal, Disk* disk);
+  static absl::StatusOr<std::unique_ptr<const Engine>> OpenForReading(const std::string& dir);
   ~RocksEngine() override;
 
   absl::StatusOr<std::optional<std::string>> GetMeta(std::string_view key) const override;
@@ -405,6 +406,22 @@ absl::StatusOr<std::unique_ptr<Engine>> RocksEngine::Open(const std::string& dir
   engine->meta_ = engine->handles_[0];
   engine->hist_ = engine->handles_[1];
   engine->write_options_.disableWAL = true;
+  return engine;
+}
+
+absl::StatusOr<std::unique_ptr<const Engine>> RocksEngine::OpenForReading(const std::string& dir) {
+  std::unique_ptr<RocksEngine> engine(new RocksEngine());
+  rocksdb::DBOptions options = DatabaseOptions();
+  options.create_if_missing = false;
+  options.max_open_files = 32;  // Each open file has its index in memory.
+  rocksdb::DB* db = nullptr;
+  const rocksdb::Status status = rocksdb::DB::OpenForReadOnly(
+      options, dir, {{rocksdb::kDefaultColumnFamilyName, MetaOptions()}, {kHistName, HistOptions(StateOptions())}},
+      &engine->handles_, &db);
+  if (!status.ok()) return FromRocks(status, absl::StrCat("cannot read ", dir));
+  engine->db_.reset(db);
+  engine->meta_ = engine->handles_[0];
+  engine->hist_ = engine->handles_[1];
   return engine;
 }
 
@@ -530,6 +547,10 @@ int64_t RocksEngine::AllocatedBytes() const {
 absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const std::string& dir, const StateOptions& options,
                                                         std::shared_ptr<FlushSignal> signal, Disk* disk) {
   return RocksEngine::Open(dir, options, std::move(signal), disk);
+}
+
+absl::StatusOr<std::unique_ptr<const Engine>> OpenRocksEngineForReading(const std::string& dir) {
+  return RocksEngine::OpenForReading(dir);
 }
 
 absl::StatusOr<std::optional<std::string>> ReadRocksMeta(const std::string& dir, std::string_view key) {

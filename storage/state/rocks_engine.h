@@ -27,6 +27,10 @@ absl::Status FromRocks(const rocksdb::Status& status, std::string_view what);
 absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const std::string& dir, const StateOptions& options,
                                                         std::shared_ptr<FlushSignal> signal, Disk* disk);
 
+// The database in `dir`, which nobody changes meanwhile, such as a checkpoint. Changes nothing there, and keeps few of
+// its files open.
+absl::StatusOr<std::unique_ptr<const Engine>> OpenRocksEngineForReading(const std::string& dir);
+
 // An entry of the database in `dir`, as its files have it; nullopt: there is none. Changes nothing there.
 absl::StatusOr<std::optional<std::string>> ReadRocksMeta(const std::string& dir, std::string_view key);
 

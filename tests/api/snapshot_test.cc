@@ -29,8 +29,9 @@ struct Received {
 };
 
 // Reads to the end and checks the framing on the way.
-Received Receive(TestMember* member) {
+Received Receive(TestMember* member, const std::string& format = "") {
   Context context;
+  if (!format.empty()) context.AddMetadata("keel-snapshot-format", format);
   auto stream = member->maintenance().Snapshot(&context, {});
   Received received;
   etcdserverpb::SnapshotResponse piece;
@@ -79,10 +80,29 @@ TEST(SnapshotTest, TheImageIsTheStateAndEndsWithItsDigest) {
   EXPECT_TRUE(ScratchIsEmpty(&member));
 }
 
+TEST(SnapshotTest, MetadataChoosesTheFormat) {
+  TestMember member;
+  // Several steps of measuring.
+  for (int i = 0; i < 10; ++i) MustPut(&member, absl::StrCat("key", i), std::string(1 << 20, 'x'));
+  EXPECT_TRUE(Receive(&member, "keel").image.starts_with(storage::kSnapshotMagic));
+  const Received etcd = Receive(&member, "etcd");
+  EXPECT_EQ(etcd.image.substr(16, 4), "\xed\xda\x0c\xed");
+  Sha256 digest;
+  digest.Update(etcd.image);
+  EXPECT_EQ(etcd.digest, digest.Finish());
+  EXPECT_TRUE(ScratchIsEmpty(&member));
+
+  Context context;
+  context.AddMetadata("keel-snapshot-format", "zip");
+  EXPECT_THAT(
+      member.maintenance().Snapshot(&context, {})->Finish(),
+      Fails(grpc::StatusCode::INVALID_ARGUMENT, R"(metadata keel-snapshot-format is "zip"; use "keel" or "etcd")"));
+}
+
 TEST(SnapshotTest, NeitherLeaderNorVoteIsNeeded) {
   TestMember member({.learner = true});
   member.node().SetLeader(raft::kNobody, raft::Term{1});
-  EXPECT_FALSE(Receive(&member).digest.empty());
+  for (const char* format : {"keel", "etcd"}) EXPECT_FALSE(Receive(&member, format).digest.empty());
 }
 
 TEST(SnapshotTest, AClientThatLeavesOrIsTooSlowLeavesNothingBehind) {
@@ -90,8 +110,9 @@ TEST(SnapshotTest, AClientThatLeavesOrIsTooSlowLeavesNothingBehind) {
   // More than the windows between client and server take in.
   for (int i = 0; i < 24; ++i) MustPut(&member, absl::StrCat("key", i), Noise(1 << 20));
   etcdserverpb::SnapshotResponse piece;
-  {
+  for (const char* format : {"keel", "etcd"}) {
     Context context;
+    context.AddMetadata("keel-snapshot-format", format);
     auto stream = member.maintenance().Snapshot(&context, {});
     ASSERT_TRUE(stream->Read(&piece));
     context.TryCancel();

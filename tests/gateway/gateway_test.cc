@@ -108,7 +108,9 @@ TEST_F(GatewayTest, EveryStreamPathReachesItsCall) {
 
   HttpClient snapshot(url_);
   snapshot.Open("/v3/maintenance/snapshot", "");
-  json last;
+  json last = snapshot.NextJson();
+  // The header of a bbolt file's first page, and the magic number's first bytes.
+  EXPECT_THAT(last["result"]["blob"].get<std::string>(), StartsWith("AAAAAAAAAAAEAAAAAAAAAO3a"));
   while (auto line = snapshot.NextLine()) {
     last = nlohmann::ordered_json::parse(*line);
     ASSERT_TRUE(last["result"].contains("blob")) << *line;

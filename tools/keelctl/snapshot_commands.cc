@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -9,6 +10,7 @@
 #include "keel/client.h"
 #include "server/restore/restore.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/etcd_export.h"
 #include "tools/keelctl/growth_watch.h"
 #include "tools/keelctl/progress_bar.h"
 #include "tools/keelctl/text.h"
@@ -27,11 +29,41 @@ bool IsStandardOutput(const std::string& path) {
                                      named.st_dev == output.st_dev && named.st_ino == output.st_ino);
 }
 
-Outcome RunSave(Context& context, const std::string& name) {
-  const std::string file = name == "-" ? kStandardOutput : name;
-  if (name == "-" && isatty(STDOUT_FILENO) == 1) {
-    return Outcome::BadArguments("standard output is a terminal: name a file, or pipe the backup to a command");
-  }
+std::string OutputPath(const std::string& name) { return name == "-" ? kStandardOutput : name; }
+
+Outcome CheckOutput(const std::string& name) {
+  if (name != "-" || isatty(STDOUT_FILENO) != 1) return Outcome::Ok();
+  return Outcome::BadArguments("standard output is a terminal: name a file, or pipe the backup to a command");
+}
+
+// Says that the snapshot is in the output `name`. Returns where further lines go.
+std::ostream& ReportSaved(Context& context, const std::string& name) {
+  std::ostream& report = IsStandardOutput(OutputPath(name)) ? context.err : context.out;
+  return report << "Snapshot saved at " << (name == "-" ? "standard output" : name) << "\n";
+}
+
+Maintenance::SnapshotProgress ShownOn(ProgressBar& bar) {
+  return [&bar](uint64_t received, uint64_t remaining) {
+    const double total = static_cast<double>(received + remaining);
+    bar.Show(static_cast<double>(received), total,
+             absl::StrCat(HumanSize(static_cast<int64_t>(received)), " of ",
+                          HumanSize(static_cast<int64_t>(received + remaining))));
+  };
+}
+
+// Keel has no limit by default, so whoever moves back may not think of etcd's.
+void WarnOfEtcdQuota(Context& context, uint64_t file_bytes) {
+  constexpr uint64_t kEtcdDefaultQuotaBytes = uint64_t{2} << 30;
+  if (file_bytes < kEtcdDefaultQuotaBytes) return;
+  context.err << "Warning: the database has " << file_bytes
+              << " bytes; etcd refuses writes unless its --quota-backend-bytes is above that\n";
+}
+
+// `format` is empty when no flag names one.
+Outcome RunSave(Context& context, const std::string& name, const std::string& format) {
+  // Scripts that call etcdctl give the file to etcd's tools next.
+  const bool wants_etcd = format.empty() ? context.is_named_etcdctl : format == "etcd";
+  if (Outcome refused = CheckOutput(name); refused.code != kExitOk) return refused;
   if (context.flags.endpoints.size() != 1) {
     return {kExitInterrupted,
             absl::StrCat("snapshot must be requested to one selected node, not multiple [",
@@ -44,24 +76,40 @@ Outcome RunSave(Context& context, const std::string& name) {
   absl::StatusOr<SavedSnapshot> saved;
   {
     ProgressBar bar(context.err, "saving");
-    saved = (*client)->maintenance().SaveSnapshot(
-        context.flags.endpoints.front(), file,
-        [&](uint64_t received, uint64_t remaining) {
-          const double total = static_cast<double>(received + remaining);
-          bar.Show(static_cast<double>(received), total,
-                   absl::StrCat(HumanSize(static_cast<int64_t>(received)), " of ",
-                                HumanSize(static_cast<int64_t>(received + remaining))));
-        },
-        call);
+    const auto save = wants_etcd ? &Maintenance::SaveEtcdSnapshot : &Maintenance::SaveSnapshot;
+    saved = ((*client)->maintenance().*save)(context.flags.endpoints.front(), OutputPath(name), ShownOn(bar), call);
   }
   if (!saved.ok()) return Outcome::Of(saved.status(), kExitInterrupted);
-  std::ostream& report = IsStandardOutput(file) ? context.err : context.out;
-  report << "Snapshot saved at " << (name == "-" ? "standard output" : file) << "\n";
+  std::ostream& report = ReportSaved(context, name);
   if (!saved->version.empty()) report << "Server version " << saved->version << "\n";
+  if (!wants_etcd) return Outcome::Ok();
+  if (saved->is_etcd_database) {
+    WarnOfEtcdQuota(context, saved->bytes);
+    return Outcome::Ok();
+  }
+  constexpr char kTooOld[] =
+      "the member's release sends only Keel's format; convert the file with: keelctl snapshot export-etcd BACKUP FILE";
+  if (!format.empty()) return {kExitError, kTooOld};
+  context.err << "Warning: " << kTooOld << "\n";
+  return Outcome::Ok();
+}
+
+Outcome RunExport(Context& context, EtcdExportOptions options) {
+  const std::string name = std::exchange(options.file, OutputPath(options.file));
+  if (Outcome refused = CheckOutput(name); refused.code != kExitOk) return refused;
+  absl::StatusOr<uint64_t> bytes;
+  {
+    ProgressBar bar(context.err, "exporting");
+    bytes = ExportToEtcd(options, ShownOn(bar));
+  }
+  if (!bytes.ok()) return Outcome::Of(bytes.status());
+  ReportSaved(context, name);
+  WarnOfEtcdQuota(context, *bytes);
   return Outcome::Ok();
 }
 
 constexpr char kBackupHelp[] = "the backup; -: standard input";
+constexpr char kOutputHelp[] = "the file to write; -: standard output, for a command that packs or uploads it";
 
 // The flags of restore and import, as given.
 struct RestoreFlags {
@@ -171,10 +219,12 @@ void AddRestoreFlags(CLI::App* command, RestoreFlags* flags) {
 void AddSnapshotCommands(CLI::App& app, Context& context, Outcome& outcome) {
   CLI::App* snapshot = AddGroup(app, "snapshot", "backups of the whole state");
   auto file = std::make_shared<std::string>();
-  AddCommand(*snapshot, "save", "write the state of one member to a file", Formats::kIgnored, context, outcome,
-             [&context, file] { return RunSave(context, *file); })
-      ->add_option("file", *file, "the file to write; -: standard output, for a command that packs or uploads it")
-      ->required();
+  auto format = std::make_shared<std::string>();
+  CLI::App* save = AddCommand(*snapshot, "save", "write the state of one member to a file", Formats::kIgnored, context,
+                              outcome, [&context, file, format] { return RunSave(context, *file, *format); });
+  save->add_option("file", *file, kOutputHelp)->required();
+  save->add_option("--format", *format, "keel (default), or etcd for etcd's tools (default when called as etcdctl)")
+      ->check(CLI::IsMember({"keel", "etcd"}));
   AddCommand(*snapshot, "status", "say what is in a backup", Formats::kNoProtobuf, context, outcome,
              [&context, file] { return RunFileStatus(context, *file); })
       ->add_option("file", *file, kBackupHelp)
@@ -190,6 +240,15 @@ void AddSnapshotCommands(CLI::App& app, Context& context, Outcome& outcome) {
                  outcome, [&context, flags] { return RunRestore(context, *flags, server::RestoreEtcdSnapshot); });
   AddRestoreFlags(import, flags.get());
   import->add_flag("--drop-auth", flags->drop_auth, "leave users and roles out: every client may do everything");
+
+  auto exporting = std::make_shared<EtcdExportOptions>();
+  CLI::App* export_etcd =
+      AddCommand(*snapshot, "export-etcd", "convert a backup into a snapshot that etcd restores", Formats::kIgnored,
+                 context, outcome, [&context, exporting] { return RunExport(context, *exporting); });
+  export_etcd->add_option("backup", exporting->backup, "the backup, which is unpacked in $TMPDIR; -: standard input")
+      ->required();
+  export_etcd->add_option("file", exporting->file, kOutputHelp)->required();
+  export_etcd->add_flag("--skip-hash-check", exporting->skip_hash_check, "take a backup without a digest");
 }
 
 }  // namespace keel::ctl

@@ -1,0 +1,78 @@
+#include "tools/keelctl/etcd_export.h"
+
+#include <stdlib.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <string_view>
+#include <system_error>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "base/sha256.h"
+#include "base/status_macros.h"
+#include "client/src/snapshot_file.h"
+#include "server/restore/backup_input.h"
+#include "storage/disk.h"
+#include "storage/export/etcd_database.h"
+#include "storage/snapshot/backup_file.h"
+
+namespace keel::ctl {
+namespace {
+
+constexpr size_t kExportPieceBytes = 256 << 10;
+
+absl::Status UnpackKeelBackup(std::string_view backup, bool skip_hash_check, const std::string& dir) {
+  KEEL_RETURN_IF_ERROR(storage::CheckUnpacked(backup));
+  if (!backup.empty() && !storage::IsSnapshotStream(backup)) {
+    return absl::InvalidArgumentError(
+        "this is no backup in Keel's format; a file that etcdctl saved is in etcd's format already");
+  }
+  KEEL_ASSIGN_OR_RETURN(const std::string_view image, storage::BackupImage(backup, skip_hash_check));
+  return storage::UnpackSnapshot(image, dir);
+}
+
+absl::Status WriteEtcdDatabase(const std::string& checkpoint, const Maintenance::SnapshotProgress& progress,
+                               client::SnapshotFile* file) {
+  KEEL_ASSIGN_OR_RETURN(const auto database, storage::EtcdDatabase::Open(checkpoint));
+  for (bool more = true; more;) {
+    KEEL_ASSIGN_OR_RETURN(more, database->MeasureStep());
+  }
+  Sha256 digest;
+  while (true) {
+    KEEL_ASSIGN_OR_RETURN(const std::string piece, database->Next(kExportPieceBytes));
+    if (piece.empty()) return file->Append(digest.Finish());
+    digest.Update(piece);
+    KEEL_RETURN_IF_ERROR(file->Append(piece));
+    progress(file->bytes(), database->total_bytes() - file->bytes());
+  }
+}
+
+}  // namespace
+
+absl::StatusOr<uint64_t> ExportToEtcd(const EtcdExportOptions& options, const Maintenance::SnapshotProgress& progress) {
+  std::error_code error;
+  if (std::filesystem::equivalent(options.backup, options.file, error)) {
+    return absl::InvalidArgumentError(absl::StrCat(options.file, " is the backup itself; name another file"));
+  }
+  const std::string temporary = std::filesystem::temp_directory_path(error).string();
+  if (error) return storage::ErrnoStatus(error.value(), "find the directory for temporary files (TMPDIR)");
+  KEEL_ASSIGN_OR_RETURN(const auto backup, server::OpenBackup(options.backup, temporary));
+  std::string scratch = absl::StrCat(temporary, "/keel-export-XXXXXX");
+  if (mkdtemp(scratch.data()) == nullptr) {
+    return storage::ErrnoStatus(errno, absl::StrCat("make a directory in ", temporary));
+  }
+  const absl::Cleanup remove_scratch = [&] { std::filesystem::remove_all(scratch, error); };
+  const std::string checkpoint = absl::StrCat(scratch, "/unpacked");
+  if (const absl::Status status = UnpackKeelBackup(backup->bytes(), options.skip_hash_check, checkpoint);
+      !status.ok()) {
+    return absl::Status(status.code(), absl::StrCat(server::BackupName(options.backup), ": ", status.message()));
+  }
+  client::SnapshotFile file(options.file);
+  KEEL_RETURN_IF_ERROR(file.Open());
+  KEEL_RETURN_IF_ERROR(WriteEtcdDatabase(checkpoint, progress, &file));
+  KEEL_RETURN_IF_ERROR(file.Finish());
+  return file.bytes();
+}
+
+}  // namespace keel::ctl
