@@ -67,7 +67,7 @@ absl::StatusOr<bool> EtcdBuckets::Step(size_t bytes) {
     if (!history_.has_value()) {
       KEEL_RETURN_IF_ERROR(AddListed());
     } else if (history_->valid()) {
-      KEEL_RETURN_IF_ERROR(AddRecord(history_->change(), history_->record()));
+      KEEL_RETURN_IF_ERROR(AddRecord(*history_));
       history_->Next();
     } else {
       KEEL_RETURN_IF_ERROR(history_->status());
@@ -139,7 +139,9 @@ absl::Status EtcdBuckets::AddListed() {
   return absl::OkStatus();
 }
 
-absl::Status EtcdBuckets::AddRecord(ChangeId change, const RecordView& record) {
+absl::Status EtcdBuckets::AddRecord(const RecordCursor& at) {
+  const ChangeId change = at.change();
+  const RecordView& record = at.record();
   last_revision_ = change.revision;
   if (!record.tombstone) {
     Add(EtcdRevision(change).plain(), record.kv);

@@ -30,7 +30,7 @@ class EtcdBuckets {
   absl::Status AddSettings();
   // Adds the next lease, role or user, or begins the next of their buckets.
   absl::Status AddListed();
-  absl::Status AddRecord(ChangeId change, const RecordView& record);
+  absl::Status AddRecord(const RecordCursor& at);
   absl::Status EndHistory();
   void Add(std::string_view key, std::string_view value);
 

@@ -188,7 +188,11 @@ bool ReadRecord(std::string_view stored, RecordView* record) {
   const bool has_places = (flags & kHasPlaces) != 0;
   if (has_places && (flags & kHasPrevious) == 0) return false;
   stored.remove_prefix(1);
-  *record = RecordView();
+  // Field by field: g++ clears the whole view through the stack or with `rep stos`, which takes longer than the rest.
+  record->previous = ChangeId();
+  record->previous_bytes = 0;
+  record->lineage.depth = 0;
+  record->lineage.shortcuts.fill(ChangeId());
   record->tombstone = (flags & kTombstone) != 0;
   if ((flags & kHasPrevious) != 0) {
     if (stored.size() < kPreviousBytes) return false;
