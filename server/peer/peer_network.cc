@@ -403,7 +403,11 @@ class PeerNetworkImpl final : public PeerNetwork {
         PeerLinkEvents{
             .reachable = [this, id] { delivery_.WithNode([id](raft::Node& node) { node.ReportReachable(id); }); },
             .unreachable = [this, id] { delivery_.WithNode([id](raft::Node& node) { node.ReportUnreachable(id); }); },
-            .broken = [this, id](const std::vector<Url>& urls) { Probe(id, urls); },
+            .broken =
+                [this, id](const std::vector<Url>& urls) {
+                  ReplaceChannel(id);
+                  Probe(id, urls);
+                },
             .refused = [this](raftpb::PeerAck::Refusal refusal,
                               const std::string& reason) { Refused(refusal, reason); },
             .acknowledged = [this](const raftpb::PeerAck& ack) { LearnAddresses(ack); }});
@@ -462,6 +466,14 @@ class PeerNetworkImpl final : public PeerNetwork {
     if (peer->link->urls() == urls) return;
     peer->link->SetUrls(urls);
     peer->channel = NewChannel(urls);
+  }
+
+  // What broke the stream of messages has probably stalled the connection for calls too. TCP retransmits on that
+  // connection only seconds after the network has healed, so later calls get a new one.
+  void ReplaceChannel(raft::MemberId id) {
+    absl::MutexLock lock(&mu_);
+    const auto found = peers_.find(id);
+    if (found != peers_.end()) found->second.channel = NewChannel(found->second.link->urls());
   }
 
   void Retire(const Peer& peer) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
