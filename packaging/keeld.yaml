@@ -21,3 +21,7 @@ initial-cluster-state: 'new'
 
 # Who did what: a JSON line for each write, login and refusal. `keelctl help auth` says how to make users.
 #audit-log: '/var/log/keel/audit.log'
+
+# Every change, for `keelctl restore` to any moment of the last week. The directory belongs to the user keel, is on
+# another disk, and needs ReadWritePaths=/backup/keel in the unit (`systemctl edit keeld`).
+#archive-dir: '/backup/keel'

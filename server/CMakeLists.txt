@@ -43,12 +43,16 @@ keel_room(keel_server_integrity UNITY
   DIRS integrity
   PUBLIC keel_server_apply keel_proto keel_server_rpc
   PRIVATE keel_server_api keel_server_peer)
+keel_room(keel_server_archive UNITY
+  DIRS archive
+  PUBLIC keel_storage_log keel_storage_state
+  PRIVATE absl::cleanup)
 keel_room(keel_server UNITY
   DIRS . metrics
   EXCEPT disk_watch.cc lifecycle.cc proposer.cc space_alarm.cc
   PUBLIC keel_server_integrity keel_server_api keel_server_gateway keel_server_http keel_server_peer keel_server_apply
          keel_server_watch keel_storage_log
-         keel_storage_state
+         keel_storage_state keel_server_archive
   PRIVATE keel_server_net prometheus-cpp::core OpenSSL::Crypto absl::flat_hash_map)
 # Offline: data directories out of backups.
 keel_room(keel_server_restore UNITY

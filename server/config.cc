@@ -16,6 +16,7 @@
 #include "base/string_view.h"
 #include "base/utf8.h"
 #include "server/auto_compactor.h"
+#include "server/member_archive.h"
 
 namespace keel::server {
 namespace {
@@ -199,6 +200,7 @@ absl::Status Config::Validate() {
   KEEL_RETURN_IF_ERROR(CheckInitialCluster(*this));
   KEEL_RETURN_IF_ERROR(CheckTimers(*this));
   KEEL_RETURN_IF_ERROR(CheckLimits(*this));
+  KEEL_RETURN_IF_ERROR(CheckArchiveFlags(*this));
   if (const auto retention = ParseRetention(auto_compaction_mode, auto_compaction_retention); !retention.ok()) {
     return retention.status();
   }

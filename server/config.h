@@ -82,6 +82,15 @@ struct Config {
   std::string audit_log;  // Empty: none.
   bool audit_reads = false;
 
+  // Continuous archiving (server/archive), into the directory or through the command; both empty: none.
+  std::string archive_dir;
+  std::string archive_command;
+  absl::Duration archive_command_timeout = absl::Minutes(5);
+  absl::Duration archive_interval = absl::Seconds(10);
+  absl::Duration archive_base_interval = absl::Hours(24);
+  absl::Duration archive_retention = absl::Hours(168);
+  uint64_t archive_backlog_bytes = uint64_t{1} << 30;
+
   MetricsDetail metrics = MetricsDetail::kBasic;
   absl::Duration warning_apply_duration = absl::Milliseconds(100);
   TraceOptions trace;

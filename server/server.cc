@@ -37,6 +37,7 @@
 #include "server/lifecycle.h"
 #include "server/maintenance.h"
 #include "server/member.h"
+#include "server/member_archive.h"
 #include "server/member_auth.h"
 #include "server/member_changer.h"
 #include "server/member_tls.h"
@@ -232,6 +233,7 @@ class ServerImpl final : public Server {
     if (integrity_ != nullptr) integrity_->Stop();
     if (maintenance_ != nullptr) maintenance_->Stop();
     StopServing();
+    if (archiver_ != nullptr) archiver_->Stop();
     if (peers_ != nullptr) peers_->Stop();
     if (audit_ != nullptr) audit_->Close();
     if (data_.store != nullptr) {
@@ -293,6 +295,16 @@ class ServerImpl final : public Server {
          .applied = [this] { MembersApplied(); }});
     applier_->SetLeadershipListener(
         [this](raft::Role role, raft::Term, raft::MemberId leader) { LeadershipChanged(role, leader); });
+  }
+
+  void CreateArchiver() {
+    archive::ArchiverOptions options = ArchiverOptionsOf(config_, data_);
+    options.read_index = [this](std::function<void(bool)> done) {
+      node_->ReadIndex(Clock::Real().Now() + RequestTimeout(),
+                       [done = std::move(done)](const absl::Status& status, raft::Index) { done(status.ok()); });
+    };
+    archiver_ = archive::Archiver::Create(std::move(options), data_.store.get(), data_.log.get(), applier_.get());
+    AddArchiveSeries(archiver_.get(), metrics_.get());
   }
 
   void LeadershipChanged(raft::Role role, raft::MemberId leader) {
@@ -419,8 +431,11 @@ class ServerImpl final : public Server {
     node_options.core.seed = Random::EntropySeed();
     node_options.tick = absl::Milliseconds(config_.heartbeat_ms);
     node_options.log_entries_kept = config_.snapshot_catchup_entries;
+    if (IsArchiving(config_)) CreateArchiver();  // Only now: the peer network has emptied the scratch directory.
+    raft::StateMachine* state_machine = applier_.get();
+    if (archiver_ != nullptr) state_machine = archiver_.get();
     KEEL_ASSIGN_OR_RETURN(
-        node_, raft::Node::Start(node_options, data_.initial, data_.log.get(), peers_.get(), applier_.get(),
+        node_, raft::Node::Start(node_options, data_.initial, data_.log.get(), peers_.get(), state_machine,
                                  &Clock::Real(), [this](absl::Status status) { fatal_(std::move(status)); }));
     // Before it stands for election.
     (void)disk_watch_.emplace([this] { return RoomOnDisk(); }, node_.get()).Poll();
@@ -557,6 +572,8 @@ class ServerImpl final : public Server {
                                       proposer_.get(), space_alarm_.get(),
                                       [this](absl::Status status) { fatal_(std::move(status)); });
 
+    if (archiver_ != nullptr) archiver_->Start();
+
     integrity_ = IntegrityChecker::Start({.member_id = data_.identity.member_id,
                                           .interval = config_.compact_hash_check_time,
                                           .history_interval = config_.corrupt_check_time,
@@ -676,6 +693,7 @@ class ServerImpl final : public Server {
   std::unique_ptr<Applier> applier_;
   std::optional<IntegrityService> integrity_service_;
   std::unique_ptr<PeerNetwork> peers_;
+  std::unique_ptr<archive::Archiver> archiver_;  // Null: this member does not archive.
   std::unique_ptr<raft::Node> node_;
   std::optional<DiskWatch> disk_watch_;  // The maintenance thread's, once that runs.
   std::unique_ptr<MemberChanger> changer_;
