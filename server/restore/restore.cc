@@ -36,9 +36,6 @@ constexpr char kStateName[] = "state";
 constexpr char kLogName[] = "log";
 constexpr char kIncomingName[] = "incoming";  // In the state; a member empties it when it starts.
 
-// Puts the database that is in the backup into a directory that does not exist yet.
-using Unpack = std::function<absl::Status(const std::string& dir)>;
-
 // Whether nothing is in `dir`, but for what a new file system has, and what `is_fine`.
 bool IsEmptyDir(const std::string& dir, const std::function<bool(const fs::path& entry)>& is_fine) {
   std::error_code error;
@@ -262,6 +259,16 @@ std::string RestoreWorkDir(const std::string& data_dir) {
   const fs::path target = TargetOf(data_dir);
   std::error_code error;
   return absl::StrCat(target.string(), fs::exists(target, error) ? "/" : "", kWorkName);
+}
+
+absl::Status CheckRestore(const RestoreOptions& options) {
+  KEEL_RETURN_IF_ERROR(CheckTarget(options.data_dir));
+  return ConfigOf(options).status();
+}
+
+absl::StatusOr<Restored> RestoreState(const RestoreOptions& options, const Unpack& unpack) {
+  KEEL_RETURN_IF_ERROR(CheckTarget(options.data_dir));
+  return Restore(options, unpack);
 }
 
 absl::StatusOr<Restored> RestoreSnapshot(const RestoreOptions& options) {

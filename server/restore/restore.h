@@ -4,6 +4,7 @@
 // etcd's. Every member of the new cluster restores the same file with the same flags but its own name.
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -43,6 +44,14 @@ struct Restored {
 //   kDataLoss            the file is damaged; the message says where
 absl::StatusOr<Restored> RestoreSnapshot(const RestoreOptions& options);  // Takes either format.
 absl::StatusOr<Restored> RestoreEtcdSnapshot(const RestoreOptions& options);
+
+// Puts the database that is in the backup into a directory that does not exist yet. Directories beside that one may be
+// used meanwhile.
+using Unpack = std::function<absl::Status(const std::string& dir)>;
+// The same for a backup that is no single file; `options.file` is not used.
+absl::StatusOr<Restored> RestoreState(const RestoreOptions& options, const Unpack& unpack);
+// What a restore would say of the flags and the directory, before any long work. Changes nothing.
+absl::Status CheckRestore(const RestoreOptions& options);
 
 // Where a restore into `data_dir` that begins now works: beside it, or, when it is there and empty, in it, since a file
 // system of its own may be mounted there.

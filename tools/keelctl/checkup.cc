@@ -29,6 +29,7 @@ constexpr absl::Duration kClocksApart = absl::Milliseconds(500);
 constexpr absl::Duration kSlowRead = absl::Seconds(1);
 constexpr double kElectionsPerHour = 6;
 constexpr double kFilesWarning = 0.8;
+constexpr double kArchiveLagProblemFactor = 10;  // Of the lag at which the member logs an error.
 
 // Of what may be stored; 0 where there is no limit.
 double QuotaShare(const StatusResponse& status) {
@@ -67,6 +68,7 @@ class Examination {
     Disk();
     Lag();
     Integrity();
+    Archive();
     Elections();
     Files();
     Clocks();
@@ -355,6 +357,23 @@ class Examination {
           "compare `endpoint hashkv --cluster`; replace the one that is alone");
     });
     if (checked) SayOkUnlessFound("integrity", "no comparison of states found a difference");
+  }
+
+  // Says nothing of a cluster that does not archive.
+  void Archive() {
+    std::optional<double> most;
+    ForEachMetrics([&](const MemberFacts& member, const MetricsPage& page) {
+      if (!page.has("keel_archive_lag_seconds")) return;
+      const double lag = page.Sum("keel_archive_lag_seconds");
+      const double limit = page.Sum("keel_archive_lag_limit_seconds");
+      most = std::max(most.value_or(0), lag);
+      if (lag <= limit) return;
+      Say(lag < kArchiveLagProblemFactor * limit ? Severity::kWarning : Severity::kProblem, "archive",
+          absl::StrFormat("%s has not archived the changes of the last %.0f s (%.0f failed attempts since its start)",
+                          Named(member), lag, page.Sum("keel_archive_failures_total")),
+          "the member's log says why; check the room in --archive-dir, or run --archive-command by hand");
+    });
+    if (most) SayOkUnlessFound("archive", absl::StrFormat("every change older than %.1f s is archived", *most));
   }
 
   void Elections() {

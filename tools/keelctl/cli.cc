@@ -100,6 +100,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddUpgradeCommands(app, context, outcome);
   AddEndpointCommands(app, context, outcome);
   AddSnapshotCommands(app, context, outcome);
+  AddArchiveCommands(app, context, outcome);
   AddCheckCommands(app, context, outcome);
   AddMirrorCommand(app, context, outcome);
   AddTopCommand(app, context, outcome);
@@ -113,8 +114,8 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   PutIntoGroup(app, kKeyValueGroup, {"put", "get", "del", "txn", "watch", "history", "diff", "compaction"});
   PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "elect"});
   PutIntoGroup(app, kOperationsGroup,
-               {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot",
-                "make-mirror", "check", "top", "doctor", "cert"});
+               {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot", "archive",
+                "restore", "make-mirror", "check", "top", "doctor", "cert"});
   PutIntoGroup(app, kAccessGroup, {"auth", "user", "role", "can", "audit"});
   PutIntoGroup(app, kToolGroup, {"completion", "man", "version"});
 }

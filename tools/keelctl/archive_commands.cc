@@ -1,0 +1,166 @@
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "base/log.h"
+#include "server/archive/retention.h"
+#include "server/restore/archive_restore.h"
+#include "tools/keelctl/archive_status.h"
+#include "tools/keelctl/commands.h"
+#include "tools/keelctl/new_cluster_flags.h"
+#include "tools/keelctl/progress_bar.h"
+
+namespace keel::ctl {
+namespace {
+
+constexpr char kArchiveHelp[] = "the directory that holds the archive";
+
+struct ArchiveRestoreFlags {
+  std::string from;
+  server::archive::Selection selection;
+  std::string time;
+  std::string revision;
+  std::string key;
+  const CLI::Option* to_time = nullptr;
+  const CLI::Option* to_revision = nullptr;
+  const CLI::Option* to_before_delete = nullptr;
+  NewClusterFlags cluster;
+};
+
+// A time without a zone is refused: members in different zones would restore different states from the same flags.
+std::optional<absl::Time> ParseTargetTime(std::string text) {
+  if (text.ends_with(" UTC")) text.replace(text.size() - 4, 4, "Z");
+  absl::Time time;
+  for (const char* format : {"%Y-%m-%d%ET%H:%M:%E*S %Ez", "%Y-%m-%d %H:%M:%E*S %Ez", "@%s"}) {
+    if (!absl::ParseTime(format, text, &time, nullptr)) continue;
+    if (time != absl::InfinitePast() && time != absl::InfiniteFuture()) return time;
+  }
+  return std::nullopt;
+}
+
+Outcome ResolveTarget(const ArchiveRestoreFlags& flags, server::ArchiveRestoreOptions* options) {
+  if (flags.to_time->count() + flags.to_revision->count() + flags.to_before_delete->count() > 1) {
+    return Outcome::BadArguments("name only one of --to-time, --to-revision and --to-before-delete");
+  }
+  // Given but empty, as from an unset variable, is an error and never means the end of the archive.
+  if (flags.to_time->count() > 0) {
+    const std::optional<absl::Time> time = ParseTargetTime(flags.time);
+    if (!time.has_value()) {
+      return Outcome::BadArguments(absl::StrCat("--to-time: '", flags.time,
+                                                "' is no time with a zone; write it as 2026-03-01T12:00:04Z, "
+                                                "'2026-03-01 13:00:04+01:00' or @1772366404"));
+    }
+    options->target = server::archive::ToTime{*time};
+  } else if (flags.to_revision->count() > 0) {
+    int64_t revision = 0;
+    if (!absl::SimpleAtoi(flags.revision, &revision) || revision < 1) {
+      return Outcome::BadArguments(absl::StrCat("--to-revision: '", flags.revision, "' is no number from 1 on"));
+    }
+    options->target = server::archive::ToRevision{revision};
+  } else if (flags.to_before_delete->count() > 0) {
+    if (flags.key.empty()) return Outcome::BadArguments("--to-before-delete: the key is empty");
+    options->target = server::ToBeforeDelete{flags.key};
+  }
+  return Outcome::Ok();
+}
+
+Outcome RunArchiveRestore(Context& context, const ArchiveRestoreFlags& flags) {
+  server::ArchiveRestoreOptions options{.archive_dir = flags.from, .selection = flags.selection};
+  if (Outcome refused = ResolveTarget(flags, &options); refused.code != kExitOk) return refused;
+  if (Outcome refused = flags.cluster.Resolve(&options.member); refused.code != kExitOk) return refused;
+  // The replay would log the old cluster's alarms and changes of members as if they happened now.
+  if (!context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
+  absl::StatusOr<server::RestoredFromArchive> restored;
+  {
+    ProgressBar bar(context.err, "replaying");
+    options.progress = [&bar](uint64_t done, uint64_t entries) {
+      bar.Show(static_cast<double>(done), static_cast<double>(entries),
+               absl::StrCat(done, " of ", entries, " entries"));
+    };
+    restored = server::RestoreFromArchive(options);
+  }
+  if (!restored.ok()) return Outcome::Of(restored.status());
+  if (!restored->warning.empty()) context.err << "Warning: " << restored->warning << "\n";
+  context.err << "replayed the archive to " << server::archive::MomentText(restored->reached) << ", entry "
+              << restored->reached.position.index << "\n";
+  ReportRestored(context, options.member, restored->member);
+  return Outcome::Ok();
+}
+
+struct ArchiveFlags {
+  std::string dir;
+  std::string from;
+  bool quick = false;
+  std::string retention;
+
+  // The archive is an argument, or the value of --from as with `restore`.
+  void AddDirTo(CLI::App* command) {
+    command->add_option("archive", dir, kArchiveHelp);
+    command->add_option("--from", from, "the same, as a flag");
+  }
+  Outcome CheckDir() const {
+    return dir.empty() != from.empty() ? Outcome::Ok() : Outcome::BadArguments("name the directory of one archive");
+  }
+  const std::string& archive() const { return dir.empty() ? from : dir; }
+};
+
+Outcome RunArchiveStatus(Context& context, const ArchiveFlags& flags) {
+  using server::archive::Checked;
+  if (Outcome refused = flags.CheckDir(); refused.code != kExitOk) return refused;
+  const auto catalog = server::archive::ScanArchive(
+      flags.archive(), [&flags](const auto&) { return flags.quick ? Checked::kHeader : Checked::kContents; });
+  if (!catalog.ok()) return Outcome::Of(catalog.status());
+  context.out << (context.flags.format == Format::kJson ? ArchiveStatusJson(*catalog) : ArchiveStatusText(*catalog));
+  const std::string problems = ArchiveProblems(*catalog);
+  if (problems.empty()) return Outcome::Ok();
+  return {kExitError, absl::StrCat("the archive in ", flags.archive(), " has ", problems)};
+}
+
+Outcome RunArchivePrune(Context& context, const ArchiveFlags& flags) {
+  if (Outcome refused = flags.CheckDir(); refused.code != kExitOk) return refused;
+  absl::Duration retention;
+  if (!absl::ParseDuration(flags.retention, &retention) || retention <= absl::ZeroDuration()) {
+    return Outcome::BadArguments(absl::StrCat("--retention: '", flags.retention,
+                                              "' is no positive duration, which is written like 168h or 90m"));
+  }
+  const absl::StatusOr<uint64_t> removed = server::archive::PruneArchive(flags.archive(), absl::Now() - retention);
+  if (!removed.ok()) return Outcome::Of(removed.status());
+  context.out << "removed " << *removed << (*removed == 1 ? " file\n" : " files\n");
+  return Outcome::Ok();
+}
+
+}  // namespace
+
+void AddArchiveCommands(CLI::App& app, Context& context, Outcome& outcome) {
+  auto restoring = std::make_shared<ArchiveRestoreFlags>();
+  CLI::App* restore =
+      AddCommand(app, "restore", "make a member's data directory of a new cluster out of an archive", Formats::kIgnored,
+                 context, outcome, [&context, restoring] { return RunArchiveRestore(context, *restoring); });
+  restore->add_option("--from", restoring->from, kArchiveHelp)->required();
+  restoring->to_time = restore->add_option("--to-time", restoring->time, "the state at this time, with its zone");
+  restoring->to_revision = restore->add_option("--to-revision", restoring->revision, "the state at this revision");
+  restoring->to_before_delete =
+      restore->add_option("--to-before-delete", restoring->key, "the state before this key was last deleted");
+  restore->add_option("--history", restoring->selection.history,
+                      "the id of a history or cluster, as `archive status` shows it");
+  restore->add_option("--member", restoring->selection.member, "use only the files that this member archived");
+  restoring->cluster.AddTo(restore);
+
+  CLI::App* archive = AddGroup(app, "archive", "the archive of every change that members keep");
+  auto flags = std::make_shared<ArchiveFlags>();
+  CLI::App* status =
+      AddCommand(*archive, "status", "show what can be restored, and gaps and damage", Formats::kTextOrJson, context,
+                 outcome, [&context, flags] { return RunArchiveStatus(context, *flags); });
+  flags->AddDirTo(status);
+  status->add_flag("--quick", flags->quick, "read only the headers of files, not their contents");
+  CLI::App* prune =
+      AddCommand(*archive, "prune", "remove the files that no restore within a period needs", Formats::kIgnored,
+                 context, outcome, [&context, flags] { return RunArchivePrune(context, *flags); });
+  flags->AddDirTo(prune);
+  prune->add_option("--retention", flags->retention, "how far back a restore must be possible")->required();
+}
+
+}  // namespace keel::ctl

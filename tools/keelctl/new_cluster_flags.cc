@@ -1,0 +1,51 @@
+#include "tools/keelctl/new_cluster_flags.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace keel::ctl {
+
+void NewClusterFlags::AddTo(CLI::App* command) {
+  command->add_option("--data-dir", data_dir, "the directory to make (default NAME.keel)");
+  command->add_option("--name", name, "the member's name")->capture_default_str();
+  command->add_option("--initial-cluster", initial_cluster,
+                      "the new cluster's members (default NAME=http://localhost:2380)");
+  command->add_option("--initial-cluster-token", token, "the new cluster's token")->capture_default_str();
+  command->add_option("--initial-advertise-peer-urls", peer_urls, "this member's URLs in --initial-cluster")
+      ->capture_default_str();
+  command->add_option("--bump-revision", bump_revision, "add this to the revision in the backup");
+  command->add_flag("--mark-compacted", mark_compacted,
+                    "compact everything up to the bumped revision, so that watchers and caches start over");
+}
+
+Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
+  if (bump_revision < 0) return Outcome::BadArguments("--bump-revision must not be negative");
+  if (bump_revision > 0 && !mark_compacted) {
+    return Outcome::BadArguments("--mark-compacted required if --revision-bump > 0");
+  }
+  if (mark_compacted && bump_revision == 0) {
+    return Outcome::BadArguments("--mark-compacted needs --bump-revision: without it the old revisions stay in use");
+  }
+  auto members = server::ParseInitialCluster(initial_cluster.empty() ? absl::StrCat(name, "=http://localhost:2380")
+                                                                     : initial_cluster);
+  if (!members.ok()) return Outcome::Of(members.status());
+  auto urls = ParseUrlList(peer_urls);
+  if (!urls.ok()) return Outcome::Of(urls.status());
+  options->name = name;
+  options->data_dir = data_dir.empty() ? absl::StrCat(name, ".keel") : data_dir;
+  options->initial_cluster = *std::move(members);
+  options->initial_cluster_token = token;
+  options->initial_advertise_peer_urls = *std::move(urls);
+  options->bump_revision = bump_revision;
+  return Outcome::Ok();
+}
+
+void ReportRestored(Context& context, const server::RestoreOptions& options, const server::Restored& restored) {
+  context.err << "restored " << restored.keys << " keys and " << restored.leases << " leases at revision "
+              << restored.revision << " into " << options.data_dir << ": member "
+              << absl::StrCat(absl::Hex(restored.member_id)) << " of cluster "
+              << absl::StrCat(absl::Hex(restored.cluster_id)) << "\n";
+}
+
+}  // namespace keel::ctl
