@@ -56,8 +56,8 @@ failed() {
 trap 'failed $? "$BASH_COMMAND"' ERR
 sudo() { echo 'what changes the machine is to be marked as not tested'; return 1; }
 )");
-  for (const std::string page : {"README.md", "docs/operations.md", "docs/tls.md", "docs/auth.md"}) {
-    if (page == "docs/tls.md" || page == "docs/auth.md") {  // Each has a cluster of its own, at the same ports.
+  for (const std::string page : {"README.md", "docs/operations.md", "docs/tls.md", "docs/auth.md", "docs/archive.md"}) {
+    if (page != "README.md" && page != "docs/operations.md") {  // Each has a cluster of its own, at the same ports.
       absl::StrAppend(&script,
                       "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir own && cd own\nunset ${!KEELCTL_*}\n");
     }
@@ -94,6 +94,7 @@ TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   EXPECT_THAT(said, HasSubstr("--- docs/operations.md:"));
   EXPECT_THAT(said, HasSubstr("--- docs/tls.md:"));
   EXPECT_THAT(said, HasSubstr("yes: alice may put /billing/rate"));
+  EXPECT_THAT(said, HasSubstr("/config/rate\n7\n"));
 }
 
 }  // namespace
