@@ -20,6 +20,7 @@ if(KEEL_CLIENT_ONLY AND (KEEL_TESTS OR KEEL_BENCHMARKS))
   message(FATAL_ERROR "KEEL_TESTS and KEEL_BENCHMARKS need the servers: set KEEL_CLIENT_ONLY=OFF")
 endif()
 set(KEEL_SANITIZE "" CACHE STRING "Comma-separated sanitizers: address,undefined or thread")
+option(KEEL_LIBFUZZER "Instrument the code for libFuzzer; needs clang" OFF)
 
 # Another project's flags, compiler cache and linker are its own choice.
 if(PROJECT_IS_TOP_LEVEL)
@@ -56,6 +57,16 @@ if(KEEL_SANITIZE)
     # Boost.Asio has fences, which the sanitizer does not see; it orders by locks as well.
     add_compile_options(-Wno-tsan)
   endif()
+endif()
+
+if(KEEL_LIBFUZZER)
+  set(CMAKE_CXX_FLAGS_FUZZ "-O1 -gline-tables-only")
+  # The checks of dynamic types are slow to compile and to run.
+  add_compile_options(-fsanitize=fuzzer-no-link -fno-sanitize=vptr,function)
+  # tests/fuzz links parts of rooms, which needs a section for each function.
+  add_compile_options(-ffunction-sections -fdata-sections)
+  # Some of our warnings are g++'s own, and clang reports deprecations inside libstdc++.
+  add_compile_options(-Wno-unknown-warning-option -Wno-deprecated-declarations)
 endif()
 
 # Warnings for our own code; generated code gets none of them.

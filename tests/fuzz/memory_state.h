@@ -1,0 +1,25 @@
+#pragma once
+
+// State stores in memory, for the targets whose input ends up in one.
+
+#include <memory>
+#include <string>
+
+#include "proto/etcdserver_kv.pb.h"
+#include "storage/state/memory_medium.h"
+#include "storage/state/state_store.h"
+
+namespace keel::fuzz {
+
+std::unique_ptr<storage::StateStore> OpenState(const std::shared_ptr<storage::MemoryMedium>& medium);
+
+etcdserverpb::RangeResponse AllPairs(const storage::StateStore& store);
+
+// Everything that clients can read of a state, as bytes to compare. Aborts when a read fails.
+std::string DescribeState(const storage::StateStore& store);
+
+// Aborts unless the state is the same after the pending compaction and a restart.
+void CheckStateSurvivesRestart(std::unique_ptr<storage::StateStore> store,
+                               const std::shared_ptr<storage::MemoryMedium>& medium);
+
+}  // namespace keel::fuzz
