@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "base/status_macros.h"
+#include "base/utf8.h"
 #include "google/protobuf/arena.h"
 #include "raft/membership.h"
 #include "server/apply/command_executor.h"
@@ -49,6 +50,21 @@ bool TouchesFewKeys(const command::Command& command) {
   return txn.compare_size() <= kQuickOpsMax && TouchesFewKeys(txn.success()) && TouchesFewKeys(txn.failure()) &&
          std::all_of(txn.compare().begin(), txn.compare().end(),
                      [](const etcdserverpb::Compare& compare) { return compare.range_end().empty(); });
+}
+
+// False: applying it would stop every member, or leave a state that no member can open. The state keeps the names of
+// roles and members, and URLs, in protobuf strings, which cannot be read back unless they are UTF-8.
+bool IsSafeToApply(const command::Command& command) {
+  if (command.has_auth()) {
+    const auth::Change::Operation operation = command.auth().operation();
+    return auth::Change::Operation_IsValid(operation) && operation != auth::Change::UNSPECIFIED &&
+           IsUtf8(command.auth().role());
+  }
+  if (command.has_member_attributes()) {
+    const command::MemberAttributes& member = command.member_attributes();
+    return IsUtf8(member.name()) && std::all_of(member.client_urls().begin(), member.client_urls().end(), IsUtf8);
+  }
+  return command.body_case() != command::Command::BODY_NOT_SET;
 }
 
 class ApplierImpl final : public Applier {
@@ -105,7 +121,7 @@ class ApplierImpl final : public Applier {
 
   bool Accepts(const raft::Payload& payload) const override {
     command::Command command;
-    return ParseCommand(payload.view(), &command) && command.body_case() != command::Command::BODY_NOT_SET;
+    return ParseCommand(payload.view(), &command) && IsSafeToApply(command);
   }
 
   bool IsQuick(const raft::Entry& entry) const override {
