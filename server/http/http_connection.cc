@@ -191,6 +191,7 @@ void HttpConnection::BecomeWebSocket() {
   web_socket_ = std::make_shared<WebSocket>(std::move(stream_), std::move(request),
                                             WebSocket::Options{
                                                 .message_bytes_max = context_.options.http_body_bytes_max,
+                                                .close_timeout = context_.options.http_write_timeout,
                                                 .handler = context_.handler,
                                                 .post = context_.post,
                                                 .closed =

@@ -1,6 +1,7 @@
 #include "server/http/web_socket.h"
 
 #include <boost/asio/buffer.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/beast/core/buffers_to_string.hpp>
 #include <boost/beast/http/field.hpp>
 #include <utility>
@@ -57,7 +58,10 @@ class WebSocket::Input final : public HttpInput {
 };
 
 WebSocket::WebSocket(HttpTransport transport, HttpRequest request, Options options)
-    : stream_(std::move(transport)), options_(std::move(options)), request_(std::move(request)) {}
+    : stream_(std::move(transport)),
+      close_timer_(stream_.get_executor()),
+      options_(std::move(options)),
+      request_(std::move(request)) {}
 
 WebSocket::~WebSocket() {
   if (wanted_ != nullptr) wanted_(std::nullopt);
@@ -173,6 +177,19 @@ void WebSocket::End() {
   caller_ = nullptr;
   stream_.async_close(websocket::close_code::normal,
                       [self = shared_from_this()](boost::system::error_code) { self->Close(); });
+  close_timer_.expires_after(absl::ToChronoNanoseconds(options_.close_timeout));
+  close_timer_.async_wait([weak = weak_from_this()](boost::system::error_code error) {
+    const auto self = weak.lock();
+    if (!error && self != nullptr) self->AbandonClosingHandshake();
+  });
+}
+
+// When the pending read meets a bad frame during the handshake, Beast's read and close operations each wait for a lock
+// that the other holds, and its own timeout ends neither. Both own this object until the stream is destroyed.
+void WebSocket::AbandonClosingHandshake() {
+  Close();
+  boost::asio::post(close_timer_.get_executor(),
+                    [self = shared_from_this()] { const auto destroyed = std::move(self->stream_); });
 }
 
 void WebSocket::Gone() {

@@ -3,6 +3,7 @@
 // A connection of the client port that has become a WebSocket (RFC 6455): for pages in a browser, which cannot send the
 // requests of a stream as it goes in any other way (rpc.md section 5.4).
 
+#include <boost/asio/steady_timer.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/http/message.hpp>
 #include <boost/beast/http/string_body.hpp>
@@ -12,6 +13,7 @@
 #include <optional>
 #include <string>
 
+#include "absl/time/time.h"
 #include "server/http/http_handler.h"
 #include "server/http/http_transport.h"
 #include "server/net/http_caller.h"
@@ -30,6 +32,7 @@ class WebSocket final : public std::enable_shared_from_this<WebSocket> {
 
   struct Options {
     size_t message_bytes_max = 2u << 20;  // A client that sends a larger one is told so, and is cut off.
+    absl::Duration close_timeout = absl::Seconds(30);  // For the closing handshake.
     HttpHandler* handler = nullptr;
     std::function<void(std::function<void()> work)> post;  // HttpConnection::Context::post.
     std::function<void()> closed;                          // Once, when it is no longer of use.
@@ -55,9 +58,11 @@ class WebSocket final : public std::enable_shared_from_this<WebSocket> {
   void OnPiece(std::optional<std::string> piece);
   void Send(std::string line, void (WebSocket::*then)());
   void End();
+  void AbandonClosingHandshake();
   void Gone();
 
   boost::beast::websocket::stream<HttpTransport> stream_;
+  boost::asio::steady_timer close_timer_;
   const Options options_;
   HttpRequest request_;  // Until its first message has come.
   boost::beast::flat_buffer buffer_;
