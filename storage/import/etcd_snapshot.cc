@@ -18,6 +18,8 @@ namespace keel::storage {
 namespace {
 
 constexpr size_t kRevisionBytes = 8 + 1 + 8;
+// Of a revision or a version. The store counts on from there, and has to stay clear of the end of int64_t.
+constexpr int64_t kCounterMax = std::numeric_limits<int64_t>::max() - (int64_t{1} << 48);
 
 absl::Status BadEntry(std::string_view bucket, uint64_t offset, std::string_view why) {
   return absl::DataLossError(absl::StrCat("the etcd database is damaged at offset ", offset, ": in bucket '",
@@ -29,8 +31,7 @@ std::optional<ChangeId> DecodeEtcdRevision(std::string_view bytes) {
   if (bytes.size() != kRevisionBytes || bytes[8] != '_') return std::nullopt;
   const uint64_t main = ReadBigEndian64(bytes.data());
   const uint64_t sub = ReadBigEndian64(bytes.data() + 9);
-  if (main > static_cast<uint64_t>(std::numeric_limits<int64_t>::max()) ||
-      sub > static_cast<uint64_t>(std::numeric_limits<int32_t>::max())) {
+  if (main > static_cast<uint64_t>(kCounterMax) || sub > static_cast<uint64_t>(std::numeric_limits<int32_t>::max())) {
     return std::nullopt;
   }
   return ChangeId{.revision = Revision(static_cast<int64_t>(main)), .sub = static_cast<int32_t>(sub)};
@@ -140,6 +141,7 @@ absl::Status AddKeys(const BboltImage& image, StateBuilder* builder, EtcdImport*
     KeyValueFields fields{.key = kv.key(), .mod = change->revision};
     if (!tombstone) {
       if (kv.version() <= 0) return BadEntry("key", offset, "a pair without a version");
+      if (kv.version() > kCounterMax) return BadEntry("key", offset, absl::StrCat("a pair has version ", kv.version()));
       fields.create = Revision(kv.create_revision());
       fields.mod = Revision(kv.mod_revision());
       fields.version = kv.version();

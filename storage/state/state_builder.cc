@@ -44,16 +44,23 @@ absl::Status StateBuilder::Add(ChangeId change, const KeyValueFields& kv) {
     return Impossible(change,
                       absl::StrCat("version ", kv.version, " of a key created at revision ", kv.create.value()));
   }
+  Latest& latest = latest_[ToAbsl(kv.key)];
+  // Compaction tells by the version whether a record replaces a pair or follows a tombstone.
+  if (latest.mod.exists() && latest.is_live == (kv.version == 1)) {
+    return Impossible(change, latest.is_live ? "it creates a key that exists" : "it changes a key that was deleted");
+  }
   Record record;
   record.tombstone = tombstone;
   record.kv = ShareKeyValue(kv);
-  Latest& latest = latest_[ToAbsl(kv.key)];
   if (latest.mod.exists()) {
     record.previous = latest.mod;
     record.previous_bytes = latest.stored_bytes;
     record.lineage = latest.lineage.Next(latest.mod);
   }
-  latest = {.mod = batch_->AddRecord(change, record), .stored_bytes = StoredBytes(record), .lineage = record.lineage};
+  latest = {.mod = batch_->AddRecord(change, record),
+            .stored_bytes = StoredBytes(record),
+            .is_live = !tombstone,
+            .lineage = record.lineage};
   batch_bytes_ += latest.stored_bytes;
   hash_.Add(tombstone ? 'd' : 'p', EncodeRecordKey(change), *record.kv);
   last_ = change;

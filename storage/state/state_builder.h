@@ -41,6 +41,7 @@ class StateBuilder {
   struct Latest {
     ChangeId mod;
     uint32_t stored_bytes = 0;
+    bool is_live = false;
     Lineage lineage;
   };
 
