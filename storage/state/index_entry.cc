@@ -1,6 +1,7 @@
 #include "storage/state/index_entry.h"
 
 #include <cstring>
+#include <limits>
 
 #include "base/bytes.h"
 #include "storage/state/record_place.h"
@@ -17,6 +18,7 @@ constexpr uint8_t kHasLease = 16;
 constexpr uint8_t kHasPlaces = 32;
 constexpr uint8_t kAllFlags = 63;
 constexpr size_t kLeaseBytes = 8;
+constexpr uint64_t kNumberMax = std::numeric_limits<int64_t>::max();  // Of a revision or a version.
 
 // How many varints follow the flags, up to the lineage.
 int LeadingNumbers(uint8_t flags) {
@@ -142,9 +144,15 @@ bool CheckEntry(std::string_view bytes, size_t* size) {
   const uint8_t flags = static_cast<uint8_t>(rest[0]);
   if ((flags & kTombstone) != 0 && (flags & (kHasVersion | kHasLease)) != 0) return false;
   rest.remove_prefix(1);
+  uint64_t revision;
   uint64_t number;
-  for (int n = LeadingNumbers(flags); n > 0; --n) {
-    if (!TakeVarint(&rest, &number)) return false;
+  if (!TakeVarint(&rest, &revision) || revision > kNumberMax) return false;
+  if ((flags & kHasSub) != 0 && !TakeVarint(&rest, &number)) return false;
+  if (!TakeVarint(&rest, &number)) return false;  // Stored bytes.
+  if ((flags & kHasVersion) != 0) {
+    if (!TakeVarint(&rest, &number) || number > revision) return false;  // mod - create.
+    // With a version of 0 the entry would be live by its flags and a tombstone by its version.
+    if (!TakeVarint(&rest, &number) || number == 0 || number > kNumberMax) return false;
   }
   if ((flags & kHasLineage) != 0) {
     uint64_t depth;

@@ -27,7 +27,7 @@ constexpr uint32_t kBlockBytesMax = 1u << 30;
 // Takes what comes next of a file, whatever the size of it; nothing is held but a buffer.
 class FileReader {
  public:
-  explicit FileReader(const DiskFile& file) : file_(file) {}
+  FileReader(const DiskFile& file, uint64_t size) : file_(file), size_(size) {}
 
   // The next `n` bytes, valid until the next call; fewer: the file ends there.
   absl::StatusOr<std::string_view> Take(size_t n) {
@@ -35,7 +35,8 @@ class FileReader {
       buffer_.erase(0, at_);
       at_ = 0;
       const size_t have = buffer_.size();
-      const size_t wanted = std::max(n, kBufferBytes);
+      // `n` may be a damaged length, which must not take more memory than the file has bytes.
+      const size_t wanted = std::min<uint64_t>(std::max(n, kBufferBytes), have + (size_ - read_));
       buffer_.resize(wanted);
       KEEL_ASSIGN_OR_RETURN(const size_t got, file_.Read(read_, wanted - have, buffer_.data() + have));
       buffer_.resize(have + got);
@@ -52,6 +53,7 @@ class FileReader {
   static constexpr size_t kBufferBytes = 1u << 20;
 
   const DiskFile& file_;
+  const uint64_t size_;
   std::string buffer_;
   size_t at_ = 0;
   uint64_t read_ = 0;    // Of the file, into the buffer.
@@ -124,7 +126,8 @@ absl::Status IndexFileWriter::Publish() {
 
 absl::StatusOr<LoadedIndexFile> LoadIndexFile(Disk* disk, const std::string& path, KeyIndex::Loader* loader) {
   KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, disk->Open(path));
-  FileReader reader(*file);
+  KEEL_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
+  FileReader reader(*file, size);
   uint32_t chain = 0;
   uint64_t entries = 0;
   const auto damaged = [&](uint64_t offset, std::string_view what) {
@@ -170,8 +173,8 @@ absl::StatusOr<LoadedIndexFile> LoadIndexFile(Disk* disk, const std::string& pat
   }
   KEEL_ASSIGN_OR_RETURN(const std::string_view more, reader.Take(1));
   if (!more.empty()) return damaged(reader.offset() - 1, "something follows the end");
-  loader->Finish();
   if (loader->entries() != entries) return damaged(0, "entries are missing");
+  loader->Finish();
   return loaded;
 }
 

@@ -112,7 +112,7 @@ uint16_t IndexLeaf::AddCell(std::string_view rest, std::string_view entry) {
     p += kPointerBytes;
     ++outside_;
   } else {
-    std::memcpy(p, rest.data(), rest.size());
+    rest.copy(p, rest.size());
     p += rest.size();
   }
   std::memcpy(p, entry.data(), entry.size());
@@ -260,17 +260,21 @@ bool IndexLeaf::BuildFromCells(std::string_view prefix, std::string_view cells, 
   prefix_bytes_ = static_cast<uint16_t>(prefix.size());
   cells_ = static_cast<uint16_t>(kBytes - prefix.size());
   std::memcpy(page() + cells_, prefix.data(), prefix.size());
+  std::string_view previous_rest;
   for (size_t n = 0; n < entries; ++n) {
     std::string_view behind = cells;
     uint64_t rest_bytes = 0;
     size_t entry_bytes = 0;
     if (!TakeVarint(&behind, &rest_bytes) || rest_bytes > behind.size() || IsOutside(rest_bytes)) break;
     const std::string_view rest = behind.substr(0, rest_bytes);
-    if (!CheckEntry(behind.substr(rest_bytes), &entry_bytes)) break;
+    const uint32_t head = HeadOf(rest);
+    const bool ascends = n == 0 || slots()[n - 1].head < head || previous_rest < rest;
+    if (!ascends || !CheckEntry(behind.substr(rest_bytes), &entry_bytes)) break;
+    previous_rest = rest;
     const size_t cell_bytes = cells.size() - behind.size() + rest_bytes + entry_bytes;
     cells_ = static_cast<uint16_t>(cells_ - cell_bytes);
     std::memcpy(page() + cells_, cells.data(), cell_bytes);
-    slots()[size_] = {.head = HeadOf(rest), .cell = cells_};
+    slots()[size_] = {.head = head, .cell = cells_};
     ++size_;
     CountIn(SummarizeEntry(behind.data() + rest_bytes));
     cells.remove_prefix(cell_bytes);
@@ -306,7 +310,7 @@ void IndexLeaf::Build(const Item* first, const Item* last) {
   const size_t shared = SharedBy(first, last);
   prefix_bytes_ = static_cast<uint16_t>(shared);
   cells_ = static_cast<uint16_t>(kBytes - shared);
-  std::memcpy(page() + cells_, first->key.data(), shared);
+  first->key.copy(page() + cells_, shared);  // Not memcpy: an empty key may have a null pointer.
   for (const Item* item = first; item != last; ++item) {
     const std::string_view rest = item->key.substr(shared);
     const uint16_t cell = AddCell(rest, item->entry);
