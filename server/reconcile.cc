@@ -53,6 +53,11 @@ absl::StatusOr<Reconciled> Reconcile(const storage::RaftLog::Recovered& log, sto
     initial.hard_state.term = position.term;
     initial.hard_state.vote = raft::kNobody;
   }
+  if (!initial.term_runs.empty() && initial.term_runs.back().term > initial.hard_state.term) {
+    return absl::DataLossError(absl::StrCat("the log has entries of term ", initial.term_runs.back().term.value(),
+                                            " but its hard state has term ", initial.hard_state.term.value(),
+                                            "; remove the data directory and let this member rejoin"));
+  }
   initial.hard_state.commit = std::clamp(initial.hard_state.commit, position.index, initial.last);
   return result;
 }

@@ -24,6 +24,11 @@ constexpr char kAdvice[] =
 // bounds them even when somebody has written values that look like records.
 constexpr uint64_t kLookAheadBytesMax = 1u << 30;
 
+// Terms and indexes grow by one from what a peer may claim, so no member gets here; beyond it they could wrap around.
+bool IsReachable(raft::EntryId id) {
+  return id.term < raft::Term(2 * raft::kTermMax) && id.index < raft::Index(2 * raft::kIndexMax);
+}
+
 absl::Status Damage(const std::string& path, uint64_t offset, const std::string& what) {
   return absl::DataLossError(absl::StrCat(path, ": ", what, " at offset ", offset, kAdvice));
 }
@@ -36,6 +41,7 @@ class Replay {
 
   absl::Status Begin(std::shared_ptr<Segment> segment) {
     const SegmentHeader& header = segment->header;
+    if (!IsReachable(header.start)) return Damage(segment->path, 0, "impossible term or index");
     if (!is_void_.ok()) {
       for (const std::shared_ptr<Segment>& old : segments_->Clear()) obsolete_->push_back(old->path);
       is_void_ = absl::OkStatus();
@@ -60,6 +66,7 @@ class Replay {
   // One record of the last segment, at `offset`.
   absl::Status Apply(const LogRecord& record, uint64_t offset) {
     const std::string& path = segments_->active().path;
+    if (!IsReachable(record.id)) return Damage(path, offset, "impossible term or index");
     if (record.type == RecordType::kHardState) {
       const std::optional<raft::HardState> hard_state = HardStateOf(record);
       if (!hard_state) return Damage(path, offset, "malformed hard state");
