@@ -79,6 +79,7 @@ absl::StatusOr<Url> ParseUrl(std::string_view std_text) {
   } else if (host.find(':') != absl::string_view::npos) {
     return BadUrl(text, "needs brackets around an IPv6 address");
   }
+  if (host.find_first_of("[]") != absl::string_view::npos) return BadUrl(text, "has a bracket inside its host");
   if (host.empty()) return BadUrl(text, "names no host");
   uint32_t port = 0;
   if (!absl::SimpleAtoi(rest.substr(colon + 1), &port) || port > 65535) {
