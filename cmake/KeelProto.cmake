@@ -1,11 +1,12 @@
-# keel_proto(NAME PROTOS... [GRPC protos that also define services...] [TEST_GRPC more such protos...])
+# keel_proto(NAME PROTOS... [GRPC protos that also define services...] [TEST_GRPC more such protos...]
+#            [CLIENT those of all these that the client library uses...])
 # Generates and compiles protocol buffers below <build>/gen; included as "proto/kv.pb.h". NAME has the messages,
 # NAME_grpc the services as the gRPC library has them ("proto/kv.grpc.pb.h"). NAME_test_grpc has the services of
 # TEST_GRPC, which only tests call through that library.
 set(KEEL_GEN_DIR "${PROJECT_BINARY_DIR}/gen")
 
 function(keel_proto name)
-  cmake_parse_arguments(ARG "" "" "PROTOS;GRPC;TEST_GRPC" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "PROTOS;GRPC;TEST_GRPC;CLIENT" ${ARGN})
   set(sources)
   set(service_sources)
   foreach(proto IN LISTS ARG_PROTOS ARG_GRPC ARG_TEST_GRPC)
@@ -32,6 +33,23 @@ function(keel_proto name)
   add_library(${name} STATIC ${sources})
   target_include_directories(${name} SYSTEM PUBLIC "$<BUILD_INTERFACE:${KEEL_GEN_DIR}>")
   target_link_libraries(${name} PUBLIC protobuf::libprotobuf)
+  if(KEEL_UNITY)
+    # Two units, so that a program that links the client gets none of the servers' messages. Every generated file
+    # defines the same two internal names.
+    foreach(proto IN LISTS ARG_PROTOS ARG_GRPC ARG_TEST_GRPC)
+      set(group servers)
+      if(proto IN_LIST ARG_CLIENT)
+        set(group clients)
+      endif()
+      set_source_files_properties("${KEEL_GEN_DIR}/proto/${proto}.pb.cc" PROPERTIES UNITY_GROUP ${group})
+    endforeach()
+    set_target_properties(${name} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP UNITY_BUILD_UNIQUE_ID KEEL_UNIT
+      UNITY_BUILD_CODE_BEFORE_INCLUDE [[
+#define KEEL_PASTE(a, b) a##b
+#define KEEL_JOIN(a, b) KEEL_PASTE(a, b)
+#define schemas KEEL_JOIN(schemas_, KEEL_UNIT)
+#define file_default_instances KEEL_JOIN(file_default_instances_, KEEL_UNIT)]])
+  endif()
   if(ARG_TEST_GRPC)
     list(TRANSFORM ARG_TEST_GRPC REPLACE ".+" "${KEEL_GEN_DIR}/proto/\\0.grpc.pb.cc" OUTPUT_VARIABLE test_sources)
     list(REMOVE_ITEM service_sources ${test_sources})
@@ -41,7 +59,6 @@ function(keel_proto name)
   endif()
   if(ARG_GRPC)
     add_library(${name}_grpc STATIC ${service_sources})
-    # Generated messages cannot be compiled together: their files define the same internal names.
     keel_compile_together(${name}_grpc)
     target_link_libraries(${name}_grpc PUBLIC ${name} gRPC::grpc++)
   endif()
