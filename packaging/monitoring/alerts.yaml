@@ -158,7 +158,7 @@ groups:
   - name: keel-archive
     rules:
       - alert: KeelArchiveLagging
-        expr: keel_archive_lag_seconds{job=~".*keel.*"} > 60
+        expr: keel_archive_lag_seconds{job=~".*keel.*"} > keel_archive_lag_limit_seconds{job=~".*keel.*"}
         for: 5m
         labels: {severity: critical}
         annotations:

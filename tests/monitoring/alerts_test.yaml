@@ -205,8 +205,12 @@ tests:
     input_series:
       - {series: 'keel_archive_lag_seconds{job="keel-bad",instance="a"}', values: '0+60x9'}
       - {series: 'keel_archive_lag_seconds{job="keel-good",instance="a"}', values: '10 70 130 10x9'}
+      - {series: 'keel_archive_lag_limit_seconds{job="keel-bad",instance="a"}', values: '30x9'}
+      - {series: 'keel_archive_lag_limit_seconds{job="keel-good",instance="a"}', values: '30x9'}
+      - {series: 'keel_archive_lag_seconds{job="keel-good",instance="long-interval"}', values: '590x9'}
+      - {series: 'keel_archive_lag_limit_seconds{job="keel-good",instance="long-interval"}', values: '1800x9'}
     promql_expr_test:
-      - {expr: *firing, eval_time: 6m, exp_samples: []}
+      - {expr: *firing, eval_time: 5m, exp_samples: []}
       - {expr: *firing, eval_time: 8m, exp_samples: [{labels: '{alertname="KeelArchiveLagging",job="keel-bad"}', value: 1}]}
 
   - name: KeelArchiveFailing

@@ -118,7 +118,8 @@ TEST_F(ExportedSeriesTest, TheDashboardAndTheAlertsNameOnlyWhatAMemberExports) {
       {.keeld = KEELD_PATH,
        .dir = dir_.path(),
        .members = 2,
-       .extra_flags = {"--enable-distributed-tracing", "--distributed-tracing-address=" + collector.address()},
+       .extra_flags = {"--archive-dir=" + dir_.path() + "/archive", "--enable-distributed-tracing",
+                       "--distributed-tracing-address=" + collector.address()},
        .tls_dir = certs});
   ASSERT_TRUE(cluster.ok()) << cluster.status();
   cluster_ = std::make_unique<tools::LocalCluster>(*std::move(cluster));
@@ -142,9 +143,6 @@ TEST_F(ExportedSeriesTest, TheDashboardAndTheAlertsNameOnlyWhatAMemberExports) {
   }));
   ExportedSeries exported;
   AddScrape("up 1\n" + ask("/metrics", ""), &exported);
-  // Only a member that archives exports these.
-  AddScrape("keel_archive_lag_seconds 0\nkeel_archive_failures_total 0\nkeel_archive_last_base_timestamp_seconds 0\n",
-            &exported);
 
   for (const std::vector<NamedQuery>& queries : {AlertQueries(), DashboardQueries()}) {
     EXPECT_FALSE(queries.empty());
