@@ -1,4 +1,4 @@
-# README.md, docs/operations.md, docs/tls.md and docs/auth.md, followed by a shell.
+# README.md and the manuals in docs, followed by a shell.
 if(TARGET keeld AND TARGET keelctl)
   keel_test(pages_test UNITY LIBS keel_local_cluster DEPENDS keeld keelctl)
   target_compile_definitions(pages_test PRIVATE

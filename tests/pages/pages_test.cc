@@ -1,4 +1,4 @@
-// The front page, the operator's manual and the page on TLS, as somebody follows them: every shell block, one after the
+// The front page and the operator's manuals, as somebody follows them: every shell block, one after the
 // other, in one shell and in an empty directory.
 
 #include <gmock/gmock.h>
@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "tests/log/temp_dir.h"
 #include "tests/pages/private_network.h"
 #include "tests/pages/shell_blocks.h"
@@ -56,8 +57,9 @@ failed() {
 trap 'failed $? "$BASH_COMMAND"' ERR
 sudo() { echo 'what changes the machine is to be marked as not tested'; return 1; }
 )");
-  for (const std::string page : {"README.md", "docs/operations.md", "docs/tls.md", "docs/auth.md", "docs/archive.md"}) {
-    if (page != "README.md" && page != "docs/operations.md") {  // Each has a cluster of its own, at the same ports.
+  for (const std::string page :
+       {"README.md", "docs/keelctl.md", "docs/operations.md", "docs/tls.md", "docs/auth.md", "docs/archive.md"}) {
+    if (page != "README.md" && page != "docs/keelctl.md") {  // Each has a cluster of its own, at the same ports.
       absl::StrAppend(&script,
                       "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir own && cd own\nunset ${!KEELCTL_*}\n");
     }
@@ -71,6 +73,12 @@ sudo() { echo 'what changes the machine is to be marked as not tested'; return 1
     }
   }
   return script;
+}
+
+TEST(PagesTest, NoCommandOfTheOperationsGuideIsLeftOut) {
+  const std::vector<ShellBlock> blocks = ShellBlocks(Contents(KEEL_SOURCE_DIR "/docs/operations.md"));
+  EXPECT_FALSE(blocks.empty());
+  for (const ShellBlock& block : blocks) EXPECT_EQ(block.left_out, "") << "line " << block.line;
 }
 
 TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
@@ -94,7 +102,8 @@ TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   EXPECT_THAT(said, HasSubstr("--- docs/operations.md:"));
   EXPECT_THAT(said, HasSubstr("--- docs/tls.md:"));
   EXPECT_THAT(said, HasSubstr("yes: alice may put /billing/rate"));
-  EXPECT_THAT(said, HasSubstr("/config/rate\n7\n"));
+  // From the restored cluster and from etcd in the guide, and in docs/archive.md.
+  EXPECT_EQ(std::vector<std::string>(absl::StrSplit(said, "/config/rate\n7\n")).size(), 1u + 3) << said;
 }
 
 }  // namespace
