@@ -1,6 +1,6 @@
 #pragma once
 
-// When to drop old revisions without being asked, and which (--auto-compaction-mode, operations.md section 1.2).
+// When to drop old revisions without being asked, and which (docs/compatibility.md, "Automatic compaction").
 
 #include <cstdint>
 #include <deque>

@@ -1,6 +1,6 @@
 #pragma once
 
-// A member's configuration: etcd's flags under etcd's names (operations.md section 1), checked as a whole.
+// A member's configuration: etcd's flags under etcd's names (docs/compatibility.md), checked as a whole.
 
 #include <cstdint>
 #include <string>
@@ -112,7 +112,7 @@ struct Config {
 absl::StatusOr<std::vector<InitialMember>> ParseInitialCluster(std::string_view text);
 std::string FormatInitialCluster(const std::vector<InitialMember>& members);
 
-// First eight bytes, big-endian, of SHA-1 over sorted peer URLs and token (operations.md section 1.8).
+// First eight bytes, big-endian, of SHA-1 over sorted peer URLs and token (docs/compatibility.md, "Ids").
 uint64_t ComputeMemberId(const std::vector<Url>& peer_urls, std::string_view token);
 // The same over the sorted member ids.
 uint64_t ComputeClusterId(std::vector<uint64_t> member_ids);

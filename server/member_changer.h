@@ -47,8 +47,8 @@ class MemberChanger : public MemberChangeTarget {
                                               storage::StateStore* store, Proposer* proposer, PeerNetwork* peers);
 
   // For a client of this member; carried out here when it leads, else by the leader. While there is none it waits for
-  // as long as its caller does, unless this member's own connections forbid the change. Errors as in rpc.md section
-  // 2.10, and
+  // as long as its caller does, unless this member's own connections forbid the change. Errors as in docs/protocol.md,
+  // "Cluster", and
   //   kUnavailable        "etcdserver: server stopped", and of a promotion, at call.deadline, "etcdserver: no leader";
   //                       nothing was done
   //   kUnavailable        "etcdserver: request timed out..."; outcome unknown

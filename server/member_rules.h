@@ -1,6 +1,6 @@
 #pragma once
 
-// What changes of membership are allowed, in the order and with the texts of rpc.md section 2.10. Pure.
+// What changes of membership are allowed, in the order and with the texts of docs/protocol.md, "Cluster". Pure.
 
 #include <cstdint>
 #include <map>

@@ -1,6 +1,6 @@
 #pragma once
 
-// Counters and gauges under the names that etcd's dashboards and alerts query (operations.md section 3).
+// Counters and gauges under the names that etcd's dashboards and alerts query (docs/compatibility.md, "Metrics").
 
 #include <cstdint>
 #include <functional>

@@ -1,6 +1,6 @@
 #pragma once
 
-// Every RPC of the v3 protocol (rpc.md section 1.2), for metrics that exist before the first call.
+// Every RPC of the v3 protocol (docs/protocol.md, "Services"), for metrics that exist before the first call.
 
 #include <span>
 

@@ -62,7 +62,7 @@ namespace {
 constexpr absl::Duration kDrain = absl::Milliseconds(300);
 // How long a leader that stops waits for its successor; with a healthy one it needs milliseconds.
 constexpr absl::Duration kFarewell = absl::Milliseconds(400);
-// What a client may receive beyond the largest request (rpc.md section 4.1); larger watch responses are split.
+// What a client may receive beyond the largest request (docs/protocol.md, "Limits"); larger watch responses are split.
 constexpr size_t kGrpcOverheadBytes = 512u << 10;
 // Undelivered events of one watch stream; those who need more catch up from the ring, which all share.
 constexpr size_t kWatchBufferBytes = 1u << 20;

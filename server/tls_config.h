@@ -1,6 +1,6 @@
 #pragma once
 
-// What a member's flags say of TLS (operations.md section 1.2, "TLS and auth").
+// What a member's flags say of TLS (docs/tls.md, "Flags").
 
 #include <string>
 #include <vector>

@@ -1,6 +1,6 @@
 #pragma once
 
-// Whether this member serves a call at all, in the order of rpc.md section 2.1. Rights come next: request_guard.h.
+// Whether this member serves a call at all, in the order of docs/protocol.md. Rights come next: request_guard.h.
 
 #include <atomic>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
 
-// The Cluster service, free of any transport (rpc.md section 2.10), and what Keel offers beyond it.
+// The Cluster service, free of any transport (docs/protocol.md, "Cluster"), and what Keel offers beyond it.
 
 #include "proto/etcdserver_cluster.pb.h"
 #include "proto/keel_cluster.pb.h"

@@ -1,6 +1,6 @@
 #pragma once
 
-// The KV service, free of any transport (rpc.md sections 2.2 to 2.7).
+// The KV service, free of any transport (docs/protocol.md, "KV").
 
 #include <memory>
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// The Lease service, free of any transport (rpc.md section 2.9).
+// The Lease service, free of any transport (docs/protocol.md, "Lease").
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"

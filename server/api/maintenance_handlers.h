@@ -1,6 +1,6 @@
 #pragma once
 
-// The Maintenance service, free of any transport (rpc.md section 2.11).
+// The Maintenance service, free of any transport (docs/protocol.md, "Maintenance").
 
 #include <memory>
 

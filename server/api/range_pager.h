@@ -1,6 +1,6 @@
 #pragma once
 
-// A range in pieces: what RangeStream sends. Merging the pieces gives exactly the Range response (rpc.md section 2.3).
+// A range in pieces: what RangeStream sends. Merging the pieces gives exactly the Range response (docs/protocol.md).
 
 #include <cstdint>
 #include <memory>

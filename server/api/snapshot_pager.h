@@ -1,7 +1,7 @@
 #pragma once
 
-// A member's state in pieces: what Maintenance/Snapshot sends (rpc.md section 2.11). The bytes are a checkpoint in
-// one of two formats, then, in a piece of its own, their SHA-256.
+// A member's state in pieces: what Maintenance/Snapshot sends (docs/protocol.md, "Maintenance"). The bytes are a
+// checkpoint in one of two formats, then, in a piece of its own, their SHA-256.
 
 #include <atomic>
 #include <cstdint>

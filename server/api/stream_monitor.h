@@ -1,8 +1,8 @@
 #pragma once
 
 // Knows every open stream, so that the server can end them: when it stops, and, for callers that require a leader, when
-// there has been none for three election timeouts (rpc.md section 4.3); for all, when the cluster has gone on without
-// this member for as long. Its thread also watches over waits that have no event of their own.
+// there has been none for three election timeouts (docs/protocol.md, "Transport"); for all, when the cluster has gone
+// on without this member for as long. Its thread also watches over waits that have no event of their own.
 
 #include <cstdint>
 #include <functional>

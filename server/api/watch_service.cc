@@ -26,7 +26,7 @@ std::string CancelReason(const absl::Status& status) {
 }
 
 // One client's watch stream. Takes messages from the hub as long as the connection has room; in between the hub's call
-// arms it again. Half-close does not end it: watchers run until the client cancels the call (rpc.md section 2.8).
+// arms it again. Half-close does not end it: watchers run until the client cancels the call (docs/protocol.md).
 class WatchHandler final : public BidiHandler<WatchRequest> {
  public:
   WatchHandler(const ApiBase& base, std::shared_ptr<ServerCall> call, RpcName name, WorkerPool* senders)

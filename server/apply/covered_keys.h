@@ -21,7 +21,7 @@ struct KeyBound {
   auto operator<=>(const KeyBound&) const = default;
 };
 
-// What `key` and `range_end` mean (rpc.md section 2.2).
+// What `key` and `range_end` mean (docs/protocol.md, "Range").
 struct KeySpan {
   KeyBound begin;
   KeyBound end;

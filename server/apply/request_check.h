@@ -1,7 +1,7 @@
 #pragma once
 
 // What can be said of a request without looking at any state: is it well-formed, and what does it cost. Pure; the texts
-// are the exact ones of the v3 protocol (rpc.md sections 2 and 3), because clients compare them.
+// are the exact ones of the v3 protocol (docs/protocol.md, "Errors"), because clients compare them.
 
 #include <cstddef>
 #include <cstdint>

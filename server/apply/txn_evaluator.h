@@ -1,6 +1,6 @@
 #pragma once
 
-// Decides and executes transactions. Pure over the reader or batch it is given (rpc.md section 2.6).
+// Decides and executes transactions. Pure over the reader or batch it is given (docs/protocol.md, "Txn").
 
 #include <cstddef>
 #include <cstdint>

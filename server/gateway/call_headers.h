@@ -1,6 +1,6 @@
 #pragma once
 
-// What the headers of an HTTP request mean to the call behind it (rpc.md section 5.5).
+// What the headers of an HTTP request mean to the call behind it (docs/protocol.md, "JSON gateway").
 
 #include <string>
 #include <utility>

@@ -1,6 +1,6 @@
 #pragma once
 
-// How a gRPC status looks over HTTP (rpc.md section 5.3).
+// How a gRPC status looks over HTTP (docs/protocol.md, "JSON gateway").
 
 #include <string>
 

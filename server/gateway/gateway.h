@@ -1,6 +1,6 @@
 #pragma once
 
-// The v3 protocol as JSON over HTTP, under /v3/ (rpc.md section 5).
+// The v3 protocol as JSON over HTTP, under /v3/ (docs/protocol.md, "JSON gateway").
 
 #include <memory>
 

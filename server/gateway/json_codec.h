@@ -1,6 +1,6 @@
 #pragma once
 
-// JSON to protobuf's wire format and back, by the rules of the v3 gateway (rpc.md section 5.2).
+// JSON to protobuf's wire format and back, by the rules of the v3 gateway (docs/protocol.md, "JSON gateway").
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/util/type_resolver.h>

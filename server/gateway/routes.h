@@ -1,6 +1,6 @@
 #pragma once
 
-// Which path of the gateway is which RPC (rpc.md section 5.1).
+// Which path of the gateway is which RPC (docs/protocol.md, "JSON gateway").
 
 #include <google/protobuf/descriptor.h>
 

@@ -25,7 +25,7 @@ class ClientListener {
     std::vector<Url> listen;  // --listen-client-urls
     size_t http_body_bytes_max = 2u << 20;
     // Connections of any kind are closed at once when fewer are left to the process, so that the log and the peers can
-    // always open theirs (operations.md section 1.8).
+    // always open theirs (docs/compatibility.md, "The process").
     int descriptors_kept_for_else = 150;
     // Of all requests that are being read or answered, the small ones not counted. Beyond it a request is refused with
     // 503 before its body is read.

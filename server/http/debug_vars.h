@@ -7,7 +7,7 @@
 namespace keel::server {
 
 // The answer of /debug/vars: this process and its place in Raft, as JSON, under the names that monitoring for stores of
-// this kind reads (operations.md section 2.4).
+// this kind reads (docs/compatibility.md, "HTTP endpoints").
 std::string DebugVars(const Member& member);
 
 }  // namespace keel::server

@@ -1,6 +1,6 @@
 #pragma once
 
-// Is this member well? The checks behind /health, /livez and /readyz (operations.md sections 2.2 and 2.3).
+// Is this member well? The checks behind /health, /livez and /readyz (docs/compatibility.md, "Health checks").
 
 #include <string>
 #include <vector>

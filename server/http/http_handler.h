@@ -1,7 +1,7 @@
 #pragma once
 
 // The plain HTTP side of the client port and of the metrics port: /health, /livez, /readyz, /version, /metrics
-// (operations.md section 2), and the way to the JSON gateway.
+// (docs/compatibility.md, "HTTP endpoints"), and the way to the JSON gateway.
 
 #include <memory>
 #include <string>

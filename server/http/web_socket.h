@@ -1,7 +1,7 @@
 #pragma once
 
 // A connection of the client port that has become a WebSocket (RFC 6455): for pages in a browser, which cannot send the
-// requests of a stream as it goes in any other way (rpc.md section 5.4).
+// requests of a stream as it goes in any other way (docs/protocol.md, "JSON gateway").
 
 #include <boost/asio/steady_timer.hpp>
 #include <boost/beast/core/flat_buffer.hpp>

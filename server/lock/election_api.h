@@ -1,6 +1,6 @@
 #pragma once
 
-// The Election service (rpc.md section 2.13), free of any transport: one leader at a time under a name.
+// The Election service (docs/protocol.md), free of any transport: one leader at a time under a name.
 
 #include <memory>
 

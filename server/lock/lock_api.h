@@ -1,6 +1,6 @@
 #pragma once
 
-// The Lock service (rpc.md section 2.13), free of any transport: first come, first served on a name.
+// The Lock service (docs/protocol.md), free of any transport: first come, first served on a name.
 
 #include <memory>
 

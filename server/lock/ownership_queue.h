@@ -1,8 +1,8 @@
 #pragma once
 
 // Where callers stand in line for a name: a key per caller under a prefix, served in the order of their creation. This
-// is the convention that clients of every language follow (rpc.md sections 2.13, 2.14), so that a lock taken through
-// the service and one taken by a client library exclude each other.
+// is the convention that clients of every language follow (docs/protocol.md, "Locks and elections"), so that a lock
+// taken through the service and one taken by a client library exclude each other.
 //
 // Whoever waits watches one key, the one right ahead of its own, so a release wakes one waiter; and its own key, so
 // that it stops waiting when its lease ends.

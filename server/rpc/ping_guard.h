@@ -4,7 +4,7 @@
 
 namespace keel::server {
 
-// Counts the pings of a client that come too often (rpc.md section 4.2). Thread-compatible.
+// Counts the pings of a client that come too often (docs/protocol.md, "Transport"). Thread-compatible.
 class PingGuard {
  public:
   // The least time between two pings while calls are open; without any, they may be two hours apart.

@@ -1,8 +1,8 @@
 #pragma once
 
 // Delivers the changes of the keyspace to whoever watches, in order, without gap or duplicate, and without ever holding
-// the apply thread. Semantics: rpc.md section 2.8. A slow stream lags behind in a bounded buffer and catches up from
-// history; it is never given a gap.
+// the apply thread. Semantics: docs/protocol.md, "Watch". A slow stream lags behind in a bounded buffer and catches up
+// from history; it is never given a gap.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
 
-// The keys a request means (rpc.md: key and range_end).
+// The keys a request means (key and range_end: docs/protocol.md, "Range").
 
 #include <string>
 #include <string_view>

@@ -108,7 +108,7 @@ class GuardedContract : public Contract {
   GuardedContract() : Contract({"--cors=http://pages.example:80", "--host-whitelist=keel,localhost"}) {}
 };
 
-// Of the port as rpc.md section 5.5 and operations.md section 2 have it; these have no number.
+// Of the port as docs/compatibility.md, "HTTP endpoints" has it; these have no number.
 TEST_F(GuardedContract, PagesOfOtherOriginsMayNotReadAnswers) {
   HttpClient client = Http(server().endpoint());
   const auto allowed = [&](const std::string& method, const HttpClient::Headers& headers) {

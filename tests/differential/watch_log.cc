@@ -15,7 +15,7 @@ MessagePtr Normalised(const ServerFacts& facts, const WatchResponse& response) {
   return copy;
 }
 
-// Promises of rpc.md §2.8 about one message and the one before it of the same watcher.
+// Promises of docs/protocol.md, "Watch" about one message and the one before it of the same watcher.
 void Check(const WatchResponse& response, const WatchResponse* before, std::vector<std::string>* violations) {
   const auto say = [&](const std::string& what) {
     violations->push_back(absl::StrCat("watcher ", response.watch_id(), ": ", what, ": ", PrintMessage(response)));

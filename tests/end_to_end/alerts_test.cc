@@ -1,4 +1,4 @@
-// The alerts and dashboards that are shipped for such clusters (operations.md sections 3.6 and 3.7) find their series
+// The alerts and dashboards that are shipped for such clusters (docs/compatibility.md, "Metrics") find their series
 // on every member of a real cluster.
 
 #include <gmock/gmock.h>
@@ -111,7 +111,7 @@ std::vector<Selector> Selectors() {
   };
 }
 
-// Every metric of the contract (operations.md sections 3.1 to 3.5) that a member shows before anything has happened.
+// Every metric of etcd (docs/compatibility.md, "Metrics") that a member shows before anything has happened.
 const char* const kFromTheStart[] = {
     "grpc_server_started_total",
     "grpc_server_handled_total",

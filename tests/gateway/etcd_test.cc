@@ -196,7 +196,7 @@ TEST_F(EtcdComparisonTest, AnswersAreTheSameBodyByBody) {
   std::printf("compared %d answers\n", compared_);
 }
 
-// Where the etcd at hand is older than the protocol as it is now (rpc.md sections 2.11, 2.12, 5.2 and 5.3), both are
+// Where the etcd at hand is older than the protocol as it is now (docs/protocol.md), both are
 // pinned down, so that a newer etcd shows up here.
 TEST_F(EtcdComparisonTest, KnownDifferencesAreThoseOfTheOlderRelease) {
   Compare({"/v3/lease/grant", R"({"ID":"7","TTL":"600"})"});

@@ -1,4 +1,4 @@
-// JSON to messages and back: every rule of rpc.md section 5.2.
+// JSON to messages and back: the rules for input and output of docs/protocol.md, "JSON gateway".
 
 #include "server/gateway/json_codec.h"
 

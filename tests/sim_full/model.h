@@ -1,6 +1,6 @@
 #pragma once
 
-// The keyspace with leases once more, written from the protocol's rules (rpc.md sections 2.2 to 2.9) and from nothing
+// The keyspace with leases once more, written from the protocol's rules (docs/protocol.md) and from nothing
 // of the server: ordered maps, every version ever, scans for everything. It executes the committed log; what members
 // hold and what clients were told is compared with it.
 //

@@ -1,4 +1,4 @@
-// What puts, deletes, leases and the rest do to the state (rpc.md sections 2.4, 2.5, 2.7, 2.9).
+// What puts, deletes, leases and the rest do to the state (docs/protocol.md).
 
 #include "store_fixture.h"
 

@@ -1,4 +1,4 @@
-// Every option of a RangeRequest (rpc.md section 2.2), on one small keyspace.
+// Every option of a RangeRequest (docs/protocol.md, "Range"), on one small keyspace.
 
 #include "base/random.h"
 #include "store_fixture.h"

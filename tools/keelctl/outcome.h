@@ -7,7 +7,7 @@
 
 namespace keel::ctl {
 
-// etcdctl's exit codes (operations.md section 4.1); scripts tell errors apart by them.
+// etcdctl's exit codes (docs/compatibility.md, "Exit codes"); scripts tell errors apart by them.
 enum ExitCode {
   kExitOk = 0,
   kExitError = 1,

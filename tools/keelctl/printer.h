@@ -1,6 +1,6 @@
 #pragma once
 
-// Writes responses in the formats of etcdctl (operations.md section 4.2), so that scripts need no change.
+// Writes responses in the formats of etcdctl (docs/compatibility.md, "Output formats"), so that scripts need no change.
 
 #include <memory>
 #include <ostream>

@@ -1,7 +1,7 @@
 #pragma once
 
 // The text of a transaction: comparisons, an empty line, what to do on success, an empty line, what to do on failure,
-// an empty line (operations.md section 4.3). Empty lines that are missing at the end are taken as there.
+// an empty line (docs/compatibility.md). Empty lines that are missing at the end are taken as there.
 
 #include <ostream>
 #include <string>

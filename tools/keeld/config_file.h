@@ -1,6 +1,6 @@
 #pragma once
 
-// The configuration file: YAML (or JSON) whose keys are flag names (operations.md section 1.5).
+// The configuration file: YAML (or JSON) whose keys are flag names (docs/compatibility.md, "Configuration file").
 
 #include <string>
 #include <string_view>

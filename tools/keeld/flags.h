@@ -1,6 +1,6 @@
 #pragma once
 
-// The daemon's command line and environment: etcd's flag names and Go's flag syntax (operations.md section 1.1).
+// The daemon's command line and environment: etcd's flag names and Go's flag syntax (docs/compatibility.md).
 //
 //   -name n1, --name n1, -name=n1, --name=n1 are the same; booleans take their value only as --flag=false.
 //   ETCD_<FLAG> in the environment stands for a flag that is not given.
