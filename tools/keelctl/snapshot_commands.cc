@@ -12,6 +12,7 @@
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/etcd_export.h"
 #include "tools/keelctl/growth_watch.h"
+#include "tools/keelctl/new_cluster_flags.h"
 #include "tools/keelctl/progress_bar.h"
 #include "tools/keelctl/text.h"
 
@@ -114,57 +115,26 @@ constexpr char kOutputHelp[] = "the file to write; -: standard output, for a com
 // The flags of restore and import, as given.
 struct RestoreFlags {
   std::string file;
-  std::string data_dir;
-  std::string name = "default";
-  std::string initial_cluster;
-  std::string token = "etcd-cluster";
-  std::string peer_urls = "http://localhost:2380";
-  int64_t bump_revision = 0;
-  bool mark_compacted = false;
+  NewClusterFlags cluster;
   bool skip_hash_check = false;
   bool drop_auth = false;
 };
 
-absl::StatusOr<server::RestoreOptions> OptionsOf(const RestoreFlags& flags) {
-  server::RestoreOptions options;
-  options.file = flags.file;
-  options.name = flags.name;
-  options.data_dir = flags.data_dir.empty() ? absl::StrCat(flags.name, ".keel") : flags.data_dir;
-  const std::string cluster =
-      flags.initial_cluster.empty() ? absl::StrCat(flags.name, "=http://localhost:2380") : flags.initial_cluster;
-  KEEL_ASSIGN_OR_RETURN(options.initial_cluster, server::ParseInitialCluster(cluster));
-  options.initial_cluster_token = flags.token;
-  KEEL_ASSIGN_OR_RETURN(options.initial_advertise_peer_urls, ParseUrlList(flags.peer_urls));
-  options.bump_revision = flags.bump_revision;
-  options.skip_hash_check = flags.skip_hash_check;
-  options.drop_auth = flags.drop_auth;
-  return options;
-}
-
 Outcome RunRestore(Context& context, const RestoreFlags& flags,
                    absl::StatusOr<server::Restored> (*restore)(const server::RestoreOptions&)) {
-  if (flags.bump_revision < 0) return Outcome::BadArguments("--bump-revision must not be negative");
-  if (flags.bump_revision > 0 && !flags.mark_compacted) {
-    return Outcome::BadArguments("--mark-compacted required if --revision-bump > 0");
-  }
-  if (flags.mark_compacted && flags.bump_revision == 0) {
-    return Outcome::BadArguments("--mark-compacted needs --bump-revision: without it the old revisions stay in use");
-  }
-  const auto options = OptionsOf(flags);
-  if (!options.ok()) return Outcome::Of(options.status());
+  server::RestoreOptions options{
+      .file = flags.file, .skip_hash_check = flags.skip_hash_check, .drop_auth = flags.drop_auth};
+  if (Outcome refused = flags.cluster.Resolve(&options); refused.code != kExitOk) return refused;
   absl::StatusOr<server::Restored> restored;
   {
     ProgressBar bar(context.err, "restoring");
     std::error_code unknown;
-    const auto bytes = std::filesystem::file_size(options->file, unknown);
-    GrowthWatch watch(bar, server::RestoreWorkDir(options->data_dir), unknown ? 0 : static_cast<int64_t>(bytes));
-    restored = restore(*options);
+    const auto bytes = std::filesystem::file_size(options.file, unknown);
+    GrowthWatch watch(bar, server::RestoreWorkDir(options.data_dir), unknown ? 0 : static_cast<int64_t>(bytes));
+    restored = restore(options);
   }
   if (!restored.ok()) return Outcome::Of(restored.status());
-  context.err << "restored " << restored->keys << " keys and " << restored->leases << " leases at revision "
-              << restored->revision << " into " << options->data_dir << ": member "
-              << absl::StrCat(absl::Hex(restored->member_id)) << " of cluster "
-              << absl::StrCat(absl::Hex(restored->cluster_id)) << "\n";
+  ReportRestored(context, options, *restored);
   return Outcome::Ok();
 }
 
@@ -201,16 +171,7 @@ Outcome RunFileStatus(Context& context, const std::string& file) {
 
 void AddRestoreFlags(CLI::App* command, RestoreFlags* flags) {
   command->add_option("file", flags->file, kBackupHelp)->required();
-  command->add_option("--data-dir", flags->data_dir, "the directory to make (default NAME.keel)");
-  command->add_option("--name", flags->name, "the member's name")->capture_default_str();
-  command->add_option("--initial-cluster", flags->initial_cluster,
-                      "the new cluster's members (default NAME=http://localhost:2380)");
-  command->add_option("--initial-cluster-token", flags->token, "the new cluster's token")->capture_default_str();
-  command->add_option("--initial-advertise-peer-urls", flags->peer_urls, "this member's URLs in --initial-cluster")
-      ->capture_default_str();
-  command->add_option("--bump-revision", flags->bump_revision, "add this to the revision in the backup");
-  command->add_flag("--mark-compacted", flags->mark_compacted,
-                    "compact everything up to the bumped revision, so that watchers and caches start over");
+  flags->cluster.AddTo(command);
   command->add_flag("--skip-hash-check", flags->skip_hash_check, "take a file without a digest");
 }
 
