@@ -35,6 +35,7 @@
 #include "server/metrics.h"
 #include "server/rpc/rpc_server.h"
 #include "server/space_alarm.h"
+#include "server/upgrade/version_keeper.h"
 #include "tests/apply/fake_node.h"
 
 namespace keel::server {
@@ -185,6 +186,8 @@ class TestMember {
                .metrics = &metrics_,
                .disk_room = [] { return kDiskRoom; }};
     if (!options.starting) start_gate_.Open();
+    const auto nobody_answers = [](const auto& others) { return VersionKeeper::Answers(others.size()); };
+    member_.versions = &versions_.emplace(VersionKeeper::Options{.ask = nobody_answers}, &member_);
     services_ =
         ApiServices::Start(&member_, {.election_timeout = options.election_timeout, .replies = options.replies});
     rpc_ =
@@ -213,6 +216,7 @@ class TestMember {
 
   ~TestMember() {
     listener_->Stop();
+    versions_->Stop();
     services_->Stop();
     proposer_->Stop();
     node_->Stop();
@@ -255,6 +259,7 @@ class TestMember {
   std::unique_ptr<FakeNode> node_;
   StartGate start_gate_;
   Member member_;
+  std::optional<VersionKeeper> versions_;
   std::unique_ptr<ApiServices> services_;
   std::unique_ptr<RpcServer> rpc_;
   std::unique_ptr<HttpHandler> http_;

@@ -97,10 +97,10 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddLeaseCommands(app, context, outcome);
   AddLockCommands(app, context, outcome);
   AddClusterCommands(app, context, outcome);
-  AddUpgradeCommands(app, context, outcome);
   AddEndpointCommands(app, context, outcome);
   AddSnapshotCommands(app, context, outcome);
   AddArchiveCommands(app, context, outcome);
+  AddUpgradeCommands(app, context, outcome);
   AddCheckCommands(app, context, outcome);
   AddMirrorCommand(app, context, outcome);
   AddTopCommand(app, context, outcome);

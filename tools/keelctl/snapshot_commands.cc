@@ -62,6 +62,9 @@ void WarnOfEtcdQuota(Context& context, uint64_t file_bytes) {
 
 // `format` is empty when no flag names one.
 Outcome RunSave(Context& context, const std::string& name, const std::string& format) {
+  if (!format.empty() && format != "keel" && format != "etcd") {
+    return Outcome::BadArguments(absl::StrCat("unknown --format '", format, "'; use keel or etcd"));
+  }
   // Scripts that call etcdctl give the file to etcd's tools next.
   const bool wants_etcd = format.empty() ? context.is_named_etcdctl : format == "etcd";
   if (Outcome refused = CheckOutput(name); refused.code != kExitOk) return refused;
@@ -184,8 +187,7 @@ void AddSnapshotCommands(CLI::App& app, Context& context, Outcome& outcome) {
   CLI::App* save = AddCommand(*snapshot, "save", "write the state of one member to a file", Formats::kIgnored, context,
                               outcome, [&context, file, format] { return RunSave(context, *file, *format); });
   save->add_option("file", *file, kOutputHelp)->required();
-  save->add_option("--format", *format, "keel (default), or etcd for etcd's tools (default when called as etcdctl)")
-      ->check(CLI::IsMember({"keel", "etcd"}));
+  save->add_option("--format", *format, "keel (default), or etcd for etcd's tools (default when called as etcdctl)");
   AddCommand(*snapshot, "status", "say what is in a backup", Formats::kNoProtobuf, context, outcome,
              [&context, file] { return RunFileStatus(context, *file); })
       ->add_option("file", *file, kBackupHelp)
