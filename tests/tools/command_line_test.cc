@@ -41,6 +41,9 @@ TEST(CommandLineTest, ReadsCommandsFlagsAndWhatFollowsDashes) {
       {{"get", "a", "--rev"}, "keelctl get", {"get", "--rev"}},
       {{"put", "-5", "- a", "--lease=1"}, "keelctl put", {"put", "--lease", "1", "--", "-5", "- a"}},
       {{"member"}, "keelctl member", {"member"}},
+      {{"a", "list"}, "keelctl alarm list", {"alarm", "list"}},
+      {{"u", "list"}, "keelctl user list", {"user", "list"}},
+      {{"ar", "status"}, "keelctl archive status", {"archive", "status"}},
       {{"l"}, "keelctl", {}, {}, "l"},  // lease or lock?
       {{"nonsense", "get"}, "keelctl", {}, {}, "nonsense"},
       {{"member", "x"}, "keelctl member", {"member"}, {}, "x"},

@@ -44,7 +44,12 @@ const CLI::App* FindCommand(const CLI::App& parent, const std::string& word) {
     if (word.empty() || command->get_group().empty() || !absl::StartsWith(command->get_name(), word)) continue;
     matches.push_back(command);
   }
-  // Scripts that abbreviate `alarm` as "a" keep working.
+  // A newer command takes no abbreviation from an older one: scripts that write "a" for `alarm` keep working.
+  if (matches.size() > 1) {
+    std::erase_if(matches, [](const CLI::App* each) {
+      return each->get_name() == "archive" || each->get_name() == "restore" || each->get_name() == "upgrade";
+    });
+  }
   if (matches.size() > 1)
     std::erase_if(matches, [](const CLI::App* each) { return each->get_group() == kAccessGroup; });
   return matches.size() == 1 ? matches.front() : nullptr;
