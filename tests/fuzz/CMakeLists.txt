@@ -48,7 +48,8 @@ else()
   foreach(source IN LISTS target_sources)
     cmake_path(GET source STEM name)
     add_test(NAME fuzz.${name} COMMAND keel-fuzz ${name})
-    set_tests_properties(fuzz.${name} PROPERTIES LABELS fuzz)
+    # One at a time and from the start on, so that they fill one place of scripts/test beside the other tests.
+    set_tests_properties(fuzz.${name} PROPERTIES LABELS fuzz RESOURCE_LOCK fuzz COST 400 TIMEOUT 900)
   endforeach()
 
   # Gives scripts/lint a compile command for the file.
