@@ -3,9 +3,9 @@
     tidy_batches.py BUILD_DIR OUT_DIR < files
 
 Headers take nearly all of the time that clang-tidy needs for a file. So the files of a top-level directory, or of a
-directory of tests, are put into one source that includes them all. Prints the sources; OUT_DIR then holds them and
-their compile_commands.json. A file with main() stays alone, and so does one with KEEL_LINT_ALONE in its text: the way
-out when names of two files collide.
+directory of tests, or of several (SHARED_BATCHES), are put into one source that includes them all. Prints the
+sources; OUT_DIR then holds them and their compile_commands.json. A file with main() stays alone, and so does one with
+KEEL_LINT_ALONE in its text: the way out when names of two files collide.
 """
 
 import json
@@ -15,6 +15,13 @@ from collections import defaultdict
 from pathlib import Path
 
 BATCH_MAX = 64
+# Directories that share a batch, because they have few new files and the names in their headers do not collide.
+SHARED_BATCHES = [
+    {"base", "certificate", "raft", "storage", "client"},
+    {"tests/base", "tests/certificate", "tests/raft", "tests/sim", "tests/scenarios", "tests/log", "tests/apply"},
+    {"tests/rpc", "tests/tls", "tests/http", "tests/gateway", "tests/server", "tests/pages"},
+    {"tests/end_to_end", "tests/upgrade", "tests/wall_clock", "tests/install"},
+]
 FLAG = re.compile(r' (?:-D|-I|-isystem )(?:\\.|"(?:\\.|[^"])*"|\S)+')
 
 
@@ -35,7 +42,9 @@ def main() -> None:
         wanted.remove(file)
         alone = re.search(r"KEEL_LINT_ALONE|^int main\(", Path(file).read_text(), re.MULTILINE)
         top, below = Path(file).relative_to(Path.cwd()).parts[:2]
-        batches[file if alone else f"tests/{below}" if top == "tests" else top].append(entry)
+        directory = f"tests/{below}" if top == "tests" else top
+        shared = next((min(group) for group in SHARED_BATCHES if directory in group), directory)
+        batches[file if alone else shared].append(entry)
     if wanted:
         sys.exit(f"lint: no target compiles {', '.join(sorted(wanted))}")
 

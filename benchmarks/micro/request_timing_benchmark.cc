@@ -28,7 +28,7 @@ RequestTimeline TimeOnePut(const ApplyTiming& applied) {
 void HandlingHistogram(benchmark::State& state) {
   HandlingDurations durations;
   absl::Duration took = absl::Microseconds(700);
-  for (auto _ : state) {
+  for ([[maybe_unused]] auto _ : state) {
     benchmark::DoNotOptimize(took);
     durations.Add(took);
   }
@@ -38,7 +38,7 @@ BENCHMARK(HandlingHistogram);
 // On the member that takes the request.
 void TracingOffPerPut(benchmark::State& state) {
   const RequestObserver observer({}, "n1", nullptr);
-  for (auto _ : state) {
+  for ([[maybe_unused]] auto _ : state) {
     RequestTimeline timeline = TimeOnePut({.index = 7});
     benchmark::DoNotOptimize(timeline);
     benchmark::DoNotOptimize(observer.Wants(absl::Microseconds(700)));
@@ -49,7 +49,7 @@ BENCHMARK(TracingOffPerPut);
 // On every member, for one log sync and one applied batch, however many puts they hold.
 void TracingOffPerBatch(benchmark::State& state) {
   const auto activity = std::make_unique<MemberActivity>();
-  for (auto _ : state) {
+  for ([[maybe_unused]] auto _ : state) {
     const absl::Time synced = Clock::Real().Now();
     activity->log_syncs.Add({.began = synced - absl::Microseconds(200), .ended = synced});
     const auto began = std::chrono::steady_clock::now();
@@ -80,7 +80,7 @@ SampledRequest SampleOnePut() {
 
 // On the thread that ends the request.
 void ReportSampledPut(benchmark::State& state) {
-  for (auto _ : state) benchmark::DoNotOptimize(SampleOnePut());
+  for ([[maybe_unused]] auto _ : state) benchmark::DoNotOptimize(SampleOnePut());
 }
 BENCHMARK(ReportSampledPut);
 
@@ -88,7 +88,7 @@ BENCHMARK(ReportSampledPut);
 void EncodeSampledPuts(benchmark::State& state) {
   const std::vector<SampledRequest> batch(256, SampleOnePut());
   Random ids(1);
-  for (auto _ : state) benchmark::DoNotOptimize(EncodeSpans({}, batch, absl::ZeroDuration(), &ids));
+  for ([[maybe_unused]] auto _ : state) benchmark::DoNotOptimize(EncodeSpans({}, batch, absl::ZeroDuration(), &ids));
   state.SetItemsProcessed(state.iterations() * static_cast<int64_t>(batch.size()));
 }
 BENCHMARK(EncodeSampledPuts);

@@ -65,7 +65,7 @@ class ArchiveDisk::File final : public storage::DiskFile {
   absl::Status Write(uint64_t offset, std::string_view bytes) override {
     if (disk_.is_dead()) return Killed();
     const bool is_full = !disk_.full_dir.empty() && path_.starts_with(disk_.full_dir);
-    const absl::Status allowed = is_full ? storage::ErrnoStatus(ENOSPC, "write " + path_) : disk_.Change();
+    absl::Status allowed = is_full ? storage::ErrnoStatus(ENOSPC, "write " + path_) : disk_.Change();
     KEEL_RETURN_IF_ERROR(real_->Write(offset, allowed.ok() ? bytes : bytes.substr(0, bytes.size() / 2)));
     return allowed;
   }
