@@ -1,10 +1,10 @@
 #include "server/trace/trace_context.h"
 
 #include <algorithm>
+#include <string>
+#include <string_view>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
-#include "base/string_view.h"
 
 namespace keel::server {
 namespace {
@@ -20,6 +20,15 @@ struct TraceParent {
 
 bool IsLowerHex(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
+}
+
+// The abseil versions of Debian 12 and 13 share no function for this that is not deprecated.
+// REQUIRES: IsLowerHex(text), and an even size.
+std::string DecodeLowerHex(std::string_view text) {
+  const auto value = [](char c) { return c <= '9' ? c - '0' : c - 'a' + 10; };
+  std::string bytes;
+  for (size_t i = 0; i < text.size(); i += 2) bytes += static_cast<char>(value(text[i]) * 16 + value(text[i + 1]));
+  return bytes;
 }
 
 bool IsTraceOrSpanId(std::string_view text) {
@@ -58,8 +67,8 @@ std::optional<TraceContext> SampleRequest(const RpcHeaders& headers, int64_t per
   }
   if (!parent->sampled) return std::nullopt;
   TraceContext context;
-  context.trace_id = absl::HexStringToBytes(ToAbsl(parent->trace_id));
-  context.parent_span_id = absl::HexStringToBytes(ToAbsl(parent->span_id));
+  context.trace_id = DecodeLowerHex(parent->trace_id);
+  context.parent_span_id = DecodeLowerHex(parent->span_id);
   if (headers.tracestate.has_value() && IsUsableTraceState(*headers.tracestate)) context.state = *headers.tracestate;
   return context;
 }

@@ -33,7 +33,7 @@ TEST(OtlpMessagesTest, HaveTheWireFormatOfOpenTelemetry) {
             "0a4f0a0a0a080a016112030a016212410a060a016312016412330a01651201661a01672201682a01693002390100000000000000"
             "4102000000000000004a070a016a120218037a0512016b180212023001");
   otlp::ExportResponse response;
-  ASSERT_TRUE(response.ParseFromString(absl::HexStringToBytes("0a07080312036f6c64")));
+  ASSERT_TRUE(response.ParseFromString("\x0a\x07\x08\x03\x12\x03old"));
   EXPECT_EQ(response.partial_success().rejected_spans(), 3);
   EXPECT_EQ(response.partial_success().error_message(), "old");
 }
