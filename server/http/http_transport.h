@@ -178,6 +178,7 @@ class HttpTransport {
   const std::shared_ptr<State> state_;
 };
 
+// NOLINTBEGIN(readability-identifier-naming): Beast finds these functions by their names.
 // How Beast ends a WebSocket whose other side has said goodbye, or that takes too long.
 template <typename Handler>
 void async_teardown(boost::beast::role_type, HttpTransport& transport, Handler&& handler) {
@@ -190,5 +191,6 @@ inline void teardown(boost::beast::role_type, HttpTransport& transport, boost::s
   error = {};
 }
 inline void beast_close_socket(HttpTransport& transport) { transport.close(); }
+// NOLINTEND(readability-identifier-naming)
 
 }  // namespace keel::server
