@@ -64,6 +64,7 @@ class Generation final : public VersionSource {
   absl::StatusOr<Record> Load(ChangeId change, Caching caching) const override;
   absl::Status LoadMany(const std::vector<ChangeId>& changes, Caching caching,
                         std::vector<Record>* records) const override;
+  PageCounts* page_counts() const override { return &page_counts_; }
 
   std::optional<KeyIndex::Latest> LatestWithLineage(std::string_view key) const;
   void LookUp(std::span<KeyIndex::Lookup> lookups) const;
@@ -108,6 +109,7 @@ class Generation final : public VersionSource {
   std::unique_ptr<IndexCheckpoint> index_checkpoint_;
   const std::unique_ptr<RunSweep> sweep_;
   mutable ValueCache cache_;
+  mutable PageCounts page_counts_;
   mutable ViewFloors floors_;
   mutable HashTrail trail_;
   std::atomic<bool> obsolete_ = false;

@@ -15,6 +15,7 @@
 #include "storage/revision.h"
 #include "storage/state/key_index.h"
 #include "storage/state/key_interval.h"
+#include "storage/state/page_counts.h"
 #include "storage/state/read_view.h"
 #include "storage/state/record.h"
 
@@ -35,6 +36,8 @@ class VersionSource {
   virtual absl::StatusOr<Record> Load(ChangeId change, Caching caching) const = 0;
   virtual absl::Status LoadMany(const std::vector<ChangeId>& changes, Caching caching,
                                 std::vector<Record>* records) const = 0;
+  // Null: counts are not remembered.
+  virtual PageCounts* page_counts() const { return nullptr; }
 };
 
 // A key's version at a revision; the record only when it had to be read anyway.
@@ -67,6 +70,8 @@ class KeyspaceQuery {
   // kCachedRecords of the records it needs.
   absl::Status Scan(const KeyInterval& interval, Revision at, size_t entries_hint, Caching caching, Visit visit) const;
   absl::StatusOr<int64_t> Count(const KeyInterval& interval, Revision at) const;
+  // The same count, by way of the previous page's where that is known. REQUIRES: the interval holds a key.
+  absl::StatusOr<int64_t> CountForPage(const KeyInterval& interval, Revision at) const;
   absl::StatusOr<RangeTotals> Get(const etcdserverpb::RangeRequest& request, Revision at, RangeSink* sink) const;
   // The version of the key at `at`, whose latest one is `latest`.
   absl::StatusOr<std::optional<Version>> VersionAt(const IndexEntry& latest, Revision at, Caching caching) const;

@@ -90,7 +90,7 @@ class KeyspaceQuery::RangeRun {
     if (stopped_) return RangeTotals{.stopped = true};
     totals.more = more_;
     if (!whole && !interval.single) {
-      KEEL_ASSIGN_OR_RETURN(totals.count, query_.Count(interval, at_));
+      KEEL_ASSIGN_OR_RETURN(totals.count, query_.CountForPage(interval, at_));
     }
     return totals;
   }
