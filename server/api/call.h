@@ -30,6 +30,7 @@ struct Call {
   absl::Time deadline = absl::InfiniteFuture();
 
   bool requires_leader = false;    // Metadata "hasleader: true".
+  bool sends_tails = false;        // See ServerCall.
   std::string client_api_version;  // Metadata "client-api-version"; empty: not said.
 
   std::shared_ptr<const auth::Identity> identity;  // Null: nobody has said who calls.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/api/budgeted_read.h"
+#include "server/api/large_range.h"
 #include "server/apply/request_check.h"
 #include "server/apply/txn_evaluator.h"
 #include "server/metrics.h"
@@ -71,8 +72,16 @@ absl::Status CheckStreamable(const etcdserverpb::RangeRequest& request) {
 void KvHandlers::Range(const Call& call, const etcdserverpb::RangeRequest& request, WireReply* reply, Done done) const {
   if (auto status = CheckRange(request); !status.ok()) return done(std::move(status));
   const Member* member = base_->member;
+  const bool in_parts = MaySendInParts(call, request);
+  if (in_parts) {
+    // A read that succeeds without even a header has outgrown its share.
+    done = [base = base_, call, &request, reply, done = std::move(done)](absl::Status status) mutable {
+      if (!status.ok() || reply->size() > 0) return done(std::move(status));
+      ReadLargeRange(base, call, request, reply, std::move(done));
+    };
+  }
   WhenReadable(*base_, call, request.serializable(), SizeOf(request), std::move(done),
-               [member, &request, reply](const std::shared_ptr<ReplyShare>& share) -> absl::Status {
+               [member, &request, reply, in_parts](const std::shared_ptr<ReplyShare>& share) -> absl::Status {
                  const storage::ReadView view = member->store->View();
                  etcdserverpb::ResponseHeader header;
                  member->FillHeader(view.revision().value(), &header);
@@ -81,6 +90,7 @@ void KvHandlers::Range(const Call& call, const etcdserverpb::RangeRequest& reque
                  const auto totals = view.ReadRange(request, reply);
                  if (!totals.ok() || totals->stopped) {
                    *reply = WireReply();
+                   if (in_parts && share->refusal() == ReplyShare::Refusal::kTooLarge) share->Reset();
                    return totals.status();
                  }
                  reply->PutTotals(totals->more, totals->count);

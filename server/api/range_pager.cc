@@ -9,16 +9,12 @@
 #include "storage/state/record.h"
 
 namespace keel::server {
-namespace {
 
-// The smallest key behind that of `pair`.
-std::string KeyBehind(std::string_view pair) {
+std::string KeyAfter(std::string_view pair) {
   const auto fields = storage::DecodeKeyValue(pair);
   KEEL_CHECK(fields.has_value()) << "the keyspace gives pairs only";
   return std::string(fields->key) + '\0';
 }
-
-}  // namespace
 
 void RangePager::Next(PieceDone done) {
   if (started_) return AwaitShare(std::move(done));
@@ -87,7 +83,7 @@ absl::StatusOr<RangePager::Piece> RangePager::Read(const std::shared_ptr<ReplySh
     piece.reply.PutHeader(header);
     piece.reply.PutTotals(cut_by_limit && count_ > request_.limit(), count_);
   } else {
-    request_.set_key(KeyBehind(piece.reply.last_pair()));
+    request_.set_key(KeyAfter(piece.reply.last_pair()));
   }
   piece.reply.WrapInPiece();
   share->Shrink(piece.reply.allocated_bytes());

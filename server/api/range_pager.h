@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
+#include <string_view>
 #include <utility>
 
 #include "absl/functional/any_invocable.h"
@@ -14,6 +16,9 @@
 #include "server/api/wire_reply.h"
 
 namespace keel::server {
+
+// The smallest key after that of `pair`, which is a KeyValue from the keyspace.
+std::string KeyAfter(std::string_view pair);
 
 // Owned by one call. Pinned to the revision of its first piece; it holds no view between pieces, so that a slow reader
 // delays no compaction: it is told "required revision has been compacted" instead. Nor does it hold memory: each piece

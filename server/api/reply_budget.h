@@ -35,6 +35,11 @@ class ReplyShare {
   void GrowAnyway(size_t bytes);
   // Gives back what is beyond `bytes`.
   void Shrink(size_t bytes);
+  // Gives everything back and forgets the refusal.
+  void Reset() {
+    Shrink(0);
+    refusal_ = Refusal::kNone;
+  }
 
   enum class Refusal { kNone, kNotNow, kTooLarge };
   Refusal refusal() const { return refusal_; }  // Of the last Grow().

@@ -21,6 +21,7 @@ Call ReadCall(const ServerCall& call, const Member& member, RpcKind kind) {
   if (headers.timeout.has_value()) read.client_deadline = now + *headers.timeout;
   read.deadline = std::min(read.client_deadline, now + member.limits.request_timeout);
   read.requires_leader = headers.has_leader == "true";
+  read.sends_tails = call.sends_tails();
   if (headers.client_api_version.has_value()) read.client_api_version = *headers.client_api_version;
   if (member.metrics != nullptr) member.metrics->ClientCalled(kind, read.client_api_version);
   read.origin = headers.origin.get();
@@ -59,7 +60,7 @@ std::shared_ptr<ReplyBudget> NewAnswerBudget() {
 
 bool CountUntilSent(ReplyBudget* answers, Payload* answer) {
   const size_t bytes = answer->size();
-  if (bytes <= kLargeAnswerBytes || answer->held != nullptr) return true;
+  if (bytes <= kLargeAnswerBytes || answer->held != nullptr || answer->tail != nullptr) return true;
   answer->held = answers->TakeNow(bytes);
   return answer->held != nullptr;
 }

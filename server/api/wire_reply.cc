@@ -33,6 +33,13 @@ struct Prefix {
 
 }  // namespace
 
+size_t WireReply::PairBytes(std::string_view pair) { return Prefix(kPairTag, pair.size()).size + pair.size(); }
+
+size_t WireReply::TotalsBytes(bool more, int64_t count) {
+  return (more ? Prefix(kMoreTag, 1).size : 0) +
+         (count != 0 ? Prefix(kCountTag, static_cast<uint64_t>(count)).size : 0);
+}
+
 bool WireReply::Add(std::string_view pair) {
   const Prefix prefix(kPairTag, pair.size());
   const size_t bytes = prefix.size + pair.size();
@@ -75,6 +82,7 @@ void WireReply::WrapInPiece() { Prepend(std::string(Prefix(kRangeResponseTag, si
 Payload WireReply::ToPayload() && {
   Payload payload;
   payload.blocks = std::move(blocks_);
+  payload.tail = std::move(tail_);
   // Without it the connection counts the bytes.
   if (share_->counted_bytes() > 0) payload.held = std::move(share_);
   return payload;

@@ -30,6 +30,10 @@ class WireReply final : public storage::RangeSink {
   WireReply(WireReply&&) = default;
   WireReply& operator=(WireReply&&) = default;
 
+  // What Add() and PutTotals() append.
+  static size_t PairBytes(std::string_view pair);
+  static size_t TotalsBytes(bool more, int64_t count);
+
   bool Add(std::string_view pair) override;
   bool Hold(size_t bytes) override;
   storage::Caching caching() const override { return caching_; }
@@ -38,11 +42,14 @@ class WireReply final : public storage::RangeSink {
   void PutHeader(const etcdserverpb::ResponseHeader& header);
   // Behind it.
   void PutTotals(bool more, int64_t count);
+  // In place of pairs and totals.
+  void PutTail(std::shared_ptr<PayloadTail> tail) { tail_ = std::move(tail); }
   // Makes of the RangeResponse so far the RangeStreamResponse that holds it.
   void WrapInPiece();
 
   int64_t revision() const { return revision_; }  // Of the header.
   size_t pairs() const { return pairs_; }
+  size_t size() const { return size_; }  // Without a tail.
   // As Add() got it; valid until ToPayload(). Empty: no pair yet.
   std::string_view last_pair() const { return last_pair_; }
   // What it takes in memory.
@@ -61,6 +68,7 @@ class WireReply final : public storage::RangeSink {
   size_t piece_bytes_ = kNoPiece;
   storage::Caching caching_ = storage::Caching::kFill;
   std::vector<std::string> blocks_;  // None grows beyond the capacity it began with.
+  std::shared_ptr<PayloadTail> tail_;
   size_t size_ = 0;
   size_t allocated_ = 0;
   size_t held_ = 0;  // By the read, beside the blocks.

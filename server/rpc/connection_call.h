@@ -30,6 +30,7 @@ class ConnectionCall final : public ServerCall, public std::enable_shared_from_t
   void Read() override;
   bool Send(Payload message, bool more_follows) override;
   void Finish(absl::Status status, std::optional<Payload> last) override;
+  bool sends_tails() const override { return true; }
   void Abort() override;
 
   // Status and headers of the answer to a request of plain HTTP; before anything else of it.

@@ -108,6 +108,10 @@ void RpcConnection::GrantWishes() {
       case Wish::Kind::kFinish:
         session_.Finish(wish.call, wish.status, std::move(wish.message));
         break;
+      case Wish::Kind::kPart:
+        session_.AddPart(wish.call, wish.message.has_value() ? absl::StatusOr<Payload>(*std::move(wish.message))
+                                                             : std::move(wish.status));
+        break;
       case Wish::Kind::kAbort:
         session_.Abort(wish.call);
         break;
@@ -263,12 +267,14 @@ void RpcConnection::Turn(std::string_view bytes) {
 void RpcConnection::Handle(RpcSession::Event event) {
   if (event.kind == RpcSession::Event::Kind::kCall) return BeginCall(std::move(event));
   if (event.kind == RpcSession::Event::Kind::kHttp) return BeginHttp(std::move(event));
+  if (event.kind == RpcSession::Event::Kind::kPartWanted) return ProducePart(event);
   const auto found = calls_.find(event.call);
   if (found == calls_.end()) return;
   const std::shared_ptr<ConnectionCall> call = found->second;
   switch (event.kind) {
     case RpcSession::Event::Kind::kCall:
     case RpcSession::Event::Kind::kHttp:
+    case RpcSession::Event::Kind::kPartWanted:
       break;
     case RpcSession::Event::Kind::kMessage:
       call->AddMessage(std::move(event.message));
@@ -312,6 +318,14 @@ void RpcConnection::BeginHttp(RpcSession::Event event) {
   event.http->is_tls = stream_.is_tls();
   event.http->origin = stream_.origin();
   exchange->Start(std::move(*event.http), io_->options.serve_http);
+}
+
+void RpcConnection::ProducePart(const RpcSession::Event& event) {
+  event.tail->Next([self = shared_from_this(), call = event.call](absl::StatusOr<Payload> part) {
+    Wish wish{.kind = Wish::Kind::kPart, .call = call, .status = part.status()};
+    if (part.ok()) wish.message = *std::move(part);
+    self->Want(std::move(wish), /*soon=*/true);
+  });
 }
 
 void RpcConnection::Respond(int32_t call, const HttpResponse& response) {

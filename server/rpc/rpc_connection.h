@@ -68,7 +68,7 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
 
   // What a call wants to have done, in this order.
   struct Wish {
-    enum class Kind { kSend, kFinish, kAbort, kTaken };
+    enum class Kind { kSend, kFinish, kPart, kAbort, kTaken };
     Kind kind;
     int32_t call;
     std::optional<Payload> message;
@@ -103,6 +103,7 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
   void Handle(RpcSession::Event event);
   void BeginCall(RpcSession::Event event);
   void BeginHttp(RpcSession::Event event);
+  void ProducePart(const RpcSession::Event& event);
   void LimitTime(const std::shared_ptr<ConnectionCall>& call, absl::Duration timeout);
   void EndCall(int32_t id);
   void EndAllCalls();

@@ -24,6 +24,8 @@ constexpr size_t kFieldOverheadBytes = 32;  // Which HTTP/2 counts for each head
 constexpr size_t kStatusTextMax = 2048;
 // Output is taken in pieces, so that a large message is not there twice.
 constexpr size_t kOutputBytes = 128u << 10;
+// The next part of a tail is produced while the last bytes of the previous one are sent.
+constexpr size_t kPartLowWaterBytes = 512u << 10;
 
 // Of small answers, which no budget counts, that a client may leave unread before it gets no others; and so many
 // refusals, or frames that are of no open call, before it is sent away.
@@ -164,9 +166,10 @@ struct RpcSession::Callbacks {
     if (stream == nullptr) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     const size_t count = std::min(size, stream->outgoing.size());
     const bool all = count == stream->outgoing.size();
-    if (count == 0 && !stream->finish.has_value()) return NGHTTP2_ERR_DEFERRED;
+    const bool complete = stream->finish.has_value() && stream->tail == nullptr;
+    if (count == 0 && !complete) return NGHTTP2_ERR_DEFERRED;
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
-    if (all && stream->finish.has_value()) {
+    if (all && complete) {
       *flags |= NGHTTP2_DATA_FLAG_EOF;
       if (stream->is_http()) return static_cast<ssize_t>(count);
       *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
@@ -184,6 +187,7 @@ struct RpcSession::Callbacks {
     self.out_->append(Text(header, kFrameHeaderBytes));
     self.ChangeOutgoing(stream, [&](OutgoingBytes* outgoing) { outgoing->MoveTo(self.out_, size); });
     stream->looks = 0;
+    self.RequestPart(stream);
     if (stream->room != nullptr && stream->room->Give(static_cast<int64_t>(size))) {
       self.Tell(Event::Kind::kRoom, *stream);
     }
@@ -474,14 +478,45 @@ void RpcSession::Finish(int32_t call, const absl::Status& status, std::optional<
   Stream* const stream = Find(call);
   if (stream == nullptr || stream->finish.has_value()) return;
   if (!status.ok() && !stream->answering) return Refuse(stream, 200, status);
-  if (last.has_value()) AddOutgoing(stream, *std::move(last));
+  if (last.has_value()) {
+    stream->tail = last->tail;
+    if (stream->tail != nullptr) stream->tail_bytes = stream->tail->size();
+    AddOutgoing(stream, *std::move(last));
+    RequestPart(stream);
+  }
   stream->finish = status;
+  Resume(stream);
+}
+
+void RpcSession::RequestPart(Stream* stream) {
+  if (stream->tail == nullptr || stream->part_requested || stream->outgoing.size() >= kPartLowWaterBytes) return;
+  stream->part_requested = true;
+  events_.push_back({.kind = Event::Kind::kPartWanted, .call = stream->id, .tail = stream->tail});
+}
+
+void RpcSession::AddPart(int32_t call, absl::StatusOr<Payload> part) {
+  Stream* const stream = Find(call);
+  if (stream == nullptr || stream->tail == nullptr) return;
+  stream->part_requested = false;
+  if (part.ok()) {
+    const size_t size = part->size();
+    KEEL_CHECK(size > 0 && size <= stream->tail_bytes) << "a part of " << size << " bytes, of " << stream->tail_bytes;
+    stream->tail_bytes -= size;
+    ChangeOutgoing(stream,
+                   [&](OutgoingBytes* outgoing) { outgoing->Add(*std::move(part), OutgoingBytes::Framing::kNone); });
+    if (stream->tail_bytes == 0) stream->tail = nullptr;
+    RequestPart(stream);
+  } else {
+    stream->finish = std::move(part).status();
+    stream->tail = nullptr;
+  }
   Resume(stream);
 }
 
 void RpcSession::Abort(int32_t call) {
   if (Stream* const stream = Find(call)) {
     ChangeOutgoing(stream, [](OutgoingBytes* outgoing) { outgoing->Clear(); });
+    stream->tail = nullptr;
     DropPart(stream);
     // Nothing is added any more, however long it takes to tell the client.
     stream->ended = true;

@@ -49,12 +49,13 @@ class RpcSession {
 
   struct Event {
     enum class Kind {
-      kCall,       // `method`, `headers` and, unless its client streams, `message`.
-      kMessage,    // Of a client that streams. No further one is read from it before Taken().
-      kHalfClose,  // It sends no more.
-      kRoom,       // What SendRoom promised.
-      kClosed,     // The call is over, one way or another; only of methods that last, and of requests of plain HTTP.
-      kHttp,       // `http`: such a request, whole.
+      kCall,        // `method`, `headers` and, unless its client streams, `message`.
+      kMessage,     // Of a client that streams. No further one is read from it before Taken().
+      kHalfClose,   // It sends no more.
+      kRoom,        // What SendRoom promised.
+      kClosed,      // The call is over, one way or another; only of methods that last, and of requests of plain HTTP.
+      kHttp,        // `http`: such a request, whole.
+      kPartWanted,  // The next part of `tail` is to be given to AddPart().
     };
     Kind kind;
     int32_t call;
@@ -62,6 +63,7 @@ class RpcSession {
     RpcHeaders headers;
     std::string message;
     std::unique_ptr<HttpRequest> http;
+    std::shared_ptr<PayloadTail> tail;
   };
 
   // `methods` and `all_part_bytes`, which the sessions of a server share, outlive it.
@@ -81,6 +83,8 @@ class RpcSession {
   // `room` hears of what has left; null: nobody wants to know. Calls that are over are ignored, here and below.
   void Send(int32_t call, Payload message, std::shared_ptr<SendRoom> room);
   void Finish(int32_t call, const absl::Status& status, std::optional<Payload> last);
+  // Answers kPartWanted. An error becomes the status of the call.
+  void AddPart(int32_t call, absl::StatusOr<Payload> part);
   void Abort(int32_t call);
   // Begins the answer to a request of plain HTTP with its status and headers; Send() and Finish() give it a body.
   void Respond(int32_t call, const HttpResponse& response);
@@ -143,6 +147,8 @@ class RpcSession {
   template <typename Change>
   void ChangeOutgoing(Stream* stream, Change change);
   void AddOutgoing(Stream* stream, Payload message);
+  // Asks for the next part of the stream's tail, if it has one and little is left to send.
+  void RequestPart(Stream* stream);
   // Lets the client send as much again as it has sent and nobody holds.
   void GiveBack(Stream* stream);
   void Tell(Event::Kind kind, const Stream& stream);

@@ -46,6 +46,9 @@ struct RpcSession::Stream {
 
   // To the client.
   OutgoingBytes outgoing;
+  std::shared_ptr<PayloadTail> tail;  // Of the last message; null when all its parts have been added.
+  size_t tail_bytes = 0;              // Not added yet.
+  bool part_requested = false;
   std::shared_ptr<SendRoom> room;
   std::optional<absl::Status> finish;
   absl::Time deadline = absl::InfiniteFuture();

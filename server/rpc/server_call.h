@@ -51,6 +51,9 @@ class ServerCall {
   // Ends the call behind what has been sent; an OK one perhaps with a last message.
   virtual void Finish(absl::Status status, std::optional<Payload> last = std::nullopt) = 0;
 
+  // Whether the message of Finish() may have a Payload::tail.
+  virtual bool sends_tails() const { return false; }
+
   // Ends it now, whatever is on its way.
   virtual void Abort() = 0;
 

@@ -248,7 +248,7 @@ class KeyspaceQuery::RangeRun {
         held_ -= BytesOf(hit);
         hit = Hit();  // It is with the sink now.
       }
-      if (sorted_) Tell();
+      if (sorted_ && !stopped_) Tell();  // A sink that has refused must keep its reason.
     }
     hits_.clear();
     held_ = told_ = with_values_ = 0;

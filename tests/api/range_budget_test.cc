@@ -112,11 +112,103 @@ TEST(RangeBudgetTest, StreamsShareLittleMemoryAndAllGetThrough) {
   EXPECT_LE(member.services().reply_stats().in_use_bytes_max, 4 * kMiB + kMiB);
 }
 
-TEST(RangeBudgetTest, ARangeThatIsTooLargeSaysWhatToDo) {
+// What `request` gives on a member that holds it in memory at once, and on one that sends it in parts.
+TEST(RangeBudgetTest, ARangeAboveTheLimitIsTheSameReplyInLittleMemory) {
+  TestMember roomy;
+  TestMember tight(Budget(4 * kMiB, 2 * kMiB));
+  for (TestMember* member : {&roomy, &tight}) {
+    Fill(member, 120, kLargeValue);
+    MustPut(member, "k1060", "replaced");
+  }
+  std::vector<etcdserverpb::RangeRequest> requests(8, RangeOf("k", "l"));
+  requests[1].set_limit(119);
+  requests[2].set_limit(120);
+  requests[3].set_limit(42);  // Ends with the first slice that is measured.
+  requests[4].set_limit(30);  // Ends with a part.
+  requests[5].set_revision(100);
+  requests[6].set_min_mod_revision(50);
+  requests[6].set_limit(60);
+  requests[7].set_sort_order(etcdserverpb::RangeRequest::ASCEND);
+  requests[7].set_serializable(true);
+  for (const etcdserverpb::RangeRequest& request : requests) {
+    SCOPED_TRACE(request.ShortDebugString());
+    etcdserverpb::RangeResponse expected;
+    etcdserverpb::RangeResponse response;
+    ASSERT_THAT(Range(&roomy, request, &expected), Succeeds());
+    ASSERT_GT(expected.ByteSizeLong(), 2 * kMiB);
+    ASSERT_THAT(Range(&tight, request, &response), Succeeds());
+    EXPECT_TRUE(response.SerializeAsString() == expected.SerializeAsString());
+  }
+  EXPECT_TRUE(Await([&] { return tight.services().reply_stats().in_use_bytes == 0; }));
+  EXPECT_LE(tight.services().reply_stats().in_use_bytes_max, 3 * kMiB);
+  EXPECT_EQ(tight.services().reply_stats().too_large, 0u);
+}
+
+// A range whose reply has begun to come, and is read only by Finish().
+class UnreadRange {
+ public:
+  UnreadRange(TestMember* member, const etcdserverpb::RangeRequest& request)
+      : call_(member->kv().AsyncRange(&context_, request, &queue_)) {
+    call_->ReadInitialMetadata(nullptr);
+    AwaitNext();
+  }
+
+  void Cancel() { context_.TryCancel(); }
+  grpc::Status Finish(etcdserverpb::RangeResponse* response) {
+    grpc::Status status;
+    call_->Finish(response, &status, nullptr);
+    AwaitNext();
+    return status;
+  }
+
+ private:
+  void AwaitNext() {
+    void* tag = nullptr;
+    bool ok = false;
+    EXPECT_TRUE(queue_.Next(&tag, &ok));
+  }
+
+  Context context_;
+  grpc::CompletionQueue queue_;
+  std::unique_ptr<grpc::ClientAsyncResponseReader<etcdserverpb::RangeResponse>> call_;
+};
+
+TEST(RangeBudgetTest, ARangeInPartsKeepsItsRevisionUntilThatIsCompacted) {
+  TestMember member(Budget(8 * kMiB, 2 * kMiB));
+  Fill(&member, kManyKeys, kLargeValue);
+  const std::string last_key = absl::StrCat("k", 1000 + kManyKeys - 1);
+  etcdserverpb::RangeResponse response;
+
+  UnreadRange overwritten(&member, RangeOf("k", "l"));
+  MustPut(&member, last_key, "later");
+  ASSERT_THAT(overwritten.Finish(&response), Succeeds());
+  ExpectHeader(response.header(), 1 + kManyKeys);
+  ASSERT_EQ(response.kvs_size(), kManyKeys);
+  EXPECT_EQ(response.kvs(kManyKeys - 1).value().size(), kLargeValue);
+
+  UnreadRange cancelled(&member, RangeOf("k", "l"));
+  cancelled.Cancel();
+  EXPECT_EQ(cancelled.Finish(&response).error_code(), StatusCode::CANCELLED);
+
+  UnreadRange compacted(&member, RangeOf("k", "l"));
+  MustPut(&member, last_key, "last");
+  etcdserverpb::CompactionRequest compaction;
+  compaction.set_revision(3 + kManyKeys);
+  etcdserverpb::CompactionResponse ignored;
+  Context context;
+  ASSERT_THAT(member.kv().Compact(&context, compaction, &ignored), Succeeds());
+  EXPECT_THAT(compacted.Finish(&response),
+              Fails(StatusCode::OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted"));
+  EXPECT_TRUE(Await([&] { return member.services().reply_stats().in_use_bytes == 0; }));
+}
+
+TEST(RangeBudgetTest, ASortedRangeThatIsTooLargeSaysWhatToDo) {
   TestMember member(Budget(4 * kMiB, 2 * kMiB));
   Fill(&member, 50, kLargeValue);
   etcdserverpb::RangeResponse response;
-  const grpc::Status status = Range(&member, RangeOf("k", "l"), &response);
+  etcdserverpb::RangeRequest descending = RangeOf("k", "l");
+  descending.set_sort_order(etcdserverpb::RangeRequest::DESCEND);
+  const grpc::Status status = Range(&member, descending, &response);
   EXPECT_EQ(status.error_code(), StatusCode::RESOURCE_EXHAUSTED);
   EXPECT_THAT(status.error_message(), HasSubstr("larger than 2097152 bytes"));
   EXPECT_THAT(status.error_message(), HasSubstr("RangeStream"));
@@ -133,6 +225,19 @@ TEST(RangeBudgetTest, ARangeThatIsTooLargeSaysWhatToDo) {
   EXPECT_THAT(Range(&member, page, &response), Succeeds());
   EXPECT_EQ(response.kvs_size(), 15);
   EXPECT_TRUE(Await([&] { return member.services().reply_stats().in_use_bytes == 0; }));
+}
+
+TEST(RangeBudgetTest, ASortedRangeThatFindsNoMemoryWaitsLikeAnyOther) {
+  TestMember member(Budget(2 * kMiB, 2 * kMiB, absl::Milliseconds(300)));
+  Fill(&member, kManyKeys, kLargeValue);
+  SlowReader sleeper(&member, RangeOf("k", "l"));
+  etcdserverpb::RangeRequest newest = RangeOf("k", "l");
+  newest.set_sort_order(etcdserverpb::RangeRequest::DESCEND);
+  newest.set_limit(15);
+  etcdserverpb::RangeResponse response;
+  grpc::Status refused;
+  EXPECT_TRUE(Await([&] { return !(refused = Range(&member, newest, &response)).ok(); }));
+  EXPECT_THAT(refused, Fails(StatusCode::RESOURCE_EXHAUSTED, kOverload));
 }
 
 TEST(RangeBudgetTest, ASortThatHoldsTooMuchIsRefusedAndALimitedOneIsNot) {
