@@ -30,7 +30,7 @@ keel_room(keel_server_auth UNITY
 keel_room(keel_server_api UNITY
   DIRS api trace upgrade
   PUBLIC keel_server_apply keel_server_auth keel_server_lock keel_server_watch keel_server_rpc
-  PRIVATE keel_storage_files $<TARGET_NAME_IF_EXISTS:keel_storage_export> absl::flat_hash_map)
+  PRIVATE keel_storage_files keel_storage_export absl::flat_hash_map)
 keel_room(keel_server_http UNITY
   DIRS http
   PUBLIC keel_server_apply keel_server_watch

@@ -42,6 +42,7 @@ TEST(CommandLineTest, ReadsCommandsFlagsAndWhatFollowsDashes) {
       {{"put", "-5", "- a", "--lease=1"}, "keelctl put", {"put", "--lease", "1", "--", "-5", "- a"}},
       {{"member"}, "keelctl member", {"member"}},
       {{"a", "list"}, "keelctl alarm list", {"alarm", "list"}},
+      {{"s", "status"}, "keelctl snapshot status", {"snapshot", "status"}},
       {{"u", "list"}, "keelctl user list", {"user", "list"}},
       {{"ar", "status"}, "keelctl archive status", {"archive", "status"}},
       {{"l"}, "keelctl", {}, {}, "l"},  // lease or lock?

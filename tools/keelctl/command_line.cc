@@ -1,14 +1,24 @@
 #include "tools/keelctl/command_line.h"
 
 #include <algorithm>
+#include <string_view>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/string_view.h"
-#include "tools/keelctl/commands.h"
 
 namespace keel::ctl {
+namespace {
+
+// The commands of version 0.1. A later command takes no abbreviation from them: scripts that write "a" for `alarm` keep
+// working.
+constexpr std::string_view kFirstCommands[] = {
+    "alarm",       "check",    "compaction", "completion", "defrag", "del",     "diff",        "doctor", "downgrade",
+    "elect",       "endpoint", "get",        "history",    "lease",  "lock",    "make-mirror", "man",    "member",
+    "move-leader", "put",      "snapshot",   "top",        "txn",    "version", "watch"};
+
+}  // namespace
 
 void KeepWordsAsTyped(CLI::App& app) {
   for (CLI::Option* option : app.get_options()) {
@@ -44,14 +54,11 @@ const CLI::App* FindCommand(const CLI::App& parent, const std::string& word) {
     if (word.empty() || command->get_group().empty() || !absl::StartsWith(command->get_name(), word)) continue;
     matches.push_back(command);
   }
-  // A newer command takes no abbreviation from an older one: scripts that write "a" for `alarm` keep working.
-  if (matches.size() > 1) {
+  if (matches.size() > 1 && parent.get_parent() == nullptr) {
     std::erase_if(matches, [](const CLI::App* each) {
-      return each->get_name() == "archive" || each->get_name() == "restore" || each->get_name() == "upgrade";
+      return std::ranges::find(kFirstCommands, each->get_name()) == std::end(kFirstCommands);
     });
   }
-  if (matches.size() > 1)
-    std::erase_if(matches, [](const CLI::App* each) { return each->get_group() == kAccessGroup; });
   return matches.size() == 1 ? matches.front() : nullptr;
 }
 
