@@ -10,10 +10,12 @@ import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 
 import conditions
+import newest_etcd
 import processes
 import report
 from cluster import System
@@ -40,7 +42,7 @@ def _arguments():
                         help="that every cluster holds; 100000, quick: 10000. Memory is taken after three times as "
                              "many puts")
     parser.add_argument("--etcd", metavar="PATH", action="append", default=[],
-                        help="an etcd beside those in PATH; again for more")
+                        help="an etcd to compare with, instead of the newest one; again for more")
     parser.add_argument("--no-etcd", action="store_true", help="measure Keel alone")
     parser.add_argument("--bin", metavar="DIR", help="a build folder that is up to date; without it, Keel is built")
     parser.add_argument("--data", metavar="DIR", default=tempfile.gettempdir(),
@@ -79,10 +81,12 @@ def _version(binary):
 
 
 def _etcds(named):
-    """Every version once; the oldest, which a distribution's package holds, first."""
+    """Those that are named, every version once, the oldest first. If none is: the newest that Go builds or PATH has."""
     candidates = list(named)
-    for folder in os.environ.get("PATH", "").split(os.pathsep):
-        candidates.append(os.path.join(folder, "etcd"))
+    if not named:
+        built = newest_etcd.build(Path(ROOT, "build/newest-etcd"))
+        candidates = [str(built)] if built else []
+        candidates += [os.path.join(folder, "etcd") for folder in os.environ.get("PATH", "").split(os.pathsep)]
     found = {}
     for path in candidates:
         if os.access(path, os.X_OK) and os.path.isfile(path):
@@ -90,7 +94,8 @@ def _etcds(named):
         elif path in named:
             _stop(f"--etcd {path} is no program")
     key = lambda version: [int(part) if part.isdigit() else 0 for part in version.split(".")]
-    return [System(f"etcd {version}", found[version]) for version in sorted(found, key=key)]
+    systems = [System(f"etcd {version}", found[version]) for version in sorted(found, key=key)]
+    return systems if named else systems[-1:]
 
 
 class Recorder:
@@ -117,7 +122,7 @@ def _compared(scenarios):
     a while with what a heavier load has left them to do."""
     lists = []
     for scenario in scenarios:
-        if lists and scenario.key == "put-4000" and lists[-1][0].key == "put-1000":
+        if lists and scenario.compared_with and any(each.key == scenario.compared_with for each in lists[-1]):
             lists[-1].append(scenario)
         else:
             lists.append([scenario])
@@ -201,7 +206,7 @@ def main():
         programs = _programs(args.bin or os.path.join(ROOT, "build/release"))
         systems = [] if args.no_etcd else _etcds(args.etcd)
         if not systems and not args.no_etcd:
-            _stop("no etcd in PATH; apt-get install etcd-server, name one with --etcd, or give --no-etcd")
+            _stop("no etcd; install Go or Debian's etcd-server, name one with --etcd, or give --no-etcd")
         systems.append(System(f"Keel {_version(programs['keeld'])}", programs["keeld"]))
         rounds = args.rounds or (1 if args.quick else 5)
         duration = args.duration or (1.5 if args.quick else 4)

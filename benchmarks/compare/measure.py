@@ -35,9 +35,9 @@ class Bench:
         self.keys = keys
         self.duration = duration  # Seconds.
 
-    def _keel_bench(self, cluster, arguments):
+    def _keel_bench(self, cluster, arguments, connections=CONNECTIONS):
         command = [self.programs["keel-bench"], *arguments, "--json", "--endpoints", ",".join(cluster.endpoints),
-                   "--conns", str(CONNECTIONS), "--value-size", str(VALUE_BYTES), "--key-space", str(self.keys),
+                   "--conns", str(connections), "--value-size", str(VALUE_BYTES), "--key-space", str(self.keys),
                    "--server-pids", ",".join(str(pid) for pid in cluster.pids)]
         code, out, err = processes.output_of(command, timeout=600)
         if not out.strip():
@@ -64,7 +64,7 @@ class Bench:
         servers = sum(processes.cpu_seconds(pid) for pid in pids)
         busy, own, begin = processes.machine_busy_seconds(), _own_children_seconds(), time.monotonic()
         result = self._keel_bench(cluster, [*scenario.arguments, "--warm-up", f"{WARM_UP_SECONDS}s", "--duration",
-                                            f"{self.duration}s"])
+                                            f"{self.duration}s"], scenario.connections or CONNECTIONS)
         elapsed = time.monotonic() - begin
         others = (processes.machine_busy_seconds() - busy) - (_own_children_seconds() - own)
         others -= sum(processes.cpu_seconds(pid) for pid in pids) - servers

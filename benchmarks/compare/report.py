@@ -4,8 +4,6 @@ import statistics
 
 from leader_cpu import leader_tables
 
-_PUT_4000_SHARE = 0.9  # Of the throughput at 1,000 clients: more clients than it can serve do not slow a server down.
-
 _LATENCIES = (("p50_us", "p50"), ("p99_us", "p99"), ("p999_us", "p99.9"))
 _BAR_TITLES = {
     "per_second": "requests/s", "p99_us": "p99", "server_cpu_us_per_op": "server CPU per request",
@@ -133,11 +131,14 @@ def _bars(figures):
                 if ratio is not None:
                     rows.append([f"{scenario.title}: {_BAR_TITLES[bar.figure]}", etcd, str(bar), _ratio(ratio),
                                  "met" if bar.is_met(ratio) else "**missed**"])
-    many = figures.median("put-4000", figures.keel, "per_second")
-    some = figures.median("put-1000", figures.keel, "per_second")
-    if many is not None and some:
-        rows.append(["put, 4,000 clients: requests/s", "itself at 1,000", f"at least {_PUT_4000_SHARE:g}x",
-                     _ratio(many / some), "met" if many / some >= _PUT_4000_SHARE else "**missed**"])
+    titles = {scenario.key: scenario.title for scenario in figures.scenarios}
+    for scenario in figures.scenarios:
+        here = figures.median(scenario.key, figures.keel, "per_second")
+        there = figures.median(scenario.compared_with, figures.keel, "per_second")
+        if here is not None and there:
+            rows.append([f"{scenario.title}: requests/s", f"its own {titles[scenario.compared_with]}",
+                         f"at least {scenario.share:g}x", _ratio(here / there),
+                         "met" if here / there >= scenario.share else "**missed**"])
     return rows
 
 

@@ -21,7 +21,11 @@ class Bar:
         return f"at least {self.at_least:.3g}x" if self.at_least else f"at most {self.at_most:.2g}x"
 
 
-_PUT_BARS = (Bar("per_second", at_least=1.7), Bar("p99_us", at_most=0.6), Bar("server_cpu_us_per_op", at_most=0.45))
+# By the number of clients.
+_PUT_BARS = {
+    count: (Bar("per_second", at_least=rate), Bar("p99_us", at_most=0.4), Bar("server_cpu_us_per_op", at_most=cpu))
+    for count, rate, cpu in ((1, 2.3, 0.3), (10, 3, 0.25), (100, 3, 0.2), (1000, 3, 0.18))
+}
 
 
 @dataclass(frozen=True)
@@ -37,13 +41,17 @@ class Scenario:
     clients: int = 0
     rate: int = 0
     bars: tuple = field(default=())
+    connections: int = 0  # 0: the usual six.
+    # Another scenario, and the share of Keel's requests per second there that is wanted here. Their rounds take turns.
+    compared_with: str = ""
+    share: float = 0
 
 
-def _load(key, title, group, *arguments, clients=0, rate=0, bars=()):
+def _load(key, title, group, *arguments, clients=0, rate=0, **fields):
     arguments += ("--clients", str(clients))
     if rate:
         arguments += ("--rate", str(rate))
-    return Scenario(key, title, "load", arguments, group=group, clients=clients, rate=rate, bars=bars)
+    return Scenario(key, title, "load", arguments, group=group, clients=clients, rate=rate, **fields)
 
 
 def _clients(count):
@@ -52,18 +60,23 @@ def _clients(count):
 
 def all_scenarios(quick):
     """In the order in which they are run and listed."""
-    linearizable = (Bar("per_second", at_least=1.5), Bar("server_cpu_us_per_op", at_most=0.6))
-    serializable = (Bar("per_second", at_least=1.2), Bar("server_cpu_us_per_op", at_most=0.6))
+    read_bars = (Bar("per_second", at_least=2.5), Bar("server_cpu_us_per_op", at_most=0.6))
     scenarios = [
-        _load(f"put-{count}", f"put, {_clients(count)}", "put", "put", clients=count,
-              bars=_PUT_BARS if count in (1, 100, 1000) else ())
-        for count in CLIENTS
+        _load(f"put-{count}", f"put, {_clients(count)}", "put", "put", clients=count, bars=bars)
+        for count, bars in _PUT_BARS.items()
+    ]
+    scenarios += [
+        _load("put-4000", "put, 4,000 clients", "put", "put", clients=4000, compared_with="put-1000", share=0.9),
+        _load("connections-1000", "put, 1,000 clients on 1,000 connections", "put", "put", clients=1000,
+              connections=1000, compared_with="put-1000", share=0.75),
+        _load("connections-8000", "put, 8,000 clients on 8,000 connections", "put", "put", clients=8000,
+              connections=8000, compared_with="connections-1000", share=0.9),
     ]
     for count in (100, 1000):
         scenarios.append(_load(f"range-linearizable-{count}", f"linearizable read of a key, {_clients(count)}", "mixed",
-                               "range", clients=count, bars=linearizable))
+                               "range", clients=count, bars=read_bars))
         scenarios.append(_load(f"range-serializable-{count}", f"serializable read of a key, {_clients(count)}", "mixed",
-                               "range", "--serializable", clients=count, bars=serializable))
+                               "range", "--serializable", clients=count, bars=read_bars))
     scenarios += [
         _load("range-of-100", "linearizable read of 100 keys, 100 clients", "mixed", "range", "--limit", "100",
               clients=100),
@@ -79,7 +92,7 @@ def all_scenarios(quick):
     scenarios += [
         Scenario("watch-fan-out", f"events to {int(watchers):,} watchers of one prefix", "program",
                  ("fanout", "--members", "3", "--conns", "12", "--watchers", watchers, "--json"),
-                 program="keel-streams"),
+                 program="keel-streams", bars=(Bar("per_second", at_least=2),)),
         Scenario("watch-last", "put until 1,000 watchers have heard of it", "program",
                  ("fanout", "--members", "3", "--conns", "12", "--watchers", "1000", "--in-step", "--json"),
                  program="keel-streams"),
