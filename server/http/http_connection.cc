@@ -311,7 +311,7 @@ void HttpConnection::Respond(HttpResponse response) {
   head.keep_alive(keep_alive_);
   if (chunked_) {
     head.chunked(true);
-  } else if (rest_ == nullptr) {
+  } else if (rest_ == nullptr && response.status != 304) {  // There a length would be that of the cached body.
     head.content_length(response.body.size());
   }
   std::ostringstream text;

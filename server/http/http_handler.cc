@@ -8,6 +8,7 @@
 #include "base/version.h"
 #include "server/http/debug_vars.h"
 #include "server/http/health.h"
+#include "server/http/http_text.h"
 #include "server/http/query.h"
 #include "server/metrics.h"
 #include "server/net/gzip.h"
@@ -16,36 +17,10 @@
 namespace keel::server {
 namespace {
 
-constexpr const char kPlainText[] = "text/plain; charset=utf-8";
-
-HttpResponse Text(int status, std::string body) {
-  return {.status = status, .headers = {{"Content-Type", kPlainText}}, .body = std::move(body)};
-}
-
-// As Go's http.Error writes them, which scripts compare.
-HttpResponse ErrorText(int status, absl::string_view body) {
-  HttpResponse response = Text(status, absl::StrCat(body, "\n"));
-  response.headers.emplace_back("X-Content-Type-Options", "nosniff");
-  return response;
-}
-
-HttpResponse MethodNotAllowed() {
-  HttpResponse response = Text(405, "Method Not Allowed");
-  response.headers.emplace_back("Allow", "GET");
-  return response;
-}
-
 // The member's name as a client writes it, without the port.
 absl::string_view HostNameOf(absl::string_view host) {
   if (absl::StartsWith(host, "[")) return host.substr(0, host.find(']') + 1);
   return host.substr(0, host.find(':'));
-}
-
-std::string HeaderOf(const HttpRequest& request, absl::string_view name) {
-  for (const auto& [key, value] : request.headers) {
-    if (absl::EqualsIgnoreCase(key, name)) return value;
-  }
-  return "";
 }
 
 class AccessRules {
@@ -81,8 +56,13 @@ using Done = absl::AnyInvocable<void(HttpResponse)>;
 
 class HttpHandlerImpl final : public HttpHandler {
  public:
-  HttpHandlerImpl(const Member* member, HttpScope scope, HttpHandler* gateway, HttpAccess access)
-      : member_(*member), scope_(scope), gateway_(gateway), access_(std::move(access)), health_(member) {}
+  HttpHandlerImpl(const Member* member, HttpScope scope, HttpHandler* gateway, HttpAccess access, HttpHandler* console)
+      : member_(*member),
+        scope_(scope),
+        gateway_(gateway),
+        console_(console),
+        access_(std::move(access)),
+        health_(member) {}
 
   void Handle(HttpRequest request, Done done) override {
     if (scope_ == HttpScope::kClient) {
@@ -92,7 +72,8 @@ class HttpHandlerImpl final : public HttpHandler {
       }
       std::string origin = access_.AllowedOrigin(request);
       // Browsers ask for leave before a script may read any other answer, but not for this.
-      if (request.input != nullptr && origin.empty() && !HeaderOf(request, "Origin").empty()) {
+      if (request.input != nullptr && origin.empty() && !HeaderOf(request, "Origin").empty() &&
+          !IsFromConsole(request)) {
         return done(ErrorText(403, absl::StrCat("pages of ", HeaderOf(request, "Origin"), " are not in --cors")));
       }
       HandleForClients(std::move(request),
@@ -109,6 +90,22 @@ class HttpHandlerImpl final : public HttpHandler {
   }
 
  private:
+  // The console's page has the origin of the port that it asks, and needs no entry in --cors.
+  bool IsFromConsole(const HttpRequest& request) const {
+    return console_ != nullptr && HeaderOf(request, "Origin") ==
+                                      absl::StrCat(request.is_tls ? "https://" : "http://", HeaderOf(request, "Host"));
+  }
+
+  bool RefusedCertificateUser(const HttpRequest& request, Done* done) const {
+    if (!member_.certificate_users || request.origin == nullptr || request.origin->common_name.empty() ||
+        !member_.store->auth()->enabled()) {
+      return false;
+    }
+    (*done)(ErrorText(
+        400, "CommonName of client sending a request against gateway will be ignored and not used as expected"));
+    return true;
+  }
+
   void HandleForClients(HttpRequest request, Done done) {
     if (request.method == "OPTIONS") {
       done({.status = 200});
@@ -119,12 +116,10 @@ class HttpHandlerImpl final : public HttpHandler {
         done({.headers = {{"Content-Type", "application/json; charset=utf-8"}}, .body = DebugVars(member_)});
       }
     } else if (gateway_ != nullptr && IsGatewayPath(request.path)) {
-      if (member_.certificate_users && request.origin != nullptr && !request.origin->common_name.empty() &&
-          member_.store->auth()->enabled()) {
-        return done(ErrorText(
-            400, "CommonName of client sending a request against gateway will be ignored and not used as expected"));
-      }
-      gateway_->Handle(std::move(request), std::move(done));
+      if (!RefusedCertificateUser(request, &done)) gateway_->Handle(std::move(request), std::move(done));
+    } else if (console_ != nullptr && IsConsolePath(request.path)) {
+      if (request.path.starts_with(kConsoleApiRoot) && RefusedCertificateUser(request, &done)) return;
+      console_->Handle(std::move(request), std::move(done));
     } else if (!HandleForMetrics(request, &done)) {
       done(NotFound());
     }
@@ -151,8 +146,6 @@ class HttpHandlerImpl final : public HttpHandler {
     }
     return true;
   }
-
-  static HttpResponse NotFound() { return ErrorText(404, "404 page not found"); }
 
   static bool RefusedMethod(const HttpRequest& request, Done* done) {
     if (request.method == "GET") return false;
@@ -209,6 +202,7 @@ class HttpHandlerImpl final : public HttpHandler {
   const Member& member_;
   const HttpScope scope_;
   HttpHandler* const gateway_;
+  HttpHandler* const console_;
   const AccessRules access_;
   HealthChecks health_;
 };
@@ -216,8 +210,8 @@ class HttpHandlerImpl final : public HttpHandler {
 }  // namespace
 
 std::unique_ptr<HttpHandler> HttpHandler::Create(const Member* member, HttpScope scope, HttpHandler* gateway,
-                                                 HttpAccess access) {
-  return std::make_unique<HttpHandlerImpl>(member, scope, gateway, std::move(access));
+                                                 HttpAccess access, HttpHandler* console) {
+  return std::make_unique<HttpHandlerImpl>(member, scope, gateway, std::move(access), console);
 }
 
 }  // namespace keel::server

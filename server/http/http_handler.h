@@ -1,7 +1,7 @@
 #pragma once
 
 // The plain HTTP side of the client port and of the metrics port: /health, /livez, /readyz, /version, /metrics
-// (docs/compatibility.md, "HTTP endpoints"), and the way to the JSON gateway.
+// (docs/compatibility.md, "HTTP endpoints"), and the way to the JSON gateway and the console.
 
 #include <memory>
 #include <string>
@@ -33,12 +33,18 @@ inline bool IsGatewayPath(std::string_view path) {
   return path.starts_with(kGatewayRoot) || path.starts_with(kOldGatewayRoot);
 }
 
+inline constexpr std::string_view kConsoleRoot = "/ui/";
+inline constexpr std::string_view kConsoleApiRoot = "/ui/api/";
+inline bool IsConsolePath(std::string_view path) { return path == "/ui" || path.starts_with(kConsoleRoot); }
+
 // Thread-safe.
 class HttpHandler {
  public:
-  // `gateway` answers what IsGatewayPath on the client port; null: there is nothing there. Both outlive the handler.
+  // `gateway` answers what IsGatewayPath on the client port, `console` what IsConsolePath; null: there is nothing
+  // there. All outlive the handler.
   static std::unique_ptr<HttpHandler> Create(const Member* member, HttpScope scope = HttpScope::kClient,
-                                             HttpHandler* gateway = nullptr, HttpAccess access = {});
+                                             HttpHandler* gateway = nullptr, HttpAccess access = {},
+                                             HttpHandler* console = nullptr);
   virtual ~HttpHandler() = default;
   // `done` is called once, on any thread.
   virtual void Handle(HttpRequest request, absl::AnyInvocable<void(HttpResponse)> done) = 0;

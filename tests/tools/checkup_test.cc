@@ -1,4 +1,4 @@
-#include "tools/keelctl/checkup.h"
+#include "server/checkup/checkup.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,8 +1,8 @@
-#include "tools/keelctl/metrics_page.h"
+#include "server/checkup/metrics_page.h"
 
 #include <gtest/gtest.h>
 
-#include "tools/keelctl/member_sample.h"
+#include "server/checkup/member_rates.h"
 #include "tools/keelctl/top_view.h"
 
 namespace keel::ctl {

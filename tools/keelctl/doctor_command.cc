@@ -8,8 +8,10 @@
 #include "certificate/certificate_facts.h"
 #include "certificate/pair_files.h"
 #include "keel/client.h"
-#include "tools/keelctl/checkup.h"
+#include "keel/cluster.h"
+#include "server/checkup/checkup.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/http_get.h"
 #include "tools/keelctl/json_line.h"
 
 namespace keel::ctl {
@@ -82,21 +84,13 @@ ClusterFacts Gather(const Context& context, Client& client) {
   auto read = client.kv().Get("health", {.count_only = true});
   // A refusal, too, has been confirmed by a quorum.
   const bool answered = read.ok() || absl::IsPermissionDenied(read.status());
-  facts.read = answered ? absl::StatusOr<absl::Duration>(absl::Now() - start) : read.status();
+  if (answered) {
+    facts.read = absl::Now() - start;
+  } else {
+    facts.read = absl::Status(read.status().code(), ErrorText(read.status()));
+  }
   for (auto& each : asked) each.get();
   return facts;
-}
-
-const char* SeverityName(Severity severity) {
-  switch (severity) {
-    case Severity::kOk:
-      return "ok";
-    case Severity::kWarning:
-      return "warning";
-    case Severity::kProblem:
-      return "problem";
-  }
-  return "";
 }
 
 Outcome RunDoctor(Context& context) {

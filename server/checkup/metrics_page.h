@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 
-namespace keel::ctl {
+namespace keel {
 
 // A value object. Samples keep their labels; the functions below add over them.
 class MetricsPage {
@@ -51,4 +51,4 @@ class HistogramDelta {
   double sum_ = 0;
 };
 
-}  // namespace keel::ctl
+}  // namespace keel

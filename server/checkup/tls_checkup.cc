@@ -1,4 +1,4 @@
-#include "tools/keelctl/tls_checkup.h"
+#include "server/checkup/tls_checkup.h"
 
 #include <algorithm>
 #include <map>
@@ -6,9 +6,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "tools/keelctl/expiry.h"
+#include "server/checkup/expiry.h"
 
-namespace keel::ctl {
+namespace keel {
 namespace {
 
 constexpr char kSubject[] = "certificates";
@@ -97,4 +97,4 @@ class TlsExamination {
 
 std::vector<Finding> ExamineTls(const ClusterFacts& facts) { return TlsExamination(facts).Run(); }
 
-}  // namespace keel::ctl
+}  // namespace keel

@@ -1,4 +1,4 @@
-#include "tools/keelctl/checkup.h"
+#include "server/checkup/checkup.h"
 
 #include <algorithm>
 #include <map>
@@ -11,11 +11,10 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "tools/keelctl/outcome.h"
-#include "tools/keelctl/text.h"
-#include "tools/keelctl/tls_checkup.h"
+#include "base/human_size.h"
+#include "server/checkup/tls_checkup.h"
 
-namespace keel::ctl {
+namespace keel {
 namespace {
 
 constexpr double kSlowSyncSeconds = 0.05;
@@ -225,7 +224,7 @@ class Examination {
 
   void Read() {
     if (!facts_.read.ok()) {
-      Say(Severity::kProblem, "reads", absl::StrCat("a linearizable read failed: ", ErrorText(facts_.read.status())),
+      Say(Severity::kProblem, "reads", absl::StrCat("a linearizable read failed: ", facts_.read.status().message()),
           "the cluster serves nothing but serializable reads; see quorum and leader");
     } else if (*facts_.read > kSlowRead) {
       Say(Severity::kWarning, "reads",
@@ -443,6 +442,18 @@ void ClockBounds::Narrow(absl::Time asked, absl::Time answered, absl::Time serve
   high = std::min(high, server_time + absl::Seconds(1) - asked);
 }
 
+const char* SeverityName(Severity severity) {
+  switch (severity) {
+    case Severity::kOk:
+      return "ok";
+    case Severity::kWarning:
+      return "warning";
+    case Severity::kProblem:
+      return "problem";
+  }
+  return "";
+}
+
 std::vector<Finding> Examine(const ClusterFacts& facts) { return Examination(facts).Run(); }
 
-}  // namespace keel::ctl
+}  // namespace keel

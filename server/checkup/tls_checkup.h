@@ -4,10 +4,10 @@
 
 #include <vector>
 
-#include "tools/keelctl/checkup.h"
+#include "server/checkup/checkup.h"
 
-namespace keel::ctl {
+namespace keel {
 
 std::vector<Finding> ExamineTls(const ClusterFacts& facts);
 
-}  // namespace keel::ctl
+}  // namespace keel

@@ -7,7 +7,13 @@
 
 #include "absl/time/time.h"
 
-namespace keel::ctl {
+namespace keel {
+
+// A certificate that the server showed.
+struct Certificate {
+  std::string subject;
+  absl::Time expires;
+};
 
 inline constexpr absl::Duration kRenewSoon = absl::Hours(30 * 24);
 inline constexpr absl::Duration kRenewNow = absl::Hours(3 * 24);
@@ -19,4 +25,4 @@ std::string DayText(absl::Time time);
 // "expires on 2027-01-04, in 12 days", "expired on 2026-12-20, 2 days ago".
 std::string ExpiryText(absl::Time not_after, absl::Time now);
 
-}  // namespace keel::ctl
+}  // namespace keel

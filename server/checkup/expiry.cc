@@ -1,10 +1,10 @@
-#include "tools/keelctl/expiry.h"
+#include "server/checkup/expiry.h"
 
 #include <cstdlib>
 
 #include "absl/strings/str_cat.h"
 
-namespace keel::ctl {
+namespace keel {
 
 int64_t DaysLeft(absl::Time not_after, absl::Time now) {
   return absl::ToInt64Hours(absl::Floor(not_after - now, absl::Hours(24))) / 24;
@@ -20,4 +20,4 @@ std::string ExpiryText(absl::Time not_after, absl::Time now) {
                  : absl::StrCat("expires on ", DayText(not_after), ", in ", span);
 }
 
-}  // namespace keel::ctl
+}  // namespace keel

@@ -1,4 +1,4 @@
-#include "tools/keelctl/metrics_page.h"
+#include "server/checkup/metrics_page.h"
 
 #include <algorithm>
 #include <cmath>
@@ -10,7 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "base/string_view.h"
 
-namespace keel::ctl {
+namespace keel {
 namespace {
 
 // Reads `{a="b",c="d"}` at the start of `*rest`; false if it is malformed.
@@ -130,4 +130,4 @@ double HistogramDelta::Quantile(double fraction) const {
   return lower_bound;
 }
 
-}  // namespace keel::ctl
+}  // namespace keel

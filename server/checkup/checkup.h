@@ -7,12 +7,11 @@
 #include <vector>
 
 #include "absl/time/time.h"
-#include "keel/cluster.h"
 #include "keel/maintenance.h"
-#include "tools/keelctl/http_get.h"
-#include "tools/keelctl/metrics_page.h"
+#include "server/checkup/expiry.h"
+#include "server/checkup/metrics_page.h"
 
-namespace keel::ctl {
+namespace keel {
 
 // A member's clock minus ours lies in here. Each answer gives bounds; several narrow them.
 struct ClockBounds {
@@ -48,6 +47,9 @@ struct ClusterFacts {
 
 enum class Severity { kOk, kWarning, kProblem };
 
+// "ok", "warning", "problem".
+const char* SeverityName(Severity severity);
+
 struct Finding {
   Severity severity = Severity::kOk;
   std::string subject;      // "quorum", "disk", ...
@@ -58,4 +60,4 @@ struct Finding {
 // One finding or more for every subject, also where all is well; of a cluster that cannot be seen, only "members".
 std::vector<Finding> Examine(const ClusterFacts& facts);
 
-}  // namespace keel::ctl
+}  // namespace keel

@@ -1,0 +1,121 @@
+// The frame of the page, and the way from an address to its view.
+//
+// A view is a function({root, parameters, signal}) that fills `root` and works until `signal` aborts.
+
+import {address, currentAddress} from './address.js';
+import {showKey} from './bytes.js';
+import {monitorConnection} from './connection.js';
+import {fill, h} from './dom.js';
+import {restartable} from './scope.js';
+import {session} from './session.js';
+import {askToSignIn} from './sign_in.js';
+import {accessView} from './views/access.js';
+import {keyView, newKeyView} from './views/key.js';
+import {keysView} from './views/keys.js';
+import {leaseView, leasesView} from './views/leases.js';
+import {liveView} from './views/live.js';
+import {locksView} from './views/locks.js';
+import {overviewView} from './views/overview.js';
+import {servicesView} from './views/services.js';
+import {empty, problem} from './widgets.js';
+
+// The first view of a section is the one that the navigation leads to.
+const SECTIONS = [
+  ['Overview', {'': overviewView}],
+  ['Keys', {keys: keysView, key: keyView, 'new-key': newKeyView}],
+  ['Live', {live: liveView}],
+  ['Services', {services: servicesView}],
+  ['Locks', {locks: locksView}],
+  ['Leases', {leases: leasesView, lease: leaseView}],
+  ['Access', {access: accessView}],
+];
+
+const main = document.getElementById('view');
+const restartView = restartable(new AbortController().signal);
+const memberLabel = h('span.member', {title: 'The member that serves this page'});
+const userControls = h('span.user');
+
+const links = SECTIONS.map(([title, views]) => h('a', {href: address(Object.keys(views)[0])}, title));
+
+async function showView() {
+  const {view, parameters} = currentAddress();
+  const signal = restartView();
+  const section = SECTIONS.findIndex(([, views]) => Object.hasOwn(views, view));
+  links.forEach((link, i) =>
+    i === section ? link.setAttribute('aria-current', 'page') : link.removeAttribute('aria-current'),
+  );
+  const subject = parameters.key ?? parameters.prefix ?? parameters.name;
+  document.title = [subject && showKey(subject), SECTIONS[section]?.[0], 'Keel'].filter(Boolean).join(' · ');
+  const root = h('div');
+  fill(main, root);
+  if (section === -1) return fill(root, empty('There is no such view.', h('a', {href: '#/'}, 'Go to the overview')));
+  try {
+    await SECTIONS[section][1][view]({root, parameters, signal});
+  } catch (error) {
+    if (!signal.aborted) root.append(h('div', {role: 'alert'}, problem(error)));
+  }
+}
+
+// Controls that change something have the class "edit", and are hidden until this is switched on.
+function editSwitch() {
+  const button = h(
+    'button.switch',
+    {
+      role: 'switch',
+      'aria-checked': 'false',
+      title: 'The console is read-only until you switch this on',
+      onclick: () => button.setAttribute('aria-checked', String(document.body.classList.toggle('editing'))),
+    },
+    'Allow edits',
+  );
+  return button;
+}
+
+function themeButton() {
+  const apply = (theme) => (document.documentElement.dataset.theme = theme);
+  const isDark = () =>
+    (document.documentElement.dataset.theme ?? '') === 'dark' ||
+    (!document.documentElement.dataset.theme && matchMedia('(prefers-color-scheme: dark)').matches);
+  apply(localStorage.getItem('keel.theme') ?? '');
+  const label = 'Switch between light and dark';
+  return h('button.theme', {
+    title: label,
+    'aria-label': label,
+    onclick: () => localStorage.setItem('keel.theme', apply(isDark() ? 'light' : 'dark')),
+  });
+}
+
+function showUser() {
+  const signOut = () => {
+    session.end();
+    location.reload();
+  };
+  fill(userControls, session.user && [h('bdi', session.user), h('button', {onclick: signOut}, 'Sign out')]);
+}
+
+session.renew = async () => {
+  const earlier = session.user;
+  await askToSignIn();
+  showUser();
+  // What the view shows depends on the user's rights.
+  if (session.user !== earlier) showView();
+};
+
+document.addEventListener('keydown', (event) => {
+  const search = main.querySelector('input.search');
+  if (event.key !== '/' || search === null || event.target.matches('input, textarea')) return;
+  event.preventDefault();
+  search.select();
+  search.focus();
+});
+addEventListener('hashchange', () => {
+  main.focus({preventScroll: true});
+  scrollTo(0, 0);
+  showView();
+});
+
+fill(document.getElementById('sections'), links);
+fill(document.getElementById('controls'), memberLabel, editSwitch(), themeButton(), userControls);
+showUser();
+showView();
+monitorConnection(document.getElementById('connection'), memberLabel);

@@ -1,0 +1,87 @@
+// Watches the member that served the page, and says on every view when that member is away or has no leader.
+
+import {call} from './api.js';
+import {h, update} from './dom.js';
+import {sleep, whileHidden} from './poll.js';
+import {notice, problem} from './widgets.js';
+
+const INTERVAL_MS = 2000;
+const TIMEOUT_MS = 4000;
+const MEMBERS_KEPT_MS = 60000;
+
+let members = [];
+let membersRead = -Infinity;
+
+export async function currentRevision(signal) {
+  return BigInt((await call('maintenance/status', {}, signal)).header.revision ?? 0);
+}
+
+// The same view on the other members. Their URLs come from the store, so only http and https become links.
+function otherConsoles(ownId) {
+  const links = members
+    .filter((member) => member.ID !== ownId)
+    .flatMap((member) => {
+      const url = member.clientURLs?.find((each) => /^https?:\/\//.test(each));
+      return url ? [' ', h('a', {href: `${url}/ui/${location.hash}`}, member.name)] : [];
+    });
+  return links.length > 0 && [' Open this view on another member:', links];
+}
+
+function warningsOf(status) {
+  return (status.errors ?? []).map((text) => {
+    if (text.includes('no leader')) {
+      return notice(
+        'problem',
+        h('strong', 'No leader.'),
+        ' This member shows the data that it has, which may be out of date. Nothing can be changed.',
+      );
+    }
+    const alarm = /alarm:(\w+)/.exec(text)?.[1];
+    if (!alarm) return notice('warning', text);
+    return notice(
+      'problem',
+      h('strong', `Alarm ${alarm}.`),
+      ' ',
+      h('a', {href: '#/'}, 'The overview'),
+      ' says what to do.',
+    );
+  });
+}
+
+async function readMembers() {
+  membersRead = performance.now();
+  try {
+    members = (await call('cluster/member/list', {}, undefined, TIMEOUT_MS)).members;
+  } catch {
+    // Learners refuse the call; the links to other members are then left out.
+  }
+}
+
+// Runs as long as the page. `label` gets the member's name.
+export async function monitorConnection(banner, label) {
+  let ownId = null;
+  for (;;) {
+    try {
+      const status = await call('maintenance/status', {}, undefined, TIMEOUT_MS);
+      ownId = status.header.member_id;
+      update(banner, warningsOf(status));
+      const isStale = performance.now() - membersRead > MEMBERS_KEPT_MS;
+      if (isStale || members.some((member) => !member.name)) await readMembers();
+      update(label, members.find((member) => member.ID === ownId)?.name);
+    } catch (error) {
+      update(
+        banner,
+        error.isTransient
+          ? notice(
+              'problem',
+              h('strong', `${location.host} does not answer.`),
+              ' The page shows what it last saw, and goes on when the member is back.',
+              otherConsoles(ownId),
+            )
+          : problem(error),
+      );
+    }
+    await sleep(INTERVAL_MS);
+    await whileHidden();
+  }
+}

@@ -1,0 +1,53 @@
+// Numbers, sizes and times as text.
+
+export const number = (value) => value.toLocaleString('en-US');
+export const count = (value, noun) => `${number(value)} ${noun}${Number(value) === 1 ? '' : 's'}`;
+export const rate = (value) => (value > 0 && value < 10 ? value.toFixed(1) : number(Math.round(value)));
+export const milliseconds = (seconds) => (seconds > 0 ? `${rate(seconds * 1000)} ms` : '–');
+export const clockTime = (date) => date.toLocaleTimeString('en-GB');
+
+export function size(bytes) {
+  const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];
+  let unit = 0;
+  for (; bytes >= 999.5 && unit < units.length - 1; ++unit) bytes /= 1000;
+  return `${bytes.toFixed(unit > 0 && bytes < 10 ? 1 : 0)} ${units[unit]}`;
+}
+
+export function duration(seconds) {
+  const whole = Math.max(0, Math.round(seconds));
+  const parts = [
+    [86400, 'd'],
+    [3600, 'h'],
+    [60, 'min'],
+    [1, 's'],
+  ];
+  const first = parts.findIndex(([length]) => whole >= length);
+  if (first === -1 || first === parts.length - 1) return `${whole} s`;
+  const [[large, largeUnit], [small, smallUnit]] = parts.slice(first);
+  const rest = Math.floor((whole % large) / small);
+  return `${Math.floor(whole / large)} ${largeUnit}${rest > 0 ? ` ${rest} ${smallUnit}` : ''}`;
+}
+
+// `bounds` is {min, max} in seconds; without `max` the revision is older than the member's process.
+export function age(bounds) {
+  if (bounds === undefined) return 'unknown';
+  if (bounds.max === undefined) return 'before this member started';
+  if (bounds.max - bounds.min > Math.max(3, bounds.min / 10)) {
+    return `${duration(bounds.min)} to ${duration(bounds.max)} ago`;
+  }
+  return `${duration((bounds.min + bounds.max) / 2)} ago`;
+}
+
+// As in the keys of locks: no padding, and a minus sign for a negative id.
+export const leaseHex = (id) => id.toString(16);
+
+export function parseLease(text) {
+  if (!/^-?[0-9a-f]{1,16}$/i.test(text)) throw new Error('A lease id has up to 16 hexadecimal digits.');
+  const magnitude = BigInt(`0x${text.replace('-', '')}`);
+  return BigInt.asIntN(64, text.startsWith('-') ? -magnitude : magnitude);
+}
+
+export function parseRevision(text) {
+  if (!/^[1-9]\d{0,17}$/.test(text)) throw new Error('A revision is a whole number from 1 on.');
+  return BigInt(text);
+}

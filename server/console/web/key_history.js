@@ -1,0 +1,53 @@
+// The changes of one key, newest first. A change is a pair without its value, with `deleted` set for a deletion.
+
+import {keySpan} from './spans.js';
+import {get} from './store.js';
+import {CompactedError, watch} from './watch.js';
+
+const CHANGES_MAX = 500;
+
+// Up to `limit` versions before `pair`, back to the creation of the key: one small read each, however long the store's
+// history is. Returns {changes, compacted}.
+export async function earlierVersions(pair, limit, signal) {
+  const changes = [];
+  try {
+    while (pair.version > 1n && changes.length < limit) {
+      pair = await get(pair.key, {revision: pair.modified - 1n, keys_only: true}, signal);
+      changes.push(pair);
+    }
+  } catch (error) {
+    if (!error.isCompacted) throw error;
+    return {changes, compacted: true};
+  }
+  return {changes, compacted: false};
+}
+
+// The newest changes up to revision `until`, deletions included. The member reads its whole history for this. Returns
+// {changes, compacted, more}.
+export async function replayChanges(key, until, signal) {
+  for (let start = 1n; ;) {
+    let changes = [];
+    let more = false;
+    const onChanges = (arrived) => {
+      changes = changes.concat(
+        arrived.filter(({modified}) => modified <= until).map((change) => ({...change, value: ''})),
+      );
+      more ||= changes.length > CHANGES_MAX;
+      changes = changes.slice(-CHANGES_MAX);
+      return arrived.at(-1).modified >= until;
+    };
+    try {
+      if (start > until) return {changes, compacted: start > 1n, more};
+      await watch({spans: [keySpan(key)], start, until, onChanges, signal});
+      if (start > 1n && !more) {
+        // The compaction kept the version that was current then, but a watch does not deliver it.
+        const kept = await get(key, {revision: start, keys_only: true}, signal);
+        if (kept !== null && kept.modified < start) changes.unshift(kept);
+      }
+      return {changes: changes.reverse(), compacted: start > 1n, more};
+    } catch (error) {
+      if (error instanceof CompactedError) start = error.revision;
+      else if (!error.isCompacted) throw error;
+    }
+  }
+}
