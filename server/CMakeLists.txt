@@ -39,6 +39,18 @@ keel_room(keel_server_gateway UNITY
   DIRS gateway
   PUBLIC keel_server_http keel_server_rpc
   PRIVATE keel_proto Boost::headers absl::flat_hash_map Threads::Threads)
+# Pure, and shared with keelctl. Of the client library it uses value types only, and links nothing.
+keel_room(keel_checkup UNITY
+  DIRS checkup
+  PUBLIC keel_base)
+target_include_directories(keel_checkup PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/client/include>)
+keel_room(keel_server_console UNITY
+  DIRS console
+  PUBLIC keel_server_http keel_server_api keel_proto
+  PRIVATE keel_checkup keel_server_gateway keel_server_peer)
+keel_embed(keel_server_console console/web server/console/web_files.inc)
+# A change of the page's files compiles nothing else.
+set_source_files_properties(console/static_files.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 keel_room(keel_server_integrity UNITY
   DIRS integrity
   PUBLIC keel_server_apply keel_proto keel_server_rpc
@@ -53,7 +65,7 @@ keel_room(keel_server UNITY
   PUBLIC keel_server_integrity keel_server_api keel_server_gateway keel_server_http keel_server_peer keel_server_apply
          keel_server_watch keel_storage_log
          keel_storage_state keel_server_archive
-  PRIVATE keel_server_net prometheus-cpp::core OpenSSL::Crypto absl::flat_hash_map)
+  PRIVATE keel_server_console keel_server_net prometheus-cpp::core OpenSSL::Crypto absl::flat_hash_map)
 # Offline: data directories out of backups.
 keel_room(keel_server_restore UNITY
   DIRS restore

@@ -35,6 +35,7 @@ struct Config {
   // See HttpAccess.
   std::vector<std::string> cors = {"*"};
   std::vector<std::string> host_whitelist = {"*"};
+  bool console = true;  // Serve /ui/ on the client URLs.
   std::vector<Url> listen_peer_urls;
   std::vector<Url> initial_advertise_peer_urls;
   std::vector<InitialMember> initial_cluster;

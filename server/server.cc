@@ -26,6 +26,8 @@
 #include "server/auth/audit_log.h"
 #include "server/auth/root_reset.h"
 #include "server/bootstrap.h"
+#include "server/console/console.h"
+#include "server/console/sample_service.h"
 #include "server/disk_watch.h"
 #include "server/gateway/gateway.h"
 #include "server/http/client_listener.h"
@@ -413,7 +415,10 @@ class ServerImpl final : public Server {
     peer_options.message_bytes_max = std::max(peer_options.message_bytes_max, config_.max_request_bytes + (1u << 20));
     peer_options.queue_bytes_max = std::max(peer_options.queue_bytes_max, 2 * peer_options.message_bytes_max);
     integrity_service_.emplace(data_.identity.cluster_id, data_.store.get());
-    peer_options.add_methods = [this](RpcMethods* methods) { integrity_service_->AddTo(methods); };
+    peer_options.add_methods = [this](RpcMethods* methods) {
+      integrity_service_->AddTo(methods);
+      sample_service_.AddTo(methods);
+    };
     peer_options.tls = tls_.peers();
     peer_options.scratch_dir = data_.data_dir->incoming_dir();
     peer_options.answered = [this](raft::MemberId peer, absl::Duration took) {
@@ -541,8 +546,9 @@ class ServerImpl final : public Server {
     listener_->HandOverHttp2(
         [this](Connection connection, std::string_view read) { rpc_->TakeOver(std::move(connection), read); });
     gateway_ = Gateway::Create({.methods = services_->methods(), .message_bytes_max = message_bytes_max});
+    if (config_.console) console_ = Console::Start(&member_, gateway_.get(), tls_.peers().client);
     http_ = HttpHandler::Create(&member_, HttpScope::kClient, gateway_.get(),
-                                {.origins = config_.cors, .hosts = config_.host_whitelist});
+                                {.origins = config_.cors, .hosts = config_.host_whitelist}, console_.get());
     if (tls_.client_port() != nullptr) {
       listener_->UseTls(tls_.client_port());
       metrics_listener_->UseTls(tls_.client_port());
@@ -585,6 +591,8 @@ class ServerImpl final : public Server {
       return Metrics::Integrity{
           .checks = counts.checks, .comparisons = counts.comparisons, .mismatches = counts.mismatches};
     });
+
+    sample_service_.Serve(&member_);
 
     AttributePublisher::Options publish;
     publish.attributes.set_member_id(data_.identity.member_id);
@@ -670,6 +678,8 @@ class ServerImpl final : public Server {
     if (peers_ != nullptr) peers_->SetChangeTarget(nullptr);
     if (changer_ != nullptr) changer_->Stop();
     if (gateway_ != nullptr) gateway_->Stop();
+    if (console_ != nullptr) console_->Stop();
+    sample_service_.Stop();
     if (listener_ != nullptr) listener_->Stop();
     if (metrics_listener_ != nullptr) metrics_listener_->Stop();
     if (rpc_ != nullptr) rpc_->Stop();
@@ -692,6 +702,7 @@ class ServerImpl final : public Server {
   std::unique_ptr<LeaseKeeper> leases_;
   std::unique_ptr<Applier> applier_;
   std::optional<IntegrityService> integrity_service_;
+  SampleService sample_service_;
   std::unique_ptr<PeerNetwork> peers_;
   std::unique_ptr<archive::Archiver> archiver_;  // Null: this member does not archive.
   std::unique_ptr<raft::Node> node_;
@@ -704,6 +715,7 @@ class ServerImpl final : public Server {
   std::unique_ptr<ApiServices> services_;
   std::unique_ptr<RpcServer> rpc_;
   std::unique_ptr<Gateway> gateway_;
+  std::unique_ptr<Console> console_;  // Null: switched off.
   std::unique_ptr<HttpHandler> http_;
   std::unique_ptr<HttpHandler> metrics_http_;
   MemberTls tls_{&config_};

@@ -32,8 +32,8 @@
 #include "benchmarks/keel_bench/server_usage.h"
 #include "benchmarks/streams/streams.h"
 #include "keel/client.h"
+#include "server/checkup/metrics_page.h"
 #include "tools/keelctl/http_get.h"
-#include "tools/keelctl/metrics_page.h"
 #include "tools/local_cluster/local_cluster.h"
 
 namespace keel::bench {
@@ -81,10 +81,10 @@ class Server {
   std::string endpoint() const { return cluster_->endpoint(0); }
   std::vector<std::string> endpoints() const { return absl::StrSplit(cluster_->endpoints(), ','); }
   Client& client() { return *client_; }
-  absl::StatusOr<ctl::MetricsPage> metrics() const {
+  absl::StatusOr<MetricsPage> metrics() const {
     KEEL_ASSIGN_OR_RETURN(const ctl::HttpPage page,
                           ctl::HttpGet(endpoints().front(), "/metrics", std::nullopt, absl::Seconds(10)));
-    return ctl::MetricsPage::Parse(page.body);
+    return MetricsPage::Parse(page.body);
   }
   // Of all members.
   ServerUsage usage() {
@@ -361,7 +361,7 @@ absl::Status Renew(const Options& options, const std::string& name, Server& serv
 // How much puts suffer from leases that are renewed, and from many that expire at once.
 absl::Status Leases(const Options& options, const std::string& name, Server& server) {
   // With what the disk did meanwhile, which decides about the slowest of them: a put waits for the sync of the log.
-  std::optional<ctl::MetricsPage> before_phase;
+  std::optional<MetricsPage> before_phase;
   Hiccups hiccups;
   const auto begin_phase = [&]() -> absl::Status {
     hiccups.TakeLongest();
@@ -369,10 +369,10 @@ absl::Status Leases(const Options& options, const std::string& name, Server& ser
     return absl::OkStatus();
   };
   const auto report = [&](const char* phase, const SteadyPuts& puts, const std::string& more) -> absl::Status {
-    KEEL_ASSIGN_OR_RETURN(const ctl::MetricsPage now, server.metrics());
+    KEEL_ASSIGN_OR_RETURN(const MetricsPage now, server.metrics());
     const absl::Duration hiccup = hiccups.TakeLongest();
-    const ctl::HistogramDelta syncs(now, &*before_phase, "etcd_disk_wal_fsync_duration_seconds");
-    const ctl::HistogramDelta commits(now, &*before_phase, "etcd_disk_backend_commit_duration_seconds");
+    const HistogramDelta syncs(now, &*before_phase, "etcd_disk_wal_fsync_duration_seconds");
+    const HistogramDelta commits(now, &*before_phase, "etcd_disk_backend_commit_duration_seconds");
     absl::PrintF(
         "%-12s %-32s p50 %s, p99 %s, p99.9 %s; %.0f syncs of the log, p99 %.1f ms, p99.9 %.1f ms; commits p99.9 "
         "%.1f ms; machine %s; %.0f MiB%s\n",

@@ -10,9 +10,9 @@
 #include "base/crc32c.h"
 #include "base/random.h"
 #include "server/archive/files.h"
+#include "server/checkup/checkup.h"
 #include "storage/data_dir.h"
 #include "tests/archive/rig.h"
-#include "tools/keelctl/checkup.h"
 #include "tools/keelctl/cli.h"
 
 namespace keel::server::archive {
@@ -400,20 +400,20 @@ TEST_F(BadArchiveTest, TheCommandLineTakesTimesWithAZoneOnly) {
 
 TEST(ArchiveDoctorTest, JudgesTheLagByTheMembersLimit) {
   const auto severities = [](const std::string& metrics) {
-    ctl::ClusterFacts facts{.members = {{.name = "n1", .endpoint = "10.0.0.1:2379", .id = 1}}};
+    ClusterFacts facts{.members = {{.name = "n1", .endpoint = "10.0.0.1:2379", .id = 1}}};
     facts.members[0].status = StatusResponse();
-    facts.members[0].metrics = ctl::MetricsPage::Parse(metrics);
-    std::vector<ctl::Severity> found;
-    for (const ctl::Finding& finding : ctl::Examine(facts)) {
+    facts.members[0].metrics = MetricsPage::Parse(metrics);
+    std::vector<Severity> found;
+    for (const Finding& finding : Examine(facts)) {
       if (finding.subject == "archive") found.push_back(finding.severity);
     }
     return found;
   };
   const std::string lag = "keel_archive_lag_limit_seconds 30\nkeel_archive_lag_seconds ";
   EXPECT_THAT(severities(""), IsEmpty());
-  EXPECT_THAT(severities(lag + "9\n"), ElementsAre(ctl::Severity::kOk));
-  EXPECT_THAT(severities(lag + "31\n"), ElementsAre(ctl::Severity::kWarning));
-  EXPECT_THAT(severities(lag + "300\n"), ElementsAre(ctl::Severity::kProblem));
+  EXPECT_THAT(severities(lag + "9\n"), ElementsAre(Severity::kOk));
+  EXPECT_THAT(severities(lag + "31\n"), ElementsAre(Severity::kWarning));
+  EXPECT_THAT(severities(lag + "300\n"), ElementsAre(Severity::kProblem));
 }
 
 TEST(ArchiveFlagsTest, MistakesAreRefusedBeforeTheStart) {

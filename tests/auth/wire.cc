@@ -37,7 +37,8 @@ void AddMethods(const google::protobuf::ServiceDescriptor& service,
 const std::map<std::string, differential::Method>& ClientMethods() {
   static const auto* const all = [] {
     auto* const methods = new std::map<std::string, differential::Method>;
-    const std::set<std::string> for_peers = {"raft.proto", "peer.proto", "integrity.proto", "renewals.proto"};
+    const std::set<std::string> for_peers = {"raft.proto", "peer.proto", "integrity.proto", "renewals.proto",
+                                             "console.proto"};
     for (const auto& entry : std::filesystem::directory_iterator(KEEL_SOURCE_DIR "/proto")) {
       const std::string name = entry.path().filename();
       if (!name.ends_with(".proto") || for_peers.contains(name)) continue;

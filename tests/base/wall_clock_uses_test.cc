@@ -49,6 +49,8 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/archive/archiver.cc",
       "server/auth/audit_log.cc",
       "server/auth/tokens.h",
+      "server/console/cluster_sampler.cc",
+      "server/console/sample_service.cc",
       "server/http/http_connection.cc",
       "server/member_changer.cc",
       "server/metrics.cc",

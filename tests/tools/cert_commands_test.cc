@@ -12,9 +12,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "certificate/certificate_maker.h"
+#include "server/checkup/expiry.h"
 #include "tools/keelctl/certificate_report.h"
 #include "tools/keelctl/cli.h"
-#include "tools/keelctl/expiry.h"
 
 namespace keel::ctl {
 namespace {

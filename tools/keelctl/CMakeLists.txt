@@ -1,5 +1,5 @@
-keel_room(keel_ctl UNITY PUBLIC keel_base keel_client PRIVATE keel_proto keel_certificate keel_server_restore
-          keel_storage_export CURL::libcurl)
+keel_room(keel_ctl UNITY PUBLIC keel_base keel_client keel_checkup
+          PRIVATE keel_proto keel_certificate keel_server_restore keel_storage_export CURL::libcurl)
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main/keelctl_main.cc)
   add_executable(keelctl main/keelctl_main.cc)
   target_link_libraries(keelctl PRIVATE keel_ctl keel_warnings)

@@ -5,9 +5,9 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "certificate/authority.h"
+#include "server/checkup/expiry.h"
 #include "tools/keelctl/certificate_report.h"
 #include "tools/keelctl/commands.h"
-#include "tools/keelctl/expiry.h"
 #include "tools/keelctl/json_line.h"
 
 namespace keel::ctl {

@@ -10,7 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "certificate/pair_files.h"
-#include "tools/keelctl/expiry.h"
+#include "server/checkup/expiry.h"
 
 namespace keel::ctl {
 namespace {

@@ -6,10 +6,10 @@
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "keel/client.h"
+#include "server/checkup/metrics_page.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/http_get.h"
 #include "tools/keelctl/load_run.h"
-#include "tools/keelctl/metrics_page.h"
 #include "tools/keelctl/progress_bar.h"
 
 namespace keel::ctl {

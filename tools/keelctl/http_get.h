@@ -9,14 +9,9 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "keel/options.h"
+#include "server/checkup/expiry.h"
 
 namespace keel::ctl {
-
-// A certificate that the server showed.
-struct Certificate {
-  std::string subject;
-  absl::Time expires;
-};
 
 struct HttpPage {
   std::string body;

@@ -179,19 +179,6 @@ std::string HexEscape(std::string_view bytes) {
 
 std::string Base64(std::string_view bytes) { return absl::Base64Escape(ToAbsl(bytes)); }
 
-std::string HumanSize(int64_t bytes) {
-  constexpr const char* kUnits[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
-  double value = static_cast<double>(std::max<int64_t>(bytes, 0));
-  size_t unit = 0;
-  // Rounds up at the border as the digits shown would: 999.95 kB is 1.0 MB.
-  while (value >= 999.5 && unit + 1 < std::size(kUnits)) {
-    value /= 1000;
-    ++unit;
-  }
-  if (unit == 0 || value >= 10) return absl::StrFormat("%.0f %s", value, kUnits[unit]);
-  return absl::StrFormat("%.1f %s", value, kUnits[unit]);
-}
-
 absl::StatusOr<uint64_t> ParseHexId(std::string_view text) {
   uint64_t id = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id, 16);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/human_size.h"
 #include "base/utf8.h"
 
 namespace keel::ctl {
@@ -22,8 +23,6 @@ std::string_view QuotedAtFront(std::string_view text);
 std::string HexEscape(std::string_view bytes);
 // Standard alphabet with padding.
 std::string Base64(std::string_view bytes);
-// Decimal units: "25 kB", "2.1 GB".
-std::string HumanSize(int64_t bytes);
 // A lease or member id: lower-case hexadecimal without 0x. kInvalidArgument names the text.
 absl::StatusOr<uint64_t> ParseHexId(std::string_view text);
 
