@@ -1,7 +1,7 @@
 #include "tools/keelctl/command_line.h"
 
 #include <algorithm>
-#include <string_view>
+#include <iterator>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
@@ -11,12 +11,19 @@
 namespace keel::ctl {
 namespace {
 
-// The commands of version 0.1. A later command takes no abbreviation from them: scripts that write "a" for `alarm` keep
-// working.
-constexpr std::string_view kFirstCommands[] = {
-    "alarm",       "check",    "compaction", "completion", "defrag", "del",     "diff",        "doctor", "downgrade",
-    "elect",       "endpoint", "get",        "history",    "lease",  "lock",    "make-mirror", "man",    "member",
-    "move-leader", "put",      "snapshot",   "top",        "txn",    "version", "watch"};
+// The top-level commands in the order in which they were added; those not named here are the newest. A command takes no
+// abbreviation from an older one: scripts that write "a" for `alarm` keep working.
+constexpr const char* kGenerations[] = {
+    " alarm check compaction completion defrag del diff doctor downgrade elect endpoint get history lease lock "
+    "make-mirror man member move-leader put snapshot top txn version watch ",
+    " audit auth can cert role user "};
+
+size_t GenerationOf(const CLI::App* command) {
+  const std::string word = absl::StrCat(" ", command->get_name(), " ");
+  size_t generation = 0;
+  while (generation < std::size(kGenerations) && !absl::StrContains(kGenerations[generation], word)) ++generation;
+  return generation;
+}
 
 }  // namespace
 
@@ -55,9 +62,8 @@ const CLI::App* FindCommand(const CLI::App& parent, const std::string& word) {
     matches.push_back(command);
   }
   if (matches.size() > 1 && parent.get_parent() == nullptr) {
-    std::erase_if(matches, [](const CLI::App* each) {
-      return std::ranges::find(kFirstCommands, each->get_name()) == std::end(kFirstCommands);
-    });
+    const size_t oldest = GenerationOf(std::ranges::min(matches, {}, GenerationOf));
+    std::erase_if(matches, [oldest](const CLI::App* each) { return GenerationOf(each) > oldest; });
   }
   return matches.size() == 1 ? matches.front() : nullptr;
 }
