@@ -15,8 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests" / "console"))
-from browser import Browser  # type: ignore[import-not-found]  # noqa: E402
-from members import Cluster  # type: ignore[import-not-found]  # noqa: E402
+from browser import Browser  # type: ignore[import-not-found]
+from members import Cluster  # type: ignore[import-not-found]
 
 # Notes when the page first has window.awaited.text, and the longest task that blocked it.
 PROBE = """

@@ -58,6 +58,7 @@ std::optional<std::string_view> LockNameOf(std::string_view key, int64_t lease) 
   // The library numbers further places of one session: "LEASE-2".
   const std::string own = OwnershipKey("", lease);
   if (last == own || last.starts_with(own + "-")) return folder;
+  if (last.empty() || last.find_first_not_of("0123456789") != std::string_view::npos) return std::nullopt;
   for (const std::string_view part : {"/read", "/write", "/places", "/queue"}) {
     if (folder.ends_with(part)) return folder.substr(0, folder.size() - part.size());
   }

@@ -23,6 +23,7 @@ TEST(KeyFinderTest, RecognisesThePlacesOfEveryLockRecipe) {
       {"/locks/a/1f0", 0x1f, std::nullopt},
       {"1f", 0x1f, std::nullopt},
       {"catalog/read/17", 0, std::nullopt},
+      {"/keel/services/read/10.0.0.7:8080", 0x1f, std::nullopt},
       {"web/10.0.0.7:8080", 0x1f, std::nullopt},
   };
   for (const auto& c : cases) EXPECT_EQ(LockNameOf(c.key, c.lease), c.name) << c.key;

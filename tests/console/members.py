@@ -1,12 +1,10 @@
 """Real members on loopback, and a client of their JSON gateway. $KEELD and $KEELCTL name the programs."""
 
 import base64
-import ctypes
 import json
 import os
 import random
 import shutil
-import signal
 import socket
 import subprocess
 import tempfile
@@ -15,7 +13,7 @@ import urllib.error
 import urllib.request
 
 PATIENCE_SECONDS = 90
-PR_SET_PDEATHSIG = 1
+END_WITH_PARENT = ["setpriv", "--pdeathsig=KILL"]
 
 _claims = []
 _opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -35,10 +33,6 @@ def free_port():
             continue
         _claims.append(claim)
         return port
-
-
-def end_with_parent():
-    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
 def until(condition, describe, ignoring=()):
@@ -87,8 +81,8 @@ class Member:
         flags = [f"--name={self.name}", f"--listen-client-urls={self.url}", f"--advertise-client-urls={self.url}",
                  f"--listen-peer-urls={self.peer_url}", f"--initial-advertise-peer-urls={self.peer_url}", *self.flags]
         with open(os.path.join(self.folder, f"{self.name}.log"), "a") as log:
-            self.process = subprocess.Popen([os.environ["KEELD"], *flags], cwd=self.folder, stdout=log, stderr=log,
-                                            env={**os.environ, **self.environment}, preexec_fn=end_with_parent)
+            self.process = subprocess.Popen([*END_WITH_PARENT, os.environ["KEELD"], *flags], cwd=self.folder,
+                                            stdout=log, stderr=log, env={**os.environ, **self.environment})
 
     def kill(self):
         self.process.kill()
@@ -165,5 +159,5 @@ class Cluster:
 
     def keelctl(self, *arguments):
         """Starts the command, and returns its process."""
-        return subprocess.Popen([os.environ["KEELCTL"], f"--endpoints={self.url}", *arguments],
-                                stdout=subprocess.DEVNULL, preexec_fn=end_with_parent)
+        return subprocess.Popen([*END_WITH_PARENT, os.environ["KEELCTL"], f"--endpoints={self.url}", *arguments],
+                                stdout=subprocess.DEVNULL)

@@ -9,6 +9,7 @@ export function placeOf(key, lease) {
   if (slash === -1 || lease === 0n) return null;
   const [folder, last] = [key.slice(0, slash), key.slice(slash + 1)];
   if (last === leaseHex(lease) || last.startsWith(`${leaseHex(lease)}-`)) return {name: folder, part: ''};
+  if (!/^\d+$/.test(last)) return null;
   const match = /\/(read|write|places|queue)$/.exec(folder);
   return match && {name: folder.slice(0, match.index), part: match[1]};
 }

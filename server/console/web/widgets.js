@@ -104,7 +104,7 @@ export function leaseLink(id) {
 export function timeLeft(lease) {
   return h(
     'span.gauge',
-    h('meter', {max: lease.granted, value: lease.left, 'aria-hidden': 'true'}),
+    h('progress', {max: lease.granted, value: lease.left, 'aria-hidden': 'true'}),
     `${duration(lease.left)} of ${duration(lease.granted)}`,
   );
 }

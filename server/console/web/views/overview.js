@@ -52,7 +52,7 @@ function disk({used_bytes: used, limit_bytes: limit}) {
   if (limit <= 0) return size(used);
   return h(
     'span.gauge',
-    h('meter', {max: limit, value: used, 'aria-hidden': 'true'}),
+    h('progress', {max: limit, value: used, 'aria-hidden': 'true'}),
     `${size(used)} of ${size(limit)}`,
   );
 }
@@ -145,7 +145,10 @@ function summary({members, findings, version}) {
             ? 'unknown'
             : badge('problem', 'none'),
       ],
-      ['Members', `${answering.length} of ${members.length} answer`],
+      [
+        'Members',
+        `${answering.length + members.filter((member) => member.older_version).length} of ${members.length} answer`,
+      ],
       ['Alarms', raised > 0 ? badge('problem', raised) : alarms.length > 0 ? 'none' : 'unknown'],
       ['Keys', newest?.keys === undefined ? '–' : number(newest.keys)],
       ['Revision', newest?.revision ?? '–'],

@@ -1,12 +1,12 @@
 // Services and the health of their instances, from the catalog that registrations write.
 
 import {address, remember} from '../address.js';
-import {fromText, showKey, toText} from '../bytes.js';
+import {fromText, showKey} from '../bytes.js';
 import {h, update} from '../dom.js';
 import {age, count, number} from '../format.js';
 import {poll} from '../poll.js';
-import {readable} from '../rights.js';
-import {ages, pages, ranges} from '../store.js';
+import {RECORDS_MAX, ServiceCatalog} from '../service_catalog.js';
+import {ages} from '../store.js';
 import {
   badge,
   empty,
@@ -21,84 +21,10 @@ import {
   table,
 } from '../widgets.js';
 
-const CATALOG = '/keel/services/';
-const RECORDS_MAX = 50000;
 const ROWS_MAX = 300;
+const REDRAW_MS = 500;
 // In the order in which they need attention.
 const STATES = {failing: 'problem', retained: 'warning', unknown: 'warning', leaving: 'plain', passing: 'ok'};
-
-const escapeName = (name) => name.replaceAll('%', '%25').replaceAll('/', '%2F');
-const unescapeName = (name) => name.replaceAll('%2F', '/').replaceAll('%25', '%');
-const isObject = (value) => value !== null && typeof value === 'object';
-
-// Any client may write below the catalog, so no field is trusted to have its type.
-function instanceOf(pair) {
-  let record;
-  try {
-    record = JSON.parse(toText(pair.value));
-  } catch {
-    // Shown with an unknown health.
-  }
-  if (!isObject(record)) record = {};
-  const [service, ...rest] = pair.key.slice(CATALOG.length).split('/');
-  const health = ['passing', 'failing', 'leaving'].includes(record.health) ? record.health : 'unknown';
-  return {
-    pair,
-    service: unescapeName(service),
-    address: rest.join('/'),
-    health,
-    state: record.retained === true ? 'retained' : health,
-    output: typeof record.output === 'string' ? record.output : '',
-    weight: typeof record.weight === 'number' ? record.weight : 1,
-    tags: Object.entries(isObject(record.metadata) ? record.metadata : {})
-      .filter(([, value]) => typeof value === 'string')
-      .map(([name, value]) => `${name}=${value}`),
-  };
-}
-
-// A copy of the records below a prefix. After the first refresh only the records that changed are transferred.
-class Catalog {
-  #prefix;
-  #instances = new Map();
-  #revision = null; // Every change up to here is known.
-  isCut = false;
-
-  constructor(prefix) {
-    this.#prefix = prefix;
-  }
-
-  get instances() {
-    return [...this.#instances.values()];
-  }
-
-  async refresh(signal) {
-    const spans = await readable(this.#prefix, signal);
-    if (this.#revision !== null && !this.isCut) {
-      const results = await ranges(spans, {min_mod_revision: this.#revision + 1n, limit: 2000}, signal);
-      results.forEach(({pairs}) => this.#add(pairs));
-      // With every new record added, the count differs only if one was deleted.
-      const stored = results.reduce((sum, result) => sum + result.count, 0);
-      if (stored === this.#instances.size && !results.some(({more}) => more)) return this.#advance(results);
-    }
-    const before = await ranges(spans.slice(0, 1), {count_only: true}, signal);
-    const pairs = [];
-    for await (const page of pages(spans, {}, signal)) {
-      if (pairs.push(...page) >= RECORDS_MAX) break;
-    }
-    this.isCut = pairs.length >= RECORDS_MAX;
-    this.#instances.clear();
-    this.#add(pairs);
-    this.#advance(before);
-  }
-
-  #add(pairs) {
-    for (const pair of pairs) this.#instances.set(pair.key, instanceOf(pair));
-  }
-
-  #advance(results) {
-    this.#revision = results[0]?.revision ?? null;
-  }
-}
 
 const urgency = (instance) => Object.keys(STATES).indexOf(instance.state);
 const tagList = (tags) =>
@@ -166,7 +92,7 @@ function instanceTable(instances, times) {
             : h('bdi.output', showKey(fromText(instance.output.slice(0, 512).replace(/\s+/g, ' ')))),
           tagList(instance.tags),
           instance.weight,
-          age(times[instance.pair.modified]),
+          instance.pair.modified in times && age(times[instance.pair.modified]),
           leaseLink(instance.pair.lease),
         ]),
     ),
@@ -177,12 +103,13 @@ function instanceTable(instances, times) {
 
 export function servicesView({root, parameters, signal}) {
   const {name} = parameters;
-  const catalog = new Catalog(name === undefined ? CATALOG : `${CATALOG}${escapeName(name)}/`);
+  const catalog = new ServiceCatalog(name);
   const errors = errorArea();
   const status = h('div.status');
   const content = h('div');
   let text = parameters.search ?? '';
   let times = {};
+  let isLoaded = false;
 
   const shownInstances = () =>
     catalog.instances
@@ -196,7 +123,7 @@ export function servicesView({root, parameters, signal}) {
       return update(
         content,
         name === undefined ? serviceTable(instances) : instanceTable(instances, times),
-        catalog.isCut && h('p.muted', `Only the first ${count(RECORDS_MAX, 'instance')} were read.`),
+        catalog.isFull && h('p.muted', `Only the first ${count(RECORDS_MAX, 'instance')} were read.`),
       );
     }
     update(
@@ -213,7 +140,7 @@ export function servicesView({root, parameters, signal}) {
 
   const filter = (typed) => {
     remember({search: (text = typed)});
-    show();
+    if (isLoaded) show();
   };
   root.append(
     heading(
@@ -223,19 +150,27 @@ export function servicesView({root, parameters, signal}) {
     errors,
     content,
   );
-  return poll(
-    async () => {
-      await catalog.refresh(signal);
-      if (name !== undefined)
-        times = await ages(
-          shownInstances()
-            .slice(0, ROWS_MAX)
-            .map(({pair}) => pair.modified),
-          signal,
-        );
+
+  let redraw = null;
+  const refresh = async () => {
+    const shown = name === undefined ? [] : shownInstances().slice(0, ROWS_MAX);
+    times = await ages(
+      shown.map(({pair}) => pair.modified),
+      signal,
+    );
+    show();
+  };
+  const onChange = () => {
+    if (!isLoaded) {
+      isLoaded = true;
       show();
-    },
-    errors,
-    signal,
-  );
+      // Only the ages change by themselves.
+      if (name !== undefined) poll(refresh, errors, signal);
+    }
+    redraw ??= setTimeout(() => {
+      redraw = null;
+      refresh().catch(show);
+    }, REDRAW_MS);
+  };
+  return catalog.follow(onChange, signal);
 }

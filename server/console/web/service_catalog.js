@@ -1,0 +1,97 @@
+// The records that registrations of services write, kept current by a watch.
+
+import {needsSignIn} from './api.js';
+import {toText} from './bytes.js';
+import {currentRevision} from './connection.js';
+import {sleep, whileHidden} from './poll.js';
+import {readable} from './rights.js';
+import {pages} from './store.js';
+import {CompactedError, watch} from './watch.js';
+
+export const RECORDS_MAX = 50000;
+const CATALOG = '/keel/services/';
+const RETRY_MS = 2000;
+
+const escapeName = (name) => name.replaceAll('%', '%25').replaceAll('/', '%2F');
+const unescapeName = (name) => name.replaceAll('%2F', '/').replaceAll('%25', '%');
+const isObject = (value) => value !== null && typeof value === 'object';
+
+// Any client may write below the catalog, so no field is trusted to have its type.
+function instanceOf(pair) {
+  let record;
+  try {
+    record = JSON.parse(toText(pair.value));
+  } catch {
+    // Shown with an unknown health.
+  }
+  if (!isObject(record)) record = {};
+  const [service, ...rest] = pair.key.slice(CATALOG.length).split('/');
+  const health = ['passing', 'failing', 'leaving'].includes(record.health) ? record.health : 'unknown';
+  return {
+    pair,
+    service: unescapeName(service),
+    address: rest.join('/'),
+    health,
+    state: record.retained === true ? 'retained' : health,
+    output: typeof record.output === 'string' ? record.output : '',
+    weight: typeof record.weight === 'number' ? record.weight : 1,
+    tags: Object.entries(isObject(record.metadata) ? record.metadata : {})
+      .filter(([, value]) => typeof value === 'string')
+      .map(([name, value]) => `${name}=${value}`),
+  };
+}
+
+export class ServiceCatalog {
+  #prefix;
+  #instances = new Map();
+
+  // Of the service `name`, or of all if that is undefined.
+  constructor(name) {
+    this.#prefix = name === undefined ? CATALOG : `${CATALOG}${escapeName(name)}/`;
+  }
+
+  get instances() {
+    return [...this.#instances.values()];
+  }
+
+  get isFull() {
+    return this.#instances.size >= RECORDS_MAX;
+  }
+
+  // Calls onChange() whenever `instances` may have changed, until `signal` aborts. Outlasts a lost connection, of which
+  // the page's banner tells; other errors are thrown.
+  async follow(onChange, signal) {
+    while (!signal.aborted) {
+      try {
+        await this.#listAndWatch(onChange, signal);
+      } catch (error) {
+        if (!(error.isTransient || error instanceof CompactedError || needsSignIn(error.message))) throw error;
+      }
+      await sleep(RETRY_MS, signal);
+      await whileHidden();
+    }
+  }
+
+  // The watch may repeat changes that the list has already, and ends at the same state.
+  async #listAndWatch(onChange, signal) {
+    const revision = await currentRevision(signal);
+    if (revision === 0n) return; // The member is starting.
+    const spans = await readable(this.#prefix, signal);
+    if (spans.length === 0) throw new Error(`To see services you need the right to read the prefix ${CATALOG}`);
+    const pairs = [];
+    for await (const page of pages(spans, {}, signal)) {
+      if (pairs.push(...page) >= RECORDS_MAX) break;
+    }
+    const onChanges = (changes) => {
+      for (const change of changes) {
+        if (change.deleted) this.#instances.delete(change.key);
+        else if (!this.isFull || this.#instances.has(change.key)) this.#instances.set(change.key, instanceOf(change));
+      }
+      onChange();
+      return false;
+    };
+    this.#instances.clear();
+    onChanges(pairs);
+    await watch({spans, start: revision + 1n, onChanges, signal});
+  }
+}
