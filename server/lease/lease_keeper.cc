@@ -20,6 +20,7 @@
 #include "server/lease/lease_call.h"
 #include "server/lease/lease_table.h"
 #include "server/lease/renewal_quorum.h"
+#include "server/lease/service_guard.h"
 #include "server/stopped.h"
 
 namespace keel::server {
@@ -53,6 +54,11 @@ class LeaseKeeperImpl final : public LeaseKeeper {
         clock_(clock),
         store_(store),
         memory_(self, clock, store),
+        guard_(store,
+               [this](storage::LeaseId id) {
+                 absl::MutexLock lock(&mutex_);
+                 return table_.Find(id, clock_->Now());
+               }),
         state_loaded_(clock->Now()),
         table_(options.checkpoint_interval) {}
   ~LeaseKeeperImpl() override { Stop(); }
@@ -310,6 +316,10 @@ class LeaseKeeperImpl final : public LeaseKeeper {
         next_announcement_ = now + options_.check_interval;
         actions->push_back([this] { quorum_->AnnounceHorizon(); });
       }
+      if (after_fence_ != nullptr) actions->push_back(std::exchange(after_fence_, nullptr));
+      if (!expiring_ && guard_.is_release_due(now)) {
+        actions->push_back([this, now] { SubmitAll(guard_.Release(now)); });
+      }
       ProposeExpiries(now, actions);
       ProposeCheckpoints(now, actions);
     }
@@ -322,6 +332,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     confirmed_ = nullptr;
     forwards_ = 0;
     expiring_ = false;
+    after_fence_ = nullptr;
     expire_at_once_ = false;
     expiries_not_before_ = now;
     next_check_ = next_announcement_ = now;
@@ -463,9 +474,11 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     // The lock is not held while the leases are read and sorted; what changes meanwhile is made up for.
     const absl::Time now = clock_->Now();
     LeaseTable table(options_.checkpoint_interval);
-    for (const storage::LeaseRecord& lease : store_->Leases()) {
+    const std::vector<storage::LeaseRecord> leases = store_->Leases();
+    for (const storage::LeaseRecord& lease : leases) {
       table.Inherit(lease, now, options_.election_timeout, survey->LastRequest(lease));
     }
+    guard_.Inherit(leases, now);
     absl::MutexLock lock(&mutex_);
     const std::vector<LeaseChange> changes = *std::exchange(promotion_changes_, std::nullopt);
     const absl::Time later = clock_->Now();
@@ -613,7 +626,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       item->set_id(lease.id.value());
       item->set_grant_index(lease.grant_index);
     }
-    auto done = [this, epoch = epoch_, now, expired = std::move(expired)](const absl::StatusOr<ApplyResult>& result) {
+    auto done = [this, epoch = epoch_, now, expired](const absl::StatusOr<ApplyResult>& result) {
       Actions answers;
       {
         absl::MutexLock lock(&mutex_);
@@ -636,7 +649,45 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       }
       for (Action& answer : answers) answer();
     };
-    Propose(std::move(command), now, std::move(done), actions);
+    actions->push_back([this, epoch = epoch_, now, expired = std::move(expired), command = std::move(command),
+                        done = std::move(done)]() mutable {
+      SubmitExpiry(guard_.Retain(expired, now), std::move(command), epoch, now, std::move(done));
+    });
+  }
+
+  // `retention` must be applied before `expiry`. Unlike an expiry, those commands carry no term, and a deposed leader's
+  // would be forwarded and applied. So an empty expiry of the same term goes first, as a fence: once it is applied, no
+  // other leader can have renewed the leases before the decision, and their holders know that they must register again.
+  void SubmitExpiry(std::vector<command::Command> retention, command::Command expiry, uint64_t epoch, absl::Time now,
+                    Proposer::Done done) {
+    const absl::Time deadline = now + kProposalTimeout;
+    if (retention.empty()) return proposer_->Submit(std::move(expiry), deadline, std::move(done));
+    command::Command fence;
+    fence.mutable_lease_expire()->set_term(expiry.lease_expire().term());
+    auto fenced = [this, epoch, deadline, retention = std::move(retention), expiry = std::move(expiry),
+                   done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
+      if (!Applied(result)) return done(std::move(result));
+      absl::MutexLock lock(&mutex_);
+      if (epoch != epoch_) return;
+      after_fence_ = [this, deadline, retention = std::move(retention), expiry = std::move(expiry),
+                      done = std::move(done)]() mutable {
+        SubmitAll(std::move(retention));
+        proposer_->Submit(std::move(expiry), deadline, std::move(done));
+      };
+      Wake();
+    };
+    proposer_->Submit(std::move(fence), deadline, std::move(fenced));
+  }
+
+  // The guard's commands. A retention that fails, for example under the NOSPACE alarm, does not hold up the expiry.
+  void SubmitAll(std::vector<command::Command> commands) {
+    for (command::Command& command : commands) {
+      proposer_->Submit(std::move(command), clock_->Now() + kProposalTimeout, [](absl::StatusOr<ApplyResult> result) {
+        if (Applied(result)) return;
+        KEEL_LOG_WARN("a command of the mass-expiry guard failed",
+                      {{"error", result.ok() ? result->status : result.status()}});
+      });
+    }
   }
 
   void AnswerEnded(storage::LeaseId id, Actions* actions) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
@@ -751,6 +802,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
 
   // The worker's.
   std::shared_ptr<RenewalQuorum> quorum_;  // Of the last term in which this member led.
+  ServiceGuard guard_;                     // Called without the lock, except for is_release_due().
   bool surveying_ = false;
   absl::Time next_announcement_ = absl::InfinitePast();
 
@@ -782,6 +834,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   uint64_t promoted_epoch_ ABSL_GUARDED_BY(mutex_) = 0;
   // Set while the worker builds the table: what has been applied since it began.
   std::optional<std::vector<LeaseChange>> promotion_changes_ ABSL_GUARDED_BY(mutex_);
+  Action after_fence_ ABSL_GUARDED_BY(mutex_);           // The rest of an expiry; see SubmitExpiry().
   bool expiring_ ABSL_GUARDED_BY(mutex_) = false;        // An expiry is on its way.
   bool expire_at_once_ ABSL_GUARDED_BY(mutex_) = false;  // Do not wait for the next check.
   absl::Time expiries_not_before_ ABSL_GUARDED_BY(mutex_) = absl::InfinitePast();
