@@ -4,6 +4,10 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "base/string_view.h"
+
 namespace keel::client {
 namespace {
 
@@ -36,16 +40,38 @@ double NumberAt(const Json& object, const char* key, double otherwise) {
   return it != object.end() && it->is_number() ? it->get<double>() : otherwise;
 }
 
+// What the endpoint's Metadata and the catalog record have in common.
+Json DetailsToJson(const ServiceInstance& instance) {
+  return {{"weight", instance.weight},
+          {"health", HealthName(instance.report.health)},
+          {"metadata", instance.metadata},
+          {"retained", false}};
+}
+
+void DetailsFromJson(const Json& details, ServiceInstance* instance) {
+  const double weight = NumberAt(details, "weight", 1);
+  if (weight > 0) instance->weight = weight;
+  instance->report.load = NumberAt(details, "load", 0);
+  instance->report.health = HealthOf(StringAt(details, "health"));
+  instance->report.output = StringAt(details, "output");
+  const auto retained = details.find("retained");
+  instance->is_retained = retained != details.end() && *retained == true;
+  const auto own = details.find("metadata");
+  if (own == details.end() || !own->is_object()) return;
+  for (const auto& [key, text] : own->items()) {
+    if (text.is_string()) instance->metadata[key] = text.get<std::string>();
+  }
+}
+
+// Bytes that are no UTF-8 are the application's mistake; a replaced one is better than none.
+std::string DumpJson(const Json& value) { return value.dump(-1, ' ', false, Json::error_handler_t::replace); }
+
 }  // namespace
 
 std::string InstanceToJson(const ServiceInstance& instance) {
-  const Json metadata = {{"weight", instance.weight},
-                         {"health", HealthName(instance.report.health)},
-                         {"load", instance.report.load},
-                         {"metadata", instance.metadata}};
-  const Json value = {{"Op", 0}, {"Addr", instance.address}, {"Metadata", metadata}};
-  // Bytes that are no UTF-8 are the application's mistake; a replaced one is better than none.
-  return value.dump(-1, ' ', false, Json::error_handler_t::replace);
+  Json metadata = DetailsToJson(instance);
+  metadata["load"] = instance.report.load;
+  return DumpJson({{"Op", 0}, {"Addr", instance.address}, {"Metadata", metadata}});
 }
 
 std::optional<ServiceInstance> InstanceFromJson(std::string_view name, std::string_view json) {
@@ -55,17 +81,36 @@ std::optional<ServiceInstance> InstanceFromJson(std::string_view name, std::stri
   ServiceInstance instance{.address = StringAt(value, "Addr")};
   if (instance.address.empty()) instance.address = std::string(name);
   const auto metadata = value.find("Metadata");
-  if (metadata == value.end() || !metadata->is_object()) return instance;
-  const double weight = NumberAt(*metadata, "weight", 1);
-  if (weight > 0) instance.weight = weight;
-  instance.report.load = NumberAt(*metadata, "load", 0);
-  instance.report.health = HealthOf(StringAt(*metadata, "health"));
-  const auto own = metadata->find("metadata");
-  if (own == metadata->end() || !own->is_object()) return instance;
-  for (const auto& [key, text] : own->items()) {
-    if (text.is_string()) instance.metadata[key] = text.get<std::string>();
-  }
+  if (metadata != value.end() && metadata->is_object()) DetailsFromJson(*metadata, &instance);
   return instance;
+}
+
+std::string CatalogPrefix(std::string_view service) {
+  return absl::StrCat(ToAbsl(kServiceCatalog), absl::StrReplaceAll(ToAbsl(service), {{"%", "%25"}, {"/", "%2F"}}), "/");
+}
+
+std::string CatalogToJson(std::string_view service, const ServiceInstance& instance, const RegisterOptions& options,
+                          const std::vector<std::string>& keys) {
+  constexpr size_t kOutputBytesMax = 512;
+  Json record = DetailsToJson(instance);
+  record["service"] = service;
+  record["address"] = instance.address;
+  record["output"] = instance.report.output.substr(0, kOutputBytesMax);
+  record["keys"] = keys;
+  record["guard"] = {{"share", options.guard_share}, {"seconds", absl::ToInt64Seconds(options.retain_max)}};
+  return DumpJson(record);
+}
+
+std::optional<CatalogEntry> CatalogFromJson(std::string_view key, std::string_view json) {
+  if (!key.starts_with(kServiceCatalog)) return std::nullopt;
+  key.remove_prefix(kServiceCatalog.size());
+  const size_t slash = key.find('/');
+  const Json record = Json::parse(json, nullptr, /*allow_exceptions=*/false);
+  if (slash == std::string_view::npos || !record.is_object()) return std::nullopt;
+  CatalogEntry entry{.service = absl::StrReplaceAll(ToAbsl(key.substr(0, slash)), {{"%25", "%"}, {"%2F", "/"}}),
+                     .instance = {.address = std::string(key.substr(slash + 1))}};
+  DetailsFromJson(record, &entry.instance);
+  return entry;
 }
 
 InstanceSet::InstanceSet(double vanish_part_max, absl::Duration vanish_window, absl::Duration retain_max)
@@ -80,7 +125,8 @@ void InstanceSet::Put(const std::string& name, ServiceInstance instance, absl::T
 void InstanceSet::Remove(const std::string& name, absl::Time now) {
   const auto it = listed_.find(name);
   if (it == listed_.end()) return;
-  if (it->second.report.health != InstanceHealth::kLeaving) {
+  // A record that the server has retained has had its time.
+  if (it->second.report.health != InstanceHealth::kLeaving && !it->second.is_retained) {
     vanished_[name] = {.instance = std::move(it->second), .at = now};
   } else if (protecting_since_ && expected_ > 0) {
     --expected_;  // Nobody waits for one that has taken its leave.
@@ -107,16 +153,17 @@ void InstanceSet::Look(absl::Time now) {
 
 bool InstanceSet::is_protecting(absl::Time now) {
   Look(now);
-  return protecting_since_.has_value();
+  return protecting_since_.has_value() ||
+         std::any_of(listed_.begin(), listed_.end(), [](const auto& entry) { return entry.second.is_retained; });
 }
 
 std::vector<ServiceInstance> InstanceSet::List(absl::Time now) {
-  const bool protecting = is_protecting(now);
+  Look(now);
   std::vector<ServiceInstance> instances;
   for (const auto& [name, instance] : listed_) {
     if (instance.report.health != InstanceHealth::kLeaving) instances.push_back(instance);
   }
-  if (protecting) {
+  if (protecting_since_) {
     for (const auto& [name, vanished] : vanished_) {
       instances.push_back(vanished.instance);
       instances.back().is_retained = true;

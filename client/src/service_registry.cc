@@ -13,6 +13,7 @@
 #include "base/string_view.h"
 #include "base/timed_wait.h"
 #include "client/src/service_instances.h"
+#include "client/src/service_keys.h"
 #include "keel/cached_prefix.h"
 #include "keel/client.h"
 #include "keel/session.h"
@@ -30,11 +31,14 @@ constexpr absl::Duration kUnregisterTimeout = absl::Seconds(2);
 
 }  // namespace
 
-// Thread-safe. Its thread writes the instance's key, and again with a new lease when the old one is lost.
+// Thread-safe. Its thread writes the instance's keys, and again with a new lease when the old one is lost.
 class RegistrationCore {
  public:
-  RegistrationCore(Client& client, std::string key, ServiceInstance instance, const RegisterOptions& options)
-      : client_(client), key_(std::move(key)), options_(options), instance_(std::move(instance)) {}
+  RegistrationCore(Client& client, std::string_view service, ServiceInstance instance, const RegisterOptions& options)
+      : client_(client),
+        options_(options),
+        keys_(client, service, instance.address, options),
+        instance_(std::move(instance)) {}
 
   ~RegistrationCore() {
     stop_.request_stop();
@@ -44,16 +48,9 @@ class RegistrationCore {
     }
     if (!thread_.joinable()) return;
     thread_.join();
-    if (session_ == nullptr || !session_->alive()) return;
-    // First the word that it leaves of its own will, then the key goes with the lease.
-    Txn leaves;
-    {
-      absl::MutexLock lock(&mu_);
-      instance_.report.health = InstanceHealth::kLeaving;
-      leaves = Update();
-    }
-    client_.kv().Commit(leaves, {.timeout = kUnregisterTimeout, .fail_fast = true}).IgnoreError();
-    session_->Close().IgnoreError();
+    const LeaseId lease = session_ != nullptr && session_->alive() ? session_->lease() : 0;
+    keys_.Remove(Snapshot(), lease, {.timeout = kUnregisterTimeout, .fail_fast = true}).IgnoreError();
+    if (session_ != nullptr) session_->Close().IgnoreError();
   }
 
   absl::Status Start() {
@@ -73,12 +70,12 @@ class RegistrationCore {
     if (lost_) return absl::UnavailableError("its lease was lost; it is being listed anew");
     return status_;
   }
-  const std::string& key() const { return key_; }
+  const std::string& key() const { return keys_.endpoint_key(); }
+  std::string dns_name() const { return keys_.dns_name(); }
 
  private:
   // Listed anew, with a new lease.
   absl::Status List() {
-    if (session_ != nullptr) lost_lease_ = session_->lease();
     session_.reset();
     {
       absl::MutexLock lock(&mu_);
@@ -95,48 +92,18 @@ class RegistrationCore {
                                            .cancel = stop_.get_token()});
     KEEL_RETURN_IF_ERROR(session.status());
     session_ = *std::move(session);
-    if (listed_) return Write();
-    // The first time it takes over from an earlier registration of the same instance.
-    Txn take;
-    {
-      absl::MutexLock lock(&mu_);
-      changed_ = false;
-      take.Then(Put(key_, InstanceToJson(instance_)).WithLease(session_->lease()));
-    }
-    const absl::Status status = Write(take);
-    listed_ = status.ok();
-    return status;
+    return Write();
   }
 
-  // Of what we have listed; when the same instance has been registered again since, the key is that one's.
-  Txn Update() ABSL_SHARED_LOCKS_REQUIRED(mu_) {
-    const LeaseId lease = session_->lease();
-    Txn update = Txn()
-                     .If(LeaseOf(key_) != lease, VersionOf(key_) > 0)
-                     .Else(Put(key_, InstanceToJson(instance_)).WithLease(lease));
-    // 0 is what a key has that somebody else has put there without a lease.
-    if (lost_lease_ != 0) update.If(LeaseOf(key_) != lost_lease_);
-    return update;
+  // What is to be written now.
+  ServiceInstance Snapshot() {
+    absl::MutexLock lock(&mu_);
+    changed_ = false;
+    return instance_;
   }
 
   absl::Status Write() {
-    Txn update;
-    {
-      absl::MutexLock lock(&mu_);
-      changed_ = false;
-      update = Update();
-    }
-    return Write(update);
-  }
-
-  absl::Status Write(const Txn& txn) {
-    // Written twice is written: nobody else writes this key with this lease.
-    const absl::StatusOr<TxnResponse> written =
-        client_.kv().Commit(txn, {.repeat = Repeat::kAlways, .cancel = stop_.get_token()});
-    absl::Status status = written.status();
-    if (written.ok() && written->succeeded && !txn.else_ops().empty()) {
-      status = absl::AlreadyExistsError("it has been registered again, by somebody else");
-    }
+    absl::Status status = keys_.Write(Snapshot(), session_->lease(), {.cancel = stop_.get_token()});
     absl::MutexLock lock(&mu_);
     status_ = status;
     return status;
@@ -162,7 +129,8 @@ class RegistrationCore {
         next_check = Clock::Real().Now() + options_.check_interval;
         const HealthReport now = options_.check();
         absl::MutexLock lock(&mu_);
-        if (now.health != instance_.report.health || now.load != instance_.report.load) {
+        if (now.health != instance_.report.health || now.load != instance_.report.load ||
+            now.output != instance_.report.output) {
           instance_.report = now;
           write = true;
         }
@@ -179,8 +147,8 @@ class RegistrationCore {
   }
 
   Client& client_;
-  const std::string key_;
   const RegisterOptions options_;
+  ServiceKeys keys_;  // Written by the thread, while it runs.
   std::stop_source stop_;
 
   mutable absl::Mutex mu_;
@@ -189,8 +157,6 @@ class RegistrationCore {
   bool changed_ ABSL_GUARDED_BY(mu_) = false;  // A report is to be written.
   bool lost_ ABSL_GUARDED_BY(mu_) = false;     // The session.
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
-  LeaseId lost_lease_ = 0;            // The last one before; the server may not have ended it yet.
-  bool listed_ = false;               // Of the thread, while it runs, as the next.
   std::unique_ptr<Session> session_;  // Of the thread, while it runs; its end precedes that of what its callback uses.
   std::thread thread_;
 };
@@ -264,6 +230,7 @@ ServiceRegistration::~ServiceRegistration() = default;
 void ServiceRegistration::Report(const HealthReport& report) { core_->Report(report); }
 absl::Status ServiceRegistration::status() const { return core_->status(); }
 const std::string& ServiceRegistration::key() const { return core_->key(); }
+std::string ServiceRegistration::dns_name() const { return core_->dns_name(); }
 
 ServicePool::ServicePool(std::unique_ptr<client::PoolCore> core) : core_(std::move(core)) {}
 ServicePool::~ServicePool() = default;
@@ -284,8 +251,8 @@ absl::StatusOr<std::unique_ptr<ServiceRegistration>> ServiceRegistry::Register(s
   if (!(instance.weight > 0)) {
     return absl::InvalidArgumentError(absl::StrCat("weight ", instance.weight, " is not positive"));
   }
-  auto core = std::make_unique<client::RegistrationCore>(client_, absl::StrCat(ToAbsl(service), "/", instance.address),
-                                                         instance, options);
+  KEEL_RETURN_IF_ERROR(client::CheckPublishOptions(options));
+  auto core = std::make_unique<client::RegistrationCore>(client_, service, instance, options);
   KEEL_RETURN_IF_ERROR(core->Start());
   return std::make_unique<ServiceRegistration>(std::move(core));
 }
@@ -296,6 +263,34 @@ absl::StatusOr<std::unique_ptr<ServicePool>> ServiceRegistry::Discover(std::stri
   auto core = std::make_unique<client::PoolCore>(std::string(service), options);
   KEEL_RETURN_IF_ERROR(core->Start(client_));
   return std::make_unique<ServicePool>(std::move(core));
+}
+
+absl::StatusOr<std::map<std::string, std::vector<ServiceInstance>>> ServiceRegistry::List(std::string_view service) {
+  const std::string endpoints = absl::StrCat(ToAbsl(service), "/");
+  Txn read;
+  read.Then(
+      Get(service.empty() ? std::string(client::kServiceCatalog) : client::CatalogPrefix(service), {.prefix = true}));
+  if (!service.empty()) read.Then(Get(endpoints, {.prefix = true}));
+  KEEL_ASSIGN_OR_RETURN(const TxnResponse found, client_.kv().Commit(read));
+  std::map<std::string, std::map<std::string, ServiceInstance>> by_address;
+  for (const KeyValue& kv : found.responses.front().range().kvs) {
+    if (auto entry = client::CatalogFromJson(kv.key, kv.value))
+      by_address[entry->service][entry->instance.address] = entry->instance;
+  }
+  if (!service.empty()) {
+    for (const KeyValue& kv : found.responses.back().range().kvs) {
+      const auto instance = client::InstanceFromJson(kv.key.substr(endpoints.size()), kv.value);
+      if (!instance) continue;
+      // The catalog does not follow the load.
+      by_address[std::string(service)].try_emplace(instance->address, *instance).first->second.report.load =
+          instance->report.load;
+    }
+  }
+  std::map<std::string, std::vector<ServiceInstance>> services;
+  for (auto& [name, instances] : by_address) {
+    for (auto& [address, instance] : instances) services[name].push_back(std::move(instance));
+  }
+  return services;
 }
 
 }  // namespace keel

@@ -45,6 +45,7 @@ struct HealthReport {
   InstanceHealth health = InstanceHealth::kPassing;
   // Of any unit in which one more request counts about 1, for example the requests in progress.
   double load = 0;
+  std::string output = {};  // Why it fails, for people. The catalog keeps the first 512 bytes.
 };
 
 struct ServiceInstance {
@@ -52,8 +53,22 @@ struct ServiceInstance {
   double weight = 1;         // How much it can take compared with the others; positive.
   std::map<std::string, std::string> metadata = {};
   HealthReport report = {};
-  // By Discover: its lease has run out, but so have those of many others at once; see DiscoverOptions.
+  // By Discover and List: its lease has run out, but so have those of many others at once; see RegisterOptions and
+  // DiscoverOptions.
   bool is_retained = false;
+};
+
+// What resolvers see of an instance that reports kFailing. DNS never returns such an instance.
+enum class WhenFailing {
+  kMark,      // It stays listed as failing. A ServicePool avoids it; Go's resolver ignores health and still uses it.
+  kWithdraw,  // Only the catalog lists it.
+};
+
+// Whether a registration includes the catalog record and the DNS record, which lie outside the service's own prefix.
+enum class Publish {
+  kIfPermitted,  // Not if the user's roles forbid it.
+  kAlways,       // kPermissionDenied if they do.
+  kNever,
 };
 
 struct RegisterOptions {
@@ -62,6 +77,15 @@ struct RegisterOptions {
   // Report() tells.
   std::function<HealthReport()> check = nullptr;
   absl::Duration check_interval = absl::Seconds(5);
+  WhenFailing when_failing = WhenFailing::kMark;
+  Publish publish = Publish::kIfPermitted;
+  // CoreDNS answers for SERVICE.dns_domain. No DNS record is written if this is empty, if the service's name is not a
+  // lower-case DNS label, or if the address is not host:port.
+  std::string dns_domain = "keel.internal";
+  // When more than this share of a service's published instances, and at least two, expire within one TTL, the server
+  // retains their records for all readers, for at most `retain_max` (up to a day). 1: never.
+  double guard_share = 0.5;
+  absl::Duration retain_max = absl::Minutes(10);
 };
 
 // One instance, listed as long as this object lives and its process answers: if its lease is lost all the same (a
@@ -79,6 +103,8 @@ class ServiceRegistration {
   // OK: it is listed, with the last report. Else why not, or not yet.
   absl::Status status() const;
   const std::string& key() const;
+  // The name under which CoreDNS returns the instance; empty if there is no DNS record.
+  std::string dns_name() const;
 
  private:
   std::unique_ptr<client::RegistrationCore> core_;
@@ -125,18 +151,22 @@ class ServicePool {
 
 // The key is service + "/" + address, the value the JSON object that name resolvers of other languages' clients read
 // and write there: {"Op":0,"Addr":address,"Metadata":{"weight":..,"health":..,"load":..,"metadata":{..}}}. What they
-// wrote without our Metadata counts as passing, of weight 1. Thread-safe; the Client must outlive it and what it makes.
+// wrote without our Metadata counts as passing, of weight 1. A catalog record and a record for CoreDNS are written with
+// it (docs/services.md). Thread-safe; the Client must outlive it and what it makes.
 class ServiceRegistry {
  public:
   explicit ServiceRegistry(Client& client) : client_(client) {}
 
-  // Lists the instance before it returns. kInvalidArgument: no address, or a weight that is not positive; others as
-  // Leases::Grant and Kv::Put.
+  // Lists the instance before it returns. kInvalidArgument: no address, a weight that is not positive, or an option
+  // out of its range; others as Leases::Grant and Kv::Put.
   absl::StatusOr<std::unique_ptr<ServiceRegistration>> Register(std::string_view service,
                                                                 const ServiceInstance& instance,
                                                                 const RegisterOptions& options = {});
   // Reads the list before it returns. Errors as CachedPrefix::Open.
   absl::StatusOr<std::unique_ptr<ServicePool>> Discover(std::string_view service, const DiscoverOptions& options = {});
+  // The published instances by service, failing ones included, in the order of their addresses. With a `service`, that
+  // one alone, including instances that are not published. Errors as Kv::Get.
+  absl::StatusOr<std::map<std::string, std::vector<ServiceInstance>>> List(std::string_view service = {});
 
  private:
   Client& client_;
