@@ -1,12 +1,18 @@
 #include "keel/config_watcher.h"
 
+#include <algorithm>
 #include <deque>
+#include <optional>
+#include <stop_token>
 
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
+#include "base/timed_wait.h"
+#include "client/src/config_stage.h"
+#include "client/src/retry_policy.h"
 #include "keel/client.h"
 
 namespace keel::client {
@@ -14,6 +20,7 @@ namespace {
 
 // What servers allow in each list of a transaction.
 constexpr size_t kTxnOpsMax = 128;
+constexpr absl::Duration kStageReadPause = absl::Milliseconds(500);
 
 }  // namespace
 
@@ -27,10 +34,23 @@ class ConfigCore::State {
         on_change_(std::move(on_change)),
         options_(options) {}
 
+  ~State() {
+    stop_.request_stop();
+    absl::MutexLock lock(&mu_);
+    closing_ = true;
+  }
+
   absl::Status Start() {
     KEEL_ASSIGN_OR_RETURN(
         cache_,
-        CachedPrefix::Open(client_, prefix_, {.on_update = [this](const auto& update) { Take(update.after); }}));
+        CachedPrefix::Open(client_, prefix_, {.on_update = [this](const auto& update) { TakeReleased(update); }}));
+    if (follows_stages()) {
+      KEEL_ASSIGN_OR_RETURN(stage_cache_,
+                            CachedPrefix::Open(client_, StagedKey(prefix_),
+                                               {.on_update = [this](const auto& update) { TakeStaged(update); }}));
+      absl::MutexLock lock(&merge_mu_);
+      KEEL_RETURN_IF_ERROR(TryReadBoth());
+    }
     absl::MutexLock lock(&mu_);
     return value_ == nullptr ? rejected_ : absl::OkStatus();
   }
@@ -51,7 +71,18 @@ class ConfigCore::State {
     absl::MutexLock lock(&mu_);
     return {history_.begin(), history_.end()};
   }
-  CachedPrefix& cache() { return *cache_; }
+  bool is_staged() const {
+    absl::MutexLock lock(&mu_);
+    return is_staged_;
+  }
+  absl::Status WaitUntil(int64_t revision, absl::Time deadline) {
+    KEEL_RETURN_IF_ERROR(cache_->WaitUntil(revision, deadline));
+    return stage_cache_ == nullptr ? absl::OkStatus() : stage_cache_->WaitUntil(revision, deadline);
+  }
+  Watcher::Connection connection() const {
+    const Watcher::Connection released = cache_->connection();
+    return stage_cache_ == nullptr || !released.status.ok() ? released : stage_cache_->connection();
+  }
 
   absl::StatusOr<int64_t> Rollback(int64_t revision) {
     Kv& kv = client_.kv();
@@ -92,17 +123,70 @@ class ConfigCore::State {
   }
 
  private:
-  void Take(const PrefixView& keys) {
+  bool follows_stages() const { return !options_.instance.empty() || !options_.labels.empty(); }
+
+  void TakeReleased(const PrefixUpdate& update) {
+    if (!follows_stages()) return Take(update.after, /*is_staged=*/false);
+    absl::MutexLock lock(&merge_mu_);
+    if (read_revision_ == 0 || update.after.revision() <= read_revision_) return;
+    if (has_stage_) return ReadBoth();
+    TakeIfChanged(update.after, /*is_staged=*/false);
+  }
+
+  void TakeStaged(const PrefixUpdate& update) {
+    absl::MutexLock lock(&merge_mu_);
+    if (read_revision_ != 0 && update.after.revision() > read_revision_) ReadBoth();
+  }
+
+  // The two watches are not in step, and a promotion changes both ranges at once. So while a stage exists, the watches
+  // only say when to read both ranges at one revision.
+  absl::Status TryReadBoth() ABSL_EXCLUSIVE_LOCKS_REQUIRED(merge_mu_) {
+    const Txn read = Txn().Then(Get(prefix_, {.prefix = true}), Get(StagedKey(prefix_), {.prefix = true}));
+    KEEL_ASSIGN_OR_RETURN(const TxnResponse both, client_.kv().Commit(read, {.cancel = stop_.get_token()}));
+    std::vector<KeyValue> kvs = both.responses.front().range().kvs;
+    const std::vector<KeyValue>& staged = both.responses.back().range().kvs;
+    const bool is_staged = ApplyStage(staged, options_, &kvs);
+    read_revision_ = both.header.revision;
+    has_stage_ = !staged.empty();
+    TakeIfChanged(PrefixView(std::move(kvs), read_revision_), is_staged);
+    return absl::OkStatus();
+  }
+
+  void ReadBoth() ABSL_EXCLUSIVE_LOCKS_REQUIRED(merge_mu_) {
+    for (absl::Status status = TryReadBoth(); !status.ok(); status = TryReadBoth()) {
+      absl::MutexLock lock(&mu_);
+      if (!IsWorthAnotherTry(status)) {
+        rejected_ = status;
+        return;
+      }
+      if (AwaitFor(&mu_, absl::Condition(&closing_), kStageReadPause)) return;
+    }
+  }
+
+  // A stage for other instances, and the promotion of this instance's own, change nothing here.
+  void TakeIfChanged(const PrefixView& keys, bool is_staged) ABSL_EXCLUSIVE_LOCKS_REQUIRED(merge_mu_) {
+    const auto same = [](const KeyValue& a, const KeyValue& b) { return a.key == b.key && a.value == b.value; };
+    if (!taken_.has_value() || !std::equal(keys.begin(), keys.end(), taken_->begin(), taken_->end(), same)) {
+      taken_ = keys;
+      return Take(keys, is_staged);
+    }
+    absl::MutexLock lock(&mu_);
+    rejected_ = parse_status_;
+    if (rejected_.ok()) is_staged_ = is_staged;
+  }
+
+  void Take(const PrefixView& keys, bool is_staged) {
     absl::StatusOr<Value> parsed = parse_(keys);
     Value before;
     {
       absl::MutexLock lock(&mu_);
       history_.push_back({.revision = keys.revision(), .seen_at = absl::Now(), .status = parsed.status()});
       while (history_.size() > options_.history_max) history_.pop_front();
-      rejected_ = parsed.status();
+      rejected_ = parse_status_ = parsed.status();
       if (!parsed.ok()) return;
       before = std::exchange(value_, *parsed);
       revision_ = keys.revision();
+      is_staged_ = is_staged;
     }
     if (on_change_ != nullptr && before != nullptr) on_change_(before, *parsed);
   }
@@ -113,12 +197,25 @@ class ConfigCore::State {
   const OnChange on_change_;
   const ConfigOptions options_;
 
+  std::stop_source stop_;
+
+  // Makes the two caches' threads take turns; held while `parse_` and `on_change_` run. Taken before `mu_`.
+  absl::Mutex merge_mu_;
+  int64_t read_revision_ ABSL_GUARDED_BY(merge_mu_) = 0;  // Of the last read of both ranges; 0 during Start().
+  bool has_stage_ ABSL_GUARDED_BY(merge_mu_) = false;
+  std::optional<PrefixView> taken_ ABSL_GUARDED_BY(merge_mu_);
+
   mutable absl::Mutex mu_;
+  bool closing_ ABSL_GUARDED_BY(mu_) = false;
+  bool is_staged_ ABSL_GUARDED_BY(mu_) = false;
+  absl::Status parse_status_ ABSL_GUARDED_BY(mu_);
   Value value_ ABSL_GUARDED_BY(mu_);
   int64_t revision_ ABSL_GUARDED_BY(mu_) = 0;
   absl::Status rejected_ ABSL_GUARDED_BY(mu_);
   std::deque<ConfigVersion> history_ ABSL_GUARDED_BY(mu_);
-  std::unique_ptr<CachedPrefix> cache_;  // Last: its thread uses the others.
+  // Last: their threads use the others.
+  std::unique_ptr<CachedPrefix> cache_;
+  std::unique_ptr<CachedPrefix> stage_cache_;  // Null unless follows_stages().
 };
 
 ConfigCore::ConfigCore(std::unique_ptr<State> state) : state_(std::move(state)) {}
@@ -135,11 +232,12 @@ absl::StatusOr<std::unique_ptr<ConfigCore>> ConfigCore::Open(Client& client, std
 ConfigCore::Value ConfigCore::value() const { return state_->value(); }
 int64_t ConfigCore::revision() const { return state_->revision(); }
 absl::Status ConfigCore::rejected() const { return state_->rejected(); }
+bool ConfigCore::is_staged() const { return state_->is_staged(); }
 std::vector<ConfigVersion> ConfigCore::history() const { return state_->history(); }
 absl::StatusOr<int64_t> ConfigCore::Rollback(int64_t revision) { return state_->Rollback(revision); }
 absl::Status ConfigCore::WaitUntil(int64_t revision, absl::Time deadline) {
-  return state_->cache().WaitUntil(revision, deadline);
+  return state_->WaitUntil(revision, deadline);
 }
-Watcher::Connection ConfigCore::connection() const { return state_->cache().connection(); }
+Watcher::Connection ConfigCore::connection() const { return state_->connection(); }
 
 }  // namespace keel::client

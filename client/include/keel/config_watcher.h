@@ -16,6 +16,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -41,6 +42,11 @@ struct ConfigVersion {
 
 struct ConfigOptions {
   size_t history_max = 32;  // States remembered by history(); older ones can still be rolled back to.
+  // Who this is in a staged release (docs/configuration.md): a name that stays the same across restarts, such as the
+  // host's, and labels. With neither, the watcher follows only what is released to all. With either, it runs a second
+  // thread and must be permitted to read "/keel/config/staged/" followed by its prefix.
+  std::string instance = {};
+  std::map<std::string, std::string> labels = {};
 };
 
 namespace client {
@@ -59,6 +65,7 @@ class ConfigCore {
   Value value() const;
   int64_t revision() const;
   absl::Status rejected() const;
+  bool is_staged() const;
   std::vector<ConfigVersion> history() const;
   absl::StatusOr<int64_t> Rollback(int64_t revision);
   absl::Status WaitUntil(int64_t revision, absl::Time deadline);
@@ -110,6 +117,8 @@ class ConfigWatcher {
   int64_t revision() const { return core_->revision(); }
   // Not OK: what is in the store now is refused, and why.
   absl::Status rejected() const { return core_->rejected(); }
+  // value() comes from a staged release.
+  bool is_staged() const { return core_->is_staged(); }
   // The newest last.
   std::vector<ConfigVersion> history() const { return core_->history(); }
 
