@@ -37,8 +37,14 @@ void GiveTerminalTo(pid_t group) {
 }
 
 // In the child, between fork and exec: only calls that are allowed there. Writes errno to `report` and does not return.
-[[noreturn]] void Become(char* const* argv, char* const* environment, pid_t parent, int report) {
-  setpgid(0, 0);
+[[noreturn]] void Become(char* const* argv, char* const* environment, pid_t parent, int report,
+                         const ChildOptions& options) {
+  options.is_detached ? setsid() : setpgid(0, 0);
+  if (options.output_fd >= 0) {
+    dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
+    dup2(options.output_fd, STDOUT_FILENO);
+    dup2(options.output_fd, STDERR_FILENO);
+  }
   prctl(PR_SET_PDEATHSIG, SIGTERM);
   for (const int signal : {SIGINT, SIGTERM, SIGTTOU}) ::signal(signal, SIG_DFL);
   struct sigaction hangup = {};
@@ -59,11 +65,22 @@ bool AnybodyLeftOf(pid_t group) {
   return ended == 0;
 }
 
+// Reaps the ended orphans of a command that still runs; a command that runs for months would pile them up.
+void ReapOrphansOf(pid_t command) {
+  while (true) {
+    siginfo_t info = {};
+    waitid(P_PGID, static_cast<id_t>(command), &info, WEXITED | WNOHANG | WNOWAIT);
+    if (info.si_pid == 0 || info.si_pid == command) return;
+    waitpid(info.si_pid, nullptr, WNOHANG);
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<CommandEnd> RunChildCommand(const std::vector<std::string>& argv,
                                            const std::vector<std::string>& environment,
-                                           const std::function<Verdict()>& verdict, absl::Duration grace) {
+                                           const std::function<Verdict()>& verdict, absl::Duration grace,
+                                           const ChildOptions& options) {
   std::vector<char*> args = Pointers(argv);
   args.push_back(nullptr);
   std::vector<char*> env;
@@ -74,13 +91,13 @@ absl::StatusOr<CommandEnd> RunChildCommand(const std::vector<std::string>& argv,
 
   int report[2];
   if (pipe2(report, O_CLOEXEC) != 0) return absl::ResourceExhaustedError(absl::StrCat("pipe: ", strerror(errno)));
-  bool foreground = isatty(STDIN_FILENO) == 1 && tcgetpgrp(STDIN_FILENO) == getpgrp();
+  bool foreground = !options.is_detached && isatty(STDIN_FILENO) == 1 && tcgetpgrp(STDIN_FILENO) == getpgrp();
   if (verdict != nullptr) prctl(PR_SET_CHILD_SUBREAPER, 1);  // Orphans of the command become our children.
   const pid_t parent = getpid();
   const pid_t pid = fork();
   if (pid < 0) return absl::ResourceExhaustedError(absl::StrCat("fork: ", strerror(errno)));
-  if (pid == 0) Become(args.data(), env.data(), parent, report[1]);
-  setpgid(pid, pid);  // Also done by the child; whoever is first.
+  if (pid == 0) Become(args.data(), env.data(), parent, report[1], options);
+  if (!options.is_detached) setpgid(pid, pid);  // Also done by the child; whoever is first.
   close(report[1]);
   if (foreground) GiveTerminalTo(pid);
   const auto take_terminal_back = [&] {
@@ -89,6 +106,7 @@ absl::StatusOr<CommandEnd> RunChildCommand(const std::vector<std::string>& argv,
   int error = 0;
   const bool failed = read(report[0], &error, sizeof error) == static_cast<ssize_t>(sizeof error);
   close(report[0]);
+  if (!failed && options.on_start != nullptr) options.on_start(pid);
 
   const int pidfd = static_cast<int>(syscall(SYS_pidfd_open, pid, 0));
   CommandEnd end;
@@ -110,6 +128,7 @@ absl::StatusOr<CommandEnd> RunChildCommand(const std::vector<std::string>& argv,
   // What the command leaves behind may be its work still, such as the end of a pipe that it has written into.
   while (runs || (verdict != nullptr && AnybodyLeftOf(pid))) {
     poll(&wait, 1, kAskEveryMs);
+    if (runs && verdict != nullptr) ReapOrphansOf(pid);
     int status = 0;
     const pid_t ended = runs ? waitpid(pid, &status, WNOHANG) : 0;
     if (ended == pid || (ended < 0 && errno != EINTR)) {
@@ -117,6 +136,8 @@ absl::StatusOr<CommandEnd> RunChildCommand(const std::vector<std::string>& argv,
       wait.fd = -1;  // Which poll() passes over.
       end.by_itself = !asked_to_end;
       if (WIFEXITED(status)) end.exit_code = WEXITSTATUS(status);
+      if (WIFSIGNALED(status)) end.signal = WTERMSIG(status);
+      if (options.on_exit != nullptr) options.on_exit();
       take_terminal_back();  // Ctrl-C is for this process again, which then ends the others.
       if (verdict != nullptr) signal(SIGTSTP, SIG_IGN);  // Nobody would watch over them while it is stopped.
     } else if (verdict != nullptr && !execute(verdict())) {

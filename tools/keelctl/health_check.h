@@ -1,0 +1,56 @@
+#pragma once
+
+// The checks of `keelctl service run`.
+
+#include <stop_token>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+
+namespace keel::ctl {
+
+struct HealthCheck {
+  enum class Kind { kHttp, kTcp, kGrpc, kCommand };
+  Kind kind = Kind::kCommand;
+  std::string text = {};  // As the user wrote it: a URL, or a command for sh.
+  std::string url = {};   // What libcurl is given.
+  std::string grpc_service = {};
+};
+
+// http://, https://, tcp://HOST:PORT, grpc://HOST:PORT[/SERVICE] or grpcs://. kInvalidArgument names the forms.
+absl::StatusOr<HealthCheck> ParseCheckUrl(const std::string& text);
+
+struct CheckLimits {
+  absl::Duration timeout = absl::Seconds(2);
+  std::string ca_file = {};  // Empty: the system's roots.
+  bool skip_verify = false;
+};
+
+// OK: passing. Otherwise the message says why not. Returns by the timeout, and within a second of `cancel`.
+absl::Status RunHealthCheck(const HealthCheck& check, const CheckLimits& limits, const std::stop_token& cancel = {});
+
+// Turns the results of checks into a health that does not flap. Starts as failing. Pure.
+class HealthThresholds {
+ public:
+  HealthThresholds(int passes, int failures) : passes_(passes), failures_(failures) {}
+
+  // Returns whether the instance is passing after this result.
+  bool Add(bool passed) {
+    streak_ = passed == is_passing_ ? 0 : streak_ + 1;
+    if (streak_ >= (is_passing_ ? failures_ : passes_)) {
+      is_passing_ = passed;
+      streak_ = 0;
+    }
+    return is_passing_;
+  }
+
+ private:
+  const int passes_;
+  const int failures_;
+  bool is_passing_ = false;
+  int streak_ = 0;  // Consecutive results that contradict `is_passing_`.
+};
+
+}  // namespace keel::ctl

@@ -1,0 +1,218 @@
+#include <algorithm>
+#include <atomic>
+#include <map>
+#include <memory>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "base/status_macros.h"
+#include "client/src/retry_policy.h"
+#include "client/src/service_instances.h"
+#include "keel/cached_prefix.h"
+#include "keel/service_registry.h"
+#include "tools/keelctl/commands.h"
+#include "tools/keelctl/json_line.h"
+#include "tools/keelctl/labels.h"
+#include "tools/keelctl/service_run_command.h"
+#include "tools/keelctl/text.h"
+
+namespace keel::ctl {
+namespace {
+
+using ServiceList = std::map<std::string, std::vector<ServiceInstance>>;
+
+struct ServiceQuery {
+  std::string name;
+  std::vector<std::string> tags;
+};
+
+// Text from the store must not control the terminal.
+std::string ServiceText(const std::string& text) {
+  const bool is_plain = IsUtf8(text) && text.find("\xc2\x9b") == std::string::npos &&
+                        std::ranges::none_of(text, [](unsigned char c) { return c < 0x20 || c == 0x7f; });
+  return is_plain ? text : GoQuote(text);
+}
+
+std::string HealthText(const ServiceInstance& instance) {
+  if (instance.report.health == InstanceHealth::kLeaving) return "leaving";
+  return instance.report.health == InstanceHealth::kPassing ? "passing" : "failing";
+}
+
+std::string StateText(const ServiceInstance& instance) {
+  return HealthText(instance) + (instance.is_retained ? " (retained)" : "");
+}
+
+std::string TagsText(const ServiceInstance& instance) {
+  return ServiceText(absl::StrJoin(instance.metadata, ",", absl::PairFormatter("=")));
+}
+
+nlohmann::ordered_json InstanceJson(const std::string& service, const ServiceInstance& instance) {
+  return {{"service", service},
+          {"address", instance.address},
+          {"health", HealthText(instance)},
+          {"retained", instance.is_retained},
+          {"weight", instance.weight},
+          {"tags", instance.metadata},
+          {"output", instance.report.output}};
+}
+
+void PrintServicesJson(Context& context, const ServiceList& services) {
+  nlohmann::ordered_json all = nlohmann::ordered_json::array();
+  for (const auto& [name, instances] : services) {
+    for (const ServiceInstance& instance : instances) all.push_back(InstanceJson(name, instance));
+  }
+  context.out << JsonLine(all);
+}
+
+// The instances that have all the query's tags. A service without any is left out.
+absl::StatusOr<ServiceList> FindInstances(Context& context, const ServiceQuery& query) {
+  KEEL_ASSIGN_OR_RETURN(const auto tags, ParseLabels("--tag", query.tags));
+  KEEL_ASSIGN_OR_RETURN(Client* const connected, context.client());
+  KEEL_ASSIGN_OR_RETURN(ServiceList services, ServiceRegistry(*connected).List(query.name));
+  for (auto& [name, instances] : services) {
+    std::erase_if(instances, [&](const ServiceInstance& each) { return !std::ranges::includes(each.metadata, tags); });
+  }
+  std::erase_if(services, [](const auto& service) { return service.second.empty(); });
+  return services;
+}
+
+Outcome NoSuchInstance(const ServiceQuery& query) {
+  return {kExitError,
+          absl::StrCat("service '", query.name, "' has no instance", query.tags.empty() ? "" : " with these tags",
+                       "; 'keelctl service list' shows the services")};
+}
+
+Outcome ListServices(Context& context, const ServiceQuery& query) {
+  const auto services = FindInstances(context, query);
+  if (!services.ok()) return Outcome::Of(services.status());
+  if (context.flags.format == Format::kJson) {
+    PrintServicesJson(context, *services);
+  } else if (query.name.empty()) {
+    Table table({"service", "passing", "failing", "retained"});
+    for (const auto& [name, instances] : *services) {
+      std::map<std::string, int> count;
+      for (const ServiceInstance& each : instances) ++count[each.is_retained ? "retained" : HealthText(each)];
+      table.AddRow({ServiceText(name), absl::StrCat(count["passing"]), absl::StrCat(count["failing"]),
+                    absl::StrCat(count["retained"])});
+    }
+    context.out << table.ToString();
+  } else if (services->empty()) {
+    return NoSuchInstance(query);
+  } else {
+    Table table({"address", "health", "weight", "tags", "output"});
+    for (const ServiceInstance& each : services->begin()->second) {
+      table.AddRow({ServiceText(each.address), StateText(each), absl::StrCat(each.weight), TagsText(each),
+                    ServiceText(each.report.output)});
+    }
+    context.out << table.ToString();
+  }
+  return Outcome::Ok();
+}
+
+Outcome ResolveService(Context& context, const ServiceQuery& query) {
+  if (query.name.empty()) return Outcome::BadArguments("the name of the service is empty");
+  auto services = FindInstances(context, query);
+  if (!services.ok()) return Outcome::Of(services.status());
+  if (services->empty()) return NoSuchInstance(query);
+  std::vector<ServiceInstance>& instances = services->begin()->second;
+  std::erase_if(instances, [](const ServiceInstance& each) { return each.report.health != InstanceHealth::kPassing; });
+  if (instances.empty()) {
+    return {kExitError, absl::StrCat("no instance of '", query.name, "' is passing; 'keelctl service list ", query.name,
+                                     "' says why")};
+  }
+  if (context.flags.format == Format::kJson) {
+    PrintServicesJson(context, *services);
+  } else {
+    for (const ServiceInstance& each : instances) context.out << ServiceText(each.address) << "\n";
+  }
+  return Outcome::Ok();
+}
+
+// Prints a line for each instance that differs from what was printed before.
+class InstanceChangePrinter {
+ public:
+  explicit InstanceChangePrinter(Context& context) : context_(context) {}
+
+  void Print(const ServiceList& services) {
+    auto gone = std::exchange(lines_, {});
+    for (const auto& [name, instances] : services) {
+      for (const ServiceInstance& instance : instances) {
+        if (instance.report.health == InstanceHealth::kLeaving) continue;
+        const std::string& line = lines_[{name, instance.address}] = Line(name, instance);
+        const auto before = gone.extract({name, instance.address});
+        if (before.empty() || before.mapped() != line) context_.out << line;
+      }
+    }
+    for (const auto& [id, line] : gone) {
+      context_.out << (is_json() ? JsonLine({{"service", id.first}, {"address", id.second}, {"health", "gone"}})
+                                 : absl::StrCat(ServiceText(id.first), " ", ServiceText(id.second), " gone\n"));
+    }
+    context_.out.flush();
+  }
+
+ private:
+  bool is_json() const { return context_.flags.format == Format::kJson; }
+  std::string Line(const std::string& name, const ServiceInstance& instance) const {
+    if (is_json()) return JsonLine(InstanceJson(name, instance));
+    std::vector<std::string> words = {ServiceText(name), ServiceText(instance.address), StateText(instance),
+                                      TagsText(instance), ServiceText(instance.report.output)};
+    std::erase(words, "");
+    return absl::StrJoin(words, " ") + "\n";
+  }
+
+  Context& context_;
+  std::map<std::pair<std::string, std::string>, std::string> lines_;  // By service and address.
+};
+
+Outcome WatchServices(Context& context, const ServiceQuery& query) {
+  const auto connected = context.client();
+  if (!connected.ok()) return Outcome::Of(connected.status(), kExitBadConnection);
+  std::vector<std::string> prefixes = {std::string(client::kServiceCatalog)};
+  if (!query.name.empty()) prefixes = {client::CatalogPrefix(query.name), query.name + "/"};
+  std::atomic<bool> has_changed = true;
+  std::vector<std::unique_ptr<CachedPrefix>> caches;
+  for (const std::string& prefix : prefixes) {
+    auto cache =
+        CachedPrefix::Open(**connected, prefix, {.on_update = [&](const PrefixUpdate&) { has_changed = true; }});
+    if (!cache.ok()) return Outcome::Of(cache.status());
+    caches.push_back(*std::move(cache));
+  }
+  Interrupt::Install();
+  InstanceChangePrinter printer(context);
+  bool was_away = false;
+  do {
+    // Without a connection, the failing read says why, and whether that is final.
+    if (!has_changed.exchange(false) && caches.front()->connection().status.ok()) continue;
+    const auto services = FindInstances(context, query);
+    const absl::Status& status = services.status();
+    if (!status.ok() && !client::IsWorthAnotherTry(status)) return Outcome::Of(status);
+    if (std::exchange(was_away, !status.ok()) == status.ok()) {
+      context.err << (status.ok() ? "connected again" : ErrorText(status) + "; trying again") << std::endl;
+    }
+    if (status.ok()) {
+      printer.Print(*services);
+    } else {
+      has_changed = true;
+    }
+  } while (context.out.good() && !Interrupt::Wait(absl::Milliseconds(100)));
+  return Outcome::Ok();
+}
+
+}  // namespace
+
+void AddServiceCommands(CLI::App& app, Context& context, Outcome& outcome) {
+  CLI::App* service = AddGroup(app, "service", "register programs as services, and find their instances");
+  AddServiceRunCommand(*service, context, outcome);
+  const auto query = std::make_shared<ServiceQuery>();
+  const auto add = [&](const char* name, const char* help, Outcome (*body)(Context&, const ServiceQuery&)) {
+    CLI::App* command = AddCommand(*service, name, help, Formats::kTextOrJson, context, outcome,
+                                   [&context, query, body] { return body(context, *query); });
+    command->add_option("--tag", query->tags, "only instances with this NAME=VALUE; may be repeated");
+    return command->add_option("name", query->name, "name of the service");
+  };
+  add("list", "list the services, or the instances of one with their health", ListServices);
+  add("watch", "print the instances of all services or of one, then every change", WatchServices);
+  add("resolve", "print the addresses of the passing instances", ResolveService)->required();
+}
+
+}  // namespace keel::ctl
