@@ -1,0 +1,145 @@
+#include "tools/keelctl/config_directory.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <optional>
+#include <set>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "base/status_macros.h"
+#include "base/utf8.h"
+#include "tools/keelctl/schema_check.h"
+
+namespace keel::ctl {
+namespace {
+
+// Far more than a release may change; these only stop a walk through the wrong directory.
+constexpr size_t kConfigEntriesMax = 10000;
+constexpr uintmax_t kConfigBytesMax = 64U << 20U;
+
+bool IsLeftover(const std::string& name) {
+  const std::string lower = absl::AsciiStrToLower(name);
+  const auto endings = {"~",    ".bak", ".orig",     ".rej",     ".swp",
+                        ".swo", ".tmp", ".dpkg-old", ".rpmsave", ":zone.identifier"};
+  return name.starts_with('.') || (name.starts_with('#') && name.ends_with('#')) || lower == "thumbs.db" ||
+         lower == "desktop.ini" || lower == "__macosx" ||
+         std::ranges::any_of(endings, [&](const char* ending) { return lower.ends_with(ending); });
+}
+
+bool IsSchemaFile(const std::string& path) {
+  return ("/" + path).ends_with("/schema.json") || path.ends_with(".schema.json");
+}
+
+std::optional<DocumentSyntax> SyntaxOf(const std::string& path) {
+  const std::string lower = absl::AsciiStrToLower(path);
+  if (lower.ends_with(".json")) return DocumentSyntax::kJson;
+  if (lower.ends_with(".yaml") || lower.ends_with(".yml")) return DocumentSyntax::kYaml;
+  return std::nullopt;
+}
+
+// Follows symbolic links. Owned by one thread.
+class ConfigWalk {
+ public:
+  absl::Status Visit(const std::filesystem::path& path, const std::string& name) {
+    std::error_code error;
+    const std::filesystem::file_status status = std::filesystem::status(path, error);
+    if (error) return Unreadable(path, error.message());
+    if (std::filesystem::is_directory(status)) return VisitDirectory(path, name.empty() ? "" : name + "/");
+    if (name.empty()) return Unreadable(path, "not a directory");
+    if (!std::filesystem::is_regular_file(status)) return Unreadable(path, "not a regular file");
+    const uintmax_t size = std::filesystem::file_size(path, error);
+    if (error) return Unreadable(path, error.message());
+    if ((bytes_ += size) > kConfigBytesMax) return Unreadable(path, "the directory holds more than 64 MiB");
+    std::string& text = found.files[name];
+    text.resize(size);
+    if (!std::ifstream(path, std::ios::binary).read(text.data(), static_cast<std::streamsize>(size))) {
+      return Unreadable(path, strerror(errno));
+    }
+    if (text.starts_with("\xef\xbb\xbf") && IsUtf8(text)) text.erase(0, 3);
+    if (SyntaxOf(name).has_value() && (!IsUtf8(text) || text.find('\0') != std::string::npos)) {
+      return Unreadable(path, "not UTF-8 text; save the file as UTF-8");
+    }
+    return absl::OkStatus();
+  }
+
+  ConfigDirectory found;
+
+ private:
+  static absl::Status Unreadable(const std::filesystem::path& path, const std::string& why) {
+    return absl::InvalidArgumentError(absl::StrCat(path.string(), ": ", why));
+  }
+
+  absl::Status VisitDirectory(const std::filesystem::path& path, const std::string& prefix) {
+    std::error_code error;
+    const std::string real = std::filesystem::canonical(path, error).string();
+    if (!open_.insert(real).second) return Unreadable(path, "a symbolic link leads back to a parent directory");
+    for (std::filesystem::directory_iterator it(path, error), end; !error && it != end; it.increment(error)) {
+      if (++entries_ > kConfigEntriesMax)
+        return Unreadable(path, absl::StrCat("more than ", kConfigEntriesMax, " files"));
+      const std::string name = it->path().filename().string();
+      if (IsLeftover(name)) {
+        found.skipped.push_back(prefix + name);
+      } else {
+        KEEL_RETURN_IF_ERROR(Visit(it->path(), prefix + name));
+      }
+    }
+    open_.erase(real);
+    return error ? Unreadable(path, error.message()) : absl::OkStatus();
+  }
+
+  std::set<std::string> open_;  // The directory being read, and its parents.
+  size_t entries_ = 0;
+  uintmax_t bytes_ = 0;
+};
+
+// For a/app.yaml: a/app.yaml.schema.json, else a/app.schema.json, else a/schema.json.
+std::optional<NamedText> SchemaFor(const std::string& path, const std::map<std::string, std::string>& schemas) {
+  for (const std::string& name : {path + ".schema.json", path.substr(0, path.rfind('.')) + ".schema.json",
+                                  path.substr(0, path.rfind('/') + 1) + "schema.json"}) {
+    if (const auto it = schemas.find(name); it != schemas.end()) return NamedText{.name = name, .text = it->second};
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+absl::StatusOr<ConfigDirectory> ReadConfigDirectory(const std::string& dir) {
+  ConfigWalk walk;
+  KEEL_RETURN_IF_ERROR(walk.Visit(dir, ""));
+  ConfigDirectory found = std::move(walk.found);
+  std::ranges::sort(found.skipped);
+  std::map<std::string, std::string> schemas;
+  for (auto it = found.files.begin(); it != found.files.end();) {
+    const auto file = it++;
+    if (IsSchemaFile(file->first)) schemas.insert(found.files.extract(file));
+  }
+  if (found.files.empty()) return absl::InvalidArgumentError(absl::StrCat(dir, " holds no configuration file"));
+
+  std::vector<std::string> findings;
+  std::set<std::string> used;
+  for (const auto& [path, text] : found.files) {
+    const std::optional<DocumentSyntax> syntax = SyntaxOf(path);
+    if (!syntax.has_value()) continue;
+    const std::optional<NamedText> schema = SchemaFor(path, schemas);
+    if (schema.has_value()) {
+      used.insert(schema->name);
+      ++found.validated;
+    }
+    const absl::Status checked =
+        CheckDocument({.name = path, .text = text}, *syntax, schema.has_value() ? &*schema : nullptr);
+    if (!checked.ok()) findings.emplace_back(checked.message());
+  }
+  // Otherwise a misspelt name would switch the check off unnoticed.
+  for (const auto& [name, text] : schemas) {
+    if (!used.contains(name)) findings.push_back(name + " applies to no JSON or YAML file; rename or remove it");
+  }
+  if (!findings.empty()) return absl::InvalidArgumentError(absl::StrJoin(findings, "\n"));
+  return found;
+}
+
+}  // namespace keel::ctl
