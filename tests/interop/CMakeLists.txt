@@ -5,10 +5,12 @@ if(NOT TARGET keeld)
 endif()
 keel_room(keel_interop_library UNITY PUBLIC keel_local_cluster keel_client PRIVATE keel_certificate)
 add_executable(keel-interop main/keel_interop.cc)
-add_dependencies(keel-interop keeld)
+add_dependencies(keel-interop keeld keelctl)
 target_include_directories(keel-interop PRIVATE ${KEEL_CLI11_INCLUDE})
 target_compile_definitions(keel-interop PRIVATE
   KEELD_PATH="$<TARGET_FILE:keeld>"
+  KEELCTL_PATH="$<TARGET_FILE:keelctl>"
+  SERVICES_PAGE_PATH="${PROJECT_SOURCE_DIR}/docs/services.md"
   CLIENTS_PATH="${CMAKE_CURRENT_SOURCE_DIR}/clients"
   WORK_PATH="${CMAKE_CURRENT_BINARY_DIR}/clients")
 target_link_libraries(keel-interop PRIVATE keel_interop_library keel_warnings)
@@ -29,6 +31,9 @@ foreach(client etcdctl go python gateway node rust java)
   interop_case(${client}.build COMMAND build ${client} BUILDS ${client} TIMEOUT 420)
   interop_case(${client} COMMAND run ${client} --auth NEEDS ${client} TIMEOUT 240)
 endforeach()
+# After the Go client's build, whose compiled packages it reuses.
+interop_case(discovery.build COMMAND build discovery BUILDS discovery NEEDS go TIMEOUT 420)
+interop_case(discovery COMMAND run discovery --auth NEEDS discovery TIMEOUT 240)
 # Pairs that share a lock protocol, in plain text.
 foreach(pair "etcdctl;go" "gateway;go" "python;node" "go;java" "go;rust" "rust;java")
   list(GET pair 0 one)

@@ -6,6 +6,7 @@
 //   ok kv                    a story that held
 //   ask kill                 a member is to be killed; the program waits for the line "done" on stdin
 //   ask restart              the killed member is to be started again
+//   ask discover NAME A,B    the C++ library must find these addresses of a service
 //   ask start                the program is ready; answered when the others are too
 //
 // All other lines are for people.

@@ -40,6 +40,18 @@ ClientProgram Go(const std::string& dir) {
           .stories = Stories({"election", "stm", "recipes", "kubernetes"})};
 }
 
+// Of the same Go module, so that downloads and compiled packages are shared.
+ClientProgram Discovery(const std::string& dir, const std::string& go_dir) {
+  ClientProgram program = Go(go_dir);
+  program.name = "discovery";
+  program.client = "CoreDNS 1.14.7, and grpc-go with etcd's resolver";
+  program.download = {{{"go", "list", "-deps", "./coredns", "./discovery"}, kDownloadLimit}};
+  program.compile = {{{"go", "build", "-o", "bin/", "./coredns", "./discovery"}, kCompileLimit}};
+  program.run = {dir + "/bin/discovery"};
+  program.stories = {"discovery", "health", "mass-expiry", "deregistration"};
+  return program;
+}
+
 ClientProgram Python(const std::string& dir) {
   return {.name = "python",
           .folder = "python",
@@ -113,9 +125,10 @@ ClientProgram Java(const std::string& dir) {
 }  // namespace
 
 std::vector<ClientProgram> ClientPrograms(const std::string& work_dir) {
-  return {Etcdctl(work_dir + "/etcdctl"), Go(work_dir + "/go"),     Python(work_dir + "/python"),
-          Gateway(work_dir + "/gateway"), Node(work_dir + "/node"), Rust(work_dir + "/rust"),
-          Java(work_dir + "/java")};
+  return {Etcdctl(work_dir + "/etcdctl"), Go(work_dir + "/go"),
+          Python(work_dir + "/python"),   Gateway(work_dir + "/gateway"),
+          Node(work_dir + "/node"),       Rust(work_dir + "/rust"),
+          Java(work_dir + "/java"),       Discovery(work_dir + "/discovery", work_dir + "/go")};
 }
 
 absl::StatusOr<ClientProgram> FindClientProgram(const std::string& work_dir, const std::string& name) {

@@ -9,9 +9,12 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
+#include "keel/service_registry.h"
 #include "tests/interop/client_process.h"
 #include "tests/interop/recipe_partner.h"
 #include "tests/interop/server_cluster.h"
@@ -22,6 +25,18 @@ namespace {
 constexpr absl::Duration kStoriesLimit = absl::Seconds(180);
 constexpr absl::Duration kPairLimit = absl::Seconds(90);
 constexpr int kRounds = 20;  // Of each program of a pair.
+
+// A new ServicePool of `service` lists `expected`, addresses with commas between them, within a minute.
+absl::Status ExpectInstances(Client& client, const std::string& service, const std::string& expected) {
+  KEEL_ASSIGN_OR_RETURN(const auto pool, ServiceRegistry(client).Discover(service));
+  std::string listed;
+  for (const absl::Time deadline = absl::Now() + absl::Minutes(1); absl::Now() < deadline;) {
+    listed = absl::StrJoin(pool->instances(), ",", [](std::string* out, const auto& each) { *out += each.address; });
+    if (listed == expected) return absl::OkStatus();
+    absl::SleepFor(absl::Milliseconds(100));
+  }
+  return absl::InternalError(absl::StrCat("a ServicePool lists '", listed, "', expected '", expected, "'"));
+}
 
 // Listens to programs until all have ended, and does what they ask for.
 class Host {
@@ -78,6 +93,9 @@ class Host {
       KEEL_RETURN_IF_ERROR(cluster_.RestartKilled());
     } else if (absl::ConsumePrefix(&rest, "recipes ")) {
       KEEL_RETURN_IF_ERROR(UseRecipes(cluster_.client(), ToStd(rest)));
+    } else if (absl::ConsumePrefix(&rest, "discover ")) {
+      const std::pair<std::string, std::string> words = absl::StrSplit(rest, ' ');
+      KEEL_RETURN_IF_ERROR(ExpectInstances(cluster_.client(), words.first, words.second));
     } else if (rest == "start") {
       if (++waiting_ < processes_.size()) return absl::OkStatus();
       for (auto& process : processes_) process->Done();

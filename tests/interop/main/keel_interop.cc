@@ -8,6 +8,7 @@
 //   keel-interop pair go rust              two programs, one lock
 
 #include <CLI/CLI.hpp>
+#include <cstdlib>
 #include <iostream>
 #include <string>
 
@@ -89,6 +90,8 @@ int Main(int argc, char** argv) {
   pair->add_flag("--tls", tls, "certificates on both sides");
   CLI11_PARSE(app, argc, argv);
 
+  setenv("STORIES_KEELCTL", KEELCTL_PATH, /*overwrite=*/1);
+  setenv("STORIES_SERVICES_PAGE", SERVICES_PAGE_PATH, /*overwrite=*/1);
   if (list->parsed()) return List();
   if (build->parsed()) return Build(name);
   return Run(pair->parsed() ? std::vector<std::string>{name, other} : std::vector<std::string>{name}, server,

@@ -1,0 +1,153 @@
+// keel-services: what registered instances cost three members, and how a mass expiry of all of them goes.
+//
+//   keel-services KEELD [INSTANCES=10000] [CONNECTIONS=300] [TTL_SECONDS=10]
+//
+// The instances are real ServiceRegistrations of one service in a second process. They start evenly spread over the
+// renewal period, which leaves the members the least to batch.
+
+#include <signal.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <cstdlib>
+#include <filesystem>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "absl/synchronization/mutex.h"
+#include "absl/time/clock.h"
+#include "base/clock.h"
+#include "base/status_macros.h"
+#include "benchmarks/keel_bench/server_usage.h"
+#include "keel/client.h"
+#include "keel/service_registry.h"
+#include "tools/local_cluster/local_cluster.h"
+
+namespace keel::bench {
+namespace {
+
+constexpr absl::Duration kMeasuredTime = absl::Seconds(20);
+constexpr int kRegisteringThreads = 50;
+
+struct Load {
+  int instances = 10000;
+  int connections = 300;
+  int ttl_seconds = 10;
+};
+
+absl::Status RegisterForEver(const std::string& endpoints, const Load& load) {
+  KEEL_ASSIGN_OR_RETURN(const auto client, Client::Create({.endpoints = absl::StrSplit(endpoints, ','),
+                                                           .balance = Balance::kRoundRobin,
+                                                           .connections_per_endpoint = (load.connections + 2) / 3}));
+  std::vector<std::unique_ptr<ServiceRegistration>> registrations(load.instances);
+  const absl::Duration ttl = absl::Seconds(load.ttl_seconds);
+  const absl::Time start = Clock::Real().Now();
+  const auto register_from = [&](int first) {
+    for (int i = first; i < load.instances; i += kRegisteringThreads) {
+      absl::SleepFor(start + ttl * i / load.instances - Clock::Real().Now());
+      const ServiceInstance instance{.address = absl::StrCat("127.1.", i / 250, ".", i % 250 + 1, ":8080")};
+      while (registrations[i] == nullptr) {
+        auto registered = ServiceRegistry(*client).Register("web", instance, {.ttl = ttl});
+        if (registered.ok()) registrations[i] = *std::move(registered);
+      }
+    }
+  };
+  std::vector<std::jthread> threads(kRegisteringThreads);
+  for (int i = 0; i < kRegisteringThreads; ++i) threads[i] = std::jthread(register_from, i);
+  while (true) pause();
+}
+
+// Waits until all instances are listed with this mark. Prints how long that took, and the fewest that were listed.
+absl::Status AwaitAll(Client& client, const Load& load, bool retained, const char* what) {
+  const absl::Time start = Clock::Real().Now();
+  size_t fewest = SIZE_MAX;
+  for (; Clock::Real().Now() < start + absl::Minutes(3); absl::SleepFor(absl::Milliseconds(500))) {
+    const auto listed = client.kv().Get("web/", {.prefix = true});
+    if (!listed.ok()) continue;
+    fewest = std::min(fewest, listed->kvs.size());
+    int marked = 0;
+    for (const KeyValue& kv : listed->kvs)
+      marked += (kv.value.find("\"retained\":true") != std::string::npos) == retained;
+    if (marked < load.instances) continue;
+    std::printf("%s after %.1f s; never fewer than %zu listed\n", what,
+                absl::ToDoubleSeconds(Clock::Real().Now() - start), fewest);
+    return absl::OkStatus();
+  }
+  return absl::DeadlineExceededError(
+      absl::StrCat("not ", what, " within three minutes; at times only ", fewest, " listed"));
+}
+
+absl::Status PrintCpu(tools::LocalCluster& cluster, Client& client, const char* what) {
+  std::vector<absl::Duration> used(cluster.size());
+  KEEL_ASSIGN_OR_RETURN(const RangeResponse before, client.kv().Get("any"));
+  for (const int sign : {-1, 1}) {
+    if (sign > 0) absl::SleepFor(kMeasuredTime);
+    for (int i = 0; i < cluster.size(); ++i) {
+      KEEL_ASSIGN_OR_RETURN(const ServerUsage usage, ReadServerUsage({cluster.process(i).pid()}));
+      used[i] += sign * usage.cpu;
+    }
+  }
+  KEEL_ASSIGN_OR_RETURN(const RangeResponse after, client.kv().Get("any"));
+  std::printf("%s, %ld writes; share of one processor:", what, after.header.revision - before.header.revision);
+  for (int i = 0; i < cluster.size(); ++i) {
+    KEEL_ASSIGN_OR_RETURN(const auto status, client.maintenance().Status(cluster.endpoint(i)));
+    std::printf(" %s %.1f %%", status.is_leader() ? "leader" : "follower",
+                100 * absl::FDivDuration(used[i], kMeasuredTime));
+  }
+  std::printf("\n");
+  return absl::OkStatus();
+}
+
+absl::Status Measure(const std::string& keeld, const std::string& dir, const Load& load) {
+  KEEL_ASSIGN_OR_RETURN(auto cluster, tools::LocalCluster::Create({.keeld = keeld, .dir = dir, .extra_flags = {}}));
+  KEEL_RETURN_IF_ERROR(cluster.StartAll());
+  KEEL_ASSIGN_OR_RETURN(const auto client, Client::Create({.endpoints = absl::StrSplit(cluster.endpoints(), ',')}));
+  KEEL_RETURN_IF_ERROR(client->kv().Get("any", {}, {.timeout = absl::Minutes(1), .wait_for_ready = true}).status());
+  KEEL_RETURN_IF_ERROR(PrintCpu(cluster, *client, "idle"));
+  tools::ChildProcess::Options options;
+  options.argv = {std::filesystem::read_symlink("/proc/self/exe"),
+                  keeld,
+                  absl::StrCat(load.instances),
+                  absl::StrCat(load.connections),
+                  absl::StrCat(load.ttl_seconds),
+                  cluster.endpoints()};
+  KEEL_ASSIGN_OR_RETURN(tools::ChildProcess instances, tools::ChildProcess::Start(options));
+  KEEL_RETURN_IF_ERROR(AwaitAll(*client, load, /*retained=*/false, "all registered"));
+  KEEL_RETURN_IF_ERROR(PrintCpu(cluster, *client, "renewing"));
+  instances.Signal(SIGSTOP);
+  KEEL_RETURN_IF_ERROR(AwaitAll(*client, load, /*retained=*/true, "all retained"));
+  instances.Signal(SIGCONT);
+  return AwaitAll(*client, load, /*retained=*/false, "all back");
+}
+
+int Main(const std::vector<std::string>& args) {
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  setvbuf(stdout, nullptr, _IOLBF, 0);
+  Load load;
+  const auto read = [&](size_t at, int* value) {
+    return at >= args.size() || (absl::SimpleAtoi(args[at], value) && *value > 0);
+  };
+  if (args.empty() || !read(1, &load.instances) || !read(2, &load.connections) || !read(3, &load.ttl_seconds)) {
+    std::fprintf(stderr, "usage: keel-services KEELD [INSTANCES] [CONNECTIONS] [TTL_SECONDS]\n");
+    return 2;
+  }
+  absl::Status status = absl::InternalError("cannot make a temporary directory");
+  std::string dir = std::filesystem::temp_directory_path() / "keel-services-XXXXXX";
+  if (args.size() == 5) {  // The second process.
+    status = RegisterForEver(args[4], load);
+  } else if (mkdtemp(dir.data()) != nullptr) {
+    status = Measure(args[0], dir, load);
+    std::filesystem::remove_all(dir);
+  }
+  if (!status.ok()) std::fprintf(stderr, "%s\n", status.ToString().c_str());
+  return status.ok() ? 0 : 1;
+}
+
+}  // namespace
+}  // namespace keel::bench
+
+int main(int argc, char** argv) { return keel::bench::Main({argv + 1, argv + argc}); }
