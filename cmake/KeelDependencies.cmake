@@ -45,6 +45,7 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 pkg_check_modules(CRYPT REQUIRED IMPORTED_TARGET libcrypt)
 find_path(KEEL_CLI11_INCLUDE CLI/CLI.hpp REQUIRED)
+find_path(KEEL_VALIJSON_INCLUDE valijson/validator.hpp REQUIRED)
 
 if(KEEL_TESTS)
   find_package(GTest REQUIRED CONFIG)

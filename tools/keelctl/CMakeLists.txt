@@ -1,5 +1,9 @@
 keel_room(keel_ctl UNITY PUBLIC keel_base keel_client keel_checkup
-          PRIVATE keel_proto keel_certificate keel_server_restore keel_storage_export CURL::libcurl)
+          PRIVATE keel_proto keel_certificate keel_server_restore keel_storage_export CURL::libcurl yaml-cpp)
+# The schema validator is a large template library that runs for milliseconds.
+set_source_files_properties(schema_check.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -O0
+                            COMPILE_DEFINITIONS VALIJSON_USE_EXCEPTIONS=1)
+target_include_directories(keel_ctl SYSTEM PRIVATE ${KEEL_VALIJSON_INCLUDE})
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main/keelctl_main.cc)
   add_executable(keelctl main/keelctl_main.cc)
   target_link_libraries(keelctl PRIVATE keel_ctl keel_warnings)

@@ -96,6 +96,8 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddHistoryCommands(app, context, outcome);
   AddLeaseCommands(app, context, outcome);
   AddLockCommands(app, context, outcome);
+  AddServiceCommands(app, context, outcome);
+  AddConfigCommands(app, context, outcome);
   AddClusterCommands(app, context, outcome);
   AddEndpointCommands(app, context, outcome);
   AddSnapshotCommands(app, context, outcome);
@@ -112,7 +114,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddToolCommands(app, context, outcome);
   KeepWordsAsTyped(app);
   PutIntoGroup(app, kKeyValueGroup, {"put", "get", "del", "txn", "watch", "history", "diff", "compaction"});
-  PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "elect"});
+  PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "elect", "service", "config"});
   PutIntoGroup(app, kOperationsGroup,
                {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot", "archive",
                 "restore", "make-mirror", "check", "top", "doctor", "cert"});

@@ -72,6 +72,22 @@ keelctl lock --ttl=30 /locks/backup -- sh -c 'upload --token "$KEEL_FENCING_TOKE
 # SIGTERM and, before anybody else can have the lock, SIGKILL.)"},
     {"keelctl elect", R"(keelctl elect /leaders/indexer "$HOSTNAME" # wait to be elected, lead until Ctrl-C
 keelctl elect --listen /leaders/indexer    # print who leads, now and at every change)"},
+    {"keelctl service run", R"(keelctl service run web --port 8080 --check http://127.0.0.1:8080/health --tag zone=a -- ./server
+keelctl service run db --address 10.0.0.5 --port 5432 --check-command pg_isready   # already running)"},
+    {"keelctl service list", R"(keelctl service list                       # every service, with counts
+keelctl service list web                   # its instances, and why one fails)"},
+    {"keelctl service watch", R"(keelctl service watch web)"},
+    {"keelctl service resolve", R"(keelctl service resolve web                # the passing addresses, one a line
+keelctl service resolve web --tag zone=a)"},
+    {"keelctl config apply", R"(keelctl config apply conf /config/web/ --dry-run      # check, and show the difference
+keelctl config apply conf /config/web/
+keelctl config apply conf /config/web/ --percent 10   # to a tenth of the instances first
+keelctl config apply conf /config/web/ --label zone=a)"},
+    {"keelctl config promote", R"(keelctl config promote /config/web/)"},
+    {"keelctl config abort", R"(keelctl config abort /config/web/)"},
+    {"keelctl config rollback", R"(keelctl config rollback /config/web/
+keelctl config rollback /config/web/ --to-revision 42)"},
+    {"keelctl config status", R"(keelctl config status /config/web/)"},
     {"keelctl member list", R"(keelctl member list -w table)"},
     {"keelctl member add", R"(keelctl member add n4 --peer-urls=http://10.0.0.4:2380
 keelctl member add n4 --peer-urls=http://10.0.0.4:2380 --learner)"},
