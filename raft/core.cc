@@ -41,6 +41,7 @@ absl::Status Core::TransferLeadership(MemberId target) { return impl_->TransferL
 void Core::ReadIndex(ReadId id) { impl_->ReadIndex(id); }
 void Core::Campaign() { impl_->Campaign(); }
 void Core::SetRoom(Room room) { impl_->SetRoom(room); }
+void Core::SetFeederHints(std::vector<FeederHint> hints) { impl_->SetFeederHints(std::move(hints)); }
 void Core::OnAppended(const AppendTicket& ticket) { impl_->OnAppended(ticket); }
 void Core::OnApplied(Index index) { impl_->OnApplied(index); }
 void Core::OnFetched(MemberId follower, std::vector<Entry> entries) { impl_->OnFetched(follower, std::move(entries)); }
@@ -63,6 +64,7 @@ CoreStatus Core::status() const {
 }
 void Core::CopyStatus(CoreStatus* out) const { impl_->CopyStatus(out); }
 std::vector<FollowerStatus> Core::followers() const { return impl_->followers(); }
+std::vector<FollowerStatus> Core::fed_observers() const { return impl_->fed_observers(); }
 Index Core::ReplicatedEverywhere() const { return impl_->ReplicatedEverywhere(); }
 
 // --- What every role shares.
@@ -82,6 +84,7 @@ Core::Impl::Impl(const CoreOptions& options, InitialState initial)
   KEEL_CHECK_LE(memberships_.index(), log_.last().index) << "a membership that the log does not hold";
   hurry_until_ = kHurryTimeouts * election_ticks();
   ResetElectionTimerInHurry();
+  if (membership().IsObserver(options_.id)) StartObserving();
 }
 
 Role Core::Impl::role() const {
@@ -110,6 +113,8 @@ void Core::Impl::Tick() {
   } else if (ticks_ >= election_at_) {
     Campaign();
   }
+  if (observing_) TickObserver();
+  TickFeeder();
 }
 
 void Core::Impl::Campaign() {
@@ -137,6 +142,15 @@ absl::Status Core::Impl::Step(Message message) {
     data_loss_ = true;
   }
   if (data_loss_) return absl::DataLossError(kDataLossText);
+  // Feeding has its own rules for terms: an observer must depose nobody.
+  if (const auto* request = std::get_if<FeedRequest>(&message.body)) {
+    HandleFeedRequest(message.from, *request);
+    return absl::OkStatus();
+  }
+  if (auto* feed = std::get_if<Feed>(&message.body)) {
+    HandleFeed(message.from, message.term, std::move(*feed));
+    return absl::OkStatus();
+  }
   // A proposal is for whoever leads, whatever term its sender has heard of.
   if (message.term < term_ && !std::holds_alternative<ForwardProposal>(message.body) &&
       !(KEEL_MUTANT(kOldTermVoteCounts) && std::holds_alternative<VoteResponse>(message.body))) {
@@ -304,6 +318,7 @@ void Core::Impl::FailForwardedReads(const char* why) {
 
 bool Core::Impl::HasReady() const {
   if (!messages_.empty() || !reads_.empty() || !fetches_.empty() || !snapshots_.empty()) return true;
+  if (!feeds_.empty() || HasFeedWork()) return true;
   if (is_installing()) return !install_->handed;
   if (!messages_after_append_.empty() || HardStateChanged()) return true;
   if (log_.has_unwritten() || log_.has_applicable()) return true;
@@ -334,6 +349,8 @@ Ready Core::Impl::TakeReady() {
     Flush(*leader);
     if (IsVotedOut(*leader)) ResignVotedOut(*leader);
   }
+  if (HasFeedWork()) FlushFeeds();
+  ready.feeds = std::exchange(feeds_, {});
   ready.messages = std::exchange(messages_, {});
   if (!is_installing()) {
     ready.append = TakeAppend();
@@ -371,6 +388,10 @@ void Core::Impl::CopyStatus(CoreStatus* out) const {
   out->need = OwnNeed();
   out->durable_term = durable_term_;
   out->previous_term = leading != nullptr ? leading->previous_term : Term(0);
+  out->observes = observing_.has_value();
+  out->feeder = observing_ ? observing_->choice.feeder() : kNobody;
+  out->feeder_reason = observing_ ? observing_->choice.reason() : "";
+  out->feed_loop = observing_ ? observing_->choice.loop() : kNobody;
 }
 
 std::vector<FollowerStatus> Core::Impl::followers() const {

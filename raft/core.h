@@ -65,6 +65,11 @@ struct CoreStatus {
   Need need = Need::kUnsaid;  // Of this member, while it lacks room.
   Term durable_term;          // The term that a restart would find.
   Term previous_term;         // Leader: the term of the last entry in its log when it was elected.
+  // Of an observer.
+  bool observes = false;
+  MemberId feeder = kNobody;
+  const char* feeder_reason = "";  // Why the last feeder was left; a literal.
+  MemberId feed_loop = kNobody;    // The operator has named this feeder, which is itself fed through this member.
 };
 
 // One follower, as its leader sees it.
@@ -99,6 +104,7 @@ class Core {
   // A message from a peer. Not OK: it was ignored; count it.
   //   kInvalidArgument     it breaks a rule (not for us, entries out of order, numbers that cannot be).
   //   kFailedPrecondition  its sender is no member; a late answer of one that has left looks like this.
+  //   kPermissionDenied    it asks this member, an observer, to vote or to take over.
   //   kDataLoss            a leader knows that this member had acknowledged what its log does not hold (a directory
   //                        restored or wiped under the same id). From now on it neither votes nor acknowledges nor
   //                        campaigns, and every Step says this: end the process with the text.
@@ -133,6 +139,9 @@ class Core {
   // How much room this member's disk has from now on (core_room.cc). Without a word, enough.
   void SetRoom(Room room);
 
+  // What an observer chooses its feeder by, in place of the hints before (feeder_choice.h).
+  void SetFeederHints(std::vector<FeederHint> hints);
+
   // Ready::append with this ticket, and all before it, are durable.
   void OnAppended(const AppendTicket& ticket);
   // Entries up to `index` are executed.
@@ -149,7 +158,7 @@ class Core {
   void OnPeerDied(MemberId peer);
 
   // A complete, verified snapshot has arrived from `from` in `term`. True: it is news; Ready::install will name it, the
-  // caller keeps the data until then. False: stale, the data can go (Raft §7).
+  // caller keeps the data until then. False: stale, the data can go (Raft §7). A feeder's comes in kFeederTerm.
   bool OfferSnapshot(MemberId from, Term term, const SnapshotMeta& meta);
   // Ready::install is done and durable.
   void OnSnapshotInstalled(const SnapshotMeta& meta);
@@ -169,6 +178,8 @@ class Core {
   void CopyStatus(CoreStatus* out) const;
   // Empty unless leader. Without this member.
   std::vector<FollowerStatus> followers() const;
+  // The observers that this member feeds.
+  std::vector<FollowerStatus> fed_observers() const;
   // The highest index every active follower is known to have; the leader's own last index when it is alone. The caller
   // may use it to keep log for those who need it. kNobody leader or follower role: status().applied.
   Index ReplicatedEverywhere() const;

@@ -50,9 +50,11 @@ void Core::Impl::AppendFingerprint(std::string* out) const {
     for (const auto& [id, progress] : leader.tracker.followers()) sink(ticks_ - progress.heard_at >= election_ticks());
   }
   sink(forwarded_, install_.has_value());
-  if (install_) sink(install_->meta, install_->handed);
+  if (install_) sink(install_->meta, install_->handed, install_->fed);
   for (const auto& [id, fetch] : fetching_) sink(id, fetch.term, fetch.first);
   sink(sending_snapshot_, held_.payloads);
+  sink(feeding_.windows, observing_.has_value());
+  if (observing_) sink(observing_->choice, observing_->epoch, observing_->path, observing_->messages);
 }
 
 }  // namespace keel::raft

@@ -62,9 +62,22 @@ void Core::Impl::HandleAppend(MemberId from, AppendRequest request) {
                               .read_round = request.read_round});
     return;
   }
+  // The request vouches for no more than this; our log may go on with entries of a deposed leader.
+  const Index verified = std::max(commit, request.prev.index + request.entries.size());
+  MergeEntries(std::move(request.entries));
+  log_.CommitTo(
+      std::max(commit, std::min(request.commit, KEEL_MUTANT(kCommitToLastIndex) ? log_.last().index : verified)));
+  SendAppendResponse(from, {.rejected = false,
+                            .index = KEEL_MUTANT(kAckWholeLog) ? log_.last().index : verified,
+                            .hint = {},
+                            .read_round = request.read_round});
+}
+
+void Core::Impl::MergeEntries(std::vector<Entry> entries) {
+  const Index commit = log_.commit();
   // What is committed matches (validated). After that, entries we have are kept, whatever follows them: the request may
   // be old. Only a contradiction cuts (Raft §5.3).
-  for (Entry& entry : request.entries) {
+  for (Entry& entry : entries) {
     if (entry.id.index <= commit || (log_.Has(entry.id) && !KEEL_MUTANT(kTruncateAlways))) continue;
     if (entry.id.index <= log_.last().index) {
       log_.CutAfter(entry.id.index - 1);
@@ -79,14 +92,6 @@ void Core::Impl::HandleAppend(MemberId from, AppendRequest request) {
     }
     log_.Append(std::move(entry));
   }
-  // The request vouches for no more than this; our log may go on with entries of a deposed leader.
-  const Index verified = std::max(commit, request.prev.index + request.entries.size());
-  log_.CommitTo(
-      std::max(commit, std::min(request.commit, KEEL_MUTANT(kCommitToLastIndex) ? log_.last().index : verified)));
-  SendAppendResponse(from, {.rejected = false,
-                            .index = KEEL_MUTANT(kAckWholeLog) ? log_.last().index : verified,
-                            .hint = {},
-                            .read_round = request.read_round});
 }
 
 void Core::Impl::SendAppendResponse(MemberId to, const AppendResponse& response) {
@@ -127,6 +132,10 @@ void Core::Impl::HandleReadIndexResponse(MemberId from, const ReadIndexResponse&
 
 void Core::Impl::OnPeerDied(MemberId peer) {
   OnUnreachable(peer);
+  if (observing_ && MayObserve()) {
+    observing_->choice.NoteDied(peer);
+    ReconsiderFeeder();
+  }
   auto* const follower = std::get_if<FollowerRole>(&role_);
   if (follower == nullptr || follower->leader == kNobody || follower->leader != peer) return;
   std::optional<Message> early;
@@ -167,6 +176,7 @@ absl::Status Core::Impl::ForwardToLeader(std::vector<Payload> payloads) {
 bool Core::Impl::OfferSnapshot(MemberId from, Term term, const SnapshotMeta& meta) {
   if (data_loss_ || from == options_.id || from == kNobody || !CheckMembership(meta.membership).ok()) return false;
   if (meta.last.index > Index(kIndexMax) || term > Term(kTermMax)) return false;
+  if (term == kFeederTerm) return OfferFedSnapshot(meta);
   if (meta.last.term == Term(0) || meta.last.term > term || term < term_) return false;
   if (term == term_ && leader() != kNobody && leader() != from) return false;
   if (term > term_) BecomeFollower(term, from);
@@ -188,10 +198,12 @@ bool Core::Impl::OfferSnapshot(MemberId from, Term term, const SnapshotMeta& met
 
 void Core::Impl::OnSnapshotInstalled(const SnapshotMeta& meta) {
   KEEL_CHECK(is_installing() && install_->handed && install_->meta == meta);
+  const bool fed = install_->fed;
   install_.reset();
   log_.Reset(meta.last);
   memberships_.Reset(meta.last.index, KEEL_MUTANT(kSnapshotKeepsMembership) ? membership() : meta.membership);
-  if (leader() != kNobody) Send(leader(), SnapshotInstalled{.last = meta.last}, SendWhen::kAppendDurable);
+  if (observing_) RestartFeed();
+  if (!fed && leader() != kNobody) Send(leader(), SnapshotInstalled{.last = meta.last}, SendWhen::kAppendDurable);
 }
 
 }  // namespace keel::raft

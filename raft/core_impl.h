@@ -3,7 +3,8 @@
 // The inside of Core. What every role shares is in core.cc, what is checked of a message first in core_validate.cc;
 // what a role does lies in core_follower.cc, core_candidate.cc and core_leader.cc (core_transfer.cc,
 // core_membership.cc, core_room.cc: handing over, changing the membership, members without room), and its data in one
-// alternative of `role_`, so that none outlives its role.
+// alternative of `role_`, so that none outlives its role. An observer is a follower that takes committed entries from a
+// feeder (core_observer.cc), which may be a member in any role (core_feeder.cc).
 
 #include <cstdint>
 #include <deque>
@@ -17,6 +18,7 @@
 #include "base/random.h"
 #include "raft/core.h"
 #include "raft/election.h"
+#include "raft/feed_window.h"
 #include "raft/invariants.h"
 #include "raft/log.h"
 #include "raft/membership.h"
@@ -40,6 +42,7 @@ class Core::Impl {
   void ReadIndex(ReadId id);
   void Campaign();
   void SetRoom(Room room);
+  void SetFeederHints(std::vector<FeederHint> hints);
   void OnAppended(const AppendTicket& ticket);
   void OnApplied(Index index);
   void OnFetched(MemberId follower, std::vector<Entry> entries);
@@ -55,6 +58,7 @@ class Core::Impl {
 
   void CopyStatus(CoreStatus* out) const;
   std::vector<FollowerStatus> followers() const;
+  std::vector<FollowerStatus> fed_observers() const;
   Index ReplicatedEverywhere() const;
 
  private:
@@ -104,6 +108,9 @@ class Core::Impl {
   absl::Status ValidateSender(const Message& message) const;
   absl::Status ValidateFromLeader(const Message& message) const;
   absl::Status ValidateAppend(const Message& message, const AppendRequest& request) const;
+  absl::Status ValidateFeed(const Message& message, const Feed& feed) const;
+  absl::Status ValidateEntries(const Message& message, EntryId prev, const std::vector<Entry>& entries) const;
+  bool ContradictsCommitted(EntryId id) const;
   // A leader counts on entries that this log does not hold.
   bool ShowsDataLoss(const Message& message) const;
 
@@ -156,10 +163,48 @@ class Core::Impl {
   void HeardFromLeader(MemberId leader);
   void HandleVoteRequest(const Message& message, const VoteRequest& request);
   void HandleAppend(MemberId from, AppendRequest request);
+  // Entries that follow one that matches: keeps those that the log has, and cuts it at the first that differs.
+  void MergeEntries(std::vector<Entry> entries);
   void SendAppendResponse(MemberId to, const AppendResponse& response);
   void HandleHeartbeat(MemberId from, const Heartbeat& heartbeat);
   void HandleReadIndexResponse(MemberId from, const ReadIndexResponse& response);
   absl::Status ForwardToLeader(std::vector<Payload> payloads);
+
+  // --- core_observer.cc
+
+  // This member is no voter, and not a learner by any change that it knows to be committed.
+  bool MayObserve() const;
+  void StartObserving();
+  void TickObserver();
+  void ReconsiderFeeder();
+  void ProbeFeeders();
+  void HandleFeed(MemberId from, Term term, Feed feed);
+  void TakeFedEntries(Feed feed);
+  bool OfferFedSnapshot(const SnapshotMeta& meta);
+  bool TakesFedEntries() const { return !is_installing() && room_ != Room::kNone && !DiskIsStalled(); }
+  void RequestFeed(SendWhen when = SendWhen::kTermDurable);
+  // Has the feeder go on after the commit index, whatever it has sent.
+  void RestartFeed();
+
+  // --- core_feeder.cc
+
+  // The leader as observers are told: kNobody unless this member hears it and can pass its entries on.
+  MemberId LeaderForObservers() const;
+  void TickFeeder();
+  void HandleFeedRequest(MemberId from, const FeedRequest& request);
+  bool HasFeedWork() const {
+    // Nothing leaves in a term that a crash could make this member forget.
+    if (membership().observers.empty() || durable_term_ != term_ || data_loss_) return false;
+    return feeding_.flush || feeding_.term != term_ || feeding_.leader != LeaderForObservers() ||
+           (!feeding_.windows.empty() && feeding_.commit != log_.commit());
+  }
+  void FlushFeeds();
+  void FeedEntries(MemberId to, FeedWindow& window);
+  // Without a window: an offer.
+  void SendFeed(MemberId to, FeedWindow* window, std::vector<Entry> entries = {});
+  void StartFedSnapshot(MemberId to);
+  void OnFetchedForObserver(MemberId to, Index first, std::vector<Entry> entries);
+  void OnFedSnapshotSent(MemberId to, const absl::Status& status, EntryId last);
 
   // --- core_candidate.cc
 
@@ -224,6 +269,7 @@ class Core::Impl {
   struct Install {
     SnapshotMeta meta;
     bool handed = false;
+    bool fed = false;  // From a feeder: no leader waits to hear of it.
   };
   std::optional<Install> install_;
 
@@ -236,9 +282,12 @@ class Core::Impl {
   };
   Held held_;
 
+  std::optional<Observing> observing_;
+  Feeding feeding_;
+
   // Work that outlives a leadership: the shell still owes an answer.
   struct Fetch {
-    Term term;
+    Term term;  // kFeederTerm: for an observer.
     Index first;
   };
   std::map<MemberId, Fetch> fetching_;
@@ -250,6 +299,7 @@ class Core::Impl {
   std::vector<FetchWork> fetches_;
   std::vector<SnapshotWork> snapshots_;
   std::vector<ReadResult> reads_;
+  std::vector<Message> feeds_;
 
   Invariants invariants_;
 };

@@ -211,8 +211,7 @@ void Core::Impl::SendAppend(LeaderRole& leader, MemberId to, Progress& progress,
   KEEL_CHECK(prev_term.has_value()) << "an append to " << to << " where a snapshot was due";
   const EntryId prev{*prev_term, progress.next() - 1};
   const Index last = prev.index + entries.size();
-  size_t bytes = 0;
-  for (const Entry& entry : entries) bytes += entry.bytes();
+  const size_t bytes = BytesOf(entries);
   progress.want_empty = false;
   progress.commit_sent = std::min(log_.commit(), last);
   progress.OnSent(last, bytes);
@@ -235,6 +234,7 @@ void Core::Impl::OnFetched(MemberId follower, std::vector<Entry> entries) {
   if (it == fetching_.end()) return;
   const Fetch fetch = it->second;
   fetching_.erase(it);
+  if (fetch.term == kFeederTerm) OnFetchedForObserver(follower, fetch.first, std::exchange(entries, {}));
   LeaderRole* leader = leader_role();
   if (leader == nullptr) return;
   leader->flush = true;
@@ -263,6 +263,7 @@ void Core::Impl::StartSnapshot(MemberId follower, Progress& progress) {
 
 void Core::Impl::OnSnapshotSent(MemberId follower, const absl::Status& status, EntryId last) {
   if (sending_snapshot_.erase(follower) == 0) return;
+  OnFedSnapshotSent(follower, status, last);
   LeaderRole* leader = leader_role();
   if (leader == nullptr) return;
   Progress* progress = leader->tracker.Find(follower);

@@ -26,7 +26,7 @@ void Core::Impl::SetRoom(Room room) {
   room_ = room;
   if (LeaderRole* const leading = leader_role()) {
     leading->flush = true;  // Who is needed, and so gets entries, may have changed.
-  } else if (leader() != kNobody) {
+  } else if (leader() != kNobody && !membership().IsObserver(options_.id)) {
     // Heartbeats are answered with it, too; this one spares everybody the wait.
     Send(leader(), HeartbeatResponse{.room = room_});
   }
@@ -76,6 +76,7 @@ int Core::Impl::SnapshotPause(const Progress& progress) const {
 
 Need Core::Impl::OwnNeed() const {
   if (room_ == Room::kEnough) return Need::kUnsaid;
+  if (membership().IsObserver(options_.id)) return Need::kSpared;
   if (const LeaderRole* leader = leader_role()) {
     const bool may_yield =
         MajorityHasRoom(*leader) && ticks_ - std::max(leader->since, lacks_room_since_) < kYield * election_ticks();

@@ -13,6 +13,7 @@ absl::Status Core::Impl::TransferLeadership(MemberId target) {
   LeaderRole* leader = leader_role();
   if (leader == nullptr) return absl::FailedPreconditionError(kNotLeader);
   if (target == options_.id) return absl::OkStatus();
+  if (membership().IsObserver(target)) return absl::NotFoundError(kTargetIsObserver);
   if (!std::binary_search(membership().voters.begin(), membership().voters.end(), target)) {
     return absl::NotFoundError("the transfer target is no voting member");
   }

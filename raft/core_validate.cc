@@ -27,6 +27,18 @@ absl::Status Core::Impl::Validate(const Message& message) const {
     if (request->last.term >= message.term) return Refuse(message, "the candidate's log is from its future");
     if (request->last.index > Index(kIndexMax)) return Refuse(message, "an index that cannot be");
   }
+  const bool asks_to_vote =
+      std::holds_alternative<VoteRequest>(message.body) || std::holds_alternative<TimeoutNow>(message.body);
+  if (asks_to_vote && membership().IsObserver(options_.id)) {
+    return absl::PermissionDeniedError(Why(message, "this member is an observer, which neither votes nor leads"));
+  }
+  if (const auto* request = std::get_if<FeedRequest>(&message.body)) {
+    if (request->commit > Index(kIndexMax) || request->durable > request->commit) {
+      return Refuse(message, "an index that cannot be");
+    }
+    if (request->epoch == 0 && request->kind != FeedRequest::Kind::kProbe) return Refuse(message, "no epoch");
+  }
+  if (const auto* feed = std::get_if<Feed>(&message.body)) return ValidateFeed(message, *feed);
   if (IsFromLeader(message) && message.term >= term_) return ValidateFromLeader(message);
   return absl::OkStatus();
 }
@@ -35,7 +47,15 @@ absl::Status Core::Impl::Validate(const Message& message) const {
 // is behind, or new, could never catch up (Thesis §4.1).
 absl::Status Core::Impl::ValidateSender(const Message& message) const {
   if (IsFromLeader(message) || std::holds_alternative<VoteRequest>(message.body)) return absl::OkStatus();
-  if (message.from == leader() || membership().Contains(message.from)) return absl::OkStatus();
+  // So may a feeder.
+  if (std::holds_alternative<Feed>(message.body)) return absl::OkStatus();
+  if (message.from == leader() || membership().IsReplica(message.from)) return absl::OkStatus();
+  if (membership().IsObserver(message.from)) {
+    const bool asks = std::holds_alternative<FeedRequest>(message.body) ||
+                      std::holds_alternative<ReadIndexRequest>(message.body) ||
+                      std::holds_alternative<ForwardProposal>(message.body);
+    return asks ? absl::OkStatus() : absl::FailedPreconditionError(Why(message, "the sender is an observer"));
+  }
   // One that is leaving still answers.
   const LeaderRole* const leading = leader_role();
   if (leading != nullptr && leading->tracker.followers().contains(message.from)) return absl::OkStatus();
@@ -72,8 +92,25 @@ bool Core::Impl::ShowsDataLoss(const Message& message) const {
 absl::Status Core::Impl::ValidateAppend(const Message& message, const AppendRequest& request) const {
   if ((request.prev.index == Index(0)) != (request.prev.term == Term(0))) return Refuse(message, "bad prev");
   if (request.prev.index > Index(kIndexMax)) return Refuse(message, "an index that cannot be");
-  EntryId prev = request.prev;
-  for (const Entry& entry : request.entries) {
+  if (ContradictsCommitted(request.prev)) return Refuse(message, "it contradicts committed entries");
+  return ValidateEntries(message, request.prev, request.entries);
+}
+
+absl::Status Core::Impl::ValidateFeed(const Message& message, const Feed& feed) const {
+  if (feed.prev > Index(kIndexMax) || feed.commit > Index(kIndexMax)) return Refuse(message, "an index that cannot be");
+  if (feed.leader != kNobody && message.term == Term(0)) return Refuse(message, "nobody leads term 0");
+  if (feed.leader != kNobody && message.term == term_ && leader() != kNobody && leader() != feed.leader) {
+    return Refuse(message, "the term has another leader");
+  }
+  if (feed.entries.empty()) return absl::OkStatus();
+  if (feed.prev + feed.entries.size() > feed.commit) return Refuse(message, "entries that are not committed");
+  const Term prev_term = feed.prev <= log_.commit() ? log_.TermAt(feed.prev).value_or(Term(0)) : Term(0);
+  return ValidateEntries(message, {prev_term, feed.prev}, feed.entries);
+}
+
+absl::Status Core::Impl::ValidateEntries(const Message& message, EntryId prev,
+                                         const std::vector<Entry>& entries) const {
+  for (const Entry& entry : entries) {
     if (entry.id.index != prev.index + 1 || entry.id.index == Index(0))
       return Refuse(message, "entries not contiguous");
     if (entry.id.term < prev.term || entry.id.term == Term(0)) return Refuse(message, "terms out of order");
@@ -90,16 +127,16 @@ absl::Status Core::Impl::ValidateAppend(const Message& message, const AppendRequ
     prev = entry.id;
   }
   if (prev.term > message.term) return Refuse(message, "entries of a later term than the message");
-  // What is committed here is in the log of every later leader (Leader Completeness).
-  const auto contradicts = [this](EntryId id) {
-    return id.index <= log_.commit() && id.index >= log_.base().index && !log_.Has(id);
-  };
-  if (contradicts(request.prev)) return Refuse(message, "it contradicts committed entries");
-  for (const Entry& entry : request.entries) {
+  for (const Entry& entry : entries) {
     if (entry.id.index > log_.commit()) break;
-    if (contradicts(entry.id)) return Refuse(message, "it contradicts committed entries");
+    if (ContradictsCommitted(entry.id)) return Refuse(message, "it contradicts committed entries");
   }
   return absl::OkStatus();
+}
+
+// What is committed here is in the log of every later leader (Leader Completeness).
+bool Core::Impl::ContradictsCommitted(EntryId id) const {
+  return id.index <= log_.commit() && id.index >= log_.base().index && !log_.Has(id);
 }
 
 }  // namespace keel::raft

@@ -47,6 +47,8 @@ Driver::Driver(const Driver& other, const Environment& environment)
       core_(other.core_->Clone()),
       status_(other.status_),
       announced_(other.announced_),
+      logged_feeder_(other.logged_feeder_),
+      logged_loop_(other.logged_loop_),
       truncation_(other.truncation_),
       reads_(other.reads_.next_id(), env_.waiters),
       proposals_(other.proposals_),
@@ -67,6 +69,7 @@ void Driver::Turn(Inbox* inbox, absl::Time now, bool tick) {
   TakeInbox(inbox, now);
   inbox->Clear();
   if (tick) {
+    if (status_.observes) core_->SetFeederHints(env_.transport->FeederHints());
     core_->Tick();
     Expire(now);
     MaybeTruncate();
@@ -176,6 +179,7 @@ void Driver::Settle(absl::Time now) {
     core_->CopyStatus(&status_);
     env_.host->OnStatus(status_);
     NoteLeadership();
+    if (status_.observes) NoteFeeder();
     FinishTransfers();
     if ((!proposals_.empty() || reads_.is_waiting()) && ReachesLeader()) {
       ProposeWaiting();
@@ -212,6 +216,7 @@ void Driver::Execute(Ready ready) {
     env_.transport->SendSnapshot(snapshot.follower, snapshot.term);
   }
   for (const ReadResult& result : ready.reads) reads_.OnResult(result);
+  if (!ready.feeds.empty()) env_.transport->Send(std::move(ready.feeds));
 }
 
 // A new leader is often heard before it can be dialled. A request forwarded then would be lost, and the caller would
@@ -268,13 +273,32 @@ void Driver::NoteLeadership() {
   if (has_new_leader) reads_.OnLeaderChange();
 }
 
+void Driver::NoteFeeder() {
+  if (std::exchange(logged_loop_, status_.feed_loop) != status_.feed_loop && status_.feed_loop != kNobody) {
+    KEEL_LOG_WARN("the configured feeders form a loop; this observer takes the log from another member",
+                  {{"member", Hex(status_.id)}, {"configured-feeder", Hex(status_.feed_loop)}});
+  }
+  const MemberId before = std::exchange(logged_feeder_, status_.feeder);
+  if (before == status_.feeder) return;
+  if (before != kNobody) {
+    KEEL_LOG_INFO("left a feeder",
+                  {{"member", Hex(status_.id)}, {"feeder", Hex(before)}, {"reason", status_.feeder_reason}});
+  }
+  if (status_.feeder != kNobody) {
+    KEEL_LOG_INFO("chose a feeder", {{"member", Hex(status_.id)}, {"feeder", Hex(status_.feeder)}});
+  }
+}
+
 void Driver::MaybeTruncate() {
   core_->CopyStatus(&status_);
   truncation_checked_ = status_.applied;
   if (truncating_) return;
-  const std::optional<Index> through = truncation_.Choose(
-      status_, core_->followers(), core_->ReplicatedEverywhere(), env_.state_machine->DurableApplied(),
-      [this](Index index) { return env_.store->BytesAfter(index); });
+  // An observer counts only while it catches up after a snapshot, which would otherwise be followed by the next.
+  std::vector<FollowerStatus> receivers = core_->followers();
+  for (const FollowerStatus& observer : core_->fed_observers()) receivers.push_back(observer);
+  const std::optional<Index> through =
+      truncation_.Choose(status_, receivers, core_->ReplicatedEverywhere(), env_.state_machine->DurableApplied(),
+                         [this](Index index) { return env_.store->BytesAfter(index); });
   if (!through) return;
   truncating_ = true;
   env_.host->QueueLogJob(LogTruncate{*through});

@@ -92,12 +92,15 @@ class Driver {
   void ProposeWaiting();
   void FinishTransfers();
   void NoteLeadership();
+  void NoteFeeder();
   void MaybeTruncate();
 
   const Environment env_;
   const std::unique_ptr<Core> core_;
   CoreStatus status_;
   Leadership announced_;  // To the state machine.
+  MemberId logged_feeder_ = kNobody;
+  MemberId logged_loop_ = kNobody;
   TruncationPolicy truncation_;
   ReadBatcher reads_;
   // The host bounds these two queues by refusing new requests.

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "raft/types.h"
 
@@ -45,5 +46,11 @@ struct Entry {
 
   friend bool operator==(const Entry&, const Entry&) = default;
 };
+
+inline size_t BytesOf(const std::vector<Entry>& entries) {
+  size_t bytes = 0;
+  for (const Entry& entry : entries) bytes += entry.bytes();
+  return bytes;
+}
 
 }  // namespace keel::raft

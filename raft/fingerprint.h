@@ -59,7 +59,7 @@ class Fingerprint {
     out_.append(text);
   }
   void Add(const HardState& state) { (*this)(state.term, state.vote, state.commit); }
-  void Add(const Membership& m) { (*this)(m.voters, m.outgoing_voters, m.learners, m.learners_next); }
+  void Add(const Membership& m) { (*this)(m.voters, m.outgoing_voters, m.learners, m.learners_next, m.observers); }
   void Add(const SnapshotMeta& meta) { (*this)(meta.last, meta.membership); }
   // Most numbers are small.
   void AddNumber(uint64_t number) {

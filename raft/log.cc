@@ -56,13 +56,15 @@ Index Log::FloorByTerm(Index at_most, Term term) const {
   return base_.term <= term || base_.index == Index(0) ? base_.index : base_.index - 1;
 }
 
-std::vector<Entry> Log::Slice(Index first, size_t bytes_max) const {
+std::vector<Entry> Log::Slice(Index first, Index through, size_t bytes_max) const {
   KEEL_CHECK_GE(first, cached_first());
   KEEL_CHECK_LE(first, last_.index);
   auto begin = entries_.begin() + static_cast<std::ptrdiff_t>(first - cached_first());
   size_t bytes = begin->bytes();
   auto end = begin + 1;
-  while (end != entries_.end() && bytes + end->bytes() <= bytes_max) bytes += (end++)->bytes();
+  while (end != entries_.end() && end->id.index <= through && bytes + end->bytes() <= bytes_max) {
+    bytes += (end++)->bytes();
+  }
   return std::vector<Entry>(begin, end);
 }
 

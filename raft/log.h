@@ -55,7 +55,9 @@ class Log {
   }
 
   // Entries [first, ...] from memory, at most `bytes_max` but at least one. REQUIRES: cached_first() <= first <= last.
-  std::vector<Entry> Slice(Index first, size_t bytes_max) const;
+  std::vector<Entry> Slice(Index first, size_t bytes_max) const { return Slice(first, last_.index, bytes_max); }
+  // The same, up to `through` at most. REQUIRES: first <= through <= last.
+  std::vector<Entry> Slice(Index first, Index through, size_t bytes_max) const;
   const Entry& CachedAt(Index index) const;
 
   // REQUIRES: follows last().

@@ -40,7 +40,7 @@ size_t Differences(const Ids& a, const Ids& b) {
 
 absl::Status CheckNames(const MembershipChange& change) {
   std::set<MemberId> named;
-  for (const Ids* ids : {&change.add_voters, &change.add_learners, &change.remove}) {
+  for (const Ids* ids : {&change.add_voters, &change.add_learners, &change.remove, &change.add_observers}) {
     for (MemberId id : *ids) {
       if (id == kNobody) return absl::InvalidArgumentError("membership change: member id 0");
       if (!named.insert(id).second) {
@@ -73,13 +73,16 @@ absl::StatusOr<MembershipEntry> DecodeMembershipEntry(std::string_view payload) 
 }
 
 absl::Status CheckMembership(const Membership& membership) {
-  for (const Ids* ids :
-       {&membership.voters, &membership.outgoing_voters, &membership.learners, &membership.learners_next}) {
+  for (const Ids* ids : {&membership.voters, &membership.outgoing_voters, &membership.learners,
+                         &membership.learners_next, &membership.observers}) {
     KEEL_RETURN_IF_ERROR(CheckAscending(*ids));
   }
   if (membership.voters.empty()) return absl::InvalidArgumentError("membership without voters");
   for (MemberId id : membership.learners) {
     if (membership.IsVoter(id)) return absl::InvalidArgumentError("membership: a learner that votes");
+  }
+  for (MemberId id : membership.observers) {
+    if (membership.IsReplica(id)) return absl::InvalidArgumentError("membership: an observer that is voter or learner");
   }
   for (MemberId id : membership.learners_next) {
     if (Contains(membership.voters, id) || !Contains(membership.outgoing_voters, id)) {
@@ -96,12 +99,19 @@ absl::StatusOr<Membership> ChangedMembership(const Membership& current, const Me
   for (MemberId id : change.remove) {
     Erase(&next.voters, id);
     Erase(&next.learners, id);
+    Erase(&next.observers, id);
+  }
+  for (MemberId id : change.add_observers) {
+    if (current.IsReplica(id)) return absl::FailedPreconditionError(kObserverIsNotNew);
+    if (!Contains(next.observers, id)) Insert(&next.observers, id);
   }
   for (MemberId id : change.add_voters) {
+    if (current.IsObserver(id)) return absl::FailedPreconditionError(kObserverIsNoLearner);
     Erase(&next.learners, id);
     if (!Contains(next.voters, id)) Insert(&next.voters, id);
   }
   for (MemberId id : change.add_learners) {
+    Erase(&next.observers, id);
     Erase(&next.voters, id);
     if (!Contains(next.learners, id)) Insert(&next.learners, id);
   }
@@ -126,6 +136,7 @@ Membership LeftJoint(const Membership& joint) {
   KEEL_CHECK(joint.is_joint());
   Membership left;
   left.voters = joint.voters;
+  left.observers = joint.observers;
   std::merge(joint.learners.begin(), joint.learners.end(), joint.learners_next.begin(), joint.learners_next.end(),
              std::back_inserter(left.learners));
   return left;
@@ -141,6 +152,12 @@ MembershipHistory::MembershipHistory(Index applied, Membership base, const std::
       records_.back().context = record.context;
     }
   }
+}
+
+const Membership& MembershipHistory::At(Index index) const {
+  auto record = records_.rbegin();
+  while (record->index > index && std::next(record) != records_.rend()) ++record;
+  return record->membership;
 }
 
 void MembershipHistory::Append(MembershipRecord record) {

@@ -24,12 +24,16 @@ namespace keel::raft {
 // What is to become of members; who is not named stays what it is. Promotion: a learner in `add_voters`. Demotion: a
 // voter in `add_learners`. Replacement: one in `add_voters`, another in `remove`, in one atomic step. All empty: the
 // membership stays, only the entry's context matters (a member's attributes change).
+//
+// Only a new member can become an observer. An observer becomes a learner before it becomes a voter, and the caller
+// gives the vote only after the learner has acknowledged that change: until then it would refuse to vote.
 struct MembershipChange {
   std::vector<MemberId> add_voters;
   std::vector<MemberId> add_learners;
   std::vector<MemberId> remove;
+  std::vector<MemberId> add_observers;
 
-  bool empty() const { return add_voters.empty() && add_learners.empty() && remove.empty(); }
+  bool empty() const { return add_voters.empty() && add_learners.empty() && remove.empty() && add_observers.empty(); }
 };
 
 // What the payload of a kMembership entry says.
@@ -48,6 +52,10 @@ inline constexpr char kChangeInFlight[] = "a membership change is in flight";
 inline constexpr char kTermNotReady[] = "the leader has not committed an entry of its term yet";
 inline constexpr char kNothingWouldChange[] = "the membership change would change nothing";
 inline constexpr char kNoVoterLeft[] = "the membership change would leave no voter";
+inline constexpr char kObserverIsNoLearner[] = "an observer becomes a learner before it becomes a voter";
+inline constexpr char kObserverIsNotNew[] = "only a new member can become an observer";
+// Why Core::TransferLeadership refuses an observer, with kNotFound.
+inline constexpr char kTargetIsObserver[] = "the transfer target is an observer, which has no vote";
 
 Payload EncodeMembershipEntry(const Membership& membership, std::string_view context);
 // kInvalidArgument: not such a payload, or CheckMembership refuses.
@@ -58,7 +66,8 @@ absl::Status CheckMembership(const Membership& membership);
 
 // The membership that follows from `change`; joint when more than one voter comes or goes.
 //   kInvalidArgument     the change names nobody (id 0), or somebody twice.
-//   kFailedPrecondition  `current` is joint; nothing would change; no voter would be left.
+//   kFailedPrecondition  `current` is joint; nothing would change; no voter would be left; an observer would
+//                        get a vote, or a voter or learner become an observer.
 absl::StatusOr<Membership> ChangedMembership(const Membership& current, const MembershipChange& change);
 // The membership that a joint one leads to. REQUIRES: joint.is_joint().
 Membership LeftJoint(const Membership& joint);
@@ -87,6 +96,8 @@ class MembershipHistory {
   const Membership* previous() const {
     return records_.size() < 2 ? nullptr : &records_[records_.size() - 2].membership;
   }
+  // The one in force at `index`. REQUIRES: index >= applied.
+  const Membership& At(Index index) const;
 
   // REQUIRES: record.index > index().
   void Append(MembershipRecord record);

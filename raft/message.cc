@@ -7,11 +7,8 @@ namespace {
 constexpr size_t kMessageOverheadBytes = 64;
 
 struct BodyBytes {
-  size_t operator()(const AppendRequest& request) const {
-    size_t bytes = 0;
-    for (const Entry& entry : request.entries) bytes += entry.bytes();
-    return bytes;
-  }
+  size_t operator()(const AppendRequest& request) const { return BytesOf(request.entries); }
+  size_t operator()(const Feed& feed) const { return BytesOf(feed.entries); }
   size_t operator()(const ForwardProposal& proposal) const {
     size_t bytes = 0;
     for (const Payload& payload : proposal.payloads) bytes += payload.size() + Entry::kOverheadBytes;
@@ -35,6 +32,8 @@ struct BodyName {
   const char* operator()(const ForwardProposal&) const { return "ForwardProposal"; }
   const char* operator()(const SnapshotInstalled&) const { return "SnapshotInstalled"; }
   const char* operator()(const TimeoutNow&) const { return "TimeoutNow"; }
+  const char* operator()(const FeedRequest&) const { return "FeedRequest"; }
+  const char* operator()(const Feed&) const { return "Feed"; }
 };
 
 }  // namespace

@@ -58,9 +58,32 @@ struct SnapshotInstalled {
 };
 // Stand for election at once: your leader wants you to take over (Thesis §3.10).
 struct TimeoutNow {};
+// From an observer to the member that feeds it, or that might. Its term means nothing to the receiver.
+struct FeedRequest {
+  enum class Kind : uint8_t {
+    kProbe,    // Asks for one offer.
+    kEntries,  // Starts or continues the feed.
+    kPause,    // Continues the feed without entries.
+    kStop,
+  };
+  Kind kind = Kind::kProbe;
+  uint64_t epoch = 0;  // A new one restarts the feed after `commit`.
+  Index commit;
+  Index durable;  // Acknowledges entries, for flow control only.
+};
+// To an observer: committed entries, a heartbeat of its feeder, or an offer to feed it.
+struct Feed {
+  MemberId leader = kNobody;   // Of the message's term. kNobody: the sender hears none, or cannot feed.
+  Index commit;                // The sender's.
+  std::vector<MemberId> path;  // The observers through which the log reaches the receiver, the sender last.
+  uint64_t epoch = 0;          // Of the request that is served; 0: an offer.
+  Index prev;                  // The last index sent before this message.
+  std::vector<Entry> entries;
+};
 
 using MessageBody = std::variant<VoteRequest, VoteResponse, AppendRequest, AppendResponse, Heartbeat, HeartbeatResponse,
-                                 ReadIndexRequest, ReadIndexResponse, ForwardProposal, SnapshotInstalled, TimeoutNow>;
+                                 ReadIndexRequest, ReadIndexResponse, ForwardProposal, SnapshotInstalled, TimeoutNow,
+                                 FeedRequest, Feed>;
 
 struct Message {
   MemberId from;

@@ -180,6 +180,10 @@ void NodeBase::OnStatus(const CoreStatus& status) {
 void NodeBase::OnRefused(const absl::Status& why) {
   refused_messages_.fetch_add(1, std::memory_order_relaxed);
   KEEL_LOG_DEBUG("refused a message", {{"member", absl::StrCat(absl::Hex(options_.core.id.value()))}, {"error", why}});
+  if (absl::IsPermissionDenied(why)) {
+    KEEL_LOG_WARN("refused to take part in an election",
+                  {{"member", absl::StrCat(absl::Hex(options_.core.id.value()))}, {"error", why}});
+  }
   if (absl::IsDataLoss(why)) failure_.Report(why);
 }
 

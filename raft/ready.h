@@ -58,7 +58,7 @@ struct FetchWork {
 // follower is outstanding at a time.
 struct SnapshotWork {
   MemberId follower;
-  Term term;  // Travels with it.
+  Term term;  // Travels with it; kFeederTerm for an observer.
 };
 
 // The answer to Core::ReadIndex: readable on this member once applied up to `index`. Not OK: kUnavailable, leadership
@@ -81,10 +81,12 @@ struct Ready {
   std::vector<FetchWork> fetches;
   std::vector<SnapshotWork> snapshots;
   std::vector<ReadResult> reads;
+  // For observers. They may leave at once, but after all else has been set going: no quorum waits for them.
+  std::vector<Message> feeds;
 
   bool empty() const {
     return messages.empty() && !append && messages_after_append.empty() && !apply && !install && fetches.empty() &&
-           snapshots.empty() && reads.empty();
+           snapshots.empty() && reads.empty() && feeds.empty();
   }
 };
 

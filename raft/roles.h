@@ -6,8 +6,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "raft/election.h"
+#include "raft/feeder_choice.h"
 #include "raft/membership.h"
 #include "raft/message.h"
 #include "raft/options.h"
@@ -25,6 +27,16 @@ struct FollowerRole {
   // The newest pre-vote request that loyalty to the leader let go unanswered, and when it came.
   std::optional<Message> ignored_pre_vote;
   uint64_t ignored_at = 0;
+};
+
+// What an observer knows beside FollowerRole; it outlasts terms and leaders.
+struct Observing {
+  FeederChoice choice;
+  uint64_t epoch = 0;          // Of the feed that was last asked for; never 0.
+  std::vector<MemberId> path;  // As the feeder last said it.
+  // Taken since the last acknowledgement.
+  size_t messages = 0;
+  size_t bytes = 0;
 };
 
 // Of a pre-candidate, too: Election::kind() tells.

@@ -22,7 +22,7 @@ ProgressTracker::ProgressTracker(const CoreOptions& options, const MembershipHis
 void ProgressTracker::Update(Index next, uint64_t now) {
   const Membership& membership = memberships_->current();
   for (auto& [id, progress] : followers_) {
-    if (membership.Contains(id)) {
+    if (membership.IsReplica(id)) {
       progress.leaves_at = 0;
     } else if (progress.leaves_at == 0) {
       progress.leaves_at = now + kLeaveTimeouts * static_cast<uint64_t>(options_->election_ticks);

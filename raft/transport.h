@@ -22,6 +22,9 @@ class Transport {
   // Called by the raft thread; must not block.
   virtual bool Reaches(MemberId /*peer*/) const { return true; }
 
+  // What is known of the members that might feed this one. Asked once a tick, of an observer only; must not block.
+  virtual std::vector<FeederHint> FeederHints() { return {}; }
+
   // Starts sending a snapshot to `follower` in the background; ends with one Node::ReportSnapshotSent. Never blocks.
   virtual void SendSnapshot(MemberId follower, Term term) = 0;
 };

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <compare>
 #include <cstdint>
+#include <optional>
 #include <ostream>
 #include <vector>
 
@@ -41,6 +42,7 @@ struct Membership {
   std::vector<MemberId> outgoing_voters;  // Ascending.
   std::vector<MemberId> learners;         // Ascending. None of them votes.
   std::vector<MemberId> learners_next;    // Ascending. Outgoing voters that stay as learners when the joint one ends.
+  std::vector<MemberId> observers;        // Ascending. No vote, and not the leader's followers: any member feeds them.
 
   bool is_joint() const { return !outgoing_voters.empty(); }
   bool IsVoter(MemberId id) const {
@@ -48,10 +50,23 @@ struct Membership {
            std::binary_search(outgoing_voters.begin(), outgoing_voters.end(), id);
   }
   bool IsLearner(MemberId id) const { return std::binary_search(learners.begin(), learners.end(), id); }
-  bool Contains(MemberId id) const { return IsVoter(id) || IsLearner(id); }
+  bool IsObserver(MemberId id) const { return std::binary_search(observers.begin(), observers.end(), id); }
+  // The leader replicates to it.
+  bool IsReplica(MemberId id) const { return IsVoter(id) || IsLearner(id); }
+  bool Contains(MemberId id) const { return IsReplica(id) || IsObserver(id); }
 
   friend bool operator==(const Membership&, const Membership&) = default;
 };
+
+// What the shell knows of a member that might feed this observer.
+struct FeederHint {
+  MemberId id;
+  std::optional<uint64_t> round_trip_us;
+  int preference = 0;  // 1: the operator's first choice, 2: the second, ...; 0: the operator has not named it.
+};
+
+// The term that travels with a feeder's snapshot: its sender does not claim to lead.
+inline constexpr Term kFeederTerm{0};
 
 // What is left on a member's disk for what the log brings.
 enum class Room : uint8_t {

@@ -17,6 +17,17 @@ void EncodeId(EntryId id, raftpb::EntryId* out) {
 
 EntryId DecodeId(const raftpb::EntryId& in) { return {Term(in.term()), Index(in.index())}; }
 
+void EncodeIds(const std::vector<MemberId>& ids, google::protobuf::RepeatedField<uint64_t>* out) {
+  for (MemberId id : ids) out->Add(id.value());
+}
+
+std::vector<MemberId> DecodeIds(const google::protobuf::RepeatedField<uint64_t>& in) {
+  std::vector<MemberId> ids;
+  ids.reserve(in.size());
+  for (uint64_t id : in) ids.push_back(MemberId(id));
+  return ids;
+}
+
 // What a later version may add counts as nothing said, and as little room.
 Need DecodeNeed(raftpb::Heartbeat::Need in) {
   return raftpb::Heartbeat::Need_IsValid(in) ? static_cast<Need>(in) : Need::kUnsaid;
@@ -28,6 +39,9 @@ static_assert(static_cast<int>(Need::kSpared) == raftpb::Heartbeat::SPARED &&
               static_cast<int>(Need::kNeeded) == raftpb::Heartbeat::NEEDED &&
               static_cast<int>(Room::kLow) == raftpb::HeartbeatResponse::LOW &&
               static_cast<int>(Room::kNone) == raftpb::HeartbeatResponse::NONE);
+static_assert(static_cast<int>(FeedRequest::Kind::kEntries) == raftpb::FeedRequest::ENTRIES &&
+              static_cast<int>(FeedRequest::Kind::kPause) == raftpb::FeedRequest::PAUSE &&
+              static_cast<int>(FeedRequest::Kind::kStop) == raftpb::FeedRequest::STOP);
 
 struct BodyEncoder {
   raftpb::Message* out;
@@ -84,16 +98,29 @@ struct BodyEncoder {
     EncodeId(body.last, out->mutable_snapshot_installed()->mutable_last());
   }
   void operator()(const TimeoutNow&) const { out->mutable_timeout_now(); }
+  void operator()(const FeedRequest& body) const {
+    auto* pb = out->mutable_feed_request();
+    pb->set_kind(static_cast<raftpb::FeedRequest::Kind>(body.kind));
+    pb->set_epoch(body.epoch);
+    pb->set_commit(body.commit.value());
+    pb->set_durable(body.durable.value());
+  }
+  void operator()(const Feed& body) const {
+    auto* pb = out->mutable_feed();
+    pb->set_leader(body.leader.value());
+    pb->set_commit(body.commit.value());
+    EncodeIds(body.path, pb->mutable_path());
+    pb->set_epoch(body.epoch);
+    pb->set_prev(body.prev.value());
+    pb->mutable_entries()->Reserve(static_cast<int>(body.entries.size()));
+    for (const Entry& entry : body.entries) EncodeEntry(entry, pb->add_entries());
+  }
 };
 
-absl::StatusOr<AppendRequest> DecodeAppend(raftpb::AppendRequest&& in) {
-  AppendRequest body;
-  body.prev = DecodeId(in.prev());
-  body.commit = Index(in.commit());
-  body.read_round = in.read_round();
-  body.entries.reserve(in.entries_size());
-  EntryId prev = body.prev;
-  for (raftpb::Entry& pb : *in.mutable_entries()) {
+absl::Status DecodeEntries(EntryId prev, google::protobuf::RepeatedPtrField<raftpb::Entry>* in,
+                           std::vector<Entry>* out) {
+  out->reserve(in->size());
+  for (raftpb::Entry& pb : *in) {
     KEEL_ASSIGN_OR_RETURN(Entry entry, DecodeEntry(std::move(pb)));
     if (entry.id.index != prev.index + 1 || entry.id.term < prev.term) {
       return absl::InvalidArgumentError(absl::StrCat("entry ", entry.id.index.value(), " of term ",
@@ -101,8 +128,28 @@ absl::StatusOr<AppendRequest> DecodeAppend(raftpb::AppendRequest&& in) {
                                                      " of term ", prev.term.value()));
     }
     prev = entry.id;
-    body.entries.push_back(std::move(entry));
+    out->push_back(std::move(entry));
   }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<AppendRequest> DecodeAppend(raftpb::AppendRequest&& in) {
+  AppendRequest body;
+  body.prev = DecodeId(in.prev());
+  body.commit = Index(in.commit());
+  body.read_round = in.read_round();
+  KEEL_RETURN_IF_ERROR(DecodeEntries(body.prev, in.mutable_entries(), &body.entries));
+  return body;
+}
+
+absl::StatusOr<MessageBody> DecodeFeed(raftpb::Feed* in) {
+  Feed body{.leader = MemberId(in->leader()),
+            .commit = Index(in->commit()),
+            .path = DecodeIds(in->path()),
+            .epoch = in->epoch(),
+            .prev = Index(in->prev()),
+            .entries = {}};
+  KEEL_RETURN_IF_ERROR(DecodeEntries({Term(0), body.prev}, in->mutable_entries(), &body.entries));
   return body;
 }
 
@@ -150,22 +197,21 @@ absl::StatusOr<MessageBody> DecodeBody(raftpb::Message&& in) {
       return SnapshotInstalled{.last = DecodeId(in.snapshot_installed().last())};
     case raftpb::Message::kTimeoutNow:
       return TimeoutNow{};
+    case raftpb::Message::kFeedRequest: {
+      const auto& pb = in.feed_request();
+      if (!raftpb::FeedRequest::Kind_IsValid(pb.kind())) break;
+      return FeedRequest{.kind = static_cast<FeedRequest::Kind>(pb.kind()),
+                         .epoch = pb.epoch(),
+                         .commit = Index(pb.commit()),
+                         .durable = Index(pb.durable())};
+    }
+    case raftpb::Message::kFeed:
+      return DecodeFeed(in.mutable_feed());
     case raftpb::Message::BODY_NOT_SET:
       break;
   }
   // Also what a newer member's unknown kind of message looks like.
   return absl::InvalidArgumentError("raft message without a known body");
-}
-
-void EncodeIds(const std::vector<MemberId>& ids, google::protobuf::RepeatedField<uint64_t>* out) {
-  for (MemberId id : ids) out->Add(id.value());
-}
-
-std::vector<MemberId> DecodeIds(const google::protobuf::RepeatedField<uint64_t>& in) {
-  std::vector<MemberId> ids;
-  ids.reserve(in.size());
-  for (uint64_t id : in) ids.push_back(MemberId(id));
-  return ids;
 }
 
 }  // namespace
@@ -216,13 +262,15 @@ void EncodeMembership(const Membership& membership, raftpb::Membership* out) {
   EncodeIds(membership.outgoing_voters, out->mutable_outgoing_voters());
   EncodeIds(membership.learners, out->mutable_learners());
   EncodeIds(membership.learners_next, out->mutable_learners_next());
+  EncodeIds(membership.observers, out->mutable_observers());
 }
 
 absl::StatusOr<Membership> DecodeMembership(const raftpb::Membership& in) {
   Membership membership{.voters = DecodeIds(in.voters()),
                         .outgoing_voters = DecodeIds(in.outgoing_voters()),
                         .learners = DecodeIds(in.learners()),
-                        .learners_next = DecodeIds(in.learners_next())};
+                        .learners_next = DecodeIds(in.learners_next()),
+                        .observers = DecodeIds(in.observers())};
   KEEL_RETURN_IF_ERROR(CheckMembership(membership));
   return membership;
 }

@@ -83,6 +83,7 @@ class Rig {
       for (FetchWork& fetch : ready.fetches) fetches.push_back(fetch);
       for (SnapshotWork& snapshot : ready.snapshots) snapshots.push_back(snapshot);
       for (ReadResult& read : ready.reads) reads.push_back(read);
+      for (Message& message : ready.feeds) sent.push_back(std::move(message));
     }
   }
   // The disk completes everything that has been handed to it.

@@ -63,6 +63,10 @@ struct BodyText {
     return absl::StrCat("SnapshotInstalled last=", Text(m.last));
   }
   std::string operator()(const TimeoutNow&) const { return "TimeoutNow"; }
+  std::string operator()(const FeedRequest& m) const { return absl::StrCat("FeedRequest commit=", Text(m.commit)); }
+  std::string operator()(const Feed& m) const {
+    return absl::StrCat("Feed leader=", Text(m.leader), " prev=", Text(m.prev), " entries=", m.entries.size());
+  }
 };
 
 }  // namespace

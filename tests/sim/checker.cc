@@ -242,6 +242,11 @@ void Checker::OnSend(const Member& member, const Message& message) {
   const auto* vote = std::get_if<raft::VoteResponse>(&message.body);
   // A pre-vote promises nothing.
   if ((request != nullptr && request->pre_vote) || (vote != nullptr && vote->pre_vote)) return;
+  // Nobody takes the term of these.
+  const auto* feed = std::get_if<raft::Feed>(&message.body);
+  if (std::holds_alternative<raft::FeedRequest>(message.body) || (feed != nullptr && feed->leader == raft::kNobody)) {
+    return;
+  }
   const HardState& durable = member.durable_hard_state();
   // A damaged log may know of an earlier term than the state does, which is on the disk as well.
   const bool is_exempt = exempt_.count(member.id()) != 0;

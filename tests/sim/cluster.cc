@@ -13,9 +13,12 @@ namespace {
 using raft::Index;
 using raft::MemberId;
 
-raft::Membership Founders(int members) {
+raft::Membership Founders(const SimOptions& options) {
   raft::Membership membership;
-  for (int id = 1; id <= members; ++id) membership.voters.push_back(MemberId(static_cast<uint64_t>(id)));
+  for (int id = 1; id <= options.members; ++id) membership.voters.push_back(MemberId(static_cast<uint64_t>(id)));
+  for (int id = options.members + options.spares + 1; id <= options.nodes(); ++id) {
+    membership.observers.push_back(MemberId(static_cast<uint64_t>(id)));
+  }
   return membership;
 }
 
@@ -26,10 +29,11 @@ Cluster::Cluster(World* world, Ledger* ledger, const SimOptions& options, const 
       ledger_(*ledger),
       options_(options),
       random_(world->Stream("cluster")),
-      network_(world, ledger, options.network, options.members + options.spares + 1,
+      network_(world, ledger, options.network, options.nodes() + 1,
                [this](int from, int to, const std::string& bytes) { Deliver(from, to, bytes); }),
-      checker_(ledger, kBootstrap, 0, Founders(options.members)),
-      cuts_(world, &network_, &random_, options.members + options.spares),
+      checker_(ledger, kBootstrap, 0, Founders(options)),
+      observer_checker_(ledger),
+      cuts_(world, &network_, &random_, options.nodes()),
       next_spare_(options.members + 1),
       accepts_(ledger, "members-accept-each-other"),
       recovers_leader_(ledger, "recovery-has-a-leader"),
@@ -52,10 +56,11 @@ Cluster::Cluster(World* world, Ledger* ledger, const SimOptions& options, const 
       installs_(ledger->totals["snapshots installed"]) {
   members_.resize(static_cast<size_t>(network_.nodes()));
   views_.resize(members_.size(), nullptr);
-  const raft::Membership founders = Founders(options.members);
+  const raft::Membership founders = Founders(options);
+  once_observers_.insert(founders.observers.begin(), founders.observers.end());
   for (int node = 1; node < network_.nodes(); ++node) {
     const MemberId id(static_cast<uint64_t>(node));
-    const bool is_founder = node <= options.members;
+    const bool is_founder = founders.Contains(id);
     members_[static_cast<size_t>(node)] = std::make_unique<Member>(
         world, ledger, &options_, id, make_machine(id, is_founder, is_founder ? founders : raft::Membership()), this);
     views_[static_cast<size_t>(node)] = members_[static_cast<size_t>(node)].get();
@@ -66,7 +71,9 @@ Cluster::Cluster(World* world, Ledger* ledger, const SimOptions& options, const 
 Cluster::~Cluster() = default;
 
 void Cluster::Start() {
-  for (int node = 1; node <= options_.members; ++node) {
+  const raft::Membership founders = Founders(options_);
+  for (int node = 1; node <= nodes(); ++node) {
+    if (!founders.Contains(member(node).id())) continue;
     may_run_.insert(node);
     member(node).Start();
   }
@@ -100,6 +107,7 @@ void Cluster::Run(const FaultSchedule& schedule, Workload* workload) {
     HealAmong(all);
     CheckRecovery(all, workload);
   }
+  CheckFeeders(all);
   CheckWithoutRoom(all, workload);
   workload->Check();
 }
@@ -126,6 +134,7 @@ void Cluster::OnStopping(const Member& ended) {
 
 bool Cluster::Send(const Member& from, const raft::Message& message) {
   checker_.OnSend(from, message);
+  observer_checker_.OnSend(message);
   ++messages_;
   if (message.to.value() >= members_.size()) return false;
   raftpb::Message pb;
@@ -193,6 +202,7 @@ void Cluster::OnLost(const Member& member, const absl::Status& why) {
 void Cluster::OnInstalled(const Member& member) {
   ++installs_;
   checker_.OnInstalled(member);
+  observer_checker_.OnInstalled(member);
 }
 
 void Cluster::OnStepped(const Member& member, const char* message, raft::MemberId from, const absl::Status& status) {
@@ -208,6 +218,7 @@ void Cluster::OnStepped(const Member& member, const char* message, raft::MemberI
 
 void Cluster::OnEvent(const Member& member) {
   checker_.OnEvent(member);
+  observer_checker_.OnEvent(member);
   const raft::CoreStatus& status = member.status();
   if (status.role == raft::Role::kLeader && terms_led_.insert(status.term).second) {
     ++elections_;

@@ -28,6 +28,7 @@
 #include "tests/sim/link_cuts.h"
 #include "tests/sim/member.h"
 #include "tests/sim/network.h"
+#include "tests/sim/observer_checker.h"
 #include "tests/sim/options.h"
 #include "tests/sim/world.h"
 
@@ -103,6 +104,10 @@ class Cluster final : public MemberHost {
   void RestartAfter(int node, SimTime delay);
   void Transfer(int to);
   void ChangeMembership(const FaultEvent& event, int target);
+  // A learner that was an observer gets its vote only when the leader knows that it has heard of the first step.
+  bool MayGetVote(int leader, raft::MemberId learner);
+  // Every observer among `nodes` settles on a feeder, in chains that end at a voter or a learner.
+  void CheckFeeders(const std::set<int>& nodes);
   // A removed member goes on until somebody notices.
   void RetireRemoved();
   // Its directory becomes what it was some time ago, or empty, or loses its newest write, under the same id.
@@ -137,12 +142,14 @@ class Cluster final : public MemberHost {
   Random random_;
   Network network_;
   Checker checker_;
+  ObserverChecker observer_checker_;
   std::vector<std::unique_ptr<Member>> members_;  // By node; 0 unused.
   std::vector<const Member*> views_;
   LinkCuts cuts_;
   std::set<int> damaged_;  // Their disks have been tampered with.
   std::set<int> may_run_;  // Founders and those that were added, until they are retired.
   int next_spare_;
+  std::set<raft::MemberId> once_observers_;
   std::map<int, std::optional<Member::Directory>> older_directories_;
   bool faults_ = true;
   std::set<raft::Term> terms_led_;

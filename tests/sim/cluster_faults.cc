@@ -87,7 +87,15 @@ void Cluster::Apply(const FaultEvent& event) {
     case FaultKind::kAddVoter:
     case FaultKind::kRemove:
     case FaultKind::kReplace:
+    case FaultKind::kAddObserver:
+    case FaultKind::kPromoteObserver:
       return ChangeMembership(event, target);
+    case FaultKind::kReplicateFrom: {
+      Member& other = member(1 + event.other % nodes());
+      victim.PreferFeeder(other.id());
+      if (event.param % 2 == 1) other.PreferFeeder(victim.id());
+      return;
+    }
   }
 }
 
@@ -109,7 +117,7 @@ void Cluster::ChangeMembership(const FaultEvent& event, int target) {
   const int leader = Leader();
   if (leader == 0 || member(leader).is_paused()) return;
   const raft::Membership membership = member(leader).status().membership;
-  const bool has_spare = next_spare_ <= nodes();
+  const bool has_spare = next_spare_ <= options_.members + options_.spares;
   const MemberId victim(static_cast<uint64_t>(target));
   const MemberId spare(static_cast<uint64_t>(next_spare_));
   raft::MembershipChange change;
@@ -126,6 +134,15 @@ void Cluster::ChangeMembership(const FaultEvent& event, int target) {
     case FaultKind::kPromote:
       if (membership.learners.empty()) return;
       change.add_voters.push_back(membership.learners[event.param % membership.learners.size()]);
+      if (!MayGetVote(leader, change.add_voters.front())) return;
+      break;
+    case FaultKind::kAddObserver:
+      change.add_observers.push_back(spare);
+      takes_spare = true;
+      break;
+    case FaultKind::kPromoteObserver:
+      if (membership.observers.empty()) return;
+      change.add_learners.push_back(membership.observers[event.param % membership.observers.size()]);
       break;
     case FaultKind::kRemove:
       change.remove.push_back(victim);
@@ -142,6 +159,7 @@ void Cluster::ChangeMembership(const FaultEvent& event, int target) {
   world_.Trace("membership change at ", leader, ": ", status.ToString());
   if (!status.ok()) return;
   changes_begun_.Reached();
+  once_observers_.insert(change.add_observers.begin(), change.add_observers.end());
   if (takes_spare) {
     // Ids are not used twice; whoever runs the group starts the process that goes with it.
     may_run_.insert(next_spare_);
@@ -149,6 +167,14 @@ void Cluster::ChangeMembership(const FaultEvent& event, int target) {
     ++next_spare_;
   }
   world_.At(event.duration + 10 * kSecond, [this] { RetireRemoved(); });
+}
+
+bool Cluster::MayGetVote(int leader, MemberId learner) {
+  if (!once_observers_.contains(learner)) return true;
+  const raft::Index changed_at = member(leader).status().membership_index;
+  return std::ranges::any_of(member(leader).core().followers(), [&](const raft::FollowerStatus& follower) {
+    return follower.id == learner && follower.match >= changed_at;
+  });
 }
 
 void Cluster::RetireRemoved() {

@@ -21,7 +21,8 @@ void Cluster::EndFaults() {
 std::set<int> Cluster::Involved() const {
   std::set<int> nodes;
   const auto add = [&](const raft::Membership& membership) {
-    for (const auto* ids : {&membership.voters, &membership.outgoing_voters, &membership.learners}) {
+    for (const auto* ids :
+         {&membership.voters, &membership.outgoing_voters, &membership.learners, &membership.observers}) {
       for (const MemberId id : *ids) nodes.insert(static_cast<int>(id.value()));
     }
   };
@@ -141,8 +142,25 @@ std::string Cluster::Describe(const std::set<int>& among) const {
     absl::StrAppend(&text, " ", raft::RoleName(status.role), " term ", status.term.value(), " log ",
                     status.first.value(), "..", status.last.index.value(), " commit ", status.commit.value(),
                     " applied ", status.applied.value(), " reads ", m.waiting_reads());
+    if (status.observes) absl::StrAppend(&text, " feeder ", status.feeder.value());
   }
   return absl::StrCat(text, ")");
+}
+
+void Cluster::CheckFeeders(const std::set<int>& among) {
+  std::vector<const Member*> observers;
+  for (const int node : among) {
+    if (checker_.committed_membership().IsObserver(member(node).id())) observers.push_back(&member(node));
+  }
+  if (observers.empty()) return;
+  const SimTime timeout = election_timeout();
+  const auto feeders = [&] { return ObserverChecker::FeedersOf(observers); };
+  bool settled = false;
+  for (int attempt = 0; attempt < 30 && !settled; ++attempt) {
+    const ObserverChecker::Feeders before = feeders();
+    settled = !world_.RunUntil([&] { return feeders() != before; }, 10 * timeout);
+  }
+  observer_checker_.CheckSettled(settled, feeders(), [&] { return Describe(among); });
 }
 
 void Cluster::CheckRecovery(const std::set<int>& healed, Workload* workload) {

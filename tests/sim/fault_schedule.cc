@@ -13,11 +13,13 @@
 namespace keel::sim {
 namespace {
 
-constexpr const char* kNames[] = {
-    "kill",     "power-cut", "power-cut-all", "pause",   "disk-stall", "disk-error", "disk-full", "bit-rot",
-    "rollback", "wipe",      "isolate",       "halves",  "bridge",     "ring",       "one-way",   "muted",
-    "deafened", "swizzle",   "flap",          "clog",    "campaign",   "peer-died",  "transfer",  "add-learner",
-    "promote",  "add-voter", "remove",        "replace", "truncate",   "tail-rot",   "disk-low"};
+constexpr const char* kNames[] = {"kill",       "power-cut",    "power-cut-all",    "pause",         "disk-stall",
+                                  "disk-error", "disk-full",    "bit-rot",          "rollback",      "wipe",
+                                  "isolate",    "halves",       "bridge",           "ring",          "one-way",
+                                  "muted",      "deafened",     "swizzle",          "flap",          "clog",
+                                  "campaign",   "peer-died",    "transfer",         "add-learner",   "promote",
+                                  "add-voter",  "remove",       "replace",          "truncate",      "tail-rot",
+                                  "disk-low",   "add-observer", "promote-observer", "replicate-from"};
 static_assert(std::size(kNames) == kFaultKinds);
 
 // A member that leads is where most faults matter.

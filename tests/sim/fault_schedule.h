@@ -47,8 +47,11 @@ enum class FaultKind {
   kTruncate,  // The state becomes durable and the log before it goes.
   kTailRot,   // A bit of the last write to the log turns, after it was synced, while the member is down.
   kDiskLow,   // For `duration` the target says that its disk has little room, or none: `param` says which.
+  kAddObserver,
+  kPromoteObserver,  // To a learner.
+  kReplicateFrom,  // The target prefers `other` as its feeder from now on; with an odd `param`, `other` the target too.
 };
-inline constexpr size_t kFaultKinds = static_cast<size_t>(FaultKind::kDiskLow) + 1;
+inline constexpr size_t kFaultKinds = static_cast<size_t>(FaultKind::kReplicateFrom) + 1;
 
 const char* FaultName(FaultKind kind);  // "power-cut"
 

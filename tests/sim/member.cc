@@ -36,6 +36,10 @@ std::string Describe(const raft::MessageBody& body) {
   if (const auto* vote = std::get_if<raft::VoteResponse>(&body)) {
     return absl::StrCat(vote->pre_vote ? " pre-vote" : "", vote->granted ? " granted" : " refused");
   }
+  if (const auto* feed = std::get_if<raft::Feed>(&body)) {
+    return absl::StrCat(feed->epoch == 0 ? " offer" : "", " leader ", feed->leader.value(), " after ",
+                        feed->prev.value(), " entries ", feed->entries.size(), " commit ", feed->commit.value());
+  }
   if (const auto* beat = std::get_if<raft::Heartbeat>(&body))
     return absl::StrCat(" commit ", beat->commit.index.value());
   return "";
@@ -363,6 +367,18 @@ void Member::Send(std::vector<raft::Message> messages) {
     if (host_.Send(*this, message) || !random_.Chance(options_.report_lost)) continue;
     After(kMillisecond, [this, peer = message.to] { node_->ReportUnreachable(peer); });
   }
+}
+
+std::vector<raft::FeederHint> Member::FeederHints() {
+  std::vector<raft::FeederHint> hints;
+  for (int other = 1; other <= options_.nodes(); ++other) {
+    const MemberId id(static_cast<uint64_t>(other));
+    if (id == id_) continue;
+    // The nodes lie in three regions.
+    hints.push_back(
+        {.id = id, .round_trip_us = other % 3 == node() % 3 ? 500 : 30'000, .preference = id == preferred_ ? 1 : 0});
+  }
+  return hints;
 }
 
 void Member::SendSnapshot(MemberId follower, raft::Term term) {

@@ -83,6 +83,8 @@ class Member final : SimNode::Process, raft::StableStore, raft::StateMachine, ra
   void StallDiskUntil(SimTime time) { stalled_until_ = std::max(stalled_until_, time); }
   // What its disk has left. It knows that at every start, too.
   void SetRoom(raft::Room room);
+  // As --replicate-from does.
+  void PreferFeeder(raft::MemberId feeder) { preferred_ = feeder; }
   // All it has on its disk, and back to that. Restore and Wipe: REQUIRES: !is_up().
   struct Directory {
     std::shared_ptr<const SimDisk::Image> log;
@@ -168,6 +170,7 @@ class Member final : SimNode::Process, raft::StableStore, raft::StateMachine, ra
 
   // raft::Transport
   void Send(std::vector<raft::Message> messages) override;
+  std::vector<raft::FeederHint> FeederHints() override;
   void SendSnapshot(raft::MemberId follower, raft::Term term) override;
 
   struct Offer {
@@ -206,6 +209,7 @@ class Member final : SimNode::Process, raft::StableStore, raft::StateMachine, ra
   SimTime paused_until_ = 0;
   SimTime stalled_until_ = 0;
   raft::Room room_ = raft::Room::kEnough;
+  raft::MemberId preferred_ = raft::kNobody;
 
   LogMirror written_;
   LogMirror durable_;

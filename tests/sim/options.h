@@ -38,6 +38,7 @@ struct SimOptions {
   uint64_t seed = 0;
   int members = 3;  // Voters at the beginning, ids from 1 on.
   int spares = 0;   // Nodes that may join later; their ids follow.
+  int observers = 0;  // At the beginning; their ids come last.
   int clients = 3;
   SimTime safety = 30 * kSecond;  // The phase with faults.
 
@@ -75,6 +76,7 @@ struct SimOptions {
 
   BrokenRule broken_rule = BrokenRule::kNone;
 
+  int nodes() const { return members + spares + observers; }
   std::string ToString() const;
 };
 

@@ -18,9 +18,9 @@ RunResult RunRegisters(const std::string& profile, uint64_t seed, const RunOptio
   }
   World world({.seed = Mix(HashOf(profile), seed), .until = run.until, .trace = run.trace});
   result.options = options.ToString();
-  result.schedule = run.schedule ? *run.schedule
-                                 : DrawSchedule(options.faults, options.members + options.spares, options.safety,
-                                                world.Stream("faults"));
+  result.schedule = run.schedule
+                        ? *run.schedule
+                        : DrawSchedule(options.faults, options.nodes(), options.safety, world.Stream("faults"));
   world.Trace(profile, " ", result.options);
   RegisterWorkload workload(&result.ledger, options, run.client_operations_max.value_or(UINT64_MAX));
   Cluster cluster(&world, &result.ledger, options,
@@ -56,18 +56,25 @@ Profile RegisterProfile(const std::string& name, const std::string& description,
                         BrokenRule::kReadWithoutQuorum, BrokenRule::kApplyTwice, BrokenRule::kDropApplied}};
 }
 
+// Adds what is idle in a world without changes of membership and without observers.
+std::vector<std::string> WithFixedMembers(std::vector<std::string> idle) {
+  idle.insert(idle.end(), {"config-change-after-commit-in-term", "joint-configuration-in-use",
+                           "membership-change-begun", "snapshot-of-joint-configuration"});
+  idle.insert(idle.end(), std::begin(ObserverChecker::kNames), std::end(ObserverChecker::kNames));
+  return idle;
+}
+
 }  // namespace
 
 std::vector<Profile>& Profiles() {
   static auto* const profiles = new std::vector<Profile>{
       RegisterProfile("core", "raft core, log and a register machine under every class of fault",
-                      {"config-change-after-commit-in-term", "joint-configuration-in-use", "membership-change-begun",
-                       "older-directory-refused", "snapshot-of-joint-configuration"}),
-      RegisterProfile("member", "the same, with members added, promoted, replaced and removed all the time",
+                      WithFixedMembers({"older-directory-refused"})),
+      RegisterProfile("member",
+                      "the same, with members and observers added, promoted, replaced and removed all the time",
                       {"older-directory-refused"}),
       RegisterProfile("disk", "the same, with disks that fail, tear, fill up and rot, or are replaced by older ones",
-                      {"config-change-after-commit-in-term", "joint-configuration-in-use", "membership-change-begun",
-                       "snapshot-of-joint-configuration"}),
+                      WithFixedMembers({})),
   };
   return *profiles;
 }
