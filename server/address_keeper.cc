@@ -70,9 +70,9 @@ class AddressKeeperImpl final : public AddressKeeper {
   // True once there is nothing more to do about the address.
   bool Advance(AddressMove* move, absl::Time now, bool has_leader) {
     const Contacts contacts = Look();
-    switch (move->Next(
-        now,
-        {.has_leader = has_leader, .can_elect = contacts.reached + 1 > contacts.voters / 2, .published = published_})) {
+    const size_t own_vote = store_.membership().IsObserver(options_.member_id) ? 0 : 1;
+    const bool can_elect = contacts.reached + own_vote > contacts.voters / 2;
+    switch (move->Next(now, {.has_leader = has_leader, .can_elect = can_elect, .published = published_})) {
       case AddressMove::Step::kWait:
         return false;
       case AddressMove::Step::kAnnounce:
@@ -137,12 +137,13 @@ class AddressKeeperImpl final : public AddressKeeper {
   Contacts Look() const {
     Contacts contacts;
     const std::vector<PeerCounters> counters = peers_.counters();
+    const storage::StoredMembership membership = store_.membership();
     for (const PeerCounters& peer : counters) {
-      contacts.reached += peer.connected ? 1 : 0;
+      contacts.reached += peer.connected && !membership.IsObserver(peer.peer.value()) ? 1 : 0;
       contacts.callers += peer.received_bytes > 0 ? 1 : 0;
     }
     for (const storage::MemberRecord& member : store_.members()) {
-      contacts.voters += member.learner || member.awaits_vote ? 0 : 1;
+      contacts.voters += member.votes() ? 1 : 0;
     }
     // One that joins knows only whom it has asked.
     if (contacts.voters == 0) contacts.voters = counters.size();

@@ -143,23 +143,32 @@ absl::StatusOr<Joined> FindInCluster(const Config& config, const peer::ListRespo
   const auto mismatch = [](const std::string& why) {
     return absl::FailedPreconditionError(absl::StrCat("error validating peerURLs: ", why));
   };
-  if (static_cast<size_t>(list.members_size()) != config.initial_cluster.size()) {
-    return mismatch(absl::StrCat("member count is unequal: --initial-cluster names ", config.initial_cluster.size(),
-                                 " members, the cluster has ", list.members_size()));
-  }
-  Joined joined{.cluster_id = list.cluster_id(), .member_id = 0, .peers = {}};
-  for (const etcdserverpb::Member& member : list.members()) {
+  const auto find = [&config](const etcdserverpb::Member& member) {
     std::vector<std::string> urls;
     for (const Url& url : UsableUrls({member.peerurls().begin(), member.peerurls().end()})) {
       urls.push_back(url.ToString());
     }
     std::sort(urls.begin(), urls.end());
-    const auto found = std::find_if(config.initial_cluster.begin(), config.initial_cluster.end(), [&](const auto& m) {
+    return std::find_if(config.initial_cluster.begin(), config.initial_cluster.end(), [&](const auto& m) {
       std::vector<std::string> named;
       for (const Url& url : m.peer_urls) named.push_back(url.ToString());
       std::sort(named.begin(), named.end());
       return named == urls;
     });
+  };
+  // Observers come and go in numbers, so they need not be named.
+  const auto is_left_out = [&](const etcdserverpb::Member& member) {
+    return member.isobserver() && find(member) == config.initial_cluster.end();
+  };
+  const auto members = list.members_size() - std::count_if(list.members().begin(), list.members().end(), is_left_out);
+  if (static_cast<size_t>(members) != config.initial_cluster.size()) {
+    return mismatch(absl::StrCat("member count is unequal: --initial-cluster names ", config.initial_cluster.size(),
+                                 " members, the cluster has ", members));
+  }
+  Joined joined{.cluster_id = list.cluster_id(), .member_id = 0, .peers = {}};
+  for (const etcdserverpb::Member& member : list.members()) {
+    if (is_left_out(member)) continue;
+    const auto found = find(member);
     if (found == config.initial_cluster.end()) {
       return mismatch(absl::StrCat("PeerURLs: no match found for existing member (", Describe(member),
                                    ") in --initial-cluster ", FormatInitialCluster(config.initial_cluster)));
@@ -341,6 +350,17 @@ PeerBook BookOf(const storage::StateStore& store) {
           .members = store.members(),
           .removed = store.removed_members(),
           .beginning = store.beginning()};
+}
+
+std::vector<NamedFeeder> NamedFeedersOf(const Config& config) {
+  std::vector<NamedFeeder> feeders;
+  for (const std::string& word : config.replicate_from) {
+    NamedFeeder& feeder = feeders.emplace_back(NamedFeeder{.word = word, .urls = UsableUrls({word})});
+    for (const InitialMember& member : config.initial_cluster) {
+      if (member.name == word) feeder.urls = member.peer_urls;
+    }
+  }
+  return feeders;
 }
 
 absl::Status RemovedError(uint64_t member_id) {

@@ -56,6 +56,9 @@ InitialIds ComputeIds(const Config& config);
 // The members as the state has them.
 PeerBook BookOf(const storage::StateStore& store);
 
+// Of --replicate-from.
+std::vector<NamedFeeder> NamedFeedersOf(const Config& config);
+
 // This member has been removed from its cluster for ever; not a failure, but the end.
 absl::Status RemovedError(uint64_t member_id);
 bool IsRemovedError(const absl::Status& status);

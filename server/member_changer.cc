@@ -190,6 +190,7 @@ class MemberChangerImpl final : public MemberChanger {
     const absl::Time now = clock_.Now();
     if (now >= call.client_deadline) return CallerTimedOut();
     if (call.is_cancelled()) return absl::CancelledError("context canceled");
+    if (request.has_add_observer()) KEEL_RETURN_IF_ERROR(options_.allows_observers());
     absl::StatusOr<ChangeResponse> answer = NotLeaderError();
     if (Leads()) {
       answer = LeadHere(request, call.client_deadline);
@@ -322,6 +323,7 @@ class MemberChangerImpl final : public MemberChanger {
     }
     const raft::NodeStatus status = node_.status();
     view.last_index = status.core.last.index.value();
+    view.membership_index = store_.membership().index;
     for (const raft::FollowerStatus& follower : status.followers)
       view.match[follower.id.value()] = follower.match.value();
     return view;
@@ -342,6 +344,18 @@ class MemberChangerImpl final : public MemberChanger {
         AddMember(*plan.newcomer, urls, learner, &plan);
         return plan;
       }
+      case ChangeRequest::kAddObserver: {
+        if (request.add_observer().islearner()) {
+          return absl::InvalidArgumentError("etcdserver: a member is either a learner or an observer");
+        }
+        KEEL_RETURN_IF_ERROR(CheckPaths(request.add_observer().peerurls()));
+        const std::vector<std::string> urls = Texts(request.add_observer().peerurls());
+        KEEL_RETURN_IF_ERROR(CheckAddObserver(view, urls));
+        plan.newcomer = NewId(urls);
+        plan.change.add_observers = {raft::MemberId(*plan.newcomer)};
+        AddMember(*plan.newcomer, urls, /*learner=*/false, &plan);
+        return plan;
+      }
       case ChangeRequest::kRemove:
         KEEL_RETURN_IF_ERROR(CheckRemove(rules, view, request.remove().id()));
         plan.change.remove = {raft::MemberId(request.remove().id())};
@@ -355,18 +369,23 @@ class MemberChangerImpl final : public MemberChanger {
         }
         return plan;
       }
-      case ChangeRequest::kPromote:
+      case ChangeRequest::kPromote: {
         KEEL_RETURN_IF_ERROR(CheckPromote(rules, view, request.promote().id()));
-        plan.change.add_voters = {raft::MemberId(request.promote().id())};
+        const storage::MemberRecord& member = *view.Find(request.promote().id());
+        (member.observer ? plan.change.add_learners : plan.change.add_voters).emplace_back(member.id);
+        if (member.observer) AddMember(member.id, member.peer_urls, /*learner=*/false, &plan);
         return plan;
+      }
       case ChangeRequest::kReplace: {
         const uint64_t id = request.replace().id();
         const std::vector<std::string> urls = Texts(request.replace().peer_urls());
         KEEL_RETURN_IF_ERROR(CheckReplace(rules, view, id, urls));
         const storage::MemberRecord& old = *view.Find(id);
         plan.newcomer = NewId(urls);
-        const bool votes = !old.learner && !old.awaits_vote;
-        (votes ? plan.change.add_voters : plan.change.add_learners).push_back(raft::MemberId(*plan.newcomer));
+        std::vector<raft::MemberId>& group = old.observer  ? plan.change.add_observers
+                                             : old.votes() ? plan.change.add_voters
+                                                           : plan.change.add_learners;
+        group.emplace_back(*plan.newcomer);
         plan.change.remove = {raft::MemberId(id)};
         AddMember(*plan.newcomer, urls, old.learner, &plan);
         return plan;

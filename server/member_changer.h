@@ -3,7 +3,8 @@
 // Changes of who is a member: asked for by a client of any member, decided and proposed by the leader, one at a time.
 //
 // A new voter first gets the log without a vote, and its vote by itself when it has caught up: no quorum ever waits for
-// a member that was never started (Thesis §4.2.1). To the outside it is a voter from the beginning.
+// a member that was never started (Thesis §4.2.1). To the outside it is a voter from the beginning. An observer that is
+// promoted goes the same way.
 
 #include <functional>
 #include <memory>
@@ -39,6 +40,8 @@ class MemberChanger : public MemberChangeTarget {
     size_t waiting_max = 64;  // Changes; beyond it "etcdserver: too many requests".
     // Told how each promotion ended that this member was asked for as the leader. Must not block.
     std::function<void(const absl::Status&)> promoted = {};
+    // Whether every member's version knows observers. May block.
+    std::function<absl::Status()> allows_observers = [] { return absl::OkStatus(); };
   };
   using ChangeDone = absl::AnyInvocable<void(absl::StatusOr<peer::ChangeResponse>)>;
 

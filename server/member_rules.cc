@@ -22,6 +22,8 @@ absl::Status Unhealthy() { return absl::UnavailableError("etcdserver: unhealthy 
 
 size_t Quorum(size_t voters) { return voters / 2 + 1; }
 
+bool CountsAsVoter(const storage::MemberRecord& member) { return !member.learner && !member.observer; }
+
 struct Count {
   size_t voters = 0;
   size_t started = 0;
@@ -40,7 +42,7 @@ struct Count {
 Count CountVoters(const MemberView& view, uint64_t except = 0) {
   Count count;
   for (const storage::MemberRecord& member : view.members) {
-    if (member.learner || member.id == except) continue;
+    if (!CountsAsVoter(member) || member.id == except) continue;
     ++count.voters;
     if (!member.name.empty()) ++count.started;
     const auto connected = view.connected.find(member.id);
@@ -70,7 +72,8 @@ absl::Status CheckEnlarged(const MemberView& view, bool learner) {
   if (!learner && !(count.voters == 1 && count.started == 1) && count.started < Quorum(count.voters + 1)) {
     return NotEnoughStarted();
   }
-  if (view.members.size() > 1 && count.healthy < std::min(Quorum(count.voters + 1), count.voters)) return Unhealthy();
+  const auto replicas = std::ranges::count(view.members, false, &storage::MemberRecord::observer);
+  if (replicas > 1 && count.healthy < std::min(Quorum(count.voters + 1), count.voters)) return Unhealthy();
   return absl::OkStatus();
 }
 
@@ -109,9 +112,19 @@ absl::Status CheckAdd(const MemberRules& rules, const MemberView& view, const st
   return absl::OkStatus();
 }
 
+// An observer changes no quorum, so the health of the others does not matter.
+absl::Status CheckAddObserver(const MemberView& view, const std::vector<std::string>& peer_urls) {
+  if (absl::Status status = CheckPeerUrls(peer_urls); !status.ok()) return status;
+  if (storage::DowngradeTarget(view.members) != 0) {
+    return absl::FailedPreconditionError(
+        "etcdserver: no observer can be added while a downgrade is enabled; run keelctl downgrade cancel");
+  }
+  return AnyInUse(view, 0, peer_urls) ? UrlInUse() : absl::OkStatus();
+}
+
 absl::Status CheckRemove(const MemberRules& rules, const MemberView& view, uint64_t id) {
   const storage::MemberRecord* member = view.Find(id);
-  if (rules.strict && (member == nullptr || !member->learner)) {
+  if (rules.strict && (member == nullptr || CountsAsVoter(*member))) {
     const Count rest = CountVoters(view, id);
     if (rest.started < Quorum(rest.voters)) return NotEnoughStarted();
     // Who is down can only be missed less.
@@ -120,7 +133,7 @@ absl::Status CheckRemove(const MemberRules& rules, const MemberView& view, uint6
   }
   if (member == nullptr) return NotFound();
   // Without anybody to vote there is nobody to undo it.
-  if (!member->learner && CountVoters(view, id).voting == 0) return NotEnoughStarted();
+  if (CountsAsVoter(*member) && CountVoters(view, id).voting == 0) return NotEnoughStarted();
   return absl::OkStatus();
 }
 
@@ -159,6 +172,14 @@ std::map<uint64_t, std::vector<std::string>> MovesWith(const MemberView& view, u
 absl::Status CheckPromote(const MemberRules& rules, const MemberView& view, uint64_t id) {
   const storage::MemberRecord* member = view.Find(id);
   if (member == nullptr) return NotFound();
+  if (member->observer) {
+    if (member->name.empty() || !view.connected.contains(id)) {
+      return absl::FailedPreconditionError(
+          "etcdserver: can only promote an observer that is running and that the leader reaches");
+    }
+    const Count count = CountVoters(view);
+    return rules.strict && count.started + 1 < Quorum(count.voters + 1) ? NotEnoughStarted() : absl::OkStatus();
+  }
   if (!member->learner) return absl::FailedPreconditionError("etcdserver: can only promote a learner member");
   const auto match = view.match.find(id);
   const uint64_t at = match == view.match.end() ? 0 : match->second;
@@ -176,7 +197,7 @@ absl::Status CheckReplace(const MemberRules& rules, const MemberView& view, uint
   if (absl::Status status = CheckPeerUrls(peer_urls); !status.ok()) return status;
   const storage::MemberRecord* member = view.Find(id);
   if (member == nullptr) return NotFound();
-  if (!member->learner) {
+  if (CountsAsVoter(*member)) {
     const Count rest = CountVoters(view, id);
     // The newcomer has to be in the quorum of nobody before it has been started.
     if (rest.started < Quorum(rest.voters + 1)) return NotEnoughStarted();
@@ -189,8 +210,9 @@ absl::Status CheckReplace(const MemberRules& rules, const MemberView& view, uint
 
 bool IsReadyToVote(const MemberView& view, uint64_t id) {
   const auto match = view.match.find(id);
+  // A former observer refuses to vote until its log holds the change that made it a learner.
   return view.connected.contains(id) && match != view.match.end() && match->second > 0 &&
-         match->second + kReadyLag >= view.last_index;
+         match->second >= view.membership_index && match->second + kReadyLag >= view.last_index;
 }
 
 }  // namespace keel::server

@@ -99,8 +99,8 @@ bool HasMoved(const Config& config, const ReturningMember& member) {
   const auto is_first = [&](const std::vector<Url>& urls) {
     return ComputeMemberId(urls, config.initial_cluster_token) == member.identity.member_id;
   };
-  const auto voters = std::count_if(member.members.begin(), member.members.end(),
-                                    [](const auto& record) { return !record.learner && !record.awaits_vote; });
+  const auto voters =
+      std::count_if(member.members.begin(), member.members.end(), [](const auto& record) { return record.votes(); });
   return HasMoved(OwnAddress{.flags = UrlTexts(config.initial_advertise_peer_urls),
                              .listed = UrlTexts(listed),
                              .settled = ReadSettledUrls(member.data_dir),

@@ -17,6 +17,7 @@ void ClusterHandlers::MemberList(const Call& call, const etcdserverpb::MemberLis
       for (std::string& url : record.peer_urls) listed->add_peerurls(std::move(url));
       for (std::string& url : record.client_urls) listed->add_clienturls(std::move(url));
       listed->set_islearner(record.learner);
+      listed->set_isobserver(record.observer);
     }
     member->FillHeader(/*revision=*/0, response->mutable_header());
     done(absl::OkStatus());
@@ -45,6 +46,13 @@ void ClusterHandlers::MemberAdd(const Call& call, const etcdserverpb::MemberAddR
                                 etcdserverpb::MemberAddResponse* response, Done done) const {
   peer::ChangeRequest change;
   *change.mutable_add() = request;
+  Change(call, std::move(change), response, std::move(done));
+}
+
+void ClusterHandlers::ObserverAdd(const Call& call, const etcdserverpb::MemberAddRequest& request,
+                                  etcdserverpb::MemberAddResponse* response, Done done) const {
+  peer::ChangeRequest change;
+  *change.mutable_add_observer() = request;
   Change(call, std::move(change), response, std::move(done));
 }
 

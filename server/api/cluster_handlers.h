@@ -19,6 +19,8 @@ class ClusterHandlers {
                   etcdserverpb::MemberListResponse* response, Done done) const;
   void MemberAdd(const Call& call, const etcdserverpb::MemberAddRequest& request,
                  etcdserverpb::MemberAddResponse* response, Done done) const;
+  void ObserverAdd(const Call& call, const etcdserverpb::MemberAddRequest& request,
+                   etcdserverpb::MemberAddResponse* response, Done done) const;
   void MemberRemove(const Call& call, const etcdserverpb::MemberRemoveRequest& request,
                     etcdserverpb::MemberRemoveResponse* response, Done done) const;
   void MemberUpdate(const Call& call, const etcdserverpb::MemberUpdateRequest& request,

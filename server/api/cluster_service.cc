@@ -19,6 +19,7 @@ void ClusterService::AddTo(RpcMethods* methods) const {
   AddUnary(methods, base_, ClusterRpc("MemberList"), &handlers_, &ClusterHandlers::MemberList);
   AddPatient(methods, base_, ClusterRpc("MemberPromote"), &handlers_, &ClusterHandlers::MemberPromote);
   AddPatient(methods, base_, {"keel.api.Cluster", "MemberReplace"}, &handlers_, &ClusterHandlers::MemberReplace);
+  AddPatient(methods, base_, {"keel.api.Cluster", "ObserverAdd"}, &handlers_, &ClusterHandlers::ObserverAdd);
   AddUnary<api::UpgradeStatusRequest, api::UpgradeStatusResponse>(
       methods, base_, {"keel.api.Cluster", "UpgradeStatus"},
       [member = base_->member](const Call& /*call*/, const auto& /*request*/, auto* response, Done done) {

@@ -65,6 +65,10 @@ void MaintenanceHandlers::Status(const Call&, const etcdserverpb::StatusRequest&
   response->set_raftterm(core.term.value());
   response->set_raftappliedindex(core.applied.value());
   response->set_islearner(member.IsLearner());
+  if (core.observes) {
+    response->set_isobserver(true);
+    response->set_feeder(core.feeder.value());
+  }
   response->set_storageversion(kProtocolClusterVersion);
   etcdserverpb::DowngradeInfo* const downgrade = response->mutable_downgradeinfo();  // Always present.
   if (const uint32_t target = DowngradeTarget(member.store->members()); target != 0) {
@@ -137,6 +141,10 @@ void MaintenanceHandlers::MoveLeader(const Call& call, const etcdserverpb::MoveL
   member.node->TransferLeadership(
       raft::MemberId(request.targetid()), call.deadline, [done = std::move(done)](const absl::Status& status) mutable {
         if (status.ok()) return done(absl::OkStatus());
+        if (status.message() == raft::kTargetIsObserver) {
+          return done(absl::FailedPreconditionError(
+              "etcdserver: bad leader transferee: the member is an observer and has no vote; promote it first"));
+        }
         if (absl::IsNotFound(status)) {
           return done(absl::FailedPreconditionError("etcdserver: bad leader transferee"));
         }

@@ -31,7 +31,8 @@ absl::Status CheckAgainstPeers(uint64_t member_id, const storage::StateStore& st
   std::optional<storage::HashResult> own;  // Once somebody is there to be compared with: it reads the whole history.
   int compared = 0;
   for (const storage::MemberRecord& peer : store.members()) {
-    if (peer.id == member_id) continue;
+    // An observer that differs must not keep another member from starting.
+    if (peer.id == member_id || peer.observer) continue;
     const auto said = peers->StateHashes(peer);
     if (!said.ok()) {
       NotCompared(peer.id, said.status().ToString());

@@ -67,7 +67,8 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
 
   void Turn() {
     TellOfOwnAlarm();
-    if (node_.status().core.role != raft::Role::kLeader) return;
+    observes_ = store_.membership().IsObserver(options_.member_id);
+    if (node_.status().core.role != raft::Role::kLeader && !observes_) return;
     const absl::Time now = clock_.Now();
     if (options_.interval > absl::ZeroDuration() && now >= next_check_) {
       next_check_ = now + options_.interval;
@@ -79,8 +80,15 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
     }
   }
 
+  // Observers are left out: each compares itself with these, so that none delays the check or stops the cluster.
+  std::vector<storage::MemberRecord> Replicas() const {
+    std::vector<storage::MemberRecord> members = store_.members();
+    std::erase_if(members, [](const storage::MemberRecord& member) { return member.observer; });
+    return members;
+  }
+
   void CheckState() {
-    const std::vector<storage::MemberRecord> members = store_.members();
+    const std::vector<storage::MemberRecord> members = Replicas();
     std::vector<MemberHashes> said = {{.member_id = options_.member_id}};
     for (const storage::MemberRecord& member : members) {
       if (member.id == options_.member_id) continue;
@@ -97,7 +105,7 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   }
 
   void CheckHistory() {
-    const std::vector<storage::MemberRecord> members = store_.members();
+    const std::vector<storage::MemberRecord> members = Replicas();
     const auto own = store_.HashKv(storage::Revision(0));
     if (!own.ok()) {
       KEEL_LOG_WARN("cannot hash the own history", {{"error", own.status()}});
@@ -119,6 +127,8 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
       }
       if (theirs->compact_revision != own->compact_revision.value()) continue;
       said.push_back({.member_id = member.id, .samples = sample(theirs->hash)});
+      // Each answer costs a member a pass over its history, and one that agrees is enough for an observer.
+      if (observes_ && theirs->hash == own->hash) break;
     }
     Judge("hash of the history", CompareHashes(said, members.size()));
   }
@@ -129,6 +139,12 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
     comparisons_.fetch_add(verdict.compared - 1);
     if (!verdict.differ) return;
     mismatches_.fetch_add(1);
+    if (observes_) {
+      if (std::ranges::find(verdict.suspects, options_.member_id) == verdict.suspects.end()) return;
+      return options_.observer_differs(absl::DataLossError(
+          absl::StrCat("the state of observer ", Hex(options_.member_id), " differs from that of a majority (", what,
+                       " at ", verdict.index, "); remove the member and add it again with an empty data directory")));
+    }
     std::vector<uint64_t> suspects = verdict.suspects;
     if (suspects.empty()) suspects.push_back(0);  // Nobody knows who is right.
     for (const uint64_t suspect : suspects) {
@@ -189,6 +205,7 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   absl::Time next_check_;
   absl::Time next_history_check_;
   bool told_ = false;
+  bool observes_ = false;
 
   absl::Mutex mu_;
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;

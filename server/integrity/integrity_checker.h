@@ -1,7 +1,7 @@
 #pragma once
 
 // Finds out in the background whether the members' states are the same. The leader asks; who differs from the majority
-// gets the CORRUPT alarm, and says so itself.
+// gets the CORRUPT alarm, and says so itself. An observer compares itself with the others, and raises no alarm.
 
 #include <atomic>
 #include <cstdint>
@@ -48,6 +48,8 @@ class IntegrityChecker {
     absl::Duration interval = absl::Seconds(5);
     absl::Duration history_interval = absl::ZeroDuration();
     absl::Duration request_timeout = absl::Seconds(7);
+    // This member is an observer and differs from a majority: it must stop serving. On the checker's thread.
+    std::function<void(const absl::Status&)> observer_differs = [](const absl::Status&) {};
   };
   struct Counts {
     uint64_t checks = 0;       // In which at least one peer was compared.

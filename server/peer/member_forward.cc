@@ -35,6 +35,7 @@ etcdserverpb::Member ToMessage(const storage::MemberRecord& record) {
   for (const std::string& url : record.peer_urls) message.add_peerurls(url);
   for (const std::string& url : record.client_urls) message.add_clienturls(url);
   message.set_islearner(record.learner);
+  message.set_isobserver(record.observer);
   return message;
 }
 

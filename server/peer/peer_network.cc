@@ -126,9 +126,10 @@ class PeerNetworkImpl final : public PeerNetwork {
   void Dial() {
     for (const PeerAddress& peer : options_.peers) Expect(peer, 0);
     if (options_.book.has_value()) SetBook(*options_.book);
-    if (options_.answered)
-      ping_.emplace(
-          kPingInterval, [this] { return PingTargets(); }, options_.answered);
+    if (!options_.answered) return;
+    ping_.emplace(
+        kPingInterval, [this] { return PingTargets(); },
+        [this](raft::MemberId peer, absl::Duration took) { NoteRoundTrip(peer, took); });
   }
 
   // --- raft::Transport
@@ -150,6 +151,22 @@ class PeerNetworkImpl final : public PeerNetwork {
   bool Reaches(raft::MemberId peer) const override {
     const std::shared_ptr<PeerLink> link = LinkTo(peer);
     return link != nullptr && link->connected();
+  }
+
+  std::vector<raft::FeederHint> FeederHints() override {
+    std::vector<raft::FeederHint> hints;
+    bool lacks_round_trip = false;
+    {
+      absl::ReaderMutexLock lock(&mu_);
+      for (const auto& [id, peer] : peers_) {
+        hints.push_back({.id = id,
+                         .round_trip_us = peer.round_trip_us,
+                         .preference = PreferenceOf(options_.replicate_from, id, peer.name, peer.addresses.listed)});
+        lacks_round_trip = lacks_round_trip || (!peer.round_trip_us.has_value() && peer.link->connected());
+      }
+    }
+    if (lacks_round_trip && ping_) ping_->Hurry();
+    return hints;
   }
 
   void SendSnapshot(raft::MemberId follower, raft::Term term) override {
@@ -243,6 +260,12 @@ class PeerNetworkImpl final : public PeerNetwork {
       it = peers_.erase(it);
     }
     for (auto& [id, urls] : wanted) Add({.id = id, .urls = std::move(urls)}, 0);
+    for (const storage::MemberRecord& member : book.members) {
+      if (const auto found = peers_.find(raft::MemberId(member.id)); found != peers_.end()) {
+        found->second.name = member.name;
+      }
+    }
+    WarnOfUnknownFeeders(book);
     DropQuiet();
   }
 
@@ -358,7 +381,27 @@ class PeerNetworkImpl final : public PeerNetwork {
     std::shared_ptr<RpcChannel> channel;
     PeerAddresses addresses;
     uint64_t expected = 0;  // By this log entry, if that is not applied yet.
+    std::string name = {};  // Empty until the book has it.
+    std::optional<uint64_t> round_trip_us = {};
   };
+
+  // One slow answer says little about the distance, so the figure falls at once and rises slowly.
+  void NoteRoundTrip(raft::MemberId id, absl::Duration took) {
+    options_.answered(id, took);
+    const auto took_us = static_cast<uint64_t>(absl::ToInt64Microseconds(took));
+    absl::MutexLock lock(&mu_);
+    const auto found = peers_.find(id);
+    if (found == peers_.end()) return;
+    const uint64_t before_us = found->second.round_trip_us.value_or(took_us);
+    found->second.round_trip_us = std::min(took_us, before_us + before_us / 2 + 1);
+  }
+
+  void WarnOfUnknownFeeders(const PeerBook& book) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
+    const std::string unknown = UnknownFeeders(options_.replicate_from, identity_.self(), book.members);
+    if (std::exchange(unknown_feeders_, unknown) == unknown || unknown.empty()) return;
+    KEEL_LOG_WARN("--replicate-from names no other member; this observer takes the log from another one",
+                  {{"replicate-from", unknown}});
+  }
 
   std::vector<PeerPing::Peer> PingTargets() const {
     absl::ReaderMutexLock lock(&mu_);
@@ -543,6 +586,7 @@ class PeerNetworkImpl final : public PeerNetwork {
   std::map<raft::MemberId, Peer> peers_ ABSL_GUARDED_BY(mu_);
   std::vector<std::shared_ptr<PeerLink>> retired_ ABSL_GUARDED_BY(mu_);  // Until nothing of theirs runs any more.
   std::function<void(raftpb::PeerAck::Refusal, const std::string&)> refused_ ABSL_GUARDED_BY(mu_);
+  std::string unknown_feeders_ ABSL_GUARDED_BY(mu_);  // As last logged.
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;
   absl::Mutex stop_mu_;
 };

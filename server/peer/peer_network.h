@@ -22,6 +22,7 @@
 #include "raft/transport.h"
 #include "server/lease/lease_keeper.h"
 #include "server/net/tls_source.h"
+#include "server/peer/named_feeder.h"
 #include "server/peer/peer_identity.h"
 #include "server/peer/snapshot_observer.h"
 #include "server/rpc/rpc_methods.h"
@@ -71,6 +72,7 @@ struct PeerNetworkOptions {
   SnapshotObserver* snapshots = nullptr;  // May be null.
   // A heartbeat that leaves this long after the one before it is late; 0: none is.
   absl::Duration heartbeat_late = absl::ZeroDuration();
+  std::vector<NamedFeeder> replicate_from;  // The first choice first.
 };
 
 struct PeerCounters {

@@ -20,6 +20,11 @@ PeerPing::PeerPing(absl::Duration interval, std::function<std::vector<Peer>()> p
                    std::function<void(raft::MemberId, absl::Duration)> answered)
     : interval_(interval), peers_(std::move(peers)), answered_(std::move(answered)), thread_([this] { Run(); }) {}
 
+void PeerPing::Hurry() {
+  absl::MutexLock lock(&mu_);
+  hurried_ = true;
+}
+
 void PeerPing::Stop() {
   {
     absl::MutexLock lock(&mu_);
@@ -39,7 +44,9 @@ void PeerPing::Run() {
       if (answer.ok()) answered_(peer.id, absl::FromChrono(std::chrono::steady_clock::now() - begin));
     }
     absl::MutexLock lock(&mu_);
-    if (AwaitFor(&mu_, absl::Condition(&stopping_), interval_)) return;
+    AwaitFor(&mu_, absl::Condition(this, &PeerPing::IsWoken), interval_);
+    if (stopping_) return;
+    hurried_ = false;
   }
 }
 

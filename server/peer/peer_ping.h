@@ -1,6 +1,6 @@
 #pragma once
 
-// How long each peer takes to answer, measured now and then: for dashboards, nothing decides by it.
+// How long each peer takes to answer, measured now and then: for dashboards, and for an observer's choice of a feeder.
 
 #include <functional>
 #include <memory>
@@ -30,11 +30,14 @@ class PeerPing {
   PeerPing(const PeerPing&) = delete;
   PeerPing& operator=(const PeerPing&) = delete;
 
+  // The next round begins without waiting for the interval.
+  void Hurry();
   // Cancels the question under way. Idempotent, blocks.
   void Stop();
 
  private:
   void Run();
+  bool IsWoken() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return stopping_ || hurried_; }
 
   const absl::Duration interval_;
   const std::function<std::vector<Peer>()> peers_;
@@ -43,6 +46,7 @@ class PeerPing {
 
   absl::Mutex mu_;
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
+  bool hurried_ ABSL_GUARDED_BY(mu_) = false;
   std::thread thread_;
 };
 

@@ -44,6 +44,7 @@ void SnapshotSender::Send(raft::MemberId follower, raft::Term term, std::shared_
     } else {
       if (transfer.thread.joinable()) ended_.push_back(std::move(transfer.thread));
       transfer.running = true;
+      transfer.as_leader = term != raft::kFeederTerm;
       transfer.upload = std::make_shared<SnapshotUpload>();
       transfer.thread = std::thread([this, follower, term, channel, upload = transfer.upload] {
         Run(follower, term, channel.get(), upload.get());
@@ -173,7 +174,7 @@ absl::Status SnapshotSender::SendFiles(const std::string& dir, raft::MemberId fo
 void SnapshotSender::Cancel() {
   absl::MutexLock lock(&mu_);
   for (auto& [follower, transfer] : transfers_) {
-    if (transfer.running) transfer.upload->Cancel();
+    if (transfer.running && transfer.as_leader) transfer.upload->Cancel();
   }
 }
 

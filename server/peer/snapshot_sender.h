@@ -38,7 +38,7 @@ class SnapshotSender {
   // Never blocks on the transfer.
   void Send(raft::MemberId follower, raft::Term term, std::shared_ptr<RpcChannel> channel);
 
-  // Ends what is on its way: somebody else leads.
+  // Ends what is on its way to followers: somebody else leads. What observers get goes on.
   void Cancel();
 
   // Cancels and joins; idempotent.
@@ -49,6 +49,7 @@ class SnapshotSender {
     std::thread thread;
     std::shared_ptr<SnapshotUpload> upload;
     bool running = false;
+    bool as_leader = false;
   };
 
   void Run(raft::MemberId follower, raft::Term term, RpcChannel* channel, SnapshotUpload* upload);

@@ -13,12 +13,12 @@ namespace keel::server {
 namespace {
 
 constexpr uint32_t kMinorsPerMajor = 1000;
-constexpr VersionedFeature kVersionedFeatures[] = {kUsersAndRoles};
+constexpr VersionedFeature kVersionedFeatures[] = {kUsersAndRoles, kObservers};
 
 // A member that was added and never started begins with a snapshot, whose format an older version checks by itself.
 bool CountsForVersion(const MemberVersion& member) {
   const storage::MemberRecord& record = member.record;
-  return member.answer.has_value() || !record.name.empty() || !(record.learner || record.awaits_vote);
+  return member.answer.has_value() || !record.name.empty() || record.votes();
 }
 
 std::string MemberLabel(const storage::MemberRecord& record) {
@@ -90,6 +90,12 @@ absl::Status CheckDowngrade(std::span<const MemberVersion> members, uint32_t tar
   }
   if (target < kFirstVersion || target + 1 != ClusterVersion(members)) {
     return absl::InvalidArgumentError("etcdserver: invalid downgrade target version");
+  }
+  for (const MemberVersion& member : members) {
+    if (!member.record.observer || target >= kObservers.since) continue;
+    return absl::FailedPreconditionError(absl::StrCat("version ", FormatVersion(target),
+                                                      " has no observers, and member ", MemberLabel(member.record),
+                                                      " is one; remove or promote it"));
   }
   return absl::OkStatus();
 }

@@ -28,6 +28,7 @@ struct VersionedFeature {
   uint32_t since = 0;
 };
 inline constexpr VersionedFeature kUsersAndRoles = {.name = "users and roles", .since = 2};
+inline constexpr VersionedFeature kObservers = {.name = "observers", .since = 2};
 
 // What is known of one member's version.
 struct MemberVersion {

@@ -16,8 +16,10 @@ bool Holds(const std::vector<uint64_t>& ids, uint64_t id) { return std::find(ids
 }  // namespace
 
 bool StoredMembership::Contains(uint64_t id) const {
-  return Holds(voters, id) || Holds(outgoing_voters, id) || IsLearner(id);
+  return Holds(voters, id) || Holds(outgoing_voters, id) || IsLearner(id) || IsObserver(id);
 }
+
+bool StoredMembership::IsObserver(uint64_t id) const { return Holds(observers, id); }
 
 bool StoredMembership::IsLearner(uint64_t id) const { return Holds(learners, id) || Holds(next_learners, id); }
 
@@ -43,11 +45,13 @@ MemberBook MemberBook::Found(const Founding& founding, uint64_t index, uint64_t 
   book.beginning_ = beginning;
   book.membership_.index = index;
   for (const MemberRecord& member : founding.members) {
-    (member.learner ? book.membership_.learners : book.membership_.voters).push_back(member.id);
+    StoredMembership& groups = book.membership_;
+    (member.observer ? groups.observers : member.learner ? groups.learners : groups.voters).push_back(member.id);
     book.members_[member.id] = member;
   }
   std::sort(book.membership_.voters.begin(), book.membership_.voters.end());
   std::sort(book.membership_.learners.begin(), book.membership_.learners.end());
+  std::sort(book.membership_.observers.begin(), book.membership_.observers.end());
   return book;
 }
 
@@ -140,6 +144,7 @@ MemberRecord MemberBook::Complete(MemberRecord member) const {
   const bool has_no_vote = membership_.IsLearner(member.id);
   member.awaits_vote = has_no_vote && awaiting_.contains(member.id);
   member.learner = has_no_vote && !member.awaits_vote;
+  member.observer = membership_.IsObserver(member.id);
   return member;
 }
 

@@ -66,7 +66,7 @@ class MemberBook {
 
   std::optional<uint64_t> cluster_id_;
   uint64_t beginning_ = 0;
-  std::map<uint64_t, MemberRecord> members_;  // `learner` and `awaits_vote` are not kept up.
+  std::map<uint64_t, MemberRecord> members_;  // `learner`, `awaits_vote` and `observer` are not kept up.
   std::set<uint64_t> awaiting_;               // Learners that are to become voters.
   StoredMembership membership_;
   std::set<uint64_t> removed_;

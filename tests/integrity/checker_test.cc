@@ -78,6 +78,32 @@ TEST_F(IntegrityCheckerTest, WithoutAMajorityTheAlarmNamesNobody) {
   EXPECT_THAT(Corrupt(), ElementsAre(0u));
 }
 
+TEST_F(IntegrityCheckerTest, TheLeaderLeavesObserversOut) {
+  ASSERT_TRUE(
+      member_.store().Refound({.cluster_id = 7, .members = {{.id = 1}, {.id = 2}, {.id = 3, .observer = true}}}).ok());
+  member_.Put("a", "2");
+  Tell(2, 0);
+  Tell(3, 1);
+  Start({.interval = absl::Milliseconds(5)});
+  ASSERT_TRUE(Eventually([&] { return checker_->counts().checks >= 3; }));
+  EXPECT_EQ(checker_->counts().mismatches, 0u);
+}
+
+TEST_F(IntegrityCheckerTest, AnObserverThatDiffersStopsAndRaisesNoAlarm) {
+  ASSERT_TRUE(
+      member_.store().Refound({.cluster_id = 7, .members = {{.id = 1, .observer = true}, {.id = 2}, {.id = 3}}}).ok());
+  member_.Put("a", "2");
+  member_.node().SetLeader(raft::MemberId{2}, raft::Term{2});
+  Tell(2, 1);
+  const auto differs = std::make_shared<std::atomic<bool>>(false);
+  Start({.interval = absl::Milliseconds(5), .observer_differs = [differs](const absl::Status&) { *differs = true; }});
+  ASSERT_TRUE(Eventually([&] { return checker_->counts().mismatches >= 3; }));
+  EXPECT_FALSE(*differs) << "one of two voters is no majority";
+  Tell(3, 1);
+  EXPECT_TRUE(Eventually([&] { return differs->load(); }));
+  EXPECT_TRUE(Corrupt().empty());
+}
+
 TEST_F(IntegrityCheckerTest, AFollowerAsksNobody) {
   Tell(2, 1);
   member_.node().SetLeader(raft::MemberId{2}, raft::Term{2});

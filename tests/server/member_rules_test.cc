@@ -18,7 +18,8 @@ constexpr char kNotLearner[] = "etcdserver: can only promote a learner member";
 constexpr char kNotInSync[] = "etcdserver: can only promote a learner member which is in sync with leader";
 
 // Members 1..: 's' a started voter that is connected, 'd' a started one that is not, 'f' one connected for a moment
-// only, 'u' one never started; 'l' a started learner, 'w' a voter that awaits its vote, started and connected.
+// only, 'u' one never started; 'l' a started learner, 'w' a voter that awaits its vote, started and connected; 'o' a
+// started observer that is connected, 'g' one that is gone.
 MemberView Cluster(const std::string& members) {
   MemberView view;
   view.self = 1;
@@ -29,9 +30,10 @@ MemberView Cluster(const std::string& members) {
         .id = id, .name = kind == 'u' ? "" : "n", .peer_urls = {"http://m" + std::to_string(id) + ":1"}};
     member.learner = kind == 'l';
     member.awaits_vote = kind == 'w';
+    member.observer = kind == 'o' || kind == 'g';
     view.members.push_back(member);
     if (id == 1) continue;
-    if (kind == 's' || kind == 'l' || kind == 'w') view.connected[id] = absl::Seconds(5);
+    if (kind == 's' || kind == 'l' || kind == 'w' || kind == 'o') view.connected[id] = absl::Seconds(5);
     if (kind == 'f') view.connected[id] = absl::Seconds(4);
     view.match[id] = kind == 'u' || kind == 'd' ? 0 : 1000;
   }
@@ -41,6 +43,28 @@ MemberView Cluster(const std::string& members) {
 std::string Text(const absl::Status& status) { return std::string(status.message()); }
 
 const std::vector<std::string> kNew = {"http://new:1"};
+
+TEST(MemberRulesTest, ObserversCountForNothing) {
+  EXPECT_EQ(Text(CheckAdd({}, Cluster("sggg"), kNew, false)), kOk);
+  EXPECT_EQ(Text(CheckAdd({}, Cluster("ssdoo"), kNew, false)), kUnhealthy);
+  EXPECT_EQ(Text(CheckAdd({}, Cluster("sssoo"), kNew, true)), kOk);
+  EXPECT_EQ(Text(CheckAddObserver(Cluster("ssdggg"), kNew)), kOk);
+  EXPECT_EQ(Text(CheckRemove({}, Cluster("sssggg"), 2)), kOk);
+  EXPECT_EQ(Text(CheckRemove({}, Cluster("ssdo"), 4)), kOk);
+  EXPECT_EQ(Text(CheckRemove({.strict = false}, Cluster("so"), 1)), kNotEnough);
+  EXPECT_EQ(Text(CheckReplace({}, Cluster("ssdg"), 4, kNew)), kOk);
+}
+
+TEST(MemberRulesTest, AnObserverVotesOnlyWhenItKnowsOfItsPromotion) {
+  EXPECT_EQ(Text(CheckPromote({}, Cluster("ssso"), 4)), kOk);
+  EXPECT_EQ(Text(CheckPromote({}, Cluster("sssg"), 4)),
+            "etcdserver: can only promote an observer that is running and that the leader reaches");
+  MemberView view = Cluster("sssw");
+  view.membership_index = 1000;
+  EXPECT_TRUE(IsReadyToVote(view, 4));
+  view.match[4] = 999;
+  EXPECT_FALSE(IsReadyToVote(view, 4));
+}
 
 TEST(MemberRulesTest, AddVoter) {
   const struct {
