@@ -30,6 +30,8 @@ std::unique_ptr<Watcher> Client::Watch(std::string_view key, const WatchOptions&
 
 int64_t Client::in_flight() const { return core_->in_flight(); }
 
+int64_t Client::seen_revision() const { return core_->seen_revision(); }
+
 std::vector<std::string> Client::endpoints() const { return core_->endpoints(); }
 
 absl::Status Client::Sync(const CallOptions& call) {

@@ -46,13 +46,16 @@ void Cluster::ListAsync(const MemberListOptions& options, const CallOptions& cal
 
 void Cluster::AddAsync(const std::vector<std::string>& peer_urls, const MemberAddOptions& options,
                        const CallOptions& call, Callback<MembersResponse> done) {
-  CallCluster<&ClusterStub::AsyncMemberAdd>(
-      core_, client::kWrite, call,
-      [&](etcdserverpb::MemberAddRequest* r) {
-        for (const std::string& url : peer_urls) r->add_peerurls(url);
-        r->set_islearner(options.learner);
-      },
-      std::move(done));
+  const auto fill = [&](etcdserverpb::MemberAddRequest* r) {
+    for (const std::string& url : peer_urls) r->add_peerurls(url);
+    r->set_islearner(options.learner);
+  };
+  if (options.observer) {
+    CallCluster<&api::Cluster::Stub::AsyncObserverAdd, &Connection::keel_cluster>(core_, client::kWrite, call, fill,
+                                                                                  std::move(done));
+  } else {
+    CallCluster<&ClusterStub::AsyncMemberAdd>(core_, client::kWrite, call, fill, std::move(done));
+  }
 }
 
 void Cluster::RemoveAsync(uint64_t id, const CallOptions& call, Callback<MembersResponse> done) {

@@ -202,7 +202,8 @@ Member FromProto(const etcdserverpb::Member& in) {
           .name = in.name(),
           .peer_urls = {in.peerurls().begin(), in.peerurls().end()},
           .client_urls = {in.clienturls().begin(), in.clienturls().end()},
-          .is_learner = in.islearner()};
+          .is_learner = in.islearner(),
+          .is_observer = in.isobserver()};
 }
 
 StatusResponse FromProto(const etcdserverpb::StatusResponse& in) {
@@ -217,7 +218,9 @@ StatusResponse FromProto(const etcdserverpb::StatusResponse& in) {
                      .raft_applied_index = in.raftappliedindex(),
                      .errors = {in.errors().begin(), in.errors().end()},
                      .is_learner = in.islearner(),
-                     .storage_version = in.storageversion()};
+                     .storage_version = in.storageversion(),
+                     .is_observer = in.isobserver(),
+                     .feeder = in.feeder()};
   if (in.has_downgradeinfo()) {
     out.downgrade_info =
         DowngradeInfo{.enabled = in.downgradeinfo().enabled(), .target_version = in.downgradeinfo().targetversion()};

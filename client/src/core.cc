@@ -18,6 +18,8 @@ constexpr absl::Duration kShortestInterval = absl::Milliseconds(100);
 constexpr absl::Duration kOverdueInterval = absl::Seconds(1);
 // While calls are delayed it is found out anew about every second.
 constexpr absl::Duration kNoLeaderIsNews = absl::Seconds(3);
+// The endpoints have been asked for their status, and have answered or not, within that.
+constexpr absl::Duration kReadOrderWaitMax = absl::Milliseconds(1500);
 
 }  // namespace
 
@@ -31,6 +33,7 @@ absl::StatusOr<std::shared_ptr<Core>> Core::Create(const ClientOptions& options)
         absl::StrCat("leader_refresh and sync_interval must be at least ", absl::FormatDuration(kShortestInterval)));
   }
   if (options.in_flight_max < 1) return absl::InvalidArgumentError("in_flight_max must be at least 1");
+  if (options.min_revision < 0) return absl::InvalidArgumentError("min_revision is negative");
   KEEL_RETURN_IF_ERROR(TokenSource::Check(options));
   KEEL_ASSIGN_OR_RETURN(std::unique_ptr<TlsCredentials> tls,
                         TlsCredentials::Create(options.tls.value_or(TlsOptions{})));
@@ -118,21 +121,21 @@ void Core::Unregister(Activity* activity) {
   if (activity->next_ != nullptr) activity->next_->previous_ = activity->previous_;
 }
 
-Route Core::Pick(std::span<const size_t> avoid) {
-  Route route = PickKnown(avoid);
+Route Core::Pick(std::span<const size_t> avoid, Purpose purpose) {
+  Route route = PickKnown(avoid, purpose);
   while (IsOutdated(*route.connection)) {
     Renew(route);
-    route = PickKnown(avoid);
+    route = PickKnown(avoid, purpose);
   }
   return route;
 }
 
-Route Core::PickKnown(std::span<const size_t> avoid) {
+Route Core::PickKnown(std::span<const size_t> avoid, Purpose purpose) {
   const uint64_t turn = next_connection_.fetch_add(1, std::memory_order_relaxed);
   absl::MutexLock lock(&mu_);
   // Only calls that have somewhere else to go look at the clock.
   const absl::Time now = picker_->size() > 1 ? Clock::Real().Now() : absl::InfiniteFuture();
-  const size_t index = picker_->Pick(now, avoid);
+  const size_t index = picker_->Pick(now, avoid, purpose);
   const auto& connections = (*endpoints_)[index].connections;
   // Divided, or endpoints and connections that both go round would meet in the same pairs for ever.
   return Route{.connection = connections[turn / endpoints_->size() % connections.size()],
@@ -219,6 +222,44 @@ void Core::SetLeader(std::string_view endpoint) {
   picker_->set_leader(leader);
 }
 
+void Core::SetReadOrder(std::vector<std::string> order) {
+  absl::MutexLock lock(&mu_);
+  read_order_ = std::move(order);
+  ApplyReadOrder();
+}
+
+void Core::ApplyReadOrder() {
+  std::vector<size_t> order;
+  for (const std::string& text : read_order_) {
+    const auto found = std::ranges::find(*endpoints_, text, &Endpoint::text);
+    if (found != endpoints_->end()) order.push_back(static_cast<size_t>(found - endpoints_->begin()));
+  }
+  picker_->set_read_order(std::move(order));
+}
+
+void Core::SettleReadOrder(const std::vector<std::string>& endpoints, absl::Time at) {
+  absl::MutexLock lock(&mu_);
+  if (std::ranges::equal(*endpoints_, endpoints, {}, &Endpoint::text)) read_order_at_ = std::min(read_order_at_, at);
+}
+
+bool Core::WatchAwaitsOrder(absl::Time now) const {
+  absl::MutexLock lock(&mu_);
+  if (now < read_order_at_) return true;
+  has_read_order_.store(true, std::memory_order_relaxed);
+  return false;
+}
+
+void Core::NoteRevision(int64_t revision) {
+  int64_t seen = seen_revision();
+  while (seen < revision && !seen_revision_.compare_exchange_weak(seen, revision, std::memory_order_relaxed)) {
+  }
+}
+
+int64_t Core::OldestAcceptable() const {
+  const bool is_monotonic = options_.monotonic_reads || options_.read_from != ReadFrom::kAny;
+  return std::max(options_.min_revision, is_monotonic ? seen_revision() : 0);
+}
+
 void Core::SetNoLeader(std::string why) {
   absl::MutexLock lock(&mu_);
   why_no_leader_ = std::move(why);
@@ -268,11 +309,16 @@ absl::Status Core::SetEndpoints(const std::vector<std::string>& texts) {
     }
     made->push_back(*std::move(kept));
   }
-  absl::MutexLock lock(&mu_);
+  absl::ReleasableMutexLock lock(&mu_);
   has_failures_.store(false, std::memory_order_relaxed);
   picker_.emplace(made->size(), options_.balance, random_.Next());
   endpoint_count_.store(made->size(), std::memory_order_relaxed);
   endpoints_ = std::move(made);
+  if (options_.read_from == ReadFrom::kAny) return absl::OkStatus();
+  ApplyReadOrder();
+  if (texts.size() > 1) read_order_at_ = Clock::Real().Now() + kReadOrderWaitMax;
+  lock.Release();
+  if (on_failure_ != nullptr) on_failure_();
   return absl::OkStatus();
 }
 

@@ -106,14 +106,33 @@ class Core : public std::enable_shared_from_this<Core> {
   }
 
   // The next endpoint to try, none of `avoid` if possible. See Tour.
-  Route Pick(std::span<const size_t> avoid = {});
+  Route Pick(std::span<const size_t> avoid = {}, Purpose purpose = Purpose::kOther);
   // A route to exactly this endpoint. kInvalidArgument if it cannot be read.
   absl::StatusOr<Route> PickExactly(std::string_view endpoint);
   void Succeeded(const Route& route);
   void Failed(const Route& route);
   // Who leads, for Balance::kLeader; empty: not known.
   void SetLeader(std::string_view endpoint);
-  // Called whenever an endpoint has failed, on any thread. Set before the first call.
+  // For ClientOptions::read_from, the best first.
+  void SetReadOrder(std::vector<std::string> order);
+  // By then the order is as good as it gets for `endpoints`.
+  void SettleReadOrder(const std::vector<std::string>& endpoints, absl::Time at);
+  // Whether a first read should wait for the order. A watch stays where it begins, so it also waits after a change of
+  // the endpoints. Never for long.
+  bool ReadAwaitsOrder(absl::Time now) const {
+    return !has_read_order_.load(std::memory_order_relaxed) && WatchAwaitsOrder(now);
+  }
+  bool WatchAwaitsOrder(absl::Time now) const;
+  static constexpr absl::Duration kReadOrderPoll = absl::Milliseconds(2);
+
+  int64_t seen_revision() const { return seen_revision_.load(std::memory_order_relaxed); }
+  void NoteRevision(int64_t revision);
+  // A linearizable answer was older than what this client had seen: the cluster has been restored from a backup.
+  void ResetRevision(int64_t revision) { seen_revision_.store(revision, std::memory_order_relaxed); }
+  // The oldest revision that a read which begins now may show; 0: any.
+  int64_t OldestAcceptable() const;
+
+  // Called whenever an endpoint has failed or the endpoints have changed, on any thread. Set before the first call.
   void set_on_failure(std::function<void()> on_failure) { on_failure_ = std::move(on_failure); }
   // Called about once a second while a call is delayed, on the thread of the timers. Set before the first call.
   void set_on_delay(std::function<void()> on_delay) { on_delay_ = std::move(on_delay); }
@@ -149,7 +168,8 @@ class Core : public std::enable_shared_from_this<Core> {
   explicit Core(const ClientOptions& options);
   bool HasEndpoints(const std::vector<std::string>& texts) const;
   absl::StatusOr<Endpoint> MakeEndpoint(const std::string& text, int connections);
-  Route PickKnown(std::span<const size_t> avoid);
+  Route PickKnown(std::span<const size_t> avoid, Purpose purpose);
+  void ApplyReadOrder() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // True if a handshake is due, for which our key pair has been replaced since the channel was made.
   bool IsOutdated(const Connection& connection);
   // Gives the endpoint of `route` new channels in place of those that are not connected.
@@ -171,6 +191,8 @@ class Core : public std::enable_shared_from_this<Core> {
   std::atomic<uint64_t> next_queue_ = 0;
   std::atomic<size_t> endpoint_count_ = 1;
   std::atomic<bool> has_connected_ = false;
+  std::atomic<int64_t> seen_revision_ = 0;
+  mutable std::atomic<bool> has_read_order_ = false;  // Once, for whatever endpoints.
   std::atomic<bool> has_failures_ = false;  // picker_->has_failures(), so that most successes need no lock.
 
   absl::Mutex registry_mu_;
@@ -183,6 +205,8 @@ class Core : public std::enable_shared_from_this<Core> {
   Random random_ ABSL_GUARDED_BY(mu_);
   std::shared_ptr<const std::vector<Endpoint>> endpoints_ ABSL_GUARDED_BY(mu_);
   std::optional<EndpointPicker> picker_ ABSL_GUARDED_BY(mu_);
+  std::vector<std::string> read_order_ ABSL_GUARDED_BY(mu_);
+  absl::Time read_order_at_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
   std::string why_no_leader_ ABSL_GUARDED_BY(mu_);
   absl::Time no_leader_at_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();  // When that was found out.
   // Of calls that named their endpoint, where endpoints_ has no usable one.

@@ -17,11 +17,16 @@ EndpointPicker::EndpointPicker(size_t count, Balance balance, uint64_t start)
   KEEL_CHECK_GT(count, 0u);
 }
 
-size_t EndpointPicker::Pick(absl::Time now, std::span<const size_t> avoid) {
+size_t EndpointPicker::Pick(absl::Time now, std::span<const size_t> avoid, Purpose purpose) {
   const size_t n = endpoints_.size();
   const auto is_avoided = [&](size_t e) {
     return avoid.size() < n && std::find(avoid.begin(), avoid.end(), e) != avoid.end();
   };
+  if (purpose == Purpose::kReadKeys) {
+    for (const size_t e : read_order_) {
+      if (endpoints_[e].rest_until <= now && !is_avoided(e)) return e;
+    }
+  }
   if (balance_ == Balance::kLeader && leader_ && endpoints_[*leader_].rest_until <= now && !is_avoided(*leader_)) {
     return next_ = *leader_;
   }

@@ -6,12 +6,18 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "absl/time/time.h"
 #include "keel/options.h"
 
 namespace keel::client {
+
+enum class Purpose {
+  kOther,
+  kReadKeys,  // A read of keys, or a watch: ClientOptions::read_from applies.
+};
 
 // An endpoint that failed is left alone for a while, longer every time, unless all are in that state: then the one
 // whose time ends first is tried. Owned by one thread (or guarded by its owner).
@@ -21,7 +27,7 @@ class EndpointPicker {
   EndpointPicker(size_t count, Balance balance, uint64_t start);
 
   // None of `avoid`, unless it names all of them.
-  size_t Pick(absl::Time now, std::span<const size_t> avoid = {});
+  size_t Pick(absl::Time now, std::span<const size_t> avoid = {}, Purpose purpose = Purpose::kOther);
 
   void Succeeded(size_t endpoint);
   void Failed(size_t endpoint, absl::Time now);
@@ -30,6 +36,8 @@ class EndpointPicker {
   bool has_failures() const;
   // Whom Balance::kLeader goes to while it is healthy; unset: not known, it then stays where it is.
   void set_leader(std::optional<size_t> endpoint) { leader_ = endpoint; }
+  // Purpose::kReadKeys goes to the first of these that is healthy.
+  void set_read_order(std::vector<size_t> order) { read_order_ = std::move(order); }
   size_t size() const { return endpoints_.size(); }
 
  private:
@@ -42,6 +50,7 @@ class EndpointPicker {
   const Balance balance_;
   size_t next_;  // First choice; kSticky moves it only on failure.
   std::optional<size_t> leader_;
+  std::vector<size_t> read_order_;
 };
 
 }  // namespace keel::client

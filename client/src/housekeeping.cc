@@ -7,7 +7,9 @@
 
 #include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
+#include "base/clock.h"
 #include "client/src/leader_inquiry.h"
+#include "client/src/read_order.h"
 #include "client/src/status_round.h"
 #include "keel/cluster.h"
 
@@ -18,12 +20,15 @@ namespace {
 constexpr absl::Duration kStatusTimeout = absl::Seconds(1);
 // At least between two rounds, however many endpoints fail.
 constexpr absl::Duration kRoundPause = absl::Milliseconds(250);
+// Once a preferred endpoint has answered, the first reads wait so long for the others.
+constexpr absl::Duration kStragglerWait = absl::Milliseconds(20);
 
-// Asks every endpoint now and then whether it leads, sooner when one has failed. Of several that claim it, the one of
-// the newest term is believed. Thread-safe; kept alive by the timer or the round that is pending. `core` outlives both.
+// Asks every endpoint now and then whether it leads and how near it is, sooner when one has failed. Of several that
+// claim to lead, the one of the newest term is believed. Thread-safe;
+// kept alive by the timer or the round that is pending. `core` outlives both.
 class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
  public:
-  explicit LeaderFinder(Core& core) : core_(core) {}
+  explicit LeaderFinder(Core& core) : core_(core), read_order_(core.options().read_from, Random::EntropySeed()) {}
 
   void Round() {
     const std::vector<std::string> endpoints = core_.endpoints();
@@ -35,6 +40,9 @@ class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
       pending_ = endpoints.size();
       term_ = 0;
       leader_.clear();
+      asked_ = endpoints;
+      asked_at_ = Clock::Real().Now();
+      read_order_.KeepOnly(endpoints);
     }
     AskForStatus(
         core_, endpoints, kStatusTimeout,
@@ -59,10 +67,20 @@ class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
       leader_ = endpoint;
       core_.SetLeader(leader_);  // Those who take their time need not be waited for.
     }
+    if (core_.options().read_from != ReadFrom::kAny) Rank(endpoint, status);
     if (--pending_ > 0) return;
     if (leader_.empty()) core_.SetLeader("");
     running_ = false;
     ScheduleIn(nudged_ ? kRoundPause : core_.options().leader_refresh);
+  }
+
+  void Rank(const std::string& endpoint, const absl::StatusOr<StatusResponse>& status)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
+    const absl::Time now = Clock::Real().Now();
+    const bool is_preferred = read_order_.Note(endpoint, status, now - asked_at_);
+    core_.SetReadOrder(read_order_.Endpoints());
+    const bool is_last = pending_ == 1;
+    if (is_last || is_preferred) core_.SettleReadOrder(asked_, is_last ? now : now + kStragglerWait);
   }
 
   void ScheduleIn(absl::Duration delay) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
@@ -81,6 +99,9 @@ class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
   size_t pending_ ABSL_GUARDED_BY(mu_) = 0;    // Answers of the round.
   uint64_t term_ ABSL_GUARDED_BY(mu_) = 0;     // Of the leader it has found.
   std::string leader_ ABSL_GUARDED_BY(mu_);
+  std::vector<std::string> asked_ ABSL_GUARDED_BY(mu_);  // In this round.
+  absl::Time asked_at_ ABSL_GUARDED_BY(mu_);
+  ReadOrder read_order_ ABSL_GUARDED_BY(mu_);
 };
 
 void SyncIn(Core& core, absl::Duration delay) {
@@ -100,6 +121,7 @@ absl::Status TakeEndpoints(Core& core, const MembersResponse& members) {
   std::vector<std::string> endpoints;
   for (const Member& member : members.members) {
     if (!member.is_started() || member.is_learner) continue;
+    if (member.is_observer && core.options().read_from == ReadFrom::kAny) continue;
     endpoints.insert(endpoints.end(), member.client_urls.begin(), member.client_urls.end());
   }
   if (endpoints.empty()) return absl::FailedPreconditionError("no started member says where clients find it");
@@ -108,7 +130,7 @@ absl::Status TakeEndpoints(Core& core, const MembersResponse& members) {
 
 void StartHousekeeping(Core& core) {
   core.set_on_delay([inquiry = std::make_shared<LeaderInquiry>(core)] { inquiry->Begin(); });
-  if (core.options().balance == Balance::kLeader) {
+  if (core.options().balance == Balance::kLeader || core.options().read_from != ReadFrom::kAny) {
     const auto finder = std::make_shared<LeaderFinder>(core);
     core.set_on_failure([finder] { finder->Nudge(); });
     finder->Round();

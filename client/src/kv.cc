@@ -28,7 +28,7 @@ auto Within(client::Core& core) {
 void Kv::GetAsync(std::string_view key, const RangeOptions& options, const CallOptions& call,
                   Callback<RangeResponse> done) {
   StartCall<&Connection::kv, &KV::Stub::AsyncRange, RangeResponse>(
-      core_, client::kRead, call,
+      core_, client::kKeyRead, call,
       [&](etcdserverpb::RangeRequest* request) {
         KEEL_RETURN_IF_ERROR(client::ToProto(key, options, request));
         return core_.key_prefix().Enter(request);
@@ -60,7 +60,7 @@ void Kv::DeleteAsync(std::string_view key, const DeleteOptions& options, const C
 
 void Kv::CommitAsync(const Txn& txn, const CallOptions& call, Callback<TxnResponse> done) {
   StartCall<&Connection::kv, &KV::Stub::AsyncTxn, TxnResponse>(
-      core_, txn.is_read_only() ? client::kRead : client::kWrite, call,
+      core_, txn.is_read_only() ? client::kKeyRead : client::kWrite, call,
       [&](etcdserverpb::TxnRequest* request) {
         KEEL_RETURN_IF_ERROR(client::ToProto(txn, request));
         return core_.key_prefix().Enter(request);

@@ -60,13 +60,20 @@ void Kv::GetStreamAsync(std::string_view key, const RangeOptions& options, Async
         state->sink(std::move(kvs), std::move(taken));
       },
       [state, deadline](absl::Status status, bool any_piece) {
-        if (status.ok()) return state->done(std::move(state->end));
+        if (status.ok()) {
+          state->core->NoteRevision(state->end.header.revision);
+          status = client::CheckMinRevision(*state->core, state->call, state->end.header.revision);
+          return status.ok() ? state->done(std::move(state->end)) : state->done(std::move(status));
+        }
         if (any_piece || !HasNoStreams(status)) return state->done(std::move(status));
         client::ReadByPages(state->core, state->key, state->options, std::move(state->sink), state->call, deadline,
                             std::move(state->done));
-      });
+      },
+      client::kKeyStream);
   absl::Status status = client::ToProto(key, options, &stream->request());
   if (status.ok()) status = core_.key_prefix().Enter(&stream->request());
+  // A stream tells its revision last, when the pairs are with the application.
+  if (std::max(call.min_revision, core_.OldestAcceptable()) > 0) stream->request().set_serializable(false);
   RangeCall* const running = stream.release();  // It owns itself from here.
   if (status.ok()) {
     running->Start();

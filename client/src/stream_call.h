@@ -17,6 +17,8 @@
 namespace keel::client {
 
 inline constexpr CallTraits kStream = {.call_class = CallClass::kRepeatable, .is_write = false, .is_stream = true};
+inline constexpr CallTraits kKeyStream = {
+    .call_class = CallClass::kRepeatable, .is_write = false, .is_stream = true, .purpose = Purpose::kReadKeys};
 
 // Pieces come one at a time, and the next is asked for when the last has been taken, so the application's pace is the
 // server's. Tried again like any read, but only until the first piece. It may be left with the application for ever;
@@ -30,8 +32,9 @@ class StreamCall final : public CallBase {
   using Sink = std::function<void(Response&, Taken)>;
   using Completion = std::function<void(absl::Status, bool any_piece)>;
 
-  StreamCall(std::shared_ptr<Core> core, const CallOptions& options, Method method, Sink sink, Completion done)
-      : CallBase(std::move(core), kStream, options),
+  StreamCall(std::shared_ptr<Core> core, const CallOptions& options, Method method, Sink sink, Completion done,
+             const CallTraits& traits = kStream)
+      : CallBase(std::move(core), traits, options),
         method_(method),
         sink_(std::move(sink)),
         done_(std::move(done)),

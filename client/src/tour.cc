@@ -7,10 +7,10 @@
 
 namespace keel::client {
 
-Route Tour::Next(Core& core) {
+Route Tour::Next(Core& core, Purpose purpose) {
   const size_t endpoints = core.endpoint_count();
   if (tried_.size() >= endpoints) tried_.erase(tried_.begin(), tried_.end() - 1);  // A new round, but not back at once.
-  Route route = core.Pick(tried_);
+  Route route = core.Pick(tried_, purpose);
   if (endpoints > 1) tried_.push_back(*route.endpoint);
   return route;
 }

@@ -20,7 +20,7 @@ namespace keel::client {
 class Tour {
  public:
   // Where the next attempt goes.
-  Route Next(Core& core);
+  Route Next(Core& core, Purpose purpose = Purpose::kOther);
 
   // The attempt found no connection; `text` is what gRPC, or we, say about it.
   void Refused(const std::string& endpoint, std::string_view text, absl::Time now);

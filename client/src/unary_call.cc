@@ -20,8 +20,18 @@ constexpr absl::Duration kOverdueAfter = absl::Milliseconds(500);
 constexpr absl::Duration kDelayedAfter = absl::Milliseconds(500);
 // Every change of users and roles outdates a JWT, so one more login is not always enough.
 constexpr int kRejectedTokensMax = 10;
+// A member that is behind gets so long to catch up when there are others to ask.
+constexpr absl::Duration kCatchUpMax = absl::Milliseconds(500);
+constexpr char kFutureRevision[] = "etcdserver: mvcc: required revision is a future revision";
 
 }  // namespace
+
+absl::Status CheckMinRevision(const Core& core, const CallOptions& options, int64_t revision) {
+  const int64_t least = std::max(options.min_revision, core.options().min_revision);
+  if (revision >= least) return absl::OkStatus();
+  return absl::OutOfRangeError(
+      absl::StrCat("the read must see revision ", least, ", but the cluster is at revision ", revision));
+}
 
 CallBase::CallBase(std::shared_ptr<Core> core, const CallTraits& traits, const CallOptions& options)
     : core_(std::move(core)), traits_(traits), options_(options) {}
@@ -32,6 +42,9 @@ void CallBase::Start() {
   const absl::Duration usual = core_->options().timeout;
   deadline_ = now + options_.timeout.value_or(traits_.is_stream ? absl::InfiniteDuration() : usual);
   retry_until_ = traits_.is_stream ? std::min(deadline_, now + usual) : deadline_;
+  if (traits_.purpose == Purpose::kReadKeys) {
+    oldest_acceptable_ = std::max(options_.min_revision, core_->OldestAcceptable());
+  }
   if (traits_.counts) {
     counted_ = core_->Enter();
     if (!counted_) {
@@ -52,14 +65,18 @@ void CallBase::Attempt(absl::Time now) {
     token_ = core_->tokens().Current();
     if (token_ == nullptr) return AwaitLogin();
   }
-  if (!options_.endpoint.empty()) {
+  if (catches_up_) {
+    // On the same route.
+  } else if (!options_.endpoint.empty()) {
     absl::StatusOr<Route> route = core_->PickExactly(options_.endpoint);
     if (!route.ok()) return End(route.status());
     route_ = *std::move(route);
   } else {
-    route_ = tour_.Next(*core_);
+    const bool may_wait = traits_.purpose == Purpose::kReadKeys && !cancelled_ && now - started_ < retry_until_ - now;
+    if (may_wait && core_->ReadAwaitsOrder(now)) return AttemptAfter(Core::kReadOrderPoll);
+    route_ = tour_.Next(*core_, traits_.purpose);
   }
-  if (++attempts_ + rejected_tokens_ > 1) {
+  if (++attempts_ + rejected_tokens_ + catch_ups_ > 1) {
     DropAttempt();
     const bool may_go_on = core_->ChangeUnlessStopping([this] { context_.emplace(); });
     if (!may_go_on) return End(Core::ClosedError());
@@ -70,10 +87,11 @@ void CallBase::Attempt(absl::Time now) {
   attempt_deadline_ = traits_.is_stream
                           ? deadline_
                           : now + AttemptTimeout(call_class, static_cast<int>(endpoint_count()), deadline_ - now);
+  if (catches_up_ && endpoint_count() > 1) attempt_deadline_ = std::min(attempt_deadline_, now + kCatchUpMax);
   is_overdue_ = false;
   overdue_at_ = absl::ToUnixNanos(attempt_deadline_ + kOverdueAfter);
   if (attempt_deadline_ < absl::InfiniteFuture()) context_->set_deadline(GrpcDeadlineIn(attempt_deadline_ - now));
-  if (options_.require_leader) context_->AddMetadata("hasleader", "true");
+  if (options_.require_leader || catches_up_) context_->AddMetadata("hasleader", "true");
   if (token_ != nullptr && !token_->empty()) context_->AddMetadata("token", *token_);
   ConnectOrSend();
 }
@@ -117,9 +135,10 @@ void CallBase::Done(bool ok) {
     return AttemptEnded(grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "no connection in time"), /*sent=*/false);
   }
   if (!Advance(ok)) return;
-  if (status_.ok()) {
-    core_->Succeeded(route_);
-    return End(absl::OkStatus());
+  if (status_.ok()) return Answered();
+  // The revision that is asked for may be one that this client has seen elsewhere.
+  if (oldest_acceptable_ > 0 && status_.error_message() == kFutureRevision && is_serializable()) {
+    return MemberIsBehind();
   }
   const bool sent = !route_.connection->FailedToConnect(*context_, status_);
   if (status_.error_code() == grpc::StatusCode::CANCELLED && core_->stopping()) return End(Core::ClosedError());
@@ -133,8 +152,38 @@ void CallBase::Done(bool ok) {
   AttemptEnded(status_, sent);
 }
 
+void CallBase::Answered() {
+  const int64_t revision = AnsweredRevision();
+  const bool is_too_old = revision < oldest_acceptable_ && !traits_.is_stream;
+  if (is_too_old && is_serializable()) return MemberIsBehind();
+  core_->Succeeded(route_);
+  if (is_too_old) {
+    if (const absl::Status reached = CheckMinRevision(*core_, options_, revision); !reached.ok()) return End(reached);
+    core_->ResetRevision(revision);
+  }
+  // What the client asks for by itself, the application has not seen.
+  if (traits_.counts) core_->NoteRevision(revision);
+  End(absl::OkStatus());
+}
+
+// A linearizable read makes any member, of any version, wait until it has all that is committed.
+void CallBase::MemberIsBehind() {
+  set_serializable(false);
+  const absl::Time now = Clock::Real().Now();
+  catches_up_ = true;
+  if (is_serializable() || now >= retry_until_) {
+    return AttemptEnded(grpc::Status(grpc::StatusCode::UNAVAILABLE, "no time or no way to wait for it"), /*sent=*/true);
+  }
+  core_->NoteConnected();
+  --attempts_;
+  ++catch_ups_;
+  Attempt(now);
+}
+
 void CallBase::AttemptEnded(const grpc::Status& status, bool sent) {
   overdue_at_ = kNever;
+  const bool was_behind = std::exchange(catches_up_, false);
+  if (was_behind) set_serializable(true);
   const std::string message = NameStranger(route_.connection->endpoint, status.error_message());
   const absl::Time now = Clock::Real().Now();
   if (sent) {
@@ -168,6 +217,11 @@ void CallBase::AttemptEnded(const grpc::Status& status, bool sent) {
       result);
   if (decision.blame_endpoint) core_->Failed(route_);
   maybe_executed_ = maybe_executed_ || !SurelyNotExecuted(result);
+  if (!decision.retry && was_behind && decision.blame_endpoint) {
+    return End(
+        absl::UnavailableError(absl::StrCat("endpoint ", route_.connection->endpoint, " has not reached revision ",
+                                            oldest_acceptable_, ": ", Explanation(result))));
+  }
   if (!decision.retry) return End(absl::Status(decision.code, Explanation(result)));
   if (decision.delay <= absl::ZeroDuration()) return Attempt(now);
   AttemptAfter(decision.delay);

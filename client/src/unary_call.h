@@ -18,6 +18,7 @@
 #include "client/src/convert.h"
 #include "client/src/core.h"
 #include "client/src/retry_policy.h"
+#include "client/src/serializable.h"
 #include "client/src/tour.h"
 #include "keel/options.h"
 
@@ -33,13 +34,19 @@ struct CallTraits {
   // own only how long to look for a server that begins to answer.
   bool is_stream = false;
   bool has_token = true;
+  Purpose purpose = Purpose::kOther;
 };
 inline constexpr CallTraits kRead = {.call_class = CallClass::kRepeatable, .is_write = false};
+inline constexpr CallTraits kKeyRead = {
+    .call_class = CallClass::kRepeatable, .is_write = false, .purpose = Purpose::kReadKeys};
 inline constexpr CallTraits kWrite = {.call_class = CallClass::kOnce, .is_write = true};
 inline constexpr CallTraits kLogin = {
     .call_class = CallClass::kRepeatable, .is_write = false, .counts = false, .has_token = false};
 // Writes that may be executed twice, and whose callers need not know whether they were.
 inline constexpr CallTraits kHarmlessWrite = {.call_class = CallClass::kRepeatable, .is_write = false};
+
+// Of the `revision` that a linearizable read has found. kOutOfRange: below the min_revision of the call or the client.
+absl::Status CheckMinRevision(const Core& core, const CallOptions& options, int64_t revision);
 
 // Attempts, deadlines, retries; the message types are the subclass's. Owns itself from Start() until it has finished.
 class CallBase : public QueueTag, public Activity {
@@ -66,6 +73,11 @@ class CallBase : public QueueTag, public Activity {
   virtual bool MayBeRepeated() const { return true; }
   // The call is to end; the context of an attempt has been told. Under the Core's registry lock, on any thread.
   virtual void OnCancel() {}
+  // In the header of the answer that has come; 0: it has none.
+  virtual int64_t AnsweredRevision() const { return 0; }
+  // Of the request; see serializable.h.
+  virtual bool is_serializable() const { return false; }
+  virtual void set_serializable(bool /*serializable*/) {}
 
   grpc::Status status_;
 
@@ -79,6 +91,9 @@ class CallBase : public QueueTag, public Activity {
   // Sends once the channel is connected or refuses to be.
   void ConnectOrSend();
   void Done(bool ok) final;
+  void Answered();
+  // The member has answered a serializable read from an older state than `oldest_acceptable_`.
+  void MemberIsBehind();
   void AttemptEnded(const grpc::Status& status, bool sent);
   void CancelFromCore() final;
   void CancelIfOverdue(absl::Time now) final;
@@ -109,6 +124,9 @@ class CallBase : public QueueTag, public Activity {
   int rejected_tokens_ = 0;  // Such attempts are not in `attempts_`.
   bool connecting_ = false;  // The tag under way is of the channel, not of the call.
   bool maybe_executed_ = false;
+  int64_t oldest_acceptable_ = 0;  // Revision, of a read of keys.
+  bool catches_up_ = false;        // This attempt repeats a serializable one as linearizable, on the same route.
+  int catch_ups_ = 0;              // Such attempts are not in `attempts_`.
   std::atomic<bool> cancelled_ = false;         // Set in Core::ChangeUnlessStopping, as context_ is.
   std::atomic<int64_t> overdue_at_ = kNever;    // When gRPC should long have ended the attempt; by Clock::Real().
   std::atomic<bool> is_overdue_ = false;        // It was ended for that.
@@ -138,6 +156,12 @@ class UnaryCall final : public CallBase {
   }
   void DropAttempt() override { reader_.reset(); }
   bool Advance(bool) override { return true; }
+  int64_t AnsweredRevision() const override {
+    if constexpr (requires { response_.header().revision(); }) return response_.header().revision();
+    return 0;
+  }
+  bool is_serializable() const override { return IsSerializable(request_); }
+  void set_serializable(bool serializable) override { SetSerializable(serializable, &request_); }
   void Finish(absl::Status status) override { done_(std::move(status), response_); }
 
   const Method method_;

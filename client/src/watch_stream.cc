@@ -210,6 +210,7 @@ WatchStream::WatchStream(std::shared_ptr<Core> core, const WatchOptions& options
     : core_(std::move(core)),
       options_(options),
       callback_(std::move(callback)),
+      oldest_acceptable_(core_->OldestAcceptable()),
       received_next_(options.start_revision),
       taken_next_(options.start_revision),
       last_error_(absl::UnavailableError("not connected yet")),
@@ -218,11 +219,14 @@ WatchStream::WatchStream(std::shared_ptr<Core> core, const WatchOptions& options
 void WatchStream::Connect() {
   TokenSource::Token token = core_->tokens().Current();
   if (token == nullptr) return AwaitLogin();
+  if (options_.endpoint.empty() && !core_->stopping() && core_->WatchAwaitsOrder(Clock::Real().Now())) {
+    return ConnectAfter(Core::kReadOrderPoll);
+  }
   bool is_over = false;
   {
     absl::MutexLock lock(&mu_);
     absl::StatusOr<Route> route =
-        options_.endpoint.empty() ? tour_.Next(*core_) : core_->PickExactly(options_.endpoint);
+        options_.endpoint.empty() ? tour_.Next(*core_, Purpose::kReadKeys) : core_->PickExactly(options_.endpoint);
     if (!route.ok()) EndWith(route.status());
     is_over = ended_;
     if (!is_over) {
@@ -347,10 +351,11 @@ void WatchStream::Receive(etcdserverpb::WatchResponse& in) {
     last_error_ = absl::OkStatus();
     tour_ = Tour();
     // Events come after this revision, so this is where a later stream has to begin even if none has come.
-    if (received_next_ == 0) received_next_ = in.header().revision() + 1;
+    // A member that is behind first sends events of the client's past, which are dropped.
+    if (received_next_ == 0) received_next_ = std::max(in.header().revision(), oldest_acceptable_) + 1;
     if (taken_next_ == 0) taken_next_ = received_next_;
     if (!std::exchange(created_told_, true) && options_.created_notify) {
-      Push({.header = FromProto(in.header()), .watch_id = in.watch_id(), .created = true}, 0);
+      Push({.header = NoteHeader(in), .watch_id = in.watch_id(), .created = true}, 0);
     }
     return;
   }
@@ -361,8 +366,16 @@ void WatchStream::Receive(etcdserverpb::WatchResponse& in) {
   const bool was_asked = progress_requests_ > 0;
   if (was_asked) --progress_requests_;
   if (was_asked || options_.progress_notify) {
-    Push({.header = FromProto(in.header()), .watch_id = in.watch_id()}, 0);
+    Push({.header = NoteHeader(in), .watch_id = in.watch_id()}, 0);
   }
+}
+
+ResponseHeader WatchStream::NoteHeader(const etcdserverpb::WatchResponse& in) {
+  ResponseHeader header = FromProto(in.header());
+  core_->NoteRevision(header.revision);
+  // It also says that all events up to its revision have been sent, which must stay true.
+  header.revision = std::max(header.revision, std::min(received_next_ - 1, core_->OldestAcceptable()));
+  return header;
 }
 
 void WatchStream::ReceiveEvents(etcdserverpb::WatchResponse& in) {
@@ -382,6 +395,7 @@ void WatchStream::ReceiveEvents(etcdserverpb::WatchResponse& in) {
   if (whole.events.empty()) return;
   // Not the header's revision: while catching up it is ahead of the events.
   received_next_ = whole.events.back().kv.mod_revision + 1;
+  core_->NoteRevision(std::max(whole.header.revision, received_next_ - 1));
   Push(std::move(whole), whole_bytes);
 }
 

@@ -65,6 +65,8 @@ class WatchStream final : public Activity, public std::enable_shared_from_this<W
   void Receive(etcdserverpb::WatchResponse& in) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void ReceiveEvents(etcdserverpb::WatchResponse& in) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void ReceiveCancel(const etcdserverpb::WatchResponse& in) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // Of a response without events: a member that is behind does not make it older than what the client has seen.
+  ResponseHeader NoteHeader(const etcdserverpb::WatchResponse& in) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void Push(WatchResponse response, size_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void PostDrain() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   std::optional<WatchResponse> Take() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
@@ -80,6 +82,7 @@ class WatchStream final : public Activity, public std::enable_shared_from_this<W
   const std::shared_ptr<Core> core_;
   const WatchOptions options_;
   const WatchCallback callback_;
+  const int64_t oldest_acceptable_;    // As of the start; see Core::OldestAcceptable().
   etcdserverpb::WatchRequest create_;  // All but the start revision; constant once started.
 
   mutable absl::Mutex mu_;

@@ -77,18 +77,25 @@ struct MemberArguments {
   std::string name;
   std::vector<std::string> peer_urls;
   bool learner = false;
+  bool observer = false;
 };
 
 Outcome RunMemberAdd(Context& context, const MemberArguments& arguments) {
+  if (arguments.learner && arguments.observer) return Outcome::BadArguments("give --learner or --observer, not both");
   if (auto refused = RefusedUrls(arguments.peer_urls)) return *std::move(refused);
   auto client = context.client();
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
-  auto response =
-      Insist(context, [&] { return (*client)->cluster().Add(arguments.peer_urls, {.learner = arguments.learner}); });
+  const MemberAddOptions options{.learner = arguments.learner, .observer = arguments.observer};
+  auto response = Insist(context, [&] { return (*client)->cluster().Add(arguments.peer_urls, options); });
+  if (arguments.observer && absl::IsUnimplemented(response.status())) {
+    return {kExitError, "this server has no observers; they need Keel 0.2 on every member"};
+  }
   if (!response.ok()) return Refused(response.status(), {});
   if (!response->member) return {kExitError, "the answer names no new member"};
-  PrinterFor(context)->MemberChanged(response->member->id, arguments.learner ? "added as learner to" : "added to",
-                                     *response);
+  const char* const what = arguments.learner    ? "added as learner to"
+                           : arguments.observer ? "added as observer to"
+                                                : "added to";
+  PrinterFor(context)->MemberChanged(response->member->id, what, *response);
   PrintEnvironment(context, arguments.name, *response);
   return Outcome::Ok();
 }
@@ -229,6 +236,7 @@ void AddClusterCommands(CLI::App& app, Context& context, Outcome& outcome) {
                           outcome, [&context, arguments] { return RunMemberAdd(context, *arguments); }));
   add->add_option("name", arguments->name, "name of the new member")->required();
   add->add_flag("--learner", arguments->learner, "it receives everything but has no vote until promoted");
+  add->add_flag("--observer", arguments->observer, "it serves all requests, has no vote, and any member can feed it");
   add_id(AddCommand(*member, "remove", "remove a member, for ever", Formats::kNoTable, context, outcome,
                     [&context, arguments] {
                       return RunMemberChange(context, *arguments, "removed from",
@@ -236,7 +244,7 @@ void AddClusterCommands(CLI::App& app, Context& context, Outcome& outcome) {
                     }));
   add_urls(add_id(AddCommand(*member, "update", "change where a member is reached", Formats::kNoTable, context, outcome,
                              [&context, arguments] { return RunMemberUpdate(context, *arguments); })));
-  add_id(AddCommand(*member, "promote", "give a learner its vote", Formats::kNoTable, context, outcome,
+  add_id(AddCommand(*member, "promote", "give a learner or an observer its vote", Formats::kNoTable, context, outcome,
                     [&context, arguments] {
                       return RunMemberChange(context, *arguments, "promoted in",
                                              [](Cluster& cluster, uint64_t id) { return cluster.Promote(id); });

@@ -4,6 +4,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
@@ -69,7 +70,9 @@ ClientOptions GlobalFlags::client_options() const {
           .tls = tls,
           .user = user,
           .password = password,
-          .token = token};
+          .token = token,
+          .read_from = read_from,
+          .min_revision = min_revision};
 }
 
 std::string EndpointsAdvice(const GlobalFlags& flags, const std::string& error) {
@@ -119,6 +122,9 @@ void RawFlags::AddTo(CLI::App& app, bool base64) {
           "DURATION");
   AddText(app, "--keepalive-timeout", "keepalive-timeout", keepalive_timeout_,
           "give a connection up when the ping is not answered in this time", "DURATION");
+  AddText(app, "--read-from", "read-from", read_from_, "endpoints for reads and watches: any, nearest or observers",
+          "WHICH");
+  AddText(app, "--min-revision", "min-revision", min_revision_, "reads and watches show no older revision", "NUMBER");
   AddText(app, "--cacert", "cacert", tls_.cacert, "the CA bundle that servers are checked with", "FILE");
   AddText(app, "--cert", "cert", tls_.cert, "this client's certificate", "FILE");
   AddText(app, "--key", "key", tls_.key, "the key of --cert", "FILE");
@@ -183,6 +189,13 @@ Outcome RawFlags::Resolve(GlobalFlags* flags) const {
         std::tuple("keepalive-timeout", &keepalive_timeout_, &flags->keepalive_timeout)}) {
     if (Outcome bad = ReadDuration(name, *text, out); bad.code != kExitOk) return bad;
   }
+  if (read_from_ != "any" && read_from_ != "nearest" && read_from_ != "observers") {
+    return Outcome::BadArguments(absl::StrCat("--read-from: '", read_from_, "' is not any, nearest or observers"));
+  }
+  if (read_from_ != "any") flags->read_from = read_from_ == "nearest" ? ReadFrom::kNearest : ReadFrom::kObservers;
+  if (!min_revision_.empty() && (!absl::SimpleAtoi(min_revision_, &flags->min_revision) || flags->min_revision < 0)) {
+    return Outcome::BadArguments(absl::StrCat("--min-revision: '", min_revision_, "' is no revision"));
+  }
   flags->command_timeout_given =
       app_->get_option("--command-timeout")->count() > 0 || !FromEnvironment("command-timeout").empty();
   return Outcome::Ok();
@@ -201,6 +214,8 @@ std::string RawFlags::Describe() const {
   line("dial-timeout", dial_timeout_);
   line("keepalive-time", keepalive_time_);
   line("keepalive-timeout", keepalive_timeout_);
+  if (read_from_ != "any") line("read-from", read_from_);
+  if (!min_revision_.empty()) line("min-revision", min_revision_);
   line("cacert", tls_.cacert);
   line("cert", tls_.cert);
   line("key", tls_.key);

@@ -31,6 +31,8 @@ struct GlobalFlags {
   std::string user;  // Perhaps "name:password"; see CompleteLogin().
   std::string password;
   std::string token;
+  ReadFrom read_from = ReadFrom::kAny;
+  int64_t min_revision = 0;
 
   // What a Client for these endpoints is made with.
   ClientOptions client_options() const;
@@ -79,6 +81,8 @@ class RawFlags {
   std::string user_;
   std::string password_;
   std::string token_;
+  std::string read_from_ = "any";
+  std::string min_revision_;
   bool hex_ = false;
   bool base64_ = false;
   bool debug_ = false;

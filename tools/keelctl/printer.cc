@@ -17,13 +17,23 @@ std::string YesNo(bool value) { return value ? "true" : "false"; }
 
 std::string HexId(uint64_t id) { return absl::StrCat(absl::Hex(id)); }
 
-std::vector<std::string> MemberCells(const Member& member) {
-  return {HexId(member.id),
-          member.is_started() ? "started" : "unstarted",
-          member.name,
-          absl::StrJoin(member.peer_urls, ","),
-          absl::StrJoin(member.client_urls, ","),
-          YesNo(member.is_learner)};
+// The columns about observers are there only when a row is an observer's.
+bool HasObserver(const MembersResponse& response) {
+  return std::ranges::any_of(response.members, &Member::is_observer);
+}
+bool HasObserver(const std::vector<EndpointStatus>& rows) {
+  return std::ranges::any_of(rows, [](const EndpointStatus& row) { return row.status.is_observer; });
+}
+
+std::vector<std::string> MemberCells(const Member& member, const MembersResponse& all) {
+  std::vector<std::string> cells = {HexId(member.id),
+                                    member.is_started() ? "started" : "unstarted",
+                                    member.name,
+                                    absl::StrJoin(member.peer_urls, ","),
+                                    absl::StrJoin(member.client_urls, ","),
+                                    YesNo(member.is_learner)};
+  if (HasObserver(all)) cells.push_back(YesNo(member.is_observer));
+  return cells;
 }
 
 std::string PercentageNotInUse(const StatusResponse& status) {
@@ -32,22 +42,24 @@ std::string PercentageNotInUse(const StatusResponse& status) {
   return absl::StrFormat("%d%%", static_cast<int>(unused < 0 ? 0 : unused * 100));
 }
 
-std::vector<std::string> StatusCells(const EndpointStatus& row) {
+std::vector<std::string> StatusCells(const EndpointStatus& row, const std::vector<EndpointStatus>& all) {
   const StatusResponse& s = row.status;
-  return {row.endpoint,
-          HexId(s.header.member_id),
-          s.version,
-          s.storage_version,
-          HumanSize(s.db_size),
-          HumanSize(s.db_size_in_use),
-          PercentageNotInUse(s),
-          HumanSize(s.db_size_quota),
-          YesNo(s.is_leader()),
-          YesNo(s.is_learner),
-          absl::StrCat(s.raft_term),
-          absl::StrCat(s.raft_index),
-          absl::StrCat(s.raft_applied_index),
-          absl::StrJoin(s.errors, ", ")};
+  std::vector<std::string> cells = {row.endpoint,
+                                    HexId(s.header.member_id),
+                                    s.version,
+                                    s.storage_version,
+                                    HumanSize(s.db_size),
+                                    HumanSize(s.db_size_in_use),
+                                    PercentageNotInUse(s),
+                                    HumanSize(s.db_size_quota),
+                                    YesNo(s.is_leader()),
+                                    YesNo(s.is_learner),
+                                    absl::StrCat(s.raft_term),
+                                    absl::StrCat(s.raft_index),
+                                    absl::StrCat(s.raft_applied_index),
+                                    absl::StrJoin(s.errors, ", ")};
+  if (HasObserver(all)) cells.insert(cells.end(), {YesNo(s.is_observer), s.feeder == 0 ? "" : HexId(s.feeder)});
+  return cells;
 }
 
 class SimplePrinter : public Printer {
@@ -122,7 +134,7 @@ class SimplePrinter : public Printer {
   }
 
   void Members(const MembersResponse& response) override {
-    for (const Member& member : response.members) out_ << absl::StrJoin(MemberCells(member), ", ") << "\n";
+    for (const Member& member : response.members) out_ << absl::StrJoin(MemberCells(member, response), ", ") << "\n";
   }
   void MemberChanged(uint64_t id, const std::string& what, const MembersResponse& response) override {
     out_ << absl::StrFormat("Member %16x %s cluster %16x\n", id, what, response.header.cluster_id);
@@ -140,7 +152,7 @@ class SimplePrinter : public Printer {
     }
   }
   void Status(const std::vector<EndpointStatus>& rows) override {
-    for (const EndpointStatus& row : rows) out_ << absl::StrJoin(StatusCells(row), ", ") << "\n";
+    for (const EndpointStatus& row : rows) out_ << absl::StrJoin(StatusCells(row, rows), ", ") << "\n";
   }
   void Hashes(const std::vector<EndpointHash>& rows) override {
     for (const EndpointHash& row : rows) {
@@ -190,8 +202,10 @@ class TablePrinter : public SimplePrinter {
   using SimplePrinter::SimplePrinter;
 
   void Members(const MembersResponse& response) override {
-    Table table({"ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"});
-    for (const Member& member : response.members) table.AddRow(MemberCells(member));
+    std::vector<std::string> heads = {"ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"};
+    if (HasObserver(response)) heads.emplace_back("IS OBSERVER");
+    Table table(std::move(heads));
+    for (const Member& member : response.members) table.AddRow(MemberCells(member, response));
     out() << table.ToString();
   }
   void Health(const std::vector<EndpointHealth>& rows) override {
@@ -202,9 +216,12 @@ class TablePrinter : public SimplePrinter {
     out() << table.ToString();
   }
   void Status(const std::vector<EndpointStatus>& rows) override {
-    Table table({"ENDPOINT", "ID", "VERSION", "STORAGE VERSION", "DB SIZE", "IN USE", "PERCENTAGE NOT IN USE", "QUOTA",
-                 "IS LEADER", "IS LEARNER", "RAFT TERM", "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS"});
-    for (const EndpointStatus& row : rows) table.AddRow(StatusCells(row));
+    std::vector<std::string> heads({"ENDPOINT", "ID", "VERSION", "STORAGE VERSION", "DB SIZE", "IN USE",
+                                    "PERCENTAGE NOT IN USE", "QUOTA", "IS LEADER", "IS LEARNER", "RAFT TERM",
+                                    "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS"});
+    if (HasObserver(rows)) heads.insert(heads.end(), {"IS OBSERVER", "FEEDER"});
+    Table table(std::move(heads));
+    for (const EndpointStatus& row : rows) table.AddRow(StatusCells(row, rows));
     out() << table.ToString();
   }
   void Hashes(const std::vector<EndpointHash>& rows) override {

@@ -77,6 +77,7 @@ class FieldsPrinter : public Printer {
       for (const std::string& url : member.peer_urls) Line("PeerURL", GoQuote(url));
       for (const std::string& url : member.client_urls) Line("ClientURL", GoQuote(url));
       Line("IsLearner", member.is_learner ? "true" : "false");
+      if (member.is_observer) Line("IsObserver", "true");
       out_ << "\n";
     }
   }
@@ -107,6 +108,10 @@ class FieldsPrinter : public Printer {
       Number("DBSizeQuota", s.db_size_quota);
       Id("Leader", s.leader);
       Line("IsLearner", s.is_learner ? "true" : "false");
+      if (s.is_observer) {
+        Line("IsObserver", "true");
+        Id("Feeder", s.feeder);
+      }
       Line("RaftIndex", absl::StrCat(s.raft_index));
       Line("RaftTerm", absl::StrCat(s.raft_term));
       Line("RaftAppliedIndex", absl::StrCat(s.raft_applied_index));

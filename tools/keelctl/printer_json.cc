@@ -225,6 +225,8 @@ class JsonPrinter : public Printer {
       if (!s.errors.empty()) inner["errors"] = s.errors;
       Set(inner, "dbSizeInUse", s.db_size_in_use);
       Set(inner, "isLearner", s.is_learner);
+      Set(inner, "isObserver", s.is_observer);
+      SetUnsigned(inner, "feeder", s.feeder);
       SetText(inner, "storageVersion", s.storage_version);
       Set(inner, "dbSizeQuota", s.db_size_quota);
       if (s.downgrade_info) {
@@ -299,6 +301,7 @@ class JsonPrinter : public Printer {
     if (!member.peer_urls.empty()) m["peerURLs"] = member.peer_urls;
     if (!member.client_urls.empty()) m["clientURLs"] = member.client_urls;
     Set(m, "isLearner", member.is_learner);
+    Set(m, "isObserver", member.is_observer);
     return m;
   }
 

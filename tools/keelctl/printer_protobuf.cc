@@ -63,6 +63,7 @@ void Fill(const Member& in, etcdserverpb::Member* out) {
   for (const std::string& url : in.peer_urls) out->add_peerurls(url);
   for (const std::string& url : in.client_urls) out->add_clienturls(url);
   out->set_islearner(in.is_learner);
+  out->set_isobserver(in.is_observer);
 }
 
 class ProtobufPrinter : public Printer {

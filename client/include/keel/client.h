@@ -57,10 +57,14 @@ class Client {
 
   // Calls under way, of which ClientOptions::in_flight_max are the most.
   int64_t in_flight() const;
+  // The newest revision in any answer or event that this client has received; 0: none yet. It goes back only when the
+  // cluster does, after a restore from a backup.
+  int64_t seen_revision() const;
   // As given at first, then as Sync() left them.
   std::vector<std::string> endpoints() const;
-  // Replaces the endpoints by the client URLs of the started members that vote. ClientOptions::sync_interval does it
-  // by itself from time to time. kFailedPrecondition: no member says where clients find it; nothing has changed.
+  // Replaces the endpoints by the client URLs of the started members that vote, and with ClientOptions::read_from of
+  // the observers. ClientOptions::sync_interval does it by itself from time to time.
+  // kFailedPrecondition: no member says where clients find it; nothing has changed.
   absl::Status Sync(const CallOptions& call = {});
   // The same without waiting.
   void SyncAsync(const CallOptions& call, std::function<void(absl::Status)> done);

@@ -29,6 +29,7 @@ struct Member {
   std::vector<std::string> peer_urls = {};
   std::vector<std::string> client_urls = {};
   bool is_learner = false;
+  bool is_observer = false;
 
   bool is_started() const { return !name.empty(); }
 };
@@ -46,6 +47,8 @@ struct MemberListOptions {
 
 struct MemberAddOptions {
   bool learner = false;  // A learner receives the log but has no vote until promoted.
+  // An observer serves everything and has no vote. Keel's own, since version 0.2: kUnimplemented from other servers.
+  bool observer = false;
 };
 
 // Thread-safe; valid as long as its Client. Codes as for Kv. Changes are not repeated when the outcome is unknown.

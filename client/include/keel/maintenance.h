@@ -45,6 +45,8 @@ struct StatusResponse {
   bool is_learner = false;
   std::string storage_version = {};
   std::optional<DowngradeInfo> downgrade_info = std::nullopt;
+  bool is_observer = false;
+  uint64_t feeder = 0;  // The member from which this observer takes the log; 0: none.
 
   bool is_leader() const { return leader != 0 && leader == header.member_id; }
 };

@@ -38,6 +38,13 @@ enum class Balance {
   kLeader,      // As kSticky, but go to the leader where it is known and healthy, which saves writes a hop.
 };
 
+// Where reads of keys and watches go. Other calls go by Balance, and so do these when no preferred endpoint is healthy.
+enum class ReadFrom {
+  kAny,        // By Balance.
+  kNearest,    // To the endpoint that answers fastest.
+  kObservers,  // To the nearest observer among the endpoints; without one, to the nearest member.
+};
+
 struct ClientOptions {
   // "host:port", "http://host:port", "https://host:port", "unix:///path" or "unixs:///path". At least one.
   std::vector<std::string> endpoints = {};
@@ -79,6 +86,14 @@ struct ClientOptions {
   std::string password = {};
   // In place of a user: a token that was issued elsewhere. Calls end with kUnauthenticated once it has expired.
   std::string token = {};
+  // Any value but kAny asks every endpoint for its status, as often as Balance::kLeader does, makes Sync() take
+  // observers too, and implies `monotonic_reads`.
+  ReadFrom read_from = ReadFrom::kAny;
+  // No read, and no watch from now, shows an older revision than any that this client has seen (Client::seen_revision).
+  // A serializable read that finds its member older is repeated as a linearizable one, then on the other endpoints.
+  bool monotonic_reads = false;
+  // As CallOptions::min_revision, for all reads and watches of this client.
+  int64_t min_revision = 0;
 };
 
 // When a call whose outcome is unknown may be sent again by the client.
@@ -102,6 +117,9 @@ struct CallOptions {
   // Ends the call with kCancelled soon after a stop is requested; for a write, the text says whether it was sent. The
   // blocking forms return then as well.
   std::stop_token cancel = {};
+  // A read of keys answers from this revision or a later one: for one that another client has seen. kOutOfRange: the
+  // cluster has not reached it.
+  int64_t min_revision = 0;
 };
 
 enum class SortOrder { kNone, kAscend, kDescend };

@@ -1,0 +1,53 @@
+#include "client/src/read_order.h"
+
+#include <algorithm>
+#include <functional>
+#include <tuple>
+
+#include "base/random.h"
+
+namespace keel::client {
+namespace {
+
+// An endpoint is as near as the nearest if its round trip is at most half as long again, plus this.
+constexpr absl::Duration kRoundTripNoise = absl::Milliseconds(2);
+
+}  // namespace
+
+bool ReadOrder::Note(const std::string& endpoint, const absl::StatusOr<StatusResponse>& status, absl::Duration took) {
+  // Revision 0: the member has just started, and lets reads wait.
+  if (!status.ok() || status->is_learner || status->leader == 0 || status->header.revision == 0) {
+    known_.erase(endpoint);
+    return false;
+  }
+  Known& known = known_.try_emplace(endpoint, Known{.round_trip = took}).first->second;
+  // One slow answer says little about the distance, so the figure falls at once and rises slowly.
+  known.round_trip = std::min(took, 1.5 * known.round_trip + absl::Microseconds(1));
+  known.is_preferred = read_from_ != ReadFrom::kObservers || status->is_observer;
+  return known.is_preferred;
+}
+
+void ReadOrder::KeepOnly(const std::vector<std::string>& endpoints) {
+  std::erase_if(known_,
+                [&](const auto& known) { return std::ranges::find(endpoints, known.first) == endpoints.end(); });
+}
+
+std::vector<std::string> ReadOrder::Endpoints() const {
+  std::vector<std::tuple<bool, absl::Duration, uint64_t, std::string>> ranked;
+  for (const auto& [endpoint, known] : known_) {
+    absl::Duration nearest = known.round_trip;
+    for (const auto& [name, other] : known_) {
+      if (other.is_preferred == known.is_preferred) nearest = std::min(nearest, other.round_trip);
+    }
+    const bool is_near = known.round_trip <= 1.5 * nearest + kRoundTripNoise;
+    ranked.emplace_back(!known.is_preferred, is_near ? nearest : known.round_trip,
+                        Random(seed_ ^ std::hash<std::string>()(endpoint)).Next(), endpoint);
+  }
+  std::ranges::sort(ranked);
+  std::vector<std::string> endpoints;
+  endpoints.reserve(ranked.size());
+  for (auto& rank : ranked) endpoints.push_back(std::move(std::get<std::string>(rank)));
+  return endpoints;
+}
+
+}  // namespace keel::client

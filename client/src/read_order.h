@@ -1,0 +1,40 @@
+#pragma once
+
+// In which order reads and watches try the endpoints under ClientOptions::read_from. Pure.
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "keel/maintenance.h"
+#include "keel/options.h"
+
+namespace keel::client {
+
+class ReadOrder {
+ public:
+  // `seed` decides among endpoints that are about equally near, so that clients spread over them.
+  ReadOrder(ReadFrom read_from, uint64_t seed) : read_from_(read_from), seed_(seed) {}
+
+  // An endpoint's answer to Status. True: the endpoint is of the kind that `read_from` asks for.
+  bool Note(const std::string& endpoint, const absl::StatusOr<StatusResponse>& status, absl::Duration took);
+  void KeepOnly(const std::vector<std::string>& endpoints);
+
+  // The endpoints that can serve, the best first.
+  std::vector<std::string> Endpoints() const;
+
+ private:
+  struct Known {
+    bool is_preferred = false;
+    absl::Duration round_trip;
+  };
+
+  ReadFrom read_from_;
+  uint64_t seed_;
+  std::map<std::string, Known> known_;
+};
+
+}  // namespace keel::client
