@@ -92,6 +92,26 @@ var catalog = []fault{
 	{name: "replace-follower", description: "keelctl member replace of a dead follower",
 		inject: replace(follower, true), needs: needsKeelctl},
 
+	{name: "observer-kill", description: "SIGKILL, then a restart", inject: kill(anObserver), needs: needsObservers},
+	{name: "observer-cut", description: "no packets to or from its peers",
+		inject: cut(anObserver, bothWays), needs: needsObservers},
+	{name: "observer-power", description: "writes that were not synced are lost",
+		inject: powerLoss(anObserver), needs: needsObserversAndDisks},
+	{name: "observer-disk-full", description: "no free space",
+		inject: diskFull(anObserver), needs: needsObserversAndDisks},
+	{name: "observer-pause-all", description: "SIGSTOP of all observers until the log they need is gone",
+		inject: pauseObservers, needs: needsObservers},
+	{name: "observer-wipe", description: "restarted without its data, then removed and added",
+		inject: wipe(anObserver), needs: needsObservers},
+	{name: "observer-promote", description: "promoted, made the leader, removed, and added as an observer",
+		inject: promoteObserver, needs: needsObservers},
+	{name: "observer-feeder-kill", description: "its feeder is dead until the observer serves again",
+		inject: loseFeeder(killFeeder), needs: needsObservers},
+	{name: "observer-feeder-pause", description: "its feeder is stopped until the observer serves again",
+		inject: loseFeeder(pauseFeeder), needs: needsObservers},
+	{name: "observer-feeder-cut", description: "its feeder reaches nobody else until the observer serves again",
+		inject: loseFeeder(cutFeeder), needs: needsObservers},
+
 	{name: "clock-jumps", description: "every wall clock jumps by up to an hour, again and again",
 		inject: clockJumps, needs: needsClockLibrary},
 	{name: "overlap", description: "a network fault, and a kill, pause or power loss during it",
@@ -163,6 +183,7 @@ func shuffled(r random, faults []fault) []fault {
 type injection struct {
 	*lab
 	leader, follower *member
+	observer         *member // Nil without observers.
 	times            history.Fault
 	marked           sync.Once
 }
@@ -173,6 +194,11 @@ type target func(*injection) []*member
 func leader(in *injection) []*member      { return []*member{in.leader} }
 func follower(in *injection) []*member    { return []*member{in.follower} }
 func everyMember(in *injection) []*member { return in.members }
+
+// otherVoters are those beside the leader and the follower.
+func (in *injection) otherVoters() []*member {
+	return in.except(append(in.observers(), in.leader, in.follower)...)
+}
 
 // markInjected notes that the fault is in force. Only the first call counts.
 func (in *injection) markInjected() { in.marked.Do(func() { in.times.Injected = now() }) }

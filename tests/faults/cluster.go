@@ -20,7 +20,7 @@ const (
 // cluster is the members, their network and the lab's own connections to them.
 type cluster struct {
 	network *network
-	members []*member // The same hosts before and after every fault.
+	members []*member // Voters and observers: the same hosts before and after every fault.
 	spares  []*member
 	admin   *client
 	// noDisks says why the members have plain directories, if they do.
@@ -52,36 +52,45 @@ func initialCluster(members []*member) string {
 }
 
 func startCluster(o *options, record recorder) *cluster {
-	hosts := hostRange(o.Members + spareHosts)
+	hosts := hostRange(o.Members + o.Observers + spareHosts)
 	network, err := newNetwork(hosts)
 	if err != nil {
 		skip("cannot build the lab's network: %v", err)
 	}
-	c := &cluster{network: network, admin: newClient("admin", observer, hosts, o, record)}
+	c := &cluster{network: network, admin: newClient("admin", labHost, hosts, o, record)}
 	for i, h := range hosts {
 		m := &member{host: h, options: o, record: record}
 		must(os.Mkdir(m.home(), 0o755))
 		if o.ClockLibrary != "" {
 			m.shiftClock(0)
 		}
-		if i >= o.Members {
+		if i >= o.Members+o.Observers {
 			c.spares = append(c.spares, m)
 			continue
 		}
+		m.observes = i >= o.Members
 		c.members = append(c.members, m)
 		if c.noDisks == nil {
 			m.disk, c.noDisks = newDisk(m.home())
 		}
 	}
-	for _, m := range c.members {
-		m.initialCluster = initialCluster(c.members)
+	for _, m := range c.voters() {
+		m.initialCluster = initialCluster(c.voters())
 		m.start()
+	}
+	if err := c.startObservers(); err != nil {
+		exit(exitViolation, "%v", err)
 	}
 	return c
 }
 
 func (c *cluster) except(excluded ...*member) []*member {
 	return slices.DeleteFunc(slices.Clone(c.members), func(m *member) bool { return slices.Contains(excluded, m) })
+}
+
+// startedExcept leaves out observers that have yet to be added.
+func (c *cluster) startedExcept(excluded *member) []*member {
+	return slices.DeleteFunc(c.except(excluded), func(m *member) bool { return m.process == nil })
 }
 
 func (c *cluster) maintenance(m *member) pb.MaintenanceClient {
@@ -109,11 +118,19 @@ func (c *cluster) findLeader(candidates []*member) (leader *member, err error) {
 	return leader, err
 }
 
+func (c *cluster) moveLeader(ctx context.Context, candidates []*member, target *pb.Member) error {
+	leader, err := c.findLeader(candidates)
+	if err == nil {
+		_, err = c.maintenance(leader).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: target.GetID()})
+	}
+	return err
+}
+
 // changeMembers repeats a change until the member list shows it. The change gets the list's entry for m, or nil.
 func (c *cluster) changeMembers(goal string, m *member,
 	change func(context.Context, pb.ClusterClient, *pb.Member) error) error {
 	return retry(goal, adminLimit, func(ctx context.Context) error {
-		service := pb.NewClusterClient(c.admin.connections[pick(c.admin.random, c.except(m)).host])
+		service := pb.NewClusterClient(c.admin.connections[pick(c.admin.random, c.startedExcept(m)).host])
 		list, err := service.MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
 		if err != nil {
 			return err
@@ -147,7 +164,10 @@ func (c *cluster) add(m *member, present []*member) error {
 	m.generation++
 	err := c.changeMembers(fmt.Sprint("add ", m), m,
 		func(ctx context.Context, service pb.ClusterClient, listed *pb.Member) (err error) {
-			if listed == nil {
+			if listed == nil && m.observes {
+				err = run(m.options.Keelctl, "--endpoints", c.voters()[0].host.endpoint(),
+					"member", "add", m.name(), "--observer", "--peer-urls", m.peerURL())
+			} else if listed == nil {
 				_, err = service.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{m.peerURL()}})
 			}
 			return err
@@ -158,11 +178,11 @@ func (c *cluster) add(m *member, present []*member) error {
 	return c.join(m, present)
 }
 
-// join starts a member that has been added, and waits until it votes.
+// join starts a member that has been added, and waits until it is listed as started and is no learner.
 func (c *cluster) join(m *member, present []*member) error {
 	m.initialCluster = initialCluster(append(slices.Clone(present), m))
 	m.start()
-	return c.changeMembers(fmt.Sprint("see ", m, " vote"), m,
+	return c.changeMembers(fmt.Sprint("see ", m, " start"), m,
 		func(_ context.Context, _ pb.ClusterClient, listed *pb.Member) error {
 			if listed == nil || listed.IsLearner || len(listed.ClientURLs) == 0 {
 				return fmt.Errorf("it is listed as %v", listed)

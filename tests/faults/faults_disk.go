@@ -14,7 +14,7 @@ func (c *cluster) cutPower(members []*member) (restore func()) {
 		m.awaitStopped()
 		m.disk.cutPower()
 	}
-	others := append(hostsOf(c.except(members...)...), observer, clientsA, clientsB)
+	others := append(hostsOf(c.except(members...)...), labHost, clientsA, clientsB)
 	reconnect := c.network.partition(hostsOf(members...), others)
 	signalAll(members, unix.SIGKILL)
 	return func() {
@@ -37,8 +37,8 @@ func powerLoss(who target) func(*injection) error {
 // replicating them again. A minority lags while the others commit. Then the follower loses power and forms the next
 // quorum with that minority.
 func powerLossOfLastCopy(in *injection) error {
-	others := in.except(in.leader, in.follower)
-	lagging := others[:len(in.members)/2]
+	others := in.otherVoters()
+	lagging := others[:in.options.Members/2]
 	current := append(leader(in), others[len(lagging):]...)
 	healLagging := in.isolate(lagging, bothWays)
 	time.Sleep(in.random.seconds(0.5, 1.5))

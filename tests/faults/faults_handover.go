@@ -49,7 +49,7 @@ func handover(fail leaderFailure) func(*injection) error {
 
 // measureHandover returns the time from the holder's last renewal until the waiter has the lock.
 func (in *injection) measureHandover(fail leaderFailure) (time.Duration, error) {
-	client := in.newClient("handover", observer, in.members...)
+	client := in.newClient("handover", labHost, in.members...)
 	defer client.close()
 	holder, err := client.grantPatiently(handoverTTL)
 	if err != nil {
@@ -77,7 +77,7 @@ func (in *injection) measureHandover(fail leaderFailure) (time.Duration, error) 
 	}
 	defer fail(in.cluster, leader)()
 	in.markInjected()
-	survivors := in.newClient("successor", observer, in.except(leader)...)
+	survivors := in.newClient("successor", labHost, in.except(leader)...)
 	defer survivors.close()
 	if err := survivors.lockPatiently(name, waiter); err != nil {
 		return 0, err

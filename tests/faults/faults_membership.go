@@ -106,11 +106,7 @@ func growAndShrink(in *injection) error {
 	successor := in.spares[0]
 	err := in.changeMembers(fmt.Sprint("make ", successor, " the leader"), successor,
 		func(ctx context.Context, _ pb.ClusterClient, listed *pb.Member) error {
-			leader, err := in.findLeader(present)
-			if err == nil {
-				_, err = in.maintenance(leader).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: listed.GetID()})
-			}
-			return err
+			return in.moveLeader(ctx, present, listed)
 		})
 	for _, spare := range in.spares {
 		if err == nil {

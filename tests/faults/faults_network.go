@@ -41,7 +41,7 @@ func cutLeaderLink(in *injection) error {
 }
 
 func cutFollowerLink(in *injection) error {
-	other := pick(in.random, in.except(in.leader, in.follower))
+	other := pick(in.random, in.otherVoters())
 	return in.hold(in.outage(), in.network.partition(hostsOf(other), hostsOf(in.follower)))
 }
 

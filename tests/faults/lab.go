@@ -68,7 +68,7 @@ func runLab(o *options) {
 
 func (l *lab) newClient(name string, source host, members ...*member) *client {
 	c := newClient(name, source, hostsOf(members...), l.options, l.record)
-	if source != observer {
+	if source != labHost {
 		l.clients = append(l.clients, c)
 	}
 	return c
@@ -87,7 +87,7 @@ func (l *lab) startWatchers(watches *tasks) {
 func (l *lab) startWorkloads(workloads *tasks) {
 	l.probes = map[host]*probe{}
 	for _, m := range l.members {
-		l.probes[m.host] = &probe{client: l.newClient(fmt.Sprint("probe-", m), observer, m)}
+		l.probes[m.host] = &probe{client: l.newClient(fmt.Sprint("probe-", m), labHost, m)}
 		workloads.start(l.probes[m.host].run)
 		// A client that stays with its member is the one that a deposed leader could serve stale data.
 		workloads.start(l.newClient(fmt.Sprint("pinned-", m), clientsA, m).useRegisters)
@@ -133,7 +133,10 @@ func (l *lab) inject(f fault) error {
 	if err != nil {
 		return err
 	}
-	in := &injection{lab: l, leader: leader, follower: pick(l.random, l.except(leader))}
+	in := &injection{lab: l, leader: leader, follower: pick(l.random, l.except(append(l.observers(), leader)...))}
+	if l.options.Observers > 0 {
+		in.observer = pick(l.random, l.observers())
+	}
 	logf("%s (leader %v, follower %v)", f.name, in.leader, in.follower)
 	in.times = history.Fault{Name: f.name, Start: now()}
 	if err := f.inject(in); err != nil {

@@ -141,7 +141,7 @@ func (c *client) lock(ctx context.Context, name string, lease *history.Lease) (k
 func lockHolderMain(name string, o *options) {
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM)
 	defer stop()
-	c := newClient(name, pick(newRandom(o.Seed, name), []host{clientsA, clientsB}), hostRange(o.Members), o, newRecorder(o))
+	c := newClient(name, pick(newRandom(o.Seed, name), []host{clientsA, clientsB}), hostRange(o.Members+o.Observers), o, newRecorder(o))
 	for sleep(ctx, c.random.seconds(0.05, 0.2)) {
 		lease, err := c.grant(shortTTL)
 		if err != nil {

@@ -35,6 +35,7 @@ type options struct {
 	ClockLibrary string
 	MemberFlags  []string
 	Members      int
+	Observers    int
 	Faults       []string // Empty means all.
 	Duration     time.Duration
 	Rounds       int
@@ -54,7 +55,8 @@ func main() {
 	flag.StringVar(&o.Keeld, "keeld", "keeld", "the server to test")
 	flag.StringVar(&o.Keelctl, "keelctl", "keelctl", "the command line, for the faults that replace a member")
 	flag.StringVar(&o.ClockLibrary, "clock-library", "", "libkeel_test_shifted_time.so, for the faults of the wall clock")
-	flag.IntVar(&o.Members, "members", 3, "size of the cluster: 3 or 5")
+	flag.IntVar(&o.Members, "members", 3, "voters: 3 or 5")
+	flag.IntVar(&o.Observers, "observers", 0, "observers beside them: at most 5")
 	flag.DurationVar(&o.Duration, "duration", 5*time.Minute, "no fault starts after this time; at most 12h")
 	flag.IntVar(&o.Rounds, "rounds", 0, "stop once each fault has been injected this often; 0: no limit")
 	flag.Uint64Var(&o.Seed, "seed", rand.Uint64N(1_000_000), "seed of the lab's choices; timing does not repeat")
@@ -91,6 +93,8 @@ func (o *options) resolve(faultPatterns string) (err error) {
 	switch {
 	case o.Members != 3 && o.Members != 5:
 		return fmt.Errorf("-members is %d; use 3 or 5", o.Members)
+	case o.Observers < 0 || o.Observers > 5:
+		return fmt.Errorf("-observers is %d; use 0 to 5", o.Observers)
 	case o.Duration <= 0 || o.Duration > durationMax:
 		return fmt.Errorf("-duration is %v; use more than 0 and at most %v", o.Duration, durationMax)
 	case o.Rounds < 0:
@@ -103,6 +107,9 @@ func (o *options) resolve(faultPatterns string) (err error) {
 		return fmt.Errorf("%w; name the server with -keeld", err)
 	}
 	o.Keelctl, _ = findProgram(o.Keelctl) // Only some faults need it, and they say so.
+	if o.Observers > 0 && o.Keelctl == "" {
+		return errors.New("-observers needs keelctl; name it with -keelctl")
+	}
 	if o.ClockLibrary != "" {
 		_, missing := os.Stat(o.ClockLibrary)
 		o.ClockLibrary, err = filepath.Abs(o.ClockLibrary)

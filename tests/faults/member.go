@@ -22,6 +22,9 @@ type member struct {
 	record  recorder
 	disk    *disk // Nil where file systems cannot be mounted.
 
+	observes      bool
+	replicateFrom *member // Nil: an observer chooses its feeder.
+
 	// generation counts the times that the host has joined. Each generation has its own name and peer port.
 	generation     int
 	initialCluster string
@@ -65,6 +68,9 @@ func (m *member) launch(mayRefuse bool) {
 		"--listen-peer-urls", m.peerURL(), "--initial-advertise-peer-urls", m.peerURL(),
 		"--initial-cluster", m.initialCluster, "--initial-cluster-state", state,
 		"--snapshot-catchup-entries", "100")
+	if m.replicateFrom != nil {
+		args = append(args, "--replicate-from", m.replicateFrom.name())
+	}
 	args = append(args, m.options.MemberFlags...)
 
 	log, err := os.OpenFile(m.logFile(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)

@@ -17,7 +17,7 @@ type host int
 
 // The lab's own namespace has three addresses, so that some clients can be cut off while others go on.
 const (
-	observer host = 100 // The lab's probes and administration. No cut applies to it.
+	labHost  host = 100 // The lab's probes and administration. No cut applies to it.
 	clientsA host = 101
 	clientsB host = 102
 )
@@ -53,10 +53,10 @@ func newNetwork(members []host) (*network, error) {
 	commands := []string{
 		"netns add " + switchNamespace,
 		"-n " + switchNamespace + " link add bridge0 up type bridge",
-		fmt.Sprintf("link add %s up type veth peer name %s netns %s", labInterface, observer.port(), switchNamespace),
-		fmt.Sprintf("-n %s link set %s master bridge0 up", switchNamespace, observer.port()),
+		fmt.Sprintf("link add %s up type veth peer name %s netns %s", labInterface, labHost.port(), switchNamespace),
+		fmt.Sprintf("-n %s link set %s master bridge0 up", switchNamespace, labHost.port()),
 	}
-	for _, h := range []host{observer, clientsA, clientsB} {
+	for _, h := range []host{labHost, clientsA, clientsB} {
 		commands = append(commands, fmt.Sprintf("address add %s/24 dev %s", h.address(), labInterface))
 	}
 	for _, h := range members {
