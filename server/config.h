@@ -46,6 +46,7 @@ struct Config {
   std::string initial_cluster_token = "etcd-cluster";
   bool strict_reconfig_check = true;
   int max_learners = 1;
+  std::vector<std::string> replicate_from;  // Names, ids or peer URLs of the members that should feed this observer.
   bool force_new_cluster = false;  // Of the members in the data only this one is left.
 
   int64_t heartbeat_ms = 100;

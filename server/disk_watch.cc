@@ -36,7 +36,9 @@ void DiskWatch::NoteNeed(raft::Need need) {
 std::optional<std::vector<uint64_t>> SparedMembers(const raft::Node& node, uint64_t self) {
   if (node.leader() != raft::MemberId(self)) return std::nullopt;
   std::vector<uint64_t> spared;
-  for (const raft::FollowerStatus& follower : node.status().followers) {
+  const raft::NodeStatus status = node.status();
+  for (const raft::MemberId observer : status.core.membership.observers) spared.push_back(observer.value());
+  for (const raft::FollowerStatus& follower : status.followers) {
     if (follower.spared) spared.push_back(follower.id.value());
   }
   return spared;

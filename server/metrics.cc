@@ -343,6 +343,8 @@ class MetricsImpl final : public Metrics {
       gauges_.emplace(name, &registry_.AddGauge(name, help));
     };
     add("etcd_server_is_learner", "1 when this member does not vote.");
+    add("keel_is_observer", "1 when this member is an observer.");
+    add("keel_observer_has_feeder", "1 when this member is an observer and has a member to take the log from.");
     add("etcd_server_proposals_committed_total", "The commit index.");
     add("etcd_server_proposals_applied_total", "The applied index.");
     add("etcd_server_proposals_pending", "Proposals of this member that wait for their result.");
@@ -403,6 +405,8 @@ class MetricsImpl final : public Metrics {
     has_leader_->Set(status.core.leader != raft::kNobody);
     is_leader_->Set(status.core.role == raft::Role::kLeader);
     Set("etcd_server_is_learner", member.IsLearner());
+    Set("keel_is_observer", status.core.observes);
+    Set("keel_observer_has_feeder", status.core.feeder != raft::kNobody);
     Set("etcd_server_proposals_committed_total", static_cast<double>(status.core.commit.value()));
     Set("etcd_server_proposals_applied_total", static_cast<double>(status.core.applied.value()));
     Set("etcd_server_proposals_pending", static_cast<double>(member.proposer->waiting()));
@@ -461,7 +465,7 @@ class MetricsImpl final : public Metrics {
     for (const storage::MemberRecord& each : member.store->members()) {
       const std::string id(absl::StrCat(absl::Hex(each.id)));
       Gauge& gauge = votes_.Add({{"server_id", id}});
-      gauge.Set(!each.learner && !each.awaits_vote);
+      gauge.Set(each.votes());
       votes_seen_[id] = &gauge;
     }
     for (auto& [labels, gauge] : alarms_seen_) gauge->Set(0);

@@ -426,6 +426,7 @@ class ServerImpl final : public Server {
     };
     peer_options.snapshots = metrics_->snapshots();
     peer_options.heartbeat_late = 2 * absl::Milliseconds(config_.heartbeat_ms);
+    peer_options.replicate_from = NamedFeedersOf(config_);
     KEEL_ASSIGN_OR_RETURN(peers_, PeerNetwork::Start(peer_options, data_.store.get()));
     for (const auto& [peer, index] : data_.expected) peers_->Expect(peer, index.value());
 
@@ -453,7 +454,8 @@ class ServerImpl final : public Server {
                               .rules = {.strict = config_.strict_reconfig_check, .learners_max = config_.max_learners},
                               .token = config_.initial_cluster_token,
                               .request_timeout = RequestTimeout(),
-                              .promoted = [this](const absl::Status& result) { metrics_->LearnerPromoted(result); }},
+                              .promoted = [this](const absl::Status& result) { metrics_->LearnerPromoted(result); },
+                              .allows_observers = [this] { return versions_->Require(kObservers); }},
                              &Clock::Real(), node_.get(), data_.store.get(), proposer_.get(), peers_.get());
     peers_->SetChangeTarget(changer_.get());
     AddressKeeper::Options address{.member_id = data_.identity.member_id,
@@ -583,7 +585,8 @@ class ServerImpl final : public Server {
     integrity_ = IntegrityChecker::Start({.member_id = data_.identity.member_id,
                                           .interval = config_.compact_hash_check_time,
                                           .history_interval = config_.corrupt_check_time,
-                                          .request_timeout = RequestTimeout()},
+                                          .request_timeout = RequestTimeout(),
+                                          .observer_differs = [this](const absl::Status& why) { fatal_(why); }},
                                          &Clock::Real(), data_.store.get(), node_.get(), proposer_.get(),
                                          DialIntegrityPeers(data_.identity.cluster_id, tls_.peers().client));
     metrics_->SetIntegrity([this] {

@@ -19,7 +19,8 @@ inline storage::StoredMembership ToStored(const raft::Membership& membership) {
           .voters = ids(membership.voters),
           .outgoing_voters = ids(membership.outgoing_voters),
           .learners = ids(membership.learners),
-          .next_learners = ids(membership.learners_next)};
+          .next_learners = ids(membership.learners_next),
+          .observers = ids(membership.observers)};
 }
 
 inline raft::Membership FromStored(const storage::StoredMembership& membership) {
@@ -31,7 +32,8 @@ inline raft::Membership FromStored(const storage::StoredMembership& membership) 
   return {.voters = ids(membership.voters),
           .outgoing_voters = ids(membership.outgoing_voters),
           .learners = ids(membership.learners),
-          .learners_next = ids(membership.next_learners)};
+          .learners_next = ids(membership.next_learners),
+          .observers = ids(membership.observers)};
 }
 
 }  // namespace keel::server

@@ -325,7 +325,8 @@ class ApplierImpl final : public Applier {
     KEEL_LOG_INFO("membership changed", {{"index", index},
                                          {"voters", change.membership.voters.size()},
                                          {"outgoing-voters", change.membership.outgoing_voters.size()},
-                                         {"learners", change.membership.learners.size()}});
+                                         {"learners", change.membership.learners.size()},
+                                         {"observers", change.membership.observers.size()}});
     // The entry that leaves a joint configuration may come without the context of the one that entered it.
     if (context.request_id() != 0) changing_ = context.request_id();
     if (change.membership.is_joint() || changing_ == 0) return absl::OkStatus();

@@ -20,6 +20,10 @@ absl::Status CommandExecutor::VersionChange(const command::VersionChange& change
     return absl::OkStatus();
   }
   if (change.downgrade_target() != 0) {
+    // Added since the downgrade was checked. No member runs version 0.1 while there is an observer.
+    for (const storage::MemberRecord& member : step->batch->Members()) {
+      if (member.observer) return absl::FailedPreconditionError("the cluster has observers; remove or promote them");
+    }
     // No member runs version 0.1 while users and roles are in use, so all members make this change alike.
     if (step->batch->auth().in_use()) {
       if (!step->batch->auth().empty()) return UsersPreventDowngradeError();

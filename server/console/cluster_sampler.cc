@@ -40,7 +40,7 @@ MemberFacts FactsFromSample(const storage::MemberRecord& record, const TimedSamp
                     .endpoint = record.client_urls.empty() ? "" : record.client_urls.front(),
                     .id = record.id,
                     .peer_urls = record.peer_urls,
-                    .learner = record.learner};
+                    .learner = record.learner || record.observer};
   if (!timed.sample.ok()) {
     facts.status = timed.sample.status();
     facts.metrics = timed.sample.status();

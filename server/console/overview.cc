@@ -31,6 +31,7 @@ std::vector<Finding> FindingsOf(const ClusterFacts& facts) {
 
 const char* RoleOf(const storage::MemberRecord& record, const MemberFacts& facts) {
   if (record.learner) return "learner";
+  if (record.observer) return "observer";
   if (!facts.status.ok()) return "voter";
   return facts.status->is_leader() ? "leader" : "follower";
 }

@@ -158,8 +158,9 @@ std::optional<DirectoryRecord> DecodeDirectory(std::string_view value) {
 std::string EncodeMembership(const StoredMembership& membership) {
   std::string out;
   AppendLittleEndian64(membership.index, &out);
-  for (const auto* ids :
-       {&membership.voters, &membership.outgoing_voters, &membership.learners, &membership.next_learners}) {
+  for (const auto* ids : {&membership.voters, &membership.outgoing_voters, &membership.learners,
+                          &membership.next_learners, &membership.observers}) {
+    if (ids == &membership.observers && ids->empty()) break;  // As version 0.1 reads it.
     AppendLittleEndian32(static_cast<uint32_t>(ids->size()), &out);
     for (const uint64_t id : *ids) AppendLittleEndian64(id, &out);
   }
@@ -171,7 +172,9 @@ std::optional<StoredMembership> DecodeMembership(std::string_view value) {
   StoredMembership membership;
   membership.index = ReadLittleEndian64(value.data());
   value.remove_prefix(8);
-  for (auto* ids : {&membership.voters, &membership.outgoing_voters, &membership.learners, &membership.next_learners}) {
+  for (auto* ids : {&membership.voters, &membership.outgoing_voters, &membership.learners, &membership.next_learners,
+                    &membership.observers}) {
+    if (ids == &membership.observers && value.empty()) break;
     if (value.size() < 4) return std::nullopt;
     const size_t count = ReadLittleEndian32(value.data());
     value.remove_prefix(4);

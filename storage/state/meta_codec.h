@@ -22,7 +22,7 @@
 //   "awaits/" id (8)                 empty; a learner that is to become a voter by itself
 //   "removed/" id (8)                empty; a member's id that never returns
 //   "membership"                     log index 8; then voters, outgoing voters, learners, next learners: each a
-//                                    count 4 and that many ids of 8
+//                                    count 4 and that many ids of 8; then observers likewise, if there are any
 //   "alarm/" member id (8) type (4)  1 byte, 1: raised by hand; empty: by the member
 //   "lease/" id (8)                  granted TTL, remaining TTL, grant index: 8 bytes each
 //   "auth"                           keel.auth.Settings, wire bytes

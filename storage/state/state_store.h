@@ -101,6 +101,10 @@ struct MemberRecord {
   bool awaits_vote = false;
   DirectoryRecord directory = {};  // As of its last start that the cluster was told of.
   VersionRecord version = {};
+  bool observer = false;  // From the membership, too. An observer is no learner.
+
+  // It counts in quorums now.
+  bool votes() const { return !learner && !awaits_vote && !observer; }
 
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
@@ -116,9 +120,11 @@ struct StoredMembership {
   std::vector<uint64_t> outgoing_voters;  // Not empty: both majorities count (joint consensus).
   std::vector<uint64_t> learners;
   std::vector<uint64_t> next_learners;  // Outgoing voters that stay as learners.
+  std::vector<uint64_t> observers;
 
   bool Contains(uint64_t id) const;
   bool IsLearner(uint64_t id) const;
+  bool IsObserver(uint64_t id) const;
 
   friend bool operator==(const StoredMembership&, const StoredMembership&) = default;
 };

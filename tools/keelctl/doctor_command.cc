@@ -53,7 +53,7 @@ std::vector<MemberFacts> ListMembers(const Context& context, Client& client) {
                        .endpoint = member.client_urls.empty() ? "" : member.client_urls.front(),
                        .id = member.id,
                        .peer_urls = member.peer_urls,
-                       .learner = member.is_learner});
+                       .learner = member.is_learner || member.is_observer});
   }
   return members;
 }

@@ -90,7 +90,8 @@ keelctl config rollback /config/web/ --to-revision 42)"},
     {"keelctl config status", R"(keelctl config status /config/web/)"},
     {"keelctl member list", R"(keelctl member list -w table)"},
     {"keelctl member add", R"(keelctl member add n4 --peer-urls=http://10.0.0.4:2380
-keelctl member add n4 --peer-urls=http://10.0.0.4:2380 --learner)"},
+keelctl member add n4 --peer-urls=http://10.0.0.4:2380 --learner
+keelctl member add o1 --peer-urls=http://10.0.0.5:2380 --observer)"},
     {"keelctl member remove", R"(keelctl member remove n3
 keelctl member remove 8211f1d0f64f3269     # the id as `member list` shows it)"},
     {"keelctl member update", R"(keelctl member update n3 --peer-urls=http://10.0.0.14:2380)"},
@@ -103,7 +104,8 @@ keelctl member remove 8211f1d0f64f3269     # the id as `member list` shows it)"}
     {"keelctl upgrade status", R"(keelctl upgrade status                     # who runs what, and what that holds back
 keelctl upgrade status -w json)"},
     {"keelctl downgrade validate", R"(keelctl downgrade validate 0.1)"},
-    {"keelctl downgrade enable", R"(keelctl downgrade enable 0.1               # then replace the programs one by one)"},
+    {"keelctl downgrade enable",
+     R"(keelctl downgrade enable 0.1               # then replace the programs one by one)"},
     {"keelctl downgrade cancel", R"(keelctl downgrade cancel)"},
     {"keelctl endpoint health", R"(keelctl endpoint health --cluster          # every member, not only --endpoints
 keelctl endpoint health --wait=30s         # of servers that have just been started)"},

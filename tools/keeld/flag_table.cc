@@ -536,6 +536,11 @@ constexpr Flag kFlags[] = {
      .default_text = "1",
      .help = "Learners the cluster may have.",
      .set = SetNumber<&Config::max_learners>},
+    {.name = "replicate-from",
+     .default_text = "",
+     .help = "For an observer: comma-separated names, ids or peer URLs of the members to take the log from, the first "
+             "choice first. Empty: the nearest follower.",
+     .set = SetNames<&Config::replicate_from>},
     {.name = "force-new-cluster",
      .kind = kBool,
      .default_text = "false",
