@@ -1,5 +1,6 @@
 #include "storage/export/etcd_buckets.h"
 
+#include <algorithm>
 #include <array>
 #include <cstring>
 #include <string>
@@ -86,6 +87,11 @@ void EtcdBuckets::Add(std::string_view key, std::string_view value) {
 absl::Status EtcdBuckets::AddSettings() {
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> point, state_.GetMeta(kPointKey));
   KEEL_ASSIGN_OR_RETURN(point_, ParsePoint(point.value_or(""), "the checkpoint"));
+  // etcd has one compact revision for all keys, and finishes the compaction up to the highest of ours.
+  KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> stored_ranges, state_.GetMeta(kCompactRangesKey));
+  const std::optional<RevisionMap> ranges = RevisionMap::Decode(stored_ranges.value_or(""));
+  if (!ranges.has_value()) return DamagedEntry(kCompactRangesKey);
+  if (!ranges->empty()) point_.compact = std::max(point_.compact, ranges->Highest());
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> compaction, state_.GetMeta(kCompactionKey));
   const std::optional<CompactionProgress> progress = compaction ? DecodeCompaction(*compaction) : CompactionProgress();
   if (!progress.has_value()) return DamagedEntry(kCompactionKey);

@@ -8,6 +8,7 @@
 #include "base/status_macros.h"
 #include "storage/state/apply_batch_impl.h"
 #include "storage/state/history.h"
+#include "storage/state/read_view_impl.h"
 #include "storage/state/record_check.h"
 #include "storage/state/state_errors.h"
 
@@ -50,6 +51,12 @@ ApplyBatch::Impl::Before ApplyBatch::Impl::LookUp(std::string_view key) {
   }
   if (expected != nullptr) return {.latest = expected->latest(), .lookup = expected};
   return {.latest = generation_->LatestWithLineage(key)};
+}
+
+std::optional<KeyIndex::Latest> ApplyBatch::Impl::LatestWithLineage(std::string_view key) const {
+  const KeyChange* const change = ChangeOf(key);
+  if (change == nullptr) return generation_->LatestWithLineage(key);
+  return KeyIndex::Latest{.entry = change->entry, .lineage = change->lineage};
 }
 
 const KeyIndex::Lookup* ApplyBatch::Impl::TakeExpected(std::string_view key) {
@@ -174,6 +181,7 @@ void ApplyBatch::Impl::Change(std::string_view key, const Before& before, IndexE
   stored_bytes_ += entry.stored_bytes;
   entry.mod = writes_->AddRecord(entry.mod, record);
   Hash(record.tombstone ? 'd' : 'p', EncodeRecordKey(entry.mod), *record.kv);
+  if (!namespaces_->empty()) Account(key, latest, record);
 
   const std::string_view own_key = KeyOfKeyValue(*record.kv);
   const auto it = keys_.try_emplace(own_key, static_cast<uint32_t>(changes_.size())).first;
@@ -266,16 +274,10 @@ absl::Status ApplyBatch::Impl::DeleteRange(const etcdserverpb::DeleteRangeReques
     std::optional<IndexEntry> entry = Latest(request.key());
     if (entry.has_value() && entry->is_live()) live.emplace_back(request.key(), *entry);
   } else {
-    EntryChunk chunk;
-    std::optional<std::string> after;
-    for (bool done = false; !done;) {
-      chunk.Clear();
-      done = ReadEntries(interval, after, revision(), 512, &chunk);
-      for (size_t i = 0; i < chunk.size(); ++i) {
-        if (chunk.entry(i).is_live()) live.emplace_back(chunk.key(i), chunk.entry(i));
-      }
-      if (chunk.size() > 0) after = std::string(chunk.key(chunk.size() - 1));
-    }
+    KEEL_RETURN_IF_ERROR(ForEachLive(interval, [&live](std::string_view key, const IndexEntry& entry) {
+      live.emplace_back(key, entry);
+      return absl::StatusOr<bool>(true);
+    }));
   }
 
   for (const auto& [key, entry] : live) Delete(key);
@@ -364,6 +366,7 @@ absl::Status ApplyBatch::Impl::Compact(Revision revision_to) {
   if (revision_to <= point_.compact) return CompactedError();
   if (revision_to > revision()) return FutureRevisionError();
   point_.compact = revision_to;
+  if (compact_ranges_ != nullptr) SetCompactRanges(*compact_ranges_);
   Hash('f', EncodeNumber(static_cast<uint64_t>(revision_to.value())));
   return absl::OkStatus();
 }
@@ -438,7 +441,9 @@ absl::StatusOr<std::vector<RevisionEventsPtr>> ApplyBatch::Impl::Commit() {
   spent_ = true;
   if (!began_) return std::vector<RevisionEventsPtr>();
   if (failed_->load()) return absl::InternalError("state: an earlier write failed; restart this member");
+  KEEL_RETURN_IF_ERROR(unreadable_);
   AddWrites(member_writes_, writes_.get());
+  WriteUses();
   point_.written_bytes += stored_bytes_;
   writes_->PutMeta(kPointKey, EncodePoint(point_));
   if (absl::Status status = generation_->engine().Write(writes_.get()); !status.ok()) {
@@ -481,6 +486,7 @@ void ApplyBatch::Impl::Publish(size_t changes) {
   absl::MutexLock lock(&generation_->mu);
   PublishedState& state = generation_->published;
   state.point = point_;
+  PublishNamespaces(&state);
   state.stored_bytes += stored_bytes_;
   state.changes_since_index += static_cast<int64_t>(changes);
   // Detach, then change the leases, then attach: a lease may have been revoked and granted anew in between.
@@ -569,6 +575,7 @@ absl::Status ApplyBatch::SetMemberAttributes(uint64_t member_id, std::string_vie
 }
 
 absl::StatusOr<RangeTotals> ApplyBatch::ReadRange(const etcdserverpb::RangeRequest& request, RangeSink* sink) const {
+  if (IsBelowCompactRange(request, impl_->compact_revisions())) return CompactedError();
   return impl_->Query().ReadRange(request, sink);
 }
 

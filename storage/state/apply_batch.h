@@ -7,6 +7,7 @@
 // lease, ...) are results and change nothing; a failed Commit is final.
 
 #include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -21,7 +22,17 @@
 #include "storage/state/read_view.h"
 #include "storage/state/state_store.h"
 
+namespace keel::api {
+class Namespace;
+}
+
 namespace keel::storage {
+
+// A put or a delete that is about to be made.
+struct KeyWrite {
+  KeyInterval keys;
+  std::optional<size_t> value_bytes = std::nullopt;  // Of a put; nullopt: a delete.
+};
 
 // Owned by the apply thread. Reads through it (it is a KeyspaceReader) see the batch's own changes, those of the entry
 // in progress included; revision() is the revision before the entry in progress, plus one once that entry has changed
@@ -72,6 +83,23 @@ class ApplyBatch final : public KeyspaceReader {
   // `edit` changes nothing when it returns an error.
   absl::Status EditAuth(absl::FunctionRef<absl::Status(AuthBook*)> edit);
 
+  // --- Namespaces. Every change of a key is counted; no change is refused, so CheckLimits() comes first.
+  const NamespaceBook& namespaces() const;  // Valid until one is put or removed.
+  // Errors as NamespaceBook::Put. None of the keys of a new one is counted yet.
+  absl::Status PutNamespace(const api::Namespace& definition);
+  // kNotFound. Its history stays compacted as far as it is.
+  absl::Status RemoveNamespace(const std::string& prefix);
+  // Counts up to `keys_max` further keys that were there before the namespace. No effect when there are none.
+  absl::Status CountNamespace(std::string_view prefix, int64_t keys_max);
+  // OverLimitError() when `writes`, in this order and taken together, make a namespace grow and leave it over a limit.
+  absl::Status CheckLimits(std::span<const KeyWrite> writes) const;
+  // Compact() of the namespaces that keep their history for `history_seconds`.
+  absl::Status CompactNamespaces(int64_t history_seconds, Revision revision);
+  // Compact() of all keys but those of namespaces that say how long they keep their history.
+  absl::Status CompactAutomatically(Revision revision);
+  // Returns the state to the format that version 0.1 opens. REQUIRES: no namespaces, and users and roles not in use.
+  void UseReleasedFormat();
+
   // --- Members.
   std::optional<MemberRecord> Member(uint64_t id) const;
   std::vector<MemberRecord> Members() const;  // By id, ascending.
@@ -94,6 +122,7 @@ class ApplyBatch final : public KeyspaceReader {
                        const std::function<bool(std::string_view key, const KeyFacts& facts)>& visit) const override;
   Revision revision() const override;
   Revision compact_revision() const;
+  CompactRevisions compact_revisions() const;
   // Of all records so far, in bytes: what the batch takes several times over until Commit() returns.
   int64_t stored_bytes() const;
 

@@ -24,6 +24,12 @@
 
 namespace keel::storage {
 
+// What writes add to a namespace; negative when they take away.
+struct NamespaceGrowth {
+  int64_t bytes = 0;
+  int64_t keys = 0;
+};
+
 class ApplyBatch::Impl final : public VersionSource {
  public:
   // `busy` is held while the batch lives; `failed` is set for ever by a failed Commit.
@@ -67,6 +73,17 @@ class ApplyBatch::Impl final : public VersionSource {
   const AuthBook& auth() const { return edited_auth_ != nullptr ? *edited_auth_ : *committed_auth_; }
   absl::Status EditAuth(absl::FunctionRef<absl::Status(AuthBook*)> edit);
 
+  // --- apply_namespaces.cc
+  const NamespaceBook& namespaces() const { return *namespaces_; }
+  absl::Status PutNamespace(const api::Namespace& definition);
+  absl::Status RemoveNamespace(const std::string& prefix);
+  absl::Status CountNamespace(std::string_view prefix, int64_t keys_max);
+  absl::Status CheckLimits(std::span<const KeyWrite> writes) const;
+  absl::Status CompactNamespaces(int64_t history_seconds, Revision revision);
+  absl::Status CompactAutomatically(Revision revision);
+  void UseReleasedFormat();
+  CompactRevisions compact_revisions() const { return {.store = point_.compact, .ranges = compact_ranges_}; }
+
   Revision revision() const { return changes_in_entry_ > 0 ? point_.current + 1 : point_.current; }
   Revision compact_revision() const { return point_.compact; }
   AppliedPosition applied() const { return point_.applied; }
@@ -98,6 +115,7 @@ class ApplyBatch::Impl final : public VersionSource {
   const KeyChange& ChangeAt(KeysInOrder::const_iterator it) const { return changes_[it->second]; }
   const KeysInOrder& InOrder() const;
   Before LookUp(std::string_view key);
+  std::optional<KeyIndex::Latest> LatestWithLineage(std::string_view key) const;
   // The lookup of `key` if it is what was expected next, or nearly.
   const KeyIndex::Lookup* TakeExpected(std::string_view key);
   ChangeId NextChange();
@@ -113,6 +131,27 @@ class ApplyBatch::Impl final : public VersionSource {
   // Into what readers see, in steps: until the last one they are shown the point before this batch. `changes`: how many
   // records it made.
   void Publish(size_t changes);
+
+  // --- apply_namespaces.cc
+  NamespaceUse UseOf(const Namespace& space) const;
+  NamespaceUse& EditUse(const Namespace& space);
+  void HashUse(const NamespaceUse& use);
+  // Of a live key and its value. `use` is that of its namespace, and covers it.
+  absl::StatusOr<int64_t> BytesOf(std::string_view key, const KeyIndex::Latest& latest, const NamespaceUse& use) const;
+  // Counts that `record` follows `before`, which may be null.
+  void Account(std::string_view key, const KeyIndex::Latest* before, const Record& record);
+  // Ascending, until `visit` returns false. REQUIRES: `interval` is not a single key.
+  absl::Status ForEachLive(
+      const KeyInterval& interval,
+      absl::FunctionRef<absl::StatusOr<bool>(std::string_view key, const IndexEntry& entry)> visit) const;
+  // Exact, unless it fits the limits: then it may be too high.
+  absl::StatusOr<NamespaceGrowth> GrowthOf(const Namespace& space, const NamespaceUse& use,
+                                           std::span<const KeyWrite> writes) const;
+  absl::Status CompactRanges(std::span<const KeyInterval> ranges, Revision revision);
+  void SetCompactRanges(RevisionMap ranges);
+  void WriteUses();
+  // REQUIRES: the generation's `mu` is held.
+  void PublishNamespaces(PublishedState* state);
 
   const std::shared_ptr<Generation> generation_;
   std::atomic<bool>* const busy_;
@@ -147,6 +186,11 @@ class ApplyBatch::Impl final : public VersionSource {
   std::map<Alarm, std::optional<RaisedBy>> alarms_;  // What the batch changes; nullopt: it ends.
   const std::shared_ptr<const AuthBook> committed_auth_ = generation_->auth();
   std::shared_ptr<AuthBook> edited_auth_;  // Set by the first edit.
+  std::shared_ptr<const NamespaceBook> namespaces_ = generation_->namespaces();
+  bool namespaces_edited_ = false;
+  NamespaceUses uses_;       // Those that the batch has touched.
+  absl::Status unreadable_;  // The size of a replaced value could not be read: Commit() fails.
+  std::shared_ptr<const RevisionMap> compact_ranges_ = generation_->compact_revisions().ranges;
 };
 
 }  // namespace keel::storage

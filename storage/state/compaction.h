@@ -23,4 +23,10 @@ struct RemovedHistory {
 // `removed` grows by what was removed.
 absl::StatusOr<bool> CompactSlice(Generation* generation, int64_t records_max, RemovedHistory* removed);
 
+// The same for key ranges whose compact revision is above the store's. It looks at the records below that revision,
+// whole revisions at a time, and notes in Generation::ranges_removed which ones CompactSlice() has to skip. Ranges with
+// the same compact revision share one walk of the history. REQUIRES: the last CompactSlice() returned false.
+absl::StatusOr<bool> CompactRangesSlice(Generation* generation, int64_t records_max, RemovedHistory* removed);
+bool HasRangesToCompact(const Generation& generation);
+
 }  // namespace keel::storage

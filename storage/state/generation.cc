@@ -79,6 +79,7 @@ absl::Status Generation::ReadMeta() {
   }
 
   auto auth_book = std::make_shared<AuthBook>();
+  auto namespace_book = std::make_shared<NamespaceBook>();
   bool has_point = false;
   int64_t marked_bytes = 0;
   auto it = engine_->MetaIterator();
@@ -107,6 +108,8 @@ absl::Status Generation::ReadMeta() {
       good = *loaded;
     } else if (const std::optional<bool> taken = auth_book->Load(key, value); taken.has_value()) {
       good = *taken;
+    } else if (const std::optional<bool> read = LoadNamespaceEntry(key, value, namespace_book.get())) {
+      good = *read;
     } else if (key.starts_with(kAlarmPrefix)) {
       const std::optional<Alarm> alarm = DecodeAlarmKey(key);
       const std::optional<RaisedBy> by = DecodeRaisedBy(value);
@@ -121,12 +124,40 @@ absl::Status Generation::ReadMeta() {
   }
   KEEL_RETURN_IF_ERROR(it->status("scan of meta"));
   if (!has_point) return Damaged(dir_, "its applied position is missing");
+  if (!std::ranges::equal(namespace_book->all(), published.uses,
+                          [](const auto& space, const auto& use) { return space.first == use.first; })) {
+    return Damaged(dir_, "its namespaces and their counts do not match");
+  }
   PublishAuth(std::move(auth_book));
+  PublishNamespaces(std::move(namespace_book));
   sweep_->SetMarked(marked_bytes);
   absl::MutexLock durable_lock(&durable_mu_);
   durable_ = published.point.applied;
   trail_.Extend({}, {.index = published.point.applied.index, .hash = published.point.hash});
   return absl::OkStatus();
+}
+
+std::optional<bool> Generation::LoadNamespaceEntry(std::string_view key, std::string_view value, NamespaceBook* book) {
+  if (key.starts_with(kNamespacePrefix)) {
+    api::Namespace definition;
+    return definition.ParseFromArray(value.data(), static_cast<int>(value.size())) &&
+           definition.prefix() == key.substr(kNamespacePrefix.size()) && book->Put(std::move(definition)).ok();
+  }
+  if (key.starts_with(kUsePrefix)) {
+    const std::optional<NamespaceUse> use = DecodeUse(value);
+    if (use.has_value()) published.uses.emplace(key.substr(kUsePrefix.size()), *use);
+    return use.has_value();
+  }
+  if (key != kCompactRangesKey && key != kRangesRemovedKey) return std::nullopt;
+  std::optional<RevisionMap> ranges = RevisionMap::Decode(value);
+  if (!ranges.has_value()) return false;
+  if (key == kCompactRangesKey) {
+    published.compact_ranges = std::make_shared<const RevisionMap>(*std::move(ranges));
+  } else {
+    absl::MutexLock compaction_lock(&compaction_mu);
+    ranges_removed = *std::move(ranges);
+  }
+  return true;
 }
 
 absl::Status Generation::SetStoredBytes(std::optional<int64_t> scanned_bytes) {
@@ -259,6 +290,21 @@ void Generation::PublishAuth(std::shared_ptr<const AuthBook> book) {
   auth_.swap(book);
 }
 
+std::shared_ptr<const NamespaceBook> Generation::namespaces() const {
+  absl::ReaderMutexLock lock(&auth_mu_);
+  return namespaces_;
+}
+
+void Generation::PublishNamespaces(std::shared_ptr<const NamespaceBook> book) {
+  absl::MutexLock lock(&auth_mu_);
+  namespaces_.swap(book);
+}
+
+CompactRevisions Generation::compact_revisions() const {
+  absl::ReaderMutexLock lock(&mu);
+  return {.store = published.point.compact, .ranges = published.compact_ranges};
+}
+
 StatePoint Generation::point() const {
   absl::ReaderMutexLock lock(&mu);
   return published.point;
@@ -278,12 +324,13 @@ Pin::Pin(std::shared_ptr<const Generation> generation) : generation_(std::move(g
   // Under `mu`, so that compaction, which reads the compact revision first, cannot miss it.
   absl::ReaderMutexLock lock(&generation_->mu);
   current_ = generation_->published.point.current;
-  compact_ = generation_->published.point.compact;
-  generation_->floors().Add(compact_);
+  compact_ = {.store = generation_->published.point.compact, .ranges = generation_->published.compact_ranges};
+  epoch_ = generation_->published.compact_ranges_epoch;
+  generation_->floors().Add(compact_.store, epoch_);
 }
 
 Pin::~Pin() {
-  if (generation_ != nullptr) generation_->floors().Remove(compact_);
+  if (generation_ != nullptr) generation_->floors().Remove(compact_.store, epoch_);
 }
 
 }  // namespace keel::storage

@@ -28,6 +28,8 @@
 #include "storage/state/medium.h"
 #include "storage/state/member_book.h"
 #include "storage/state/meta_codec.h"
+#include "storage/state/namespace_book.h"
+#include "storage/state/revision_map.h"
 #include "storage/state/run_sweep.h"
 #include "storage/state/value_cache.h"
 #include "storage/state/view_floors.h"
@@ -41,6 +43,9 @@ struct PublishedState {
   LeaseBook leases;
   MemberBook members;
   std::map<Alarm, RaisedBy> alarms;
+  NamespaceUses uses;
+  std::shared_ptr<const RevisionMap> compact_ranges;  // As in CompactRevisions.
+  uint64_t compact_ranges_epoch = 0;                  // Counts their changes since the generation was opened.
   int64_t stored_bytes = 0;         // Of all records that compaction has not removed.
   int64_t changes_since_index = 0;  // What a start would have to replay, beside the index file.
 };
@@ -72,8 +77,11 @@ class Generation final : public VersionSource {
   // Not under `mu`: every request asks, and must not wait for a batch that is being published.
   std::shared_ptr<const AuthBook> auth() const;
   void PublishAuth(std::shared_ptr<const AuthBook> book);
+  std::shared_ptr<const NamespaceBook> namespaces() const;
+  void PublishNamespaces(std::shared_ptr<const NamespaceBook> book);
 
   StatePoint point() const;
+  CompactRevisions compact_revisions() const;
   // The point a crash now would come back to.
   AppliedPosition durable_applied() const;
 
@@ -92,11 +100,16 @@ class Generation final : public VersionSource {
   // Written by the compacting thread alone.
   mutable absl::Mutex compaction_mu;
   CompactionProgress compaction ABSL_GUARDED_BY(compaction_mu);
+  // By key, the revision below which compaction has looked at the records, where that is beyond `compaction`.
+  RevisionMap ranges_removed ABSL_GUARDED_BY(compaction_mu);
 
  private:
   Generation(std::string dir, std::shared_ptr<StateMedium> medium, const StateOptions& options);
 
   absl::Status ReadMeta();
+  // Takes in one entry of `meta`; nullopt: it is not about namespaces or key ranges. False: damaged.
+  std::optional<bool> LoadNamespaceEntry(std::string_view key, std::string_view value, NamespaceBook* book)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu);
   // From `from` on, into the index, which holds what came before; from the start when nullopt.
   absl::Status ReadHistory(std::optional<Revision> from);
   // `scanned_bytes`: of all records, when they were looked at.
@@ -116,6 +129,7 @@ class Generation final : public VersionSource {
 
   mutable absl::Mutex auth_mu_;
   std::shared_ptr<const AuthBook> auth_ ABSL_GUARDED_BY(auth_mu_) = std::make_shared<AuthBook>();
+  std::shared_ptr<const NamespaceBook> namespaces_ ABSL_GUARDED_BY(auth_mu_) = std::make_shared<NamespaceBook>();
 
   mutable absl::Mutex durable_mu_;
   mutable AppliedPosition durable_ ABSL_GUARDED_BY(durable_mu_);
@@ -131,12 +145,14 @@ class Pin {
 
   const Generation& generation() const { return *generation_; }
   Revision current() const { return current_; }
-  Revision compact() const { return compact_; }
+  Revision compact() const { return compact_.store; }
+  const CompactRevisions& compact_revisions() const { return compact_; }
 
  private:
   std::shared_ptr<const Generation> generation_;
   Revision current_;  // When it was made.
-  Revision compact_;
+  CompactRevisions compact_;
+  uint64_t epoch_ = 0;
 };
 
 }  // namespace keel::storage

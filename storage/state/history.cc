@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "absl/container/flat_hash_set.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/strings/str_cat.h"
 #include "base/bytes.h"
 #include "base/crc32c.h"
@@ -68,6 +68,24 @@ class EventGatherer {
   std::shared_ptr<RevisionEvents> open_;  // The revision being gathered.
 };
 
+// A bit for each change, where changes lie close together: it may have to hold most of the history.
+class ChangeSet {
+ public:
+  void Add(ChangeId change) { words_[WordOf(change)] |= BitOf(change); }
+  bool Contains(ChangeId change) const {
+    const auto word = words_.find(WordOf(change));
+    return word != words_.end() && (word->second & BitOf(change)) != 0;
+  }
+
+ private:
+  using Word = std::pair<int64_t, int32_t>;
+
+  static Word WordOf(ChangeId change) { return {change.revision.value() / 64, change.sub}; }
+  static uint64_t BitOf(ChangeId change) { return uint64_t{1} << (change.revision.value() % 64); }
+
+  absl::flat_hash_map<Word, uint64_t> words_;
+};
+
 }  // namespace
 
 size_t EventBytes(const Event& event) { return event.key.size() + event.kv.size() + sizeof(Event); }
@@ -100,9 +118,10 @@ absl::StatusOr<std::vector<RevisionEventsPtr>> ReadHistory(const Pin& pin, Revis
 
 absl::StatusOr<HashResult> HashHistory(const Pin& pin, Revision revision, const std::atomic<bool>& ended) {
   if (revision.value() <= 0) revision = pin.current();
-  if (revision < pin.compact()) return CompactedError();
+  // Of no key has anything been removed that a compaction of all keys at this revision would leave.
+  const Revision compact = pin.compact_revisions().Highest();
+  if (revision < compact) return CompactedError();
   if (revision > pin.current()) return FutureRevisionError();
-  const Revision compact = pin.compact();
   const Engine& engine = pin.generation().engine();
 
   CompactionProgress progress;
@@ -116,14 +135,12 @@ absl::StatusOr<HashResult> HashHistory(const Pin& pin, Revision revision, const 
   // What of the compacted history was replaced by the revision asked for, as far as compaction has not been there.
   // Sub-revisions make the pair unique. Of a revision that it is in the middle of, all: it leaves what its last
   // revision replaced of its own changes.
-  absl::flat_hash_set<std::pair<int64_t, int32_t>> replaced;
+  ChangeSet replaced;
   RecordCursor ahead(engine.HistIteratorAt(*snapshot), {.revision = progress.next.revision, .sub = 0});
   const auto is_over = [&] { return ended.load(std::memory_order_relaxed); };
   for (; ahead.valid() && ahead.change().revision <= revision && !is_over(); ahead.Next()) {
     const ChangeId previous = ahead.record().previous;
-    if (previous.exists() && previous.revision <= compact) {
-      replaced.emplace(previous.revision.value(), previous.sub);
-    }
+    if (previous.exists() && previous.revision <= compact) replaced.Add(previous);
   }
   KEEL_RETURN_IF_ERROR(ahead.status());
 
@@ -133,7 +150,7 @@ absl::StatusOr<HashResult> HashHistory(const Pin& pin, Revision revision, const 
   for (; cursor.valid() && cursor.change().revision <= revision && !is_over(); cursor.Next()) {
     const ChangeId change = cursor.change();
     const RecordView& record = cursor.record();
-    if (change.revision <= compact && (record.tombstone || replaced.contains({change.revision.value(), change.sub}))) {
+    if (change.revision <= compact && (record.tombstone || replaced.Contains(change))) {
       continue;
     }
     head.clear();

@@ -48,15 +48,17 @@ absl::StatusOr<std::optional<Revision>> IndexCheckpoint::Load() {
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> needed, generation_.engine().GetMeta(kIndexKey));
   const std::optional<uint64_t> at_least = needed.has_value() ? DecodeNumber(*needed) : 0;
   ChangeId compacted;
+  RevisionMap ranges_removed;
   {
     absl::MutexLock lock(&generation_.compaction_mu);
     compacted = generation_.compaction.next;
+    ranges_removed = generation_.ranges_removed;
   }
   absl::Status status;
   {
     absl::MutexLock lock(&generation_.mu);
     PublishedState& state = generation_.published;
-    KeyIndex::Loader loader(&state.index, compacted);
+    KeyIndex::Loader loader(&state.index, std::max(compacted, ChangeId{.revision = ranges_removed.Highest()}));
     absl::StatusOr<LoadedIndexFile> loaded = LoadIndexFile(disk_, path(), &loader);
     status = loaded.status();
     if (status.ok() && (!at_least.has_value() || loaded->revision.value() < static_cast<int64_t>(*at_least) ||
@@ -70,9 +72,10 @@ absl::StatusOr<std::optional<Revision>> IndexCheckpoint::Load() {
       // A tombstone that compaction has passed since: its record is gone, and so must it be. Of the revision that it is
       // at some are left, if it was about to end there.
       for (const KeyIndex::Loader::Tombstone& old : loader.old_tombstones()) {
-        const absl::Status there = old.change.revision < compacted.revision
-                                       ? absl::NotFoundError("removed")
-                                       : FindRecord(generation_.engine(), old.change).status();
+        const bool is_removed = old.change.revision < std::max(compacted.revision, ranges_removed.At(old.key));
+        if (!is_removed && old.change >= compacted) continue;
+        const absl::Status there =
+            is_removed ? absl::NotFoundError("removed") : FindRecord(generation_.engine(), old.change).status();
         if (absl::IsNotFound(there)) {
           state.index.Erase(old.key, old.change);
         } else {

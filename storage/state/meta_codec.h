@@ -28,6 +28,10 @@
 //   "auth"                           keel.auth.Settings, wire bytes
 //   "user/" name                     authpb.User, wire bytes
 //   "role/" name                     authpb.Role, wire bytes
+//   "namespace/" prefix              keel.api.Namespace, wire bytes
+//   "use/" prefix                    bytes 8, keys 8, whether sizes are read from records 1, first uncounted key
+//   "compact-ranges"                 RevisionMap: compact revisions of key ranges, where above that of "point"
+//   "ranges-removed"                 RevisionMap: the revision below which compaction has looked at a key's records
 
 #include <cstdint>
 #include <optional>
@@ -42,7 +46,7 @@ namespace keel::storage {
 inline constexpr uint32_t kFormat = 2;
 // Every record lies by itself (record_run.h).
 inline constexpr uint32_t kFormatWithoutRuns = 1;
-// From the first user or role on. A state without any stays at kFormat, which released versions open.
+// From the first user, role or namespace on. A state without any stays at kFormat, which released versions open.
 inline constexpr uint32_t kFormatWithAuth = 3;
 
 inline constexpr std::string_view kFormatKey = "format";
@@ -64,6 +68,10 @@ inline constexpr std::string_view kLeasePrefix = "lease/";
 inline constexpr std::string_view kAuthKey = "auth";
 inline constexpr std::string_view kUserPrefix = "user/";
 inline constexpr std::string_view kRolePrefix = "role/";
+inline constexpr std::string_view kNamespacePrefix = "namespace/";
+inline constexpr std::string_view kUsePrefix = "use/";
+inline constexpr std::string_view kCompactRangesKey = "compact-ranges";
+inline constexpr std::string_view kRangesRemovedKey = "ranges-removed";
 
 // Where the state stands: written with every batch, in one value, so that its parts can never disagree.
 struct StatePoint {

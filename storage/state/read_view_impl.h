@@ -9,6 +9,12 @@
 
 namespace keel::storage {
 
+// Whether `request` asks for a revision that the store has, but some of its keys do not.
+inline bool IsBelowCompactRange(const etcdserverpb::RangeRequest& request, const CompactRevisions& compact) {
+  return compact.ranges != nullptr && request.revision() > 0 &&
+         Revision(request.revision()) < compact.Of(IntervalOf(request.key(), request.range_end()));
+}
+
 class ReadView::Impl {
  public:
   explicit Impl(std::shared_ptr<const Generation> generation)

@@ -37,6 +37,16 @@ uint64_t PackSub(ChangeId shortcut, bool has_places) {
   return has_places ? sub << kPlaceBits | shortcut.place : sub;
 }
 
+// What a record takes to name the one before it.
+size_t PreviousBytes(const Lineage& lineage, bool has_places) {
+  size_t bytes = kPreviousBytes + (has_places ? 1 : 0) + VarintBytes(lineage.depth);
+  for (size_t level = 0; level < lineage.levels(); ++level) {
+    const ChangeId& shortcut = lineage.shortcuts[level];
+    bytes += VarintBytes(static_cast<uint64_t>(shortcut.revision.value())) + VarintBytes(PackSub(shortcut, has_places));
+  }
+  return bytes;
+}
+
 // These return what follows what they wrote.
 char* PutBytesField(char tag, std::string_view bytes, char* p) {
   if (bytes.empty()) return p;
@@ -235,16 +245,19 @@ std::optional<RecordView> DecodeRecord(std::string_view stored) {
 
 uint32_t StoredBytes(const Record& record) {
   size_t bytes = kRecordKeyBytes + 1 + record.kv.size();
-  if (record.previous.exists()) {
-    const bool has_places = HasPlaces(record);
-    bytes += kPreviousBytes + (has_places ? 1 : 0) + VarintBytes(record.lineage.depth);
-    for (size_t level = 0; level < record.lineage.levels(); ++level) {
-      const ChangeId& shortcut = record.lineage.shortcuts[level];
-      bytes +=
-          VarintBytes(static_cast<uint64_t>(shortcut.revision.value())) + VarintBytes(PackSub(shortcut, has_places));
-    }
-  }
+  if (record.previous.exists()) bytes += PreviousBytes(record.lineage, HasPlaces(record));
   return static_cast<uint32_t>(bytes);
+}
+
+size_t ValueBytesOf(uint32_t stored_bytes, const Lineage& lineage, const KeyValueFields& without_value) {
+  const size_t previous = lineage.depth > 0 ? PreviousBytes(lineage, /*has_places=*/true) : 0;
+  const size_t others = kRecordKeyBytes + 1 + previous + KeyValueBytes(without_value);
+  if (stored_bytes <= others + 2) return 0;
+  // The field is a tag, a length and the value.
+  const size_t with_length = stored_bytes - others - 1;
+  size_t length_bytes = 1;
+  while (VarintBytes(with_length - length_bytes) > length_bytes) ++length_bytes;
+  return with_length - length_bytes;
 }
 
 uint32_t StoredBytes(std::string_view stored) { return static_cast<uint32_t>(kRecordKeyBytes + stored.size()); }

@@ -85,4 +85,12 @@ std::optional<RecordView> DecodeRecord(std::string_view stored);
 uint32_t StoredBytes(const Record& record);
 uint32_t StoredBytes(std::string_view stored);
 
+// The size of a record's value, from what the index knows of the record: StoredBytes(), its lineage, and all other
+// fields of its pair. REQUIRES: IndexTellsValueBytes() is true of that record.
+size_t ValueBytesOf(uint32_t stored_bytes, const Lineage& lineage, const KeyValueFields& without_value);
+// False after a record of format 1: the index does not say whether a byte for that record's place was stored.
+inline bool IndexTellsValueBytes(const Record& record) {
+  return !record.previous.exists() || record.previous.place != 0;
+}
+
 }  // namespace keel::storage

@@ -86,7 +86,7 @@ absl::StatusOr<bool> RunSweep::Step(int64_t keys_max) {
   Revision compacted;
   {
     absl::MutexLock lock(&generation_.compaction_mu);
-    compacted = generation_.compaction.finished;
+    compacted = std::max(generation_.compaction.finished, generation_.ranges_removed.Highest());
   }
   Engine& engine = generation_.engine();
   const std::unique_ptr<EngineBatch> batch = engine.NewBatch();

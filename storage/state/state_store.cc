@@ -55,6 +55,9 @@ class StateStoreImpl final : public StateStore {
   std::optional<RaisedBy> AlarmRaisedBy(uint64_t member_id, etcdserverpb::AlarmType alarm) const override;
 
   std::shared_ptr<const AuthBook> auth() const override { return Current()->auth(); }
+  std::shared_ptr<const NamespaceBook> namespaces() const override { return Current()->namespaces(); }
+  std::optional<NamespaceUse> UseOf(std::string_view prefix) const override;
+  CompactRevisions compact_revisions() const override { return Current()->compact_revisions(); }
 
   ReadView View() const override { return ReadView(std::make_unique<ReadView::Impl>(Current())); }
   absl::StatusOr<SharedBytes> RecordAt(ChangeId change) const override;
@@ -82,6 +85,7 @@ class StateStoreImpl final : public StateStore {
   absl::StatusOr<bool> CheckpointIndexStep() override;
   Revision compacted_physically() const override;
   absl::Status Flush() override { return Current()->engine().Flush(); }
+  absl::Status FlushForDowngrade() override;
   void SetFlushListener(std::function<void()> listener) override { signal_->SetListener(std::move(listener)); }
 
   absl::StatusOr<AppliedPosition> Checkpoint(const std::string& dir) override;
@@ -244,6 +248,13 @@ std::optional<RaisedBy> StateStoreImpl::AlarmRaisedBy(uint64_t member_id, etcdse
   return it == generation->published.alarms.end() ? std::nullopt : std::optional(it->second);
 }
 
+std::optional<NamespaceUse> StateStoreImpl::UseOf(std::string_view prefix) const {
+  std::shared_ptr<Generation> generation = Current();
+  absl::ReaderMutexLock lock(&generation->mu);
+  const auto it = generation->published.uses.find(prefix);
+  return it == generation->published.uses.end() ? std::nullopt : std::optional(it->second);
+}
+
 absl::StatusOr<SharedBytes> StateStoreImpl::RecordAt(ChangeId change) const {
   std::shared_ptr<Generation> generation = Current();
   // A batch's records are written a moment before they count.
@@ -283,6 +294,7 @@ absl::StatusOr<bool> StateStoreImpl::CompactStep(int64_t revisions_max) {
   RemovedHistory removed;
   const std::shared_ptr<Generation> generation = Current();
   absl::StatusOr<bool> more = CompactSlice(generation.get(), revisions_max, &removed);
+  if (more.ok() && !*more) more = CompactRangesSlice(generation.get(), revisions_max, &removed);
   compacted_records_.fetch_add(removed.records, std::memory_order_relaxed);
   removed_in_memory_ += removed.bytes;
   if (!more.ok() || *more) return more;
@@ -293,6 +305,19 @@ absl::StatusOr<bool> StateStoreImpl::CompactStep(int64_t revisions_max) {
   KEEL_RETURN_IF_ERROR(generation->engine().Flush());
   removed_in_memory_ = 0;
   return false;
+}
+
+absl::Status StateStoreImpl::FlushForDowngrade() {
+  // An older version would remove again, and count twice, what compaction by ranges has removed.
+  const auto has_removed_ahead = [generation = Current()] {
+    absl::MutexLock lock(&generation->compaction_mu);
+    return !generation->ranges_removed.empty();
+  };
+  constexpr int64_t kRecordsPerStep = 10000;
+  while (has_removed_ahead() && compacted_physically() < compact_revision()) {
+    KEEL_RETURN_IF_ERROR(CompactStep(kRecordsPerStep).status());
+  }
+  return Flush();
 }
 
 absl::StatusOr<bool> StateStoreImpl::CheckpointIndexStep() {
@@ -308,7 +333,8 @@ Revision StateStoreImpl::compacted_physically() const {
 
 bool StateStoreImpl::HasToCompact() const {
   absl::MutexLock lock(&compacting_);
-  return compacted_physically() < compact_revision() || Current()->sweep().HasToStep();
+  return compacted_physically() < compact_revision() || HasRangesToCompact(*Current()) ||
+         Current()->sweep().HasToStep();
 }
 
 absl::StatusOr<AppliedPosition> StateStoreImpl::Checkpoint(const std::string& dir) {
@@ -403,6 +429,9 @@ absl::Status StateStoreImpl::Close() {
 }  // namespace
 
 std::shared_ptr<const AuthBook> StateStore::auth() const { return std::make_shared<AuthBook>(); }
+
+std::shared_ptr<const NamespaceBook> StateStore::namespaces() const { return std::make_shared<NamespaceBook>(); }
+std::optional<NamespaceUse> StateStore::UseOf(std::string_view /*prefix*/) const { return std::nullopt; }
 
 absl::StatusOr<std::unique_ptr<StateStore>> StateStore::Open(const StateOptions& options) {
   auto store = std::make_unique<StateStoreImpl>(options);

@@ -34,12 +34,15 @@
 #include "storage/revision.h"
 #include "storage/state/hash_trail.h"
 #include "storage/state/read_view.h"
+#include "storage/state/revision_map.h"
 
 namespace keel::storage {
 
 class ApplyBatch;
 class AuthBook;
 class KeySet;
+class NamespaceBook;
+struct NamespaceUse;
 class StateMedium;
 
 struct StateOptions {
@@ -183,6 +186,8 @@ class StateStore {
   virtual AppliedPosition durable_applied() const = 0;
   virtual Revision current_revision() const = 0;
   virtual Revision compact_revision() const = 0;  // -1 before the first compaction.
+  // With those of key ranges, which namespaces raise.
+  virtual CompactRevisions compact_revisions() const { return {.store = compact_revision()}; }
   virtual StateSizes sizes() const = 0;
   virtual std::vector<MemberRecord> members() const = 0;  // By id, ascending.
   virtual StoredMembership membership() const = 0;
@@ -195,6 +200,10 @@ class StateStore {
 
   // Users and roles, at least as new as any view taken before. Cheap.
   virtual std::shared_ptr<const AuthBook> auth() const;
+  // Likewise.
+  virtual std::shared_ptr<const NamespaceBook> namespaces() const;
+  // Nullopt: there is no such namespace.
+  virtual std::optional<NamespaceUse> UseOf(std::string_view prefix) const;
 
   // --- Reads.
 
@@ -206,7 +215,8 @@ class StateStore {
   virtual absl::StatusOr<SharedBytes> RecordAt(ChangeId change) const = 0;
 
   // Revisions from `first` on, ascending, whole, at most up to `last`, stopping after `bytes_max` (but never before
-  // one). Empty: nothing there. kOutOfRange: `first` is below the compact revision.
+  // one). Empty: nothing there. kOutOfRange: `first` is below the compact revision. Changes of keys below their own
+  // compact revision (compact_revisions(), asked afterwards) may be missing.
   virtual absl::StatusOr<std::vector<RevisionEventsPtr>> History(Revision first, Revision last,
                                                                  size_t bytes_max) const = 0;
 
@@ -218,6 +228,7 @@ class StateStore {
 
   // Hash of the history up to `revision` (0: current), skipping what compaction removes, so that members agree whatever
   // their physical progress. kOutOfRange with the exact v3 texts for compacted and future revisions.
+  // All keys count as compacted at CompactRevisions::Highest().
   virtual absl::StatusOr<HashResult> HashKv(Revision revision) const = 0;
 
   // HashKv is refused from now on, and ends soon where it is under way, with kUnavailable.
@@ -247,6 +258,8 @@ class StateStore {
 
   // Makes everything applied so far durable; blocks.
   virtual absl::Status Flush() = 0;
+  // The same, after finishing what an older version could not take over from this one's compaction.
+  virtual absl::Status FlushForDowngrade() { return Flush(); }
   // Told on a RocksDB thread, after a flush, that durable_applied() may have moved. Must not block or write.
   virtual void SetFlushListener(std::function<void()> listener) = 0;
 

@@ -1,9 +1,10 @@
 #pragma once
 
 // The compact revisions that live views were taken at: physical compaction stays at or below the lowest.
-// Thread-safe.
+// Likewise the epochs of the compact revisions of key ranges (PublishedState). Thread-safe.
 
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
@@ -15,19 +16,21 @@ namespace keel::storage {
 
 class ViewFloors {
  public:
-  void Add(Revision floor) {
+  void Add(Revision floor, uint64_t epoch = 0) {
     absl::MutexLock lock(&mu_);
     // New views have the highest floor, nearly always.
     auto it = floors_.end();
-    while (it != floors_.begin() && (it - 1)->revision >= floor) --it;
-    if (it == floors_.end() || it->revision != floor) it = floors_.insert(it, {.revision = floor});
+    while (it != floors_.begin() && std::pair((it - 1)->revision, (it - 1)->epoch) >= std::pair(floor, epoch)) --it;
+    if (it == floors_.end() || it->revision != floor || it->epoch != epoch) {
+      it = floors_.insert(it, {.revision = floor, .epoch = epoch});
+    }
     ++it->views;
     ++views_;
   }
-  void Remove(Revision floor) {
+  void Remove(Revision floor, uint64_t epoch = 0) {
     absl::MutexLock lock(&mu_);
     auto it = floors_.end() - 1;
-    while (it->revision != floor) --it;
+    while (it->revision != floor || it->epoch != epoch) --it;
     if (--it->views == 0) floors_.erase(it);
     --views_;
   }
@@ -51,9 +54,18 @@ class ViewFloors {
     AwaitFor(&mu_, absl::Condition(&above), timeout);
   }
 
+  // Waits until no view is of an epoch before `epoch`, or for `timeout`. False: one still is.
+  bool AwaitEpoch(uint64_t epoch, absl::Duration timeout) const {
+    absl::MutexLock lock(&mu_);
+    auto reached = [this, epoch]()
+                       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return floors_.empty() || floors_.front().epoch >= epoch; };
+    return AwaitFor(&mu_, absl::Condition(&reached), timeout);
+  }
+
  private:
   struct Floor {
     Revision revision;
+    uint64_t epoch = 0;  // Never falls while `revision` rises.
     int64_t views = 0;
   };
 

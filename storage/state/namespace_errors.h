@@ -1,0 +1,30 @@
+#pragma once
+
+// What a client is told about namespaces.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+
+namespace keel::storage {
+
+class Namespace;
+
+enum class NamespaceLimit : char { kBytes, kKeys, kRequests, kWatches };
+
+// kResourceExhausted, with a text that names the namespace, its owner, the limit and `excess`.
+absl::Status OverLimitError(const Namespace& space, NamespaceLimit limit, int64_t excess);
+
+struct ExceededLimit {
+  std::string prefix;
+  NamespaceLimit limit;
+};
+// Of a status that OverLimitError() made in this process; nullopt for any other.
+std::optional<ExceededLimit> ExceededLimitOf(const absl::Status& status);
+inline bool IsOverLimit(const absl::Status& status) { return ExceededLimitOf(status).has_value(); }
+
+absl::Status NamespaceNotFoundError(const std::string& prefix);
+
+}  // namespace keel::storage
