@@ -8,6 +8,8 @@
 #include "absl/synchronization/mutex.h"
 #include "base/log.h"
 #include "base/timed_wait.h"
+#include "server/namespace_upkeep.h"
+#include "storage/state/namespace_book.h"
 
 namespace keel::server {
 namespace {
@@ -26,6 +28,7 @@ class MaintenanceImpl final : public Maintenance {
         space_alarm_(*space_alarm),
         on_fatal_(std::move(on_fatal)),
         auto_compactor_(options.auto_compaction_mode, options.auto_compaction, clock->Now()),
+        namespace_upkeep_(store),
         last_flush_(clock->Now()),
         thread_([this] { Run(); }) {}
 
@@ -46,6 +49,9 @@ class MaintenanceImpl final : public Maintenance {
     absl::Mutex mu;
     bool in_flight ABSL_GUARDED_BY(mu) = false;
     std::optional<storage::Revision> done ABSL_GUARDED_BY(mu);
+    // The same of a change of namespaces.
+    bool change_in_flight ABSL_GUARDED_BY(mu) = false;
+    bool change_applied ABSL_GUARDED_BY(mu) = false;
   };
 
   void Run() {
@@ -73,6 +79,7 @@ class MaintenanceImpl final : public Maintenance {
     if (!step.ok()) return step.status();
     *more |= *step;
     PollAutoCompaction();
+    *more |= PollNamespaces();
     space_alarm_.Poll();
     return FlushWhenDue();
   }
@@ -129,6 +136,38 @@ class MaintenanceImpl final : public Maintenance {
                      });
   }
 
+  // True: keys are being counted, one step after the other.
+  bool PollNamespaces() {
+    bool failed = false;
+    if (namespace_change_.has_value()) {
+      absl::MutexLock lock(&proposed_->mu);
+      if (proposed_->change_in_flight) return namespace_change_->has_count();
+      failed = !proposed_->change_applied;
+      if (!failed) namespace_upkeep_.Applied(*namespace_change_);
+    }
+    namespace_change_.reset();
+    if (failed) return false;  // Tried again after a pause.
+    const absl::Time now = clock_.Now();
+    const bool leads = !store_.namespaces()->empty() && node_.status().core.role == raft::Role::kLeader;
+    namespace_change_ = namespace_upkeep_.Poll(now, leads);
+    if (!namespace_change_.has_value()) return false;
+    {
+      absl::MutexLock lock(&proposed_->mu);
+      proposed_->change_in_flight = true;
+    }
+    command::Command command;
+    command.set_internal(true);
+    *command.mutable_namespace_change() = *namespace_change_;
+    proposer_.Submit(
+        std::move(command), now + options_.request_timeout, [proposed = proposed_](absl::StatusOr<ApplyResult> result) {
+          absl::MutexLock lock(&proposed->mu);
+          proposed->change_in_flight = false;
+          // Out of range: the store is compacted further already.
+          proposed->change_applied = result.ok() && (result->status.ok() || absl::IsOutOfRange(result->status));
+        });
+    return namespace_change_->has_count();
+  }
+
   const Options options_;
   const Clock& clock_;
   storage::StateStore& store_;
@@ -140,6 +179,8 @@ class MaintenanceImpl final : public Maintenance {
 
   // The thread's own.
   AutoCompactor auto_compactor_;
+  NamespaceUpkeep namespace_upkeep_;
+  std::optional<command::NamespaceChange> namespace_change_;  // The one that was proposed last, until it has ended.
   std::optional<absl::Time> compacting_since_;  // The first step of the removal that is under way.
   absl::Time last_flush_;                       // Or when there last was nothing to flush.
   const std::shared_ptr<Proposed> proposed_ = std::make_shared<Proposed>();

@@ -1,7 +1,8 @@
 #pragma once
 
 // The housekeeping thread: removes compacted history in small steps, makes the state durable so that the log can be
-// cut, compacts by itself when configured to, and takes back this member's NOSPACE alarm when there is room again.
+// cut, compacts by itself when configured to, counts and compacts namespaces, and takes back this member's NOSPACE
+// alarm when there is room again.
 
 #include <functional>
 #include <memory>

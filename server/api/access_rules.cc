@@ -29,6 +29,12 @@ Needs NeedsToCompareAndWrite(std::string_view key) {
   return {.who = Needs::Who::kKeyUser, .keys = {{Access::kRead, key}, {Access::kWrite, key}}};
 }
 
+Needs NeedsToChangeNamespace(const std::string& prefix) {
+  Needs needs{.who = Needs::Who::kRoot};
+  needs.keys.push_back({Access::kWrite, prefix, needs.Keep(PrefixEnd(prefix))});
+  return needs;
+}
+
 }  // namespace
 
 Needs NeedsToRead(std::string_view key, std::string_view range_end) {
@@ -38,7 +44,9 @@ Needs NeedsToRead(std::string_view key, std::string_view range_end) {
 Needs NeedsOf(const etcdserverpb::WatchRequest& request) {
   // The others are about watchers that the stream has been granted already.
   if (!request.has_create_request()) return {.who = Needs::Who::kAnybody, .kind = Needs::Kind::kRead};
-  return NeedsToRead(request.create_request().key(), request.create_request().range_end());
+  Needs needs = NeedsToRead(request.create_request().key(), request.create_request().range_end());
+  needs.creates_watch = true;
+  return needs;
 }
 
 Needs NeedsOf(const etcdserverpb::LeaseTimeToLiveRequest& request) {
@@ -61,6 +69,9 @@ Needs NeedsOf(const v3electionpb::ProclaimRequest& request) {
   if (request.leader().lease() != 0) needs.leases.push_back({Access::kWrite, request.leader().lease()});
   return needs;
 }
+
+Needs NeedsOf(const api::NamespaceSetRequest& request) { return NeedsToChangeNamespace(request.definition().prefix()); }
+Needs NeedsOf(const api::NamespaceRemoveRequest& request) { return NeedsToChangeNamespace(request.prefix()); }
 
 Needs NeedsOf(const etcdserverpb::AuthRoleGrantPermissionRequest& request) {
   Needs needs{.who = Needs::Who::kRoot, .role = request.name()};

@@ -8,6 +8,7 @@
 #include "proto/etcdserver_watch.pb.h"
 #include "proto/health.pb.h"
 #include "proto/keel_cluster.pb.h"
+#include "proto/keel_namespace.pb.h"
 #include "proto/lock.pb.h"
 #include "server/api/admission.h"
 #include "server/rights/needs.h"
@@ -71,6 +72,15 @@ inline Needs NeedsOf(const grpc::health::v1::HealthCheckRequest&) {
 }
 inline Needs NeedsOf(const grpc::health::v1::HealthListRequest&) {
   return {.who = Needs::Who::kAnybody, .kind = Needs::Kind::kRead};
+}
+
+// --- Namespaces. Changes name the prefix for the audit log.
+
+Needs NeedsOf(const api::NamespaceSetRequest& request);
+Needs NeedsOf(const api::NamespaceRemoveRequest& request);
+// The answer holds only what the caller may see.
+inline Needs NeedsOf(const api::NamespaceListRequest&) {
+  return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
 }
 
 // --- Users and roles.

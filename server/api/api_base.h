@@ -18,6 +18,8 @@
 
 namespace keel::server {
 
+class DelayedRefusals;
+class NamespaceRates;
 class RequestObserver;
 class Tokens;
 
@@ -33,6 +35,8 @@ struct ApiBase {
   ReplyBudget* replies = nullptr;   // The memory for what is read.
   Tokens* tokens = nullptr;
   RequestObserver* observer = nullptr;  // Null: no slow log and no traces.
+  NamespaceRates* rates = nullptr;
+  DelayedRefusals* refusals = nullptr;  // For those of `rates`.
 };
 
 // Records that a stage of a request ends now. `timeline` is Call::timeline.

@@ -1,8 +1,10 @@
 #include "server/api/request_guard.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/status_macros.h"
+#include "server/api/delayed_refusals.h"
 #include "server/auth/audit_log.h"
 #include "server/auth/tokens.h"
 #include "server/lock/ownership_queue.h"
@@ -66,11 +68,32 @@ void RequestGuard::ConfirmRefusal(const Call& call, absl::Status refusal, Done d
   // A stranger is not kept waiting for an election.
   if (refusal == UserNameEmpty() && base_.member->node->leader() == raft::kNobody)
     return done(Phrase(std::move(refusal)));
-  AwaitReadable(*base_.member, call, [this, done = std::move(done)](absl::Status readable) mutable {
+  const absl::Time deadline = call.client_deadline;
+  AwaitReadable(*base_.member, call, [this, deadline, done = std::move(done)](absl::Status readable) mutable {
     if (!readable.ok()) return done(std::move(readable));
     // Off the threads of Raft: a signature may have to be verified.
-    base_.readers->Run([this, done = std::move(done)]() mutable { done(Phrase(Decide())); });
+    base_.readers->Run([this, deadline, done = std::move(done)]() mutable {
+      if (absl::Status status = Decide(); !status.ok()) return done(Phrase(std::move(status)));
+      std::optional<NamespaceRates::Refusal> over_limit = TakeToken();
+      if (!over_limit.has_value()) return done(absl::OkStatus());
+      RefuseLater(deadline, *std::move(over_limit), std::move(done));
+    });
   });
+}
+
+std::optional<NamespaceRates::Refusal> RequestGuard::TakeToken() const {
+  // Others name keys only for the audit log.
+  if (needs_.who != Needs::Who::kKeyUser) return std::nullopt;
+  const std::shared_ptr<const storage::NamespaceBook> namespaces = base_.member->store->namespaces();
+  if (namespaces->empty()) return std::nullopt;
+  return base_.rates->Admit(*namespaces, needs_, base_.member->clock->Now());
+}
+
+void RequestGuard::RefuseLater(absl::Time client_deadline, NamespaceRates::Refusal refusal, Done done) const {
+  // The client must hear the reason before it gives up.
+  const absl::Time now = base_.member->clock->Now();
+  const absl::Time due = std::min(refusal.due, now + (client_deadline - now) / 2);
+  base_.refusals->Add(due, request_bytes_, std::move(refusal.status), std::move(done));
 }
 
 absl::Status RequestGuard::CheckAgain() {

@@ -5,8 +5,10 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "server/api/api_base.h"
+#include "server/api/namespace_rates.h"
 #include "server/rights/authorize.h"
 #include "server/rpc/rpc_headers.h"
 
@@ -20,12 +22,16 @@ class RequestGuard {
       : base_(*base), name_(name), headers_(*headers), needs_(std::move(needs)) {}
 
   // Calls done(status) once: at once when this member's state allows the request. Before a refusal the member catches
-  // up with the leader, since the login or the grant may have been made through another member a moment ago.
+  // up with the leader, since the login or the grant may have been made through another member a moment ago. A
+  // request that is allowed but over a rate limit of a namespace is refused after a delay.
   template <typename Then>
-  void Check(const Call& call, Then done) {
+  void Check(const Call& call, size_t request_bytes, Then done) {
+    request_bytes_ = request_bytes;
     absl::Status status = Decide();
-    if (status.ok()) return done(std::move(status));
-    ConfirmRefusal(call, std::move(status), std::move(done));
+    if (!status.ok()) return ConfirmRefusal(call, std::move(status), std::move(done));
+    std::optional<NamespaceRates::Refusal> refusal = TakeToken();
+    if (!refusal.has_value()) return done(std::move(status));
+    RefuseLater(call.client_deadline, *std::move(refusal), std::move(done));
   }
 
   // Before the answer to a read leaves: the rights may have changed while the read waited.
@@ -42,6 +48,8 @@ class RequestGuard {
  private:
   absl::Status Decide();
   void ConfirmRefusal(const Call& call, absl::Status refusal, Done done);
+  std::optional<NamespaceRates::Refusal> TakeToken() const;
+  void RefuseLater(absl::Time client_deadline, NamespaceRates::Refusal refusal, Done done) const;
   // In the form that the service has for errors.
   absl::Status Phrase(absl::Status status) const;
 
@@ -49,6 +57,7 @@ class RequestGuard {
   const RpcName name_;
   const RpcHeaders& headers_;
   Needs needs_;
+  size_t request_bytes_ = 0;
   std::shared_ptr<const storage::AuthBook> book_;  // Of the last decision.
   std::shared_ptr<const auth::Identity> identity_;
 };

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/trace/request_observer.h"
+#include "storage/state/namespace_errors.h"
 
 namespace keel::server {
 namespace {
@@ -74,8 +75,9 @@ void ExchangeBase::Run(std::unique_ptr<ExchangeBase> exchange, std::string* byte
   if (absl::Status status = self.base_.admission->Admit(self.read_, self.Class()); !status.ok())
     return self.Fail(std::move(status));
   self.guard_.emplace(&self.base_, self.name_, &self.call_->headers(), self.RequestNeeds());
-  self.guard_->Check(self.read_, [&self, exchange = std::move(exchange)](const absl::Status& allowed) mutable {
+  auto go_on = [&self, exchange = std::move(exchange)](const absl::Status& allowed) mutable {
     if (!allowed.ok()) {
+      if (storage::IsOverLimit(allowed)) self.record_.RestartClock();
       absl::Status refusal = self.Form(self.base_.member->limits);
       refusal.Update(allowed);
       self.guard_->Audit(refusal);
@@ -86,7 +88,8 @@ void ExchangeBase::Run(std::unique_ptr<ExchangeBase> exchange, std::string* byte
     EndStage(*self.base_.member, &self.timeline_, RequestTimeline::Stage::kAdmit);
     self.Handle(std::move(self.read_),
                 [exchange = std::move(exchange)](absl::Status status) { exchange->End(std::move(status)); });
-  });
+  };
+  self.guard_->Check(self.read_, self.request_bytes_, std::move(go_on));
 }
 
 void ExchangeBase::End(absl::Status status) {
@@ -95,7 +98,10 @@ void ExchangeBase::End(absl::Status status) {
   // An error, too, may tell something of the state.
   if (absl::Status allowed = guard_->CheckAgain(); !allowed.ok()) status = std::move(allowed);
   guard_->Audit(status, revision);
-  if (!status.ok()) return Fail(std::move(status));
+  if (!status.ok()) {
+    base_.rates->CountAnswer(status);
+    return Fail(std::move(status));
+  }
   Payload payload = Answer();
   // By this clients know that a write may or may not have been carried out.
   if (!CountUntilSent(&answers_, &payload)) return Fail(absl::UnavailableError("etcdserver: request timed out"));

@@ -39,6 +39,8 @@ class RpcRecord {
   // One message, by its size on the wire.
   void Received(size_t bytes);
   void Sent(size_t bytes);
+  // The time so far was a delay on purpose, and does not count as latency.
+  void RestartClock() { started_ = member_->clock->Now(); }
   // Returns when the RPC began and ended.
   TimeInterval Handled(const absl::Status& status);
 

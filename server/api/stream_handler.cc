@@ -13,15 +13,16 @@ bool StreamHandler::Open(CallClass call_class) {
   return admitted.ok();
 }
 
-void StreamHandler::Guard(std::shared_ptr<const void> request, Needs needs,
+void StreamHandler::Guard(std::shared_ptr<const void> request, size_t request_bytes, Needs needs,
                           absl::AnyInvocable<void(const Call&)> serve) {
   request_ = std::move(request);
   guard_.emplace(&base_, name_, &call_->headers(), std::move(needs));
-  guard_->Check(read_, [this, self = shared_from_this(), serve = std::move(serve)](absl::Status allowed) mutable {
+  auto go_on = [this, self = shared_from_this(), serve = std::move(serve)](absl::Status allowed) mutable {
     guard_->Audit(allowed);
     if (!allowed.ok()) return End(std::move(allowed));
     serve(read_);
-  });
+  };
+  guard_->Check(read_, request_bytes, std::move(go_on));
 }
 
 bool StreamHandler::Send(Payload message, bool more_follows) {

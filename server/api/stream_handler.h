@@ -33,7 +33,8 @@ class StreamHandler : public CallHandler, public OpenStream, public std::enable_
   bool Open(CallClass call_class);
   // Of a stream with one request, which `needs` refer to: calls `serve` if the caller has the rights, and checks them
   // again before each message.
-  void Guard(std::shared_ptr<const void> request, Needs needs, absl::AnyInvocable<void(const Call&)> serve);
+  void Guard(std::shared_ptr<const void> request, size_t request_bytes, Needs needs,
+             absl::AnyInvocable<void(const Call&)> serve);
 
   void End(absl::Status status) final;
   void Abort() final { call_->Abort(); }
@@ -89,12 +90,14 @@ class BidiHandler : public StreamHandler {
  private:
   struct Pending {
     Request request;
+    size_t bytes = 0;
     std::optional<RequestGuard> guard;
   };
 
   void OnMessage(std::string bytes) final {
     CountReceived(bytes);
     auto pending = std::make_unique<Pending>();
+    pending->bytes = bytes.size();
     if (absl::Status status = ParseMessage(bytes, &pending->request); !status.ok())
       return OnMalformed(std::move(status));
     WhenCaughtUp([this, pending = std::move(pending)]() mutable { Check(std::move(pending)); });
@@ -103,7 +106,8 @@ class BidiHandler : public StreamHandler {
   void Check(std::unique_ptr<Pending> pending) {
     RequestGuard& guard = pending->guard.emplace(&base_, name_, &headers(), NeedsOf(pending->request));
     const Call call{.deadline = base_.member->clock->Now() + base_.member->limits.request_timeout};
-    guard.Check(call, [this, self = shared_from_this(), pending = std::move(pending)](absl::Status allowed) {
+    const size_t bytes = pending->bytes;
+    guard.Check(call, bytes, [this, self = shared_from_this(), pending = std::move(pending)](absl::Status allowed) {
       pending->guard->Audit(allowed);
       if (!allowed.ok()) return OnRefused(pending->request, std::move(allowed));
       OnRequest(pending->request, pending->guard->identity());
@@ -119,7 +123,8 @@ void AddServerStream(RpcMethods* methods, const ApiBase* base, RpcName name, Cal
     if (!handler->Open(call_class)) return;
     const auto request = std::make_shared<Request>();
     if (absl::Status status = ParseMessage(bytes, request.get()); !status.ok()) return handler->End(std::move(status));
-    handler->Guard(request, NeedsOf(*request), [=](const Call& read) { serve(*handler, read, *request); });
+    handler->Guard(request, bytes.size(), NeedsOf(*request),
+                   [=](const Call& read) { serve(*handler, read, *request); });
   };
   methods->Add(name.service, name.method, {.lasts = true, .serve = std::move(begin)});
 }

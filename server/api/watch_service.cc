@@ -8,6 +8,7 @@
 #include "server/api/rpc_call.h"
 #include "server/api/stream_handler.h"
 #include "server/watch/watch_hub.h"
+#include "storage/state/namespace_errors.h"
 
 namespace keel::server {
 namespace {
@@ -17,11 +18,12 @@ using etcdserverpb::WatchRequest;
 // Messages of one stream before another one has its turn.
 constexpr int kMessagesPerTurn = 512;
 
-// A refusal for want of rights, as Go prints a gRPC error: clients parse that. Empty: `status` is none.
+// A refusal for want of rights or over a limit, as Go prints a gRPC error: clients parse that. Empty: `status` is none.
 std::string CancelReason(const absl::Status& status) {
-  const char* const code = absl::IsPermissionDenied(status)  ? "PermissionDenied"
-                           : absl::IsUnauthenticated(status) ? "Unauthenticated"
-                                                             : "InvalidArgument";
+  const char* const code = absl::IsPermissionDenied(status)    ? "PermissionDenied"
+                           : absl::IsUnauthenticated(status)   ? "Unauthenticated"
+                           : absl::IsResourceExhausted(status) ? "ResourceExhausted"
+                                                               : "InvalidArgument";
   return status.ok() ? "" : absl::StrCat("rpc error: code = ", code, " desc = ", status.message());
 }
 
@@ -60,7 +62,8 @@ class WatchHandler final : public BidiHandler<WatchRequest> {
 
   void OnRefused(const WatchRequest& request, absl::Status refusal) override {
     // No quorum has confirmed the refusal: the client opens its stream elsewhere.
-    if (absl::IsUnavailable(refusal) || absl::IsResourceExhausted(refusal)) return End(std::move(refusal));
+    const bool is_overloaded = absl::IsResourceExhausted(refusal) && !storage::IsOverLimit(refusal);
+    if (absl::IsUnavailable(refusal) || is_overloaded) return End(std::move(refusal));
     const bool malformed = request.create_request().start_revision() < 0;
     stream_->Refuse(malformed ? "etcdserver: mvcc: required revision has been compacted" : CancelReason(refusal));
     read_paused_.store(true, std::memory_order_release);

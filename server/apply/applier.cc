@@ -60,6 +60,9 @@ bool IsSafeToApply(const command::Command& command) {
     return auth::Change::Operation_IsValid(operation) && operation != auth::Change::UNSPECIFIED &&
            IsUtf8(command.auth().role());
   }
+  if (command.has_namespace_change()) {
+    return command.namespace_change().change_case() != command::NamespaceChange::CHANGE_NOT_SET;
+  }
   if (command.has_member_attributes()) {
     const command::MemberAttributes& member = command.member_attributes();
     return IsUtf8(member.name()) && std::all_of(member.client_urls().begin(), member.client_urls().end(), IsUtf8);
@@ -186,7 +189,7 @@ class ApplierImpl final : public Applier {
         timing.store_ended = committed;
       }
     }
-    if (effects.flush) KEEL_RETURN_IF_ERROR(store_->Flush());
+    if (effects.flush) KEEL_RETURN_IF_ERROR(store_->FlushForDowngrade());
     if (effects.rights) watch_->ReviewRights();
     // Watchers first: whoever is told that a write is done may ask for the progress of a watch that must show it. Lease
     // deadlines before the calls, so that a lease can be renewed once its grant is answered.

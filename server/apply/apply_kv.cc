@@ -28,6 +28,7 @@ void Answer(Response response, const storage::ApplyBatch& batch, ApplyResult* re
 absl::Status CommandExecutor::Put(const etcdserverpb::PutRequest& request, Step* step) {
   const int64_t cost = QuotaCost(request);
   if (step->result->status = alarms_.Gate(cost); !step->result->status.ok()) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(CheckLimits(request, *step->batch));
   etcdserverpb::PutResponse response;
   KEEL_RETURN_IF_ERROR(ExecutePut(request, step->batch, step->wants_response ? &response : nullptr, &room_));
   ++step->effects->operations.puts;
@@ -73,9 +74,11 @@ absl::Status CommandExecutor::Txn(const etcdserverpb::TxnRequest& request, Step*
   return absl::OkStatus();
 }
 
-absl::Status CommandExecutor::Compact(const etcdserverpb::CompactionRequest& request, Step* step) {
+absl::Status CommandExecutor::Compact(const command::Command& command, Step* step) {
   if (step->result->status = alarms_.Gate(-1); !step->result->status.ok()) return absl::OkStatus();
-  KEEL_RETURN_IF_ERROR(step->batch->Compact(storage::Revision{request.revision()}));
+  const storage::Revision revision{command.compaction().revision()};
+  KEEL_RETURN_IF_ERROR(command.internal() ? step->batch->CompactAutomatically(revision)
+                                          : step->batch->Compact(revision));
   if (step->wants_response) Answer(etcdserverpb::CompactionResponse(), *step->batch, step->result);
   return absl::OkStatus();
 }

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "server/apply/command_executor.h"
+#include "server/apply/namespace_commands.h"
 #include "server/rights/auth_errors.h"
 #include "storage/state/auth_book.h"
 
@@ -24,7 +25,8 @@ absl::Status CommandExecutor::VersionChange(const command::VersionChange& change
     for (const storage::MemberRecord& member : step->batch->Members()) {
       if (member.observer) return absl::FailedPreconditionError("the cluster has observers; remove or promote them");
     }
-    // No member runs version 0.1 while users and roles are in use, so all members make this change alike.
+    // No member runs version 0.1 while users, roles or namespaces are in use, so all members decide alike.
+    KEEL_RETURN_IF_ERROR(CheckNamespacesAllowDowngrade(step->batch->namespaces(), step->batch->compact_revisions()));
     if (step->batch->auth().in_use()) {
       if (!step->batch->auth().empty()) return UsersPreventDowngradeError();
       KEEL_RETURN_IF_ERROR(step->batch->EditAuth([](storage::AuthBook* book) {
@@ -32,6 +34,7 @@ absl::Status CommandExecutor::VersionChange(const command::VersionChange& change
         return absl::OkStatus();
       }));
     }
+    step->batch->UseReleasedFormat();
     step->effects->flush = true;
   }
   SetDowngradeTarget(change.downgrade_target(), step);

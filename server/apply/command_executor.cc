@@ -6,6 +6,7 @@
 #include "server/apply/request_check.h"
 #include "server/rights/auth_change.h"
 #include "server/rights/authorize.h"
+#include "storage/state/namespace_errors.h"
 
 namespace keel::server {
 namespace {
@@ -57,7 +58,7 @@ absl::Status CommandExecutor::Execute(const command::Command& command, storage::
   result->revision = batch->revision().value();
   if (status.ok()) return status;
   // The gates' own answers come through result->status, so that a code of theirs is not taken for a broken store.
-  if (!IsAnswer(status.code())) return status;
+  if (!IsAnswer(status.code()) && !storage::IsOverLimit(status)) return status;
   result->status = std::move(status);
   result->response = std::monostate();
   return absl::OkStatus();
@@ -73,7 +74,7 @@ absl::Status CommandExecutor::Dispatch(const command::Command& command, Step* st
     case Command::kTxn:
       return Txn(command.txn(), step);
     case Command::kCompaction:
-      return Compact(command.compaction(), step);
+      return Compact(command, step);
     case Command::kLeaseGrant:
       return LeaseGrant(command.lease_grant(), step);
     case Command::kLeaseRevoke:
@@ -92,6 +93,8 @@ absl::Status CommandExecutor::Dispatch(const command::Command& command, Step* st
       SetDowngradeTarget(0, step);
       step->effects->rights |= MayRevoke(command.auth());
       return step->batch->EditAuth([&](storage::AuthBook* book) { return ApplyAuthChange(command.auth(), book); });
+    case Command::kNamespaceChange:
+      return NamespaceChange(command.namespace_change(), step);
     case Command::BODY_NOT_SET:
       break;
   }

@@ -73,7 +73,7 @@ class CommandExecutor {
   absl::Status Put(const etcdserverpb::PutRequest& request, Step* step);
   absl::Status DeleteRange(const etcdserverpb::DeleteRangeRequest& request, Step* step);
   absl::Status Txn(const etcdserverpb::TxnRequest& request, Step* step);
-  absl::Status Compact(const etcdserverpb::CompactionRequest& request, Step* step);
+  absl::Status Compact(const command::Command& command, Step* step);
   // apply_lease.cc
   absl::Status LeaseGrant(const etcdserverpb::LeaseGrantRequest& request, Step* step);
   absl::Status LeaseRevoke(const etcdserverpb::LeaseRevokeRequest& request, Step* step);
@@ -82,6 +82,8 @@ class CommandExecutor {
   // apply_alarm.cc
   absl::Status Alarm(const command::Command& command, Step* step);
   absl::Status MemberAttributes(const command::MemberAttributes& attributes, Step* step);
+  // apply_namespace.cc
+  absl::Status NamespaceChange(const command::NamespaceChange& change, Step* step);
   // apply_version.cc
   static absl::Status VersionChange(const command::VersionChange& change, Step* step);
   static void SetDowngradeTarget(uint32_t target, Step* step);

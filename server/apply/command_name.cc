@@ -26,6 +26,8 @@ const char* CommandName(command::Command::BodyCase body) {
       return "ClusterMemberAttrSet";
     case Command::kAuth:
       return "Auth";
+    case Command::kNamespaceChange:
+      return "Namespace";
     case Command::BODY_NOT_SET:
       break;
   }

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/apply/covered_keys.h"
+#include "storage/state/namespace_book.h"
 
 namespace keel::server {
 namespace {
@@ -135,6 +136,10 @@ absl::Status Decide(const TxnRequest& txn, const KeyspaceReader& reader, Path* p
 
 // --- Checks of the branches taken.
 
+storage::KeyWrite WriteOf(const etcdserverpb::PutRequest& put) {
+  return {.keys = storage::IntervalOf(put.key(), {}), .value_bytes = put.value().size()};
+}
+
 // Walks the operations that will run and refuses what could not: first for every put, nested ones included, then for
 // every range, each time in order. Of several errors the one found first is the answer.
 class BranchChecker {
@@ -144,7 +149,8 @@ class BranchChecker {
   absl::Status Check(const TxnRequest& txn) {
     KEEL_RETURN_IF_ERROR(CheckPuts(txn));
     next_ = 0;
-    return CheckRanges(txn);
+    KEEL_RETURN_IF_ERROR(CheckRanges(txn));
+    return writes_.empty() ? absl::OkStatus() : batch_.CheckLimits(writes_);
   }
 
  private:
@@ -153,10 +159,14 @@ class BranchChecker {
       switch (op.request_case()) {
         case RequestOp::kRequestPut:
           KEEL_RETURN_IF_ERROR(CheckPut(op.request_put()));
+          if (has_limits_ && !op.request_put().ignore_value()) writes_.push_back(WriteOf(op.request_put()));
           break;
-        case RequestOp::kRequestDeleteRange:
-          deleted_.Add(KeySpan::Of(op.request_delete_range().key(), op.request_delete_range().range_end()));
+        case RequestOp::kRequestDeleteRange: {
+          const etcdserverpb::DeleteRangeRequest& range = op.request_delete_range();
+          deleted_.Add(KeySpan::Of(range.key(), range.range_end()));
+          if (has_limits_) writes_.push_back({.keys = storage::IntervalOf(range.key(), range.range_end())});
           break;
+        }
         case RequestOp::kRequestTxn:
           KEEL_RETURN_IF_ERROR(CheckPuts(op.request_txn()));
           break;
@@ -180,7 +190,9 @@ class BranchChecker {
   absl::Status CheckRange(const etcdserverpb::RangeRequest& range) const {
     if (range.revision() == 0) return absl::OkStatus();
     if (range.revision() > batch_.revision().value()) return FutureRevision();
-    if (range.revision() < 0 || range.revision() < batch_.compact_revision().value()) return Compacted();
+    const storage::Revision compact =
+        batch_.compact_revisions().Of(storage::IntervalOf(range.key(), range.range_end()));
+    if (range.revision() < 0 || range.revision() < compact.value()) return Compacted();
     return absl::OkStatus();
   }
 
@@ -200,6 +212,8 @@ class BranchChecker {
   const Path& path_;
   size_t next_ = 0;
   CoveredKeys deleted_;  // By what runs before the operation at hand.
+  const bool has_limits_ = !batch_.namespaces().empty();
+  std::vector<storage::KeyWrite> writes_;  // Those that change a size, in order; only with `has_limits_`.
 };
 
 // --- Execution.
@@ -316,6 +330,12 @@ absl::Status EvaluateReadOnly(const TxnRequest& txn, const KeyspaceReader& view,
   response->set_succeeded(path.front());
   response->mutable_header()->set_revision(view.revision().value());
   return absl::OkStatus();
+}
+
+absl::Status CheckLimits(const etcdserverpb::PutRequest& request, const ApplyBatch& batch) {
+  if (batch.namespaces().empty() || request.ignore_value()) return absl::OkStatus();
+  const storage::KeyWrite write = WriteOf(request);
+  return batch.CheckLimits({&write, 1});
 }
 
 absl::Status ExecutePut(const etcdserverpb::PutRequest& request, ApplyBatch* batch, etcdserverpb::PutResponse* response,

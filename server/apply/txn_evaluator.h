@@ -29,6 +29,9 @@ struct AnswerRoom {
   bool exceeded = false;
 };
 
+// As ApplyBatch::CheckLimits, of a put that is not part of a transaction.
+absl::Status CheckLimits(const etcdserverpb::PutRequest& request, const storage::ApplyBatch& batch);
+
 // Inside the batch's current entry. `response` may be null. Errors as ApplyBatch::Put.
 absl::Status ExecutePut(const etcdserverpb::PutRequest& request, storage::ApplyBatch* batch,
                         etcdserverpb::PutResponse* response, AnswerRoom* room);
@@ -37,9 +40,9 @@ absl::Status ExecuteDeleteRange(const etcdserverpb::DeleteRangeRequest& request,
                                 etcdserverpb::DeleteRangeResponse* response, AnswerRoom* room);
 
 // Executes a txn inside the batch's current entry. Compares see the state before it; the branch taken is checked before
-// anything is written, so an error leaves no trace. kNotFound, kInvalidArgument and kOutOfRange are answers; any other
-// code (kInternal: the keyspace cannot be read) means that this member must stop. `response` and `counts` may be null;
-// what was executed is added to the latter.
+// anything is written, so an error leaves no trace. kNotFound, kInvalidArgument, kOutOfRange and OverLimitError() are
+// answers; any other error (kInternal: the keyspace cannot be read) means that this member must stop. `response` and
+// `counts` may be null; what was executed is added to the latter.
 absl::Status ExecuteTxn(const etcdserverpb::TxnRequest& txn, storage::ApplyBatch* batch,
                         etcdserverpb::TxnResponse* response, AnswerRoom* room, OperationCounts* counts = nullptr);
 

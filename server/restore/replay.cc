@@ -32,7 +32,7 @@ absl::Status InArchiveFile(const archive::FileHeader& header, const absl::Status
 bool IsCompaction(const raft::Entry& entry) {
   command::Command command;
   return entry.type == raft::EntryType::kCommand && ParseCommand(entry.payload.view(), &command) &&
-         command.has_compaction();
+         (command.has_compaction() || command.namespace_change().has_compaction());
 }
 
 // A state with the applier of a member that has no clients: nobody waits for an answer, watches or lets leases expire.

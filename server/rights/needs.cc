@@ -95,6 +95,7 @@ Needs NeedsOf(const command::Command& command) {
     case Command::kMemberAttributes:
       return {.who = Needs::Who::kAnybody};  // No request of a client becomes one of these.
     case Command::kAuth:
+    case Command::kNamespaceChange:
     case Command::BODY_NOT_SET:
       break;
   }

@@ -91,13 +91,13 @@ void WatchHubImpl::CatchUpOnce() {
 WatchHubImpl::CatchUpPass WatchHubImpl::TakePass() {
   CatchUpPass pass;
   absl::MutexLock lock(&mu_);
-  const Revision compact = store_.compact_revision();
+  const storage::CompactRevisions compacted = store_.compact_revisions();
   std::vector<std::shared_ptr<Watcher>> elsewhere;
   for (size_t looks = 0; looks < kPassLooks && !lagging_.empty() && pass.tasks.size() < kPassWatchers; ++looks) {
     std::shared_ptr<Watcher> watcher = std::move(lagging_.front());
     lagging_.pop_front();
     if (watcher->state != Watcher::State::kLagging) continue;
-    if (watcher->next < compact) {
+    if (const Revision compact = compacted.Of(watcher->spec->keys.interval()); watcher->next < compact) {
       CancelCompacted(watcher, compact);
     } else if (watcher->next > published_) {
       SetState(watcher.get(), Watcher::State::kSynced);
@@ -133,6 +133,7 @@ absl::Status WatchHubImpl::ReadPass(CatchUpPass* pass) const {
     auto history = store_.History(pass->first, pass->last, PassBytes(pass->tasks.size()));
     if (!history.ok()) return history.status();
     pass->revisions = *std::move(history);
+    pass->compacted = store_.compact_revisions();
   }
   // Cut by bytes: the rest is for another pass. Nothing there at all: then up to the end there is nothing.
   if (!pass->revisions.empty()) pass->last = pass->revisions.back()->revision;
@@ -171,6 +172,10 @@ void WatchHubImpl::Deliver(CatchUpPass* pass, size_t begin, size_t end) {
     CatchUpTask& task = pass->tasks[i];
     Watcher* const watcher = task.watcher.get();
     if (watcher->state != Watcher::State::kLagging) continue;
+    if (task.from < pass->compacted.Of(watcher->spec->keys.interval())) {
+      lagging_.push_back(task.watcher);  // To be cancelled by the next pass.
+      continue;
+    }
     if (task.batch.spec == nullptr) {  // Its stream was full before its turn came.
       if (watcher->stream->queue().AwaitRoom()) {
         Block(watcher);

@@ -73,6 +73,8 @@ class WatchHubImpl final : public WatchHub {
     storage::Revision first;
     storage::Revision last;  // Inclusive.
     bool in_memory = false;
+    // After a read from the disk: a key range that was compacted meanwhile may lack changes in `revisions`.
+    storage::CompactRevisions compacted;
     absl::flat_hash_set<const WatchStreamImpl*> full;  // Have refused events.
     std::vector<storage::RevisionEventsPtr> revisions;
   };

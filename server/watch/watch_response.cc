@@ -49,7 +49,9 @@ SharedBytes PreviousPair(const storage::RevisionEvents& revision, const storage:
                          const storage::StateStore& store) {
   const storage::ChangeId previous = PreviousOf(revision, event);
   // A read at the revision before this one decides, whether or not the bytes are still on disk.
-  if (!previous.exists() || revision.revision - 1 < store.compact_revision()) return nullptr;
+  if (!previous.exists() || revision.revision - 1 < store.compact_revisions().Of(storage::IntervalOf(event.key, {}))) {
+    return nullptr;
+  }
   auto record = store.RecordAt(previous);
   if (record.ok()) return *std::move(record);
   if (!absl::IsNotFound(record.status())) {

@@ -10,6 +10,7 @@
 #include "absl/container/inlined_vector.h"
 #include "storage/event.h"
 #include "storage/revision.h"
+#include "storage/state/key_interval.h"
 
 namespace keel::server {
 
@@ -23,6 +24,9 @@ struct KeyRange {
   std::string begin;
   std::string end;  // Of kHalfOpen.
 
+  storage::KeyInterval interval() const {
+    return {.first = begin, .end = end, .unbounded = kind == Kind::kFromKey, .single = kind == Kind::kKey};
+  }
   bool Contains(std::string_view key) const {
     switch (kind) {
       case Kind::kKey:
