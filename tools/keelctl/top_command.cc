@@ -23,6 +23,7 @@ struct TopFlags {
   bool once = false;
   std::string interval = "2s";
   int depth = 1;
+  std::string sort = "limit";
 };
 
 // Keys arrive as they are typed, unseen; the terminal is put back by the destructor.
@@ -59,6 +60,10 @@ Outcome RunTop(Context& context, const TopFlags& flags) {
         absl::StrCat("--interval: '", flags.interval, "' is not a duration of 100ms or more, such as 2s"));
   }
   if (flags.depth < 1) return Outcome::BadArguments("--depth must be 1 or more");
+  if (!IsNamespaceOrder(flags.sort)) {
+    return Outcome::BadArguments(
+        absl::StrCat("--sort: '", flags.sort, "' is not one of limit, bytes, keys, requests, watches, refused"));
+  }
   auto client = context.client();
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
   // Every member if the cluster can say who they are; what was given if not, to show at least that.
@@ -93,7 +98,8 @@ Outcome RunTop(Context& context, const TopFlags& flags) {
     const TopView view{.interval = until - since,
                        .members = RatesBetween(before, now),
                        .prefixes = counter.Take(kPrefixesShown),
-                       .prefixes_known = watching};
+                       .prefixes_known = watching,
+                       .namespaces = NamespaceRows(before, now, flags.sort)};
     if (live) {
       // From the top corner; what is left of the last picture goes.
       context.out << "\x1b[H\x1b[2Jkeelctl top  every " << absl::FormatDuration(interval) << ", q ends it\n\n";
@@ -122,6 +128,10 @@ void AddTopCommand(CLI::App& app, Context& context, Outcome& outcome) {
   command->add_flag("--once", flags->once, "print one interval and end");
   command->add_option("--interval", flags->interval, "how long to count")->capture_default_str();
   command->add_option("--depth", flags->depth, "parts of a key that make a prefix")->capture_default_str();
+  command
+      ->add_option("--sort", flags->sort,
+                   "of namespaces: limit (nearest to one), bytes, keys, requests, watches or refused")
+      ->capture_default_str();
 }
 
 }  // namespace keel::ctl

@@ -1,10 +1,12 @@
 #include "tools/keelctl/top_view.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "tools/keelctl/json_line.h"
+#include "tools/keelctl/namespace_text.h"
 #include "tools/keelctl/text.h"
 
 namespace keel::ctl {
@@ -18,6 +20,23 @@ std::string PerSecond(double count, absl::Duration interval) {
 }
 
 std::string Size(double bytes) { return HumanSize(static_cast<int64_t>(bytes)); }
+
+std::string TopNamespacesText(const std::vector<NamespaceRow>& rows) {
+  constexpr size_t kShown = 15;
+  if (rows.empty()) return "";
+  static constexpr char kLine[] = "%-24s %24s %24s %22s %18s %9s\n";
+  std::string text =
+      "\n" + absl::StrFormat(kLine, "NAMESPACES", "BYTES", "KEYS", "REQUESTS/S", "WATCHES/S", "REFUSED/S");
+  for (size_t i = 0; i < std::min(rows.size(), kShown); ++i) {
+    const auto& [bytes, keys, requests, watches] = rows[i].uses;
+    absl::StrAppendFormat(&text, kLine, rows[i].prefix, BytesAgainstLimit(bytes.used, bytes.limit),
+                          CountAgainstLimit(keys.used, keys.limit), CountAgainstLimit(requests.used, requests.limit),
+                          CountAgainstLimit(watches.used, watches.limit),
+                          absl::StrFormat("%.1f", rows[i].refused_per_second));
+  }
+  if (rows.size() > kShown) absl::StrAppend(&text, "(and ", rows.size() - kShown, " more)\n");
+  return text;
+}
 
 }  // namespace
 
@@ -38,6 +57,7 @@ std::string TopText(const TopView& view) {
                           Millis(m.request_p99_seconds), Millis(m.fsync_p99_seconds), m.lag, Size(m.db_bytes),
                           Size(m.db_in_use_bytes), m.watchers, m.cpu_share * 100, Size(m.resident_bytes));
   }
+  text += TopNamespacesText(view.namespaces);
   if (!view.prefixes_known)
     return absl::StrCat(text, "\nThe busiest prefixes are not known: no watch could be made.\n");
   absl::StrAppendFormat(&text, "\n%-40s %9s %9s %10s\n", "BUSIEST PREFIXES", "PUT/S", "DELETE/S", "BYTES/S");
@@ -78,6 +98,15 @@ std::string TopJson(const TopView& view) {
       row["resident_bytes"] = m.resident_bytes;
     }
     json["members"].push_back(row);
+  }
+  for (const NamespaceRow& row : view.namespaces) {
+    nlohmann::ordered_json each;
+    each["prefix"] = row.prefix;
+    for (size_t i = 0; i < row.uses.size(); ++i) {
+      each[NamespaceRow::kLimits[i]] = {{"used", row.uses[i].used}, {"limit", row.uses[i].limit}};
+    }
+    each["refused_per_second"] = row.refused_per_second;
+    json["namespaces"].push_back(each);
   }
   if (view.prefixes_known) {
     json["prefixes"] = nlohmann::ordered_json::array();

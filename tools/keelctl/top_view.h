@@ -8,6 +8,7 @@
 #include "absl/time/time.h"
 #include "tools/keelctl/member_sample.h"
 #include "tools/keelctl/prefix_counter.h"
+#include "tools/keelctl/top_namespaces.h"
 
 namespace keel::ctl {
 
@@ -16,6 +17,7 @@ struct TopView {
   std::vector<MemberRates> members;
   std::vector<PrefixCounter::Row> prefixes;
   bool prefixes_known = false;
+  std::vector<NamespaceRow> namespaces = {};
 };
 
 // Lines that end in "\n".
