@@ -1,6 +1,6 @@
 set(client_messages auth kv)
 set(client_services etcdserver_kv etcdserver_watch etcdserver_lease etcdserver_cluster etcdserver_maintenance
-    etcdserver_auth keel_cluster)
+    etcdserver_auth keel_cluster keel_namespace)
 if(KEEL_CLIENT_ONLY)
   keel_proto(keel_proto PROTOS ${client_messages} GRPC ${client_services} CLIENT ${client_messages} ${client_services})
 else()

@@ -21,6 +21,7 @@
 #include "server/auth/audit_log.h"
 #include "server/member.h"
 #include "server/metrics/client_requests.h"
+#include "server/metrics/namespace_metrics.h"
 #include "server/metrics/peer_metrics.h"
 #include "server/metrics/process_facts.h"
 #include "server/metrics/registry.h"
@@ -278,6 +279,11 @@ class MetricsImpl final : public Metrics {
     refusals_ = std::move(refusals);
   }
 
+  void SetNamespaces(std::function<std::vector<api::NamespaceStatus>()> namespaces) override {
+    absl::MutexLock lock(&mu_);
+    namespaces_ = std::move(namespaces);
+  }
+
   std::string Render(const Member& member) override {
     absl::MutexLock lock(&mu_);
     ReadMember(member);
@@ -286,6 +292,7 @@ class MetricsImpl final : public Metrics {
     ReadProcess();
     std::ostringstream out;
     prometheus::TextSerializer().Serialize(out, registry_.Collect());
+    if (namespaces_) prometheus::TextSerializer().Serialize(out, NamespaceMetrics(namespaces_()));
     scrapes_->Increment();  // From the next one on it has been handled.
     return out.str();
   }
@@ -608,6 +615,7 @@ class MetricsImpl final : public Metrics {
   std::function<std::vector<PeerCounters>()> peers_ ABSL_GUARDED_BY(mu_);
   std::function<uint64_t()> late_heartbeats_ ABSL_GUARDED_BY(mu_);
   std::function<Integrity()> integrity_ ABSL_GUARDED_BY(mu_);
+  std::function<std::vector<api::NamespaceStatus>()> namespaces_ ABSL_GUARDED_BY(mu_);
   std::function<Refusals()> refusals_ ABSL_GUARDED_BY(mu_);
   std::function<std::vector<Tls>()> tls_ ABSL_GUARDED_BY(mu_);
   std::function<ReplyBudget::Stats()> replies_ ABSL_GUARDED_BY(mu_);

@@ -15,6 +15,10 @@
 #include "server/api/reply_budget.h"
 #include "server/peer/snapshot_observer.h"
 
+namespace keel::api {
+class NamespaceStatus;
+}
+
 namespace keel::server {
 
 struct Member;
@@ -111,6 +115,8 @@ class Metrics {
 
   // Where Render() finds what replies to reads take of their memory. As above.
   virtual void SetReplies(std::function<ReplyBudget::Stats()> /*replies*/) {}
+  // Likewise the namespaces.
+  virtual void SetNamespaces(std::function<std::vector<api::NamespaceStatus>()> /*namespaces*/) {}
 
   // Where Render() finds how TLS stands at each endpoint that speaks it. As above.
   struct Tls {

@@ -532,6 +532,7 @@ class ServerImpl final : public Server {
                    .auth = auth_,
                    .trace = config_.trace});
     metrics_->SetReplies([this] { return services_->reply_stats(); });
+    metrics_->SetNamespaces([this] { return services_->namespaces(); });
     const size_t message_bytes_max = config_.max_request_bytes + kGrpcOverheadBytes;
     rpc_ = RpcServer::Start(
         {.session = {.message_bytes_max = message_bytes_max,

@@ -1,5 +1,5 @@
 # A folder per room, mirroring the tree; then the tests of the whole.
-foreach(room base certificate rpc bench raft sim scenarios explorer mutants node log crash member_crash state import export apply watch peer integrity api http gateway tls server client wall_clock tools end_to_end observers upgrade archive services monitoring console differential auth contract interop install pages docs fuzz faults)
+foreach(room base certificate rpc bench raft sim scenarios explorer mutants node log crash member_crash state import export apply watch peer integrity api http gateway tls server client wall_clock tools end_to_end observers upgrade archive namespaces services monitoring console differential auth contract interop install pages docs fuzz faults)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${room}/CMakeLists.txt)
     add_subdirectory(${room})
   endif()

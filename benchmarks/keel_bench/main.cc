@@ -149,6 +149,7 @@ int Main(int argc, char** argv) {
   app.add_option("--warm-up", warm_up, "load before --duration that is not measured, for example 1s");
   app.add_option("--timeout", timeout, "of a request")->capture_default_str();
   app.add_option("--key-size", options.key_size, "bytes")->check(CLI::Range(1, 65536))->capture_default_str();
+  app.add_option("--key-prefix", options.key_prefix, "put before every key, in addition to --key-size");
   app.add_option("--value-size", options.value_size, "bytes")->capture_default_str();
   app.add_option("--key-space", options.key_space, "different keys")->capture_default_str();
   app.add_option("--seed", options.seed, "of keys and values; the same seed gives the same requests")

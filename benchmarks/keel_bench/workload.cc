@@ -28,6 +28,7 @@ ClientOptions ToClientOptions(const WorkloadOptions& options) {
   return {.endpoints = options.endpoints,
           .timeout = options.timeout,
           .balance = Balance::kRoundRobin,
+          .key_prefix = options.key_prefix,
           .connections_per_endpoint = std::max(1, (options.connections + endpoints - 1) / endpoints),
           .io_threads = options.io_threads,
           .tls = options.tls,

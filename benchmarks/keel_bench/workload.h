@@ -19,6 +19,7 @@ struct WorkloadOptions {
   std::string name = "put";  // put, range, mixed, txn, cas, watch, lease, lock or login
   std::vector<std::string> endpoints = {"127.0.0.1:2379"};
   TlsOptions tls;       // For the endpoints with https://.
+  std::string key_prefix;  // Before every key.
   std::string user;
   std::string password;
   int clients = 1;      // Requests in flight, with a rate at most (for lock: sessions that contend).

@@ -16,7 +16,13 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Create(const ClientOptions& opti
 }
 
 Client::Client(std::shared_ptr<client::Core> core)
-    : core_(std::move(core)), kv_(*core_), leases_(*core_), cluster_(*core_), maintenance_(*core_), auth_(*core_) {}
+    : core_(std::move(core)),
+      kv_(*core_),
+      leases_(*core_),
+      cluster_(*core_),
+      maintenance_(*core_),
+      auth_(*core_),
+      namespaces_(*core_) {}
 
 Client::~Client() { core_->Shutdown(); }
 

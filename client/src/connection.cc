@@ -70,6 +70,7 @@ std::shared_ptr<Connection> MakeConnection(const std::string& endpoint, const Ur
   connection->keel_cluster = api::Cluster::NewStub(connection->channel);
   connection->maintenance = etcdserverpb::Maintenance::NewStub(connection->channel);
   connection->auth = etcdserverpb::Auth::NewStub(connection->channel);
+  connection->namespaces = api::Namespaces::NewStub(connection->channel);
   connection->made_at = Clock::Real().Now();
   return connection;
 }

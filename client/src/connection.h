@@ -18,6 +18,7 @@
 #include "proto/etcdserver_maintenance.grpc.pb.h"
 #include "proto/etcdserver_watch.grpc.pb.h"
 #include "proto/keel_cluster.grpc.pb.h"
+#include "proto/keel_namespace.grpc.pb.h"
 
 namespace keel::client {
 
@@ -35,6 +36,7 @@ struct Connection {
   std::unique_ptr<api::Cluster::Stub> keel_cluster;
   std::unique_ptr<etcdserverpb::Maintenance::Stub> maintenance;
   std::unique_ptr<etcdserverpb::Auth::Stub> auth;
+  std::unique_ptr<api::Namespaces::Stub> namespaces;
   absl::Time made_at;  // By Clock::Real().
 
   // True if `status` can only have been made on this side, because no transport was there to take the call: it is one

@@ -243,6 +243,7 @@ absl::Status FromCancelReason(std::string_view reason) {
   };
   constexpr CodeName kCodes[] = {{"PermissionDenied", absl::StatusCode::kPermissionDenied},
                                  {"Unauthenticated", absl::StatusCode::kUnauthenticated},
+                                 {"ResourceExhausted", absl::StatusCode::kResourceExhausted},
                                  {"InvalidArgument", absl::StatusCode::kInvalidArgument}};
   absl::string_view text = ToAbsl(reason);
   if (absl::ConsumePrefix(&text, "rpc error: code = ")) {

@@ -59,11 +59,14 @@ groups:
 
   - name: keel-requests
     rules:
+      # A client that is refused for a limit of its namespace is no failure of the cluster.
       - alert: KeelRequestsFailing
         expr: |
-          sum by (job, instance) (rate(grpc_server_handled_total{job=~".*keel.*", grpc_type="unary",
+          (sum by (job, instance) (rate(grpc_server_handled_total{job=~".*keel.*", grpc_type="unary",
               grpc_method!~"Lock|Campaign",
               grpc_code=~"Unknown|Internal|Unavailable|DataLoss|DeadlineExceeded|ResourceExhausted"}[5m]))
+            - (sum by (job, instance) (rate(keel_namespace_refused_total{job=~".*keel.*", limit!="watches"}[5m]))
+              or 0 * sum by (job, instance) (grpc_server_handled_total{job=~".*keel.*"})))
             / sum by (job, instance) (rate(grpc_server_handled_total{job=~".*keel.*", grpc_type="unary",
               grpc_method!~"Lock|Campaign"}[5m]))
             > 0.05

@@ -7,12 +7,15 @@
 #include "server/api/api_base.h"
 #include "server/api/auth_service.h"
 #include "server/api/cluster_service.h"
+#include "server/api/delayed_refusals.h"
 #include "server/api/election_service.h"
 #include "server/api/health_service.h"
 #include "server/api/kv_service.h"
 #include "server/api/lease_service.h"
 #include "server/api/lock_service.h"
 #include "server/api/maintenance_service.h"
+#include "server/api/namespace_rates.h"
+#include "server/api/namespace_service.h"
 #include "server/api/stream_monitor.h"
 #include "server/api/watch_service.h"
 #include "server/api/worker_pool.h"
@@ -39,6 +42,7 @@ class ApiServicesImpl final : public ApiServices {
                    admission_.Refresh();
                    replies_->Expire(member->clock->Now());
                  }),
+        refusals_({}, member->clock),
         queue_(OwnershipQueue::Create(member)),
         base_{.member = member,
               .admission = &admission_,
@@ -49,7 +53,9 @@ class ApiServicesImpl final : public ApiServices {
               .snapshots = &snapshots_,
               .replies = replies_.get(),
               .tokens = &tokens_,
-              .observer = &observer_},
+              .observer = &observer_,
+              .rates = &rates_,
+              .refusals = &refusals_},
         kv_(&base_),
         watch_(&base_, &senders_),
         lease_(&base_),
@@ -58,6 +64,7 @@ class ApiServicesImpl final : public ApiServices {
         auth_(&base_, options.auth),
         lock_(&base_, queue_.get()),
         election_(&base_, queue_.get()),
+        namespaces_(&base_),
         health_(&base_) {
     kv_.AddTo(&methods_);
     watch_.AddTo(&methods_);
@@ -67,6 +74,7 @@ class ApiServicesImpl final : public ApiServices {
     auth_.AddTo(&methods_);
     lock_.AddTo(&methods_);
     election_.AddTo(&methods_);
+    namespaces_.AddTo(&methods_);
     health_.AddTo(&methods_);
     admission_.Refresh();
     monitor_.Start();
@@ -82,6 +90,7 @@ class ApiServicesImpl final : public ApiServices {
   void Stop() override {
     admission_.Stop();
     auth_.Stop();
+    refusals_.Stop();
     queue_->Stop();
     replies_->Stop();
     monitor_.Stop();
@@ -97,6 +106,7 @@ class ApiServicesImpl final : public ApiServices {
   }
 
   ReplyBudget::Stats reply_stats() const override { return replies_->stats(); }
+  std::vector<api::NamespaceStatus> namespaces() const override { return namespaces_.Statuses(); }
 
  private:
   RequestObserver observer_;
@@ -109,6 +119,8 @@ class ApiServicesImpl final : public ApiServices {
   WorkerPool snapshots_;
   const std::shared_ptr<ReplyBudget> replies_;  // Outlived by what has not been sent yet.
   StreamMonitor monitor_;
+  NamespaceRates rates_;
+  DelayedRefusals refusals_;
   const std::shared_ptr<OwnershipQueue> queue_;
   const ApiBase base_;
 
@@ -120,6 +132,7 @@ class ApiServicesImpl final : public ApiServices {
   AuthService auth_;
   LockService lock_;
   ElectionService election_;
+  NamespaceService namespaces_;
   HealthService health_;
   RpcMethods methods_;
 };

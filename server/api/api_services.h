@@ -4,8 +4,10 @@
 // standard health service, over the handlers they adapt.
 
 #include <memory>
+#include <vector>
 
 #include "absl/time/time.h"
+#include "proto/keel_namespace.pb.h"
 #include "server/api/auth_options.h"
 #include "server/api/reply_budget.h"
 #include "server/member.h"
@@ -41,6 +43,7 @@ class ApiServices {
   virtual void Join() = 0;
 
   virtual ReplyBudget::Stats reply_stats() const = 0;
+  virtual std::vector<api::NamespaceStatus> namespaces() const = 0;
 };
 
 }  // namespace keel::server

@@ -7,6 +7,7 @@
 #include "server/lock/queue_core.h"
 #include "server/lock/turn_call.h"
 #include "server/stopped.h"
+#include "storage/state/namespace_errors.h"
 
 namespace keel::server {
 namespace {
@@ -110,7 +111,7 @@ std::string PrefixEnd(std::string_view prefix) {
 }
 
 absl::Status AsUnknown(const absl::Status& status) {
-  return status.ok() ? status : absl::UnknownError(status.message());
+  return status.ok() || storage::IsOverLimit(status) ? status : absl::UnknownError(status.message());
 }
 
 command::Command CommandOf(const auth::Identity& caller) {

@@ -28,7 +28,7 @@ namespace keel::server {
 std::string OwnershipKey(std::string_view prefix, int64_t lease);
 // The first key that does not begin with `prefix`; "\0", everything, when there is none.
 std::string PrefixEnd(std::string_view prefix);
-// Errors from below lose their code and keep their text.
+// Errors from below lose their code and keep their text; refusals for a limit of a namespace keep both.
 absl::Status AsUnknown(const absl::Status& status);
 // An empty command, to be executed with the rights of `caller`.
 command::Command CommandOf(const auth::Identity& caller);

@@ -13,7 +13,7 @@ namespace keel::server {
 namespace {
 
 constexpr uint32_t kMinorsPerMajor = 1000;
-constexpr VersionedFeature kVersionedFeatures[] = {kUsersAndRoles, kObservers};
+constexpr VersionedFeature kVersionedFeatures[] = {kUsersAndRoles, kObservers, kNamespaces};
 
 // A member that was added and never started begins with a snapshot, whose format an older version checks by itself.
 bool CountsForVersion(const MemberVersion& member) {

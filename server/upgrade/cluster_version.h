@@ -29,6 +29,7 @@ struct VersionedFeature {
 };
 inline constexpr VersionedFeature kUsersAndRoles = {.name = "users and roles", .since = 2};
 inline constexpr VersionedFeature kObservers = {.name = "observers", .since = 2};
+inline constexpr VersionedFeature kNamespaces = {.name = "namespaces", .since = 2};
 
 // What is known of one member's version.
 struct MemberVersion {

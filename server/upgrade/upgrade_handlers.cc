@@ -6,6 +6,7 @@
 
 #include "base/status_macros.h"
 #include "base/version.h"
+#include "server/apply/namespace_commands.h"
 #include "server/rights/auth_errors.h"
 #include "server/upgrade/version_keeper.h"
 #include "storage/state/auth_book.h"
@@ -26,7 +27,7 @@ bool KnowsOfDowngrade(const MemberVersion& member) {
 }
 
 absl::StatusOr<DowngradePlan> PlanDowngrade(const DowngradeRequest& request, std::span<const MemberVersion> members,
-                                            const storage::AuthBook& auth) {
+                                            const storage::StateStore& store) {
   const uint32_t protocol = ParseVersion(kProtocolClusterVersion).value_or(0);
   if (request.action() == DowngradeRequest::CANCEL) {
     if (std::ranges::none_of(members, KnowsOfDowngrade)) return DowngradePlan{.version = protocol};
@@ -41,7 +42,10 @@ absl::StatusOr<DowngradePlan> PlanDowngrade(const DowngradeRequest& request, std
     return DowngradePlan{.version = protocol};
   }
   KEEL_RETURN_IF_ERROR(CheckDowngrade(members, *target));
-  if (*target < kUsersAndRoles.since && !auth.empty()) return UsersPreventDowngradeError();
+  if (*target < kUsersAndRoles.since && !store.auth()->empty()) return UsersPreventDowngradeError();
+  if (*target < kNamespaces.since) {
+    KEEL_RETURN_IF_ERROR(CheckNamespacesAllowDowngrade(*store.namespaces(), store.compact_revisions()));
+  }
   return DowngradePlan{.version = ClusterVersion(members), .target = enable ? target : std::nullopt};
 }
 
@@ -68,7 +72,7 @@ void HandleDowngrade(const Member& member, const Call& call, const DowngradeRequ
   VersionKeeper::SurveyDone decide = [&member, &request, response, deadline = call.deadline, done = std::move(done)](
                                          const absl::StatusOr<std::vector<MemberVersion>>& members) mutable {
     if (!members.ok()) return done(members.status());
-    const absl::StatusOr<DowngradePlan> plan = PlanDowngrade(request, *members, *member.store->auth());
+    const absl::StatusOr<DowngradePlan> plan = PlanDowngrade(request, *members, *member.store);
     if (!plan.ok()) return done(plan.status());
     CarryOutDowngrade(member, deadline, *plan, response, std::move(done));
   };

@@ -85,6 +85,8 @@ tests:
       - {series: 'grpc_server_handled_total{job="keel-good",instance="a",grpc_method="Put",grpc_code="Unavailable",grpc_type="unary"}', values: '0+4x20'}
       - {series: 'grpc_server_handled_total{job="keel-good",instance="a",grpc_method="Put",grpc_code="PermissionDenied",grpc_type="unary"}', values: '0+50x20'}
       - {series: 'grpc_server_handled_total{job="keel-good",instance="a",grpc_method="Lock",grpc_code="DeadlineExceeded",grpc_type="unary"}', values: '0+50x20'}
+      - {series: 'grpc_server_handled_total{job="keel-good",instance="b",grpc_method="Put",grpc_code="ResourceExhausted",grpc_type="unary"}', values: '0+50x20'}
+      - {series: 'keel_namespace_refused_total{job="keel-good",instance="b",prefix="/a/",limit="requests"}', values: '0+50x20'}
     promql_expr_test:
       - {expr: *firing, eval_time: 9m, exp_samples: []}
       - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="KeelRequestsFailing",job="keel-bad"}', value: 1}]}

@@ -141,6 +141,9 @@ TEST_F(ExportedSeriesTest, TheDashboardAndTheAlertsNameOnlyWhatAMemberExports) {
   ASSERT_TRUE(Eventually([&] {
     return absl::StrContains(ask("/v3/maintenance/alarm", R"({"action":"ACTIVATE","alarm":"NOSPACE"})"), "NOSPACE");
   }));
+  OutputOf({KEELCTL_PATH, "--endpoints=" + cluster_->endpoint(0), "--command-timeout=30s",
+            "--cacert=" + certs + "/ca.crt", "--cert=" + certs + "/n1.crt", "--key=" + certs + "/n1.key", "namespace",
+            "set", "/a/"});
   ExportedSeries exported;
   AddScrape("up 1\n" + ask("/metrics", ""), &exported);
 

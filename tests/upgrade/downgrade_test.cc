@@ -85,6 +85,8 @@ TEST_F(DowngradeTest, FeaturesComeWithTheUpgradeOfTheLastMember) {
   Replace(2, KEELD_PATH);
   EXPECT_EQ(Versions(2), "0.1; 0.1 to be upgraded; 0.1 to be upgraded; new up to date");
   EXPECT_THAT(KeelctlOk({"upgrade", "status"}), HasSubstr("Held back until cluster version 0.2: users and roles"));
+  ExpectRefused({"--endpoints=" + cluster_->endpoint(2), "namespace", "set", "/a/"}, "0.1");
+  ExpectRefused({"--endpoints=" + cluster_->endpoint(0), "namespace", "list"}, "need Keel 0.2");
   Replace(1, KEELD_PATH);
   Replace(0, KEELD_PATH);
   EXPECT_EQ(Versions(0), "0.2; new up to date; new up to date; new up to date");
@@ -108,6 +110,9 @@ TEST_F(DowngradeTest, AClusterThatHadUsersGoesBackAndUpAgain) {
   ExpectRefused({"downgrade", "validate", "0.1"}, "delete all users and roles");
   ExpectRefused({"downgrade", "enable", "0.1"}, "delete all users and roles");
   KeelctlOk({"user", "delete", "ann"});
+  KeelctlOk({"namespace", "set", "kept", "--max-keys=1"});
+  ExpectRefused({"downgrade", "enable", "0.1"}, "remove all namespaces");
+  KeelctlOk({"namespace", "remove", "kept"});
   ExpectRefused({"downgrade", "enable", "0.2"}, "invalid downgrade target version");
   EXPECT_EQ(KeelctlOk({"downgrade", "validate", "0.1"}), "Downgrade validate success, cluster version 0.2\n");
   EXPECT_EQ(Versions(0), "0.2; new up to date; new up to date; new up to date");
@@ -118,6 +123,7 @@ TEST_F(DowngradeTest, AClusterThatHadUsersGoesBackAndUpAgain) {
   EXPECT_THAT(KeelctlOk({"endpoint", "status", "-w=json"}), HasSubstr(R"("enabled":true,"targetVersion":"0.1.0")"));
   ExpectRefused({"downgrade", "enable", "0.1"}, "downgrade job in progress");
   ExpectRefused({"role", "add", "app"}, "a downgrade to 0.1 is enabled");
+  ExpectRefused({"namespace", "set", "/a/"}, "a downgrade to 0.1 is enabled");
 
   // Also after kill -9: the old program must not have to replay the changes of users.
   Replace(0, old_, SIGKILL);

@@ -103,6 +103,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddSnapshotCommands(app, context, outcome);
   AddArchiveCommands(app, context, outcome);
   AddUpgradeCommands(app, context, outcome);
+  AddNamespaceCommands(app, context, outcome);
   AddCheckCommands(app, context, outcome);
   AddMirrorCommand(app, context, outcome);
   AddTopCommand(app, context, outcome);
@@ -117,7 +118,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "elect", "service", "config"});
   PutIntoGroup(app, kOperationsGroup,
                {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot", "archive",
-                "restore", "make-mirror", "check", "top", "doctor", "cert"});
+                "restore", "namespace", "make-mirror", "check", "top", "doctor", "cert"});
   PutIntoGroup(app, kAccessGroup, {"auth", "user", "role", "can", "audit"});
   PutIntoGroup(app, kToolGroup, {"completion", "man", "version"});
 }

@@ -30,6 +30,7 @@ void AddCertCommands(CLI::App& app, Context& context, Outcome& outcome);      //
 void AddAuthCommands(CLI::App& app, Context& context, Outcome& outcome);      // auth, user, role ...
 void AddCanCommand(CLI::App& app, Context& context, Outcome& outcome);        // can
 void AddAuditCommand(CLI::App& app, Context& context, Outcome& outcome);      // audit
+void AddNamespaceCommands(CLI::App& app, Context& context, Outcome& outcome);  // namespace ...
 void AddToolCommands(CLI::App& app, Context& context, Outcome& outcome);      // completion, man, version
 
 // All of these, in the groups of the help page.

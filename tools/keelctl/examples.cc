@@ -103,6 +103,14 @@ keelctl member remove 8211f1d0f64f3269     # the id as `member list` shows it)"}
     {"keelctl defrag", R"(keelctl defrag --cluster)"},
     {"keelctl upgrade status", R"(keelctl upgrade status                     # who runs what, and what that holds back
 keelctl upgrade status -w json)"},
+    {"keelctl namespace set", R"(keelctl namespace set /billing/ --owner=role:billing --max-bytes=2GB --max-keys=100000
+keelctl namespace set /billing/ --requests-per-second=500 --watches-per-second=50
+keelctl namespace set /events/ --history=10m
+keelctl namespace set /billing/ --max-keys=0   # take one limit away)"},
+    {"keelctl namespace show", R"(keelctl namespace show /billing/)"},
+    {"keelctl namespace list", R"(keelctl namespace list
+keelctl namespace list -w json)"},
+    {"keelctl namespace remove", R"(keelctl namespace remove /billing/         # the keys stay)"},
     {"keelctl downgrade validate", R"(keelctl downgrade validate 0.1)"},
     {"keelctl downgrade enable",
      R"(keelctl downgrade enable 0.1               # then replace the programs one by one)"},
@@ -114,7 +122,8 @@ keelctl endpoint health --wait=30s         # of servers that have just been star
      R"(keelctl endpoint hashkv --cluster          # equal on all members at equal revisions)"},
     {"keelctl top", R"(keelctl top                                # q or Ctrl-C ends it
 keelctl top --once                         # one sample, for scripts
-keelctl top --interval=5s --depth=2        # prefixes by their first two parts)"},
+keelctl top --interval=5s --depth=2        # prefixes by their first two parts
+keelctl top --sort=requests                # the busiest namespace first)"},
     {"keelctl doctor",
      R"(keelctl doctor                             # exit status 0: well, 1: warnings, 2: something is wrong
 keelctl doctor -w json)"},

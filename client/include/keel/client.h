@@ -25,6 +25,7 @@
 #include "keel/kv.h"
 #include "keel/lease.h"
 #include "keel/maintenance.h"
+#include "keel/namespaces.h"
 #include "keel/options.h"
 #include "keel/types.h"
 #include "keel/watch.h"
@@ -48,6 +49,7 @@ class Client {
   Cluster& cluster() { return cluster_; }
   Maintenance& maintenance() { return maintenance_; }
   Auth& auth() { return auth_; }
+  Namespaces& namespaces() { return namespaces_; }
 
   // Starts a watch (see Watcher). An invalid key or option is reported by the first Next().
   std::unique_ptr<Watcher> Watch(std::string_view key, const WatchOptions& options = {});
@@ -80,6 +82,7 @@ class Client {
   Cluster cluster_;
   Maintenance maintenance_;
   Auth auth_;
+  Namespaces namespaces_;
 };
 
 }  // namespace keel
