@@ -57,7 +57,8 @@ class Bench:
                 line = f"round {number + 1}, {name}: neighbour's p99 {p99[name][-1]:.2f} ms"
                 if flooder is not None:
                     flood = result_of(flooder)
-                    line += f"; flood: {flood['per_second']:.0f} puts/s, {flood['errors'] / flood['seconds']:.0f} refused/s"
+                    refused = flood["errors"] / flood["seconds"]
+                    line += f"; flood: {flood['per_second']:.0f} puts/s, {refused:.0f} refused/s"
                 print(line, flush=True)
         quiet = statistics.median(p99["quiet"])
         for name, values in p99.items():
@@ -76,8 +77,9 @@ class Bench:
             took = time.monotonic() - began
             during = without_errors(neighbour)
             self.keelctl("namespace", "remove", "/big/")
-            print(f"{keys} keys, {name}: counted in {took:.1f} s; neighbour's p99 and max", end=" ")
-            print(*(f"{r['p99_us'] / 1000:.1f} and {r['max_us'] / 1000:.1f} ms" for r in (during, quiet)), sep=", quiet ")
+            print(f"{keys} keys, {name}: counted in {took:.1f} s")
+            for when, result in (("before", quiet), ("meanwhile", during)):
+                print(f"  neighbour {when}: p99 {result['p99_us'] / 1000:.1f} ms, max {result['max_us'] / 1000:.1f} ms")
 
     def cost(self) -> None:
         pids = "--server-pids=" + ",".join(map(str, self.cluster.pids))
