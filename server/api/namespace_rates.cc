@@ -11,16 +11,15 @@ namespace {
 
 using TouchedNamespaces = absl::InlinedVector<const storage::Namespace*, 4>;
 
-// By prefix, each once.
+// Each once, in the order of the request. A range that reaches beyond a namespace is not the tenant's alone, and must
+// not be refused for the tenant's flood.
 TouchedNamespaces NamespacesTouchedBy(const storage::NamespaceBook& book, const Needs& needs) {
   TouchedNamespaces spaces;
   for (const Needs::Keys& keys : needs.keys) {
-    const size_t before = spaces.size();
-    book.ForEachOverlapping(storage::IntervalOf(keys.key, keys.range_end),
-                            [&spaces](const storage::Namespace& space) { spaces.push_back(&space); });
-    std::inplace_merge(spaces.begin(), spaces.begin() + before, spaces.end(),
-                       [](const auto* a, const auto* b) { return a->prefix() < b->prefix(); });
-    spaces.erase(std::unique(spaces.begin(), spaces.end()), spaces.end());
+    const storage::KeyInterval interval = storage::IntervalOf(keys.key, keys.range_end);
+    const storage::Namespace* const space = book.Containing(interval.first);
+    if (space == nullptr || interval.unbounded || (!interval.single && interval.end > space->keys().end)) continue;
+    if (std::ranges::find(spaces, space) == spaces.end()) spaces.push_back(space);
   }
   return spaces;
 }

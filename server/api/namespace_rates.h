@@ -31,7 +31,7 @@ class NamespaceRates {
     absl::Time due;       // When to tell the client.
   };
 
-  // Takes one token from each namespace that the keys of `needs` overlap, or none if one of them has none.
+  // Takes one token from each namespace that contains a key or range of `needs`, or none if one of them has none.
   std::optional<Refusal> Admit(const storage::NamespaceBook& book, const Needs& needs, absl::Time now);
   // Counts `answer` if apply has refused a write for a limit of bytes or keys.
   void CountAnswer(const absl::Status& answer);

@@ -109,7 +109,7 @@ TEST_F(NamespaceClusterTest, RatesRefuseRequestsAndWatchesButNoRenewalsOrNeighbo
   ASSERT_TRUE(client->namespaces().Set("/a/", {.requests_per_second = 1, .watches_per_second = 1}).ok());
 
   const std::string too_many = "exceeds its limit of 1 requests per second";
-  EXPECT_TRUE(EventuallySays(too_many, [&] { return client->kv().Get("/", {.prefix = true}).status().ToString(); }));
+  EXPECT_TRUE(EventuallySays(too_many, [&] { return client->kv().Get("/a/", {.prefix = true}).status().ToString(); }));
   EXPECT_TRUE(EventuallySays(too_many, [&] { return Post("/v3/kv/range", R"({"key":"L2Evaw=="})"); }));
   for (int i = 0; i < 20; ++i) {
     ASSERT_TRUE(client->kv().Put("/b/k", "v").ok());

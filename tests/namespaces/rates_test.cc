@@ -60,11 +60,20 @@ TEST_F(NamespaceRatesTest, ABucketHoldsOneSecondAndRefillsEvenly) {
 }
 
 TEST_F(NamespaceRatesTest, ARequestTakesOneTokenOfEachNamespaceOrNone) {
-  Needs spanning = Reading("a/x", "c");
-  spanning.keys.push_back({Access::kWrite, "a/k"});
-  EXPECT_EQ(Send(8, spanning), 3);
+  Needs txn = Reading("a/", "a0");
+  txn.keys.push_back({Access::kWrite, "b/k"});
+  txn.keys.push_back({Access::kWrite, "a/k"});
+  EXPECT_EQ(Send(8, txn), 3);
   EXPECT_THAT(std::string(last_.status.message()), ::testing::HasSubstr("\"b/\""));
-  EXPECT_EQ(Send(20, Reading("a", "b/")), 7);
+  EXPECT_EQ(Send(20, Reading("a/k")), 7);
+}
+
+TEST_F(NamespaceRatesTest, AFloodDoesNotRefuseRangesThatReachBeyondItsNamespace) {
+  EXPECT_EQ(Send(20, Reading("a/k")), 10);
+  EXPECT_EQ(Send(1, Reading("a/", "a0")), 0);
+  EXPECT_EQ(Send(1, Reading("a", "a0")), 1);
+  EXPECT_EQ(Send(1, Reading("a/k", "c")), 1);
+  EXPECT_EQ(Send(1, Reading("a/k", std::string_view("\0", 1))), 1);
 }
 
 TEST_F(NamespaceRatesTest, WatchesHaveABucketOfTheirOwn) {
