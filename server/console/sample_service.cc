@@ -19,7 +19,8 @@ console::SampleResponse SampleOf(const Member& member) {
   MaintenanceHandlers(&base).Status({}, {}, sample.mutable_status(), [](const absl::Status&) {});
   const std::string page = member.metrics->Render(member);
   for (const absl::string_view line : absl::StrSplit(page, '\n', absl::SkipEmpty())) {
-    if (line[0] != '#' && !absl::StartsWith(line, "grpc_")) absl::StrAppend(sample.mutable_metrics(), line, "\n");
+    if (line[0] == '#' || absl::StartsWith(line, "grpc_") || absl::StartsWith(line, "keel_namespace_")) continue;
+    absl::StrAppend(sample.mutable_metrics(), line, "\n");
   }
   sample.set_unix_micros(absl::ToUnixMicros(absl::Now()));
   return sample;

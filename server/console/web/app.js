@@ -9,26 +9,33 @@ import {fill, h} from './dom.js';
 import {restartable} from './scope.js';
 import {session} from './session.js';
 import {askToSignIn} from './sign_in.js';
-import {accessView} from './views/access.js';
-import {keyView, newKeyView} from './views/key.js';
-import {keysView} from './views/keys.js';
-import {leaseView, leasesView} from './views/leases.js';
-import {liveView} from './views/live.js';
-import {locksView} from './views/locks.js';
-import {overviewView} from './views/overview.js';
-import {servicesView} from './views/services.js';
 import {empty, problem} from './widgets.js';
 
-// The first view of a section is the one that the navigation leads to.
+// The first view of a section is the one that the navigation leads to. A view is [module in views/, function].
 const SECTIONS = [
-  ['Overview', {'': overviewView}],
-  ['Keys', {keys: keysView, key: keyView, 'new-key': newKeyView}],
-  ['Live', {live: liveView}],
-  ['Services', {services: servicesView}],
-  ['Locks', {locks: locksView}],
-  ['Leases', {leases: leasesView, lease: leaseView}],
-  ['Access', {access: accessView}],
+  ['Overview', {'': ['overview', 'overviewView']}],
+  ['Keys', {keys: ['keys', 'keysView'], key: ['key', 'keyView'], 'new-key': ['key', 'newKeyView']}],
+  ['Live', {live: ['live', 'liveView']}],
+  ['Services', {services: ['services', 'servicesView']}],
+  ['Locks', {locks: ['locks', 'locksView']}],
+  ['Leases', {leases: ['leases', 'leasesView'], lease: ['leases', 'leaseView']}],
+  ['Access', {access: ['access', 'accessView']}],
 ];
+const PRELOAD_AFTER_MS = 500;
+
+async function loadView([module, name]) {
+  try {
+    return (await import(`./views/${module}.js`))[name];
+  } catch (cause) {
+    // Browsers do not try a module a second time.
+    throw new Error('This view could not be loaded. Reload the page when the member answers.', {cause});
+  }
+}
+
+// Only the first view is waited for. The others follow, so that they are there if the member goes away.
+function preloadViews() {
+  return Promise.allSettled(SECTIONS.flatMap(([, views]) => Object.values(views).map(loadView)));
+}
 
 const main = document.getElementById('view');
 const restartView = restartable(new AbortController().signal);
@@ -50,7 +57,8 @@ async function showView() {
   fill(main, root);
   if (section === -1) return fill(root, empty('There is no such view.', h('a', {href: '#/'}, 'Go to the overview')));
   try {
-    await SECTIONS[section][1][view]({root, parameters, signal});
+    const show = await loadView(SECTIONS[section][1][view]);
+    if (!signal.aborted) await show({root, parameters, signal});
   } catch (error) {
     if (!signal.aborted) root.append(h('div', {role: 'alert'}, problem(error)));
   }
@@ -118,4 +126,5 @@ fill(document.getElementById('sections'), links);
 fill(document.getElementById('controls'), memberLabel, editSwitch(), themeButton(), userControls);
 showUser();
 showView();
+setTimeout(preloadViews, PRELOAD_AFTER_MS);
 monitorConnection(document.getElementById('connection'), memberLabel);

@@ -33,6 +33,7 @@ export function fromText(text) {
 
 // null: the bytes are not UTF-8.
 export function toText(bytes) {
+  if (!/[\x80-\xff]/.test(bytes)) return bytes;
   try {
     return strictDecoder.decode(toArray(bytes));
   } catch {

@@ -41,13 +41,16 @@ export async function replayChanges(key, until, signal) {
       await watch({spans: [keySpan(key)], start, until, onChanges, signal});
       if (start > 1n && !more) {
         // The compaction kept the version that was current then, but a watch does not deliver it.
-        const kept = await get(key, {revision: start, keys_only: true}, signal);
+        const kept = await get(key, {revision: start, keys_only: true}, signal).catch((error) => {
+          if (!error.isCompacted) throw error;
+          return null;
+        });
         if (kept !== null && kept.modified < start) changes.unshift(kept);
       }
       return {changes: changes.reverse(), compacted: start > 1n, more};
     } catch (error) {
-      if (error instanceof CompactedError) start = error.revision;
-      else if (!error.isCompacted) throw error;
+      if (!(error instanceof CompactedError)) throw error;
+      start = error.revision;
     }
   }
 }

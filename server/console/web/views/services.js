@@ -113,7 +113,7 @@ export function servicesView({root, parameters, signal}) {
 
   const shownInstances = () =>
     catalog.instances
-      .filter((instance) => matches(instance, showKey(text).toLowerCase()))
+      .filter((instance) => text === '' || matches(instance, showKey(text).toLowerCase()))
       .sort((a, b) => urgency(a) - urgency(b) || (a.pair.key < b.pair.key ? -1 : 1));
 
   function show() {
