@@ -2,7 +2,7 @@
 //
 //   keel-services KEELD [INSTANCES=10000] [CONNECTIONS=300] [TTL_SECONDS=10]
 //
-// The instances are real ServiceRegistrations of one service in a second process. They start evenly spread over the
+// The instances belong to one service and live in a second process. They start evenly spread over the
 // renewal period, which leaves the members the least to batch.
 
 #include <signal.h>
@@ -11,6 +11,8 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <map>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -23,14 +25,16 @@
 #include "base/clock.h"
 #include "base/status_macros.h"
 #include "benchmarks/keel_bench/server_usage.h"
+#include "client/src/service_keys.h"
 #include "keel/client.h"
 #include "keel/service_registry.h"
+#include "keel/session.h"
 #include "tools/local_cluster/local_cluster.h"
 
 namespace keel::bench {
 namespace {
 
-constexpr absl::Duration kMeasuredTime = absl::Seconds(20);
+constexpr absl::Duration kMeasuredTime = absl::Seconds(10);
 constexpr int kRegisteringThreads = 50;
 
 struct Load {
@@ -39,20 +43,31 @@ struct Load {
   int ttl_seconds = 10;
 };
 
+// What a ServiceRegistration is made of, without its thread.
+struct Instance {
+  std::optional<client::ServiceKeys> keys;
+  std::unique_ptr<Session> session;
+};
+
 absl::Status RegisterForEver(const std::string& endpoints, const Load& load) {
   KEEL_ASSIGN_OR_RETURN(const auto client, Client::Create({.endpoints = absl::StrSplit(endpoints, ','),
                                                            .balance = Balance::kRoundRobin,
                                                            .connections_per_endpoint = (load.connections + 2) / 3}));
-  std::vector<std::unique_ptr<ServiceRegistration>> registrations(load.instances);
   const absl::Duration ttl = absl::Seconds(load.ttl_seconds);
   const absl::Time start = Clock::Real().Now();
   const auto register_from = [&](int first) {
-    for (int i = first; i < load.instances; i += kRegisteringThreads) {
-      absl::SleepFor(start + ttl * i / load.instances - Clock::Real().Now());
-      const ServiceInstance instance{.address = absl::StrCat("127.1.", i / 250, ".", i % 250 + 1, ":8080")};
-      while (registrations[i] == nullptr) {
-        auto registered = ServiceRegistry(*client).Register("web", instance, {.ttl = ttl});
-        if (registered.ok()) registrations[i] = *std::move(registered);
+    std::map<int, Instance> instances;
+    for (;; absl::SleepFor(absl::Seconds(1))) {
+      for (int i = first; i < load.instances; i += kRegisteringThreads) {
+        Instance& instance = instances[i];
+        if (instance.session != nullptr && instance.session->alive()) continue;
+        absl::SleepFor(start + ttl * i / load.instances - Clock::Real().Now());
+        const std::string address = absl::StrCat("127.1.", i / 250, ".", i % 250 + 1, ":8080");
+        if (!instance.keys.has_value()) instance.keys.emplace(*client, "web", address, RegisterOptions{});
+        auto session = Session::Open(*client, {.ttl = ttl});
+        if (session.ok() && instance.keys->Write({.address = address}, (*session)->lease(), {}).ok()) {
+          instance.session = *std::move(session);
+        }
       }
     }
   };
@@ -65,7 +80,7 @@ absl::Status RegisterForEver(const std::string& endpoints, const Load& load) {
 absl::Status AwaitAll(Client& client, const Load& load, bool retained, const char* what) {
   const absl::Time start = Clock::Real().Now();
   size_t fewest = SIZE_MAX;
-  for (; Clock::Real().Now() < start + absl::Minutes(3); absl::SleepFor(absl::Milliseconds(500))) {
+  for (; Clock::Real().Now() < start + absl::Minutes(1); absl::SleepFor(absl::Seconds(1))) {
     const auto listed = client.kv().Get("web/", {.prefix = true});
     if (!listed.ok()) continue;
     fewest = std::min(fewest, listed->kvs.size());
@@ -77,8 +92,7 @@ absl::Status AwaitAll(Client& client, const Load& load, bool retained, const cha
                 absl::ToDoubleSeconds(Clock::Real().Now() - start), fewest);
     return absl::OkStatus();
   }
-  return absl::DeadlineExceededError(
-      absl::StrCat("not ", what, " within three minutes; at times only ", fewest, " listed"));
+  return absl::DeadlineExceededError(absl::StrCat("not ", what, " within a minute; at times only ", fewest, " listed"));
 }
 
 absl::Status PrintCpu(tools::LocalCluster& cluster, Client& client, const char* what) {
