@@ -138,8 +138,9 @@ void ServiceGuard::Review(const std::string& name, Service* service, absl::Time 
   std::erase_if(service->retention_leases, [&](storage::LeaseId id) { return !store_.Lease(id).has_value(); });
   if (service->retention_leases.empty()) return;
   if (IsShareExceeded(name, service, now)) service->exceeded_at = now;
-  // Instances come back one by one, so the rest get one TTL before their records go.
-  if (now - service->exceeded_at <= service->ttl) return;
+  // Instances come back one by one, so the rest stay until none has come back for one TTL.
+  if (now - std::max(service->exceeded_at, service->returned_at) <= service->ttl) return;
+  service->retained = 0;  // The deletions below are no returns.
   size_t room = kRecordsPerDecisionMax;
   for (const storage::LeaseId lease : service->retention_leases) {
     if (store_.LeaseKeys(lease).empty()) AddGuardCommand(commands).mutable_lease_revoke()->set_id(lease.value());
@@ -161,6 +162,8 @@ bool ServiceGuard::IsShareExceeded(const std::string& name, Service* service, ab
     return true;
   });
   if (!read.ok()) return false;
+  const auto retained = static_cast<size_t>(std::ranges::count_if(leases, IsRetentionLease));
+  if (retained < std::exchange(service->retained, retained)) service->returned_at = now;
   std::erase_if(service->vanished, [&](const auto& entry) { return now - entry.second > service->ttl; });
   // Instances that are cut off together expire up to a third of their TTL apart. Counting those that have missed a
   // renewal saves the first of them, too.

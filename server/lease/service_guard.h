@@ -41,6 +41,8 @@ class ServiceGuard {
     absl::Duration ttl;                             // Of the instance that expired last.
     std::map<std::string, absl::Time> vanished;     // Catalog keys that expired unretained within `ttl`.
     absl::Time exceeded_at = absl::InfinitePast();  // When too many instances were last seen missing.
+    size_t retained = 0;                            // Instances, at the last count.
+    absl::Time returned_at = absl::InfinitePast();  // When that number last fell.
     std::vector<storage::LeaseId> retention_leases;
   };
 

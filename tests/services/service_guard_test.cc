@@ -165,9 +165,27 @@ TEST_F(ServiceGuardTest, ANewLeaderDropsTheRestOnceMostHaveReturned) {
   RegisterAll(2);
   Pass(5, {1, 2});
   EXPECT_EQ(States(3), "llR");
-  Pass(10, {1, 2});
+  Pass(15, {1, 2});
   Await([&] { return member_.store().Leases().size() == 2; });
   EXPECT_EQ(States(3), "ll-");
+}
+
+TEST_F(ServiceGuardTest, KeepsTheRestWhileInstancesAreStillReturning) {
+  RegisterAll(6);
+  Pass(31);
+  AwaitEnd(6);
+  Pass(5);
+  std::vector<int> alive = {1, 2, 3};
+  RegisterAll(3);
+  for (const int next : {4, 5}) {
+    Pass(20, alive);
+    Register(next);
+    alive.push_back(next);
+  }
+  Pass(20, alive);
+  EXPECT_EQ(States(6), "lllllR");
+  Pass(25, alive);
+  Await([&] { return States(6) == "lllll-"; });
 }
 
 TEST_F(ServiceGuardTest, ADeregistrationThatOvertakesTheRetentionWins) {
