@@ -11,6 +11,13 @@ function(keel_compile_together target)
   endif()
 endfunction()
 
+# keel_optimize_less(LEVEL TARGETS...): for code that runs seldom or waits for the network, and is slow to compile at -O2.
+function(keel_optimize_less level)
+  foreach(target IN LISTS ARGN)
+    target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:${level}>)
+  endforeach()
+endfunction()
+
 # keel_room(NAME [UNITY] [DIRS dirs...] [FILES files...] [EXCEPT files...] [PUBLIC libs...] [PRIVATE libs...])
 # One static library of every source file in the given folders (default: this one), plus FILES, without EXCEPT. Headers
 # are included by their path from the root; the PUBLIC and PRIVATE libraries are the arrows of docs/ARCHITECTURE.md.
@@ -41,6 +48,7 @@ function(keel_room name)
   target_link_libraries(${name} PUBLIC ${ARG_PUBLIC} PRIVATE ${ARG_PRIVATE} $<BUILD_INTERFACE:keel_warnings>)
   if(ARG_UNITY)
     keel_compile_together(${name})
+    set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE 80)  # A room is one unit.
   endif()
 endfunction()
 
@@ -68,7 +76,7 @@ function(keel_test name)
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE ${ARG_LIBS} GTest::gmock GTest::gtest GTest::gtest_main keel_warnings)
   # Optimising a test case takes longer than running it. The libraries under test keep the flags of the build.
-  target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-Og>)
+  keel_optimize_less(-Og ${name})
   if(ARG_UNITY)
     keel_compile_together(${name})
   endif()

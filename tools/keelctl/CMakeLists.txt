@@ -1,5 +1,15 @@
-keel_room(keel_ctl UNITY PUBLIC keel_base keel_client keel_checkup
-          PRIVATE keel_proto keel_certificate keel_server_restore keel_storage_export CURL::libcurl yaml-cpp)
+# The files that declare commands and flags are a unit of their own: CLI11 is then compiled once, and hardly optimised.
+file(GLOB parsers CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_command.cc *_commands.cc *_flags.cc)
+list(APPEND parsers cli.cc command_line.cc completion.cc help_page.cc suggestion.cc txn_script.cc)
+set(rooms keel_proto keel_certificate keel_server_restore keel_storage_export CURL::libcurl yaml-cpp)
+keel_room(keel_ctl UNITY EXCEPT ${parsers} PUBLIC keel_base keel_client keel_checkup PRIVATE ${rooms})
+keel_optimize_less(-O1 keel_ctl)
+add_library(keel_ctl_parsers OBJECT ${parsers})
+target_link_libraries(keel_ctl_parsers PRIVATE keel_client keel_checkup ${rooms} keel_warnings)
+keel_compile_together(keel_ctl_parsers)
+set_target_properties(keel_ctl_parsers PROPERTIES UNITY_BUILD_BATCH_SIZE 80)
+keel_optimize_less(-Og keel_ctl_parsers)
+target_sources(keel_ctl PRIVATE $<TARGET_OBJECTS:keel_ctl_parsers>)
 # The schema validator is a large template library that runs for milliseconds.
 set_source_files_properties(schema_check.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -O0
                             COMPILE_DEFINITIONS VALIJSON_USE_EXCEPTIONS=1)
@@ -21,5 +31,3 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main/keelctl_main.cc)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/_keelctl TYPE DATA RENAME zsh/site-functions/_keelctl)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/keelctl.fish TYPE DATA RENAME fish/vendor_completions.d/keelctl.fish)
 endif()
-# The commands wait for the network, and are the largest part of the programs to compile.
-target_compile_options(keel_ctl PRIVATE $<$<CONFIG:Release>:-O1>)
