@@ -1,0 +1,38 @@
+#include "server/lease/renewal_pacer.h"
+
+#include <algorithm>
+
+namespace keel::server {
+
+void RenewalPacer::Count(absl::Time now) {
+  if (const absl::Duration age = now - second_start_; age >= absl::Seconds(1)) {
+    last_second_ = age < absl::Milliseconds(1100) ? this_second_ : 0;
+    this_second_ = 0;
+    second_start_ = now;
+  }
+  ++this_second_;
+}
+
+bool RenewalPacer::Hold(size_t queued, absl::Time now) {
+  if (!is_holding()) {
+    if (last_second_ < kRatePerSecondMin || now < paused_until_ || queued >= kBatchMax) return false;
+    hold_start_ = now;
+  } else if (queued < kBatchMax && now < next_look_) {
+    return true;
+  } else if (queued == queued_at_look_ || queued >= kBatchMax) {
+    // The clients wait for these answers, or send so much that batches form without help.
+    pause_ = std::clamp(2 * pause_, kHoldMax, absl::Seconds(5));
+    paused_until_ = now + pause_;
+    Release();
+    return false;
+  } else if (now - hold_start_ >= kHoldMax) {
+    pause_ = absl::ZeroDuration();
+    Release();
+    return false;
+  }
+  queued_at_look_ = queued;
+  next_look_ = std::min(now + kStep, hold_start_ + kHoldMax);
+  return true;
+}
+
+}  // namespace keel::server

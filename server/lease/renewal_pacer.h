@@ -1,0 +1,40 @@
+#pragma once
+
+#include <cstddef>
+
+#include "absl/time/time.h"
+
+namespace keel::server {
+
+// Decides when renewals wait for others, so that a steady stream of them shares few round trips (README.md). It never
+// delays a light load, and it backs off from clients that send a renewal only after the answer to another. Pure.
+class RenewalPacer {
+ public:
+  static constexpr absl::Duration kStep = absl::Milliseconds(10);
+  static constexpr absl::Duration kHoldMax = absl::Milliseconds(50);
+  static constexpr size_t kBatchMax = 256;
+  static constexpr size_t kRatePerSecondMin = 300;
+
+  // A client's renewal has arrived.
+  void Count(absl::Time now);
+  // Whether the `queued` renewals should wait until next_look(). False ends the hold: they are sent.
+  bool Hold(size_t queued, absl::Time now);
+  // The queue has been sent for another reason.
+  void Release() { next_look_ = absl::InfiniteFuture(); }
+
+  bool is_holding() const { return next_look_ != absl::InfiniteFuture(); }
+  absl::Time next_look() const { return next_look_; }
+
+ private:
+  absl::Time second_start_ = absl::InfinitePast();
+  size_t this_second_ = 0;
+  size_t last_second_ = 0;
+
+  absl::Time hold_start_;
+  absl::Time next_look_ = absl::InfiniteFuture();
+  size_t queued_at_look_ = 0;
+  absl::Time paused_until_ = absl::InfinitePast();
+  absl::Duration pause_;
+};
+
+}  // namespace keel::server

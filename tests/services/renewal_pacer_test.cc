@@ -1,0 +1,74 @@
+#include "server/lease/renewal_pacer.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/apply/one_member.h"
+
+namespace keel::server {
+namespace {
+
+struct PacedLoad {
+  size_t renewals = 0;
+  size_t batches = 0;
+  absl::Duration longest_wait;
+};
+
+// A minute in steps of 1 ms. `arrivals` says how many renewals come in a step while so many wait.
+template <typename Arrivals>
+PacedLoad Pace(Arrivals arrivals) {
+  RenewalPacer pacer;
+  PacedLoad load;
+  size_t queued = 0;
+  absl::Time first;
+  for (int step = 0; step < 60000; ++step) {
+    const absl::Time now = absl::UnixEpoch() + absl::Milliseconds(step);
+    if (queued == 0) first = now;
+    for (size_t more = arrivals(step, queued); more > 0; --more, ++queued) pacer.Count(now);
+    if (queued == 0 || pacer.Hold(queued, now)) continue;
+    load.renewals += std::exchange(queued, 0);
+    ++load.batches;
+    load.longest_wait = std::max(load.longest_wait, now - first);
+  }
+  return load;
+}
+
+TEST(RenewalPacerTest, ALightLoadNeverWaits) {
+  EXPECT_EQ(Pace([](int step, size_t) -> size_t { return step % 4 == 0; }).longest_wait, absl::ZeroDuration());
+}
+
+TEST(RenewalPacerTest, ASteadyStreamSharesFewRounds) {
+  const PacedLoad load = Pace([](int, size_t) -> size_t { return 1; });
+  EXPECT_LT(load.batches, load.renewals / 25);
+  EXPECT_EQ(load.longest_wait, RenewalPacer::kHoldMax);
+}
+
+TEST(RenewalPacerTest, ClientsThatWaitForTheirAnswersKeepTheirThroughput) {
+  for (const size_t clients : {1, 16, 1000}) {
+    EXPECT_GT(Pace([&](int, size_t queued) { return clients - queued; }).renewals, clients * 59400) << clients;
+  }
+}
+
+TEST(RenewalPacerTest, ALeaseDoesNotExpireWhileItsRenewalIsHeld) {
+  OneMember member({.leases = {.check_interval = absl::Milliseconds(1)}});
+  const auto renew = [&](int64_t id) {
+    const Awaited<int64_t> ttl;
+    member.leases().Renew(storage::LeaseId(id), absl::InfiniteFuture(),
+                          [ttl](const auto& answer) { ttl.Set(answer.value_or(-1)); });
+    return ttl;
+  };
+  renew(2).Get();
+  member.Grant(1, 3);
+  member.clock().Advance(absl::Milliseconds(1999));
+  for (size_t i = 0; i < RenewalPacer::kRatePerSecondMin; ++i) renew(2).Get();
+  member.clock().Advance(absl::Milliseconds(1000));
+  const Awaited<int64_t> ttl = renew(1);  // One millisecond before the deadline.
+  EXPECT_FALSE(ttl.WaitFor(std::chrono::milliseconds(50)));
+  member.clock().Advance(absl::Milliseconds(5));
+  ttl.WaitFor(std::chrono::milliseconds(50));  // Gives a wrong expiry its chance.
+  EXPECT_TRUE(member.store().Lease(storage::LeaseId(1)).has_value());
+  member.clock().Advance(RenewalPacer::kHoldMax);
+  EXPECT_EQ(ttl.Get(), 3);
+}
+
+}  // namespace
+}  // namespace keel::server
