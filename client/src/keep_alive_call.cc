@@ -9,12 +9,14 @@ KeepAliveCall::KeepAliveCall(std::shared_ptr<Core> core, const CallTraits& trait
 }
 
 void KeepAliveCall::Send(Connection& connection, grpc::ClientContext* context) {
-  phase_ = Phase::kStarting;
+  phase_ = Phase::kWriting;
   answered_ = false;
   response_.Clear();
-  // In two steps: the tag may come back on the I/O thread before an assignment here is done.
+  // Headers and request leave in one packet, and wake the member once. A corked start has no completion of its own.
+  context->set_initial_metadata_corked(true);
   stream_ = connection.lease->PrepareAsyncLeaseKeepAlive(context, connection.queue);
-  stream_->StartCall(static_cast<QueueTag*>(this));
+  stream_->StartCall(nullptr);
+  stream_->WriteLast(request_, grpc::WriteOptions(), static_cast<QueueTag*>(this));
 }
 
 bool KeepAliveCall::Advance(bool ok) {
@@ -31,9 +33,6 @@ bool KeepAliveCall::Advance(bool ok) {
   if (!ok || phase_ == Phase::kReading) {
     phase_ = Phase::kFinishing;
     stream_->Finish(&status_, tag);
-  } else if (phase_ == Phase::kStarting) {
-    phase_ = Phase::kWriting;
-    stream_->WriteLast(request_, grpc::WriteOptions(), tag);
   } else {
     phase_ = Phase::kReading;
     stream_->Read(&response_, tag);

@@ -19,7 +19,7 @@ class KeepAliveCall final : public CallBase {
                 Completion done);
 
  private:
-  enum class Phase { kStarting, kWriting, kReading, kFinishing };
+  enum class Phase { kWriting, kReading, kFinishing };
 
   void Send(Connection& connection, grpc::ClientContext* context) override;
   void DropAttempt() override { stream_.reset(); }
@@ -32,7 +32,7 @@ class KeepAliveCall final : public CallBase {
   std::unique_ptr<
       grpc::ClientAsyncReaderWriter<etcdserverpb::LeaseKeepAliveRequest, etcdserverpb::LeaseKeepAliveResponse>>
       stream_;
-  Phase phase_ = Phase::kStarting;
+  Phase phase_ = Phase::kWriting;
   bool answered_ = false;
 };
 

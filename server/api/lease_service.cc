@@ -105,8 +105,8 @@ class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
       if (!renewals_.empty()) {
         next = std::move(renewals_.front());
         renewals_.pop_front();
-        // Renewals are answered many at a time.
-        more_follows = !renewals_.empty() && renewals_.front()->done && renewals_.front()->status.ok();
+        // Renewals are answered many at a time, and the last one together with the end of the stream.
+        more_follows = renewals_.empty() ? half_closed_ : renewals_.front()->done && renewals_.front()->status.ok();
         resume_reading = std::exchange(read_paused_, false);
       }
     }
