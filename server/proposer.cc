@@ -108,11 +108,12 @@ class ProposerImpl final : public Proposer {
     }
     if (timer_.joinable()) timer_.join();
     for (Shard& shard : shards_) {
-      absl::flat_hash_map<uint64_t, Call> calls;
+      std::map<uint64_t, Call> calls;  // Ordered, so that a simulation repeats itself.
       {
         absl::MutexLock lock(&shard.mutex);
         shard.closed = true;
-        calls.swap(shard.calls);
+        for (auto& [id, call] : shard.calls) calls.emplace(id, std::move(call));
+        shard.calls.clear();
       }
       waiting_.fetch_sub(calls.size(), std::memory_order_relaxed);
       for (auto& [id, call] : calls) call.done(ServerStopped());

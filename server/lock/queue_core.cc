@@ -1,6 +1,7 @@
 #include "server/lock/queue_core.h"
 
 #include <limits>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -32,9 +33,10 @@ QueueCore::QueueCore(const Member* member, const OwnershipQueue::Options& option
         if (watches_ != nullptr) watches_->Poll();
       },
       [this] {
-        // A copy, because calls leave as they end.
-        const std::vector<std::shared_ptr<QueueCall>> calls(calls_.begin(), calls_.end());
-        for (const auto& call : calls) call->Abort(ServerStopped());
+        // A copy, because calls leave as they end. Ordered, because they propose, and a simulation must repeat itself.
+        std::map<uint64_t, std::shared_ptr<QueueCall>> calls;
+        for (const auto& [call, arrival] : calls_) calls.emplace(arrival, call);
+        for (const auto& [arrival, call] : calls) call->Abort(ServerStopped());
         watches_ = nullptr;
       });
 }
@@ -47,7 +49,7 @@ void QueueCore::Enter(std::shared_ptr<QueueCall> call) {
   }
   const bool posted = thread_->Post([this, call] {
     call->entered_ = true;
-    calls_.insert(call);
+    calls_.emplace(call, ++arrivals_);
     call->Begin();
   });
   if (posted) return;

@@ -7,7 +7,6 @@
 #include <string>
 
 #include "absl/container/flat_hash_map.h"
-#include "absl/container/flat_hash_set.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -95,7 +94,8 @@ class QueueCore {
   const size_t calls_max_;
   const Drive drive_;
   std::atomic<size_t> call_count_{0};
-  absl::flat_hash_set<std::shared_ptr<QueueCall>> calls_;
+  absl::flat_hash_map<std::shared_ptr<QueueCall>, uint64_t> calls_;  // Each with its number in the order of arrival.
+  uint64_t arrivals_ = 0;
   std::unique_ptr<KeyWatches> watches_;  // Opened by the first that watches.
   Random random_;
   absl::flat_hash_map<std::string, storage::Revision> held_;

@@ -30,7 +30,8 @@ class FullSimTest : public ::testing::Test {
 
 // The same seed gives the same run, or a failure could not be studied.
 TEST_F(FullSimTest, ASeedReplaysExactly) {
-  for (uint64_t seed : {3, 14, 15}) {
+  // In the last, a member stops while several calls wait for locks.
+  for (uint64_t seed : std::vector<uint64_t>{3, 14, 15, 89795150250}) {
     SCOPED_TRACE(seed);
     const RunResult a = Run(seed);
     const RunResult b = Run(seed);
