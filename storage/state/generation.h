@@ -69,7 +69,6 @@ class Generation final : public VersionSource {
   absl::StatusOr<Record> Load(ChangeId change, Caching caching) const override;
   absl::Status LoadMany(const std::vector<ChangeId>& changes, Caching caching,
                         std::vector<Record>* records) const override;
-  PageCounts* page_counts() const override { return &page_counts_; }
 
   std::optional<KeyIndex::Latest> LatestWithLineage(std::string_view key) const;
   void LookUp(std::span<KeyIndex::Lookup> lookups) const;
@@ -91,6 +90,7 @@ class Generation final : public VersionSource {
   IndexCheckpoint& index_checkpoint() { return *index_checkpoint_; }
   RunSweep& sweep() { return *sweep_; }
   ValueCache& cache() const { return cache_; }
+  PageCounts& page_counts() const { return page_counts_; }
   ViewFloors& floors() const { return floors_; }
   HashTrail& trail() const { return trail_; }
 

@@ -103,16 +103,15 @@ absl::StatusOr<int64_t> KeyspaceQuery::Count(const KeyInterval& interval, Revisi
 
 absl::StatusOr<int64_t> KeyspaceQuery::CountForPage(const KeyInterval& interval, Revision at) const {
   // At the current revision the index has the sums ready.
-  PageCounts* const counts = at < at_ ? source_.page_counts() : nullptr;
-  if (counts == nullptr) return Count(interval, at);
+  if (counts_ == nullptr || at >= at_ || at < counts_floor_) return Count(interval, at);
   int64_t count = 0;
-  if (const std::optional<PageCounts::Known> previous = counts->Find(interval, at); previous.has_value()) {
+  if (const std::optional<PageCounts::Known> previous = counts_->Find(interval, at); previous.has_value()) {
     KEEL_ASSIGN_OR_RETURN(const int64_t between, Count({.first = previous->first, .end = interval.first}, at));
     count = previous->count - between;
   } else {
     KEEL_ASSIGN_OR_RETURN(count, Count(interval, at));
   }
-  counts->Remember(interval, at, count);
+  counts_->Remember(interval, at, count);
   return count;
 }
 

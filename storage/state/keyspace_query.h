@@ -36,8 +36,6 @@ class VersionSource {
   virtual absl::StatusOr<Record> Load(ChangeId change, Caching caching) const = 0;
   virtual absl::Status LoadMany(const std::vector<ChangeId>& changes, Caching caching,
                                 std::vector<Record>* records) const = 0;
-  // Null: counts are not remembered.
-  virtual PageCounts* page_counts() const { return nullptr; }
 };
 
 // A key's version at a revision; the record only when it had to be read anyway.
@@ -49,7 +47,11 @@ struct Version {
 // Borrows its source. `at` is the point shown, `floor` the first revision that can still be read.
 class KeyspaceQuery {
  public:
-  KeyspaceQuery(const VersionSource& source, Revision at, Revision floor) : source_(source), at_(at), floor_(floor) {}
+  // `counts` (null: none are remembered) serves revisions from `counts_floor` on, at which every key can be read: it
+  // makes a page count keys in front of its own interval.
+  KeyspaceQuery(const VersionSource& source, Revision at, Revision floor, PageCounts* counts = nullptr,
+                Revision counts_floor = Revision(0))
+      : source_(source), at_(at), floor_(floor), counts_(counts), counts_floor_(counts_floor) {}
 
   absl::StatusOr<RangeTotals> ReadRange(const etcdserverpb::RangeRequest& request, RangeSink* sink) const;
   absl::StatusOr<std::optional<KeyFacts>> Find(std::string_view key) const;
@@ -79,6 +81,8 @@ class KeyspaceQuery {
   const VersionSource& source_;
   const Revision at_;
   const Revision floor_;
+  PageCounts* const counts_;
+  const Revision counts_floor_;
 };
 
 }  // namespace keel::storage

@@ -18,7 +18,9 @@ inline bool IsBelowCompactRange(const etcdserverpb::RangeRequest& request, const
 class ReadView::Impl {
  public:
   explicit Impl(std::shared_ptr<const Generation> generation)
-      : pin(std::move(generation)), query(pin.generation(), pin.current(), pin.compact()) {}
+      : pin(std::move(generation)),
+        query(pin.generation(), pin.current(), pin.compact(), &pin.generation().page_counts(),
+              pin.compact_revisions().Highest()) {}
 
   const Pin pin;
   const KeyspaceQuery query;

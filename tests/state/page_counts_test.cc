@@ -41,13 +41,11 @@ class CountedKeys final : public VersionSource {
                         std::vector<Record>* /*records*/) const override {
     return absl::UnimplementedError("only keys are listed");
   }
-  PageCounts* page_counts() const override { return &counts_; }
 
   mutable int64_t counted = 0;
 
  private:
   KeyIndex index_;
-  mutable PageCounts counts_;
 };
 
 class DiscardingSink final : public RangeSink {
@@ -60,7 +58,8 @@ TEST(PageCountsTest, AListCountsEachKeyAtMostTwice) {
   constexpr int kKeys = 5000;
   constexpr int kPage = 50;
   const CountedKeys source(kKeys);
-  const KeyspaceQuery query(source, Revision(3), Revision(1));
+  PageCounts counts;
+  const KeyspaceQuery query(source, Revision(3), Revision(1), &counts);
   etcdserverpb::RangeRequest page;
   page.set_range_end("l");
   page.set_limit(kPage);
@@ -74,6 +73,22 @@ TEST(PageCountsTest, AListCountsEachKeyAtMostTwice) {
     EXPECT_EQ(totals->count, kKeys - first);
   }
   EXPECT_LE(source.counted, 2 * kKeys);
+}
+
+TEST(PageCountsTest, KeysBeforeThePageAreNotCountedWhereTheyMayBeCompacted) {
+  const CountedKeys source(100);
+  PageCounts counts;
+  counts.Remember(IntervalOf("a", "l"), Revision(2), 500);  // With 400 keys that a namespace has since lost.
+  etcdserverpb::RangeRequest page;
+  page.set_key("k");
+  page.set_range_end("l");
+  page.set_limit(10);
+  page.set_revision(2);
+  page.set_keys_only(true);
+  DiscardingSink sink;
+  const auto totals = KeyspaceQuery(source, Revision(4), Revision(1), &counts, Revision(3)).ReadRange(page, &sink);
+  ASSERT_TRUE(totals.ok()) << totals.status();
+  EXPECT_EQ(totals->count, 100);
 }
 
 TEST(PageCountsTest, ACountServesOnlyLaterPagesOfItsOwnList) {
