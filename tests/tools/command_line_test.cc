@@ -80,7 +80,9 @@ void Parse(CommandTree& tree, const Words& args) {
 }
 
 TEST(CommandLineTest, EveryArgumentAndValueOfEveryCommandArrivesAsTyped) {
-  const auto is_text = [](const CLI::Option* option) { return !absl::StrContains(option->get_type_name(), "INT"); };
+  const auto is_text = [](const CLI::Option* option) {
+    return !absl::StrContains(option->get_type_name(), "INT") && !absl::StrContains(option->get_type_name(), "FLOAT");
+  };
   CommandTree tree;
   for (const std::string word : {"[0-9]", "[]", "[[a]", "{}", "++", "%%", "", "- a", "a=b="}) {
     Visit(tree.app, [&](const CLI::App& command) {

@@ -22,7 +22,7 @@ TEST(SuggestionTest, CommandsThatWereMeant) {
       {"", "delete", R"( (did you mean "del"?))"},
       {"", "health", R"( (did you mean "endpoint health"?))"},
       {"", "status",
-       R"( (did you mean "endpoint status", "snapshot status", "archive status", "upgrade status" or "auth status"?))"},
+       R"( (did you mean "endpoint status", "snapshot status", "auth status", "config status" or "archive status"?))"},
       {"", "list", R"( (did you mean "lease list", "member list", "alarm list", "user list" or "role list"?))"},
       {"member", "lst", R"( (did you mean "list"?))"},
       {"member", "delete", R"( (did you mean "remove"?))"},

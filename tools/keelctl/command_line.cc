@@ -18,14 +18,14 @@ constexpr const char* kGenerations[] = {
     "make-mirror man member move-leader put snapshot top txn version watch ",
     " audit auth can cert role user "};
 
+}  // namespace
+
 size_t GenerationOf(const CLI::App* command) {
   const std::string word = absl::StrCat(" ", command->get_name(), " ");
   size_t generation = 0;
   while (generation < std::size(kGenerations) && !absl::StrContains(kGenerations[generation], word)) ++generation;
   return generation;
 }
-
-}  // namespace
 
 void KeepWordsAsTyped(CLI::App& app) {
   for (CLI::Option* option : app.get_options()) {

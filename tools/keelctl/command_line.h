@@ -29,6 +29,8 @@ void KeepWordsAsTyped(CLI::App& app);
 bool IsFlag(const std::string& word);
 // "keelctl member add".
 std::string CommandPath(const CLI::App& command);
+// Of a top-level command: 0 if version 0.1 has it, and higher the later it was added.
+size_t GenerationOf(const CLI::App* command);
 // The command of that name, whole or its only beginning; null if none or several.
 const CLI::App* FindCommand(const CLI::App& parent, const std::string& word);
 // All commands below `parent` that are shown to users, in order.

@@ -26,7 +26,10 @@ std::string SuggestCommand(const CLI::App& parent, const std::string& word) {
   Words names;
   Words begun;    // Cut short, but not only one command begins so.
   Words further;  // Of that name, a level down.
-  for (const CLI::App* command : CommandsOf(parent)) {
+  std::vector<const CLI::App*> commands = CommandsOf(parent);
+  // Only the first few are named, and the commands that etcdctl has too are the likeliest.
+  if (parent.get_parent() == nullptr) std::ranges::stable_sort(commands, {}, GenerationOf);
+  for (const CLI::App* command : commands) {
     names.push_back(command->get_name());
     if (!word.empty() && absl::StartsWith(command->get_name(), word)) begun.push_back(command->get_name());
     for (const CLI::App* below : CommandsOf(*command)) {
