@@ -85,7 +85,8 @@ TEST_F(DowngradeTest, FeaturesComeWithTheUpgradeOfTheLastMember) {
   Replace(2, KEELD_PATH);
   EXPECT_EQ(Versions(2), "0.1; 0.1 to be upgraded; 0.1 to be upgraded; new up to date");
   EXPECT_THAT(KeelctlOk({"upgrade", "status"}), HasSubstr("Held back until cluster version 0.2: users and roles"));
-  ExpectRefused({"--endpoints=" + cluster_->endpoint(2), "namespace", "set", "/a/"}, "0.1");
+  ExpectRefused({"--endpoints=" + cluster_->endpoint(2), "namespace", "set", "/a/"},
+                "namespaces need version 0.2 on every member");
   ExpectRefused({"--endpoints=" + cluster_->endpoint(0), "namespace", "list"}, "need Keel 0.2");
   Replace(1, KEELD_PATH);
   Replace(0, KEELD_PATH);

@@ -2,7 +2,7 @@
 
 // Namespaces: prefixes with an owner and limits. Keel's own, from version 0.2 on; docs/namespaces.md has the rules.
 //
-//   client.namespaces().Set("/billing/", {.owner = "role:billing", .max_bytes = 1 << 30});
+//   auto done = client.namespaces().Set("/billing/", {.owner = "role:billing", .max_bytes = 1 << 30});
 //
 // A request over a limit fails with kResourceExhausted, has changed nothing, and is not tried again by the client.
 // Prefixes are those of the whole keyspace: ClientOptions::key_prefix is not put before them.
