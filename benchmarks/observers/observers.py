@@ -65,7 +65,7 @@ class Lab:
 
     def elsewhere(self) -> list[str]:
         """The prefix of a process that would have its own machine."""
-        return ["chrt", "--idle", "0"] if self.options.idle_priority else []
+        return ["taskset", "--cpu-list", str(self.options.other_cpu)] if self.options.own_cpu else []
 
     @contextmanager
     def observer(self, name: str, prefix: list[str]) -> Iterator[str]:
@@ -141,14 +141,21 @@ def leader_cpu(lab: Lab) -> None:
 
 
 def watchers(lab: Lab) -> None:
-    alone, watched = [], []
+    alone, unwatched, watched = [], [], []
     for round_number in range(lab.options.rounds):
         alone.append(lab.puts())
-        with lab.observer(f"w{round_number}", lab.elsewhere()) as observer, lab.watchers(observer, lab.options.events):
-            watched.append(lab.puts())
-    which = f"without an observer and with one that has {lab.options.watchers} watchers"
-    compare(f"puts per second, {which}", alone, watched, "per_second")
-    compare(f"leader's CPU per put in us, {which}", alone, watched, "server_cpu_us_per_op")
+        with lab.observer(f"w{round_number}", lab.elsewhere()) as observer:
+            if round_number % 2 == 0:
+                unwatched.append(lab.puts())
+            with lab.watchers(observer, lab.options.events):
+                watched.append(lab.puts())
+            if round_number % 2 == 1:
+                unwatched.append(lab.puts())
+    many = f"{lab.options.watchers} watchers"
+    for which, without in ((f"with an observer, without and with {many}", unwatched),
+                           (f"without an observer, and with one that has {many}", alone)):
+        compare(f"puts per second, {which}", without, watched, "per_second")
+        compare(f"leader's CPU per put in us, {which}", without, watched, "server_cpu_us_per_op")
 
 
 def reads(lab: Lab) -> None:
@@ -174,9 +181,14 @@ def main() -> None:
     parser.add_argument("--rate", type=int, default=2000, help="puts per second for the leader's CPU; 0: no limit")
     parser.add_argument("--watchers", type=int, default=10000)
     parser.add_argument("--events", type=int, default=2, help="per second for each watcher")
-    parser.add_argument("--idle-priority", action="store_true",
-                        help="observers and watchers get only the CPU time that the voters leave, as if on other machines")
+    parser.add_argument("--own-cpu", action="store_true",
+                        help="observers and watchers run on one processor, voters and their load on the others")
     options = parser.parse_args()
+    if options.own_cpu:
+        *voters_cpus, options.other_cpu = sorted(os.sched_getaffinity(0))
+        if not voters_cpus:
+            parser.error("--own-cpu needs two processors")
+        os.sched_setaffinity(0, voters_cpus)
     with tempfile.TemporaryDirectory(dir=options.dir) as parent:
         for figure in options.figure or figures:
             voters = Cluster(System("Keel", os.path.join(options.build, "tools/keeld/keeld")), parent)

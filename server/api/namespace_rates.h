@@ -23,7 +23,7 @@ class NamespaceRates {
  public:
   // A client that is refused at once only asks again sooner. So the refusals of one limit are due at least this far
   // apart, but none later than kRefusalDelayMax.
-  static constexpr absl::Duration kRefusalSpacing = absl::Milliseconds(5);
+  static constexpr absl::Duration kRefusalSpacing = absl::Milliseconds(20);
   static constexpr absl::Duration kRefusalDelayMax = absl::Seconds(1);
 
   struct Refusal {

@@ -88,7 +88,7 @@ TEST_F(NamespaceRatesTest, RefusalsAreDueWithTheNextTokenAndSpacedUpToABound) {
   Send(11, Reading("a/k"));
   EXPECT_EQ(last_.due - clock_.Now(), absl::Milliseconds(100));
   Send(2, Reading("a/k"));
-  EXPECT_EQ(last_.due - clock_.Now(), absl::Milliseconds(110));
+  EXPECT_EQ(last_.due - clock_.Now(), absl::Milliseconds(140));
   Send(1000, Reading("a/k"));
   EXPECT_EQ(last_.due - clock_.Now(), absl::Seconds(1));
 }
