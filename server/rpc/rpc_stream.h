@@ -48,14 +48,14 @@ struct RpcSession::Stream {
   OutgoingBytes outgoing;
   std::shared_ptr<PayloadTail> tail;  // Of the last message; null when all its parts have been added.
   size_t tail_bytes = 0;              // Not added yet.
-  bool part_requested = false;
   std::shared_ptr<SendRoom> room;
   std::optional<absl::Status> finish;
   absl::Time deadline = absl::InfiniteFuture();
-  int looks = 0;             // At what waits, since some of it has left.
-  bool answering = false;    // The response headers are on their way.
-  bool turned_down = false;  // Too much is unread.
-  size_t own_bytes = 0;      // What it takes beside messages, of loose_bytes_.
+  int looks = 0;                // At what waits, since some of it has left.
+  bool answering = false;       // The response headers are on their way.
+  bool turned_down = false;     // Too much is unread.
+  bool part_requested = false;  // Of the tail.
+  size_t own_bytes = 0;         // What it takes beside messages, of loose_bytes_.
 };
 
 }  // namespace keel::server

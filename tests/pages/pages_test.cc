@@ -57,9 +57,8 @@ failed() {
 trap 'failed $? "$BASH_COMMAND"' ERR
 sudo() { echo 'what changes the machine is to be marked as not tested'; return 1; }
 )");
-  for (const std::string page :
-       {"README.md", "docs/keelctl.md", "docs/operations.md", "docs/tls.md", "docs/auth.md", "docs/archive.md",
-        "docs/services.md", "docs/configuration.md", "docs/observers.md"}) {
+  for (const std::string page : {"README.md", "docs/keelctl.md", "docs/operations.md", "docs/tls.md", "docs/auth.md",
+                                 "docs/archive.md", "docs/services.md", "docs/configuration.md", "docs/observers.md"}) {
     if (page != "README.md" && page != "docs/keelctl.md") {  // Each has a cluster of its own, at the same ports.
       absl::StrAppend(&script,
                       "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir own && cd own\nunset ${!KEELCTL_*}\n");

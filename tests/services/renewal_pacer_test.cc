@@ -51,7 +51,7 @@ TEST(RenewalPacerTest, ClientsThatWaitForTheirAnswersKeepTheirThroughput) {
 TEST(RenewalPacerTest, ALeaseDoesNotExpireWhileItsRenewalIsHeld) {
   OneMember member({.leases = {.check_interval = absl::Milliseconds(1)}});
   const auto renew = [&](int64_t id) {
-    const Awaited<int64_t> ttl;
+    Awaited<int64_t> ttl;
     member.leases().Renew(storage::LeaseId(id), absl::InfiniteFuture(),
                           [ttl](const auto& answer) { ttl.Set(answer.value_or(-1)); });
     return ttl;

@@ -199,8 +199,7 @@ absl::StatusOr<HealthCheck> ParseCheckUrl(const std::string& text) {
 
 absl::Status RunHealthCheck(const HealthCheck& check, const CheckLimits& limits, const std::stop_token& cancel) {
   const bool is_command = check.kind == HealthCheck::Kind::kCommand;
-  const absl::Status status =
-      is_command ? CheckByCommand(check, limits, cancel) : CheckOverNetwork(check, limits, cancel);
+  absl::Status status = is_command ? CheckByCommand(check, limits, cancel) : CheckOverNetwork(check, limits, cancel);
   if (status.ok()) return status;
   // A command's arguments may be secret, too.
   const std::string name = is_command ? check.text.substr(0, check.text.find_first_of(" =")) : WithoutLogin(check.text);
