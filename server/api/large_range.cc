@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/api/piece_read.h"
 #include "server/api/range_pager.h"
 
 namespace keel::server {
@@ -67,19 +68,8 @@ class LargeRange final : public PayloadTail, public std::enable_shared_from_this
   size_t size() const override { return size_; }
 
   void Next(PartDone done) override {
-    const Member& member = *base_.member;
-    const Call waiting{.client_deadline = client_deadline_,
-                       .deadline = std::min(client_deadline_, member.clock->Now() + member.limits.request_timeout)};
-    auto granted = [self = shared_from_this(),
-                    done = std::move(done)](absl::StatusOr<std::shared_ptr<ReplyShare>> share) mutable {
-      if (!share.ok()) return done(std::move(share).status());
-      self->base_.readers->Run([self, share = *std::move(share), done = std::move(done)]() mutable {
-        absl::StatusOr<Payload> part = self->ReadPart(share);
-        share.reset();  // The part holds what it needs of the share.
-        done(std::move(part));
-      });
-    };
-    base_.replies->Acquire(part_bytes(), waiting, std::move(granted));
+    auto read = [self = shared_from_this()](const std::shared_ptr<ReplyShare>& share) { return self->ReadPart(share); };
+    ReadPiece(base_, {.client_deadline = client_deadline_}, part_bytes(), std::move(read), std::move(done));
   }
 
  private:

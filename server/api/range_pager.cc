@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/status_macros.h"
+#include "server/api/piece_read.h"
 #include "storage/state/record.h"
 
 namespace keel::server {
@@ -27,22 +28,11 @@ void RangePager::Next(PieceDone done) {
 }
 
 void RangePager::AwaitShare(PieceDone done) {
-  // The deadline in call_ is for how the stream begins; every piece has as long again.
-  Call waiting = call_;
-  waiting.deadline =
-      std::min(call_.client_deadline, base_->member->clock->Now() + base_->member->limits.request_timeout);
-  auto granted = [self = shared_from_this(),
-                  done = std::move(done)](absl::StatusOr<std::shared_ptr<ReplyShare>> share) mutable {
-    if (!share.ok()) return done(std::move(share).status());
-    WorkerPool* readers = self->base_->readers;
-    readers->Run([self = std::move(self), share = *std::move(share), done = std::move(done)]() mutable {
-      absl::StatusOr<Piece> piece = absl::CancelledError("context canceled");
-      if (!self->call_.is_cancelled()) piece = self->Read(share);
-      share.reset();  // What is left of it is the piece's.
-      done(std::move(piece));
-    });
+  auto read = [self = shared_from_this()](const std::shared_ptr<ReplyShare>& share) -> absl::StatusOr<Piece> {
+    if (self->call_.is_cancelled()) return absl::CancelledError("context canceled");
+    return self->Read(share);
   };
-  base_->replies->Acquire(options_.piece_bytes, waiting, std::move(granted));
+  ReadPiece(*base_, call_, options_.piece_bytes, std::move(read), std::move(done));
 }
 
 absl::StatusOr<int64_t> RangePager::Count(const storage::ReadView& view) const {
