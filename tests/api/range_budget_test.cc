@@ -144,17 +144,17 @@ TEST(RangeBudgetTest, ARangeAboveTheLimitIsTheSameReplyInLittleMemory) {
   EXPECT_EQ(tight.services().reply_stats().too_large, 0u);
 }
 
-// A range whose reply has begun to come, and is read only by Finish().
-class UnreadRange {
+// A call of the KV service whose reply has begun to come, and is read only by Finish().
+template <auto kStart, typename Request, typename Response>
+class UnreadReply {
  public:
-  UnreadRange(TestMember* member, const etcdserverpb::RangeRequest& request)
-      : call_(member->kv().AsyncRange(&context_, request, &queue_)) {
+  UnreadReply(TestMember* member, const Request& request) : call_((member->kv().*kStart)(&context_, request, &queue_)) {
     call_->ReadInitialMetadata(nullptr);
     AwaitNext();
   }
 
   void Cancel() { context_.TryCancel(); }
-  grpc::Status Finish(etcdserverpb::RangeResponse* response) {
+  grpc::Status Finish(Response* response) {
     grpc::Status status;
     call_->Finish(response, &status, nullptr);
     AwaitNext();
@@ -170,8 +170,11 @@ class UnreadRange {
 
   Context context_;
   grpc::CompletionQueue queue_;
-  std::unique_ptr<grpc::ClientAsyncResponseReader<etcdserverpb::RangeResponse>> call_;
+  std::unique_ptr<grpc::ClientAsyncResponseReader<Response>> call_;
 };
+
+using UnreadRange =
+    UnreadReply<&etcdserverpb::KV::Stub::AsyncRange, etcdserverpb::RangeRequest, etcdserverpb::RangeResponse>;
 
 TEST(RangeBudgetTest, ARangeInPartsKeepsItsRevisionUntilThatIsCompacted) {
   TestMember member(Budget(8 * kMiB, 2 * kMiB));
@@ -268,32 +271,14 @@ TEST(RangeBudgetTest, ATxnOfManyRangesIsOneReply) {
 }
 
 // A transaction whose answer has begun to come, and is not read.
-class UnreadTxn {
+class UnreadTxn : UnreadReply<&etcdserverpb::KV::Stub::AsyncTxn, etcdserverpb::TxnRequest, etcdserverpb::TxnResponse> {
  public:
-  UnreadTxn(TestMember* member, const etcdserverpb::TxnRequest& request)
-      : call_(member->kv().AsyncTxn(&context_, request, &queue_)) {
-    call_->ReadInitialMetadata(nullptr);
-    AwaitNext();
-  }
+  using UnreadReply::UnreadReply;
   ~UnreadTxn() {
-    context_.TryCancel();
+    Cancel();
     etcdserverpb::TxnResponse response;
-    grpc::Status status;
-    call_->Finish(&response, &status, nullptr);
-    AwaitNext();
-    EXPECT_EQ(status.error_code(), StatusCode::CANCELLED);
+    EXPECT_EQ(Finish(&response).error_code(), StatusCode::CANCELLED);
   }
-
- private:
-  void AwaitNext() {
-    void* tag = nullptr;
-    bool ok = false;
-    EXPECT_TRUE(queue_.Next(&tag, &ok));
-  }
-
-  Context context_;
-  grpc::CompletionQueue queue_;
-  std::unique_ptr<grpc::ClientAsyncResponseReader<etcdserverpb::TxnResponse>> call_;
 };
 
 TEST(RangeBudgetTest, LargeAnswersToWritesThatNobodyReadsLeaveNoRoomForOthers) {

@@ -4,8 +4,5 @@ if(TARGET keeld AND TARGET keelctl)
     LIBS keel_ctl keel_server_restore keel_local_cluster
     DEPENDS keeld keelctl
     TIMEOUT 180)
-  target_sources(archive_test PRIVATE ${PROJECT_SOURCE_DIR}/tests/end_to_end/fixture.cc)
-  target_compile_definitions(archive_test PRIVATE
-    KEELD_PATH="$<TARGET_FILE:keeld>"
-    KEELCTL_PATH="$<TARGET_FILE:keelctl>")
+  keel_use_process_fixture(archive_test)
 endif()

@@ -7,9 +7,7 @@ if(TARGET keeld AND TARGET keelctl)
     TIMEOUT 240)
   # Every service of the proto files is in the descriptor pool, whether or not a test names it.
   set_target_properties(auth_test PROPERTIES LINK_LIBRARY_OVERRIDE_keel_proto WHOLE_ARCHIVE)
-  target_sources(auth_test PRIVATE ../end_to_end/fixture.cc ../upgrade/released.cc)
-  target_compile_definitions(auth_test PRIVATE
-    KEELD_PATH="$<TARGET_FILE:keeld>"
-    KEELCTL_PATH="$<TARGET_FILE:keelctl>"
-    KEEL_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+  keel_use_process_fixture(auth_test)
+  target_sources(auth_test PRIVATE ../upgrade/released.cc)
+  target_compile_definitions(auth_test PRIVATE KEEL_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 endif()

@@ -4,11 +4,7 @@ if(TARGET keeld AND TARGET keelctl)
     LIBS keel_storage_export keel_storage_import keel_local_cluster keel_client
     DEPENDS keeld keelctl
     TIMEOUT 180)
-  target_sources(export_test PRIVATE
-    ${CMAKE_SOURCE_DIR}/tests/end_to_end/fixture.cc
-    ${CMAKE_SOURCE_DIR}/tests/upgrade/released.cc)
-  target_compile_definitions(export_test PRIVATE
-    KEELD_PATH="$<TARGET_FILE:keeld>"
-    KEELCTL_PATH="$<TARGET_FILE:keelctl>"
-    KEEL_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+  keel_use_process_fixture(export_test)
+  target_sources(export_test PRIVATE ${CMAKE_SOURCE_DIR}/tests/upgrade/released.cc)
+  target_compile_definitions(export_test PRIVATE KEEL_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 endif()

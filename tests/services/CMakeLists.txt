@@ -4,8 +4,5 @@ if(TARGET keeld AND TARGET keelctl)
     LIBS keel_ctl keel_server_apply keel_server_watch keel_local_cluster
     DEPENDS keeld keelctl
     TIMEOUT 180)
-  target_sources(services_test PRIVATE ${PROJECT_SOURCE_DIR}/tests/end_to_end/fixture.cc)
-  target_compile_definitions(services_test PRIVATE
-    KEELD_PATH="$<TARGET_FILE:keeld>"
-    KEELCTL_PATH="$<TARGET_FILE:keelctl>")
+  keel_use_process_fixture(services_test)
 endif()
