@@ -4,7 +4,6 @@ keel_room(keel_client UNITY
   DIRS . src
   PUBLIC keel_base
   PRIVATE keel_proto keel_proto_grpc gRPC::grpc++ OpenSSL::Crypto absl::flat_hash_map absl::btree absl::inlined_vector)
-set_source_files_properties(src/patience.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(TARGET keel_client)
   get_target_property(keel_client_type keel_client TYPE)
   if(keel_client_type STREQUAL "INTERFACE_LIBRARY")

@@ -60,6 +60,7 @@ function(keel_proto name)
   if(ARG_GRPC)
     add_library(${name}_grpc STATIC ${service_sources})
     keel_compile_together(${name}_grpc)
+    keel_optimize_less(-O1 ${name}_grpc)  # Stubs, which pass each call on to the gRPC library.
     target_link_libraries(${name}_grpc PUBLIC ${name} gRPC::grpc++)
   endif()
 endfunction()

@@ -73,6 +73,5 @@ keel_room(keel_server_restore UNITY
   PRIVATE keel_storage_files absl::cleanup)
 keel_optimize_less(-O1 keel_checkup keel_server_console keel_server_gateway keel_server_http keel_server_integrity
                    keel_server_restore)
-set_source_files_properties(integrity/initial_check.cc space_alarm.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # keel-mutants replaces these two objects by its own.
 set_source_files_properties(lifecycle.cc lease/renewal_quorum.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

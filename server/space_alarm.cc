@@ -22,11 +22,11 @@ int64_t CostOf(const command::Command& command) {
   using command::Command;
   switch (command.body_case()) {
     case Command::kPut:
-      return QuotaCost(command.put());
+      return server::QuotaCost(command.put());
     case Command::kTxn:
-      return QuotaCost(command.txn());
+      return server::QuotaCost(command.txn());
     case Command::kLeaseGrant:
-      return QuotaCost(command.lease_grant());
+      return server::QuotaCost(command.lease_grant());
     default:
       return 0;
   }

@@ -9,7 +9,6 @@ keel_room(keel_storage_state UNITY
   DIRS state
   PUBLIC keel_base keel_proto keel_storage_files
   PRIVATE RocksDB::rocksdb Boost::headers absl::btree absl::flat_hash_map absl::flat_hash_set absl::hash)
-set_source_files_properties(state/index_entry.cc state/manifest_tail.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # Ways in for other stores' data.
 keel_room(keel_storage_import UNITY
   DIRS import
@@ -20,4 +19,3 @@ keel_room(keel_storage_export UNITY
   DIRS export
   PUBLIC keel_storage_files
   PRIVATE keel_storage_state RocksDB::rocksdb)
-set_source_files_properties(snapshot/snapshot_stream.cc direct_appends.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

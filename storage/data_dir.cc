@@ -31,10 +31,10 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr int kFormat = 2;
+constexpr int kMemberFileFormat = 2;
 
 // A name goes into a line of text, so it must stay on it.
-bool IsNameSafe(std::string_view name) {
+bool IsMemberNameSafe(std::string_view name) {
   for (const char c : name) {
     if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) return false;
   }
@@ -42,9 +42,9 @@ bool IsNameSafe(std::string_view name) {
 }
 
 std::string EncodeIdentity(const MemberIdentity& identity) {
-  std::string text =
-      absl::StrFormat("keel-member %d\ncluster %016x\nmember %016x\nname %s\ndirectory %016x\nstarts %016x\n", kFormat,
-                      identity.cluster_id, identity.member_id, identity.name, identity.directory_id, identity.starts);
+  std::string text = absl::StrFormat(
+      "keel-member %d\ncluster %016x\nmember %016x\nname %s\ndirectory %016x\nstarts %016x\n", kMemberFileFormat,
+      identity.cluster_id, identity.member_id, identity.name, identity.directory_id, identity.starts);
   absl::StrAppendFormat(&text, "crc %08x\n", Crc32c(text));
   return text;
 }
@@ -60,12 +60,12 @@ absl::StatusOr<MemberIdentity> DecodeIdentity(const std::string& path, const std
   absl::string_view first = lines[0];
   int format = 0;
   if (!absl::ConsumePrefix(&first, "keel-member ") || !absl::SimpleAtoi(first, &format)) return damaged;
-  if (format > kFormat) {
-    return absl::FailedPreconditionError(
-        absl::StrCat(path, " has format ", format, ", this version knows up to ", kFormat, "; run a newer one"));
+  if (format > kMemberFileFormat) {
+    return absl::FailedPreconditionError(absl::StrCat(path, " has format ", format, ", this version knows up to ",
+                                                      kMemberFileFormat, "; run a newer one"));
   }
   MemberIdentity identity;
-  if (format != kFormat || lines.size() != 8 || !ConsumeHex(lines[1], "cluster ", &identity.cluster_id) ||
+  if (format != kMemberFileFormat || lines.size() != 8 || !ConsumeHex(lines[1], "cluster ", &identity.cluster_id) ||
       !ConsumeHex(lines[2], "member ", &identity.member_id) || !absl::StartsWith(lines[3], "name ") ||
       !ConsumeHex(lines[4], "directory ", &identity.directory_id) ||
       !ConsumeHex(lines[5], "starts ", &identity.starts)) {
@@ -91,7 +91,7 @@ class DataDirImpl final : public DataDir {
     if (identity_) {
       return absl::FailedPreconditionError(absl::StrCat(path_, " already belongs to member '", identity_->name, "'"));
     }
-    if (!IsNameSafe(identity.name)) {
+    if (!IsMemberNameSafe(identity.name)) {
       return absl::InvalidArgumentError("a member's name must not hold control characters");
     }
     MemberIdentity chosen = identity;

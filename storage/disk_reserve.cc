@@ -24,7 +24,7 @@ namespace {
 // Enough for two flushes of the history.
 constexpr uint64_t kReserveBytes = 64u << 20;
 constexpr uint64_t kDisksShare = 10;  // Of the disk, the reserve is no more than this part.
-constexpr uint64_t kBlockBytes = 4096;
+constexpr uint64_t kDiskBlockBytes = 4096;
 constexpr uint64_t kStartBytes = 1u << 20;
 // Written and synced at once, where the reserve has to be written: others' syncs wait for it.
 constexpr uint64_t kPartBytes = 4u << 20;
@@ -76,7 +76,7 @@ bool DiskReserve::Look(Room* room) const {
   }
   room->free = uint64_t{disk.f_bavail} * disk.f_frsize;
   const uint64_t share = uint64_t{disk.f_blocks} * disk.f_frsize / kDisksShare;
-  room->reserve = std::min(kReserveBytes, share / kBlockBytes * kBlockBytes);
+  room->reserve = std::min(kReserveBytes, share / kDiskBlockBytes * kDiskBlockBytes);
   return true;
 }
 

@@ -9,7 +9,7 @@
 namespace keel::client {
 namespace {
 
-constexpr absl::Duration kPause = absl::Milliseconds(50);
+constexpr absl::Duration kRepeatPause = absl::Milliseconds(50);
 // Between attempts in the background.
 constexpr absl::Duration kBackgroundPause = absl::Milliseconds(200);
 
@@ -50,7 +50,7 @@ absl::StatusOr<absl::Duration> Patience::AttemptTimeout(Deadline deadline, const
 absl::Status Patience::Pause(Deadline deadline) {
   absl::MutexLock lock(&mu_);
   // A session that is lost meanwhile is noticed by the next attempt.
-  AwaitFor(&mu_, absl::Condition(this, &Patience::IsCalledOff), std::min(deadline.left(), kPause));
+  AwaitFor(&mu_, absl::Condition(this, &Patience::IsCalledOff), std::min(deadline.left(), kRepeatPause));
   return called_off_ ? CalledOff() : absl::OkStatus();
 }
 

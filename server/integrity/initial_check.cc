@@ -7,21 +7,20 @@
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "base/status_macros.h"
+#include "server/peer/peer_identity.h"
 
 namespace keel::server {
 namespace {
 
-std::string Hex(uint64_t id) { return absl::StrCat(absl::Hex(id)); }
-
 absl::Status Differs(uint64_t member_id, uint64_t peer_id, const std::string& where) {
-  return absl::DataLossError(absl::StrCat("found data inconsistency with peers: member ", Hex(member_id),
-                                          " and its peer ", Hex(peer_id), " differ ", where,
+  return absl::DataLossError(absl::StrCat("found data inconsistency with peers: member ", HexId(member_id),
+                                          " and its peer ", HexId(peer_id), " differ ", where,
                                           "; if it is this member that is wrong, remove it from the cluster and add it "
                                           "again with an empty data directory"));
 }
 
 void NotCompared(uint64_t peer_id, const std::string& why) {
-  KEEL_LOG_WARN("initial corruption check: a peer was not compared", {{"peer", Hex(peer_id)}, {"reason", why}});
+  KEEL_LOG_WARN("initial corruption check: a peer was not compared", {{"peer", HexId(peer_id)}, {"reason", why}});
 }
 
 }  // namespace

@@ -9,9 +9,9 @@
 namespace keel::storage {
 namespace {
 
-constexpr uint8_t kTombstone = 1;
-constexpr uint8_t kHasPrevious = 2;
-constexpr uint8_t kHasPlaces = 4;
+constexpr uint8_t kRecordIsTombstone = 1;
+constexpr uint8_t kRecordHasPrevious = 2;
+constexpr uint8_t kRecordHasPlaces = 4;
 constexpr size_t kPreviousBytes = 8 + 4 + 4;
 
 // Wire tags of mvccpb.KeyValue: field number times eight, plus 2 for bytes and 0 for a varint.
@@ -173,9 +173,9 @@ void AppendRecord(const Record& record, std::string* out) {
   const bool has_previous = record.previous.exists();
   const bool has_places = has_previous && HasPlaces(record);
   uint8_t flags = 0;
-  if (record.tombstone) flags |= kTombstone;
-  if (has_previous) flags |= kHasPrevious;
-  if (has_places) flags |= kHasPlaces;
+  if (record.tombstone) flags |= kRecordIsTombstone;
+  if (has_previous) flags |= kRecordHasPrevious;
+  if (has_places) flags |= kRecordHasPlaces;
   out->push_back(static_cast<char>(flags));
   if (has_previous) {
     AppendLittleEndian64(static_cast<uint64_t>(record.previous.revision.value()), out);
@@ -194,17 +194,17 @@ void AppendRecord(const Record& record, std::string* out) {
 bool ReadRecord(std::string_view stored, RecordView* record) {
   if (stored.empty()) return false;
   const uint8_t flags = static_cast<uint8_t>(stored[0]);
-  if ((flags & ~(kTombstone | kHasPrevious | kHasPlaces)) != 0) return false;
-  const bool has_places = (flags & kHasPlaces) != 0;
-  if (has_places && (flags & kHasPrevious) == 0) return false;
+  if ((flags & ~(kRecordIsTombstone | kRecordHasPrevious | kRecordHasPlaces)) != 0) return false;
+  const bool has_places = (flags & kRecordHasPlaces) != 0;
+  if (has_places && (flags & kRecordHasPrevious) == 0) return false;
   stored.remove_prefix(1);
   // Field by field: g++ clears the whole view through the stack or with `rep stos`, which takes longer than the rest.
   record->previous = ChangeId();
   record->previous_bytes = 0;
   record->lineage.depth = 0;
   record->lineage.shortcuts.fill(ChangeId());
-  record->tombstone = (flags & kTombstone) != 0;
-  if ((flags & kHasPrevious) != 0) {
+  record->tombstone = (flags & kRecordIsTombstone) != 0;
+  if ((flags & kRecordHasPrevious) != 0) {
     if (stored.size() < kPreviousBytes) return false;
     record->previous.revision = Revision(static_cast<int64_t>(ReadLittleEndian64(stored.data())));
     record->previous.sub = static_cast<int32_t>(ReadLittleEndian32(stored.data() + 8));
