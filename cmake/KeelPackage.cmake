@@ -5,6 +5,7 @@ set(packaging "${PROJECT_SOURCE_DIR}/packaging")
 # Only where a package asks for them: `cmake --install` writes below its prefix and nowhere else.
 install(FILES "${packaging}/keeld.yaml" DESTINATION ../etc/keel COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES "${packaging}/keeld.service" DESTINATION lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
+install(DIRECTORY "${packaging}/monitoring" DESTINATION share/keel COMPONENT service EXCLUDE_FROM_ALL)
 
 # Libraries that the tar brings along: all but the system's own, which every Linux has.
 install(TARGETS keeld keelctl RUNTIME_DEPENDENCY_SET keel_libraries COMPONENT libraries EXCLUDE_FROM_ALL)
