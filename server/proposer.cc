@@ -170,10 +170,11 @@ class ProposerImpl final : public Proposer {
 
   // Takes `*done` only when it returns OK.
   absl::Status Register(uint64_t id, command::Command::BodyCase kind, absl::Time deadline, Done* done) {
-    if (waiting_.fetch_add(1, std::memory_order_relaxed) >= options_.waiting_max) {
+    if (waiting_.fetch_add(1) >= options_.waiting_max) {
       waiting_.fetch_sub(1, std::memory_order_relaxed);
       return TooManyRequests();
     }
+    if (timer_is_parked_.load()) WakeTimer();
     const absl::Time now = clock_->Now();
     Shard& shard = ShardOf(id);
     absl::MutexLock lock(&shard.mutex);
@@ -204,12 +205,26 @@ class ProposerImpl final : public Proposer {
 
   void RunTimer() {
     NameThread("proposer");
+    const auto is_needed = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(timer_mutex_) {
+      return stopping_ || !timer_is_parked_.load();
+    };
     absl::MutexLock lock(&timer_mutex_);
+    uint64_t seen_id = 0;
     while (!AwaitFor(&timer_mutex_, absl::Condition(&stopping_), options_.timer_tick)) {
       timer_mutex_.Unlock();
       Poll();
       timer_mutex_.Lock();
+      if (const uint64_t id = next_id_.load(std::memory_order_relaxed); std::exchange(seen_id, id) != id) continue;
+      // Register() counts its call and then reads the flag, so one of the two sees the other.
+      timer_is_parked_.store(true);
+      if (waiting_.load() > 0) timer_is_parked_.store(false);
+      timer_mutex_.Await(absl::Condition(&is_needed));
     }
+  }
+
+  void WakeTimer() {
+    absl::MutexLock lock(&timer_mutex_);
+    timer_is_parked_.store(false);
   }
 
   // What was sent to a leader that has been succeeded is nearly always lost with it, and who waits for it should not
@@ -281,6 +296,7 @@ class ProposerImpl final : public Proposer {
 
   absl::Mutex timer_mutex_;
   bool stopping_ ABSL_GUARDED_BY(timer_mutex_) = false;
+  std::atomic<bool> timer_is_parked_ = false;  // While no call waits. Written with timer_mutex_ held.
   std::thread timer_;
 };
 

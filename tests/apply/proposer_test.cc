@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/timed_wait.h"
 #include "tests/apply/one_member.h"
 
 namespace keel::server {
@@ -86,6 +87,14 @@ TEST_F(ProposerTest, ACommandThatGetsLostTimesOutAndNotBefore) {
   member_.clock().Advance(absl::Seconds(7) - absl::Nanoseconds(1));
   EXPECT_FALSE(result.WaitFor(std::chrono::milliseconds(50)));
   member_.clock().Advance(absl::Nanoseconds(1));
+  EXPECT_EQ(result.Get().status(), absl::UnavailableError("etcdserver: request timed out"));
+}
+
+TEST_F(ProposerTest, ACommandTimesOutAfterTheTimerWasIdle) {
+  member_.node().SetDropping(true);
+  EXPECT_FALSE(Notification().WaitFor(4 * Proposer::Options().timer_tick));  // Two ticks without a call park the timer.
+  const Result result = Submit(absl::Seconds(7));
+  member_.clock().Advance(absl::Seconds(7));
   EXPECT_EQ(result.Get().status(), absl::UnavailableError("etcdserver: request timed out"));
 }
 
