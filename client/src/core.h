@@ -24,6 +24,7 @@
 #include "client/src/connection.h"
 #include "client/src/endpoint_picker.h"
 #include "client/src/key_prefix.h"
+#include "client/src/renewal_streams.h"
 #include "client/src/timer_thread.h"
 #include "client/src/tls_credentials.h"
 #include "client/src/token_source.h"
@@ -154,6 +155,7 @@ class Core : public std::enable_shared_from_this<Core> {
 
   double Jitter();
   TokenSource& tokens() { return tokens_; }
+  RenewalStreams& renewals() { return renewals_; }
   TimerThread& timers() { return timers_; }
   CallbackThreads& callbacks() { return callbacks_; }
 
@@ -213,6 +215,7 @@ class Core : public std::enable_shared_from_this<Core> {
   absl::flat_hash_map<std::string, std::shared_ptr<Connection>> named_ ABSL_GUARDED_BY(mu_);
 
   TokenSource tokens_{this, options_};
+  RenewalStreams renewals_{this};
   TimerThread timers_;
   CallbackThreads callbacks_{timers_};
 };

@@ -7,7 +7,6 @@
 #include "base/status_macros.h"
 #include "base/timed_wait.h"
 #include "client/src/boottime_clock.h"
-#include "client/src/keep_alive_call.h"
 #include "client/src/session_core.h"
 #include "keel/client.h"
 
@@ -150,20 +149,11 @@ void SessionCore::ScheduleTick(absl::Duration delay, uint64_t replaced) {
 }
 
 void SessionCore::Renew(absl::Time now, absl::Duration timeout) {
-  const CallTraits once = {.call_class = CallClass::kRepeatable, .is_write = false, .attempts_max = 1, .counts = false};
-  CallOptions options;
-  options.timeout = timeout;
-  options.require_leader = true;  // Only a member that reaches the leader can renew.
-  auto* const call = new KeepAliveCall(
-      core_, once, options, lease_,
-      [self = shared_from_this(), now](absl::Status status, const etcdserverpb::LeaseKeepAliveResponse& r) {
-        if (!status.ok()) return self->Renewed(now, std::move(status));
-        self->Renewed(now, LeaseKeepAliveResponse{.id = r.id(), .ttl_seconds = r.ttl()});
-      });
-  call->Start();  // It owns itself from here.
+  core_->renewals().Renew(lease_, timeout, /*keep_open=*/2 * ttl(),
+                          [self = shared_from_this(), now](const auto& answer) { self->Renewed(now, answer); });
 }
 
-void SessionCore::Renewed(absl::Time sent_at, const absl::StatusOr<LeaseKeepAliveResponse>& answer) {
+void SessionCore::Renewed(absl::Time sent_at, const absl::StatusOr<absl::Duration>& answer) {
   std::map<uint64_t, std::function<void()>> lost;
   absl::Duration delay = absl::InfiniteDuration();
   uint64_t tick = 0;
@@ -171,7 +161,7 @@ void SessionCore::Renewed(absl::Time sent_at, const absl::StatusOr<LeaseKeepAliv
     absl::MutexLock lock(&mu_);
     renewing_ = false;
     if (answer.ok()) {
-      clock_.Acknowledged(sent_at, absl::Seconds(answer->ttl_seconds));
+      clock_.Acknowledged(sent_at, *answer, time_.Now() - sent_at);
     } else if (absl::IsNotFound(answer.status())) {
       clock_.End();
     } else {

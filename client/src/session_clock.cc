@@ -6,13 +6,14 @@ namespace keel::client {
 
 SessionClock::SessionClock(absl::Duration ttl, absl::Time sent_at) : ttl_(ttl), last_sent_(sent_at) {}
 
-void SessionClock::Acknowledged(absl::Time sent_at, absl::Duration ttl) {
+void SessionClock::Acknowledged(absl::Time sent_at, absl::Duration ttl, absl::Duration answered_after) {
   if (ttl <= absl::ZeroDuration()) {
     lost_ = true;
     return;
   }
   if (lost_ || sent_at < last_sent_) return;
   last_sent_ = sent_at;
+  answered_after_ = answered_after;
   ttl_ = ttl;
 }
 

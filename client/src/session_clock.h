@@ -2,6 +2,8 @@
 
 // What a session may still believe about its lease. Pure: time is passed in.
 
+#include <algorithm>
+
 #include "absl/time/time.h"
 #include "keel/session.h"
 
@@ -16,7 +18,7 @@ class SessionClock {
   SessionClock(absl::Duration ttl, absl::Time sent_at);
 
   // A renewal sent at `sent_at` was answered with `ttl`; zero: the lease is gone. Answers may arrive in any order.
-  void Acknowledged(absl::Time sent_at, absl::Duration ttl);
+  void Acknowledged(absl::Time sent_at, absl::Duration ttl, absl::Duration answered_after = absl::ZeroDuration());
   // Lost from now on, whatever the server says.
   void End() { lost_ = true; }
 
@@ -24,8 +26,10 @@ class SessionClock {
   SessionState StateAt(absl::Time now);
 
   absl::Time deadline() const { return lost_ ? absl::InfinitePast() : last_sent_ + ttl_ - ttl_ / 100; }
-  // When the next renewal is due, a third of the TTL after the last one that succeeded.
-  absl::Time renewal_due() const { return last_sent_ + ttl_ / 3; }
+  // When the next renewal is due: a third of the TTL after the last answer, but counted from no later than 2 % of the
+  // TTL after its request. Sessions that a member has answered in one batch then renew together again, which saves the
+  // member a wake-up for each.
+  absl::Time renewal_due() const { return last_sent_ + std::min(answered_after_, ttl_ / 50) + ttl_ / 3; }
   // When a session without further renewals turns kAtRisk.
   absl::Time risk_at() const { return last_sent_ + ttl_ * 2 / 3; }
   absl::Duration ttl() const { return ttl_; }
@@ -39,6 +43,7 @@ class SessionClock {
  private:
   absl::Duration ttl_;
   absl::Time last_sent_;
+  absl::Duration answered_after_;
   bool lost_ = false;
 };
 

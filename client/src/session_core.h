@@ -59,7 +59,7 @@ class SessionCore : public std::enable_shared_from_this<SessionCore> {
   // Looks at the clock; renews what is due; asks to be called again.
   void Tick();
   void Renew(absl::Time now, absl::Duration timeout);
-  void Renewed(absl::Time sent_at, const absl::StatusOr<LeaseKeepAliveResponse>& answer);
+  void Renewed(absl::Time sent_at, const absl::StatusOr<absl::Duration>& answer);
   // Replaces the tick that was scheduled before, which is that of this number; if there has been another one since,
   // that one counts.
   void ScheduleTick(absl::Duration delay, uint64_t replaced);

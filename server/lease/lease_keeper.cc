@@ -16,6 +16,7 @@
 #include "absl/synchronization/mutex.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "base/thread_name.h"
 #include "base/timed_wait.h"
 #include "server/lease/lease_call.h"
 #include "server/lease/lease_table.h"
@@ -31,7 +32,7 @@ using Kind = LeaseCall::Kind;
 using Route = LeaseCall::Route;
 using Stage = LeaseCall::Stage;
 
-constexpr absl::Duration kDeadlineTick = absl::Milliseconds(50);  // A call may overstay its deadline by as much.
+constexpr absl::Duration kDeadlineTick = absl::Milliseconds(50);  // Between two looks for overdue calls.
 constexpr absl::Duration kRetryPause = absl::Milliseconds(50);    // After a forward that failed.
 constexpr absl::Duration kProposalTimeout = absl::Seconds(5);     // Of expiries and checkpoints; they are repeated.
 constexpr absl::Duration kForwardTimeout = absl::Seconds(5);      // Of one attempt.
@@ -279,6 +280,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   // --- The worker.
 
   void Run() {
+    NameThread("leases");
     while (true) {
       {
         absl::MutexLock lock(&mutex_);
@@ -307,8 +309,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     if (IsPromoted() && expire_at_once_ && !expiring_) {
       check = std::min(check, std::max(expiries_not_before_ - clock_->Now(), absl::ZeroDuration()));
     }
-    if (pacer_.is_holding())
-      check = std::min(check, std::max(pacer_.next_look() - clock_->Now(), absl::ZeroDuration()));
+    if (pacer_.is_holding()) return std::min(check, std::max(pacer_.next_look() - clock_->Now(), absl::ZeroDuration()));
     return open_.empty() && confirmed_ == nullptr ? check : std::min(check, kDeadlineTick);
   }
 

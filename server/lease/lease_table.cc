@@ -62,7 +62,7 @@ LeaseTable::Renewal LeaseTable::Renew(storage::LeaseId id, absl::Time now, absl:
   const absl::Time deadline = std::max(lease.deadline, now + absl::Seconds(lease.granted_ttl));
   by_deadline_.erase({lease.deadline, id});
   lease.deadline = deadline;
-  by_deadline_.emplace(deadline, id);
+  by_deadline_.insert(by_deadline_.end(), {deadline, id});
   if (checkpoint_interval_ > absl::ZeroDuration() && absl::Seconds(lease.granted_ttl) > checkpoint_interval_) {
     ScheduleCheckpoint(id, &lease, now + checkpoint_interval_);
   }

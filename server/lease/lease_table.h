@@ -2,10 +2,10 @@
 
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <utility>
 #include <vector>
 
+#include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
 #include "absl/time/time.h"
 #include "storage/revision.h"
@@ -92,7 +92,7 @@ class LeaseTable {
     absl::Time next_checkpoint = absl::InfiniteFuture();
     uint64_t checkpoint = 0;
   };
-  using Schedule = std::set<std::pair<absl::Time, storage::LeaseId>>;
+  using Schedule = absl::btree_set<std::pair<absl::Time, storage::LeaseId>>;
 
   void Insert(const storage::LeaseRecord& lease, absl::Time now, absl::Duration lifetime);
   void ScheduleCheckpoint(storage::LeaseId id, Lease* lease, absl::Time at);

@@ -13,25 +13,32 @@ void RenewalPacer::Count(absl::Time now) {
   ++this_second_;
 }
 
+bool RenewalPacer::HasRateCollapsed(size_t queued, absl::Time now) const {
+  const double expected = static_cast<double>(last_second_) * absl::ToDoubleSeconds(now - hold_start_);
+  return static_cast<double>(queued) < expected / 4;
+}
+
 bool RenewalPacer::Hold(size_t queued, absl::Time now) {
   if (!is_holding()) {
     if (last_second_ < kRatePerSecondMin || now < paused_until_ || queued >= kBatchMax) return false;
     hold_start_ = now;
   } else if (queued < kBatchMax && now < next_look_) {
     return true;
-  } else if (queued == queued_at_look_ || queued >= kBatchMax) {
+  } else if (HasRateCollapsed(queued, now) || queued >= kBatchMax) {
     // The clients wait for these answers, or send so much that batches form without help.
     pause_ = std::clamp(2 * pause_, kHoldMax, absl::Seconds(5));
     paused_until_ = now + pause_;
+    step_ = kFirstStep;
     Release();
     return false;
   } else if (now - hold_start_ >= kHoldMax) {
     pause_ = absl::ZeroDuration();
     Release();
     return false;
+  } else {
+    step_ = std::min(2 * step_, kHoldMax);
   }
-  queued_at_look_ = queued;
-  next_look_ = std::min(now + kStep, hold_start_ + kHoldMax);
+  next_look_ = std::min(now + step_, hold_start_ + kHoldMax);
   return true;
 }
 

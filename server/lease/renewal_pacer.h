@@ -10,9 +10,9 @@ namespace keel::server {
 // delays a light load, and it backs off from clients that send a renewal only after the answer to another. Pure.
 class RenewalPacer {
  public:
-  static constexpr absl::Duration kStep = absl::Milliseconds(10);
-  static constexpr absl::Duration kHoldMax = absl::Milliseconds(50);
-  static constexpr size_t kBatchMax = 256;
+  static constexpr absl::Duration kFirstStep = absl::Milliseconds(10);
+  static constexpr absl::Duration kHoldMax = absl::Milliseconds(100);
+  static constexpr size_t kBatchMax = 512;
   static constexpr size_t kRatePerSecondMin = 300;
 
   // A client's renewal has arrived.
@@ -26,13 +26,16 @@ class RenewalPacer {
   absl::Time next_look() const { return next_look_; }
 
  private:
+  // Whether far fewer renewals have arrived during this hold than the last second's rate would bring.
+  bool HasRateCollapsed(size_t queued, absl::Time now) const;
+
   absl::Time second_start_ = absl::InfinitePast();
   size_t this_second_ = 0;
   size_t last_second_ = 0;
 
   absl::Time hold_start_;
   absl::Time next_look_ = absl::InfiniteFuture();
-  size_t queued_at_look_ = 0;
+  absl::Duration step_ = kFirstStep;  // Between two looks. Grows while renewals keep arriving.
   absl::Time paused_until_ = absl::InfinitePast();
   absl::Duration pause_;
 };

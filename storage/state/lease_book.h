@@ -5,12 +5,12 @@
 //
 // Thread-compatible; guarded by its owner.
 
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
 #include "storage/revision.h"
@@ -36,7 +36,7 @@ class LeaseBook {
   const Keys& KeysOf(LeaseId id) const;
 
  private:
-  std::map<LeaseId, LeaseRecord> leases_;
+  absl::btree_map<LeaseId, LeaseRecord> leases_;
   absl::flat_hash_map<LeaseId, Keys> keys_;
 };
 

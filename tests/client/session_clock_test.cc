@@ -24,6 +24,22 @@ TEST(SessionClockTest, CountsFromTheSendingOfTheRenewalNotFromItsAnswer) {
   EXPECT_EQ(clock.deadline(), At(12.9));
 }
 
+TEST(SessionClockTest, RenewalsThatWereAnsweredTogetherFallDueTogether) {
+  for (const int sent_ms : {3000, 3040, 3100}) {
+    SessionClock clock(absl::Seconds(9), At(0));
+    const absl::Time sent = At(0) + absl::Milliseconds(sent_ms);
+    clock.Acknowledged(sent, absl::Seconds(9), absl::Milliseconds(3100 - sent_ms));
+    EXPECT_EQ(clock.renewal_due(), At(6) + absl::Milliseconds(100));
+    EXPECT_EQ(clock.deadline(), sent + absl::Milliseconds(8910));
+  }
+}
+
+TEST(SessionClockTest, ASlowAnswerHardlyDelaysTheNextRenewal) {
+  SessionClock clock(absl::Seconds(9), At(0));
+  clock.Acknowledged(At(3), absl::Seconds(9), absl::Seconds(2));
+  EXPECT_EQ(clock.renewal_due(), At(6) + absl::Milliseconds(180));
+}
+
 TEST(SessionClockTest, AnAnswerToAnEarlierRenewalDoesNotShortenIt) {
   SessionClock clock(absl::Seconds(10), At(0));
   clock.Acknowledged(At(5), absl::Seconds(10));

@@ -42,6 +42,12 @@ TEST(RenewalPacerTest, ASteadyStreamSharesFewRounds) {
   EXPECT_EQ(load.longest_wait, RenewalPacer::kHoldMax);
 }
 
+TEST(RenewalPacerTest, ABurstSharesOneRound) {
+  // As from sessions that were answered together: 100 renewals within 10 ms, nine times a second.
+  const PacedLoad load = Pace([](int step, size_t) -> size_t { return step % 110 < 10 ? 10 : 0; });
+  EXPECT_LT(load.batches, load.renewals / 80);
+}
+
 TEST(RenewalPacerTest, ClientsThatWaitForTheirAnswersKeepTheirThroughput) {
   for (const size_t clients : {1, 16, 1000}) {
     EXPECT_GT(Pace([&](int, size_t queued) { return clients - queued; }).renewals, clients * 59400) << clients;
