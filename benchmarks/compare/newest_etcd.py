@@ -32,7 +32,7 @@ def _compile(folder: Path) -> str:
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "main.go").write_text(_MAIN)
     (folder / "go.mod").write_text("module newest-etcd\n")
-    for arguments in (["get", f"{_MODULE}/etcdmain@latest"], ["build", "-buildvcs=false", "-o", "etcd", "."]):
+    for arguments in (["get", f"{_MODULE}@latest"], ["build", "-mod=mod", "-buildvcs=false", "-o", "etcd", "."]):
         result = subprocess.run(["go", *arguments], cwd=folder, capture_output=True, text=True, check=False)
         if result.returncode != 0:
             return f"go {' '.join(arguments)}: {result.stderr.strip()}"

@@ -12,7 +12,10 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "base/status_macros.h"
 #include "base/url.h"
 #include "base/version.h"
@@ -34,6 +37,7 @@ struct Options : RoundOptions {
   int threads = 8;
   int stalled = 300;
   std::string only;
+  std::string putbench;
 };
 
 class Comparison : Rounds {
@@ -108,6 +112,31 @@ class Comparison : Rounds {
     return absl::OkStatus();
   }
 
+  // The same load from etcd's Go client, which has another TLS library and sends many requests in one record.
+  absl::Status GoThroughput(const Cluster& cluster, const std::string& condition) {
+    const WorkloadOptions load = LoadOf(cluster);
+    tools::ChildProcess::Options command;
+    command.argv = {options_.putbench,
+                    "-conns=6",
+                    absl::StrCat("-endpoint=", absl::StrJoin(load.endpoints, ",")),
+                    absl::StrCat("-in-flight=", options_.clients),
+                    absl::StrCat("-duration=", absl::FormatDuration(load.duration)),
+                    absl::StrCat("-warm-up=", absl::FormatDuration(load.duration / 3))};
+    if (cluster.tls) {
+      command.argv.insert(command.argv.end(),
+                          {"-cacert=" + load.tls.ca_file, "-cert=" + load.tls.cert_file, "-key=" + load.tls.key_file});
+    }
+    KEEL_ASSIGN_OR_RETURN(const tools::CommandResult result,
+                          tools::RunCommand(command, 2 * load.duration + absl::Minutes(1)));
+    const std::vector<std::string> words = absl::StrSplit(result.out, ' ');  // "100 in flight: 12345 puts/s"
+    double rate = 0;
+    if (result.exit_code != 0 || words.size() != 5 || !absl::SimpleAtod(words[3], &rate)) {
+      return absl::UnavailableError(absl::StrCat(options_.putbench, " failed: ", result.out, result.err));
+    }
+    Add(cluster, absl::StrCat("puts per second, ", options_.clients, " Go clients, ", condition), rate);
+    return absl::OkStatus();
+  }
+
   // On three members of each program, once with TLS on every port and once without any.
   absl::Status MeasurePuts() {
     std::vector<Cluster> clusters;
@@ -119,7 +148,9 @@ class Comparison : Rounds {
     }
     for (int round = 0; round < options_.rounds; ++round) {
       for (Cluster& cluster : clusters) {
-        KEEL_RETURN_IF_ERROR(Throughput(cluster, LoadOf(cluster), cluster.tls ? "TLS" : "plain text"));
+        const std::string condition = cluster.tls ? "TLS" : "plain text";
+        KEEL_RETURN_IF_ERROR(Throughput(cluster, LoadOf(cluster), condition));
+        if (!options_.putbench.empty()) KEEL_RETURN_IF_ERROR(GoThroughput(cluster, condition));
       }
       std::reverse(clusters.begin(), clusters.end());
     }
@@ -141,6 +172,8 @@ int Main(int argc, char** argv) {
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
   app.add_option("--only", options.only, "one half of the figures")->check(CLI::IsMember({"connections", "puts"}));
+  app.add_option("--putbench", options.putbench, "tests/interop/clients/go/putbench, built: a second load of puts")
+      ->check(CLI::ExistingFile);
   return RunRounds(app, argc, argv, options, [&](const std::string& dir) { return Comparison(options, dir).Run(); });
 }
 
