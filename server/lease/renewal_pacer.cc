@@ -6,7 +6,7 @@ namespace keel::server {
 
 void RenewalPacer::Count(absl::Time now) {
   if (const absl::Duration age = now - second_start_; age >= absl::Seconds(1)) {
-    last_second_ = age < absl::Milliseconds(1100) ? this_second_ : 0;
+    last_second_ = static_cast<size_t>(static_cast<double>(this_second_) / absl::ToDoubleSeconds(age));
     this_second_ = 0;
     second_start_ = now;
   }
