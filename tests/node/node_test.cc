@@ -481,7 +481,8 @@ TEST(NodeTest, ManyThreadsMayProposeAndRead) {
   }
   for (std::thread& thread : threads) thread.join();
   for (int t = 0; t < 4; ++t) ASSERT_TRUE(cluster.WaitUntilAllHave(absl::StrCat("t", t, "i249")));
-  ASSERT_TRUE(Read(cluster.node(1), Soon()).ok());
+  // A member answers its reads in order.
+  for (int member = 1; member <= 3; ++member) ASSERT_TRUE(Read(cluster.node(member), Soon()).ok());
   cluster.Stop(2);
   cluster.Stop(3);
   cluster.Stop(1);
