@@ -127,7 +127,7 @@ def _latency(figures, folder):
 
 def _cpu(figures, folder):
     measured = [s for s in figures.of_kind("load", "program")
-                if figures.median(s.key, figures.keel, "server_cpu_us_per_op") is not None and s.key != "watch-last"]
+                if figures.median(s.key, figures.keel, "server_cpu_us_per_op") is not None and not s.is_latency]
     figure, axes = plt.subplots(figsize=(9, 1 + 0.42 * len(measured)))
     _dots(axes, figures, measured, "server_cpu_us_per_op")
     axes.set_title("Server CPU for each request or event, all members, µs")

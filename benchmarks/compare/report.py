@@ -8,6 +8,7 @@ _LATENCIES = (("p50_us", "p50"), ("p99_us", "p99"), ("p999_us", "p99.9"))
 _BAR_TITLES = {
     "per_second": "requests/s", "p99_us": "p99", "server_cpu_us_per_op": "server CPU per request",
     "server_rss_bytes_mean": "resident memory", "gap_ms": "time without writes",
+    "p50_us": "p50",
 }
 
 
@@ -98,7 +99,7 @@ def summary(figures):
     rows = []
     for scenario in figures.of_kind("load", "program"):
         if figures.median(scenario.key, figures.keel, "per_second") is None or scenario.rate \
-                or scenario.key == "watch-last":
+                or scenario.is_latency:
             continue
         rows.append([scenario.title] + _cell(figures, scenario.key, "per_second")
                     + _cell(figures, scenario.key, "p99_us", 1000)
@@ -111,6 +112,7 @@ def summary(figures):
         if scenario.rate:
             rows.append([f"{scenario.title}: p99, ms"] + _cell(figures, scenario.key, "p99_us", 1000))
     for key, title, figure, scale in (
+            ("watch-first", "put until one watcher has heard of it: p50, ms", "p50_us", 1000),
             ("watch-last", "put until 1,000 watchers have heard of it: p50, ms", "p50_us", 1000),
             ("lock-handover", "a lock from its holder to who waits: p50, ms", "p50_us", 1000),
             ("leader-kill", "kill -9 of the leader until a write is taken, ms", "gap_ms", 1),

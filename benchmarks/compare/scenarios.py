@@ -46,6 +46,11 @@ class Scenario:
     compared_with: str = ""
     share: float = 0
 
+    @property
+    def is_latency(self):
+        """Each put waits for the events of the one before, so the rate says nothing."""
+        return "--in-step" in self.arguments
+
 
 def _load(key, title, group, *arguments, clients=0, rate=0, **fields):
     arguments += ("--clients", str(clients))
@@ -96,6 +101,9 @@ def all_scenarios(quick):
         Scenario("watch-last", "put until 1,000 watchers have heard of it", "program",
                  ("fanout", "--members", "3", "--conns", "12", "--watchers", "1000", "--in-step", "--json"),
                  program="keel-streams"),
+        Scenario("watch-first", "put until one watcher has heard of it", "program",
+                 ("fanout", "--members", "3", "--conns", "1", "--watchers", "1", "--puts", "1000", "--in-step", "--json"),
+                 program="keel-streams", bars=(Bar("p50_us", at_most=1),)),
         Scenario("lease-renewal", f"renewals of {int(leases):,} leases", "program",
                  ("renew", "--members", "3", "--conns", "6", "--leases", leases, "--duration", seconds, "--json"),
                  program="keel-streams"),

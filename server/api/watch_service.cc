@@ -41,6 +41,9 @@ class WatchHandler final : public BidiHandler<WatchRequest> {
         if (auto self = weak.lock()) self->Deliver();
       });
     });
+    stream_->SetDirectSender([weak = Weak()] {
+      if (auto self = weak.lock()) self->DeliverOne();
+    });
     GuardAs(nullptr);
     Read();
     Deliver();
@@ -98,15 +101,27 @@ class WatchHandler final : public BidiHandler<WatchRequest> {
 
   // Sends what there is, unless somebody is at it already.
   void Deliver() {
-    {
-      absl::MutexLock lock(&mu_);
-      if (delivering_) {
-        look_again_ = true;
-        return;
-      }
-      delivering_ = true;
-    }
-    SendAll();
+    if (BeginDelivering()) SendAll();
+  }
+
+  // The same on the thread that applies entries, which sends only the first message.
+  void DeliverOne() {
+    if (!BeginDelivering() || !SendNext()) return;
+    if (turn_goes_on_ || !stream_->AwaitNext() || !EndDelivering()) SendLater();
+  }
+
+  // False: another thread delivers, and will look again.
+  bool BeginDelivering() {
+    absl::MutexLock lock(&mu_);
+    if (!std::exchange(delivering_, true)) return true;
+    look_again_ = true;
+    return false;
+  }
+  // False: the hub has called meanwhile, and the caller still delivers.
+  bool EndDelivering() {
+    absl::MutexLock lock(&mu_);
+    delivering_ = std::exchange(look_again_, false);
+    return !delivering_;
   }
 
   // Messages are made on a sender: the thread that calls has requests to read.
@@ -130,11 +145,7 @@ class WatchHandler final : public BidiHandler<WatchRequest> {
     Payload message;
     const WatchStream::Taken taken = Take(&message);
     ReadOn();
-    if (!taken.any) {
-      absl::MutexLock lock(&mu_);
-      delivering_ = std::exchange(look_again_, false);
-      return delivering_;
-    }
+    if (!taken.any) return !EndDelivering();
     turn_.events += taken.events;
     turn_.answers |= taken.answer;
     turn_goes_on_ = taken.more_follows;

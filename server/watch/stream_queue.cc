@@ -152,6 +152,18 @@ std::optional<StreamQueue::Popped> StreamQueue::Pop() {
   return popped;
 }
 
+bool StreamQueue::ArmIfEmpty() {
+  absl::MutexLock lock(&mu_);
+  if (!messages_.empty()) return false;
+  armed_ = !closed_;
+  return true;
+}
+
+bool StreamQueue::Disarm() {
+  absl::MutexLock lock(&mu_);
+  return std::exchange(armed_, false);
+}
+
 void StreamQueue::Close() {
   absl::MutexLock lock(&mu_);
   closed_ = true;

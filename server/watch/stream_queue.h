@@ -77,6 +77,11 @@ class StreamQueue {
   // Nullopt: empty, and `ready` will be called.
   std::optional<Popped> Pop();
 
+  // As a Pop() that finds nothing. False: there is something.
+  bool ArmIfEmpty();
+  // True: `ready` was owed, and telling the owner of the next message is now up to the caller.
+  bool Disarm();
+
   // Nothing comes out and nothing goes in any more, and `ready` is not called again.
   void Close();
 

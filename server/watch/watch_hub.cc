@@ -20,6 +20,10 @@ WatchResponse Answer(Revision revision, int64_t watch_id) {
   return response;
 }
 
+// What the publishing thread sends itself (WatchStream::SetDirectSender). The write's answer waits for that.
+constexpr size_t kDirectWatchersMax = 2;
+constexpr size_t kDirectBytesMax = 8u << 10;
+
 const std::string kFirstKey(1, '\0');
 
 // False: the range is empty.
@@ -189,6 +193,11 @@ void WatchHubImpl::SetGuard(WatchStreamImpl* stream, WatchStream::Guard guard) {
   stream->state().guard.swap(guard);
 }
 
+void WatchHubImpl::SetDirectSender(WatchStreamImpl* stream, std::function<void()> send) {
+  absl::MutexLock lock(&mu_);
+  stream->state().direct_sender.swap(send);
+}
+
 void WatchHubImpl::ReviewRights() {
   absl::MutexLock lock(&mu_);
   if (stopped_) return;
@@ -264,7 +273,8 @@ void WatchHubImpl::Unblock(WatchStreamImpl* stream) {
 // --- Publishing.
 
 void WatchHubImpl::Publish(const std::vector<storage::RevisionEventsPtr>& revisions) {
-  absl::MutexLock lock(&mu_);
+  std::vector<std::function<void()>> direct_senders;
+  absl::ReleasableMutexLock lock(&mu_);
   if (stopped_) return;
   for (const storage::RevisionEventsPtr& revision : revisions) {
     if (revision->revision <= published_) continue;  // Came with a snapshot already.
@@ -280,7 +290,14 @@ void WatchHubImpl::Publish(const std::vector<storage::RevisionEventsPtr>& revisi
     }
     published_ = revision->revision;
     ring_.Append(revision);
+    const bool is_light =
+        revisions.size() == 1 && touched_.size() <= kDirectWatchersMax && revision->bytes <= kDirectBytesMax;
     for (Watcher* watcher : touched_) {
+      const std::function<void()>& sender = watcher->stream->state().direct_sender;
+      // A previous value may have to be read from the disk.
+      if (is_light && sender && !watcher->spec->prev_kv && watcher->stream->queue().Disarm()) {
+        direct_senders.push_back(sender);
+      }
       EventBatch batch;
       batch.spec = watcher->spec;
       batch.header = revision->revision;
@@ -290,6 +307,8 @@ void WatchHubImpl::Publish(const std::vector<storage::RevisionEventsPtr>& revisi
     }
   }
   AnswerProgressRequests();
+  lock.Release();
+  for (const std::function<void()>& send : direct_senders) send();
 }
 
 void WatchHubImpl::OnStateReplaced() {

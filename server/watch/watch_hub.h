@@ -42,6 +42,13 @@ class WatchStream {
   // Answers a create request with a refusal.
   virtual void Refuse(const std::string& reason) = 0;
 
+  // Saves a hand-over when little is going on. When one small revision concerns few watchers and this stream has nothing
+  // else to send, the publishing thread calls `send` in place of `ready`, without a lock, and perhaps just after the
+  // stream's destructor has returned. `send` should take one message, and leave any further one to another thread.
+  virtual void SetDirectSender(std::function<void()> send) = 0;
+  // After a message without `more_follows`. True: there is still nothing, and `ready` is called once when that changes.
+  virtual bool AwaitNext() = 0;
+
   struct Taken {
     bool any = false;           // False: nothing now; `ready` is called once when that changes.
     bool more_follows = false;  // There is another message to take already.

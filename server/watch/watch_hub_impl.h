@@ -50,6 +50,7 @@ class WatchHubImpl final : public WatchHub {
   void CreateWatcher(WatchStreamImpl* stream, const etcdserverpb::WatchCreateRequest& request);
   void RefuseWatcher(WatchStreamImpl* stream, const std::string& reason);
   void SetGuard(WatchStreamImpl* stream, WatchStream::Guard guard);
+  void SetDirectSender(WatchStreamImpl* stream, std::function<void()> send);
   void CancelWatcher(WatchStreamImpl* stream, int64_t watch_id);
   void RequestProgress(WatchStreamImpl* stream);
   // The stream's queue has room again.

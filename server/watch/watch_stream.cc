@@ -32,6 +32,8 @@ void WatchStreamImpl::Cancel(int64_t watch_id) { hub_.CancelWatcher(this, watch_
 
 void WatchStreamImpl::SetGuard(Guard guard) { hub_.SetGuard(this, std::move(guard)); }
 
+void WatchStreamImpl::SetDirectSender(std::function<void()> send) { hub_.SetDirectSender(this, std::move(send)); }
+
 void WatchStreamImpl::Refuse(const std::string& reason) { hub_.RefuseWatcher(this, reason); }
 
 void WatchStreamImpl::RequestProgress() {

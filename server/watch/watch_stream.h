@@ -26,6 +26,7 @@ class WatchStreamImpl final : public WatchStream {
   struct State {
     uint64_t serial = 0;
     Guard guard;
+    std::function<void()> direct_sender;  // May be null.
     absl::btree_map<int64_t, std::shared_ptr<Watcher>> watchers;  // By watch id.
     absl::btree_set<int64_t> compacted_ids;  // Of watchers cancelled by a compaction; taken until the client cancels.
     std::vector<std::shared_ptr<Watcher>> blocked;  // Those in State::kBlocked.
@@ -46,6 +47,8 @@ class WatchStreamImpl final : public WatchStream {
   void RequestProgress() override;
   void SetGuard(Guard guard) override;
   void Refuse(const std::string& reason) override;
+  void SetDirectSender(std::function<void()> send) override;
+  bool AwaitNext() override { return queue_.ArmIfEmpty(); }
   Taken NextWire(const etcdserverpb::ResponseHeader& header, absl::FunctionRef<uint8_t*(size_t)> room) override;
   bool congested() const override;
 

@@ -854,6 +854,53 @@ TEST_F(WatchHubTest, ReadyIsCalledOncePerEmptiness) {
   EXPECT_EQ(calls, 2);
 }
 
+TEST_F(WatchHubTest, ThePublisherSendsALightEventItself) {
+  Open();
+  int ready_calls = 0;
+  const auto stream = hub_->OpenStream([&] { ++ready_calls; });
+  etcdserverpb::WatchResponse response;
+  std::vector<std::string> sent;
+  stream->SetDirectSender([&] {
+    EXPECT_EQ(hub_->stats().streams, 1);  // Takes the hub's lock.
+    ASSERT_TRUE(stream->Next(&response));
+    sent.push_back(Text(response));
+    EXPECT_TRUE(stream->AwaitNext());
+  });
+  stream->Create(WatchArgs{.key = "k"}.Request());
+  EXPECT_FALSE(stream->AwaitNext());
+  Put("k", "1");  // The answer to the request has not left yet.
+  EXPECT_TRUE(sent.empty());
+  while (stream->Next(&response)) {
+  }
+  Put("k", "2");
+  Put("k", "3");
+  EXPECT_EQ(sent, (std::vector<std::string>{"id=0 rev=3 [PUT k=2 @3]", "id=0 rev=4 [PUT k=3 @4]"}));
+  EXPECT_EQ(ready_calls, 1);
+}
+
+TEST_F(WatchHubTest, ThePublisherLeavesHeavyWorkToTheStreamsOwner) {
+  Open();
+  int ready_calls = 0;
+  const auto stream = hub_->OpenStream([&] { ++ready_calls; });
+  stream->SetDirectSender([] { ADD_FAILURE() << "sent by the publisher"; });
+  stream->Create(WatchArgs{.key = "k"}.Request());
+  stream->Create(WatchArgs{.key = "previous", .prev_kv = true}.Request());
+  for (int i = 0; i < 3; ++i) stream->Create(WatchArgs{.key = "popular"}.Request());
+  const std::function<void()> writes[] = {
+      [&] { Put("k", std::string(16u << 10, 'v')); },
+      [&] { hub_->Publish({store_.Put("k", "1"), store_.Put("k", "2")}); },
+      [&] { Put("previous", "1"); },
+      [&] { Put("popular", "1"); },
+  };
+  for (const auto& write : writes) {
+    for (etcdserverpb::WatchResponse response; stream->Next(&response);) {
+    }
+    ready_calls = 0;
+    write();
+    EXPECT_EQ(ready_calls, 1) << "write " << &write - writes;
+  }
+}
+
 TEST_F(WatchHubTest, StopClosesStreamsAndIsIdempotent) {
   Open();
   StreamReader s(hub_.get());
