@@ -71,7 +71,7 @@ keel_room(keel_server_restore UNITY
   DIRS restore
   PUBLIC keel_server keel_storage_import
   PRIVATE keel_storage_files absl::cleanup)
-keel_optimize_less(-O1 keel_checkup keel_server_console keel_server_gateway keel_server_http keel_server_integrity
-                   keel_server_restore)
+keel_optimize_less(-O1 keel_server_console keel_server_gateway keel_server_http keel_server_lock)
+keel_optimize_less(-Og keel_checkup keel_server_integrity keel_server_restore)
 # keel-mutants replaces these two objects by its own.
 set_source_files_properties(lifecycle.cc lease/renewal_quorum.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -3,7 +3,7 @@ file(GLOB parsers CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_comma
 list(APPEND parsers cli.cc command_line.cc completion.cc help_page.cc suggestion.cc txn_script.cc)
 set(rooms keel_proto keel_certificate keel_server_restore keel_storage_export CURL::libcurl yaml-cpp)
 keel_room(keel_ctl UNITY EXCEPT ${parsers} PUBLIC keel_base keel_client keel_checkup PRIVATE ${rooms})
-keel_optimize_less(-O1 keel_ctl)
+keel_optimize_less(-Og keel_ctl)
 add_library(keel_ctl_parsers OBJECT ${parsers})
 target_link_libraries(keel_ctl_parsers PRIVATE keel_client keel_checkup ${rooms} keel_warnings)
 keel_compile_together(keel_ctl_parsers)
@@ -17,6 +17,7 @@ target_include_directories(keel_ctl SYSTEM PRIVATE ${KEEL_VALIJSON_INCLUDE})
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main/keelctl_main.cc)
   add_executable(keelctl main/keelctl_main.cc)
   target_link_libraries(keelctl PRIVATE keel_ctl keel_warnings)
+  keel_optimize_less(-Og keelctl)
   set_target_properties(keelctl PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
   # The manual page and the shells' completions say what the program that was just built says.
   add_custom_command(TARGET keelctl POST_BUILD
