@@ -20,7 +20,9 @@ bool RenewalPacer::HasRateCollapsed(size_t queued, absl::Time now) const {
 
 bool RenewalPacer::Hold(size_t queued, absl::Time now) {
   if (!is_holding()) {
-    if (last_second_ < kRatePerSecondMin || now < paused_until_ || queued >= kBatchMax) return false;
+    const bool is_moderate =
+        last_second_ >= kRatePerSecondMin && std::max(last_second_, this_second_) <= kRatePerSecondMax;
+    if (!is_moderate || now < paused_until_ || queued >= kBatchMax) return false;
     hold_start_ = now;
   } else if (queued < kBatchMax && now < next_look_) {
     return true;

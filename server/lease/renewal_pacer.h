@@ -14,6 +14,7 @@ class RenewalPacer {
   static constexpr absl::Duration kHoldMax = absl::Milliseconds(100);
   static constexpr size_t kBatchMax = 512;
   static constexpr size_t kRatePerSecondMin = 300;
+  static constexpr size_t kRatePerSecondMax = 5000;  // Above it, batches form without help.
 
   // A client's renewal has arrived.
   void Count(absl::Time now);

@@ -36,6 +36,10 @@ TEST(RenewalPacerTest, ALightLoadNeverWaits) {
   EXPECT_EQ(Pace([](int step, size_t) -> size_t { return step % 4 == 0; }).longest_wait, absl::ZeroDuration());
 }
 
+TEST(RenewalPacerTest, AHeavyLoadNeverWaits) {
+  EXPECT_EQ(Pace([](int, size_t queued) { return 256 - queued; }).longest_wait, absl::ZeroDuration());
+}
+
 TEST(RenewalPacerTest, ASteadyStreamSharesFewRounds) {
   const PacedLoad load = Pace([](int, size_t) -> size_t { return 1; });
   EXPECT_LT(load.batches, load.renewals / 25);
