@@ -85,6 +85,7 @@ class Bench:
         if code != 0:
             raise Failed(f"{system.name}: {scenario.program} {' '.join(scenario.arguments)}: {err.strip()}")
         result = json.loads(out.splitlines()[-1])
+        result.pop("server", None)  # A path of this machine; the run names its system.
         if "milliseconds" in result:
             result["gap_ms"] = statistics.median(result["milliseconds"])
         return result

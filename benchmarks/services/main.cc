@@ -3,7 +3,7 @@
 //   keel-services KEELD [INSTANCES=10000] [CONNECTIONS=300] [TTL_SECONDS=10]
 //
 // The instances belong to one service and live in a second process. They start evenly spread over the
-// renewal period, which leaves the members the least to batch.
+// renewal period; those that a member answers together then renew together.
 
 #include <signal.h>
 #include <unistd.h>
