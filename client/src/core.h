@@ -39,6 +39,18 @@ class QueueTag {
   virtual void Done(bool ok) = 0;
 };
 
+// Calls a method of its owner, for streams that have several operations under way at once.
+template <typename Owner>
+class MethodTag final : public QueueTag {
+ public:
+  MethodTag(Owner* owner, void (Owner::*handler)(bool)) : owner_(owner), handler_(handler) {}
+  void Done(bool ok) override { (owner_->*handler_)(ok); }
+
+ private:
+  Owner* const owner_;
+  void (Owner::*const handler_)(bool);
+};
+
 // Something that uses a completion queue and can be told to end. Linked into its Core while it is registered.
 class Activity {
  public:

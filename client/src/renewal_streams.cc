@@ -65,15 +65,7 @@ class RenewalStreams::Stream final : public Activity, public std::enable_shared_
     Completion done;  // Null after its timeout.
     std::optional<TimerThread::Id> timer;
   };
-  class Tag final : public QueueTag {
-   public:
-    Tag(Stream* stream, void (Stream::*handler)(bool)) : stream_(stream), handler_(handler) {}
-    void Done(bool ok) override { (stream_->*handler_)(ok); }
-
-   private:
-    Stream* const stream_;
-    void (Stream::*const handler_)(bool);
-  };
+  using Tag = MethodTag<Stream>;
 
   void CancelFromCore() override { context_.TryCancel(); }
   void CancelIfOverdue(absl::Time now) override {

@@ -76,15 +76,7 @@ class WatchStream::Attempt {
 
  private:
   // A tag for each kind of operation, since several are under way at once.
-  class Tag final : public QueueTag {
-   public:
-    Tag(Attempt* attempt, void (Attempt::*handler)(bool)) : attempt_(attempt), handler_(handler) {}
-    void Done(bool ok) override { (attempt_->*handler_)(ok); }
-
-   private:
-    Attempt* const attempt_;
-    void (Attempt::*const handler_)(bool);
-  };
+  using Tag = MethodTag<Attempt>;
 
   void Opened(bool ok) {
     absl::MutexLock lock(&watch_->mu_);
