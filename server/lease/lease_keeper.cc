@@ -14,6 +14,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
+#include "absl/types/span.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -107,7 +108,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
 
   void Renew(storage::LeaseId id, absl::Time deadline,
              absl::AnyInvocable<void(absl::StatusOr<int64_t>)> done) override {
-    Enter(Kind::kRenew, Route::kAnywhere, id, deadline, TtlOnly(std::move(done)));
+    Enter({NewCall(Kind::kRenew, Route::kAnywhere, id, deadline, TtlOnly(std::move(done)))});
   }
 
   void RenewAsLeader(std::vector<storage::LeaseId> ids, absl::Time deadline,
@@ -127,32 +128,36 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     batch->ttls.resize(ids.size());
     batch->missing = ids.size();
     batch->done = std::move(done);
+    std::vector<LeaseCallPtr> calls;
+    calls.reserve(ids.size());
     for (size_t i = 0; i < ids.size(); ++i) {
-      Enter(Kind::kRenew, Route::kThisMember, ids[i], deadline, TtlOnly([batch, i](absl::StatusOr<int64_t> ttl) {
-              absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> answer;
-              {
-                absl::MutexLock lock(&batch->mutex);
-                if (ttl.ok()) batch->ttls[i] = *ttl;
-                --batch->missing;
-                if (batch->done && (batch->missing == 0 || !ttl.ok())) answer = std::exchange(batch->done, nullptr);
-              }
-              if (!answer) return;
-              if (ttl.ok()) {
-                answer(std::move(batch->ttls));
-              } else {
-                answer(ttl.status());
-              }
-            }));
+      auto renewed = [batch, i](absl::StatusOr<LeaseTimeToLive> lease) {
+        absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> answer;
+        {
+          absl::MutexLock lock(&batch->mutex);
+          if (lease.ok()) batch->ttls[i] = lease->ttl;
+          --batch->missing;
+          if (batch->done && (batch->missing == 0 || !lease.ok())) answer = std::exchange(batch->done, nullptr);
+        }
+        if (!answer) return;
+        if (lease.ok()) {
+          answer(std::move(batch->ttls));
+        } else {
+          answer(lease.status());
+        }
+      };
+      calls.push_back(NewCall(Kind::kRenew, Route::kThisMember, ids[i], deadline, std::move(renewed)));
     }
+    Enter(calls);
   }
 
   void TimeToLive(storage::LeaseId id, absl::Time deadline,
                   absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) override {
-    Enter(Kind::kTimeToLive, Route::kAnywhere, id, deadline, std::move(done));
+    Enter({NewCall(Kind::kTimeToLive, Route::kAnywhere, id, deadline, std::move(done))});
   }
   void TimeToLiveAsLeader(storage::LeaseId id, absl::Time deadline,
                           absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) override {
-    Enter(Kind::kTimeToLive, Route::kThisMember, id, deadline, std::move(done));
+    Enter({NewCall(Kind::kTimeToLive, Route::kThisMember, id, deadline, std::move(done))});
   }
 
   std::vector<storage::LeaseId> Leases() const override {
@@ -225,31 +230,42 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     };
   }
 
-  void Enter(Kind kind, Route route, storage::LeaseId id, absl::Time deadline, LeaseCall::Done done) {
+  static LeaseCallPtr NewCall(Kind kind, Route route, storage::LeaseId id, absl::Time deadline, LeaseCall::Done done) {
     auto call = std::make_shared<LeaseCall>();
     call->kind = kind;
     call->route = route;
     call->id = id;
     call->deadline = deadline;
     call->done = std::move(done);
+    return call;
+  }
+
+  // Queues the calls under one lock, so that a forwarded batch takes one round to a quorum.
+  void Enter(absl::Span<const LeaseCallPtr> calls) {
     absl::Status refusal;
     {
       absl::MutexLock lock(&mutex_);
       if (stopping_) {
         refusal = ServerStopped();
-      } else if (open_.size() >= options_.calls_max) {
+      } else if (open_.size() + calls.size() > options_.calls_max) {
         refusal = absl::ResourceExhaustedError("etcdserver: too many requests");
       } else {
-        call->serial = next_serial_++;
-        call->arrived = clock_->Now();
-        open_.insert(call);
-        earliest_deadline_ = std::min(earliest_deadline_, deadline);
-        queued_.push_back(call);
-        if (MayWait(*call)) pacer_.Count(call->arrived);
-        if (!MayWait(*call) || !pacer_.is_holding() || queued_.size() >= RenewalPacer::kBatchMax) Wake();
+        const absl::Time now = clock_->Now();
+        for (const LeaseCallPtr& call : calls) Enqueue(call, now);
+        return;
       }
     }
-    if (!refusal.ok()) call->done(std::move(refusal));
+    for (const LeaseCallPtr& call : calls) call->done(refusal);
+  }
+
+  void Enqueue(const LeaseCallPtr& call, absl::Time now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    call->serial = next_serial_++;
+    call->arrived = now;
+    open_.insert(open_.end(), call);
+    earliest_deadline_ = std::min(earliest_deadline_, call->deadline);
+    queued_.push_back(call);
+    if (MayWait(*call)) pacer_.Count(now);
+    if (!MayWait(*call) || !pacer_.is_holding() || queued_.size() >= RenewalPacer::kBatchMax) Wake();
   }
 
   // What a peer forwards has had its wait there.

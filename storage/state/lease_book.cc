@@ -1,5 +1,6 @@
 #include "storage/state/lease_book.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace keel::storage {
@@ -13,6 +14,7 @@ std::vector<LeaseRecord> LeaseBook::All() const {
   std::vector<LeaseRecord> all;
   all.reserve(leases_.size());
   for (const auto& [id, lease] : leases_) all.push_back(lease);
+  std::ranges::sort(all, {}, &LeaseRecord::id);
   return all;
 }
 

@@ -10,7 +10,6 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
 #include "storage/revision.h"
@@ -36,7 +35,7 @@ class LeaseBook {
   const Keys& KeysOf(LeaseId id) const;
 
  private:
-  absl::btree_map<LeaseId, LeaseRecord> leases_;
+  absl::flat_hash_map<LeaseId, LeaseRecord> leases_;
   absl::flat_hash_map<LeaseId, Keys> keys_;
 };
 
