@@ -139,7 +139,8 @@ void LeaseService::AddTo(RpcMethods* methods) {
   AddUnary(methods, base_, LeaseRpc("LeaseRevoke"), &handlers_, &LeaseHandlers::LeaseRevoke);
   AddUnary(methods, base_, LeaseRpc("LeaseTimeToLive"), &handlers_, &LeaseHandlers::LeaseTimeToLive);
   AddUnary(methods, base_, LeaseRpc("LeaseLeases"), &handlers_, &LeaseHandlers::LeaseLeases);
-  AddBidiStream<LeaseKeepAliveRequest, KeepAliveHandler>(methods, base_, LeaseRpc("LeaseKeepAlive"), &handlers_);
+  AddBidiStream<LeaseKeepAliveRequest, KeepAliveHandler>(methods, base_, LeaseRpc("LeaseKeepAlive"), &handlers_,
+                                                         /*answers_in_batches=*/true);
 }
 
 }  // namespace keel::server

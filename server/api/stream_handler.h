@@ -50,8 +50,8 @@ class StreamHandler : public CallHandler, public OpenStream, public std::enable_
   // It has come.
   void CountReceived(const std::string& bytes) { record_.Received(bytes.size()); }
 
-  // Calls `then` once the member has caught up, however long that takes; not when the stream ends before. At once on the
-  // calling thread if it has.
+  // Calls `then` once the member has caught up, however long that takes; not when the stream ends before. At once on
+  // the calling thread if it has.
   void WhenCaughtUp(absl::AnyInvocable<void()> then);
 
   virtual void OnEnding() {}
@@ -131,12 +131,15 @@ void AddServerStream(RpcMethods* methods, const ApiBase* base, RpcName name, Cal
 
 // The same for a stream of requests: a new Handler(base, call, name, part) is told to Start().
 template <typename Request, std::derived_from<BidiHandler<Request>> Handler, typename Part>
-void AddBidiStream(RpcMethods* methods, const ApiBase* base, RpcName name, Part* part) {
+void AddBidiStream(RpcMethods* methods, const ApiBase* base, RpcName name, Part* part,
+                   bool answers_in_batches = false) {
   auto begin = [=](std::shared_ptr<ServerCall> call, const std::string&) {
     const auto handler = std::make_shared<Handler>(*base, std::move(call), name, part);
     if (handler->Open(CallClass::kStream)) handler->Start();
   };
-  methods->Add(name.service, name.method, {.client_streams = true, .lasts = true, .serve = std::move(begin)});
+  methods->Add(
+      name.service, name.method,
+      {.client_streams = true, .lasts = true, .answers_in_batches = answers_in_batches, .serve = std::move(begin)});
 }
 
 }  // namespace keel::server

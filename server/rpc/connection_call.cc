@@ -6,12 +6,15 @@
 
 namespace keel::server {
 
+using Urgency = RpcConnection::Urgency;
+
 ConnectionCall::ConnectionCall(std::shared_ptr<RpcConnection> connection, int32_t id, RpcHeaders headers, Kind kind)
     : ServerCall(std::move(headers)),
       connection_(std::move(connection)),
       id_(id),
       prefix_bytes_(kind == Kind::kHttp ? 0 : kGrpcPrefixBytes),
       room_(kind == Kind::kShort ? nullptr : std::make_shared<SendRoom>()),
+      send_urgency_(kind == Kind::kBatched ? Urgency::kByIoThread : Urgency::kAtOnce),
       counted_(kind == Kind::kShort) {
   if (kind == Kind::kShort) connection_->io().calls.fetch_add(1, std::memory_order_relaxed);
 }
@@ -39,7 +42,7 @@ bool ConnectionCall::Send(Payload message, bool more_follows) {
   const bool room = room_ == nullptr || room_->Take(static_cast<int64_t>(message.size() + prefix_bytes_));
   connection_->Want(
       {.kind = RpcConnection::Wish::Kind::kSend, .call = id_, .message = std::move(message), .room = room_},
-      /*soon=*/!more_follows || !room);
+      more_follows && room ? Urgency::kWithNext : send_urgency_);
   return room;
 }
 
@@ -48,12 +51,12 @@ void ConnectionCall::Finish(absl::Status status, std::optional<Payload> last) {
                      .call = id_,
                      .message = std::move(last),
                      .status = std::move(status)},
-                    /*soon=*/true);
+                    Urgency::kAtOnce);
   Answered();
 }
 
 void ConnectionCall::Abort() {
-  connection_->Want({.kind = RpcConnection::Wish::Kind::kAbort, .call = id_}, /*soon=*/true);
+  connection_->Want({.kind = RpcConnection::Wish::Kind::kAbort, .call = id_}, Urgency::kAtOnce);
   connection_->Forget(id_);
 }
 
@@ -66,7 +69,7 @@ void ConnectionCall::DeliverMessages() {
       std::string message = std::move(messages_.front());
       messages_.pop_front();
       wanted_.store(false);
-      connection_->Want({.kind = RpcConnection::Wish::Kind::kTaken, .call = id_}, /*soon=*/false);
+      connection_->Want({.kind = RpcConnection::Wish::Kind::kTaken, .call = id_}, Urgency::kWithNext);
       const std::shared_ptr<CallHandler> handler = handler_;
       handler->OnMessage(std::move(message));
       has_delivered = true;

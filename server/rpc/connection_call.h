@@ -21,7 +21,8 @@ class ConnectionCall final : public ServerCall, public std::enable_shared_from_t
   enum class Kind {
     kShort,  // Counted among those that will be answered soon.
     kLasting,
-    kHttp,  // A request of plain HTTP.
+    kBatched,  // Lasting, of a method with `answers_in_batches`.
+    kHttp,     // A request of plain HTTP.
   };
   ConnectionCall(std::shared_ptr<RpcConnection> connection, int32_t id, RpcHeaders headers, Kind kind);
   ~ConnectionCall() override;
@@ -56,6 +57,7 @@ class ConnectionCall final : public ServerCall, public std::enable_shared_from_t
   const int32_t id_;
   const size_t prefix_bytes_;             // Of each message, on its way.
   const std::shared_ptr<SendRoom> room_;  // Null: short.
+  const RpcConnection::Urgency send_urgency_;
   std::atomic<bool> counted_;
   std::atomic<bool> wanted_{false};  // The next message.
 

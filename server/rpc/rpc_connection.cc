@@ -30,6 +30,11 @@ constexpr int kDrainingMoments = 5;
 // A deadline farther away is none: clocks would overflow.
 constexpr absl::Duration kTimeoutMax = absl::Hours(24 * 365);
 
+ConnectionCall::Kind KindOf(const RpcMethod& method) {
+  if (!method.lasts) return ConnectionCall::Kind::kShort;
+  return method.answers_in_batches ? ConnectionCall::Kind::kBatched : ConnectionCall::Kind::kLasting;
+}
+
 }  // namespace
 
 RpcConnection::RpcConnection(std::shared_ptr<RpcIo> io, Connection connection)
@@ -51,17 +56,19 @@ void RpcConnection::Start(std::string_view read) {
 
 // --- Any thread
 
-void RpcConnection::Want(Wish wish, bool soon) {
+void RpcConnection::Want(Wish wish, Urgency urgency) {
   {
     absl::MutexLock lock(&wishes_mu_);
     wishes_.push_back(std::move(wish));
   }
-  if (!soon) return;
+  if (urgency == Urgency::kWithNext) return;
   if (io_->loop.is_this_thread()) {
     if (!in_turn_) PostTurn();
     return;
   }
-  if (io_->calls.load(std::memory_order_relaxed) > kFewCalls || !mu_.TryLock()) return PostTurn();
+  if (urgency == Urgency::kByIoThread || io_->calls.load(std::memory_order_relaxed) > kFewCalls || !mu_.TryLock()) {
+    return PostTurn();
+  }
   if (!closed_) {
     GrantWishes();
     Flush();
@@ -300,8 +307,7 @@ void RpcConnection::BeginCall(RpcSession::Event event) {
   event.headers.origin = stream_.origin();
   io_->holds_password |= method.carries_password;
   auto call =
-      std::make_shared<ConnectionCall>(shared_from_this(), event.call, std::move(event.headers),
-                                       method.lasts ? ConnectionCall::Kind::kLasting : ConnectionCall::Kind::kShort);
+      std::make_shared<ConnectionCall>(shared_from_this(), event.call, std::move(event.headers), KindOf(method));
   if (method.lasts) {
     calls_.emplace(event.call, call);
     if (timeout.has_value() && *timeout < kTimeoutMax) LimitTime(call, *timeout);
@@ -324,7 +330,7 @@ void RpcConnection::ProducePart(const RpcSession::Event& event) {
   event.tail->Next([self = shared_from_this(), call = event.call](absl::StatusOr<Payload> part) {
     Wish wish{.kind = Wish::Kind::kPart, .call = call, .status = part.status()};
     if (part.ok()) wish.message = *std::move(part);
-    self->Want(std::move(wish), /*soon=*/true);
+    self->Want(std::move(wish), Urgency::kAtOnce);
   });
 }
 

@@ -75,8 +75,12 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
     absl::Status status;
     std::shared_ptr<SendRoom> room;
   };
-  // `soon`: not only when the next one comes.
-  void Want(Wish wish, bool soon);
+  enum class Urgency {
+    kWithNext,    // Waits for the next wish.
+    kByIoThread,  // Together with what else has been added by the time that thread runs.
+    kAtOnce,      // By the calling thread, unless the connection is in use or many calls are open.
+  };
+  void Want(Wish wish, Urgency urgency);
   // Has the call's waiting messages delivered.
   void Deliver(std::shared_ptr<ConnectionCall> call);
   // Has the call closed, whether or not the client can be told.

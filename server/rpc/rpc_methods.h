@@ -17,6 +17,9 @@ struct RpcMethod {
   // Its calls may take as long as the client likes: they have a handler (ServerCall::Listen), and their deadlines are
   // watched over.
   bool lasts = false;
+  // Another thread produces many small messages of a lasting call at once. The I/O thread sends them together, where
+  // each would otherwise take a system call.
+  bool answers_in_batches = false;
   bool carries_password = false;  // The buffer that its request was read into is wiped.
   // Called once for each call, on the thread that reads its connection, with its first message. Must not block.
   std::function<void(std::shared_ptr<ServerCall> call, std::string message)> serve;

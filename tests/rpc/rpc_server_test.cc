@@ -706,6 +706,22 @@ TEST_F(RpcServerTest, WhoSaysGoodbyeAndReadsSlowlyGetsItsLastAnswerWhole) {
   EXPECT_THAT(raw.ReadToEnd(), HasSubstr(message));
 }
 
+TEST_F(RpcServerTest, ABatchOfAnswersFromAnotherThreadLeavesInOneFrame) {
+  // The I/O thread waits in serve() until all are produced.
+  const auto serve = [this](std::shared_ptr<ServerCall> call, const std::string&) {
+    std::thread([&call] {
+      for (const char* answer : {"a", "b", "c"}) call->Send(Payload(answer), /*more_follows=*/false);
+    }).join();
+    kept_.push_back(std::move(call));
+  };
+  methods_.Add("test.S", "Batch", {.client_streams = true, .lasts = true, .answers_in_batches = true, .serve = serve});
+  Start();
+  Raw raw(Connect());
+  raw.Send(Raw::Hello() + Raw::Headers("Batch"));
+  const std::string prefix(GrpcPrefix(1).view());
+  EXPECT_TRUE(raw.ReadUntil(Raw::Frame(NGHTTP2_DATA, 0, 1, prefix + "a" + prefix + "b" + prefix + "c")));
+}
+
 // Frozen, or gone without a word: it cannot even be told.
 TEST_F(RpcServerTest, ACallEndsWhenItsClientReadsNothing) {
   Start({.unread_timeout = absl::Milliseconds(100)});
