@@ -138,11 +138,12 @@ class MemberChangerImpl final : public MemberChanger {
   void Work(Queue* queue, bool leads) {
     while (true) {
       std::optional<Task> task;
+      const absl::Duration pause = leads ? PauseBetweenVotes() : absl::InfiniteDuration();
       {
         absl::MutexLock lock(&mu_);
         auto ready = [this, queue]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return stopping_ || !queue->empty(); };
         // Between changes the leader looks after members that await their vote.
-        AwaitFor(&mu_, absl::Condition(&ready), leads ? 5 * options_.poll : absl::InfiniteDuration());
+        AwaitFor(&mu_, absl::Condition(&ready), pause);
         if (!queue->empty()) {
           task = std::move(queue->front());
           queue->pop_front();
@@ -170,6 +171,11 @@ class MemberChangerImpl final : public MemberChanger {
         GiveVotes();
       }
     }
+  }
+
+  // Long while no member awaits its vote, to spare an idle member the wake-ups.
+  absl::Duration PauseBetweenVotes() const {
+    return options_.poll * (std::ranges::any_of(store_.members(), &storage::MemberRecord::awaits_vote) ? 5 : 50);
   }
 
   bool stopping() const {
