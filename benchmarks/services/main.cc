@@ -35,6 +35,8 @@ namespace keel::bench {
 namespace {
 
 constexpr absl::Duration kMeasuredTime = absl::Seconds(10);
+// gRPC's client probes the bandwidth of a new connection with pings, which become rare within that time.
+constexpr absl::Duration kSettlingTime = absl::Seconds(30);
 constexpr int kRegisteringThreads = 50;
 
 struct Load {
@@ -131,6 +133,7 @@ absl::Status Measure(const std::string& keeld, const std::string& dir, const Loa
                   cluster.endpoints()};
   KEEL_ASSIGN_OR_RETURN(tools::ChildProcess instances, tools::ChildProcess::Start(options));
   KEEL_RETURN_IF_ERROR(AwaitAll(*client, load, /*retained=*/false, "all registered"));
+  absl::SleepFor(kSettlingTime);
   KEEL_RETURN_IF_ERROR(PrintCpu(cluster, *client, "renewing"));
   instances.Signal(SIGSTOP);
   KEEL_RETURN_IF_ERROR(AwaitAll(*client, load, /*retained=*/true, "all retained"));

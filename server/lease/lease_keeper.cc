@@ -282,6 +282,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     if (call->stage == Stage::kDone) return;
     call->stage = Stage::kDone;
     open_.erase(call);
+    if (MayWait(*call) && answer.ok()) pacer_.Answered(absl::Seconds(answer->ttl), call->arrived);
     actions->push_back(
         [done = std::move(call->done), answer = std::move(answer)]() mutable { done(std::move(answer)); });
   }
@@ -548,6 +549,8 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     }
     ClearingCalls to_clear;
     std::vector<storage::LeaseId> slow;  // Recorded again, so that a successor counts from the answer too.
+    actions->reserve(actions->size() + group->calls.size());
+    for (const LeaseCallPtr& call : group->calls) table_.Prefetch(call->id);
     for (const LeaseCallPtr& call : group->calls) {
       if (call->stage == Stage::kDone) continue;
       if (call->kind == Kind::kTimeToLive) {
@@ -847,7 +850,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   // A leaf: nothing of other rooms but the clock and the store's look-up of one lease is called under it.
   mutable absl::Mutex mutex_;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  bool work_ ABSL_GUARDED_BY(mutex_) = false;  // The worker has something to look at.
+  bool work_ ABSL_GUARDED_BY(mutex_) = false;        // The worker has something to look at.
   absl::Time state_loaded_ ABSL_GUARDED_BY(mutex_);  // From the disk or from a snapshot.
 
   // Who leads. The epoch counts the changes; what was begun in another one is void.

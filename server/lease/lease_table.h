@@ -50,6 +50,8 @@ class LeaseTable {
   // is that TTL, in seconds. REQUIRES: no FindExpired() has looked beyond that arrival, or what it has found would come
   // back to life.
   Renewal Renew(storage::LeaseId id, absl::Time now, absl::Duration waited, int64_t* ttl);
+  // Hints that Renew() will follow, so that the cache misses of a batch overlap.
+  void Prefetch(storage::LeaseId id) const { leases_.prefetch(id); }
   // The log holds no remaining TTL for this life of the lease any more, as of a command proposed after the last
   // Checkpoints() that named it.
   void CheckpointCleared(storage::LeaseId id, uint64_t grant_index, uint64_t checkpoint);

@@ -33,6 +33,7 @@ absl::Status RenewalMemory::Record(const peer::RecordRenewalsRequest& request) {
     horizon_ = horizon;
     horizon_time_ = TimeOfAge(horizon.age(), now);
   }
+  for (const int64_t id : request.lease_ids()) leases_.prefetch(storage::LeaseId(id));
   for (const int64_t id : request.lease_ids()) {
     Heard& heard = leases_[storage::LeaseId(id)];
     heard.renewed = now;

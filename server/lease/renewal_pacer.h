@@ -11,13 +11,18 @@ namespace keel::server {
 class RenewalPacer {
  public:
   static constexpr absl::Duration kFirstStep = absl::Milliseconds(10);
-  static constexpr absl::Duration kHoldMax = absl::Milliseconds(100);
+  static constexpr absl::Duration kHoldMax = absl::Milliseconds(200);
+  // Clients of a lease with a TTL below kShortTtl do not wait as long for an answer.
+  static constexpr absl::Duration kShortHoldMax = absl::Milliseconds(100);
+  static constexpr absl::Duration kShortTtl = absl::Seconds(10);
   static constexpr size_t kBatchMax = 512;
-  static constexpr size_t kRatePerSecondMin = 300;
+  static constexpr size_t kRatePerSecondMin = 100;
   static constexpr size_t kRatePerSecondMax = 5000;  // Above it, batches form without help.
 
   // A client's renewal has arrived.
   void Count(absl::Time now);
+  // A client's renewal has been answered with `ttl`.
+  void Answered(absl::Duration ttl, absl::Time now);
   // Whether the `queued` renewals should wait until next_look(). False ends the hold: they are sent.
   bool Hold(size_t queued, absl::Time now);
   // The queue has been sent for another reason.
@@ -27,18 +32,21 @@ class RenewalPacer {
   absl::Time next_look() const { return next_look_; }
 
  private:
-  // Whether far fewer renewals have arrived during this hold than the last second's rate would bring.
-  bool HasRateCollapsed(size_t queued, absl::Time now) const;
+  // Whether `arrived` renewals within `time` are far fewer than the last second's rate would bring.
+  bool HasRateCollapsed(size_t arrived, absl::Duration time) const;
+  bool IsPaused(absl::Time now);
 
   absl::Time second_start_ = absl::InfinitePast();
   size_t this_second_ = 0;
   size_t last_second_ = 0;
 
+  absl::Time short_ttl_until_ = absl::InfinitePast();
   absl::Time hold_start_;
   absl::Time next_look_ = absl::InfiniteFuture();
   absl::Duration step_ = kFirstStep;  // Between two looks. Grows while renewals keep arriving.
   absl::Time paused_until_ = absl::InfinitePast();
   absl::Duration pause_;
+  size_t arrived_in_pause_ = 0;
 };
 
 }  // namespace keel::server

@@ -137,6 +137,19 @@ TEST_F(LeaseKeeperTest, ManyRenewalsShareARoundTrip) {
   EXPECT_LE(member_.node().reads() - before, 5u);
 }
 
+TEST_F(LeaseKeeperTest, AForwardedBatchTakesOneRoundTrip) {
+  AwaitPromotion();
+  member_.Grant(1, 60);
+  ASSERT_EQ(*Renew(1).Get(), 60);
+  const size_t before = member_.node().reads();
+  const std::vector<storage::LeaseId> ids(20000, storage::LeaseId(1));
+  Awaited<size_t> answered;
+  member_.leases().RenewAsLeader(ids, absl::InfiniteFuture(),
+                                 [answered](const auto& ttls) { answered.Set(ttls.ok() ? ttls->size() : 0); });
+  EXPECT_EQ(answered.Get(), ids.size());
+  EXPECT_EQ(member_.node().reads() - before, 1u);
+}
+
 TEST_F(LeaseKeeperTest, NothingIsPromisedUntilLeadershipIsConfirmed) {
   AwaitPromotion();
   member_.Grant(5, 60);

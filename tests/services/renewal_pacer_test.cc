@@ -15,7 +15,7 @@ struct PacedLoad {
 
 // A minute in steps of 1 ms. `arrivals` says how many renewals come in a step while so many wait.
 template <typename Arrivals>
-PacedLoad Pace(Arrivals arrivals) {
+PacedLoad Pace(Arrivals arrivals, absl::Duration ttl = absl::Seconds(10)) {
   RenewalPacer pacer;
   PacedLoad load;
   size_t queued = 0;
@@ -27,13 +27,14 @@ PacedLoad Pace(Arrivals arrivals) {
     if (queued == 0 || pacer.Hold(queued, now)) continue;
     load.renewals += std::exchange(queued, 0);
     ++load.batches;
+    pacer.Answered(ttl, now);
     load.longest_wait = std::max(load.longest_wait, now - first);
   }
   return load;
 }
 
 TEST(RenewalPacerTest, ALightLoadNeverWaits) {
-  EXPECT_EQ(Pace([](int step, size_t) -> size_t { return step % 4 == 0; }).longest_wait, absl::ZeroDuration());
+  EXPECT_EQ(Pace([](int step, size_t) -> size_t { return step % 11 == 0; }).longest_wait, absl::ZeroDuration());
 }
 
 TEST(RenewalPacerTest, AHeavyLoadNeverWaits) {
@@ -44,6 +45,16 @@ TEST(RenewalPacerTest, ASteadyStreamSharesFewRounds) {
   const PacedLoad load = Pace([](int, size_t) -> size_t { return 1; });
   EXPECT_LT(load.batches, load.renewals / 25);
   EXPECT_EQ(load.longest_wait, RenewalPacer::kHoldMax);
+}
+
+TEST(RenewalPacerTest, ShortLeasesAreHeldLessLong) {
+  EXPECT_EQ(Pace([](int, size_t) -> size_t { return 1; }, absl::Seconds(9)).longest_wait, RenewalPacer::kShortHoldMax);
+}
+
+TEST(RenewalPacerTest, ALullBetweenBurstsIsNotMistakenForWaitingClients) {
+  // 800 renewals within 100 ms of each second, and 150 a second in between.
+  const PacedLoad load = Pace([](int step, size_t) -> size_t { return step % 1000 < 100 ? 8 : step % 6 == 0; });
+  EXPECT_LT(load.batches, load.renewals / 40);
 }
 
 TEST(RenewalPacerTest, ABurstSharesOneRound) {
