@@ -87,6 +87,12 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
   KEEL_RETURN_IF_ERROR(unpack(unpacked));
   KEEL_RETURN_IF_ERROR(store->Install(unpacked));
   if (options.bump_revision > 0) {
+    constexpr int64_t kBumpedRevisionMax = int64_t{1} << 62;  // Leaves room for every later write.
+    if (options.bump_revision > kBumpedRevisionMax - store->current_revision().value()) {
+      return absl::InvalidArgumentError(absl::StrCat("--bump-revision ", options.bump_revision, " would take revision ",
+                                                     store->current_revision().value(), " beyond ", kBumpedRevisionMax,
+                                                     "; choose a smaller one, such as 1000000000"));
+    }
     KEEL_RETURN_IF_ERROR(store->AdvanceRevision(store->current_revision() + options.bump_revision));
   }
   const storage::Founding founding{.cluster_id = cluster.cluster_id, .members = cluster.members};

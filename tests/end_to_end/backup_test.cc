@@ -167,6 +167,9 @@ TEST_F(BackupTest, BadRequestsLeaveNothingBehind) {
     EXPECT_FALSE(fs::exists(File("new.restoring")));
   };
   refused({File("backup"), "--bump-revision=5"}, 128, "--mark-compacted required if --revision-bump > 0");
+  for (const int64_t bump : {INT64_MAX, INT64_MAX - 1}) {
+    refused({File("backup"), absl::StrCat("--bump-revision=", bump), "--mark-compacted"}, 1, "choose a smaller one");
+  }
   refused({File("backup"), "--mark-compacted"}, 128, "--bump-revision");
   refused({File("backup"), "--name=x", "--initial-cluster=y=http://localhost:2380"}, 1, "couldn't find local name");
   refused({File("nothing")}, 1, "No such file");
