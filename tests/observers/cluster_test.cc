@@ -210,5 +210,30 @@ TEST_F(ObserverTest, AClientReadsFromObserversAndSeesItsOwnWrites) {
   EXPECT_EQ(client->kv().Get("key", {.serializable = true})->kvs.at(0).value, "99");
 }
 
+TEST_F(ObserverTest, ItsBackupBecomesAClusterWithoutObservers) {
+  StartVoters(1);
+  const int observer = AddObserver();
+  ASSERT_TRUE(ConnectWith({.endpoints = {cluster_->endpoint(observer)}})->kv().Put("key", "saved").ok());
+  const std::string backup = dir_.path() + "/backup";
+  ASSERT_THAT(Keelctl({"snapshot", "save", backup, "--endpoints", cluster_->endpoint(observer)}),
+              HasSubstr("Snapshot saved"));
+
+  const TempDir dir;
+  auto restored = tools::LocalCluster::Create({.keeld = KEELD_PATH, .dir = dir.path(), .members = 1});
+  ASSERT_TRUE(restored.ok()) << restored.status();
+  SCOPED_TRACE(Keelctl({"snapshot", "restore", backup, "--data-dir", restored->data_dir(0), "--name", restored->name(0),
+                        "--initial-cluster", absl::StrCat(restored->name(0), "=", restored->peer_url(0)),
+                        "--initial-advertise-peer-urls", restored->peer_url(0)}));
+  ASSERT_TRUE(restored->StartAll().ok());
+  const auto client = ConnectWith({.endpoints = {restored->endpoint(0)}});
+  const auto saved = client->kv().Get("key", {}, {.wait_for_ready = true});
+  ASSERT_TRUE(saved.ok()) << saved.status() << restored->LogTails();
+  ASSERT_EQ(saved->kvs.size(), 1u);
+  EXPECT_EQ(saved->kvs[0].value, "saved");
+  EXPECT_EQ(client->cluster().List()->members.size(), 1u);
+  EXPECT_FALSE(client->maintenance().Status(restored->endpoint(0))->is_observer);
+  EXPECT_TRUE(client->kv().Put("key", "written").ok());
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -5,6 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "certificate/authority.h"
 #include "keel/service_registry.h"
 #include "tests/services/keelctl_fixture.h"
 #include "tools/keelctl/health_check.h"
@@ -82,6 +83,30 @@ TEST_F(ServiceTest, NetworkChecksSayWhyTheyFail) {
   port.Listen();
   for (const char* scheme : {"http://", "grpc://"}) {
     EXPECT_THAT(Check(scheme + port.target, absl::Milliseconds(100)), HasSubstr("no answer within 100ms"));
+  }
+}
+
+TEST_F(ServiceTest, ChecksOverTlsVerifyTheServer) {
+  const std::string certs = Path("certs");
+  ASSERT_TRUE(CreateAuthority(certs, "Test CA", 2).ok());
+  ASSERT_TRUE(IssueCertificate(certs, {.name = "n1", .days = 2}).ok());
+  ASSERT_TRUE(CreateAuthority(Path("other"), "Other CA", 2).ok());
+  auto server = tools::LocalCluster::Create({.keeld = KEELD_PATH,
+                                             .dir = certs,
+                                             .members = 1,
+                                             .extra_flags = {"--client-cert-auth=false", "--trusted-ca-file="},
+                                             .tls_dir = certs});
+  ASSERT_TRUE(server.ok() && server->StartAll().ok());
+  const std::string https = server->endpoint(0);
+  for (const std::string& url : {https + "/health", "grpcs" + https.substr(https.find(':'))}) {
+    const auto check = [&url](const std::string& ca_file, bool skip_verify) {
+      return ctl::RunHealthCheck(ctl::ParseCheckUrl(url).value(),
+                                 {.timeout = absl::Seconds(30), .ca_file = ca_file, .skip_verify = skip_verify});
+    };
+    ASSERT_TRUE(Eventually([&] { return check(certs + "/ca.crt", false).ok(); }))
+        << check(certs + "/ca.crt", false) << server->LogTails();
+    EXPECT_THAT(check(Path("other/ca.crt"), false).ToString(), HasSubstr("certificate")) << url;
+    EXPECT_TRUE(check(Path("other/ca.crt"), true).ok()) << url;
   }
 }
 
