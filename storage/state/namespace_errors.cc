@@ -31,7 +31,9 @@ absl::Status OverLimitError(const Namespace& space, NamespaceLimit limit, int64_
   absl::Status status = absl::ResourceExhaustedError(absl::StrCat("keel: namespace \"", space.prefix(), "\" ", owner,
                                                                   DescribeExcess(definition, limit, excess),
                                                                   " or have the limit raised"));
-  status.SetPayload(kExceededLimitPayload, absl::Cord(static_cast<char>(limit) + space.prefix()));
+  // As a view: Clang and GCC mangle the constructor from std::string differently, and the fuzz build links both.
+  const std::string payload = static_cast<char>(limit) + space.prefix();
+  status.SetPayload(kExceededLimitPayload, absl::Cord(absl::string_view(payload)));
   return status;
 }
 
