@@ -65,17 +65,20 @@ void LeaseHandlers::LeaseLeases(const Call& call, const etcdserverpb::LeaseLease
                 });
 }
 
-void LeaseHandlers::KeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request,
+void LeaseHandlers::KeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request, bool is_first,
                               etcdserverpb::LeaseKeepAliveResponse* response, Done done) const {
   const Member* member = base_->member;
   member->FillHeader(member->ShownRevision(), response->mutable_header());
   response->set_id(request.id());
-  member->leases->Renew(storage::LeaseId{request.id()}, member->clock->Now() + member->limits.request_timeout,
-                        [response, done = std::move(done)](absl::StatusOr<int64_t> ttl) mutable {
-                          if (!ttl.ok()) return done(std::move(ttl).status());
-                          response->set_ttl(*ttl);
-                          done(absl::OkStatus());
-                        });
+  const storage::LeaseId id{request.id()};
+  const absl::Time deadline = member->clock->Now() + member->limits.request_timeout;
+  auto renewed = [response, done = std::move(done)](absl::StatusOr<int64_t> ttl) mutable {
+    if (!ttl.ok()) return done(std::move(ttl).status());
+    response->set_ttl(*ttl);
+    done(absl::OkStatus());
+  };
+  if (is_first) return member->leases->RenewPromptly(id, deadline, std::move(renewed));
+  member->leases->Renew(id, deadline, std::move(renewed));
 }
 
 }  // namespace keel::server

@@ -48,20 +48,23 @@ class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
   void OnRequest(const LeaseKeepAliveRequest& request, const std::shared_ptr<const auth::Identity>&) override {
     auto renewal = std::make_shared<Renewal>();
     bool read_on;
+    bool is_first;
     {
       absl::MutexLock lock(&mu_);
       renewals_.push_back(renewal);
+      is_first = !std::exchange(has_renewed_, true);
       read_on = renewals_.size() < kRenewalsMax;
       read_paused_ = !read_on;
     }
-    handlers_.KeepAlive(request, &renewal->response, [this, self = shared_from_this(), renewal](absl::Status status) {
+    auto renewed = [this, self = shared_from_this(), renewal](absl::Status status) {
       {
         absl::MutexLock lock(&mu_);
         renewal->status = std::move(status);
         renewal->done = true;
       }
       Advance();
-    });
+    };
+    handlers_.KeepAlive(request, is_first, &renewal->response, std::move(renewed));
     if (read_on) Read();
   }
 
@@ -124,6 +127,7 @@ class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
   absl::Mutex mu_;
   std::deque<std::shared_ptr<Renewal>> renewals_ ABSL_GUARDED_BY(mu_);  // In the order of their requests.
   bool sending_ ABSL_GUARDED_BY(mu_) = false;                           // Somebody is at it, or there is no room.
+  bool has_renewed_ ABSL_GUARDED_BY(mu_) = false;
   bool read_paused_ ABSL_GUARDED_BY(mu_) = false;
   bool half_closed_ ABSL_GUARDED_BY(mu_) = false;
 };

@@ -50,8 +50,8 @@ class StreamHandler : public CallHandler, public OpenStream, public std::enable_
   // It has come.
   void CountReceived(const std::string& bytes) { record_.Received(bytes.size()); }
 
-  // Calls `then` once the member has caught up, however long that takes; not when the stream ends before. At once on
-  // the calling thread if it has.
+  // Calls `then` once the member has caught up, however long that takes; not when the stream ends before. At once on the
+  // calling thread if it has.
   void WhenCaughtUp(absl::AnyInvocable<void()> then);
 
   virtual void OnEnding() {}

@@ -29,6 +29,7 @@ struct LeaseCall {
   uint64_t serial = 0;  // Order of arrival.
   Kind kind = Kind::kRenew;
   Route route = Route::kAnywhere;
+  bool is_prompt = false;  // From RenewPromptly().
   storage::LeaseId id;
   absl::Time arrived;
   absl::Time deadline;

@@ -111,6 +111,13 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     Enter({NewCall(Kind::kRenew, Route::kAnywhere, id, deadline, TtlOnly(std::move(done)))});
   }
 
+  void RenewPromptly(storage::LeaseId id, absl::Time deadline,
+                     absl::AnyInvocable<void(absl::StatusOr<int64_t>)> done) override {
+    const LeaseCallPtr call = NewCall(Kind::kRenew, Route::kAnywhere, id, deadline, TtlOnly(std::move(done)));
+    call->is_prompt = true;
+    Enter({call});
+  }
+
   void RenewAsLeader(std::vector<storage::LeaseId> ids, absl::Time deadline,
                      absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done) override {
     if (ids.empty()) {
@@ -265,6 +272,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     earliest_deadline_ = std::min(earliest_deadline_, call->deadline);
     queued_.push_back(call);
     if (MayWait(*call)) pacer_.Count(now);
+    if (call->is_prompt && pacer_.ShortenHold(now)) Wake();
     if (!MayWait(*call) || !pacer_.is_holding() || queued_.size() >= RenewalPacer::kBatchMax) Wake();
   }
 
@@ -850,7 +858,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   // A leaf: nothing of other rooms but the clock and the store's look-up of one lease is called under it.
   mutable absl::Mutex mutex_;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  bool work_ ABSL_GUARDED_BY(mutex_) = false;        // The worker has something to look at.
+  bool work_ ABSL_GUARDED_BY(mutex_) = false;  // The worker has something to look at.
   absl::Time state_loaded_ ABSL_GUARDED_BY(mutex_);  // From the disk or from a snapshot.
 
   // Who leads. The epoch counts the changes; what was begun in another one is void.

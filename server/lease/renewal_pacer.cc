@@ -18,6 +18,13 @@ void RenewalPacer::Answered(absl::Duration ttl, absl::Time now) {
   if (ttl > absl::ZeroDuration() && ttl < kShortTtl) short_ttl_until_ = now + kShortTtl;
 }
 
+bool RenewalPacer::ShortenHold(absl::Time now) {
+  release_by_ = std::min(release_by_, now + kPromptHoldMax);
+  if (!is_holding() || next_look_ <= release_by_) return false;
+  next_look_ = release_by_;
+  return true;
+}
+
 bool RenewalPacer::HasRateCollapsed(size_t arrived, absl::Duration time) const {
   return static_cast<double>(arrived) < static_cast<double>(last_second_) * absl::ToDoubleSeconds(time) / 4;
 }
@@ -42,7 +49,10 @@ bool RenewalPacer::Hold(size_t queued, absl::Time now) {
   if (!is_holding()) {
     const bool is_moderate =
         last_second_ >= kRatePerSecondMin && std::max(last_second_, this_second_) <= kRatePerSecondMax;
-    if (!is_moderate || IsPaused(now)) return false;
+    if (!is_moderate || IsPaused(now) || now >= release_by_) {
+      Release();
+      return false;
+    }
     hold_start_ = now;
   } else if (now < next_look_) {
     return true;
@@ -54,14 +64,14 @@ bool RenewalPacer::Hold(size_t queued, absl::Time now) {
     step_ = kFirstStep;
     Release();
     return false;
-  } else if (now - hold_start_ >= hold_max) {
+  } else if (now >= std::min(hold_start_ + hold_max, release_by_)) {
     pause_ = absl::ZeroDuration();
     Release();
     return false;
   } else {
     step_ = std::min(2 * step_, hold_max);
   }
-  next_look_ = std::min(now + step_, hold_start_ + hold_max);
+  next_look_ = std::min({now + step_, hold_start_ + hold_max, release_by_});
   return true;
 }
 

@@ -15,6 +15,7 @@ class RenewalPacer {
   // Clients of a lease with a TTL below kShortTtl do not wait as long for an answer.
   static constexpr absl::Duration kShortHoldMax = absl::Milliseconds(100);
   static constexpr absl::Duration kShortTtl = absl::Seconds(10);
+  static constexpr absl::Duration kPromptHoldMax = absl::Milliseconds(20);
   static constexpr size_t kBatchMax = 512;
   static constexpr size_t kRatePerSecondMin = 100;
   static constexpr size_t kRatePerSecondMax = 5000;  // Above it, batches form without help.
@@ -23,10 +24,12 @@ class RenewalPacer {
   void Count(absl::Time now);
   // A client's renewal has been answered with `ttl`.
   void Answered(absl::Duration ttl, absl::Time now);
+  // What is queued must leave within kPromptHoldMax. True: next_look() has moved.
+  bool ShortenHold(absl::Time now);
   // Whether the `queued` renewals should wait until next_look(). False ends the hold: they are sent.
   bool Hold(size_t queued, absl::Time now);
   // The queue has been sent for another reason.
-  void Release() { next_look_ = absl::InfiniteFuture(); }
+  void Release() { next_look_ = release_by_ = absl::InfiniteFuture(); }
 
   bool is_holding() const { return next_look_ != absl::InfiniteFuture(); }
   absl::Time next_look() const { return next_look_; }
@@ -42,6 +45,7 @@ class RenewalPacer {
 
   absl::Time short_ttl_until_ = absl::InfinitePast();
   absl::Time hold_start_;
+  absl::Time release_by_ = absl::InfiniteFuture();
   absl::Time next_look_ = absl::InfiniteFuture();
   absl::Duration step_ = kFirstStep;  // Between two looks. Grows while renewals keep arriving.
   absl::Time paused_until_ = absl::InfinitePast();

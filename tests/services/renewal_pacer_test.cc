@@ -69,6 +69,41 @@ TEST(RenewalPacerTest, ClientsThatWaitForTheirAnswersKeepTheirThroughput) {
   }
 }
 
+TEST(RenewalPacerTest, APromptRenewalEndsALongHoldEarly) {
+  RenewalPacer pacer;
+  size_t queued = 0;
+  int prompt_renewals = 0;
+  bool waits = false;
+  // Beside 1,000 renewals a second, one client renews again as soon as it has its answer.
+  for (int step = 0; step < 10000; ++step) {
+    const absl::Time now = absl::UnixEpoch() + absl::Milliseconds(step);
+    pacer.Count(now);
+    if (step >= 5050 && !std::exchange(waits, true)) pacer.ShortenHold(now);
+    if (pacer.Hold(++queued, now)) continue;
+    queued = 0;
+    prompt_renewals += std::exchange(waits, false) ? 1 : 0;
+  }
+  EXPECT_NEAR(prompt_renewals, absl::Seconds(5) / RenewalPacer::kPromptHoldMax, 25);
+}
+
+TEST(RenewalPacerTest, TheKeeperSendsHeldRenewalsWithAPromptOne) {
+  OneMember member;
+  const auto renew = [&](auto how) {
+    Awaited<int64_t> ttl;
+    (member.leases().*how)(storage::LeaseId(1), absl::InfiniteFuture(),
+                           [ttl](const auto& answer) { ttl.Set(answer.value_or(-1)); });
+    return ttl;
+  };
+  member.Grant(1, 60);
+  for (size_t i = 0; i < RenewalPacer::kRatePerSecondMin; ++i) renew(&LeaseKeeper::Renew).Get();
+  member.clock().Advance(absl::Seconds(1));
+  const Awaited<int64_t> held = renew(&LeaseKeeper::Renew);
+  const Awaited<int64_t> prompt = renew(&LeaseKeeper::RenewPromptly);
+  member.clock().Advance(RenewalPacer::kPromptHoldMax);
+  EXPECT_EQ(prompt.Get(), 60);
+  EXPECT_EQ(held.Get(), 60);
+}
+
 TEST(RenewalPacerTest, ALeaseDoesNotExpireWhileItsRenewalIsHeld) {
   OneMember member({.leases = {.check_interval = absl::Milliseconds(1)}});
   const auto renew = [&](int64_t id) {
