@@ -144,7 +144,8 @@ bool Cluster::Send(const Member& from, const raft::Message& message) {
 
 void Cluster::Deliver(int from, int to, const std::string& bytes) {
   Member& receiver = member(to);
-  if (!receiver.is_up()) return;
+  // A member that has lost its data hears only the leader (RollBack), also of the messages that were already in flight.
+  if (!receiver.is_up() || cuts_.IsCutForGood(from, to)) return;
   raftpb::Message pb;
   if (!pb.ParseFromString(bytes)) throw Violation{"messages-decode", "a message does not parse"};
   absl::StatusOr<raft::Message> message = raft::DecodeMessage(std::move(pb));
