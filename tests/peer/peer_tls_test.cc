@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <fstream>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <utility>
@@ -27,6 +29,7 @@ class PeerTlsTest : public PeerNetworkTest {
   PeerTlsTest() {
     for (auto& [id, url] : urls_) url.scheme = Url::Scheme::kHttps;
   }
+  void TearDown() override { EXPECT_TRUE(ConfigureLog({}).ok()); }
 
   // Of a member that shows `own`, and trusts what `authority` has signed.
   static PeerTls TlsOf(const PairFiles& own, const TestAuthority& authority) {
@@ -49,21 +52,24 @@ class PeerTlsTest : public PeerNetworkTest {
     return StartMember(options);
   }
 
-  // What is logged from CaptureStderr() on, until `line` is there.
-  static std::string LogUntil(const std::string& line) {
+  // From now on the log goes to a new file, which can be read while members write to it.
+  void StartLog() {
+    log_file_ = absl::StrCat(dir_.path(), "/log-", ++logs_);
+    ASSERT_TRUE(ConfigureLog({.outputs = {log_file_}}).ok());
+  }
+  // What is logged from StartLog() on, until `line` is there.
+  std::string LogUntil(const std::string& line) const {
     std::string log;
     AwaitTrue([&] {
-      FlushLog();
-      log += ::testing::internal::GetCapturedStderr();
-      ::testing::internal::CaptureStderr();
+      std::ifstream file(log_file_);
+      log.assign(std::istreambuf_iterator<char>(file), {});
       return absl::StrContains(log, line);
     });
-    ::testing::internal::GetCapturedStderr();
     return log;
   }
   // Of members 1 and 2, who do not get together.
   std::string LogOf(const PeerTls& first, const PeerTls& second, const std::string& line) {
-    ::testing::internal::CaptureStderr();
+    StartLog();
     const auto a = StartWith(a_, first);
     const auto b = StartWith(b_, second);
     std::string log = LogUntil(line);
@@ -74,6 +80,8 @@ class PeerTlsTest : public PeerNetworkTest {
   TempDir dir_;
   TestAuthority authority_{dir_.path(), "authority"};
   PairFiles files_ = authority_.Certify("member");
+  std::string log_file_;
+  int logs_ = 0;
 };
 
 TEST_F(PeerTlsTest, MembersKnowEachOtherByTheirCertificates) {
@@ -146,7 +154,7 @@ TEST_F(PeerTlsTest, PlainTextToTlsAndTlsToPlainTextAreSaid) {
   b_options.listen = {secure};
   b_options.peers.clear();
   b_options.tls = tls;
-  ::testing::internal::CaptureStderr();
+  StartLog();
   {
     const auto b = StartMember(b_options);
     const auto a = StartWith(a_, tls);  // Dials b as if it spoke plain text.
@@ -159,7 +167,7 @@ TEST_F(PeerTlsTest, PlainTextToTlsAndTlsToPlainTextAreSaid) {
   plain.listen = {urls_[a_]};
   plain.listen[0].scheme = Url::Scheme::kHttp;
   plain.peers.clear();
-  ::testing::internal::CaptureStderr();
+  StartLog();
   {
     const auto a = StartMember(plain);
     PeerNetworkOptions caller = OptionsFor(b_);
