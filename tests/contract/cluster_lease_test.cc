@@ -50,10 +50,11 @@ TEST_F(ClusterContract, B074_AfterAChangeOfLeadersALeaseLivesAtLeastItsTtl) {
   const absl::Time begin = absl::Now();
   Lease brief(&at(0), NewLeaseId(), 1);
   Lease lasting(&at(0), NewLeaseId(), 100);
-  at(0).Put(Key(), "", brief.id());
+  const int64_t put = at(0).Put(Key(), "", brief.id());
   const int leader = Leader();
   WatchStream watch = at((leader + 2) % kMembers).Watch();
-  watch.Create(absl::StrCat("key: '", Key(), "'"));
+  // Not "from now": the follower may not have applied the put yet.
+  watch.Create(absl::StrCat("key: '", Key(), "' start_revision: ", put + 1));
   MoveLeader((leader + 1) % kMembers);
   EXPECT_EQ(watch.NextMessage().events(0).type(), mvccpb::Event::DELETE);
   const absl::Duration lived = absl::Now() - begin;
