@@ -29,50 +29,55 @@ bool RenewalPacer::HasRateCollapsed(size_t arrived, absl::Duration time) const {
   return static_cast<double>(arrived) < static_cast<double>(last_second_) * absl::ToDoubleSeconds(time) / 4;
 }
 
-bool RenewalPacer::IsPaused(absl::Time now) {
-  if (now >= paused_until_) return false;
+absl::Duration RenewalPacer::HoldMax(absl::Time now) const { return now < short_ttl_until_ ? kShortHoldMax : kHoldMax; }
+
+absl::Time RenewalPacer::HoldEnd(absl::Time now) const { return std::min(hold_start_ + HoldMax(now), release_by_); }
+
+void RenewalPacer::BeginPause(absl::Time now) {
+  pause_ = std::clamp(2 * pause_, kHoldMax, absl::Seconds(5));
+  paused_until_ = now + pause_;
+  arrived_in_pause_ = 0;
+  step_ = kFirstStep;
+}
+
+void RenewalPacer::EndPauseInLull(absl::Time now) {
+  if (now >= paused_until_) return;
   const absl::Duration paused = now - (paused_until_ - pause_);
-  if (paused < 2 * kFirstStep || !HasRateCollapsed(arrived_in_pause_, paused)) return true;
-  // The rate is as low without a hold: this is a lull between bursts, and no client was waiting.
+  if (paused < 2 * kFirstStep || !HasRateCollapsed(arrived_in_pause_, paused)) return;
   last_second_ = std::max(kRatePerSecondMin, last_second_ / 4);
   paused_until_ = now;
   pause_ = absl::ZeroDuration();
-  return false;
+}
+
+bool RenewalPacer::BeginHold(absl::Time now) {
+  if (last_second_ < kRatePerSecondMin || std::max(last_second_, this_second_) > kRatePerSecondMax) return false;
+  EndPauseInLull(now);
+  if (now < paused_until_ || now >= release_by_) return false;
+  hold_start_ = now;
+  next_look_ = std::min(now + step_, HoldEnd(now));
+  return true;
+}
+
+bool RenewalPacer::ContinueHold(size_t queued, absl::Time now) {
+  if (now < next_look_) return true;
+  if (HasRateCollapsed(queued, now - hold_start_)) {
+    BeginPause(now);
+    return false;
+  }
+  const absl::Time end = HoldEnd(now);
+  if (now >= end) {
+    pause_ = absl::ZeroDuration();
+    return false;
+  }
+  step_ = std::min(2 * step_, HoldMax(now));
+  next_look_ = std::min(now + step_, end);
+  return true;
 }
 
 bool RenewalPacer::Hold(size_t queued, absl::Time now) {
-  const absl::Duration hold_max = now < short_ttl_until_ ? kShortHoldMax : kHoldMax;
-  if (queued >= kBatchMax) {
-    Release();
-    return false;
-  }
-  if (!is_holding()) {
-    const bool is_moderate =
-        last_second_ >= kRatePerSecondMin && std::max(last_second_, this_second_) <= kRatePerSecondMax;
-    if (!is_moderate || IsPaused(now) || now >= release_by_) {
-      Release();
-      return false;
-    }
-    hold_start_ = now;
-  } else if (now < next_look_) {
-    return true;
-  } else if (HasRateCollapsed(queued, now - hold_start_)) {
-    // The clients may be waiting for these answers.
-    pause_ = std::clamp(2 * pause_, kHoldMax, absl::Seconds(5));
-    paused_until_ = now + pause_;
-    arrived_in_pause_ = 0;
-    step_ = kFirstStep;
-    Release();
-    return false;
-  } else if (now >= std::min(hold_start_ + hold_max, release_by_)) {
-    pause_ = absl::ZeroDuration();
-    Release();
-    return false;
-  } else {
-    step_ = std::min(2 * step_, hold_max);
-  }
-  next_look_ = std::min({now + step_, hold_start_ + hold_max, release_by_});
-  return true;
+  const bool holds = queued < kBatchMax && (is_holding() ? ContinueHold(queued, now) : BeginHold(now));
+  if (!holds) Release();
+  return holds;
 }
 
 }  // namespace keel::server

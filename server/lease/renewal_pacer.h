@@ -37,7 +37,15 @@ class RenewalPacer {
  private:
   // Whether `arrived` renewals within `time` are far fewer than the last second's rate would bring.
   bool HasRateCollapsed(size_t arrived, absl::Duration time) const;
-  bool IsPaused(absl::Time now);
+  absl::Duration HoldMax(absl::Time now) const;
+  absl::Time HoldEnd(absl::Time now) const;
+  // No hold begins during a pause: the rate fell during a hold, so the clients may have waited for their answers.
+  void BeginPause(absl::Time now);
+  // A rate that stays low without a hold is a lull between bursts, in which no client was waiting.
+  void EndPauseInLull(absl::Time now);
+  // Both: whether the renewals wait until next_look().
+  bool BeginHold(absl::Time now);
+  bool ContinueHold(size_t queued, absl::Time now);
 
   absl::Time second_start_ = absl::InfinitePast();
   size_t this_second_ = 0;
