@@ -28,10 +28,10 @@ class LeaseHandlers {
                    etcdserverpb::LeaseLeasesResponse* response, Done done) const;
 
   // One renewal of a LeaseKeepAlive stream whose opening was admitted; it has the server's request timeout. The header
-  // is as of before the renewal, so that its revision never exceeds one at which the lease was revoked. The
-  // first renewal of a stream may be its only one, with a caller who waits for the answer.
-  void KeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request, bool is_first,
-                 etcdserverpb::LeaseKeepAliveResponse* response, Done done) const;
+  // is as of before the renewal, so that its revision never exceeds one at which the lease was revoked.
+  // `is_prompt`: see LeaseKeeper::RenewPromptly().
+  void KeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request, etcdserverpb::LeaseKeepAliveResponse* response,
+                 Done done, bool is_prompt = false) const;
 
  private:
   const ApiBase* const base_;

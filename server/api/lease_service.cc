@@ -48,11 +48,12 @@ class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
   void OnRequest(const LeaseKeepAliveRequest& request, const std::shared_ptr<const auth::Identity>&) override {
     auto renewal = std::make_shared<Renewal>();
     bool read_on;
-    bool is_first;
+    bool is_prompt;
     {
       absl::MutexLock lock(&mu_);
       renewals_.push_back(renewal);
-      is_first = !std::exchange(has_renewed_, true);
+      // The first renewal of a stream may be its only one, with a caller who waits for the answer.
+      is_prompt = !std::exchange(has_renewed_, true);
       read_on = renewals_.size() < kRenewalsMax;
       read_paused_ = !read_on;
     }
@@ -64,7 +65,7 @@ class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
       }
       Advance();
     };
-    handlers_.KeepAlive(request, is_first, &renewal->response, std::move(renewed));
+    handlers_.KeepAlive(request, &renewal->response, std::move(renewed), is_prompt);
     if (read_on) Read();
   }
 

@@ -125,6 +125,51 @@ TEST(KeepAliveTest, AnswersInOrderAndEndsWithTheClientsHalf) {
   EXPECT_THAT(stream->Finish(), Succeeds());
 }
 
+// Tells by the TTL of its answer how it was asked to renew.
+class HoldReportingKeeper final : public LeaseKeeper {
+ public:
+  static constexpr int64_t kUsual = 1;
+  static constexpr int64_t kPrompt = 2;
+  template <typename T>
+  using Answer = absl::AnyInvocable<void(absl::StatusOr<T>)>;
+
+  void Renew(storage::LeaseId, absl::Time, Answer<int64_t> done) override { done(kUsual); }
+  void RenewPromptly(storage::LeaseId, absl::Time, Answer<int64_t> done) override { done(kPrompt); }
+
+  void Attach(raft::Node*, Proposer*, LeaseForwarder*) override {}
+  void Start() override {}
+  void Stop() override {}
+  bool Poll() override { return false; }
+  int64_t minimum_ttl() const override { return 0; }
+  void RenewAsLeader(std::vector<storage::LeaseId>, absl::Time, Answer<std::vector<int64_t>>) override {}
+  void TimeToLive(storage::LeaseId, absl::Time, Answer<LeaseTimeToLive>) override {}
+  void TimeToLiveAsLeader(storage::LeaseId, absl::Time, Answer<LeaseTimeToLive>) override {}
+  std::vector<storage::LeaseId> Leases() const override { return {}; }
+  uint64_t renewals() const override { return 0; }
+  void OnGranted(const storage::LeaseRecord&) override {}
+  void OnRevoked(storage::LeaseId) override {}
+  void OnStateReplaced() override {}
+  void OnLeadership(raft::Role, raft::Term, raft::MemberId) override {}
+};
+
+TEST(KeepAliveTest, OnlyTheFirstRenewalOfEachStreamIsPrompt) {
+  HoldReportingKeeper keeper;
+  TestMember member;
+  member.ServeLeasesFrom(&keeper);
+  for (int streams = 0; streams < 2; ++streams) {
+    Context context;
+    auto stream = member.lease().LeaseKeepAlive(&context);
+    for (const int64_t expected : {keeper.kPrompt, keeper.kUsual, keeper.kUsual}) {
+      LeaseKeepAliveResponse response;
+      ASSERT_TRUE(stream->Write(KeepAliveOf(1)));
+      ASSERT_TRUE(stream->Read(&response));
+      EXPECT_EQ(response.ttl(), expected);
+    }
+    stream->WritesDone();
+    EXPECT_THAT(stream->Finish(), Succeeds());
+  }
+}
+
 TEST(KeepAliveTest, ARevokedLeaseAnswersZeroAndTheStreamGoesOn) {
   TestMember member;
   const int64_t lease = MustGrant(&member, 60);

@@ -29,7 +29,7 @@ void Client::DoKeepAlive() {
   Call<etcdserverpb::LeaseKeepAliveRequest, etcdserverpb::LeaseKeepAliveResponse>(
       std::move(request),
       [](Replica& replica, const server::Call&, auto& op, server::Done done) {
-        replica.leases().KeepAlive(op.request, /*is_first=*/false, &op.response, std::move(done));
+        replica.leases().KeepAlive(op.request, &op.response, std::move(done));
       },
       [this](auto& op, const absl::Status& status) {
         if (!status.ok()) return;

@@ -209,7 +209,7 @@ void FullCluster::CheckLeaseKeepsItsTime() {
   member.leases().LeaseGrant(call, calls->grant, &calls->granted, [calls](const absl::Status&) {});
   world_.RunFor(kSecond);
   const SimTime renewed_at = world_.now();
-  member.leases().KeepAlive(calls->renew, /*is_first=*/true, &calls->renewed, [calls](const absl::Status&) {});
+  member.leases().KeepAlive(calls->renew, &calls->renewed, [calls](const absl::Status&) {}, /*is_prompt=*/true);
   world_.RunFor(3 * kSecond);
   if (calls->renewed.ttl() != kTtl || Leader() != leader || member.raft().term() != term) return;
   oracle_.OnLeaseHeld(kId, kTtl, renewed_at, options_.max_clock_rate());
@@ -218,11 +218,10 @@ void FullCluster::CheckLeaseKeepsItsTime() {
     // A last renewal reaches the leader when its links are cut. If the leader acknowledges it, it is a promise too.
     for (int node = 1; node <= nodes(); ++node) network_.SetLink(leader, node, false);
     calls->renewed.Clear();
-    member.leases().KeepAlive(calls->renew, /*is_first=*/true, &calls->renewed,
-                              [this, calls, sent = world_.now()](const absl::Status& status) {
-                                if (status.ok())
-                                  oracle_.OnLeaseHeld(kId, calls->renewed.ttl(), sent, options_.max_clock_rate());
-                              });
+    const auto answered = [this, calls, sent = world_.now()](const absl::Status& status) {
+      if (status.ok()) oracle_.OnLeaseHeld(kId, calls->renewed.ttl(), sent, options_.max_clock_rate());
+    };
+    member.leases().KeepAlive(calls->renew, &calls->renewed, answered, /*is_prompt=*/true);
     world_.RunFor(100 * kMillisecond);
     member.Kill();
     network_.Heal();
