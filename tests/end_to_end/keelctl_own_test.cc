@@ -108,6 +108,23 @@ TEST_F(KeelctlOwnTest, HistoryDiffTreeAndReadableJson) {
 }
 
 // A script that does not listen to SIGTERM, and has a child of its own, under a lock that cannot be kept.
+TEST_F(KeelctlOwnTest, MaxRequestBytesAdmitsWhatTheMembersAccept) {
+  StartCluster(1, {"--max-request-bytes=4194304"});
+  const std::string value(3 << 20, 'v');
+  for (const Words& put : {Words{"put", "large"}, Words{"--max-request-bytes=0", "put", "large"}}) {
+    const tools::CommandResult refused = Keelctl(put, value);
+    EXPECT_NE(refused.exit_code, 0);
+    EXPECT_THAT(refused.err, HasSubstr("vs. 2097152)\nRaise --max-request-bytes"));
+  }
+  EXPECT_EQ(Ok({"get", "large"}), "");
+  Ok({"--max-request-bytes=4194304", "put", "large"}, value);
+  EXPECT_TRUE(Ok({"get", "large", "--print-value-only"}) == value + "\n");
+  for (const std::string bad : {"-1", "4MiB", "2147483648"}) {
+    EXPECT_THAT(Keelctl({"--max-request-bytes=" + bad, "get", "large"}).err,
+                HasSubstr("'" + bad + "' is not a number of bytes"));
+  }
+}
+
 TEST_F(KeelctlOwnTest, LockEndsTheCommandWithAllItStartedBeforeTheLockCanBeAnothers) {
   StartCluster(1);
   auto holder = Background({"lock", "l", "--ttl=3", "--grace=500ms", "--", "sh", "-c",

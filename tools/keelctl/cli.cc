@@ -195,6 +195,9 @@ int Run(const Invocation& invocation, std::istream& in, std::ostream& out, std::
     if (outcome.message.ends_with("user name is empty") && context.flags.user.empty()) {
       err << "Where authentication is enabled, log in with --user NAME.\n";
     }
+    if (outcome.message.find("Sent message larger than max") != std::string::npos) {
+      err << "Raise --max-request-bytes, here and on the members.\n";
+    }
   }
   return outcome.code;
 }

@@ -1,5 +1,6 @@
 #include "tools/keelctl/global_flags.h"
 
+#include <cstdint>
 #include <cstdlib>
 
 #include "absl/strings/ascii.h"
@@ -23,6 +24,17 @@ Outcome ReadDuration(const std::string& flag, const std::string& text, absl::Dur
     return {kExitError,
             absl::StrCat("invalid argument \"", text, "\" for --", flag, ": write a duration such as 5s or 300ms")};
   }
+  return Outcome::Ok();
+}
+
+// Leaves `out` as it is for no text and for 0.
+Outcome ReadRequestLimit(const std::string& text, size_t* out) {
+  int32_t bytes = 0;
+  if (!text.empty() && (!absl::SimpleAtoi(text, &bytes) || bytes < 0)) {
+    return Outcome::BadArguments(
+        absl::StrCat("--max-request-bytes: '", text, "' is not a number of bytes from 0 to ", INT32_MAX));
+  }
+  if (bytes > 0) *out = static_cast<size_t>(bytes);
   return Outcome::Ok();
 }
 
@@ -67,6 +79,7 @@ ClientOptions GlobalFlags::client_options() const {
           .dial_timeout = dial_timeout,
           .keepalive_time = keepalive_time,
           .keepalive_timeout = keepalive_timeout,
+          .send_bytes_max = request_bytes_max,
           .tls = tls,
           .user = user,
           .password = password,
@@ -122,6 +135,8 @@ void RawFlags::AddTo(CLI::App& app, bool base64) {
           "DURATION");
   AddText(app, "--keepalive-timeout", "keepalive-timeout", keepalive_timeout_,
           "give a connection up when the ping is not answered in this time", "DURATION");
+  AddText(app, "--max-request-bytes", "max-request-bytes", max_request_bytes_,
+          "largest request that is sent; 0 is the default, 2 MiB", "NUMBER");
   AddText(app, "--read-from", "read-from", read_from_, "endpoints for reads and watches: any, nearest or observers",
           "WHICH");
   AddText(app, "--min-revision", "min-revision", min_revision_, "reads and watches show no older revision", "NUMBER");
@@ -196,6 +211,7 @@ Outcome RawFlags::Resolve(GlobalFlags* flags) const {
   if (!min_revision_.empty() && (!absl::SimpleAtoi(min_revision_, &flags->min_revision) || flags->min_revision < 0)) {
     return Outcome::BadArguments(absl::StrCat("--min-revision: '", min_revision_, "' is no revision"));
   }
+  if (Outcome bad = ReadRequestLimit(max_request_bytes_, &flags->request_bytes_max); bad.code != kExitOk) return bad;
   flags->command_timeout_given =
       app_->get_option("--command-timeout")->count() > 0 || !FromEnvironment("command-timeout").empty();
   return Outcome::Ok();
@@ -214,6 +230,7 @@ std::string RawFlags::Describe() const {
   line("dial-timeout", dial_timeout_);
   line("keepalive-time", keepalive_time_);
   line("keepalive-timeout", keepalive_timeout_);
+  if (!max_request_bytes_.empty()) line("max-request-bytes", max_request_bytes_);
   if (read_from_ != "any") line("read-from", read_from_);
   if (!min_revision_.empty()) line("min-revision", min_revision_);
   line("cacert", tls_.cacert);

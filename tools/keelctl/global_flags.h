@@ -33,6 +33,7 @@ struct GlobalFlags {
   std::string token;
   ReadFrom read_from = ReadFrom::kAny;
   int64_t min_revision = 0;
+  size_t request_bytes_max = ClientOptions().send_bytes_max;
 
   // What a Client for these endpoints is made with.
   ClientOptions client_options() const;
@@ -83,6 +84,7 @@ class RawFlags {
   std::string token_;
   std::string read_from_ = "any";
   std::string min_revision_;
+  std::string max_request_bytes_;
   bool hex_ = false;
   bool base64_ = false;
   bool debug_ = false;
