@@ -57,16 +57,6 @@ std::vector<std::string> Everything(Client& client, int64_t revision) {
 
 class BackupTest : public ClusterTest {
  protected:
-  // What LocalCluster will start member `i` with, as flags of `snapshot restore`.
-  std::vector<std::string> RestoreFlags(const tools::LocalCluster& cluster, int i) {
-    std::vector<std::string> flags;
-    for (const std::string& flag : cluster.Flags(i)) {
-      for (const char* wanted : {"--name=", "--data-dir=", "--initial-cluster=", "--initial-advertise-peer-urls="}) {
-        if (flag.starts_with(wanted)) flags.push_back(flag);
-      }
-    }
-    return flags;
-  }
   // Replaces the fixture's cluster by one whose directories `command` makes out of `file`, under a token that the flags
   // of the members do not have.
   void StartRestored(const std::string& command, const std::string& file, int members,

@@ -39,6 +39,16 @@ TempDir::~TempDir() {
   std::filesystem::remove_all(path_, ignored);
 }
 
+std::vector<std::string> RestoreFlags(const tools::LocalCluster& cluster, int member) {
+  std::vector<std::string> flags;
+  for (const std::string& flag : cluster.Flags(member)) {
+    for (const char* wanted : {"--name=", "--data-dir=", "--initial-cluster=", "--initial-advertise-peer-urls="}) {
+      if (flag.starts_with(wanted)) flags.push_back(flag);
+    }
+  }
+  return flags;
+}
+
 std::string ReadFile(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   std::stringstream text;

@@ -30,6 +30,9 @@ class TempDir {
 // All that a file holds; empty when there is none.
 std::string ReadFile(const std::string& path);
 
+// What `cluster` will start `member` with, as flags of `keelctl snapshot restore`.
+std::vector<std::string> RestoreFlags(const tools::LocalCluster& cluster, int member);
+
 // Writes what the members logged into the output of a test that failed.
 class ClusterTest : public ::testing::Test {
  protected:

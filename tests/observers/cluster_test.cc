@@ -221,9 +221,9 @@ TEST_F(ObserverTest, ItsBackupBecomesAClusterWithoutObservers) {
   const TempDir dir;
   auto restored = tools::LocalCluster::Create({.keeld = KEELD_PATH, .dir = dir.path(), .members = 1});
   ASSERT_TRUE(restored.ok()) << restored.status();
-  SCOPED_TRACE(Keelctl({"snapshot", "restore", backup, "--data-dir", restored->data_dir(0), "--name", restored->name(0),
-                        "--initial-cluster", absl::StrCat(restored->name(0), "=", restored->peer_url(0)),
-                        "--initial-advertise-peer-urls", restored->peer_url(0)}));
+  std::vector<std::string> restore = RestoreFlags(*restored, 0);
+  restore.insert(restore.begin(), {"snapshot", "restore", backup});
+  SCOPED_TRACE(Keelctl(restore));
   ASSERT_TRUE(restored->StartAll().ok());
   const auto client = ConnectWith({.endpoints = {restored->endpoint(0)}});
   const auto saved = client->kv().Get("key", {}, {.wait_for_ready = true});
