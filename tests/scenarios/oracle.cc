@@ -87,6 +87,7 @@ void Oracle::OnStart(MemberId id, const HardState& hard_state) {
 void Oracle::OnWrite(MemberId id, const LogImage& log, const std::optional<HardState>& hard_state,
                      const std::vector<Entry>& entries) {
   Seen& seen = seen_[id];
+  const Term term_before = seen.term;
   if (hard_state) {
     Require(hard_state->term >= seen.term, "TermIsMonotonic", id, "writes an older term");
     Require(hard_state->term > seen.term || seen.vote == kNobody || hard_state->vote == seen.vote, "VoteOncePerTerm",
@@ -110,7 +111,9 @@ void Oracle::OnWrite(MemberId id, const LogImage& log, const std::optional<HardS
     const auto [it, is_new] = entries_.try_emplace({entry.id.index, entry.id.term}, facts);
     Require(is_new || it->second == facts, "LogMatching", id, absl::StrCat("writes another entry ", Text(entry.id)));
     const uint64_t index = entry.id.index.value();
-    if (index < committed_.size() && log.TermAt(entry.id.index) == committed_[index].term) {
+    // A member that has not reached the term of the commit may still follow an earlier leader, which lacked the entry.
+    if (index < committed_.size() && std::max(term_before, entry.id.term) >= commit_terms_[index] &&
+        log.TermAt(entry.id.index) == committed_[index].term) {
       Require(entry.id == committed_[index], "CommittedIsForever", id,
               absl::StrCat("replaces the committed ", Text(committed_[index])));
     }

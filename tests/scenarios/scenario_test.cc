@@ -76,6 +76,28 @@ TEST(StoriesTest, EveryHistoricalFailureHasOne) {
   for (const char* id : kMustBeCovered) EXPECT_TRUE(covered.contains(id)) << id;
 }
 
+TEST(StoriesTest, ALaterTermMustNotReplaceACommittedEntry) {
+  // Member 2 has stored x and not heard of its commit, so its core accepts the forged append.
+  const absl::StatusOr<Script> script = ParseScript(R"(# Claim: the oracle notices.
+
+add-nodes 3
+campaign 1
+stabilize
+propose 1 x
+sync 1
+deliver 1->2 Append
+sync 2
+deliver 2->1 AppendAnswer
+expect 1 commit=2
+inject 3->2 term=2 prev=1@1 log=(2) commit=1
+sync 2
+----
+)");
+  ASSERT_TRUE(script.ok()) << script.status().message();
+  const std::string output = RunScript(*script).rewritten;
+  EXPECT_NE(output.find("CommittedIsForever: member 2 replaces the committed 2@1"), std::string::npos) << output;
+}
+
 }  // namespace
 }  // namespace keel::raft::scenario
 

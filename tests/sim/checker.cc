@@ -192,6 +192,7 @@ void Checker::OnStarted(const Member& member) {
 void Checker::OnWrite(const Member& member, const raft::StableBatch& work) {
   Seen& seen = seen_[member.id()];
   const LogMirror& log = member.written();
+  const Term term_before = seen.term;
   if (work.hard_state) {
     const HardState& now = *work.hard_state;
     term_monotonic_.Require(now.term >= seen.term, [&] { return absl::StrCat(Text(member), ": the term went back"); });
@@ -228,7 +229,8 @@ void Checker::OnWrite(const Member& member, const raft::StableBatch& work) {
     log_matching_.Require(is_new || (it->second.prev == prev && it->second.hash == facts.hash),
                           [&] { return absl::StrCat(Text(member), " wrote another entry ", Text(entry.id)); });
     const uint64_t index = entry.id.index.value();
-    if (index < committed_.size()) {
+    // A member that has not reached the term of the commit may still follow an earlier leader, which lacked the entry.
+    if (index < committed_.size() && std::max(term_before, entry.id.term) >= commit_terms_[index]) {
       const bool holds = log.TermAt(entry.id.index) == committed_[index].term;
       committed_stays_.Require(!holds || entry.id == committed_[index], [&] {
         return absl::StrCat(Text(member), " replaced committed ", Text(committed_[index]));
