@@ -144,15 +144,14 @@ bool Cluster::Send(const Member& from, const raft::Message& message) {
 
 void Cluster::Deliver(int from, int to, const std::string& bytes) {
   Member& receiver = member(to);
-  // A member that has lost its data hears only the leader (RollBack), also of the messages that were already in flight.
-  if (!receiver.is_up() || cuts_.IsCutForGood(from, to)) return;
+  if (!receiver.is_up()) return;
   raftpb::Message pb;
   if (!pb.ParseFromString(bytes)) throw Violation{"messages-decode", "a message does not parse"};
   absl::StatusOr<raft::Message> message = raft::DecodeMessage(std::move(pb));
   if (!message.ok()) {
     throw Violation{"messages-decode", absl::StrCat("a message from ", from, ": ", message.status().ToString())};
   }
-  receiver.Deliver(*std::move(message));
+  if (!IsKeptFromRolledBack(from, to, message->term)) receiver.Deliver(*std::move(message));
 }
 
 void Cluster::SendSnapshot(const Member& from, const raft::SnapshotWork& work, const raft::SnapshotMeta& meta,
@@ -194,7 +193,7 @@ void Cluster::OnStarted(const Member& member) {
 void Cluster::OnLost(const Member& member, const absl::Status& why) {
   world_.Trace(member.node(), " gives up: ", why.ToString());
   ++ledger_.totals["members given up"];
-  rollbacks_refused_.Reached(cuts_.IsCutForGood(member.node(), member.node() % nodes() + 1));
+  rollbacks_refused_.Reached(rolled_back_under_.contains(member.node()));
   damage_was_done_.Require(damaged_.count(member.node()) != 0, [&] {
     return absl::StrCat("member ", member.node(), " gives up, though nothing was done to its disk: ", why.ToString());
   });

@@ -112,7 +112,14 @@ class Cluster final : public MemberHost {
   void RetireRemoved();
   // Its directory becomes what it was some time ago, or empty, or loses its newest write, under the same id.
   void RollBack(const FaultEvent& event, int target);
-  void WatchRolledBack(int node, int leader, raft::Term term);
+  struct Leadership {
+    int leader = 0;
+    raft::Term term;
+  };
+  bool Lasts(const Leadership& leadership);
+  // A member that has lost data exchanges messages only with the leader of that moment, and only during that term.
+  bool IsKeptFromRolledBack(int from, int to, raft::Term term);
+  void WatchRolledBack(int node);
   void DamageDisk(const FaultEvent& event, Member& member);
   void RotLog(Member& member, uint64_t param);
   // False: the log has no such write, or cannot be read.
@@ -148,6 +155,7 @@ class Cluster final : public MemberHost {
   LinkCuts cuts_;
   std::set<int> damaged_;  // Their disks have been tampered with.
   std::set<int> may_run_;  // Founders and those that were added, until they are retired.
+  std::map<int, Leadership> rolled_back_under_;
   int next_spare_;
   std::set<raft::MemberId> once_observers_;
   std::map<int, std::optional<Member::Directory>> older_directories_;

@@ -242,17 +242,29 @@ void Cluster::RollBack(const FaultEvent& event, int target) {
     // For good: in the recovery it does not count.
     cuts_.CutForGood(target, m);
   }
+  rolled_back_under_[target] = {.leader = leader, .term = member(leader).status().term};
   victim.Start();
-  WatchRolledBack(target, leader, member(leader).status().term);
+  WatchRolledBack(target);
 }
 
-void Cluster::WatchRolledBack(int node, int leader, raft::Term term) {
-  world_.At(options_.tick, [this, node, leader, term] {
+bool Cluster::Lasts(const Leadership& leadership) {
+  const Member& leader = member(leadership.leader);
+  return leader.is_up() && leader.status().role == raft::Role::kLeader && leader.status().term == leadership.term;
+}
+
+bool Cluster::IsKeptFromRolledBack(int from, int to, raft::Term term) {
+  if (const auto it = rolled_back_under_.find(to); it != rolled_back_under_.end()) {
+    return from != it->second.leader || term != it->second.term || !Lasts(it->second);
+  }
+  const auto it = rolled_back_under_.find(from);
+  return it != rolled_back_under_.end() && (to != it->second.leader || !Lasts(it->second));
+}
+
+void Cluster::WatchRolledBack(int node) {
+  world_.At(options_.tick, [this, node] {
     Member& m = member(node);
-    if (!m.is_up()) return;
-    const bool leads = member(leader).is_up() && member(leader).status().role == raft::Role::kLeader &&
-                       member(leader).status().term == term;
-    if (faults_ && leads) return WatchRolledBack(node, leader, term);
+    if (m.is_lost() || !may_run_.contains(node)) return;
+    if (faults_ && Lasts(rolled_back_under_.at(node))) return WatchRolledBack(node);
     world_.Trace(node, " is taken away undecided");
     ++ledger_.totals["older directories undecided"];
     m.Kill();

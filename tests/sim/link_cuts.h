@@ -24,7 +24,6 @@ class LinkCuts {
 
   // Both ways and for good: only Set() brings the link back.
   void CutForGood(int a, int b);
-  bool IsCutForGood(int from, int to) const { return cuts_[Link(from, to)] >= kForGood; }
   // Up or down from now on, whatever has been cut there before.
   void Set(int from, int to, bool up);
 
