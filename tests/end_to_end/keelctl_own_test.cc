@@ -107,7 +107,6 @@ TEST_F(KeelctlOwnTest, HistoryDiffTreeAndReadableJson) {
   EXPECT_THAT(Ok({"get", "--tree", "--keys-only", "--prefix", "/config"}), HasSubstr("configs"));
 }
 
-// A script that does not listen to SIGTERM, and has a child of its own, under a lock that cannot be kept.
 TEST_F(KeelctlOwnTest, MaxRequestBytesAdmitsWhatTheMembersAccept) {
   StartCluster(1, {"--max-request-bytes=4194304"});
   const std::string value(3 << 20, 'v');
@@ -125,6 +124,7 @@ TEST_F(KeelctlOwnTest, MaxRequestBytesAdmitsWhatTheMembersAccept) {
   }
 }
 
+// A script that does not listen to SIGTERM, and has a child of its own, under a lock that cannot be kept.
 TEST_F(KeelctlOwnTest, LockEndsTheCommandWithAllItStartedBeforeTheLockCanBeAnothers) {
   StartCluster(1);
   auto holder = Background({"lock", "l", "--ttl=3", "--grace=500ms", "--", "sh", "-c",
