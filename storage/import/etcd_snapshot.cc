@@ -12,6 +12,7 @@
 #include "storage/import/bbolt_image.h"
 #include "storage/snapshot/backup_file.h"
 #include "storage/state/auth_book.h"
+#include "storage/state/record_place.h"
 #include "storage/state/state_builder.h"
 
 namespace keel::storage {
@@ -31,9 +32,7 @@ std::optional<ChangeId> DecodeEtcdRevision(std::string_view bytes) {
   if (bytes.size() != kRevisionBytes || bytes[8] != '_') return std::nullopt;
   const uint64_t main = ReadBigEndian64(bytes.data());
   const uint64_t sub = ReadBigEndian64(bytes.data() + 9);
-  if (main > static_cast<uint64_t>(kCounterMax) || sub > static_cast<uint64_t>(std::numeric_limits<int32_t>::max())) {
-    return std::nullopt;
-  }
+  if (main > static_cast<uint64_t>(kCounterMax) || sub > kSubMax) return std::nullopt;
   return ChangeId{.revision = Revision(static_cast<int64_t>(main)), .sub = static_cast<int32_t>(sub)};
 }
 
@@ -99,8 +98,9 @@ absl::Status AddAuth(const BboltImage& image, const EtcdImport& found, StateBuil
     return absl::OkStatus();
   }));
   uint64_t revision = 2;  // That of the first user or role.
-  KEEL_RETURN_IF_ERROR(image.ForEach("auth", [&](std::string_view key, std::string_view value, uint64_t) {
+  KEEL_RETURN_IF_ERROR(image.ForEach("auth", [&](std::string_view key, std::string_view value, uint64_t offset) {
     if (key == "authRevision" && value.size() == 8) revision = std::max(revision, ReadBigEndian64(value.data()));
+    if (revision > kCounterMax) return BadEntry("auth", offset, absl::StrCat("authRevision is ", revision));
     return absl::OkStatus();
   }));
   auth::Settings settings;

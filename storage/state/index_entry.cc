@@ -147,7 +147,7 @@ bool CheckEntry(std::string_view bytes, size_t* size) {
   uint64_t revision;
   uint64_t number;
   if (!TakeVarint(&rest, &revision) || revision > kNumberMax) return false;
-  if ((flags & kHasSub) != 0 && !TakeVarint(&rest, &number)) return false;
+  if ((flags & kHasSub) != 0 && (!TakeVarint(&rest, &number) || number > kSubMax)) return false;
   if (!TakeVarint(&rest, &number)) return false;  // Stored bytes.
   if ((flags & kHasVersion) != 0) {
     if (!TakeVarint(&rest, &number) || number > revision) return false;  // mod - create.
@@ -157,8 +157,10 @@ bool CheckEntry(std::string_view bytes, size_t* size) {
   if ((flags & kHasLineage) != 0) {
     uint64_t depth;
     if (!TakeVarint(&rest, &depth) || depth == 0) return false;
-    for (size_t n = 2 * Lineage::LevelsAt(depth); n > 0; --n) {
-      if (!TakeVarint(&rest, &number)) return false;
+    const int place_bits = (flags & kHasPlaces) != 0 ? kPlaceBits : 0;
+    for (size_t n = Lineage::LevelsAt(depth); n > 0; --n) {
+      if (!TakeVarint(&rest, &number) || number > kNumberMax) return false;
+      if (!TakeVarint(&rest, &number) || number >> place_bits > kSubMax) return false;
     }
   }
   if ((flags & kHasLease) != 0) {

@@ -1,6 +1,7 @@
 #include "storage/state/meta_codec.h"
 
 #include "base/bytes.h"
+#include "storage/state/record_place.h"
 
 namespace keel::storage {
 namespace {
@@ -98,7 +99,7 @@ std::optional<ChangeId> DecodeChange(std::string_view value) {
   if (value.size() != 12) return std::nullopt;
   ChangeId change{.revision = Revision(IntAt(value, 0)),
                   .sub = static_cast<int32_t>(ReadLittleEndian32(value.data() + 8))};
-  if (!change.exists() || change.sub < 0) return std::nullopt;
+  if (!change.exists() || !IsValidSub(change.sub)) return std::nullopt;
   return change;
 }
 

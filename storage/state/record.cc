@@ -165,7 +165,7 @@ std::optional<ChangeId> DecodeRecordKey(std::string_view key) {
   if (key.size() != kRecordKeyBytes) return std::nullopt;
   ChangeId change{.revision = Revision(static_cast<int64_t>(ReadBigEndian64(key.data()))),
                   .sub = static_cast<int32_t>(ReadBigEndian32(key.data() + 8))};
-  if (!change.exists() || change.sub < 0) return std::nullopt;
+  if (!change.exists() || !IsValidSub(change.sub)) return std::nullopt;
   return change;
 }
 
@@ -209,7 +209,7 @@ bool ReadRecord(std::string_view stored, RecordView* record) {
     record->previous.revision = Revision(static_cast<int64_t>(ReadLittleEndian64(stored.data())));
     record->previous.sub = static_cast<int32_t>(ReadLittleEndian32(stored.data() + 8));
     record->previous_bytes = ReadLittleEndian32(stored.data() + 12);
-    if (!record->previous.exists() || record->previous.sub < 0) return false;
+    if (!record->previous.exists() || !IsValidSub(record->previous.sub)) return false;
     stored.remove_prefix(kPreviousBytes);
     if (has_places) {
       if (stored.empty()) return false;
@@ -226,7 +226,7 @@ bool ReadRecord(std::string_view stored, RecordView* record) {
         place = sub % (uint64_t{1} << kPlaceBits);
         sub >>= kPlaceBits;
       }
-      if (revision == 0 || revision > INT64_MAX || sub > INT32_MAX) return false;
+      if (revision == 0 || revision > INT64_MAX || sub > kSubMax) return false;
       ChangeId& shortcut = record->lineage.shortcuts[level];
       shortcut = {.revision = Revision(static_cast<int64_t>(revision)),
                   .sub = static_cast<int32_t>(sub),

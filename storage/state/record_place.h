@@ -15,6 +15,10 @@ inline constexpr uint8_t kPlaceMax = 16;  // So many records are one run at most
 inline constexpr int kPlaceBits = 5;
 static_assert(kPlaceMax < 1 << kPlaceBits);
 
+// Decoders refuse a larger sub-revision: a whole run, and the change after the run, must still fit into int32_t.
+inline constexpr int32_t kSubMax = INT32_MAX - kPlaceMax;
+inline bool IsValidSub(int32_t sub) { return sub >= 0 && sub <= kSubMax; }
+
 // The first change of the run that holds `change`. REQUIRES: its place is known.
 inline ChangeId RunOf(ChangeId change) {
   const int32_t before = change.place - 1;

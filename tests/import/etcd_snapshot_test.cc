@@ -11,6 +11,7 @@
 #include "proto/kv.pb.h"
 #include "storage/import/bbolt_image.h"
 #include "storage/state/memory_medium.h"
+#include "storage/state/record_place.h"
 #include "storage/state/state_store.h"
 #include "tests/import/bbolt_writer.h"
 
@@ -204,6 +205,27 @@ TEST_F(EtcdSnapshotTest, WhatCannotHaveHappenedIsRefusedWithItsPlace) {
   expect({{RevisionKey(2, 0), Pair("", "v", 2, 2, 1)}}, "no key");
   expect({{RevisionKey(1, 0), Pair("a", "v", 1, 1, 1)}}, "comes after change 1.0");
   expect({{RevisionKey(2, int64_t{1} << 40), Pair("a", "v", 2, 2, 1)}}, "a key is not a revision");
+  expect({{RevisionKey(2, kSubMax + 1), Pair("a", "v", 2, 2, 1)}}, "a key is not a revision");
+}
+
+TEST_F(EtcdSnapshotTest, TheLargestSubRevisionIsImported) {
+  const auto import = Import(Snapshot(4096, {{RevisionKey(5, kSubMax - 1), Pair("a", "1", 5, 5, 1)},
+                                             {RevisionKey(5, kSubMax), Pair("b", "2", 5, 5, 1)},
+                                             {RevisionKey(6, 0), Pair("b", "3", 5, 6, 2)}}));
+  ASSERT_TRUE(import.ok()) << import.status();
+  OpenState();
+  EXPECT_EQ(Value("a"), "1");
+  EXPECT_EQ(Value("b", 5), "2");
+  EXPECT_EQ(Value("b"), "3");
+}
+
+// The next change of a user would wrap the revision to 0, and no member opens a state with that revision.
+TEST_F(EtcdSnapshotTest, AnAuthRevisionThatWouldWrapIsRefused) {
+  BboltWriter writer(4096);
+  writer.AddBucket("auth", {{"authEnabled", "\1"}, {"authRevision", std::string(8, '\xff')}}, 0);
+  const absl::Status status = Import(WithDigest(writer.Finish())).status();
+  EXPECT_TRUE(absl::IsDataLoss(status)) << status;
+  EXPECT_THAT(status.message(), HasSubstr("authRevision is 18446744073709551615"));
 }
 
 // Whatever the bytes are: an answer, not a crash; and what is accepted can be opened.

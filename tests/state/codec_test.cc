@@ -2,6 +2,7 @@
 
 #include "absl/strings/escaping.h"
 #include "gtest/gtest.h"
+#include "storage/state/index_entry.h"
 #include "storage/state/meta_codec.h"
 #include "storage/state/record.h"
 #include "storage/state/record_run.h"
@@ -62,6 +63,34 @@ TEST(RecordCodecTest, KeySortsByRevisionThenSub) {
   EXPECT_EQ(DecodeRecordKey(EncodeRecordKey({Revision(7), 8})), (ChangeId{Revision(7), 8}));
   EXPECT_FALSE(DecodeRecordKey("short").has_value());
   EXPECT_FALSE(DecodeRecordKey(std::string(12, '\0')).has_value());
+}
+
+TEST(RecordCodecTest, EveryDecoderRefusesASubRevisionOutOfRange) {
+  for (const int32_t sub : {-1, 0, kSubMax, kSubMax + 1, INT32_MAX}) {
+    SCOPED_TRACE(sub);
+    const bool is_valid = sub == 0 || sub == kSubMax;
+    const ChangeId change{Revision(7), sub};
+    EXPECT_EQ(DecodeRecordKey(EncodeRecordKey(change)).has_value(), is_valid);
+    EXPECT_EQ(DecodeChange(EncodeChange(change)).has_value(), is_valid);
+
+    Record record;
+    record.kv = SharedBytes("kv");
+    record.previous = change;
+    record.lineage.depth = 1;
+    EXPECT_EQ(DecodeRecord(Stored(record)).has_value(), is_valid) << "previous record";
+    size_t size = 0;
+    IndexEntry entry{.mod = change};
+    EXPECT_EQ(CheckEntry(EncodedEntry(entry, {}).bytes(), &size), is_valid) << "index entry";
+
+    record.previous = entry.mod = {Revision(8), 0};
+    record.lineage.depth = 257;
+    for (const int32_t place : {0, 1}) {
+      record.previous.place = entry.mod.place = place;
+      record.lineage.shortcuts.fill(change);
+      EXPECT_EQ(DecodeRecord(Stored(record)).has_value(), is_valid) << "shortcut of a record";
+      EXPECT_EQ(CheckEntry(EncodedEntry(entry, record.lineage).bytes(), &size), is_valid) << "shortcut of an entry";
+    }
+  }
 }
 
 TEST(RecordCodecTest, TheKeyOfAPairIsFoundWithoutTheRest) {
