@@ -1,4 +1,5 @@
 #include "tests/api/member_fixture.h"
+#include "tests/server/null_lease_keeper.h"
 
 namespace keel::server {
 namespace {
@@ -126,30 +127,13 @@ TEST(KeepAliveTest, AnswersInOrderAndEndsWithTheClientsHalf) {
 }
 
 // Tells by the TTL of its answer how it was asked to renew.
-class HoldReportingKeeper final : public LeaseKeeper {
+class HoldReportingKeeper final : public NullLeaseKeeper {
  public:
   static constexpr int64_t kUsual = 1;
   static constexpr int64_t kPrompt = 2;
-  template <typename T>
-  using Answer = absl::AnyInvocable<void(absl::StatusOr<T>)>;
 
   void Renew(storage::LeaseId, absl::Time, Answer<int64_t> done) override { done(kUsual); }
   void RenewPromptly(storage::LeaseId, absl::Time, Answer<int64_t> done) override { done(kPrompt); }
-
-  void Attach(raft::Node*, Proposer*, LeaseForwarder*) override {}
-  void Start() override {}
-  void Stop() override {}
-  bool Poll() override { return false; }
-  int64_t minimum_ttl() const override { return 0; }
-  void RenewAsLeader(std::vector<storage::LeaseId>, absl::Time, Answer<std::vector<int64_t>>) override {}
-  void TimeToLive(storage::LeaseId, absl::Time, Answer<LeaseTimeToLive>) override {}
-  void TimeToLiveAsLeader(storage::LeaseId, absl::Time, Answer<LeaseTimeToLive>) override {}
-  std::vector<storage::LeaseId> Leases() const override { return {}; }
-  uint64_t renewals() const override { return 0; }
-  void OnGranted(const storage::LeaseRecord&) override {}
-  void OnRevoked(storage::LeaseId) override {}
-  void OnStateReplaced() override {}
-  void OnLeadership(raft::Role, raft::Term, raft::MemberId) override {}
 };
 
 TEST(KeepAliveTest, OnlyTheFirstRenewalOfEachStreamIsPrompt) {

@@ -16,6 +16,7 @@
 #include "tests/apply/one_member.h"
 #include "tests/apply/recording_proposer.h"
 #include "tests/apply/requests.h"
+#include "tests/server/null_lease_keeper.h"
 
 namespace keel::server {
 namespace {
@@ -23,21 +24,8 @@ namespace {
 using absl::StatusCode;
 using command::Command;
 
-class RecordingLeases final : public LeaseKeeper {
+class RecordingLeases final : public NullLeaseKeeper {
  public:
-  void Attach(raft::Node*, Proposer*, LeaseForwarder*) override {}
-  void Start() override {}
-  void Stop() override {}
-  bool Poll() override { return false; }
-  int64_t minimum_ttl() const override { return 2; }
-  void Renew(storage::LeaseId, absl::Time, absl::AnyInvocable<void(absl::StatusOr<int64_t>)>) override {}
-  void RenewAsLeader(std::vector<storage::LeaseId>, absl::Time,
-                     absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)>) override {}
-  void TimeToLive(storage::LeaseId, absl::Time, absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)>) override {}
-  void TimeToLiveAsLeader(storage::LeaseId, absl::Time,
-                          absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)>) override {}
-  std::vector<storage::LeaseId> Leases() const override { return {}; }
-  uint64_t renewals() const override { return 0; }
   void OnGranted(const storage::LeaseRecord& lease) override {
     seen.push_back("granted " + std::to_string(lease.id.value()) + " by " + std::to_string(lease.grant_index));
   }

@@ -20,6 +20,7 @@
 #include "raft/node.h"
 #include "server/lease/lease_keeper.h"
 #include "tests/server/free_port.h"
+#include "tests/server/null_lease_keeper.h"
 
 namespace keel::server {
 
@@ -128,14 +129,8 @@ class FakeNode final : public raft::Node {
 };
 
 // Leads, and knows the leases 1..9: TTL = 10 * id. Lease 99 is never answered.
-class FakeLeaseKeeper final : public LeaseKeeper {
+class FakeLeaseKeeper final : public NullLeaseKeeper {
  public:
-  void Attach(raft::Node*, Proposer*, LeaseForwarder*) override {}
-  void Start() override {}
-  void Stop() override {}
-  bool Poll() override { return false; }
-  int64_t minimum_ttl() const override { return 2; }
-  void Renew(storage::LeaseId, absl::Time, absl::AnyInvocable<void(absl::StatusOr<int64_t>)>) override {}
   void RenewAsLeader(std::vector<storage::LeaseId> ids, absl::Time deadline,
                      absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done) override {
     last_deadline = deadline;
@@ -148,18 +143,11 @@ class FakeLeaseKeeper final : public LeaseKeeper {
     for (storage::LeaseId id : ids) ttls.push_back(id.value() > 9 ? 0 : 10 * id.value());
     done(ttls);
   }
-  void TimeToLive(storage::LeaseId, absl::Time, absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)>) override {}
   void TimeToLiveAsLeader(storage::LeaseId id, absl::Time,
                           absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) override {
     if (id.value() > 9) return done(LeaseTimeToLive{});
     done(LeaseTimeToLive{.ttl = 10 * id.value() - 1, .granted_ttl = 10 * id.value()});
   }
-  std::vector<storage::LeaseId> Leases() const override { return {}; }
-  uint64_t renewals() const override { return 0; }
-  void OnGranted(const storage::LeaseRecord&) override {}
-  void OnRevoked(storage::LeaseId) override {}
-  void OnStateReplaced() override {}
-  void OnLeadership(raft::Role, raft::Term, raft::MemberId) override {}
 
   bool leads = true;
   absl::Time last_deadline;
