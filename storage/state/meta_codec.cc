@@ -79,8 +79,9 @@ std::string EncodeCompaction(const CompactionProgress& progress) {
 std::optional<CompactionProgress> DecodeCompaction(std::string_view value) {
   const bool stopped = value.size() == 36;
   if (value.size() != 28 && (!stopped || IntAt(value, 28) <= 0)) return std::nullopt;
-  return CompactionProgress{.next = {.revision = Revision(IntAt(value, 0)),
-                                     .sub = static_cast<int32_t>(ReadLittleEndian32(value.data() + 8))},
+  const auto sub = static_cast<int32_t>(ReadLittleEndian32(value.data() + 8));
+  if (!IsValidSub(sub)) return std::nullopt;
+  return CompactionProgress{.next = {.revision = Revision(IntAt(value, 0)), .sub = sub},
                             .finished = Revision(IntAt(value, 12)),
                             .freed_bytes = IntAt(value, 20),
                             .stopped_at = Revision(stopped ? IntAt(value, 28) : 0)};

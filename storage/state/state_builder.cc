@@ -8,6 +8,7 @@
 #include "base/string_view.h"
 #include "storage/state/auth_book.h"
 #include "storage/state/member_book.h"
+#include "storage/state/record_place.h"
 
 namespace keel::storage {
 namespace {
@@ -32,7 +33,8 @@ absl::StatusOr<std::unique_ptr<StateBuilder>> StateBuilder::Create(const std::st
 }
 
 absl::Status StateBuilder::Add(ChangeId change, const KeyValueFields& kv) {
-  if (change.sub < 0 || change.revision <= Revision(1) || change <= last_) {
+  if (!IsValidSub(change.sub)) return Impossible(change, absl::StrCat("a sub-revision is between 0 and ", kSubMax));
+  if (change.revision <= Revision(1) || change <= last_) {
     return Impossible(change, absl::StrCat("it comes after change ", last_.revision.value(), ".", last_.sub));
   }
   if (kv.key.empty()) return Impossible(change, "it has no key");

@@ -72,6 +72,7 @@ TEST(RecordCodecTest, EveryDecoderRefusesASubRevisionOutOfRange) {
     const ChangeId change{Revision(7), sub};
     EXPECT_EQ(DecodeRecordKey(EncodeRecordKey(change)).has_value(), is_valid);
     EXPECT_EQ(DecodeChange(EncodeChange(change)).has_value(), is_valid);
+    EXPECT_EQ(DecodeCompaction(EncodeCompaction({.next = change})).has_value(), is_valid);
 
     Record record;
     record.kv = SharedBytes("kv");
@@ -90,6 +91,20 @@ TEST(RecordCodecTest, EveryDecoderRefusesASubRevisionOutOfRange) {
       EXPECT_EQ(DecodeRecord(Stored(record)).has_value(), is_valid) << "shortcut of a record";
       EXPECT_EQ(CheckEntry(EncodedEntry(entry, record.lineage).bytes(), &size), is_valid) << "shortcut of an entry";
     }
+  }
+}
+
+TEST(RecordCodecTest, AShortcutToANegativeRevisionIsRefused) {
+  for (const int64_t revision : {int64_t{7}, int64_t{-1}, INT64_MIN}) {
+    SCOPED_TRACE(revision);
+    Record record;
+    record.kv = SharedBytes("kv");
+    record.previous = {Revision(8), 0};
+    record.lineage.depth = 17;
+    record.lineage.shortcuts[0] = {Revision(revision), 0};
+    EXPECT_EQ(DecodeRecord(Stored(record)).has_value(), revision > 0);
+    size_t size = 0;
+    EXPECT_EQ(CheckEntry(EncodedEntry({.mod = {Revision(9), 0}}, record.lineage).bytes(), &size), revision > 0);
   }
 }
 
