@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/write.hpp>
+#include <boost/beast/core/read_size.hpp>
 #include <boost/beast/http/read.hpp>
 #include <boost/beast/http/write.hpp>
 #include <boost/beast/websocket/rfc6455.hpp>
@@ -35,6 +36,7 @@ constexpr auto kFarewell = std::chrono::seconds(1);
 constexpr auto kLook = std::chrono::seconds(2);
 constexpr size_t kSmallBody = 16u << 10;
 constexpr size_t kReadAhead = 16u << 10;
+constexpr size_t kReadBytesMax = 64u << 10;
 constexpr size_t kSlowestBytesPerSecond = 64u << 10;
 constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 constexpr std::string_view kLineEnd = "\r\n";
@@ -66,12 +68,14 @@ HttpRequest ToRequest(http::request<http::string_body> message) {
   HttpRequest request;
   request.method = ToString(message.method_string());
   RequestTarget target = ParseRequestTarget({message.target().data(), message.target().size()});
-  if (!target.host.empty()) message.set(http::field::host, target.host);
   request.path = std::move(target.path);
   request.query = std::move(target.query);
   for (const auto& field : message) {
+    if (field.name() == http::field::host && !target.host.empty()) continue;
     request.headers.emplace_back(ToString(field.name_string()), ToString(field.value()));
   }
+  // Not through the message: the target's host may be longer than RequestParser::kFieldBytesMax.
+  if (!target.host.empty()) request.headers.emplace_back("Host", std::move(target.host));
   request.body = std::move(message.body());
   return request;
 }
@@ -213,8 +217,22 @@ void HttpConnection::InviteBody() {
 }
 
 void HttpConnection::ReadBody() {
+  if (parser_->chunked()) return ReadChunks();
   http::async_read(stream_, buffer_, *parser_,
                    [self = shared_from_this()](boost::system::error_code error, size_t) { self->OnRequest(error); });
+}
+
+void HttpConnection::ReadChunks() {
+  const boost::system::error_code parsed = parser_->PutChunks(&buffer_);
+  if (parsed != http::error::need_more) return OnRequest(parsed);
+  const size_t size = beast::read_size(buffer_, kReadBytesMax);
+  if (size == 0) return OnRequest(http::error::buffer_overflow);
+  stream_.async_read_some(buffer_.prepare(size),
+                          [self = shared_from_this()](boost::system::error_code error, size_t bytes) {
+                            if (error || self->closed_) return self->Close();
+                            self->buffer_.commit(bytes);
+                            self->ReadChunks();
+                          });
 }
 
 void HttpConnection::OnRequest(boost::system::error_code error) {

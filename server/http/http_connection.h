@@ -8,9 +8,6 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
-#include <boost/beast/http/message.hpp>
-#include <boost/beast/http/parser.hpp>
-#include <boost/beast/http/string_body.hpp>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -19,6 +16,7 @@
 #include "server/http/client_listener.h"
 #include "server/http/http_handler.h"
 #include "server/http/http_transport.h"
+#include "server/http/request_parser.h"
 #include "server/http/web_socket.h"
 #include "server/net/connection.h"
 #include "server/net/http_caller.h"
@@ -68,6 +66,7 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   void BecomeWebSocket();
   void InviteBody();
   void ReadBody();
+  void ReadChunks();
   void OnRequest(boost::system::error_code error);
   void RefuseRequest(int status);
 
@@ -90,7 +89,7 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   Context& context_;
   HttpTransport stream_;
   boost::beast::flat_buffer buffer_;
-  std::optional<boost::beast::http::request_parser<boost::beast::http::string_body>> parser_;
+  std::optional<RequestParser> parser_;
   size_t body_bytes_ = 0;  // Counted in the context.
 
   std::shared_ptr<GoneCaller> caller_;  // Of the request being answered.

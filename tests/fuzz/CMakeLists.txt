@@ -10,7 +10,7 @@ if(KEEL_LIBFUZZER)
     server/auto_compactor.cc server/config.cc server/member_archive.cc server/reconcile.cc server/tls_config.cc
     server/archive/shell_command.cc
     server/gateway/call_headers.cc server/gateway/json_codec.cc
-    server/http/http_connection.cc server/http/query.cc server/http/web_socket.cc
+    server/http/http_connection.cc server/http/query.cc server/http/request_parser.cc server/http/web_socket.cc
     server/net/certificate_names.cc server/net/client_origin.cc server/net/gzip.cc server/net/peer_address.cc
     server/net/refusal_log.cc server/net/request_target.cc server/net/tls_context.cc server/net/tls_session.cc
     server/net/verified_chains.cc

@@ -22,6 +22,7 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "base/random.h"
+#include "server/http/request_parser.h"
 #include "server/rpc/rpc_server.h"
 
 namespace keel::server {
@@ -31,7 +32,8 @@ using ::testing::EndsWith;
 using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
-// Answers with what it was asked; "/later" is answered from another thread.
+// Answers with what it was asked; "/later" is answered from another thread. The request's headers come back as headers
+// for "/headers", and in the body for "/host".
 class EchoHandler : public HttpHandler {
  public:
   ~EchoHandler() override {
@@ -42,6 +44,10 @@ class EchoHandler : public HttpHandler {
     HttpResponse response{
         .headers = {{"Content-Type", "text/plain"}},
         .body = absl::StrCat(request.method, " ", request.path, " ", request.query, " ", request.body.size())};
+    if (request.path == "/headers") response.headers = request.headers;
+    if (request.path == "/host") {
+      for (const auto& [name, value] : request.headers) absl::StrAppend(&response.body, " ", name, "=", value, ".");
+    }
     if (request.path != "/later") return done(std::move(response));
     threads_.emplace_back(
         [done = std::move(done), response = std::move(response)]() mutable { done(std::move(response)); });
@@ -253,6 +259,46 @@ TEST_F(ClientListenerTest, RefusesHeadersAndBodiesBeyondTheirLimits) {
   Client long_body(address());
   long_body.Send("POST /x HTTP/1.1\r\nHost: a\r\nContent-Length: 101\r\n\r\n");
   EXPECT_THAT(long_body.ReadUntil(""), StartsWith("HTTP/1.1 413 "));
+}
+
+TEST_F(ClientListenerTest, RefusesOneHeaderBeyondTheLimitOfAField) {
+  Start();
+  const std::string longest(RequestParser::kFieldBytesMax, 'z');
+  for (const std::string& field : {"X: " + longest, longest + ": x"}) {
+    Client accepted(address());
+    accepted.Send(absl::StrCat("GET /headers HTTP/1.1\r\n", field, "\r\n\r\n"));
+    EXPECT_TRUE(accepted.ReadUntil("GET /headers").find(field) != std::string::npos);
+  }
+  for (const std::string& field : {"X: z" + longest, longest + "z: x"}) {
+    Client refused(address());
+    refused.Send(absl::StrCat("GET /x HTTP/1.1\r\n", field, "\r\n\r\n"));
+    EXPECT_THAT(refused.ReadUntil(""), StartsWith("HTTP/1.1 431 "));
+  }
+}
+
+TEST_F(ClientListenerTest, TheHostOfTheTargetReplacesTheHeaderAtAnyLength) {
+  Start();
+  for (const std::string& host : {std::string("b"), std::string(RequestParser::kFieldBytesMax + 1, 'b')}) {
+    Client client(address());
+    client.Send(absl::StrCat("GET http://", host, "/host HTTP/1.1\r\nHost: a\r\n\r\n"));
+    EXPECT_TRUE(client.ReadUntil("b.").ends_with(absl::StrCat("GET /host  0 Host=", host, ".")));
+  }
+}
+
+TEST_F(ClientListenerTest, ReadsChunkedBodiesWithinTheLimits) {
+  Start({.http_body_bytes_max = 1 << 20});
+  const std::string head = "POST /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
+  const std::string chunk = absl::StrCat("80000\r\n", std::string(0x80000, 'z'), "\r\n");
+  Client client(address());
+  client.Send(absl::StrCat(head, chunk, chunk, "0\r\nX: ", std::string(RequestParser::kFieldBytesMax + 1, 'z'),
+                           "\r\n\r\nGET /next HTTP/1.1\r\n\r\n"));
+  EXPECT_THAT(client.ReadUntil("GET /next"), testing::AllOf(HasSubstr("POST /x  1048576"), HasSubstr("GET /next")));
+  Client long_body(address());
+  long_body.Send(absl::StrCat(head, chunk, chunk, "1\r\n"));
+  EXPECT_THAT(long_body.ReadUntil(""), StartsWith("HTTP/1.1 413 "));
+  Client long_trailer(address());
+  long_trailer.Send(absl::StrCat(head, "0\r\nX: ", std::string(200 << 10, 'z')));
+  EXPECT_THAT(long_trailer.ReadUntil(""), StartsWith("HTTP/1.1 400 "));
 }
 
 TEST_F(ClientListenerTest, ClosesSilentAndHalfSpokenConnections) {

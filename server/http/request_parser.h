@@ -1,0 +1,26 @@
+#pragma once
+
+#include <boost/beast/core/flat_buffer.hpp>
+#include <boost/beast/http/parser.hpp>
+#include <boost/beast/http/string_body.hpp>
+#include <cstddef>
+
+namespace keel::server {
+
+// Beast's parser of HTTP/1.1 requests, guarded against the input on which Beast throws or asserts. Trailer fields are
+// dropped: they must not count as headers (RFC 9110, section 6.5.1).
+class RequestParser final : public boost::beast::http::request_parser<boost::beast::http::string_body> {
+ public:
+  // Of a header's name, and of its value: Beast keeps each length, plus 2, in 16 bits. More is error::header_limit.
+  static constexpr size_t kFieldBytesMax = 65533;
+
+  // Parses and consumes what `buffer` has of a chunked body; error::need_more until the request is complete. Beast's
+  // own read operations must not be used for such a body. REQUIRES: chunked().
+  boost::system::error_code PutChunks(boost::beast::flat_buffer* buffer);
+
+ private:
+  void on_field_impl(boost::beast::http::field name, boost::beast::string_view name_text,
+                     boost::beast::string_view value, boost::system::error_code& error) override;
+};
+
+}  // namespace keel::server
