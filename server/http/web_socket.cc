@@ -93,10 +93,14 @@ void WebSocket::Close() {
   options_.closed();
 }
 
+// Beast's close operation reads frames itself, and Beast asserts when a read begins on the state that the operation
+// leaves. async_read() would begin such a read for the rest of a message; so a message is read in parts.
 void WebSocket::Read() {
-  if (closed_) return;
-  stream_.async_read(buffer_,
-                     [self = shared_from_this()](boost::system::error_code error, size_t) { self->OnMessage(error); });
+  if (closed_ || closing_) return;
+  stream_.async_read_some(buffer_, /*limit=*/0, [self = shared_from_this()](boost::system::error_code error, size_t) {
+    if (!error && !self->stream_.is_message_done()) return self->Read();
+    self->OnMessage(error);
+  });
 }
 
 void WebSocket::OnMessage(boost::system::error_code error) {
@@ -175,6 +179,7 @@ void WebSocket::Send(std::string line, void (WebSocket::*then)()) {
 void WebSocket::End() {
   if (closed_) return;
   caller_ = nullptr;
+  closing_ = true;
   stream_.async_close(websocket::close_code::normal,
                       [self = shared_from_this()](boost::system::error_code) { self->Close(); });
   close_timer_.expires_after(absl::ToChronoNanoseconds(options_.close_timeout));

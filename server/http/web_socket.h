@@ -73,7 +73,8 @@ class WebSocket final : public std::enable_shared_from_this<WebSocket> {
   HttpInput::Text wanted_;              // Somebody waits for one.
   std::shared_ptr<HttpStream> rest_;
   std::string out_;
-  bool ended_ = false;  // No message comes any more.
+  bool ended_ = false;    // No message comes any more.
+  bool closing_ = false;  // The closing handshake has begun.
   bool closed_ = false;
 };
 

@@ -113,6 +113,14 @@ TEST_F(WebSocketTest, ACallWithOneAnswerHasOneMessage) {
   EXPECT_EQ(socket.closed_with(), websocket::close_code::normal);
 }
 
+TEST_F(WebSocketTest, AMessageOfManyFramesArrivesWhole) {
+  const std::string value = Base64(std::string(100'000, 'v'));  // The client fragments it.
+  WebSocketClient socket(url_, "/v3/kv/put");
+  socket.Send({{"key", Base64("a")}, {"value", value}});
+  EXPECT_TRUE(socket.Next().contains("header"));
+  EXPECT_EQ(Ask("/v3/kv/range", {{"key", Base64("a")}})["kvs"][0]["value"], value);
+}
+
 TEST_F(WebSocketTest, ErrorsAreMessages) {
   WebSocketClient refused(url_, "/v3/watch");
   refused.SendText("{nonsense");
