@@ -4,11 +4,15 @@
 #include <optional>
 #include <utility>
 
+#include "base/bytes.h"
+
 namespace keel::server {
 namespace {
 
 constexpr size_t kHeaderBytes = 9;  // Of a frame (RFC 9113, section 4.1).
 constexpr uint8_t kHeadersFrame = 0x1;
+constexpr uint8_t kResetFrame = 0x3;
+constexpr size_t kResetBytes = 4;
 constexpr uint8_t kContinuationFrame = 0x9;
 constexpr uint8_t kEndHeaders = 0x4;
 constexpr uint8_t kPadded = 0x8;
@@ -25,6 +29,7 @@ struct Frame {
   size_t length;
   uint8_t type;
   uint8_t flags;
+  uint32_t stream;
 };
 
 uint8_t ByteAt(std::string_view bytes, size_t at) { return static_cast<uint8_t>(bytes[at]); }
@@ -33,10 +38,17 @@ uint8_t ByteAt(std::string_view bytes, size_t at) { return static_cast<uint8_t>(
 Frame ReadFrame(std::string_view bytes) {
   return {.length = static_cast<size_t>(ByteAt(bytes, 0) << 16 | ByteAt(bytes, 1) << 8 | ByteAt(bytes, 2)),
           .type = ByteAt(bytes, 3),
-          .flags = ByteAt(bytes, 4)};
+          .flags = ByteAt(bytes, 4),
+          .stream = ReadBigEndian32(bytes.data() + 5) & 0x7fffffff};
 }
 
 bool GoesOnInOthers(const Frame& frame) { return frame.type == kHeadersFrame && (frame.flags & kEndHeaders) == 0; }
+
+// Only of a client's stream, which is odd, and only well-formed: nghttp2 is to refuse any other.
+bool ResetsIdleStream(const Frame& frame, uint32_t last_stream) {
+  return frame.type == kResetFrame && frame.length == kResetBytes && frame.stream % 2 == 1 &&
+         frame.stream > last_stream;
+}
 
 void AppendFrame(std::string_view header, uint8_t type, uint8_t flags, std::string_view payload, std::string* out) {
   for (const int shift : {16, 8, 0}) out->push_back(static_cast<char>(payload.size() >> shift));
@@ -154,11 +166,22 @@ std::string Rewrite(std::string frames) {
 
 std::string_view LongHeaders::Next(std::string_view* bytes) {
   if (collecting_) return Collect(bytes);
+  if (dropping_ > 0) {
+    const size_t count = std::min(dropping_, bytes->size());
+    bytes->remove_prefix(count);
+    dropping_ -= count;
+    return {};
+  }
   if (!frame_header_.empty() || (passing_ == 0 && bytes->size() < kFrameHeaderBytes)) return CompleteFrameHeader(bytes);
   size_t end = std::min(passing_, bytes->size());
   passing_ -= end;
   while (passing_ == 0 && bytes->size() - end >= kFrameHeaderBytes) {
     const Frame frame = ReadFrame(bytes->substr(end));
+    if (frame.type == kHeadersFrame) last_stream_ = std::max(last_stream_, frame.stream);
+    if (ResetsIdleStream(frame, last_stream_)) {
+      if (end == 0) dropping_ = kFrameHeaderBytes + frame.length;
+      break;
+    }
     if (GoesOnInOthers(frame)) {
       if (end > 0) break;
       collecting_ = true;
@@ -180,6 +203,11 @@ std::string_view LongHeaders::CompleteFrameHeader(std::string_view* bytes) {
   if (frame_header_.size() < kFrameHeaderBytes) return {};
   const Frame frame = ReadFrame(frame_header_);
   out_ = std::exchange(frame_header_, {});
+  if (frame.type == kHeadersFrame) last_stream_ = std::max(last_stream_, frame.stream);
+  if (ResetsIdleStream(frame, last_stream_)) {
+    dropping_ = frame.length;
+    return {};
+  }
   if (!GoesOnInOthers(frame)) {
     passing_ = frame.length;
     return out_;

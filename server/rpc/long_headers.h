@@ -11,6 +11,9 @@ namespace keel::server {
 // such metadata, and servers that they know ignore it. Here its value becomes shorter on the way. No header that the
 // store looks at is that long.
 //
+// nghttp2 also ends a connection on RST_STREAM for a stream that has not begun. gRPC's C core sends that frame for a
+// call that is cancelled before its headers have left, so the frame is dropped here.
+//
 // A request's headers are only looked at when they do not fit in one frame; all else passes as it is.
 // Thread-compatible.
 class LongHeaders {
@@ -31,6 +34,8 @@ class LongHeaders {
 
   const size_t header_bytes_max_;
   size_t passing_ = kPrefaceBytes;  // Bytes of a frame, or of the preface, that pass unseen.
+  size_t dropping_ = 0;             // Bytes that are still to come of a dropped frame.
+  uint32_t last_stream_ = 0;        // The highest stream that the client has begun.
   std::string frame_header_;        // Some of one, when the rest is still on its way.
   bool collecting_ = false;         // The frames of a request's headers.
   std::string frames_;

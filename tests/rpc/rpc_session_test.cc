@@ -141,6 +141,30 @@ class RpcSessionTest : public ::testing::Test {
   std::optional<int32_t> served_up_to_;  // As the client was told when it was sent away.
 };
 
+// gRPC's C core sends such a reset for a call that is cancelled before its headers have left.
+TEST_F(RpcSessionTest, AResetOfAStreamThatNeverBeganIsIgnored) {
+  Exchange();
+  for (size_t piece_bytes = 1; piece_bytes <= 100; ++piece_bytes) {
+    SCOPED_TRACE(piece_bytes);
+    events_.clear();
+    const int32_t skipped = Submit("before") + 2;
+    std::string sent = TakeRequests();
+    sent += {0, 0, 4, NGHTTP2_RST_STREAM, 0, 0, 0, static_cast<char>(skipped >> 8), static_cast<char>(skipped)};
+    sent += {0, 0, 0, NGHTTP2_CANCEL};
+    ASSERT_EQ(nghttp2_session_set_next_stream_id(client_, skipped + 2), 0);
+    Submit("after");
+    sent += TakeRequests();
+    for (size_t at = 0; at < sent.size(); at += piece_bytes) {
+      ASSERT_TRUE(session_->Receive(sent.substr(at, piece_bytes), absl::UnixEpoch()).ok());
+    }
+    Exchange();
+    ASSERT_EQ(served_up_to_, std::nullopt);
+    ASSERT_FALSE(events_.empty());
+    EXPECT_EQ(events_.front().call, skipped - 2);
+    EXPECT_EQ(events_.back().call, skipped + 2);
+  }
+}
+
 TEST_F(RpcSessionTest, RequestsOfPlainHttpComeWholeAndAreAnsweredAsSuch) {
   Start({.http_body_bytes_max = 1000});
   Submit("body", "//v3/kv/put?x=1", /*missing=*/0, "application/json");
