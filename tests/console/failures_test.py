@@ -56,6 +56,22 @@ class FailuresTest(unittest.TestCase):
         page.see_no("does not answer")
         self.assertEqual(len(page.rows()), 1)
 
+    def test_live_changes_wait_for_a_member_that_is_starting(self):
+        page = self.page
+        self.cluster.put("/a/missed")
+        page.open(self.cluster.url)
+        page.see("3 of 3 answer")
+        page.run("""
+            const realFetch = window.fetch;
+            window.fetch = (url, options) => window.isStarting && `${url}`.endsWith('maintenance/status')
+                ? Promise.resolve(new Response('{"header": {}}')) : realFetch(url, options);
+            window.isStarting = true;
+            location.hash = '#/live?from=1';""")
+        page.see("reconnecting")
+        page.run("window.isStarting = false")
+        page.row("/a/missed")
+        self.assertEqual(len(page.rows()), 1)
+
     def test_a_user_signs_in_and_sees_only_what_the_roles_allow(self):
         page, cluster = self.page, self.cluster
         for key in ("/billing/rate", "/billing/a/1", "/billing/b/1", "/billing/c/1", "/shared/motd", "/shared/secret", "/secret/rate"):

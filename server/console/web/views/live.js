@@ -59,7 +59,13 @@ class Feed {
     while (!signal.aborted) {
       try {
         await whileHidden();
-        await this.#follow(signal);
+        const present = await currentRevision(signal);
+        if (present === 0n) {
+          state(badge('problem', 'reconnecting')); // The member is starting.
+          await sleep(RETRY_MS, signal);
+          continue;
+        }
+        await this.#follow(present, signal);
         state(badge('warning', 'sampling'));
         await sleep(WINDOW_MS, signal);
         await this.#skipToPresent(signal);
@@ -80,11 +86,9 @@ class Feed {
   }
 
   // Resolves when there are too many changes.
-  async #follow(signal) {
-    const present = await currentRevision(signal);
+  async #follow(present, signal) {
     const spans = await readable(this.#prefix, signal);
     if (spans.length === 0) throw new Error('You may not read any key with this prefix.');
-    if (present === 0n) return; // The member is starting.
     this.#next ??= present + 1n;
     let recent = {began: -Infinity};
     const onChanges = (changes, index) => {
