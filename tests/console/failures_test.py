@@ -64,7 +64,7 @@ class FailuresTest(unittest.TestCase):
         page.run("""
             const realFetch = window.fetch;
             window.fetch = (url, options) => window.isStarting && `${url}`.endsWith('maintenance/status')
-                ? Promise.resolve(new Response('{"header": {}}')) : realFetch(url, options);
+                ? Promise.resolve(Response.json({header: {}})) : realFetch(url, options);
             window.isStarting = true;
             location.hash = '#/live?from=1';""")
         page.see("reconnecting")
