@@ -32,6 +32,7 @@ class SharedCursor {
   using iterator_category = std::input_iterator_tag;
 
   explicit SharedCursor(const char** position) : position_(position) {}
+  const char* position() const { return *position_; }
   const char& operator*() const { return **position_; }
   SharedCursor& operator++() {
     ++*position_;
@@ -47,9 +48,11 @@ class SharedCursor {
 // Follows the parser through the text with the message type in hand. Stops it by returning false, with error() set.
 class Checker final : public nlohmann::json_sax<nlohmann::json> {
  public:
-  explicit Checker(const Descriptor& type) : root_(type) {}
+  Checker(const Descriptor& type, SharedCursor cursor) : root_(type), cursor_(cursor) {}
 
   const std::string& error() const { return error_; }
+  // The position of the closing quote of each empty field name, in ascending order.
+  const std::vector<const char*>& empty_names() const { return empty_names_; }
 
   bool null() override { return !levels_.empty() || Fail("a JSON object is expected"); }  // A field left out.
   bool boolean(bool) override { return Scalar(); }
@@ -68,6 +71,7 @@ class Checker final : public nlohmann::json_sax<nlohmann::json> {
     return Push({.message = field->message_type()});
   }
   bool key(string_t& name) override {
+    if (name.empty()) empty_names_.push_back(cursor_.position() - 1);
     Level& level = levels_.back();
     level.field = nullptr;
     if (level.message == nullptr) return true;
@@ -128,9 +132,23 @@ class Checker final : public nlohmann::json_sax<nlohmann::json> {
   }
 
   const Descriptor& root_;
+  const SharedCursor cursor_;
+  std::vector<const char*> empty_names_;
   std::vector<Level> levels_;
   std::string error_;
 };
+
+// In an element of a list, protobuf takes an empty name for the list's own field and writes the value under that
+// field's number, where the value is then read as another field. Under a name that no field has, the value is ignored.
+std::string RenameEmptyNames(std::string_view object, const std::vector<const char*>& closing_quotes) {
+  std::string renamed;
+  const char* copied = object.data();
+  for (const char* quote : closing_quotes) {
+    renamed.append(copied, quote).push_back('?');
+    copied = quote;
+  }
+  return renamed.append(copied, object.data() + object.size());
+}
 
 absl::Status Refused(absl::string_view why) { return absl::InvalidArgumentError(why); }
 
@@ -144,15 +162,20 @@ absl::StatusOr<std::optional<std::string>> JsonCodec::Next(const Descriptor& typ
   *text = ToStd(absl::StripLeadingAsciiWhitespace(ToAbsl(*text)));
   if (text->empty()) return std::nullopt;
 
-  Checker checker(type);
   const char* position = text->data();
+  Checker checker(type, SharedCursor(&position));
   const char* const end = text->data() + text->size();
   const char* end_position = end;
   const bool valid = nlohmann::json::sax_parse(SharedCursor(&position), SharedCursor(&end_position), &checker,
                                                nlohmann::json::input_format_t::json, /*strict=*/false);
   if (!valid) return Refused(checker.error());
   const size_t length = static_cast<size_t>(position - text->data());
-  const std::string_view object = text->substr(0, length);
+  std::string_view object = text->substr(0, length);
+  std::string renamed;
+  if (!checker.empty_names().empty()) {
+    renamed = RenameEmptyNames(object, checker.empty_names());
+    object = renamed;
+  }
 
   google::protobuf::util::JsonParseOptions options;
   options.ignore_unknown_fields = true;

@@ -210,6 +210,19 @@ TEST_F(JsonCodecTest, UnknownFieldsAreIgnoredWhateverTheyHold) {
   EXPECT_EQ(ReadPut(R"({"key":"YQ==","value":null})").value(), "");
 }
 
+TEST_F(JsonCodecTest, AFieldWithAnEmptyNameIsUnknown) {
+  for (const std::string value : {R"({"request_range":{"key":"YQ=="}})", R"([{"":{}}])", "1", "null"}) {
+    const std::string field = R"("" :)" + value;
+    const auto txn = Read<etcdserverpb::TxnRequest>("{" + field + R"(,"success":[{)" + field + "},{" + field +
+                                                    R"(,"request_range":{"key":"Yg=="}}]})");
+    ASSERT_TRUE(txn.ok()) << value << ": " << txn.status();
+    etcdserverpb::TxnRequest expected;
+    expected.add_success();
+    expected.add_success()->mutable_request_range()->set_key("b");
+    EXPECT_EQ(txn->DebugString(), expected.DebugString()) << value;
+  }
+}
+
 TEST_F(JsonCodecTest, NoTextIsNoRequest) {
   for (std::string_view text : {"", " ", "\r\n\t "}) {
     auto wire = codec_.Next(*etcdserverpb::PutRequest::descriptor(), &text);
