@@ -1,6 +1,8 @@
 // Input: one byte that chooses the type of request, then the body of a request to the gateway.
 
 #include <google/protobuf/message.h>
+#include <google/protobuf/struct.pb.h>
+#include <google/protobuf/util/json_util.h>
 
 #include <memory>
 
@@ -58,8 +60,15 @@ std::string Normalized(const std::string& wire, google::protobuf::Message* reque
   return request->SerializeAsString();
 }
 
+// The leader reads the records of the service catalog, which clients write, with the same call.
+void ReadAsServiceRecord(std::string_view text) {
+  google::protobuf::Struct record;
+  (void)google::protobuf::util::JsonStringToMessage(std::string(text), &record);  // Only a crash is a failure.
+}
+
 bool Run(std::string_view input) {
   const Request request = NewRequest(TakeByte(&input));
+  ReadAsServiceRecord(input);
   const google::protobuf::Descriptor& type = *request->GetDescriptor();
   while (true) {
     const std::string_view before = input;
