@@ -56,17 +56,31 @@ class FailuresTest(unittest.TestCase):
         page.see_no("does not answer")
         self.assertEqual(len(page.rows()), 1)
 
-    def test_live_changes_wait_for_a_member_that_is_starting(self):
-        page = self.page
-        self.cluster.put("/a/missed")
-        page.open(self.cluster.url)
-        page.see("3 of 3 answer")
-        page.run("""
+    def open_while_starting(self, view):
+        """The member's status has no revision until the page's `isStarting` is set to false."""
+        self.page.open(self.cluster.url)
+        self.page.see("3 of 3 answer")
+        self.page.run("""
             const realFetch = window.fetch;
             window.fetch = (url, options) => window.isStarting && `${url}`.endsWith('maintenance/status')
                 ? Promise.resolve(Response.json({header: {}})) : realFetch(url, options);
-            window.isStarting = true;
-            location.hash = '#/live?from=1';""")
+            window.isStarting = true;""")
+        self.page.run(f"location.hash = '#/{view}'")
+
+    def test_history_waits_for_a_member_that_is_starting(self):
+        page = self.page
+        self.cluster.put("gone")
+        self.cluster.delete("gone")
+        self.open_while_starting("key?key=gone&tab=history")
+        page.see("The member is starting.")
+        page.run("window.isStarting = false")
+        page.row("deleted")
+        page.see_no("The member is starting.")
+
+    def test_live_changes_wait_for_a_member_that_is_starting(self):
+        page = self.page
+        self.cluster.put("/a/missed")
+        self.open_while_starting("live?from=1")
         page.see("reconnecting")
         page.run("window.isStarting = false")
         page.row("/a/missed")

@@ -29,6 +29,8 @@ export class ApiError extends Error {
   }
 }
 
+export const unavailable = (message) => new ApiError(message, UNAVAILABLE);
+
 export const needsSignIn = (message) => NEEDS_SIGN_IN.test(message);
 
 // What this page has asked of the member so far.

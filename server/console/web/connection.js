@@ -1,6 +1,6 @@
 // Watches the member that served the page, and says on every view when that member is away or has no leader.
 
-import {call} from './api.js';
+import {call, unavailable} from './api.js';
 import {h, update} from './dom.js';
 import {sleep, whileHidden} from './poll.js';
 import {notice, problem} from './widgets.js';
@@ -12,8 +12,11 @@ const MEMBERS_KEPT_MS = 60000;
 let members = [];
 let membersRead = -Infinity;
 
+// Throws a transient error while the member is starting.
 export async function currentRevision(signal) {
-  return BigInt((await call('maintenance/status', {}, signal)).header.revision ?? 0);
+  const {header} = await call('maintenance/status', {}, signal);
+  if (header.revision === undefined) throw unavailable('The member is starting.');
+  return BigInt(header.revision);
 }
 
 // The same view on the other members. Their URLs come from the store, so only http and https become links.

@@ -75,7 +75,6 @@ export class ServiceCatalog {
   // The watch may repeat changes that the list has already, and ends at the same state.
   async #listAndWatch(onChange, signal) {
     const revision = await currentRevision(signal);
-    if (revision === 0n) return; // The member is starting.
     const spans = await readable(this.#prefix, signal);
     if (spans.length === 0) throw new Error(`To see services you need the right to read the prefix ${CATALOG}`);
     const pairs = [];

@@ -59,13 +59,7 @@ class Feed {
     while (!signal.aborted) {
       try {
         await whileHidden();
-        const present = await currentRevision(signal);
-        if (present === 0n) {
-          state(badge('problem', 'reconnecting')); // The member is starting.
-          await sleep(RETRY_MS, signal);
-          continue;
-        }
-        await this.#follow(present, signal);
+        await this.#follow(await currentRevision(signal), signal);
         state(badge('warning', 'sampling'));
         await sleep(WINDOW_MS, signal);
         await this.#skipToPresent(signal);
