@@ -398,6 +398,7 @@ std::vector<FollowerStatus> Core::Impl::followers() const {
   std::vector<FollowerStatus> all;
   const LeaderRole* leader = leader_role();
   if (leader == nullptr) return all;
+  all.reserve(leader->tracker.followers().size());
   for (const auto& [id, progress] : leader->tracker.followers()) {
     if (progress.leaves_at != 0) continue;
     all.push_back({.id = id,

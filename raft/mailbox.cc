@@ -127,7 +127,13 @@ void Mailbox::Wake() {
 
 void Mailbox::Take(Inbox* inbox) {
   std::lock_guard<std::mutex> lock(mu_);
-  std::swap(*inbox, inbox_);
+  inbox->messages.swap(inbox_.messages);
+  inbox->proposals.swap(inbox_.proposals);
+  inbox->reads.swap(inbox_.reads);
+  inbox->events.swap(inbox_.events);
+  inbox->appends_done = std::exchange(inbox_.appends_done, 0);
+  inbox->appended = std::exchange(inbox_.appended, std::nullopt);
+  inbox->applied = std::exchange(inbox_.applied, Index(0));
   message_bytes_ = proposal_bytes_ = 0;
   pending_ = has_deferred_ = false;
 }

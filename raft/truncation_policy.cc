@@ -62,6 +62,7 @@ std::optional<Index> TruncationPolicy::Choose(const CoreStatus& status, const st
 Index TruncationPolicy::FirstWithin(Index first, Index durable, absl::FunctionRef<uint64_t(Index)> bytes_after) const {
   uint64_t low = first.value() - 1;
   uint64_t high = std::max(low, durable.value());
+  if (low < high && bytes_after(Index(low)) <= bytes_max_) return Index(low);  // Usually the whole log fits.
   while (low < high) {
     const uint64_t middle = low + (high - low) / 2;
     if (bytes_after(Index(middle)) <= bytes_max_) {
