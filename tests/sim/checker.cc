@@ -293,7 +293,7 @@ void Checker::CheckAck(const Member& member, const Message& message, const Appen
 
 // --- After every event.
 
-void Checker::OnEvent(const Member& member) {
+void Checker::OnEvent(const Member& member, std::span<const raft::FollowerStatus> followers) {
   const CoreStatus& status = member.status();
   Seen& seen = seen_[member.id()];
   term_monotonic_.Require(status.term >= seen.term, [&] { return absl::StrCat(Text(member), ": the term went back"); });
@@ -304,7 +304,10 @@ void Checker::OnEvent(const Member& member) {
   });
   seen.applied = status.applied;
   seen.longest = std::max(seen.longest, member.written().last().index);
-  if (status.role == Role::kLeader) CheckLeader(member, status);
+  if (status.role == Role::kLeader) {
+    CheckLeader(member, status);
+    CheckFollowers(member, followers);
+  }
   CheckCommit(member, status);
   CheckMembership(member, status);
 }
@@ -373,17 +376,19 @@ void Checker::CheckLeader(const Member& member, const CoreStatus& status) {
   }
   seen.leads = status.term;
   seen.leader_last = log.last().index;
-  CheckFollowers(member, status);
 }
 
-void Checker::CheckFollowers(const Member& member, const CoreStatus& status) {
+void Checker::CheckFollowers(const Member& member, std::span<const raft::FollowerStatus> followers) {
+  const CoreStatus& status = member.status();
   const LogMirror& log = member.written();
-  for (const raft::FollowerStatus& follower : member.core().followers()) {
+  std::vector<Index>& matches = matches_[status.term];
+  for (const raft::FollowerStatus& follower : followers) {
     next_above_match_.Require(follower.match < follower.next && follower.match <= log.last().index, [&] {
       return absl::StrCat(Text(member), ": of ", Text(follower.id), " match ", follower.match.value(), ", next ",
                           follower.next.value(), ", own last ", log.last().index.value());
     });
-    Index& match = matches_[{status.term, follower.id}];
+    if (follower.id.value() >= matches.size()) matches.resize(follower.id.value() + 1);
+    Index& match = matches[follower.id.value()];
     match_monotonic_.Require(follower.match >= match, [&] {
       return absl::StrCat(Text(member), ": match of ", Text(follower.id), " went back from ", match.value(), " to ",
                           follower.match.value());
@@ -403,8 +408,8 @@ void Checker::CheckFollowers(const Member& member, const CoreStatus& status) {
 
 void Checker::CheckMembership(const Member& member, const CoreStatus& status) {
   // The newest one in the log, committed or not (Thesis §4.1); without one, the state's.
-  const auto newest = member.written().newest_membership();
-  const bool from_log = newest && newest->first > member.machine().applied().index;
+  const auto* newest = member.written().newest_membership();
+  const bool from_log = newest != nullptr && newest->first > member.machine().applied().index;
   const Membership& expected = from_log ? newest->second : member.machine().membership();
   // Between a snapshot's installation in the state and in the log the two speak of different positions.
   if (member.machine().applied().index == status.applied)

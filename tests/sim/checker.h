@@ -36,7 +36,7 @@ class Checker {
   void OnHandedToApply(const Member& member, const raft::ApplyWork& work);
   void OnApplied(const Member& member, std::span<const raft::Entry> entries);
   void OnInstalled(const Member& member);
-  void OnEvent(const Member& member);
+  void OnEvent(const Member& member, std::span<const raft::FollowerStatus> followers);
 
   // Of a read: what had been committed anywhere when it began is applied when it is answered.
   raft::Index newest_commit() const { return raft::Index(committed_.size() - 1); }
@@ -75,7 +75,7 @@ class Checker {
   bool IsQuorum(const raft::Membership& membership, const std::function<bool(raft::MemberId)>& holds) const;
   void CheckCommit(const Member& member, const raft::CoreStatus& status);
   void CheckLeader(const Member& member, const raft::CoreStatus& status);
-  void CheckFollowers(const Member& member, const raft::CoreStatus& status);
+  void CheckFollowers(const Member& member, std::span<const raft::FollowerStatus> followers);
   void CheckMembership(const Member& member, const raft::CoreStatus& status);
   void CheckAck(const Member& member, const raft::Message& message, const raft::AppendResponse& ack);
 
@@ -83,7 +83,7 @@ class Checker {
   std::map<raft::MemberId, Seen> seen_;
   std::set<raft::MemberId> exempt_;
   std::map<raft::Term, raft::MemberId> leaders_;
-  std::map<std::pair<raft::Term, raft::MemberId>, raft::Index> matches_;   // Counted by a term's leader.
+  std::map<raft::Term, std::vector<raft::Index>> matches_;                 // Counted by a term's leader, by node.
   std::map<std::pair<raft::MemberId, raft::Term>, raft::MemberId> votes_;  // Ever sent.
   std::map<std::pair<raft::Index, raft::Term>, EntryFacts> entries_;       // Ever written by anybody.
   std::vector<raft::EntryId> committed_;                                   // By index.

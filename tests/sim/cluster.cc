@@ -217,8 +217,9 @@ void Cluster::OnStepped(const Member& member, const char* message, raft::MemberI
 }
 
 void Cluster::OnEvent(const Member& member) {
-  checker_.OnEvent(member);
-  observer_checker_.OnEvent(member);
+  const std::vector<raft::FollowerStatus> followers = member.core().followers();
+  checker_.OnEvent(member, followers);
+  observer_checker_.OnEvent(member, followers);
   const raft::CoreStatus& status = member.status();
   if (status.role == raft::Role::kLeader && terms_led_.insert(status.term).second) {
     ++elections_;

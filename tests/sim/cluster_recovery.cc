@@ -29,7 +29,7 @@ std::set<int> Cluster::Involved() const {
   add(checker_.committed_membership());
   const auto committed = nodes;
   for (const int node : committed) {
-    if (const auto newest = members_[static_cast<size_t>(node)]->written().newest_membership()) {
+    if (const auto* newest = members_[static_cast<size_t>(node)]->written().newest_membership()) {
       if (newest->first > checker_.newest_commit()) add(newest->second);
     }
   }
@@ -38,7 +38,7 @@ std::set<int> Cluster::Involved() const {
 
 bool Cluster::IsChanging(const std::set<int>& nodes) const {
   return checker_.committed_membership().is_joint() || std::any_of(nodes.begin(), nodes.end(), [&](int node) {
-           const auto newest = members_[static_cast<size_t>(node)]->written().newest_membership();
+           const auto* newest = members_[static_cast<size_t>(node)]->written().newest_membership();
            return newest && newest->first > checker_.newest_commit();
          });
 }

@@ -57,9 +57,8 @@ void LogMirror::Reset(EntryId last) {
   memberships_.clear();
 }
 
-std::optional<std::pair<Index, raft::Membership>> LogMirror::newest_membership() const {
-  if (memberships_.empty()) return std::nullopt;
-  return memberships_.back();
+const std::pair<Index, raft::Membership>* LogMirror::newest_membership() const {
+  return memberships_.empty() ? nullptr : &memberships_.back();
 }
 
 const raft::Membership* LogMirror::MembershipAt(Index index) const {

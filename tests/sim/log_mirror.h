@@ -43,8 +43,8 @@ class LogMirror {
   void TruncatePrefix(raft::Index through);
   void Reset(raft::EntryId last);
 
-  // The newest configuration of the log, and where it is; nullopt: none of its entries holds one.
-  std::optional<std::pair<raft::Index, raft::Membership>> newest_membership() const;
+  // The newest configuration of the log, and where it is; nullptr: none of its entries holds one.
+  const std::pair<raft::Index, raft::Membership>* newest_membership() const;
   // The one that the entry at `index` holds; nullptr: it is of another type, or not there.
   const raft::Membership* MembershipAt(raft::Index index) const;
   // How many configurations lie after `index`.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/crc32c.h"
 
 namespace keel::sim {
 namespace {
@@ -82,7 +83,7 @@ bool Network::Send(int from, int to, std::string bytes) {
 
 void Network::Carry(int from, int to, SimTime delay, std::string bytes) {
   world_.At(delay, [this, from, to, bytes = std::move(bytes)] {
-    world_.Note(HashOf(bytes, Link(from, to)));
+    world_.Note(Link(from, to) << 32 | Crc32c(bytes));
     deliver_(from, to, bytes);
   });
 }

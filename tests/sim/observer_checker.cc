@@ -33,7 +33,7 @@ void ObserverChecker::OnSend(const raft::Message& message) {
   fed_by_leader_.Reached(feed->leader == message.from);
 }
 
-void ObserverChecker::OnEvent(const Member& member) {
+void ObserverChecker::OnEvent(const Member& member, std::span<const raft::FollowerStatus> followers) {
   const raft::CoreStatus& status = member.status();
   if (status.membership.IsObserver(member.id())) {
     no_elections_.Require(
@@ -41,7 +41,7 @@ void ObserverChecker::OnEvent(const Member& member) {
         [&] { return absl::StrCat("observer ", member.node(), " stands for election or has voted"); });
   }
   if (status.role == raft::Role::kLeader && !status.membership.observers.empty()) {
-    for (const raft::FollowerStatus& follower : member.core().followers()) {
+    for (const raft::FollowerStatus& follower : followers) {
       no_progress_.Require(!status.membership.IsObserver(follower.id), [&] {
         return absl::StrCat("leader ", member.node(), " replicates to observer ", follower.id.value());
       });

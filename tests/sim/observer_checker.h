@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <map>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -34,7 +35,7 @@ class ObserverChecker {
 
   void OnSend(const raft::Message& message);
   void OnInstalled(const Member& member) { installed_.Reached(member.status().observes); }
-  void OnEvent(const Member& member);
+  void OnEvent(const Member& member, std::span<const raft::FollowerStatus> followers);
   // After the recovery. `settled`: `feeders` have not changed for a while.
   void CheckSettled(bool settled, const Feeders& feeders, const std::function<std::string()>& describe);
 

@@ -14,19 +14,28 @@ World::World(const Options& options) : options_(options), order_(Stream("order")
 Random World::Stream(std::string_view name) const { return Random(Mix(options_.seed, HashOf(name))); }
 
 void World::At(SimTime delay, std::function<void()> action) {
-  queue_.push_back({now_ + std::max<SimTime>(delay, 0), order_.Next() >> 48, sequence_++, std::move(action)});
+  if (free_actions_.empty()) {
+    free_actions_.push_back(actions_.size());
+    actions_.emplace_back();
+  }
+  const size_t slot = free_actions_.back();
+  free_actions_.pop_back();
+  actions_[slot].swap(action);
+  queue_.push_back({now_ + std::max<SimTime>(delay, 0), (order_.Next() & ~kSequenceMask) | sequence_++, slot});
   std::push_heap(queue_.begin(), queue_.end());
 }
 
 void World::Step() {
   if (events_ >= options_.until) throw RunStopped{};
   std::pop_heap(queue_.begin(), queue_.end());
-  Event event = std::move(queue_.back());
+  const Event event = queue_.back();
   queue_.pop_back();
+  const std::function<void()> action = std::move(actions_[event.action]);
+  free_actions_.push_back(event.action);
   now_ = event.at;
   ++events_;
-  Note(static_cast<uint64_t>(now_) ^ event.sequence << 40);
-  event.action();
+  Note(static_cast<uint64_t>(now_) ^ event.order << 40);
+  action();
 }
 
 void World::RunFor(SimTime duration) {

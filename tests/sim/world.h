@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/numeric/int128.h"
 #include "absl/strings/str_cat.h"
 #include "base/clock.h"
 #include "base/random.h"
@@ -61,17 +62,16 @@ class World {
   }
 
  private:
+  static constexpr uint64_t kSequenceMask = (uint64_t{1} << 48) - 1;
+
+  // Small and trivially copyable, because the heap moves events all the time.
   struct Event {
     SimTime at;
-    uint64_t order;  // Random, then unique.
-    uint64_t sequence;
-    std::function<void()> action;
+    uint64_t order;  // 16 random bits, then the sequence number.
+    size_t action;   // In actions_.
 
-    bool operator<(const Event& other) const {  // As a heap wants it: the earliest is the greatest.
-      if (at != other.at) return at > other.at;
-      if (order != other.order) return order > other.order;
-      return sequence > other.sequence;
-    }
+    absl::uint128 key() const { return absl::MakeUint128(static_cast<uint64_t>(at), order); }
+    bool operator<(const Event& other) const { return key() > other.key(); }  // The heap's greatest is the earliest.
   };
 
   void PrintLine(const std::string& text) const;
@@ -84,6 +84,8 @@ class World {
   uint64_t sequence_ = 0;
   uint64_t digest_ = 0xcbf29ce484222325;
   std::vector<Event> queue_;  // A heap.
+  std::vector<std::function<void()>> actions_;
+  std::vector<size_t> free_actions_;
 };
 
 // A member's monotonic clock: it may run faster or slower than the world, and anything may be its zero.
