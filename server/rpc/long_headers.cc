@@ -44,10 +44,12 @@ Frame ReadFrame(std::string_view bytes) {
 
 bool GoesOnInOthers(const Frame& frame) { return frame.type == kHeadersFrame && (frame.flags & kEndHeaders) == 0; }
 
-// Only of a client's stream, which is odd, and only well-formed: nghttp2 is to refuse any other.
-bool ResetsIdleStream(const Frame& frame, uint32_t last_stream) {
+// Keeps `last_stream` up to date. True: the frame resets a stream that has not begun. Only a client's stream, which is
+// odd, and only a well-formed frame count: nghttp2 is to refuse any other.
+bool TrackStreams(const Frame& frame, uint32_t* last_stream) {
+  if (frame.type == kHeadersFrame) *last_stream = std::max(*last_stream, frame.stream);
   return frame.type == kResetFrame && frame.length == kResetBytes && frame.stream % 2 == 1 &&
-         frame.stream > last_stream;
+         frame.stream > *last_stream;
 }
 
 void AppendFrame(std::string_view header, uint8_t type, uint8_t flags, std::string_view payload, std::string* out) {
@@ -177,8 +179,7 @@ std::string_view LongHeaders::Next(std::string_view* bytes) {
   passing_ -= end;
   while (passing_ == 0 && bytes->size() - end >= kFrameHeaderBytes) {
     const Frame frame = ReadFrame(bytes->substr(end));
-    if (frame.type == kHeadersFrame) last_stream_ = std::max(last_stream_, frame.stream);
-    if (ResetsIdleStream(frame, last_stream_)) {
+    if (const bool resets_idle = TrackStreams(frame, &last_stream_); resets_idle) {
       if (end == 0) dropping_ = kFrameHeaderBytes + frame.length;
       break;
     }
@@ -203,8 +204,7 @@ std::string_view LongHeaders::CompleteFrameHeader(std::string_view* bytes) {
   if (frame_header_.size() < kFrameHeaderBytes) return {};
   const Frame frame = ReadFrame(frame_header_);
   out_ = std::exchange(frame_header_, {});
-  if (frame.type == kHeadersFrame) last_stream_ = std::max(last_stream_, frame.stream);
-  if (ResetsIdleStream(frame, last_stream_)) {
+  if (const bool resets_idle = TrackStreams(frame, &last_stream_); resets_idle) {
     dropping_ = frame.length;
     return {};
   }
