@@ -59,7 +59,7 @@ class Feed {
     while (!signal.aborted) {
       try {
         await whileHidden();
-        await this.#follow(await currentRevision(signal), signal);
+        await this.#follow(signal);
         state(badge('warning', 'sampling'));
         await sleep(WINDOW_MS, signal);
         await this.#skipToPresent(signal);
@@ -80,7 +80,8 @@ class Feed {
   }
 
   // Resolves when there are too many changes.
-  async #follow(present, signal) {
+  async #follow(signal) {
+    const present = await currentRevision(signal);
     const spans = await readable(this.#prefix, signal);
     if (spans.length === 0) throw new Error('You may not read any key with this prefix.');
     this.#next ??= present + 1n;
