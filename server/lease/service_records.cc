@@ -35,20 +35,15 @@ std::optional<ServiceRecord> ReadServiceRecord(const storage::ReadView& view, co
   const size_t service_end = key.find('/', path_at + kCatalogPath.size());
   if (service_end == std::string::npos) return std::nullopt;
   std::optional<ServiceRecord::Key> catalog = ReadMarkedKey(view, key, lease, mark);
-  google::protobuf::Struct json;
-  if (!catalog.has_value() || !google::protobuf::util::JsonStringToMessage(catalog->value, &json).ok()) {
-    return std::nullopt;
-  }
-  const google::protobuf::Struct& guard = JsonMember(json, "guard").struct_value();
-  const double share = JsonMember(guard, "share").number_value();
-  const double seconds = JsonMember(guard, "seconds").number_value();
-  if (!(share >= 0 && share < 1 && seconds >= 1)) return std::nullopt;
+  if (!catalog.has_value()) return std::nullopt;
+  const std::optional<GuardRequest> guard = ParseGuardRequest(catalog->value);
+  if (!guard.has_value()) return std::nullopt;
   ServiceRecord record{.service = key.substr(0, service_end + 1),
-                       .share = share,
-                       .retain_seconds = static_cast<int64_t>(std::min(seconds, kRetainSecondsMax)),
+                       .share = guard->share,
+                       .retain_seconds = guard->retain_seconds,
                        .keys = {*std::move(catalog)}};
-  for (const google::protobuf::Value& name : JsonMember(json, "keys").list_value().values()) {
-    const std::string other = key.substr(0, path_at) + name.string_value();
+  for (const std::string& name : guard->keys) {
+    const std::string other = key.substr(0, path_at) + name;
     if (record.keys.size() == kServiceKeysMax) break;
     if (std::ranges::find(record.keys, other, &ServiceRecord::Key::key) != record.keys.end()) continue;
     if (auto marked = ReadMarkedKey(view, other, lease, mark)) record.keys.push_back(*std::move(marked));
@@ -57,6 +52,20 @@ std::optional<ServiceRecord> ReadServiceRecord(const storage::ReadView& view, co
 }
 
 }  // namespace
+
+std::optional<GuardRequest> ParseGuardRequest(const std::string& catalog_value) {
+  google::protobuf::Struct json;
+  if (!google::protobuf::util::JsonStringToMessage(catalog_value, &json).ok()) return std::nullopt;
+  const google::protobuf::Struct& guard = JsonMember(json, "guard").struct_value();
+  const double share = JsonMember(guard, "share").number_value();
+  const double seconds = JsonMember(guard, "seconds").number_value();
+  if (!(share >= 0 && share < 1 && seconds >= 1)) return std::nullopt;
+  GuardRequest request{.share = share, .retain_seconds = static_cast<int64_t>(std::min(seconds, kRetainSecondsMax))};
+  for (const google::protobuf::Value& name : JsonMember(json, "keys").list_value().values()) {
+    request.keys.push_back(name.string_value());
+  }
+  return request;
+}
 
 std::vector<ServiceRecord> ReadServiceRecords(const storage::StateStore& store, storage::LeaseId lease,
                                               std::string_view mark, size_t max) {

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,6 +30,16 @@ struct ServiceRecord {
   int64_t retain_seconds = 0;
   std::vector<Key> keys;  // The catalog key first.
 };
+
+// What the value of a catalog key asks of the guard.
+struct GuardRequest {
+  double share = 0;               // In [0, 1).
+  int64_t retain_seconds = 1;     // At least 1.
+  std::vector<std::string> keys;  // The registration's other keys, without the client's key prefix.
+};
+
+// nullopt: the value is malformed or does not ask for the guard.
+std::optional<GuardRequest> ParseGuardRequest(const std::string& catalog_value);
 
 // At most `max` registrations on `lease` that ask for the guard, each with those of its keys that are on the same lease
 // and contain `mark`. Malformed, oversized and unreadable records are skipped.

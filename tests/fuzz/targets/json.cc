@@ -1,8 +1,6 @@
 // Input: one byte that chooses the type of request, then the body of a request to the gateway.
 
 #include <google/protobuf/message.h>
-#include <google/protobuf/struct.pb.h>
-#include <google/protobuf/util/json_util.h>
 
 #include <memory>
 
@@ -14,6 +12,7 @@
 #include "proto/etcdserver_maintenance.pb.h"
 #include "proto/etcdserver_watch.pb.h"
 #include "server/gateway/json_codec.h"
+#include "server/lease/service_records.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/mutation.h"
 #include "tests/fuzz/target.h"
@@ -60,10 +59,10 @@ std::string Normalized(const std::string& wire, google::protobuf::Message* reque
   return request->SerializeAsString();
 }
 
-// The leader reads the records of the service catalog, which clients write, with the same call.
+// The leader reads the records of the service catalog, which clients write.
 void ReadAsServiceRecord(std::string_view text) {
-  google::protobuf::Struct record;
-  (void)google::protobuf::util::JsonStringToMessage(std::string(text), &record);  // Only a crash is a failure.
+  const std::optional<server::GuardRequest> guard = server::ParseGuardRequest(std::string(text));
+  KEEL_CHECK(!guard.has_value() || (guard->share >= 0 && guard->share < 1 && guard->retain_seconds >= 1));
 }
 
 bool Run(std::string_view input) {
@@ -96,6 +95,7 @@ std::vector<std::string> Seeds() {
                R"({"success":[{"requestTxn":{"failure":[{"request_put":{"key":"YQ","lease":1e3}}]}}],"x":[{},null]})"),
       WithByte(1, R"({"create_request":{"key":"-_8=","filters":["NOPUT",1],"prev_kv":true}} {"progress_request":{}})"),
       WithByte(3, R"({"ID":"18446744073709551615","peerURLs":["\u00e4\ud83d\ude00\n",""],"unknown":-0.5})"),
+      WithByte(2, R"({"guard":{"share":0.5,"seconds":60},"keys":["a"],"retained":false})"),
   };
   Random random(1);
   for (uint8_t type = 0; type < 3 * kTypes; ++type) {
