@@ -57,9 +57,11 @@ absl::Status AuthorizeRunning(const ApiBase& base, const RpcHeaders& headers, co
 absl::Status RequestGuard::Decide() {
   if (needs_.who == Needs::Who::kAnybody) return absl::OkStatus();
   const Member& member = *base_.member;
-  book_ = member.store->auth();
   // A member that is starting may yet replay the entry that enables authentication.
-  if (!book_->in_use() && member.audit == nullptr && member.HasCaughtUp()) return absl::OkStatus();
+  const bool may_skip = member.audit == nullptr && member.HasCaughtUp();
+  if (may_skip && !member.store->may_have_rules()) return absl::OkStatus();
+  book_ = member.store->auth();
+  if (may_skip && !book_->in_use()) return absl::OkStatus();
   KEEL_ASSIGN_OR_RETURN(identity_, Identify(base_, headers_, *book_));
   return Authorize(*book_, *member.store, OrNobody(identity_.get()), needs_);
 }
@@ -83,7 +85,7 @@ void RequestGuard::ConfirmRefusal(const Call& call, absl::Status refusal, Done d
 
 std::optional<NamespaceRates::Refusal> RequestGuard::TakeToken() const {
   // Others name keys only for the audit log.
-  if (needs_.who != Needs::Who::kKeyUser) return std::nullopt;
+  if (needs_.who != Needs::Who::kKeyUser || !base_.member->store->may_have_rules()) return std::nullopt;
   const std::shared_ptr<const storage::NamespaceBook> namespaces = base_.member->store->namespaces();
   if (namespaces->empty()) return std::nullopt;
   return base_.rates->Admit(*namespaces, needs_, base_.member->clock->Now());
@@ -98,7 +100,8 @@ void RequestGuard::RefuseLater(absl::Time client_deadline, NamespaceRates::Refus
 
 absl::Status RequestGuard::CheckAgain() {
   if (needs_.kind == Needs::Kind::kChange || needs_.who == Needs::Who::kAnybody) return absl::OkStatus();
-  if (book_ == base_.member->store->auth()) return absl::OkStatus();
+  const storage::StateStore& store = *base_.member->store;
+  if (!store.may_have_rules() || book_ == store.auth()) return absl::OkStatus();
   return Phrase(AuthorizeRunning(base_, headers_, identity_.get(), needs_));
 }
 

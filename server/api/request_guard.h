@@ -58,7 +58,7 @@ class RequestGuard {
   const RpcHeaders& headers_;
   Needs needs_;
   size_t request_bytes_ = 0;
-  std::shared_ptr<const storage::AuthBook> book_;  // Of the last decision.
+  std::shared_ptr<const storage::AuthBook> book_;  // Of the last decision; null: none was needed.
   std::shared_ptr<const auth::Identity> identity_;
 };
 

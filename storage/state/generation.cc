@@ -32,8 +32,10 @@ Generation::Generation(std::string dir, std::shared_ptr<StateMedium> medium, con
 absl::StatusOr<std::shared_ptr<Generation>> Generation::Open(const std::string& dir,
                                                              std::shared_ptr<StateMedium> medium,
                                                              const StateOptions& options,
-                                                             std::shared_ptr<FlushSignal> signal) {
+                                                             std::shared_ptr<FlushSignal> signal,
+                                                             std::shared_ptr<std::atomic<bool>> had_rules) {
   std::shared_ptr<Generation> generation(new Generation(dir, std::move(medium), options));
+  generation->had_rules_ = std::move(had_rules);
   KEEL_ASSIGN_OR_RETURN(generation->engine_, generation->medium_->OpenEngine(dir, options, std::move(signal)));
   KEEL_RETURN_IF_ERROR(generation->ReadMeta());
   generation->index_checkpoint_ =
@@ -286,6 +288,7 @@ std::shared_ptr<const AuthBook> Generation::auth() const {
 }
 
 void Generation::PublishAuth(std::shared_ptr<const AuthBook> book) {
+  if (had_rules_ != nullptr && (book->in_use() || book->enabled())) *had_rules_ = true;
   absl::MutexLock lock(&auth_mu_);
   auth_.swap(book);
 }
@@ -296,6 +299,7 @@ std::shared_ptr<const NamespaceBook> Generation::namespaces() const {
 }
 
 void Generation::PublishNamespaces(std::shared_ptr<const NamespaceBook> book) {
+  if (had_rules_ != nullptr && !book->empty()) *had_rules_ = true;
   absl::MutexLock lock(&auth_mu_);
   namespaces_.swap(book);
 }

@@ -53,9 +53,11 @@ struct PublishedState {
 class Generation final : public VersionSource {
  public:
   // Opens or creates the database in `dir` and reads it. kDataLoss: it contradicts itself.
+  // `had_rules` (may be null) is set before a book of users or namespaces that is in use becomes visible.
   static absl::StatusOr<std::shared_ptr<Generation>> Open(const std::string& dir, std::shared_ptr<StateMedium> medium,
                                                           const StateOptions& options,
-                                                          std::shared_ptr<FlushSignal> signal);
+                                                          std::shared_ptr<FlushSignal> signal,
+                                                          std::shared_ptr<std::atomic<bool>> had_rules = nullptr);
   ~Generation() override;
 
   // The directory goes when the last holder does.
@@ -127,6 +129,7 @@ class Generation final : public VersionSource {
   mutable HashTrail trail_;
   std::atomic<bool> obsolete_ = false;
 
+  std::shared_ptr<std::atomic<bool>> had_rules_;  // Shared by the generations of a store.
   mutable absl::Mutex auth_mu_;
   std::shared_ptr<const AuthBook> auth_ ABSL_GUARDED_BY(auth_mu_) = std::make_shared<AuthBook>();
   std::shared_ptr<const NamespaceBook> namespaces_ ABSL_GUARDED_BY(auth_mu_) = std::make_shared<NamespaceBook>();

@@ -56,6 +56,7 @@ class StateStoreImpl final : public StateStore {
 
   std::shared_ptr<const AuthBook> auth() const override { return Current()->auth(); }
   std::shared_ptr<const NamespaceBook> namespaces() const override { return Current()->namespaces(); }
+  bool may_have_rules() const override { return *had_rules_; }
   std::optional<NamespaceUse> UseOf(std::string_view prefix) const override;
   CompactRevisions compact_revisions() const override { return Current()->compact_revisions(); }
 
@@ -108,6 +109,7 @@ class StateStoreImpl final : public StateStore {
   const StateOptions options_;
   const std::shared_ptr<StateMedium> medium_;
   const std::shared_ptr<FlushSignal> signal_ = std::make_shared<FlushSignal>();
+  const std::shared_ptr<std::atomic<bool>> had_rules_ = std::make_shared<std::atomic<bool>>(false);
   std::unique_ptr<GenerationDir> dir_;
   std::atomic<bool> batch_open_ = false;
   std::atomic<int64_t> compacted_records_ = 0;
@@ -130,7 +132,7 @@ StateStoreImpl::~StateStoreImpl() {
 absl::Status StateStoreImpl::Start() {
   KEEL_ASSIGN_OR_RETURN(dir_, medium_->OpenDir(options_.dir));
   KEEL_ASSIGN_OR_RETURN(std::shared_ptr<Generation> generation,
-                        Generation::Open(dir_->current(), medium_, options_, signal_));
+                        Generation::Open(dir_->current(), medium_, options_, signal_, had_rules_));
   // The first one was made just now.
   KEEL_RETURN_IF_ERROR(medium_->SyncNames(options_.dir));
   KEEL_RETURN_IF_ERROR(dir_->RemoveLeftovers());
@@ -353,7 +355,7 @@ absl::Status StateStoreImpl::Install(const std::string& dir) {
   KEEL_RETURN_IF_ERROR(medium_->Sync(dir));
   const std::string target = dir_->next();
   KEEL_RETURN_IF_ERROR(medium_->Move(dir, target));
-  absl::StatusOr<std::shared_ptr<Generation>> next = Generation::Open(target, medium_, options_, signal_);
+  absl::StatusOr<std::shared_ptr<Generation>> next = Generation::Open(target, medium_, options_, signal_, had_rules_);
   absl::Status status = next.status();
   // The engine is at work in there already, and removes files as it compacts what it found.
   if (status.ok()) status = medium_->SyncNames(target);
@@ -369,7 +371,8 @@ absl::Status StateStoreImpl::Install(const std::string& dir) {
 absl::Status StateStoreImpl::Clear() {
   KEEL_CHECK(!batch_open_) << "a batch is open";
   const std::string target = dir_->next();
-  KEEL_ASSIGN_OR_RETURN(std::shared_ptr<Generation> next, Generation::Open(target, medium_, options_, signal_));
+  KEEL_ASSIGN_OR_RETURN(std::shared_ptr<Generation> next,
+                        Generation::Open(target, medium_, options_, signal_, had_rules_));
   KEEL_RETURN_IF_ERROR(next->engine().Flush());
   KEEL_RETURN_IF_ERROR(medium_->SyncNames(target));
   return SwitchTo(std::move(next));

@@ -202,6 +202,9 @@ class StateStore {
   virtual std::shared_ptr<const AuthBook> auth() const;
   // Likewise.
   virtual std::shared_ptr<const NamespaceBook> namespaces() const;
+  // False: neither users nor namespaces are in use, so a request can skip both books. Takes no lock. Once true, it
+  // stays true until the store is opened again.
+  virtual bool may_have_rules() const { return true; }
   // Nullopt: there is no such namespace.
   virtual std::optional<NamespaceUse> UseOf(std::string_view prefix) const;
 

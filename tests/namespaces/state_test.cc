@@ -116,6 +116,27 @@ TEST_F(NamespaceStateTest, SizesAreExactInAStateWhoseRecordsHaveNoPlaces) {
   }
 }
 
+// Requests skip the checks of rights and rates on the word of may_have_rules().
+TEST(MayHaveRulesTest, TurnsTrueByACommandARestartOrASnapshot) {
+  for (const char* command : {"namespace_change{count_keys:100 set{prefix:'n/'}}", "auth{operation:ADD_ROLE role:'r'}"}) {
+    SCOPED_TRACE(command);
+    const auto medium = std::make_shared<storage::MemoryMedium>();
+    Replica first({.dir = "first", .medium = medium});
+    ASSERT_EQ(first.Run("put{key:'n/k'}"), "ok");
+    first.Restart();
+    EXPECT_FALSE(first.store().may_have_rules());
+    ASSERT_EQ(first.Run(command), "ok");
+    EXPECT_TRUE(first.store().may_have_rules());
+    first.Restart();
+    EXPECT_TRUE(first.store().may_have_rules());
+
+    Replica second({.dir = "second", .medium = medium});
+    ASSERT_TRUE(first.store().Checkpoint("snapshot").ok());
+    ASSERT_EQ(second.store().Install("snapshot"), absl::OkStatus());
+    EXPECT_TRUE(second.store().may_have_rules());
+  }
+}
+
 TEST_F(NamespaceStateTest, ADowngradeWaitsForNamespacesAndTheirCompactions) {
   const std::string downgrade = "internal:true lease_checkpoint{} version_change{downgrade_target:1}";
   for (const char* value : {"1", "2", "3"}) Put("n/k", value);
