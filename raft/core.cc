@@ -18,6 +18,9 @@ uint64_t StreamSeed(const CoreOptions& options) { return options.seed ^ (options
 constexpr uint64_t kHurryTimeouts = 4;
 constexpr uint64_t kHurryFactor = 3;
 
+// Every Ready takes the message queues with their memory. A new queue begins with this capacity.
+constexpr size_t kMessagesReserved = 4;
+
 // What a member goes on saying once it knows (Core::Step).
 constexpr char kDataLossText[] =
     "this member's log is older than what it acknowledged (its data directory was restored or replaced); remove the "
@@ -63,7 +66,12 @@ CoreStatus Core::status() const {
   return status;
 }
 void Core::CopyStatus(CoreStatus* out) const { impl_->CopyStatus(out); }
-std::vector<FollowerStatus> Core::followers() const { return impl_->followers(); }
+std::vector<FollowerStatus> Core::followers() const {
+  std::vector<FollowerStatus> followers;
+  CopyFollowers(&followers);
+  return followers;
+}
+void Core::CopyFollowers(std::vector<FollowerStatus>* out) const { impl_->CopyFollowers(out); }
 std::vector<FollowerStatus> Core::fed_observers() const { return impl_->fed_observers(); }
 Index Core::ReplicatedEverywhere() const { return impl_->ReplicatedEverywhere(); }
 
@@ -132,7 +140,7 @@ bool Core::Impl::IsSticky() const {
   return follower != nullptr && follower->leader != kNobody && ticks_ - follower->heard_at < election_ticks();
 }
 
-absl::Status Core::Impl::Step(Message message) {
+absl::Status Core::Impl::Step(Message&& message) {
   KEEL_RETURN_IF_ERROR(Validate(message));
   if (!data_loss_ && ShowsDataLoss(message)) {
     // Whatever it says now may contradict what it said before it forgot: it says nothing more.
@@ -197,7 +205,7 @@ void Core::Impl::RefuseOldTerm(const Message& message) {
   }
 }
 
-absl::Status Core::Impl::Dispatch(Message message) {
+absl::Status Core::Impl::Dispatch(Message&& message) {
   const MemberId from = message.from;
   if (const auto* request = std::get_if<VoteRequest>(&message.body)) {
     HandleVoteRequest(message, *request);
@@ -266,14 +274,13 @@ void Core::Impl::OnApplied(Index index) {
   if (LeaderRole* leader = leader_role()) MaybeLeaveJoint(*leader);
 }
 
-void Core::Impl::Send(MemberId to, MessageBody body, SendWhen when) {
-  Message message{.from = options_.id, .to = to, .term = term_, .body = std::move(body)};
-  if (when == SendWhen::kTermDurable && durable_term_ == term_) {
-    messages_.push_back(std::move(message));
-  } else if (!is_installing()) {
-    messages_after_append_.push_back(std::move(message));
-  }
+void Core::Impl::Send(MemberId to, MessageBody&& body, SendWhen when) {
+  const bool at_once = when == SendWhen::kTermDurable && durable_term_ == term_;
   // Nothing is appended during an install. What would wait for that is dropped, as a network might.
+  if (!at_once && is_installing()) return;
+  std::vector<Message>& queue = at_once ? messages_ : messages_after_append_;
+  if (queue.capacity() == 0) queue.reserve(kMessagesReserved);
+  queue.push_back({.from = options_.id, .to = to, .term = term_, .body = std::move(body)});
 }
 
 void Core::Impl::SendPreVote(MemberId to, Term term, MessageBody body) {
@@ -344,25 +351,22 @@ std::optional<AppendWork> Core::Impl::TakeAppend() {
 }
 
 Ready Core::Impl::TakeReady() {
-  Ready ready;
   if (LeaderRole* leader = leader_role(); leader != nullptr && leader->flush) {
     Flush(*leader);
     if (IsVotedOut(*leader)) ResignVotedOut(*leader);
   }
   if (HasFeedWork()) FlushFeeds();
-  ready.feeds = std::exchange(feeds_, {});
-  ready.messages = std::exchange(messages_, {});
-  if (!is_installing()) {
-    ready.append = TakeAppend();
-    ready.messages_after_append = std::exchange(messages_after_append_, {});
-    ready.apply = log_.TakeApplicable();
-  } else if (!install_->handed) {
-    ready.install = install_->meta;
-    install_->handed = true;
-  }
-  ready.fetches = std::exchange(fetches_, {});
-  ready.snapshots = std::exchange(snapshots_, {});
-  ready.reads = std::exchange(reads_, {});
+  const bool writes = !is_installing();
+  const bool hands_install = !writes && !std::exchange(install_->handed, true);
+  Ready ready{.messages = std::exchange(messages_, {}),
+              .append = writes ? TakeAppend() : std::nullopt,
+              .messages_after_append = writes ? std::exchange(messages_after_append_, {}) : std::vector<Message>(),
+              .apply = writes ? log_.TakeApplicable() : std::nullopt,
+              .install = hands_install ? std::optional(install_->meta) : std::nullopt,
+              .fetches = std::exchange(fetches_, {}),
+              .snapshots = std::exchange(snapshots_, {}),
+              .reads = std::exchange(reads_, {}),
+              .feeds = std::exchange(feeds_, {})};
   const LeaderRole* leader = leader_role();
   invariants_.Check(term_, vote_, log_, leader == nullptr ? nullptr : &leader->tracker);
   return ready;
@@ -380,7 +384,10 @@ void Core::Impl::CopyStatus(CoreStatus* out) const {
   out->applied = log_.applied();
   out->last = log_.last();
   out->first = log_.first();
-  out->membership = membership();
+  if (out->membership_version != memberships_.version()) {
+    out->membership = membership();
+    out->membership_version = memberships_.version();
+  }
   out->membership_index = memberships_.index();
   out->transfer_target = leading != nullptr && leading->transfer ? leading->transfer->target : kNobody;
   out->data_loss = data_loss_;
@@ -394,22 +401,21 @@ void Core::Impl::CopyStatus(CoreStatus* out) const {
   out->feed_loop = observing_ ? observing_->choice.loop() : kNobody;
 }
 
-std::vector<FollowerStatus> Core::Impl::followers() const {
-  std::vector<FollowerStatus> all;
+void Core::Impl::CopyFollowers(std::vector<FollowerStatus>* out) const {
+  out->clear();
   const LeaderRole* leader = leader_role();
-  if (leader == nullptr) return all;
-  all.reserve(leader->tracker.followers().size());
+  if (leader == nullptr) return;
+  out->reserve(leader->tracker.followers().size());
   for (const auto& [id, progress] : leader->tracker.followers()) {
     if (progress.leaves_at != 0) continue;
-    all.push_back({.id = id,
-                   .match = progress.match(),
-                   .next = progress.next(),
-                   .recently_active = ticks_ - progress.heard_at < election_ticks(),
-                   .state = progress.state(),
-                   .room = progress.room(),
-                   .spared = IsSpared(*leader, progress)});
+    out->push_back({.id = id,
+                    .match = progress.match(),
+                    .next = progress.next(),
+                    .recently_active = ticks_ - progress.heard_at < election_ticks(),
+                    .state = progress.state(),
+                    .room = progress.room(),
+                    .spared = IsSpared(*leader, progress)});
   }
-  return all;
 }
 
 Index Core::Impl::ReplicatedEverywhere() const {

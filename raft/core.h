@@ -70,6 +70,8 @@ struct CoreStatus {
   MemberId feeder = kNobody;
   const char* feeder_reason = "";  // Why the last feeder was left; a literal.
   MemberId feed_loop = kNobody;    // The operator has named this feeder, which is itself fed through this member.
+
+  uint64_t membership_version = 0;  // Lets Core::CopyStatus skip a `membership` that has not changed.
 };
 
 // One follower, as its leader sees it.
@@ -174,10 +176,12 @@ class Core {
   // --- Facts.
 
   CoreStatus status() const;
-  // The same into `out`, whose memory is reused.
+  // The same into `out`, whose memory is reused. REQUIRES: `out` is new, or was last filled by this core.
   void CopyStatus(CoreStatus* out) const;
   // Empty unless leader. Without this member.
   std::vector<FollowerStatus> followers() const;
+  // The same into `out`, whose memory is reused.
+  void CopyFollowers(std::vector<FollowerStatus>* out) const;
   // The observers that this member feeds.
   std::vector<FollowerStatus> fed_observers() const;
   // The highest index every active follower is known to have; the leader's own last index when it is alone. The caller

@@ -35,7 +35,7 @@ class Core::Impl {
   void AppendFingerprint(std::string* out) const;
 
   void Tick();
-  absl::Status Step(Message message);
+  absl::Status Step(Message&& message);
   absl::Status Propose(std::vector<Payload> payloads);
   absl::Status ProposeMembership(const MembershipChange& change, const Payload& context);
   absl::Status TransferLeadership(MemberId target);
@@ -57,7 +57,7 @@ class Core::Impl {
   Ready TakeReady();
 
   void CopyStatus(CoreStatus* out) const;
-  std::vector<FollowerStatus> followers() const;
+  void CopyFollowers(std::vector<FollowerStatus>* out) const;
   std::vector<FollowerStatus> fed_observers() const;
   Index ReplicatedEverywhere() const;
 
@@ -84,10 +84,10 @@ class Core::Impl {
   bool IsSticky() const;
   // Answers a message of an older term where its sender must learn ours.
   void RefuseOldTerm(const Message& message);
-  absl::Status Dispatch(Message message);
+  absl::Status Dispatch(Message&& message);
   // In this member's term. Nothing leaves in a term that a crash could make us forget; kAppendDurable also waits for
   // what has been appended.
-  void Send(MemberId to, MessageBody body, SendWhen when = SendWhen::kTermDurable);
+  void Send(MemberId to, MessageBody&& body, SendWhen when = SendWhen::kTermDurable);
   // About a pre-vote, in the term it asks for or our own; promises nothing, so it waits for nothing.
   void SendPreVote(MemberId to, Term term, MessageBody body);
   void ResetElectionTimer();

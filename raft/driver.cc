@@ -180,7 +180,7 @@ void Driver::Settle(absl::Time now) {
     env_.host->OnStatus(status_);
     NoteLeadership();
     if (status_.observes) NoteFeeder();
-    FinishTransfers();
+    if (!transfers_.empty()) FinishTransfers();
     if ((!proposals_.empty() || reads_.is_waiting()) && ReachesLeader()) {
       ProposeWaiting();
       while (const std::optional<ReadId> id = reads_.StartAttempt(now)) core_->ReadIndex(*id);
@@ -192,19 +192,21 @@ void Driver::Settle(absl::Time now) {
 
 // In the order of ready.h.
 void Driver::Execute(Ready ready) {
-  LogAppend append{.after = std::move(ready.messages_after_append)};
   if (ready.append) {
-    append.ticket = ready.append->ticket;
-    append.batch = {.hard_state = ready.append->hard_state, .entries = std::move(ready.append->entries)};
-    for (const Entry& entry : append.batch.entries) {
+    for (const Entry& entry : ready.append->entries) {
       if (entry.type == EntryType::kMembership) env_.state_machine->OnMembershipAppended(entry);
     }
   }
   if (!ready.messages.empty()) env_.transport->Send(std::move(ready.messages));
   const bool log_is_synced = !ready.append && (outstanding_appends_ == 0 || KEEL_MUTANT(kDriverSendsBeforeSync));
   if (log_is_synced) {
-    if (!append.after.empty()) env_.transport->Send(std::move(append.after));
-  } else if (ready.append || !append.after.empty()) {
+    if (!ready.messages_after_append.empty()) env_.transport->Send(std::move(ready.messages_after_append));
+  } else if (ready.append || !ready.messages_after_append.empty()) {
+    LogAppend append{.after = std::move(ready.messages_after_append)};
+    if (ready.append) {
+      append.ticket = ready.append->ticket;
+      append.batch = {.hard_state = ready.append->hard_state, .entries = std::move(ready.append->entries)};
+    }
     ++outstanding_appends_;
     env_.host->QueueLogJob(std::move(append));
   }
@@ -294,10 +296,10 @@ void Driver::MaybeTruncate() {
   truncation_checked_ = status_.applied;
   if (truncating_) return;
   // An observer counts only while it catches up after a snapshot, which would otherwise be followed by the next.
-  std::vector<FollowerStatus> receivers = core_->followers();
-  for (const FollowerStatus& observer : core_->fed_observers()) receivers.push_back(observer);
+  core_->CopyFollowers(&receivers_);
+  for (const FollowerStatus& observer : core_->fed_observers()) receivers_.push_back(observer);
   const std::optional<Index> through =
-      truncation_.Choose(status_, receivers, core_->ReplicatedEverywhere(), env_.state_machine->DurableApplied(),
+      truncation_.Choose(status_, receivers_, core_->ReplicatedEverywhere(), env_.state_machine->DurableApplied(),
                          [this](Index index) { return env_.store->BytesAfter(index); });
   if (!through) return;
   truncating_ = true;

@@ -110,6 +110,7 @@ class Driver {
   size_t outstanding_appends_ = 0;  // LogAppend jobs that have not completed.
   bool truncating_ = false;
   Index truncation_checked_;
+  std::vector<FollowerStatus> receivers_;  // Of MaybeTruncate(), kept for its memory.
 };
 
 }  // namespace keel::raft

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <functional>
 #include <optional>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -98,6 +99,17 @@ struct Inbox {
     appends_done = 0;
     appended.reset();
     applied = Index(0);
+  }
+
+  // Cheaper than std::swap, which moves the whole three times.
+  void Swap(Inbox& other) {
+    messages.swap(other.messages);
+    proposals.swap(other.proposals);
+    reads.swap(other.reads);
+    events.swap(other.events);
+    std::swap(appends_done, other.appends_done);
+    std::swap(appended, other.appended);
+    std::swap(applied, other.applied);
   }
 };
 

@@ -41,7 +41,7 @@ std::vector<TermRun>::const_iterator Log::RunOf(Index index) const {
 std::optional<Term> Log::TermAt(Index index) const {
   if (index == base_.index) return base_.term;
   if (index < base_.index || index > last_.index) return std::nullopt;
-  if (index == last_.index) return last_.term;
+  if (index >= runs_.back().first) return last_.term;
   return RunOf(index)->term;
 }
 

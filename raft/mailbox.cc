@@ -46,7 +46,7 @@ Mailbox::PushResult Mailbox::PushRead(PendingRead&& read) {
   return PushResult::kOk;
 }
 
-void Mailbox::PushMessages(std::vector<Message> messages) {
+void Mailbox::MoveMessages(std::span<Message> messages) {
   {
     std::lock_guard<std::mutex> lock(mu_);
     if (closed_ || messages.empty()) return;
@@ -127,13 +127,7 @@ void Mailbox::Wake() {
 
 void Mailbox::Take(Inbox* inbox) {
   std::lock_guard<std::mutex> lock(mu_);
-  inbox->messages.swap(inbox_.messages);
-  inbox->proposals.swap(inbox_.proposals);
-  inbox->reads.swap(inbox_.reads);
-  inbox->events.swap(inbox_.events);
-  inbox->appends_done = std::exchange(inbox_.appends_done, 0);
-  inbox->appended = std::exchange(inbox_.appended, std::nullopt);
-  inbox->applied = std::exchange(inbox_.applied, Index(0));
+  inbox->Swap(inbox_);
   message_bytes_ = proposal_bytes_ = 0;
   pending_ = has_deferred_ = false;
 }

@@ -7,6 +7,7 @@
 #include <mutex>
 #include <optional>
 #include <utility>
+#include <span>
 #include <vector>
 
 #include "raft/inbox.h"
@@ -40,7 +41,8 @@ class Mailbox {
   // On kFull and kClosed `read` is untouched.
   PushResult PushRead(PendingRead&& read);
   // Those there is no room for are dropped.
-  void PushMessages(std::vector<Message> messages);
+  void PushMessages(std::vector<Message> messages) { MoveMessages(messages); }
+  void MoveMessages(std::span<Message> messages);
   // False when closed; `event` is then untouched.
   bool PushEvent(Event&& event);
   void PostAppended(std::optional<AppendTicket> ticket, size_t jobs);

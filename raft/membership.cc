@@ -163,6 +163,7 @@ const Membership& MembershipHistory::At(Index index) const {
 void MembershipHistory::Append(MembershipRecord record) {
   KEEL_CHECK_GT(record.index, index());
   records_.push_back(std::move(record));
+  ++version_;
 }
 
 bool MembershipHistory::CutAfter(Index index) {
@@ -170,6 +171,7 @@ bool MembershipHistory::CutAfter(Index index) {
   while (records_.back().index > index) {
     KEEL_CHECK_GT(records_.size(), size_t{1}) << "a cut through the applied membership";
     records_.pop_back();
+    ++version_;
     changed = true;
   }
   return changed;
@@ -182,6 +184,7 @@ void MembershipHistory::OnApplied(Index index) {
 void MembershipHistory::Reset(Index index, Membership membership) {
   records_.clear();
   records_.push_back({.index = index, .membership = std::move(membership), .context = {}});
+  ++version_;
 }
 
 }  // namespace keel::raft

@@ -92,6 +92,8 @@ class MembershipHistory {
   const Payload& context() const { return records_.back().context; }
   // Where the current one begins; at or below `applied` when nothing in the log changes the state's.
   Index index() const { return records_.back().index; }
+  // Changes whenever current() may have. Never 0.
+  uint64_t version() const { return version_; }
   // The one in force just before the current one; nullptr when that is applied.
   const Membership* previous() const {
     return records_.size() < 2 ? nullptr : &records_[records_.size() - 2].membership;
@@ -115,6 +117,7 @@ class MembershipHistory {
 
  private:
   std::deque<MembershipRecord> records_;  // Never empty. The first is the applied one's.
+  uint64_t version_ = 1;
 };
 
 }  // namespace keel::raft

@@ -15,49 +15,71 @@ struct VoteRequest {
   EntryId last;           // The candidate's last entry (Raft §5.4.1).
   bool pre_vote = false;  // Only asks; nobody changes state (Thesis §9.6).
   bool transfer = false;  // The leader wants it: stickiness does not apply (Thesis §3.10).
+
+  friend bool operator==(const VoteRequest&, const VoteRequest&) = default;
 };
 struct VoteResponse {
   bool granted = false;
   bool pre_vote = false;
+
+  friend bool operator==(const VoteResponse&, const VoteResponse&) = default;
 };
 struct AppendRequest {
   EntryId prev;
   std::vector<Entry> entries;
   Index commit;
   uint64_t read_round = 0;  // The leader's newest ReadIndex round; echoed in the answer.
+
+  friend bool operator==(const AppendRequest&, const AppendRequest&) = default;
 };
 struct AppendResponse {
   bool rejected = false;
   Index index;   // Accepted: last index known to match the leader, and durable. Rejected: the `prev` that was refused.
   EntryId hint;  // Rejected: at or below here the logs may agree (Raft §5.3, the optimisation).
   uint64_t read_round = 0;
+
+  friend bool operator==(const AppendResponse&, const AppendResponse&) = default;
 };
 struct Heartbeat {
   EntryId commit;  // Of an entry that the follower has acknowledged in this term; none: zero.
   uint64_t read_round = 0;
   bool quiet = false;         // Only tells of the commit; wants no answer.
   Need need = Need::kUnsaid;  // What the leader makes of the receiver's lack of room. Nothing, when quiet.
+
+  friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
 };
 struct HeartbeatResponse {
   uint64_t read_round = 0;
   Room room = Room::kEnough;
+
+  friend bool operator==(const HeartbeatResponse&, const HeartbeatResponse&) = default;
 };
 struct ReadIndexRequest {
   ReadId id;  // Of the asking member.
+
+  friend bool operator==(const ReadIndexRequest&, const ReadIndexRequest&) = default;
 };
 struct ReadIndexResponse {
   ReadId id;
   Index index;
+
+  friend bool operator==(const ReadIndexResponse&, const ReadIndexResponse&) = default;
 };
 struct ForwardProposal {
   std::vector<Payload> payloads;
+
+  friend bool operator==(const ForwardProposal&, const ForwardProposal&) = default;
 };
 // Sent by a member that has installed a snapshot, to its leader.
 struct SnapshotInstalled {
   EntryId last;
+
+  friend bool operator==(const SnapshotInstalled&, const SnapshotInstalled&) = default;
 };
 // Stand for election at once: your leader wants you to take over (Thesis §3.10).
-struct TimeoutNow {};
+struct TimeoutNow {
+  friend bool operator==(const TimeoutNow&, const TimeoutNow&) = default;
+};
 // From an observer to the member that feeds it, or that might. Its term means nothing to the receiver.
 struct FeedRequest {
   enum class Kind : uint8_t {
@@ -70,6 +92,8 @@ struct FeedRequest {
   uint64_t epoch = 0;  // A new one restarts the feed after `commit`.
   Index commit;
   Index durable;  // Acknowledges entries, for flow control only.
+
+  friend bool operator==(const FeedRequest&, const FeedRequest&) = default;
 };
 // To an observer: committed entries, a heartbeat of its feeder, or an offer to feed it.
 struct Feed {
@@ -79,6 +103,8 @@ struct Feed {
   uint64_t epoch = 0;          // Of the request that is served; 0: an offer.
   Index prev;                  // The last index sent before this message.
   std::vector<Entry> entries;
+
+  friend bool operator==(const Feed&, const Feed&) = default;
 };
 
 using MessageBody = std::variant<VoteRequest, VoteResponse, AppendRequest, AppendResponse, Heartbeat, HeartbeatResponse,
@@ -90,6 +116,8 @@ struct Message {
   MemberId to;
   Term term;  // The sender's; in a pre-vote request and its grant, the term the candidate would stand in.
   MessageBody body;
+
+  friend bool operator==(const Message&, const Message&) = default;
 };
 
 // What it weighs in flow control and in queue limits, in bytes.

@@ -99,7 +99,7 @@ void NodeBase::TransferLeadership(MemberId target, absl::Time deadline, ChangeDo
   PushRequest(TransferRequest{target, deadline, std::move(done)});
 }
 
-void NodeBase::Deliver(std::vector<Message> messages) {
+void NodeBase::DeliverFrom(std::span<Message> messages) {
   for (Message& message : messages) {
     auto* const forwarded = std::get_if<ForwardProposal>(&message.body);
     if (forwarded == nullptr) continue;
@@ -113,7 +113,7 @@ void NodeBase::Deliver(std::vector<Message> messages) {
                    {"commands", refused}});
   }
   // Full: dropped, as a network might.
-  mailbox_.PushMessages(std::move(messages));
+  mailbox_.MoveMessages(messages);
 }
 
 void NodeBase::OfferSnapshot(MemberId from, Term term, const SnapshotMeta& meta, std::function<void(bool)> decided) {
@@ -160,13 +160,10 @@ void NodeBase::Publish(bool ticked) {
   pending_proposals_.store(driver_.waiting_proposals(), std::memory_order_relaxed);
   pending_proposal_bytes_.store(driver_.waiting_proposal_bytes(), std::memory_order_relaxed);
   pending_reads_.store(driver_.waiting_reads(), std::memory_order_relaxed);
-  // The followers as of the last tick are new enough.
-  const bool refresh = ticked || driver_.status().role != Role::kLeader;
-  std::vector<FollowerStatus> followers;
-  if (refresh) followers = driver_.core().followers();
   std::lock_guard<std::mutex> lock(status_mu_);
-  status_.core = driver_.status();
-  if (refresh) status_.followers = std::move(followers);
+  driver_.core().CopyStatus(&status_.core);
+  // The followers as of the last tick are new enough.
+  if (ticked || status_.core.role != Role::kLeader) driver_.core().CopyFollowers(&status_.followers);
   status_.pending_proposals = driver_.waiting_proposals();
   status_.refused_messages = refused_messages_.load(std::memory_order_relaxed);
 }

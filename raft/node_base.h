@@ -25,7 +25,7 @@ class NodeBase : public Node, protected Driver::Host {
   void TransferLeadership(MemberId target, absl::Time deadline, ChangeDone done) override;
   void ReadIndex(absl::Time deadline, ReadDone done) override;
   void WaitApplied(Index index, absl::Time deadline, ReadDone done) override;
-  void Deliver(std::vector<Message> messages) override;
+  void Deliver(std::vector<Message> messages) override { DeliverFrom(messages); }
   void ReportUnreachable(MemberId peer) override { mailbox_.PushEvent(Unreachable{peer}); }
   void ReportReachable(MemberId peer) override { mailbox_.PushEvent(Reachable{peer}); }
   void ReportPeerDied(MemberId peer) override { mailbox_.PushEvent(PeerDied{peer}); }
@@ -46,6 +46,9 @@ class NodeBase : public Node, protected Driver::Host {
   // The arguments of Node::Start.
   NodeBase(const NodeOptions& options, InitialState initial, StableStore* store, Transport* transport,
            StateMachine* state_machine, std::function<void(absl::Status)> on_fatal);
+
+  // Deliver() for a caller that has no vector. Moves from `messages`.
+  void DeliverFrom(std::span<Message> messages);
 
   // The calling thread has put something into the mailbox. A turn must follow.
   virtual void OnArrival(ProducerThread producer) = 0;
