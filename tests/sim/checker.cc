@@ -167,7 +167,7 @@ void Checker::OnStarted(const Member& member) {
       return absl::StrCat(Text(member), " forgot its vote of term ", hard_state.term.value());
     });
   }
-  Seen& seen = seen_[member.id()];
+  Seen& seen = SeenOf(member.id());
   // A single voter leads at once. If the crash took even the term, nobody has heard of it, and it may come again.
   if (seen.leads > hard_state.term && exempt_.count(member.id()) == 0) {
     std::erase_if(entries_, [&](const auto& entry) { return entry.first.second == seen.leads; });
@@ -190,7 +190,7 @@ void Checker::OnStarted(const Member& member) {
 // --- What is written and said.
 
 void Checker::OnWrite(const Member& member, const raft::StableBatch& work) {
-  Seen& seen = seen_[member.id()];
+  Seen& seen = SeenOf(member.id());
   const LogMirror& log = member.written();
   const Term term_before = seen.term;
   if (work.hard_state) {
@@ -277,13 +277,14 @@ void Checker::OnSend(const Member& member, const Message& message) {
 void Checker::CheckAck(const Member& member, const Message& message, const AppendResponse& ack) {
   // Durable, and the leader's: unless a later leader had it replaced while the answer waited.
   const LogMirror& durable = member.durable();
-  if (member.durable_hard_state().term != message.term || seen_[member.id()].term != message.term) return;
+  if (member.durable_hard_state().term != message.term || SeenOf(member.id()).term != message.term) return;
   ack_durable_.Require(ack.index <= durable.last().index, [&] {
     return absl::StrCat(Text(member), " acknowledged ", ack.index.value(), " before it was durable");
   });
   const Member* leader = MemberOf(message.to);
-  const Seen& leader_seen = seen_[message.to];
-  if (leader == nullptr || leader_seen.leads != message.term || leader_seen.term != message.term) return;
+  if (leader == nullptr) return;
+  const Seen& leader_seen = SeenOf(message.to);
+  if (leader_seen.leads != message.term || leader_seen.term != message.term) return;
   if (ack.index < leader->written().base().index || ack.index <= durable.base().index) return;
   ack_matches_leader_.Require(durable.TermAt(ack.index) == leader->written().TermAt(ack.index), [&] {
     return absl::StrCat(Text(member), " acknowledged ", ack.index.value(), " but holds another entry there than ",
@@ -295,7 +296,7 @@ void Checker::CheckAck(const Member& member, const Message& message, const Appen
 
 void Checker::OnEvent(const Member& member, std::span<const raft::FollowerStatus> followers) {
   const CoreStatus& status = member.status();
-  Seen& seen = seen_[member.id()];
+  Seen& seen = SeenOf(member.id());
   term_monotonic_.Require(status.term >= seen.term, [&] { return absl::StrCat(Text(member), ": the term went back"); });
   newest_term_ = std::max(newest_term_, status.term);
   applied_monotonic_.Require(status.applied >= seen.applied && status.applied <= status.commit, [&] {
@@ -313,7 +314,7 @@ void Checker::OnEvent(const Member& member, std::span<const raft::FollowerStatus
 }
 
 void Checker::CheckCommit(const Member& member, const CoreStatus& status) {
-  Seen& seen = seen_[member.id()];
+  Seen& seen = SeenOf(member.id());
   commit_monotonic_.Require(status.commit >= seen.commit,
                             [&] { return absl::StrCat(Text(member), ": commit went back"); });
   if (status.commit == seen.commit) return;
@@ -352,7 +353,7 @@ void Checker::CheckCommit(const Member& member, const CoreStatus& status) {
 }
 
 void Checker::CheckLeader(const Member& member, const CoreStatus& status) {
-  Seen& seen = seen_[member.id()];
+  Seen& seen = SeenOf(member.id());
   const LogMirror& log = member.written();
   const auto [it, is_new] = leaders_.try_emplace(status.term, member.id());
   election_safety_.Require(it->second == member.id(), [&] {
@@ -407,16 +408,22 @@ void Checker::CheckFollowers(const Member& member, std::span<const raft::Followe
 }
 
 void Checker::CheckMembership(const Member& member, const CoreStatus& status) {
+  const raft::Index applied = member.machine().applied().index;
+  const MembershipSources sources{status.membership_version, member.written().last(), applied};
+  std::optional<MembershipSources>& checked = SeenOf(member.id()).membership_checked;
+  if (checked == sources) return;
   // The newest one in the log, committed or not (Thesis §4.1); without one, the state's.
   const auto* newest = member.written().newest_membership();
-  const bool from_log = newest != nullptr && newest->first > member.machine().applied().index;
+  const bool from_log = newest != nullptr && newest->first > applied;
   const Membership& expected = from_log ? newest->second : member.machine().membership();
   // Between a snapshot's installation in the state and in the log the two speak of different positions.
-  if (member.machine().applied().index == status.applied)
+  if (applied == status.applied) {
+    checked = sources;
     config_from_log_.Require(status.membership == expected, [&] {
       return absl::StrCat(Text(member), " uses another configuration than its log says",
                           from_log ? absl::StrCat(" at ", newest->first.value()) : std::string(" in its state"));
     });
+  }
   joint_.Reached(status.membership.is_joint());
   // Whoever proposes one has applied the one before, so anybody's log holds at most one that nobody has committed.
   one_open_config_.Require(member.written().memberships_after(newest_commit()) <= 1, [&] {
@@ -456,7 +463,7 @@ void Checker::OnApplied(const Member& member, std::span<const Entry> entries) {
     return absl::StrCat("the state of ", Text(member), " differs at ", applied.index.value());
   });
   // A segment that could not be removed is tried again at the next occasion, and those after it wait for it.
-  Seen& seen = seen_[member.id()];
+  Seen& seen = SeenOf(member.id());
   const bool few = member.disk().files() <= FilesMax(member, seen.longest);
   if (few) seen.name_errors = member.disk().name_errors();
   files_bounded_.Require(few || member.disk().name_errors() > seen.name_errors, [&] {

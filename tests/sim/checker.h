@@ -27,7 +27,10 @@ class Checker {
   Checker(Ledger* ledger, raft::EntryId start, uint64_t hash, raft::Membership membership);
 
   // All in the order of the world; members by node number, null where there is none.
-  void SetMembers(const std::vector<const Member*>* members) { members_ = members; }
+  void SetMembers(const std::vector<const Member*>* members) {
+    members_ = members;
+    seen_.resize(members->size());
+  }
 
   void OnRecovered(const Member& member, storage::RaftLog& log);
   void OnStarted(const Member& member);
@@ -54,6 +57,14 @@ class Checker {
   void Exempt(raft::MemberId id) { exempt_.insert(id); }
 
  private:
+  // While none of these changes, neither does the membership in use nor the one expected.
+  struct MembershipSources {
+    uint64_t version = 0;
+    raft::EntryId last;
+    raft::Index applied;
+
+    friend bool operator==(const MembershipSources&, const MembershipSources&) = default;
+  };
   // What was last seen of a member.
   struct Seen {
     raft::Term term;
@@ -62,7 +73,7 @@ class Checker {
     raft::Index applied;
     raft::Term leads;         // The term it was last seen to lead.
     raft::Index leader_last;  // Its last index then.
-    raft::Index membership_at;
+    std::optional<MembershipSources> membership_checked;
     raft::Index longest;       // The last entry that its log ever had.
     uint64_t name_errors = 0;  // Of its disk, when its files were as few as they should be.
   };
@@ -71,6 +82,7 @@ class Checker {
     uint64_t hash = 0;
   };
 
+  Seen& SeenOf(raft::MemberId id) { return seen_.at(id.value()); }
   const Member* MemberOf(raft::MemberId id) const;
   bool IsQuorum(const raft::Membership& membership, const std::function<bool(raft::MemberId)>& holds) const;
   void CheckCommit(const Member& member, const raft::CoreStatus& status);
@@ -80,7 +92,7 @@ class Checker {
   void CheckAck(const Member& member, const raft::Message& message, const raft::AppendResponse& ack);
 
   const std::vector<const Member*>* members_ = nullptr;
-  std::map<raft::MemberId, Seen> seen_;
+  std::vector<Seen> seen_;  // By node.
   std::set<raft::MemberId> exempt_;
   std::map<raft::Term, raft::MemberId> leaders_;
   std::map<raft::Term, std::vector<raft::Index>> matches_;                 // Counted by a term's leader, by node.

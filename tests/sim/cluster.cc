@@ -32,7 +32,7 @@ Cluster::Cluster(World* world, Ledger* ledger, const SimOptions& options, const 
       network_(world, ledger, options.network, options.nodes() + 1,
                [this](int from, int to, const std::string& bytes) { Deliver(from, to, bytes); }),
       checker_(ledger, kBootstrap, 0, Founders(options)),
-      observer_checker_(ledger),
+      observer_checker_(world, ledger, options.nodes()),
       cuts_(world, &network_, &random_, options.nodes()),
       next_spare_(options.members + 1),
       accepts_(ledger, "members-accept-each-other"),
@@ -55,6 +55,7 @@ Cluster::Cluster(World* world, Ledger* ledger, const SimOptions& options, const 
       elections_(ledger->totals["elections"]),
       installs_(ledger->totals["snapshots installed"]) {
   members_.resize(static_cast<size_t>(network_.nodes()));
+  codecs_.resize(members_.size() * members_.size());
   views_.resize(members_.size(), nullptr);
   const raft::Membership founders = Founders(options);
   once_observers_.insert(founders.observers.begin(), founders.observers.end());
@@ -137,17 +138,14 @@ bool Cluster::Send(const Member& from, const raft::Message& message) {
   observer_checker_.OnSend(message);
   ++messages_;
   if (message.to.value() >= members_.size()) return false;
-  raftpb::Message pb;
-  raft::EncodeMessage(message, &pb);
-  return network_.Send(from.node(), static_cast<int>(message.to.value()), pb.SerializeAsString());
+  const int to = static_cast<int>(message.to.value());
+  return network_.Send(from.node(), to, CodecOf(from.node(), to).Encode(message));
 }
 
 void Cluster::Deliver(int from, int to, const std::string& bytes) {
   Member& receiver = member(to);
   if (!receiver.is_up()) return;
-  raftpb::Message pb;
-  if (!pb.ParseFromString(bytes)) throw Violation{"messages-decode", "a message does not parse"};
-  absl::StatusOr<raft::Message> message = raft::DecodeMessage(std::move(pb));
+  absl::StatusOr<raft::Message> message = CodecOf(from, to).Decode(bytes);
   if (!message.ok()) {
     throw Violation{"messages-decode", absl::StrCat("a message from ", from, ": ", message.status().ToString())};
   }
@@ -217,13 +215,13 @@ void Cluster::OnStepped(const Member& member, const char* message, raft::MemberI
 }
 
 void Cluster::OnEvent(const Member& member) {
-  const std::vector<raft::FollowerStatus> followers = member.core().followers();
-  checker_.OnEvent(member, followers);
-  observer_checker_.OnEvent(member, followers);
-  const raft::CoreStatus& status = member.status();
-  if (status.role == raft::Role::kLeader && terms_led_.insert(status.term).second) {
+  member.core().CopyFollowers(&followers_);
+  const uint64_t elections_before = checker_.elections();
+  checker_.OnEvent(member, followers_);
+  observer_checker_.OnEvent(member, followers_);
+  if (checker_.elections() > elections_before) {
     ++elections_;
-    world_.Trace(member.node(), " leads term ", status.term.value());
+    world_.Trace(member.node(), " leads term ", member.status().term.value());
   }
 }
 

@@ -25,6 +25,7 @@
 #include "raft/core.h"
 #include "tests/sim/checker.h"
 #include "tests/sim/fault_schedule.h"
+#include "tests/sim/link_codec.h"
 #include "tests/sim/link_cuts.h"
 #include "tests/sim/member.h"
 #include "tests/sim/network.h"
@@ -101,6 +102,7 @@ class Cluster final : public MemberHost {
 
  private:
   void Deliver(int from, int to, const std::string& bytes);
+  LinkCodec& CodecOf(int from, int to) { return codecs_[static_cast<size_t>(from * network_.nodes() + to)]; }
   void RestartAfter(int node, SimTime delay);
   void Transfer(int to);
   void ChangeMembership(const FaultEvent& event, int target);
@@ -152,6 +154,8 @@ class Cluster final : public MemberHost {
   ObserverChecker observer_checker_;
   std::vector<std::unique_ptr<Member>> members_;  // By node; 0 unused.
   std::vector<const Member*> views_;
+  std::vector<LinkCodec> codecs_;                // By link.
+  std::vector<raft::FollowerStatus> followers_;  // Of OnEvent(), kept for its memory.
   LinkCuts cuts_;
   std::set<int> damaged_;  // Their disks have been tampered with.
   std::set<int> may_run_;  // Founders and those that were added, until they are retired.
@@ -160,7 +164,7 @@ class Cluster final : public MemberHost {
   std::set<raft::MemberId> once_observers_;
   std::map<int, std::optional<Member::Directory>> older_directories_;
   bool faults_ = true;
-  std::set<raft::Term> terms_led_;
+  SimTime healed_at_ = 0;
 
   Invariant accepts_;
   Invariant recovers_leader_;

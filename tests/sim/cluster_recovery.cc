@@ -85,6 +85,7 @@ void Cluster::HealAmong(const std::set<int>& healed) {
     member(a).EndFaults();
     if (!member(a).is_up()) member(a).Start();
   }
+  healed_at_ = world_.now();
   world_.Trace("healed among", names);
 }
 
@@ -158,7 +159,9 @@ void Cluster::CheckFeeders(const std::set<int>& among) {
   bool settled = false;
   for (int attempt = 0; attempt < 30 && !settled; ++attempt) {
     const ObserverChecker::Feeders before = feeders();
-    settled = !world_.RunUntil([&] { return feeders() != before; }, 10 * timeout);
+    // The time that the recovery has passed without a change counts.
+    const SimTime unchanged_for = world_.now() - std::max(healed_at_, observer_checker_.feeders_changed_at());
+    settled = !world_.RunUntil([&] { return feeders() != before; }, 10 * timeout - unchanged_for);
   }
   observer_checker_.CheckSettled(settled, feeders(), [&] { return Describe(among); });
 }

@@ -215,10 +215,11 @@ void Member::EndFaults() {
 }
 
 void Member::After(SimTime delay, std::function<void()> action) {
-  world_.At(delay, [this, life = life_, action = std::move(action)]() mutable {
-    if (life_ != life) return;
-    if (is_paused()) return Postpone(std::move(action), paused_until_);
-    action();
+  world_.At(delay, [this, slot = scheduled_.Put({life_, std::move(action)})] {
+    Scheduled scheduled = scheduled_.Take(slot);
+    if (life_ != scheduled.life) return;
+    if (is_paused()) return Postpone(std::move(scheduled.action), paused_until_);
+    scheduled.action();
   });
 }
 
@@ -249,9 +250,9 @@ void Member::OnTick() {
 
 // --- Inputs.
 
-void Member::Deliver(raft::Message message) {
+void Member::Deliver(raft::Message&& message) {
   if (is_paused()) {
-    return Postpone([this, message = std::move(message)] { Deliver(message); }, paused_until_);
+    return Postpone([this, message = std::move(message)] { Deliver(raft::Message(message)); }, paused_until_);
   }
   if (world_.tracing()) {
     world_.Trace(message.from.value(), "->", node(), " ", raft::MessageName(message), " term ", message.term.value(),
@@ -259,9 +260,7 @@ void Member::Deliver(raft::Message message) {
   }
   const char* const name = raft::MessageName(message);
   const MemberId from = message.from;
-  std::vector<raft::Message> messages;
-  messages.push_back(std::move(message));
-  node_->Deliver(std::move(messages));
+  node_->DeliverOne(std::move(message));
   host_.OnStepped(*this, name, from, std::exchange(refusal_, absl::OkStatus()));
 }
 
@@ -371,6 +370,7 @@ void Member::Send(std::vector<raft::Message> messages) {
 
 std::vector<raft::FeederHint> Member::FeederHints() {
   std::vector<raft::FeederHint> hints;
+  hints.reserve(static_cast<size_t>(options_.nodes()));
   for (int other = 1; other <= options_.nodes(); ++other) {
     const MemberId id(static_cast<uint64_t>(other));
     if (id == id_) continue;

@@ -25,6 +25,7 @@
 #include "tests/sim/machine.h"
 #include "tests/sim/options.h"
 #include "tests/sim/sim_node.h"
+#include "tests/sim/slots.h"
 #include "tests/sim/world.h"
 
 namespace keel::sim {
@@ -107,7 +108,7 @@ class Member final : SimNode::Process, raft::StableStore, raft::StateMachine, ra
 
   // --- Inputs. REQUIRES: is_up().
 
-  void Deliver(raft::Message message);
+  void Deliver(raft::Message&& message);
   absl::Status Propose(std::vector<raft::Payload> payloads);
   void Read(ReadDone done);
   // A complete snapshot has arrived. `decided` is told how it ended, as SendSnapshot's `report`.
@@ -201,6 +202,11 @@ class Member final : SimNode::Process, raft::StableStore, raft::StateMachine, ra
   bool faults_ = true;
   bool lost_ = false;
   uint64_t life_ = 0;  // Events of earlier ones are void.
+  struct Scheduled {
+    uint64_t life;
+    std::function<void()> action;
+  };
+  Slots<Scheduled> scheduled_;
   struct Postponed {
     uint64_t life;
     std::shared_ptr<std::function<void()>> held;  // Of nothing, once it has run.

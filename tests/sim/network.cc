@@ -53,7 +53,7 @@ void Network::CountOnLink(int from, int to) {
   });
 }
 
-bool Network::Send(int from, int to, std::string bytes) {
+bool Network::Send(int from, int to, const std::string& bytes) {
   ++sent_;
   CountOnLink(from, to);
   if (!IsUp(from, to)) {
@@ -77,14 +77,22 @@ bool Network::Send(int from, int to, std::string bytes) {
     ++clogged_;
     delay += until - world_.now();
   }
-  Carry(from, to, delay, std::move(bytes));
+  Carry(from, to, delay, bytes);
   return true;
 }
 
-void Network::Carry(int from, int to, SimTime delay, std::string bytes) {
-  world_.At(delay, [this, from, to, bytes = std::move(bytes)] {
-    world_.Note(Link(from, to) << 32 | Crc32c(bytes));
-    deliver_(from, to, bytes);
+void Network::Carry(int from, int to, SimTime delay, const std::string& bytes) {
+  Packet sent{from, to, {}};
+  if (!spare_buffers_.empty()) {
+    sent.bytes = std::move(spare_buffers_.back());
+    spare_buffers_.pop_back();
+  }
+  sent.bytes = bytes;
+  world_.At(delay, [this, slot = in_flight_.Put(std::move(sent))] {
+    Packet packet = in_flight_.Take(slot);
+    world_.Note(Link(packet.from, packet.to) << 32 | Crc32c(packet.bytes));  // Faster than HashOf().
+    deliver_(packet.from, packet.to, packet.bytes);
+    spare_buffers_.push_back(std::move(packet.bytes));
   });
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/random.h"
 #include "tests/sim/ledger.h"
+#include "tests/sim/slots.h"
 #include "tests/sim/world.h"
 
 namespace keel::sim {
@@ -35,7 +36,7 @@ class Network {
   Network(World* world, Ledger* ledger, const NetworkOptions& options, int nodes, Deliver deliver);
 
   // False: lost before it left, and a sender on a connection would learn of it.
-  bool Send(int from, int to, std::string bytes);
+  bool Send(int from, int to, const std::string& bytes);
 
   bool IsUp(int from, int to) const { return up_[Link(from, to)] != 0; }
   void SetLink(int from, int to, bool up) { up_[Link(from, to)] = up; }
@@ -56,7 +57,7 @@ class Network {
  private:
   size_t Link(int from, int to) const { return static_cast<size_t>(from * nodes_ + to); }
   SimTime Delay();
-  void Carry(int from, int to, SimTime delay, std::string bytes);
+  void Carry(int from, int to, SimTime delay, const std::string& bytes);
   void CountOnLink(int from, int to);
 
   World& world_;
@@ -68,6 +69,14 @@ class Network {
   std::vector<char> up_;
   std::vector<SimTime> clogged_until_;
   uint64_t sent_ = 0;
+
+  struct Packet {
+    int from;
+    int to;
+    std::string bytes;
+  };
+  Slots<Packet> in_flight_;
+  std::vector<std::string> spare_buffers_;  // Of delivered packets; never more than were in flight at once.
 
   // Bounded by flow control, or a bug in it: messages per link and second.
   struct Rate {

@@ -6,8 +6,10 @@
 
 namespace keel::sim {
 
-ObserverChecker::ObserverChecker(Ledger* ledger)
-    : no_elections_(ledger, "observer-takes-no-part-in-elections"),
+ObserverChecker::ObserverChecker(const World* world, Ledger* ledger, int nodes)
+    : world_(*world),
+      last_feeders_(static_cast<size_t>(nodes) + 1),
+      no_elections_(ledger, "observer-takes-no-part-in-elections"),
       no_progress_(ledger, "leader-keeps-no-progress-of-observers"),
       settle_(ledger, "feeders-settle"),
       no_loop_(ledger, "feeders-form-no-loop"),
@@ -47,12 +49,15 @@ void ObserverChecker::OnEvent(const Member& member, std::span<const raft::Follow
       });
     }
   }
+  std::optional<raft::MemberId>& last_feeder = last_feeders_.at(member.id().value());
   if (status.observes) {
-    const raft::MemberId before = std::exchange(last_feeders_[member.id()], status.feeder);
+    const raft::MemberId before = std::exchange(last_feeder, status.feeder).value_or(raft::kNobody);
+    if (before != status.feeder) feeders_changed_at_ = world_.now();
     left_feeder_.Reached(before != raft::kNobody && before != status.feeder);
     loop_noticed_.Reached(status.feed_loop != raft::kNobody);
-  } else if (status.membership.IsVoter(member.id())) {
-    became_voter_.Reached(last_feeders_.erase(member.id()) != 0);
+  } else if (last_feeder.has_value() && status.membership.IsVoter(member.id())) {
+    became_voter_.Reached();
+    last_feeder.reset();
   }
 }
 

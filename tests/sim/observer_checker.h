@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -31,16 +32,20 @@ class ObserverChecker {
   using Feeders = std::map<raft::MemberId, raft::MemberId>;
   static Feeders FeedersOf(const std::vector<const Member*>& observers);
 
-  explicit ObserverChecker(Ledger* ledger);
+  ObserverChecker(const World* world, Ledger* ledger, int nodes);
 
   void OnSend(const raft::Message& message);
   void OnInstalled(const Member& member) { installed_.Reached(member.status().observes); }
   void OnEvent(const Member& member, std::span<const raft::FollowerStatus> followers);
+  // When an observer last chose or left a feeder.
+  SimTime feeders_changed_at() const { return feeders_changed_at_; }
   // After the recovery. `settled`: `feeders` have not changed for a while.
   void CheckSettled(bool settled, const Feeders& feeders, const std::function<std::string()>& describe);
 
  private:
-  Feeders last_feeders_;
+  const World& world_;
+  std::vector<std::optional<raft::MemberId>> last_feeders_;  // By node; from observing until it votes.
+  SimTime feeders_changed_at_ = 0;
   Invariant no_elections_;
   Invariant no_progress_;
   Invariant settle_;

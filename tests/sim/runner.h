@@ -18,7 +18,8 @@ struct RunnerOptions {
   uint64_t seeds = 1000;       // At most.
   double seconds = 0;          // Not 0: stop after that much time.
   int jobs = 1;                // Processes.
-  uint64_t repeat_every = 50;  // Every so many seeds are run twice and compared.
+  // Every so many seeds are run twice and compared. No multiple of 5, by which `member` gives worlds their observers.
+  uint64_t repeat_every = 51;
   BrokenRule broken_rule = BrokenRule::kNone;
 };
 

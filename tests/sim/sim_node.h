@@ -51,6 +51,7 @@ class SimNode final : public raft::NodeBase {
   // runs again.
   void Crash();
   void Stop() override;
+  void DeliverOne(raft::Message&& message) { DeliverFrom({&message, 1}); }
   // See raft::Driver::Inject.
   void Inject(absl::FunctionRef<void(raft::Core&)> input);
 

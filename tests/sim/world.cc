@@ -14,24 +14,20 @@ World::World(const Options& options) : options_(options), order_(Stream("order")
 Random World::Stream(std::string_view name) const { return Random(Mix(options_.seed, HashOf(name))); }
 
 void World::At(SimTime delay, std::function<void()> action) {
-  if (free_actions_.empty()) {
-    free_actions_.push_back(actions_.size());
-    actions_.emplace_back();
-  }
-  const size_t slot = free_actions_.back();
-  free_actions_.pop_back();
-  actions_[slot].swap(action);
-  queue_.push_back({now_ + std::max<SimTime>(delay, 0), (order_.Next() & ~kSequenceMask) | sequence_++, slot});
-  std::push_heap(queue_.begin(), queue_.end());
+  const Event event{.at = now_ + std::max<SimTime>(delay, 0),
+                    .order = (order_.Next() & ~kSequenceMask) | sequence_++,
+                    .action = actions_.Put(std::move(action))};
+  queue_.emplace_back();
+  auto place = queue_.end() - 1;
+  for (; place != queue_.begin() && place[-1].IsBefore(event); --place) *place = place[-1];
+  *place = event;
 }
 
 void World::Step() {
   if (events_ >= options_.until) throw RunStopped{};
-  std::pop_heap(queue_.begin(), queue_.end());
   const Event event = queue_.back();
   queue_.pop_back();
-  const std::function<void()> action = std::move(actions_[event.action]);
-  free_actions_.push_back(event.action);
+  const std::function<void()> action = actions_.Take(event.action);
   now_ = event.at;
   ++events_;
   Note(static_cast<uint64_t>(now_) ^ event.order << 40);
@@ -40,7 +36,7 @@ void World::Step() {
 
 void World::RunFor(SimTime duration) {
   const SimTime end = now_ + duration;
-  while (!queue_.empty() && queue_.front().at <= end) Step();
+  while (!queue_.empty() && queue_.back().at <= end) Step();
   now_ = end;
 }
 

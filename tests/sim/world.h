@@ -13,10 +13,10 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/numeric/int128.h"
 #include "absl/strings/str_cat.h"
 #include "base/clock.h"
 #include "base/random.h"
+#include "tests/sim/slots.h"
 
 namespace keel::sim {
 
@@ -64,14 +64,13 @@ class World {
  private:
   static constexpr uint64_t kSequenceMask = (uint64_t{1} << 48) - 1;
 
-  // Small and trivially copyable, because the heap moves events all the time.
+  // Small and trivially copyable, because the queue moves events all the time.
   struct Event {
     SimTime at;
     uint64_t order;  // 16 random bits, then the sequence number.
     size_t action;   // In actions_.
 
-    absl::uint128 key() const { return absl::MakeUint128(static_cast<uint64_t>(at), order); }
-    bool operator<(const Event& other) const { return key() > other.key(); }  // The heap's greatest is the earliest.
+    bool IsBefore(const Event& other) const { return at != other.at ? at < other.at : order < other.order; }
   };
 
   void PrintLine(const std::string& text) const;
@@ -83,9 +82,8 @@ class World {
   uint64_t events_ = 0;
   uint64_t sequence_ = 0;
   uint64_t digest_ = 0xcbf29ce484222325;
-  std::vector<Event> queue_;  // A heap.
-  std::vector<std::function<void()>> actions_;
-  std::vector<size_t> free_actions_;
+  std::vector<Event> queue_;  // Sorted, the earliest last. Most new events are due soon, so this beats a heap.
+  Slots<std::function<void()>> actions_;
 };
 
 // A member's monotonic clock: it may run faster or slower than the world, and anything may be its zero.
@@ -94,8 +92,7 @@ class SimClock final : public Clock {
   explicit SimClock(const World* world, double rate = 1, SimTime offset = 0)
       : world_(*world), rate_(rate), offset_(offset) {}
   absl::Time Now() const override {
-    return absl::UnixEpoch() +
-           absl::Microseconds(static_cast<int64_t>(static_cast<double>(world_.now()) * rate_) + offset_);
+    return absl::FromUnixMicros(static_cast<int64_t>(static_cast<double>(world_.now()) * rate_) + offset_);
   }
 
  private:
