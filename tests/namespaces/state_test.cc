@@ -118,7 +118,8 @@ TEST_F(NamespaceStateTest, SizesAreExactInAStateWhoseRecordsHaveNoPlaces) {
 
 // Requests skip the checks of rights and rates on the word of may_have_rules().
 TEST(MayHaveRulesTest, TurnsTrueByACommandARestartOrASnapshot) {
-  for (const char* command : {"namespace_change{count_keys:100 set{prefix:'n/'}}", "auth{operation:ADD_ROLE role:'r'}"}) {
+  for (const char* command :
+       {"namespace_change{count_keys:100 set{prefix:'n/'}}", "auth{operation:ADD_ROLE role:'r'}"}) {
     SCOPED_TRACE(command);
     const auto medium = std::make_shared<storage::MemoryMedium>();
     Replica first({.dir = "first", .medium = medium});
