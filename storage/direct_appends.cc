@@ -66,11 +66,13 @@ void DirectAppends::MakeRoom(uint64_t bytes) {
 }
 
 absl::StatusOr<bool> DirectAppends::Write(uint64_t offset, std::string_view bytes) {
-  if (refused_ || BlockEnd(offset + bytes.size()) > file_bytes_) {
+  const uint64_t end = offset + bytes.size();
+  // The padding of the last block must not make the file longer.
+  if (refused_ || BlockEnd(end) > std::max(end, file_bytes_)) {
     end_ = 0;
     return false;
   }
-  MakeRoom(BlockEnd(offset + bytes.size()) - BlockStart(offset));
+  MakeRoom(BlockEnd(end) - BlockStart(offset));
   KEEL_RETURN_IF_ERROR(RecallHead(offset));
   end_ = 0;
   while (!bytes.empty()) {

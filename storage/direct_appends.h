@@ -27,8 +27,8 @@ class DirectAppends {
   DirectAppends(const DirectAppends&) = delete;
   DirectAppends& operator=(const DirectAppends&) = delete;
 
-  // False: this write has to go the usual way, and may; the device refuses, or the file ends within the last block. An
-  // error carries the system's words without the path; any part of `bytes` may then be there.
+  // False: this write has to go the usual way, and may; the device refuses, or the padding of the last block would
+  // make the file longer. An error carries the system's words without the path; any part of `bytes` may then be there.
   absl::StatusOr<bool> Write(uint64_t offset, std::string_view bytes);
 
  private:

@@ -120,6 +120,7 @@ absl::Status SparePool::Fill(const std::string& spare) {
   const std::string unfinished = absl::StrCat(dir_, "/", kUnfinishedPrefix, spare);
   const absl::Status filled = [&]() -> absl::Status {
     KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, disk_->Create(unfinished));
+    file->Expect(DiskFile::Writes::kAtItsEnd);
     for (uint64_t at = 0; at < segment_bytes_; at += kFillStepBytes) {
       {
         std::lock_guard<std::mutex> lock(mu_);

@@ -96,6 +96,14 @@ TEST_F(DirectAppendsTest, AFileIsNotMadeLonger) {
   EXPECT_EQ(Content(), expected_);
 }
 
+TEST_F(DirectAppendsTest, WholeBlocksMayMakeAFileLonger) {
+  MakeFile(0);
+  if (IsSkipped()) return;
+  Append(std::string(2 * kBlock, 'a'));
+  Append(std::string(kBlock, 'b'));
+  EXPECT_EQ(Content(), std::string(2 * kBlock, 'a') + std::string(kBlock, 'b'));
+}
+
 // What the log relies on, whatever its file system can do.
 TEST(DiskTest, AFileThatIsWrittenAtItsEndTakesAllWrites) {
   TempDir dir;
