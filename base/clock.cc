@@ -1,6 +1,8 @@
 #include "base/clock.h"
 
-#include <chrono>
+#include <time.h>
+
+#include <cstdint>
 
 namespace keel {
 namespace {
@@ -8,7 +10,9 @@ namespace {
 class MonotonicClock : public Clock {
  public:
   absl::Time Now() const override {
-    return absl::UnixEpoch() + absl::FromChrono(std::chrono::steady_clock::now().time_since_epoch());
+    timespec now{};
+    clock_gettime(CLOCK_MONOTONIC, &now);  // The clock of std::chrono::steady_clock.
+    return absl::FromUnixNanos(int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec);
   }
 };
 

@@ -1,5 +1,6 @@
 #include "server/api/budgeted_read.h"
 
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -14,7 +15,8 @@ absl::Status TooLarge(const ReplyBudget& budget) {
       "with RangeStream"));
 }
 
-void Try(const ApiBase& base, Call call, const std::shared_ptr<ReplyShare>& share, ReadAttempt attempt, Done done);
+void Try(const ApiBase& base, const Call& call, const std::shared_ptr<ReplyShare>& share, ReadAttempt attempt,
+         Done done, std::optional<absl::Time> point_began = std::nullopt);
 
 // Waits for what the last attempt did not get. That one has let go of its share, so a waiter holds nothing.
 void TryLater(const ApiBase& base, Call call, size_t bytes, ReadAttempt attempt, Done done) {
@@ -29,15 +31,18 @@ void TryLater(const ApiBase& base, Call call, size_t bytes, ReadAttempt attempt,
       const std::shared_ptr<ReplyShare> granted_share = std::exchange(share, nullptr);
       EndStage(*base.member, call.timeline, RequestTimeline::Stage::kQueue);
       if (IsTooLate(base, call)) return done(ReadError(absl::DeadlineExceededError(""), call));
-      Try(base, std::move(call), granted_share, std::move(attempt), std::move(done));
+      Try(base, call, granted_share, std::move(attempt), std::move(done));
     });
   };
   base.replies->Acquire(bytes, call, std::move(granted));
 }
 
-void Try(const ApiBase& base, Call call, const std::shared_ptr<ReplyShare>& share, ReadAttempt attempt, Done done) {
+void Try(const ApiBase& base, const Call& call, const std::shared_ptr<ReplyShare>& share, ReadAttempt attempt,
+         Done done, std::optional<absl::Time> point_began) {
   absl::Status status = attempt(share);
-  EndStage(*base.member, call.timeline, RequestTimeline::Stage::kRead);
+  const absl::Time ended = base.member->clock->Now();
+  if (call.timeline != nullptr) call.timeline->End(RequestTimeline::Stage::kRead, ended);
+  if (point_began.has_value()) base.points->Ran(*point_began, ended);
   switch (share->refusal()) {
     case ReplyShare::Refusal::kNone:
       return done(std::move(status));
@@ -48,7 +53,7 @@ void Try(const ApiBase& base, Call call, const std::shared_ptr<ReplyShare>& shar
       break;
   }
   share->Shrink(0);
-  TryLater(base, std::move(call), share->wanted(), std::move(attempt), std::move(done));
+  TryLater(base, call, share->wanted(), std::move(attempt), std::move(done));
 }
 
 // Passes pairs on while the share allows it.
@@ -78,6 +83,10 @@ class ChargingSink final : public storage::RangeSink {
 
 void ReadWithinBudget(const ApiBase& base, const Call& call, ReadAttempt attempt, Done done) {
   Try(base, call, base.replies->NewShare(), std::move(attempt), std::move(done));
+}
+
+void ReadPointWithinBudget(const ApiBase& base, const Call& call, absl::Time now, ReadAttempt attempt, Done done) {
+  Try(base, call, base.replies->NewShare(), std::move(attempt), std::move(done), now);
 }
 
 absl::StatusOr<storage::RangeTotals> BudgetedReader::ReadRange(const etcdserverpb::RangeRequest& request,

@@ -12,28 +12,33 @@
 namespace keel::server {
 namespace {
 
-// Calls attempt(share) until it has its memory, once `call` may see the state: at once when it takes what is here and
-// the member has caught up, else behind the read gate. The gate answers on the threads of raft, which must not wait for a disk, so all but the
-// smallest reads move to a reader, and those, too, while the disk is asked for them.
 enum class ReadSize { kPoint, kMany };
 
-void WhenReadable(const ApiBase& base, const Call& call, bool serializable, ReadSize size, Done done,
-                  ReadAttempt attempt) {
-  auto run = [&base, call, size, done = std::move(done), attempt = std::move(attempt)](absl::Status readable) mutable {
-    if (!readable.ok()) return done(std::move(readable));
-    const Clock& clock = *base.member->clock;
-    if (const absl::Time begin = clock.Now(); size == ReadSize::kPoint && base.points->MayRunHere(begin)) {
-      ReadWithinBudget(base, call, std::move(attempt), std::move(done));
-      return base.points->Ran(begin, clock.Now());
-    }
-    base.readers->Run([&base, call = std::move(call), done = std::move(done), attempt = std::move(attempt)]() mutable {
-      EndStage(*base.member, call.timeline, RequestTimeline::Stage::kQueue);
-      if (IsTooLate(base, call)) return done(ReadError(absl::DeadlineExceededError(""), call));
-      ReadWithinBudget(base, call, std::move(attempt), std::move(done));
-    });
-  };
-  if (serializable) return AwaitCaughtUp(*base.member, call, std::move(run));
-  AwaitReadable(*base.member, call, std::move(run));
+// Calls attempt(share) until the reply has its memory. The caller may be a thread of Raft or of the connections, which
+// must not wait for a disk: all but point reads move to a reader, and point reads too while they need the disk.
+void ReadState(const ApiBase& base, const Call& call, ReadSize size, Done done, ReadAttempt attempt) {
+  if (const absl::Time now = base.member->clock->Now(); size == ReadSize::kPoint && base.points->MayRunHere(now)) {
+    return ReadPointWithinBudget(base, call, now, std::move(attempt), std::move(done));
+  }
+  base.readers->Run([&base, call, done = std::move(done), attempt = std::move(attempt)]() mutable {
+    EndStage(*base.member, call.timeline, RequestTimeline::Stage::kQueue);
+    if (IsTooLate(base, call)) return done(ReadError(absl::DeadlineExceededError(""), call));
+    ReadWithinBudget(base, call, std::move(attempt), std::move(done));
+  });
+}
+
+// ReadState() once `call` may see the state: at once for a serializable read of a member that has caught up, else after
+// the read gate. `attempt` keeps its own type until then, which saves an allocation that another thread would free.
+template <typename Attempt>
+void WhenReadable(const ApiBase& base, const Call& call, bool serializable, ReadSize size, Done done, Attempt attempt) {
+  if (serializable && base.member->HasCaughtUp()) {
+    return ReadState(base, call, size, std::move(done), std::move(attempt));
+  }
+  AwaitReadable(*base.member, call,
+                [&base, call, size, done = std::move(done), attempt = std::move(attempt)](absl::Status status) mutable {
+                  if (!status.ok()) return done(std::move(status));
+                  ReadState(base, call, size, std::move(done), std::move(attempt));
+                });
 }
 
 ReadSize SizeOf(const etcdserverpb::RangeRequest& request) {

@@ -16,8 +16,11 @@ constexpr size_t kLargeAnswersBytesMax = 128u << 20;
 }  // namespace
 
 Call ReadCall(const ServerCall& call, const Member& member, RpcKind kind) {
+  return ReadCall(call, member, kind, member.clock->Now());
+}
+
+Call ReadCall(const ServerCall& call, const Member& member, RpcKind kind, absl::Time now) {
   const RpcHeaders& headers = call.headers();
-  const absl::Time now = member.clock->Now();
   Call read;
   if (headers.timeout.has_value()) read.client_deadline = now + *headers.timeout;
   read.deadline = std::min(read.client_deadline, now + member.limits.request_timeout);
@@ -71,7 +74,7 @@ void ExchangeBase::Run(std::unique_ptr<ExchangeBase> exchange, std::string* byte
   self.request_bytes_ = bytes->size();
   self.record_.Received(bytes->size());
   if (absl::Status status = self.Parse(bytes); !status.ok()) return self.Fail(std::move(status));
-  self.read_ = ReadCall(*self.call_, *self.base_.member, RpcKind::kUnary);
+  self.read_ = ReadCall(*self.call_, *self.base_.member, RpcKind::kUnary, self.record_.started());
   if (absl::Status status = self.base_.admission->Admit(self.read_, self.Class()); !status.ok())
     return self.Fail(std::move(status));
   self.guard_.emplace(&self.base_, self.name_, &self.call_->headers(), self.RequestNeeds());

@@ -31,6 +31,8 @@ namespace keel::server {
 
 // Deadline and metadata of `call`; `cancelled` is left null. Counts the call: once for each.
 Call ReadCall(const ServerCall& call, const Member& member, RpcKind kind);
+// The same, with timeouts that count from `now`.
+Call ReadCall(const ServerCall& call, const Member& member, RpcKind kind, absl::Time now);
 
 // Counts one RPC from its construction to Handled(). Thread-compatible.
 class RpcRecord {
@@ -39,6 +41,7 @@ class RpcRecord {
   // One message, by its size on the wire.
   void Received(size_t bytes);
   void Sent(size_t bytes);
+  absl::Time started() const { return started_; }
   // The time so far was a delay on purpose, and does not count as latency.
   void RestartClock() { started_ = member_->clock->Now(); }
   // Returns when the RPC began and ended.

@@ -59,12 +59,13 @@ bool WireReply::Hold(size_t bytes) {
 
 void WireReply::PutHeader(const etcdserverpb::ResponseHeader& header) {
   revision_ = header.revision();
-  const std::string encoded = header.SerializeAsString();
-  std::string field(Prefix(kHeaderTag, encoded.size()).view());
-  field += encoded;
-  if (!blocks_.empty()) return Prepend(std::move(field));
-  MakeRoom(field.size());
-  Append(field);
+  const size_t bytes = header.ByteSizeLong();
+  const Prefix prefix(kHeaderTag, bytes);
+  if (!blocks_.empty()) return Prepend(std::string(prefix.view()) + header.SerializeAsString());
+  MakeRoom(prefix.size + bytes);
+  Append(prefix.view());
+  header.AppendToString(&blocks_.back());
+  size_ += bytes;
 }
 
 void WireReply::PutTotals(bool more, int64_t count) {
@@ -81,7 +82,11 @@ void WireReply::WrapInPiece() { Prepend(std::string(Prefix(kRangeResponseTag, si
 
 Payload WireReply::ToPayload() && {
   Payload payload;
-  payload.blocks = std::move(blocks_);
+  if (blocks_.size() == 1) {
+    payload.first = std::move(blocks_.front());  // The vector is then freed by the thread that allocated it.
+  } else {
+    payload.blocks = std::move(blocks_);
+  }
   payload.tail = std::move(tail_);
   // Without it the connection counts the bytes.
   if (share_->counted_bytes() > 0) payload.held = std::move(share_);

@@ -60,14 +60,19 @@ void ConnectionCall::Abort() {
   connection_->Forget(id_);
 }
 
+void ConnectionCall::AddMessage(std::string message) {
+  if (!messages_.has_value()) messages_.emplace();
+  messages_->push_back(std::move(message));
+}
+
 void ConnectionCall::DeliverMessages() {
   if (delivering_) return;  // By whom has just handed one over.
   delivering_ = true;
   bool has_delivered = false;
   while (handler_ != nullptr && wanted_.load()) {
-    if (!messages_.empty()) {
-      std::string message = std::move(messages_.front());
-      messages_.pop_front();
+    if (messages_.has_value() && !messages_->empty()) {
+      std::string message = std::move(messages_->front());
+      messages_->pop_front();
       wanted_.store(false);
       connection_->Want({.kind = RpcConnection::Wish::Kind::kTaken, .call = id_}, Urgency::kWithNext);
       const std::shared_ptr<CallHandler> handler = handler_;
@@ -91,7 +96,7 @@ void ConnectionCall::DeliverMessages() {
 
 void ConnectionCall::Close() {
   timer_.reset();
-  messages_.clear();
+  messages_.reset();
   if (const std::shared_ptr<CallHandler> handler = std::exchange(handler_, nullptr)) handler->OnClosed();
 }
 

@@ -43,7 +43,7 @@ class ConnectionCall final : public ServerCall, public std::enable_shared_from_t
   CallHandler* handler() const { return handler_.get(); }
   boost::asio::steady_timer& StartTimer(boost::asio::io_context& context) { return timer_.emplace(context); }
 
-  void AddMessage(std::string message) { messages_.push_back(std::move(message)); }
+  void AddMessage(std::string message);
   void SetHalfClosed() { half_closed_ = true; }
   // Hands over messages as long as they are asked for, and says when there is none left.
   void DeliverMessages();
@@ -63,8 +63,8 @@ class ConnectionCall final : public ServerCall, public std::enable_shared_from_t
 
   // The I/O thread's.
   std::shared_ptr<CallHandler> handler_;  // Null: none yet, or closed.
-  std::deque<std::string> messages_;
-  std::optional<boost::asio::steady_timer> timer_;  // Of its deadline.
+  std::optional<std::deque<std::string>> messages_;  // Made for the first message: an empty deque allocates.
+  std::optional<boost::asio::steady_timer> timer_;   // Of its deadline.
   bool half_closed_ = false;
   bool delivering_ = false;
 };

@@ -271,7 +271,7 @@ void RpcConnection::Turn(std::string_view bytes) {
   if (waits) AwaitClient();
 }
 
-void RpcConnection::Handle(RpcSession::Event event) {
+void RpcConnection::Handle(RpcSession::Event&& event) {
   if (event.kind == RpcSession::Event::Kind::kCall) return BeginCall(std::move(event));
   if (event.kind == RpcSession::Event::Kind::kHttp) return BeginHttp(std::move(event));
   if (event.kind == RpcSession::Event::Kind::kPartWanted) return ProducePart(event);
@@ -301,7 +301,7 @@ void RpcConnection::Handle(RpcSession::Event event) {
   }
 }
 
-void RpcConnection::BeginCall(RpcSession::Event event) {
+void RpcConnection::BeginCall(RpcSession::Event&& event) {
   const RpcMethod& method = *event.method;
   const std::optional<absl::Duration> timeout = event.headers.timeout;
   event.headers.origin = stream_.origin();
@@ -315,7 +315,7 @@ void RpcConnection::BeginCall(RpcSession::Event event) {
   method.serve(std::move(call), std::move(event.message));
 }
 
-void RpcConnection::BeginHttp(RpcSession::Event event) {
+void RpcConnection::BeginHttp(RpcSession::Event&& event) {
   auto call =
       std::make_shared<ConnectionCall>(shared_from_this(), event.call, RpcHeaders(), ConnectionCall::Kind::kHttp);
   calls_.emplace(event.call, call);

@@ -104,9 +104,9 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
 
   // Does everything there is to do, beginning with `bytes` that have come.
   void Turn(std::string_view bytes = {});
-  void Handle(RpcSession::Event event);
-  void BeginCall(RpcSession::Event event);
-  void BeginHttp(RpcSession::Event event);
+  void Handle(RpcSession::Event&& event);
+  void BeginCall(RpcSession::Event&& event);
+  void BeginHttp(RpcSession::Event&& event);
   void ProducePart(const RpcSession::Event& event);
   void LimitTime(const std::shared_ptr<ConnectionCall>& call, absl::Duration timeout);
   void EndCall(int32_t id);

@@ -272,6 +272,15 @@ RpcSession::Stream* RpcSession::Find(int32_t call) const { return Callbacks::Fin
 
 void RpcSession::Tell(Event::Kind kind, const Stream& stream) { events_.push_back({.kind = kind, .call = stream.id}); }
 
+void RpcSession::TellCall(Stream* stream, std::string message) {
+  stream->called = true;
+  events_.push_back({.kind = Event::Kind::kCall,
+                     .call = stream->id,
+                     .method = stream->method,
+                     .headers = std::move(stream->headers),
+                     .message = std::move(message)});
+}
+
 void RpcSession::Charge(Stream* stream, size_t bytes) {
   stream->own_bytes += bytes;
   loose_bytes_ += bytes;
@@ -320,12 +329,7 @@ void RpcSession::OnRequest(Stream* stream) {
                   absl::UnimplementedError(absl::StrCat("grpc: Decompressor is not installed for grpc-encoding \"",
                                                         stream->encoding, "\"")));
   }
-  if (!stream->method->client_streams) return;
-  stream->called = true;
-  events_.push_back({.kind = Event::Kind::kCall,
-                     .call = stream->id,
-                     .method = stream->method,
-                     .headers = std::move(stream->headers)});
+  if (stream->method->client_streams) TellCall(stream, {});
 }
 
 void RpcSession::OnData(Stream* stream, std::string_view bytes) {
@@ -337,12 +341,8 @@ void RpcSession::OnData(Stream* stream, std::string_view bytes) {
     ++stream->waiting;
     if (stream->method->client_streams) {
       events_.push_back({.kind = Event::Kind::kMessage, .call = stream->id, .message = std::move(message)});
-    } else if (!std::exchange(stream->called, true)) {
-      events_.push_back({.kind = Event::Kind::kCall,
-                         .call = stream->id,
-                         .method = stream->method,
-                         .headers = std::move(stream->headers),
-                         .message = std::move(message)});
+    } else if (!stream->called) {
+      TellCall(stream, std::move(message));
     }
   }
   if (!read_.empty()) stream->part_looks = 0;

@@ -152,6 +152,7 @@ class RpcSession {
   // Lets the client send as much again as it has sent and nobody holds.
   void GiveBack(Stream* stream);
   void Tell(Event::Kind kind, const Stream& stream);
+  void TellCall(Stream* stream, std::string message);
 
   const Options options_;
   const RpcMethods& methods_;
