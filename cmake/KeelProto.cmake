@@ -33,6 +33,9 @@ function(keel_proto name)
   add_library(${name} STATIC ${sources})
   target_include_directories(${name} SYSTEM PUBLIC "$<BUILD_INTERFACE:${KEEL_GEN_DIR}>")
   target_link_libraries(${name} PUBLIC protobuf::libprotobuf)
+  # Protobuf's debug assertions would run for every field that is parsed or written. They check protobuf itself, not the
+  # input; the debug and sanitizer builds keep them.
+  target_compile_definitions(${name} PRIVATE $<$<CONFIG:Release>:NDEBUG>)
   if(KEEL_UNITY)
     # Two units, so that a program that links the client gets none of the servers' messages. Every generated file
     # defines the same two internal names.

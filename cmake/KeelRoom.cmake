@@ -18,6 +18,15 @@ function(keel_optimize_less level)
   endforeach()
 endfunction()
 
+# keel_inline_more(TARGETS...): for rooms that every request passes. g++ stops inlining once a unit has grown by 40 %,
+# and a whole room reaches that before functions as small as the comparison of two string views are inlined.
+function(keel_inline_more)
+  foreach(target IN LISTS ARGN)
+    target_compile_options(${target} PRIVATE
+                           $<$<AND:$<CONFIG:Release>,$<CXX_COMPILER_ID:GNU>>:--param=inline-unit-growth=150>)
+  endforeach()
+endfunction()
+
 # keel_room(NAME [UNITY] [DIRS dirs...] [FILES files...] [EXCEPT files...] [PUBLIC libs...] [PRIVATE libs...])
 # One static library of every source file in the given folders (default: this one), plus FILES, without EXCEPT. Headers
 # are included by their path from the root; the PUBLIC and PRIVATE libraries are the arrows of docs/ARCHITECTURE.md.

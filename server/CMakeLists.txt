@@ -71,6 +71,7 @@ keel_room(keel_server_restore UNITY
   DIRS restore
   PUBLIC keel_server keel_storage_import
   PRIVATE keel_storage_files absl::cleanup)
+keel_inline_more(keel_server_api keel_server_apply keel_server_peer keel_server_rpc)
 keel_optimize_less(-O1 keel_server_console keel_server_gateway keel_server_http keel_server_lock)
 keel_optimize_less(-Og keel_checkup keel_server_integrity keel_server_restore)
 # keel-mutants replaces these two objects by its own.

@@ -9,6 +9,7 @@ keel_room(keel_storage_state UNITY
   DIRS state
   PUBLIC keel_base keel_proto keel_storage_files
   PRIVATE RocksDB::rocksdb Boost::headers absl::btree absl::flat_hash_map absl::flat_hash_set absl::hash)
+keel_inline_more(keel_storage_state)
 # Ways in for other stores' data.
 keel_room(keel_storage_import UNITY
   DIRS import
