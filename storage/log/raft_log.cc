@@ -149,18 +149,19 @@ class RaftLogImpl final : public RaftLog {
   // A full disk is no failure yet, if room can be made for the write: then all of it is written again. That is safe
   // even if the sync was what found no room: everything that was not durable before is in `bytes`.
   absl::Status WriteAndSync(DiskFile* file, uint64_t offset, std::string_view bytes) {
+    const auto now = [this] { return options_.observer != nullptr ? Clock::Real().Now() : absl::Time(); };
     absl::Time begin;
     absl::Time written;
     const absl::Status durable = WithRoom(disk_, options_.dir, [&]() -> absl::Status {
-      begin = Clock::Real().Now();
+      begin = now();
       KEEL_RETURN_IF_ERROR(file->Write(offset, bytes));
-      written = Clock::Real().Now();
+      written = now();
       const absl::Status synced = file->Sync();
       return KEEL_MUTANT(kSyncErrorIgnored) ? absl::OkStatus() : synced;
     });
     KEEL_RETURN_IF_ERROR(durable);
     if (options_.observer != nullptr) {
-      options_.observer->OnSync(written - begin, Clock::Real().Now() - begin, bytes.size());
+      options_.observer->OnSync(written - begin, now() - begin, bytes.size());
     }
     return absl::OkStatus();
   }

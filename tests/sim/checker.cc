@@ -355,34 +355,39 @@ void Checker::CheckCommit(const Member& member, const CoreStatus& status) {
 void Checker::CheckLeader(const Member& member, const CoreStatus& status) {
   Seen& seen = SeenOf(member.id());
   const LogMirror& log = member.written();
-  const auto [it, is_new] = leaders_.try_emplace(status.term, member.id());
-  election_safety_.Require(it->second == member.id(), [&] {
-    return absl::StrCat(Text(it->second), " and ", Text(member), " lead term ", status.term.value());
-  });
-  if (is_new) {
-    leader_behind_in_commit_.Reached(status.commit < newest_commit());
-    // A member that stood still may count its votes long after, and lead a term that is past.
-    for (size_t i = 0; i < committed_.size(); ++i) {
-      const EntryId entry = committed_[i];
-      if (commit_terms_[i] >= status.term) continue;
-      leader_completeness_.Require(log.Covers(entry), [&] {
-        return absl::StrCat(Text(member), " leads term ", status.term.value(), " without ", Text(entry));
-      });
-    }
-  }
   if (seen.leads == status.term) {
     leader_append_only_.Require(log.last().index >= seen.leader_last, [&] {
       return absl::StrCat(Text(member), " cut its log in term ", status.term.value());
     });
+  } else {
+    CheckNewLeader(member, status);
+    seen.leads = status.term;
+    seen.matches = &matches_[status.term];
   }
-  seen.leads = status.term;
   seen.leader_last = log.last().index;
+}
+
+void Checker::CheckNewLeader(const Member& member, const CoreStatus& status) {
+  const auto [it, is_new] = leaders_.try_emplace(status.term, member.id());
+  election_safety_.Require(it->second == member.id(), [&] {
+    return absl::StrCat(Text(it->second), " and ", Text(member), " lead term ", status.term.value());
+  });
+  if (!is_new) return;
+  leader_behind_in_commit_.Reached(status.commit < newest_commit());
+  // A member that stood still may count its votes long after, and lead a term that is past.
+  for (size_t i = 0; i < committed_.size(); ++i) {
+    const EntryId entry = committed_[i];
+    if (commit_terms_[i] >= status.term) continue;
+    leader_completeness_.Require(member.written().Covers(entry), [&] {
+      return absl::StrCat(Text(member), " leads term ", status.term.value(), " without ", Text(entry));
+    });
+  }
 }
 
 void Checker::CheckFollowers(const Member& member, std::span<const raft::FollowerStatus> followers) {
   const CoreStatus& status = member.status();
   const LogMirror& log = member.written();
-  std::vector<Index>& matches = matches_[status.term];
+  std::vector<Index>& matches = *SeenOf(member.id()).matches;
   for (const raft::FollowerStatus& follower : followers) {
     next_above_match_.Require(follower.match < follower.next && follower.match <= log.last().index, [&] {
       return absl::StrCat(Text(member), ": of ", Text(follower.id), " match ", follower.match.value(), ", next ",

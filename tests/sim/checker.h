@@ -73,6 +73,8 @@ class Checker {
     raft::Index applied;
     raft::Term leads;         // The term it was last seen to lead.
     raft::Index leader_last;  // Its last index then.
+    // In matches_, of that term.
+    std::vector<raft::Index>* matches = nullptr;
     std::optional<MembershipSources> membership_checked;
     raft::Index longest;       // The last entry that its log ever had.
     uint64_t name_errors = 0;  // Of its disk, when its files were as few as they should be.
@@ -87,6 +89,7 @@ class Checker {
   bool IsQuorum(const raft::Membership& membership, const std::function<bool(raft::MemberId)>& holds) const;
   void CheckCommit(const Member& member, const raft::CoreStatus& status);
   void CheckLeader(const Member& member, const raft::CoreStatus& status);
+  void CheckNewLeader(const Member& member, const raft::CoreStatus& status);
   void CheckFollowers(const Member& member, std::span<const raft::FollowerStatus> followers);
   void CheckMembership(const Member& member, const raft::CoreStatus& status);
   void CheckAck(const Member& member, const raft::Message& message, const raft::AppendResponse& ack);

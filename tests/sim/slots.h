@@ -4,6 +4,7 @@
 // without an allocation. Owned by one thread.
 
 #include <cstddef>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -20,18 +21,18 @@ class Slots {
     }
     const size_t slot = free_.back();
     free_.pop_back();
-    values_[slot] = std::move(value);
+    values_[slot].emplace(std::move(value));  // The assignment of a std::function swaps, which is slower.
     return slot;
   }
 
   // Once for each Put().
   T Take(size_t slot) {
     free_.push_back(slot);
-    return std::move(values_[slot]);
+    return *std::move(values_[slot]);
   }
 
  private:
-  std::vector<T> values_;
+  std::vector<std::optional<T>> values_;
   std::vector<size_t> free_;
 };
 

@@ -42,7 +42,7 @@ class World {
   uint64_t seed() const { return options_.seed; }
 
   // `action` happens `delay` from now; never at once, even when `delay` is 0.
-  void At(SimTime delay, std::function<void()> action);
+  void At(SimTime delay, std::function<void()>&& action);
 
   void RunFor(SimTime duration);
   // False: the condition did not come true within `at_most`. Looked at every `step`.
@@ -92,7 +92,8 @@ class SimClock final : public Clock {
   explicit SimClock(const World* world, double rate = 1, SimTime offset = 0)
       : world_(*world), rate_(rate), offset_(offset) {}
   absl::Time Now() const override {
-    return absl::FromUnixMicros(static_cast<int64_t>(static_cast<double>(world_.now()) * rate_) + offset_);
+    const SimTime now = world_.now();
+    return absl::FromUnixMicros((rate_ == 1 ? now : static_cast<SimTime>(static_cast<double>(now) * rate_)) + offset_);
   }
 
  private:
