@@ -8,6 +8,8 @@ namespace {
 // An observer counts its epochs up from a random number. One that is just below the current one is from a late message;
 // any other is from a new process.
 constexpr uint64_t kLateEpochs = 1024;
+// A restart shrinks no window below so many messages.
+constexpr size_t kRestartFlightsMin = 16;
 
 }  // namespace
 
@@ -16,6 +18,7 @@ void FeedWindow::OnRequest(const FeedRequest& request, uint64_t now) {
   if (request.epoch != epoch_) {
     epoch_ = request.epoch;
     next_ = acknowledged_ = Index(0);
+    if (flights_.size() > kRestartFlightsMin) flights_max_ = std::max(kRestartFlightsMin, flights_.size() / 2);
     flights_.clear();
     flight_bytes_ = 0;
   }
@@ -26,6 +29,7 @@ void FeedWindow::OnRequest(const FeedRequest& request, uint64_t now) {
   while (!flights_.empty() && flights_.front().last <= acknowledged_) {
     flight_bytes_ -= flights_.front().bytes;
     flights_.pop_front();
+    if (flights_max_ != SIZE_MAX) ++flights_max_;
   }
 }
 
@@ -38,7 +42,8 @@ void FeedWindow::OnSent(Index last, size_t bytes) {
 void FeedWindow::SkipTo(Index last) { next_ = std::max(next_, last + 1); }
 
 bool FeedWindow::CanSend(const CoreOptions& options, uint64_t now) const {
-  return wants_entries_ && now >= paused_until_ && flights_.size() < options.inflight_messages_max &&
+  return wants_entries_ && now >= paused_until_ &&
+         flights_.size() < std::min<size_t>(flights_max_, options.inflight_messages_max) &&
          flight_bytes_ < options.inflight_bytes_max;
 }
 

@@ -15,7 +15,9 @@
 
 namespace keel::raft {
 
-// The feed to one observer, bounded by messages and bytes in flight.
+// The feed to one observer, bounded by messages and bytes in flight. A restart halves the number of messages, and each
+// acknowledged message adds one: a link that loses or reorders messages would otherwise carry the whole window again
+// for every few entries that arrive in order.
 class FeedWindow {
  public:
   // Takes a request of kind kEntries or kPause, unless a later one has overtaken it.
@@ -33,7 +35,7 @@ class FeedWindow {
 
   template <typename Sink>
   void DescribeTo(Sink& sink) const {
-    sink(epoch_, next_, acknowledged_, wants_entries_, flights_.size());
+    sink(epoch_, next_, acknowledged_, wants_entries_, flights_.size(), flights_max_);
   }
 
  private:
@@ -50,6 +52,7 @@ class FeedWindow {
   uint64_t paused_until_ = 0;
   std::deque<Flight> flights_;
   size_t flight_bytes_ = 0;
+  size_t flights_max_ = SIZE_MAX;  // Besides the options' limit.
 };
 
 // A member's part as a feeder, in whatever role.
