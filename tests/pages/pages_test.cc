@@ -8,6 +8,7 @@
 #include <iostream>
 #include <iterator>
 #include <optional>
+#include <regex>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -41,6 +42,10 @@ TEST(ShellBlocksTest, FindsTheCommandsAndWhyTheyAreLeftOut) {
   EXPECT_EQ(blocks[2].left_out, "");
 }
 
+constexpr const char* kPages[] = {"README.md",        "docs/keelctl.md",       "docs/operations.md",
+                                  "docs/tls.md",      "docs/auth.md",          "docs/archive.md",
+                                  "docs/services.md", "docs/configuration.md", "docs/observers.md"};
+
 std::string Contents(const std::string& path) {
   std::ifstream file(path);
   return {std::istreambuf_iterator<char>(file), {}};
@@ -52,13 +57,15 @@ std::string Session(const std::string& dir) {
 trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT
 failed() {
   # A difference is what the page shows, and a busy machine may be worth a warning of the doctor.
-  [[ $2 =~ ^keelctl' '(diff|doctor) && $1 == 1 ]] || { echo "FAILED with status $1: $2"; exit 1; }
+  [[ $2 =~ ^keelctl' '(diff|doctor) && $1 == 1 ]] && return
+  echo "FAILED with status $1: $2"
+  grep -H '"level":"fatal"' *.log
+  exit 1
 }
 trap 'failed $? "$BASH_COMMAND"' ERR
 sudo() { echo 'what changes the machine is to be marked as not tested'; return 1; }
 )");
-  for (const std::string page : {"README.md", "docs/keelctl.md", "docs/operations.md", "docs/tls.md", "docs/auth.md",
-                                 "docs/archive.md", "docs/services.md", "docs/configuration.md", "docs/observers.md"}) {
+  for (const std::string page : kPages) {
     if (page != "README.md" && page != "docs/keelctl.md") {  // Each has a cluster of its own, at the same ports.
       absl::StrAppend(&script,
                       "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir own && cd own\nunset ${!KEELCTL_*}\n");
@@ -75,16 +82,35 @@ sudo() { echo 'what changes the machine is to be marked as not tested'; return 1
   return script;
 }
 
+// Where the output of the last block that began starts in what a session said.
+size_t LastBlockStart(const std::string& said) {
+  const size_t start = said.rfind("--- docs/");
+  return start == std::string::npos ? 0 : start;
+}
+
 TEST(PagesTest, NoCommandOfTheOperationsGuideIsLeftOut) {
   const std::vector<ShellBlock> blocks = ShellBlocks(Contents(KEEL_SOURCE_DIR "/docs/operations.md"));
   EXPECT_FALSE(blocks.empty());
   for (const ShellBlock& block : blocks) EXPECT_EQ(block.left_out, "") << "line " << block.line;
 }
 
+// An outgoing connection may hold any port from 32768 on, and a member that is to listen there then fails to start.
+TEST(PagesTest, NoAddressIsInTheEphemeralPortRange) {
+  const std::regex address(R"((?:127\.0\.0\.1|localhost):(\d{1,5}))");
+  int addresses = 0;
+  for (const std::string page : kPages) {
+    const std::string text = Contents(absl::StrCat(KEEL_SOURCE_DIR, "/", page));
+    for (std::sregex_iterator it(text.begin(), text.end(), address), end; it != end; ++it, ++addresses) {
+      EXPECT_LT(std::stoi(it->str(1)), 32768) << page;
+    }
+  }
+  EXPECT_GT(addresses, 0);
+}
+
 TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   if (!EnterPrivateNetwork()) {
     std::cout << "this machine allows no network of one's own: the ports of the pages have to be free\n";
-    for (const int port : {2379, 2380, 12379, 12380, 22379, 22380, 32379, 32380, 42379, 42380, 52379, 52380}) {
+    for (const int port : {2379, 2380, 12379, 12380, 22379, 22380, 32379, 32380, 24379, 24380, 25379, 25380}) {
       if (!IsFree(port)) GTEST_SKIP() << "port " << port << " is taken";
     }
   }
@@ -96,7 +122,7 @@ TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   ASSERT_TRUE(shell.ok()) << shell.status();
   const std::optional<int> status = shell->Wait(absl::Seconds(100));
   const std::string said = Contents(logs / "session");
-  EXPECT_EQ(status, 0) << (status ? "" : "a command does not end\n") << said;
+  ASSERT_EQ(status, 0) << (status ? "" : "a command does not end\n") << said.substr(LastBlockStart(said));
   EXPECT_THAT(said, Not(HasSubstr("Error: "))) << "a command in the background failed";
   EXPECT_THAT(said, HasSubstr("--- README.md:"));
   EXPECT_THAT(said, HasSubstr("--- docs/operations.md:"));
