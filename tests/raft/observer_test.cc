@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "raft/core.h"
+#include "raft/feed_window.h"
 #include "raft/wire.h"
 #include "tests/raft/rig.h"
 
@@ -74,6 +75,24 @@ TEST_F(RaftFeederTest, ANewEpochRestartsTheFeedAndALateRequestDoesNot) {
   EXPECT_EQ(FedEntries(*rig_, 4), 3u);
   ASSERT_TRUE(rig_->Receive(4, 1, Subscription(0, 7)).ok());
   EXPECT_EQ(FedEntries(*rig_, 4), 3u);
+}
+
+TEST(RaftFeedWindowTest, ARestartHalvesTheWindowAndAcknowledgementsWidenIt) {
+  CoreOptions options = RigOptions();
+  options.inflight_messages_max = 100;
+  FeedWindow window;
+  const auto send_all = [&] {
+    int messages = 0;
+    for (; window.CanSend(options, 0); ++messages) window.OnSent(window.next(), 1);
+    return messages;
+  };
+  uint64_t epoch = 7;
+  for (const int expected : {100, 50, 25, 16, 16}) {
+    window.OnRequest(Subscription(0, ++epoch), 0);
+    EXPECT_EQ(send_all(), expected) << "epoch " << epoch;
+  }
+  window.OnRequest(Subscription(10, epoch), 0);
+  EXPECT_EQ(send_all(), 20) << "ten places are free, and ten are added";
 }
 
 TEST_F(RaftFeederTest, SendsASnapshotWhenItsLogIsTooShort) {
