@@ -30,8 +30,7 @@ void AwaitReadable(const Member& member, const Call& call, Done done) {
 }
 
 void AwaitCaughtUp(const Member& member, const Call& call, Done done) {
-  if (member.HasCaughtUp()) return done(absl::OkStatus());
-  AwaitReadable(member, call, std::move(done));
+  AwaitCaughtUp<Done>(member, call, std::move(done));
 }
 
 }  // namespace keel::server

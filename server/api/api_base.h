@@ -57,6 +57,12 @@ void AwaitReadable(const Member& member, const Call& call, Done done);
 // For reads that take what is here: OK at once, but on a member that has just started, where it is AwaitReadable(): no
 // answer is older than what the member answered before it stopped.
 void AwaitCaughtUp(const Member& member, const Call& call, Done done);
+// The same for any callable, which becomes a `Done`, and so is allocated, only when the call has to wait.
+template <typename Callback>
+void AwaitCaughtUp(const Member& member, const Call& call, Callback done) {
+  if (member.HasCaughtUp()) return done(absl::OkStatus());
+  AwaitReadable(member, call, std::move(done));
+}
 
 // Sends `command` through the log. OK: `response` is what apply answered, its header completed; with the revision after
 // the command where apply left it at 0.

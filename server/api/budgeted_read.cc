@@ -1,6 +1,5 @@
 #include "server/api/budgeted_read.h"
 
-#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -16,7 +15,7 @@ absl::Status TooLarge(const ReplyBudget& budget) {
 }
 
 void Try(const ApiBase& base, const Call& call, const std::shared_ptr<ReplyShare>& share, ReadAttempt attempt,
-         Done done, std::optional<absl::Time> point_began = std::nullopt);
+         Done done);
 
 // Waits for what the last attempt did not get. That one has let go of its share, so a waiter holds nothing.
 void TryLater(const ApiBase& base, Call call, size_t bytes, ReadAttempt attempt, Done done) {
@@ -38,11 +37,9 @@ void TryLater(const ApiBase& base, Call call, size_t bytes, ReadAttempt attempt,
 }
 
 void Try(const ApiBase& base, const Call& call, const std::shared_ptr<ReplyShare>& share, ReadAttempt attempt,
-         Done done, std::optional<absl::Time> point_began) {
+         Done done) {
   absl::Status status = attempt(share);
-  const absl::Time ended = base.member->clock->Now();
-  if (call.timeline != nullptr) call.timeline->End(RequestTimeline::Stage::kRead, ended);
-  if (point_began.has_value()) base.points->Ran(*point_began, ended);
+  EndStage(*base.member, call.timeline, RequestTimeline::Stage::kRead);
   switch (share->refusal()) {
     case ReplyShare::Refusal::kNone:
       return done(std::move(status));
@@ -83,10 +80,6 @@ class ChargingSink final : public storage::RangeSink {
 
 void ReadWithinBudget(const ApiBase& base, const Call& call, ReadAttempt attempt, Done done) {
   Try(base, call, base.replies->NewShare(), std::move(attempt), std::move(done));
-}
-
-void ReadPointWithinBudget(const ApiBase& base, const Call& call, absl::Time now, ReadAttempt attempt, Done done) {
-  Try(base, call, base.replies->NewShare(), std::move(attempt), std::move(done), now);
 }
 
 absl::StatusOr<storage::RangeTotals> BudgetedReader::ReadRange(const etcdserverpb::RangeRequest& request,

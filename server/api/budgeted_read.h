@@ -20,8 +20,6 @@ using ReadAttempt = absl::AnyInvocable<absl::Status(const std::shared_ptr<ReplyS
 // what the last attempt returned, or an error of ReplyBudget::Acquire, or kResourceExhausted with a text that says what
 // to do when the reply is too large for any share. `base` outlives the call.
 void ReadWithinBudget(const ApiBase& base, const Call& call, ReadAttempt attempt, Done done);
-// The same for a read that PointReads allows on this thread at `now`; tells PointReads how long the first attempt took.
-void ReadPointWithinBudget(const ApiBase& base, const Call& call, absl::Time now, ReadAttempt attempt, Done done);
 
 // A reader whose answers, taken together, stay within `share`: beyond it a range ends with an error.
 class BudgetedReader final : public storage::KeyspaceReader {

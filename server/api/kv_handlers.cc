@@ -17,8 +17,10 @@ enum class ReadSize { kPoint, kMany };
 // Calls attempt(share) until the reply has its memory. The caller may be a thread of Raft or of the connections, which
 // must not wait for a disk: all but point reads move to a reader, and point reads too while they need the disk.
 void ReadState(const ApiBase& base, const Call& call, ReadSize size, Done done, ReadAttempt attempt) {
-  if (const absl::Time now = base.member->clock->Now(); size == ReadSize::kPoint && base.points->MayRunHere(now)) {
-    return ReadPointWithinBudget(base, call, now, std::move(attempt), std::move(done));
+  const Clock& clock = *base.member->clock;
+  if (const absl::Time begin = clock.Now(); size == ReadSize::kPoint && base.points->MayRunHere(begin)) {
+    ReadWithinBudget(base, call, std::move(attempt), std::move(done));
+    return base.points->Ran(begin, clock.Now());
   }
   base.readers->Run([&base, call, done = std::move(done), attempt = std::move(attempt)]() mutable {
     EndStage(*base.member, call.timeline, RequestTimeline::Stage::kQueue);
@@ -31,14 +33,12 @@ void ReadState(const ApiBase& base, const Call& call, ReadSize size, Done done, 
 // the read gate. `attempt` keeps its own type until then, which saves an allocation that another thread would free.
 template <typename Attempt>
 void WhenReadable(const ApiBase& base, const Call& call, bool serializable, ReadSize size, Done done, Attempt attempt) {
-  if (serializable && base.member->HasCaughtUp()) {
-    return ReadState(base, call, size, std::move(done), std::move(attempt));
-  }
-  AwaitReadable(*base.member, call,
-                [&base, call, size, done = std::move(done), attempt = std::move(attempt)](absl::Status status) mutable {
-                  if (!status.ok()) return done(std::move(status));
-                  ReadState(base, call, size, std::move(done), std::move(attempt));
-                });
+  auto read = [&base, call, size, done = std::move(done), attempt = std::move(attempt)](absl::Status status) mutable {
+    if (!status.ok()) return done(std::move(status));
+    ReadState(base, call, size, std::move(done), std::move(attempt));
+  };
+  if (serializable) return AwaitCaughtUp(*base.member, call, std::move(read));
+  AwaitReadable(*base.member, call, std::move(read));
 }
 
 ReadSize SizeOf(const etcdserverpb::RangeRequest& request) {
