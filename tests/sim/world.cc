@@ -13,7 +13,7 @@ World::World(const Options& options) : options_(options), order_(Stream("order")
 
 Random World::Stream(std::string_view name) const { return Random(Mix(options_.seed, HashOf(name))); }
 
-void World::At(SimTime delay, std::function<void()>&& action) {
+void World::At(SimTime delay, std::function<void()> action) {
   const Event event{.at = now_ + std::max<SimTime>(delay, 0),
                     .order = (order_.Next() & ~kSequenceMask) | sequence_++,
                     .action = actions_.Put(std::move(action))};

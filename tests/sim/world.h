@@ -42,7 +42,7 @@ class World {
   uint64_t seed() const { return options_.seed; }
 
   // `action` happens `delay` from now; never at once, even when `delay` is 0.
-  void At(SimTime delay, std::function<void()>&& action);
+  void At(SimTime delay, std::function<void()> action);
 
   void RunFor(SimTime duration);
   // False: the condition did not come true within `at_most`. Looked at every `step`.
