@@ -176,6 +176,20 @@ TEST(RaftRoomFollowerTest, SaysSoAtOnceAndWithEveryAnswer) {
   EXPECT_EQ(rig.Sent<HeartbeatResponse>(2).back().room, Room::kEnough);
 }
 
+TEST(RaftRoomFollowerTest, ReportsAFullDiskInAnswersToAnEarlierTerm) {
+  Rig rig(3);
+  ASSERT_TRUE(rig.Receive(2, 3, Heartbeat{}).ok());
+  rig.Sync();
+  rig.core.SetRoom(Room::kNone);
+  ASSERT_TRUE(rig.Receive(2, 3, Heartbeat{}).ok());
+  rig.Clear();
+  ASSERT_TRUE(rig.Receive(2, 2, Heartbeat{}).ok());
+  ASSERT_TRUE(rig.Receive(2, 2, AppendRequest{}).ok());
+  const auto answers = rig.Sent<HeartbeatResponse>(2);
+  ASSERT_EQ(answers.size(), 2u);
+  for (const HeartbeatResponse& answer : answers) EXPECT_EQ(answer.room, Room::kNone);
+}
+
 TEST(RaftRoomFollowerTest, IsNeededByALeaderThatKnowsNothingOfRoom) {
   Rig rig(3);
   rig.core.SetRoom(Room::kLow);
