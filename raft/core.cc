@@ -201,8 +201,7 @@ void Core::Impl::RefuseOldTerm(const Message& message) {
     Send(message.from, VoteResponse{.granted = false, .pre_vote = request->pre_vote});
   } else if (std::holds_alternative<AppendRequest>(message.body) || std::holds_alternative<Heartbeat>(message.body)) {
     // The term is the message. By now its receiver may lead that one, with another log: nothing is said of entries.
-    // The room is said as in every answer, or that leader would take this member's disk for one with room.
-    Send(message.from, HeartbeatResponse{.room = room_});
+    SendHeartbeatResponse(message.from);
   }
 }
 

@@ -122,7 +122,11 @@ void Core::Impl::HandleHeartbeat(MemberId from, const Heartbeat& heartbeat) {
   }
   if (heartbeat.quiet) return;
   if (room_ != Room::kEnough) std::get<FollowerRole>(role_).need = heartbeat.need;
-  Send(from, HeartbeatResponse{.read_round = heartbeat.read_round, .room = room_});
+  SendHeartbeatResponse(from, heartbeat.read_round);
+}
+
+void Core::Impl::SendHeartbeatResponse(MemberId to, uint64_t read_round) {
+  Send(to, HeartbeatResponse{.read_round = read_round, .room = room_});
 }
 
 void Core::Impl::HandleReadIndexResponse(MemberId from, const ReadIndexResponse& response) {

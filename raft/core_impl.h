@@ -167,6 +167,8 @@ class Core::Impl {
   void MergeEntries(std::vector<Entry> entries);
   void SendAppendResponse(MemberId to, const AppendResponse& response);
   void HandleHeartbeat(MemberId from, const Heartbeat& heartbeat);
+  // Every response reports the disk's free space: a leader reads an unset field as "enough".
+  void SendHeartbeatResponse(MemberId to, uint64_t read_round = 0);
   void HandleReadIndexResponse(MemberId from, const ReadIndexResponse& response);
   absl::Status ForwardToLeader(std::vector<Payload> payloads);
 

@@ -28,7 +28,7 @@ void Core::Impl::SetRoom(Room room) {
     leading->flush = true;  // Who is needed, and so gets entries, may have changed.
   } else if (leader() != kNobody && !membership().IsObserver(options_.id)) {
     // Heartbeats are answered with it, too; this one spares everybody the wait.
-    Send(leader(), HeartbeatResponse{.room = room_});
+    SendHeartbeatResponse(leader());
   }
   if (lacked) return;
   lacks_room_since_ = ticks_;
