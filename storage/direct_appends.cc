@@ -67,8 +67,9 @@ void DirectAppends::MakeRoom(uint64_t bytes) {
 
 absl::StatusOr<bool> DirectAppends::Write(uint64_t offset, std::string_view bytes) {
   const uint64_t end = offset + bytes.size();
+  file_bytes_ = std::max(file_bytes_, end);
   // The padding of the last block must not make the file longer.
-  if (refused_ || BlockEnd(end) > std::max(end, file_bytes_)) {
+  if (refused_ || BlockEnd(end) > file_bytes_) {
     end_ = 0;
     return false;
   }

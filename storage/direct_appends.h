@@ -45,7 +45,7 @@ class DirectAppends {
 
   const int fd_;
   const int direct_fd_;
-  const uint64_t file_bytes_;
+  uint64_t file_bytes_;  // Including every write that was begun, direct or not.
   std::unique_ptr<char, Free> buffer_;
   size_t buffer_bytes_ = 0;
   bool refused_ = false;  // By the device, which is not asked again.

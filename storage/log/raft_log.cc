@@ -182,20 +182,19 @@ class RaftLogImpl final : public RaftLog {
     segment->chain = encoder.Finish();
     segment->end = begin.size();
 
-    std::string made_of;
-    if (std::optional<std::string> spare = spares_.Take()) {
-      made_of = *std::move(spare);
-      KEEL_ASSIGN_OR_RETURN(segment->file, disk_.Open(made_of));
+    const std::optional<std::string> spare = spares_.Take();
+    const std::string made_of = spare.value_or(absl::StrCat(options_.dir, "/", kHastyName));
+    KEEL_ASSIGN_OR_RETURN(segment->file, spare ? disk_.Open(made_of)
+                                               : WithRoom(disk_, options_.dir, [&] { return disk_.Create(made_of); }));
+    segment->file->Expect(DiskFile::Writes::kAtItsEnd);
+    if (spare) {
       KEEL_ASSIGN_OR_RETURN(segment->capacity, segment->file->Size());
     } else {
-      made_of = absl::StrCat(options_.dir, "/", kHastyName);
-      KEEL_ASSIGN_OR_RETURN(segment->file, WithRoom(disk_, options_.dir, [&] { return disk_.Create(made_of); }));
       segment->capacity =
           std::max(std::min(options_.hasty_segment_bytes, options_.segment_bytes), begin.size() + bytes);
       KEEL_RETURN_IF_ERROR(WithRoom(
           disk_, options_.dir, [&] { return SparePool::FillWithZeroes(segment->file.get(), 0, segment->capacity); }));
     }
-    segment->file->Expect(DiskFile::Writes::kAtItsEnd);
     KEEL_RETURN_IF_ERROR(WriteAndSync(segment->file.get(), 0, begin));
     segment->path = absl::StrCat(options_.dir, "/", SegmentName(next_sequence_));
     KEEL_RETURN_IF_ERROR(WithRoom(disk_, options_.dir, [&] { return disk_.Rename(made_of, segment->path); }));

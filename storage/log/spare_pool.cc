@@ -108,7 +108,6 @@ absl::Status SparePool::RecycleOne(const std::string& path, bool keep, const std
 absl::Status SparePool::FillWithZeroes(DiskFile* file, uint64_t from, uint64_t to) {
   // Never written, so it takes no memory. A constant would add its size to the program.
   static char zeroes[kFillStepBytes];
-  if (from == 0) file->Expect(DiskFile::Writes::kAtItsEnd);
   while (from < to) {
     const size_t step = static_cast<size_t>(std::min<uint64_t>(kFillStepBytes, to - from));
     KEEL_RETURN_IF_ERROR(file->Write(from, std::string_view(zeroes, step)));
@@ -122,6 +121,7 @@ absl::Status SparePool::Fill(const std::string& spare) {
   const std::string unfinished = absl::StrCat(dir_, "/", kUnfinishedPrefix, spare);
   const absl::Status filled = [&]() -> absl::Status {
     KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, disk_->Create(unfinished));
+    file->Expect(DiskFile::Writes::kAtItsEnd);
     for (uint64_t at = 0; at < segment_bytes_; at += kFillStepBytes) {
       {
         std::lock_guard<std::mutex> lock(mu_);

@@ -104,6 +104,16 @@ TEST_F(DirectAppendsTest, WholeBlocksMayMakeAFileLonger) {
   EXPECT_EQ(Content(), std::string(2 * kBlock, 'a') + std::string(kBlock, 'b'));
 }
 
+// As a segment that is zeroed first, and then takes records from its start.
+TEST_F(DirectAppendsTest, AFileThatHasGrownTakesPartsOfBlocks) {
+  MakeFile(0);
+  if (IsSkipped()) return;
+  Append(std::string(2 * kBlock, 'a'));
+  end_ = 0;
+  Append("header");
+  EXPECT_EQ(Content(), expected_);
+}
+
 // What the log relies on, whatever its file system can do.
 TEST(DiskTest, AFileThatIsWrittenAtItsEndTakesAllWrites) {
   TempDir dir;
