@@ -96,12 +96,19 @@ TEST(PagesTest, NoCommandOfTheOperationsGuideIsLeftOut) {
 
 // An outgoing connection may hold any port from 32768 on, and a member that is to listen there then fails to start.
 TEST(PagesTest, NoAddressIsInTheEphemeralPortRange) {
-  const std::regex address(R"((?:127\.0\.0\.1|localhost):(\d{1,5}))");
+  // The last value of a shell loop; or a port in an address or a shell array, which may begin with the loop variable.
+  const std::regex address(R"(for i in [\d ]*(\d);|(?:127\.0\.0\.1:|localhost:|\[\d\]=)(\$\{i\})?(\d{1,5}))");
   int addresses = 0;
   for (const std::string page : kPages) {
     const std::string text = Contents(absl::StrCat(KEEL_SOURCE_DIR, "/", page));
-    for (std::sregex_iterator it(text.begin(), text.end(), address), end; it != end; ++it, ++addresses) {
-      EXPECT_LT(std::stoi(it->str(1)), 32768) << page;
+    std::string last_i;
+    for (std::sregex_iterator it(text.begin(), text.end(), address), end; it != end; ++it) {
+      if (it->length(1) > 0) {
+        last_i = it->str(1);
+        continue;
+      }
+      ++addresses;
+      EXPECT_LT(std::stoi((it->length(2) > 0 ? last_i : "") + it->str(3)), 32768) << page;
     }
   }
   EXPECT_GT(addresses, 0);
