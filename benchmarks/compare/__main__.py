@@ -20,7 +20,7 @@ import processes
 import report
 from cluster import System
 from measure import Bench, Failed
-from scenarios import all_scenarios
+from scenarios import ETCD_BENCHMARK, H2LOAD, all_scenarios
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PROGRAMS = ("keeld", "keel-bench", "keel-streams", "keel-locks", "keel-failover")
@@ -43,6 +43,8 @@ def _arguments():
                              "many puts")
     parser.add_argument("--etcd", metavar="PATH", action="append", default=[],
                         help="an etcd to compare with, instead of the newest one; again for more")
+    parser.add_argument("--etcd-benchmark", metavar="PATH",
+                        help="etcd's load generator for the scenarios go-*, instead of the newest one")
     parser.add_argument("--no-etcd", action="store_true", help="measure Keel alone")
     parser.add_argument("--bin", metavar="DIR", help="a build folder that is up to date; without it, Keel is built")
     parser.add_argument("--data", metavar="DIR", default=tempfile.gettempdir(),
@@ -98,6 +100,13 @@ def _etcds(named):
     return systems if named else systems[-1:]
 
 
+def _etcd_benchmark(named):
+    """The one that is named, or else the newest that Go builds; None without Go."""
+    if named and not (os.access(named, os.X_OK) and os.path.isfile(named)):
+        _stop(f"--etcd-benchmark {named} is no program")
+    return named or newest_etcd.build_benchmark(Path(ROOT, "build/newest-etcd-benchmark"))
+
+
 class Recorder:
     """Keeps every figure, in memory and on disk as soon as it is known."""
 
@@ -139,7 +148,7 @@ def _say(scenario, system, round_number, run):
         parts.append(f"{run['server_cpu_us_per_op']:,.1f} us of CPU each")
     if run.get("errors"):
         parts.append(f"{run['errors']} ERRORS {run.get('errors_by_code')}")
-    print(f"{scenario.key:26} {system.name:16} round {round_number + 1}  {', '.join(parts)}", flush=True)
+    print(f"{scenario.key:28} {system.name:16} round {round_number + 1}  {', '.join(parts)}", flush=True)
 
 
 def _measure(bench, scenarios, systems, rounds, recorder):
@@ -147,12 +156,12 @@ def _measure(bench, scenarios, systems, rounds, recorder):
         _say(scenario, system, round_number, run)
         recorder.add(scenario.kind, scenario=scenario.key, system=system.name, round=round_number, **run)
 
-    groups = list(dict.fromkeys(s.group for s in scenarios if s.kind == "load"))
-    for group in groups:
+    generators = {s.group: s.generator for s in scenarios if s.kind == "load"}
+    for group, generator in generators.items():
         clusters = []
         try:
             for system in systems:
-                clusters.append(bench.start(system))
+                clusters.append(bench.start(system, generator=generator))
             for together in _compared([s for s in scenarios if s.kind == "load" and s.group == group]):
                 for n in range(rounds):
                     for scenario in together:
@@ -182,7 +191,7 @@ def main():
     scenarios = all_scenarios(args.quick)
     if args.list:
         for scenario in scenarios:
-            print(f"{scenario.key:26} {scenario.title}")
+            print(f"{scenario.key:28} {scenario.title}")
         return 0
     if not args.no_plots:
         try:
@@ -208,6 +217,14 @@ def main():
         if not systems and not args.no_etcd:
             _stop("no etcd; install Go or Debian's etcd-server, name one with --etcd, or give --no-etcd")
         systems.append(System(f"Keel {_version(programs['keeld'])}", programs["keeld"]))
+        for generator, find, remedy in (
+                (ETCD_BENCHMARK, lambda: _etcd_benchmark(args.etcd_benchmark), "install Go, or give --etcd-benchmark"),
+                (H2LOAD, lambda: shutil.which(H2LOAD), "apt-get install nghttp2-client")):
+            if any(s.generator == generator for s in wanted):
+                programs[generator] = find()
+                if not programs[generator]:
+                    print(f"bench: the scenarios of {generator} are left out; {remedy}", file=sys.stderr)
+                    wanted = [s for s in wanted if s.generator != generator]
         rounds = args.rounds or (1 if args.quick else 5)
         duration = args.duration or (1.5 if args.quick else 4)
         keys = args.keys or (10000 if args.quick else 100000)

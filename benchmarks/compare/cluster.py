@@ -1,5 +1,6 @@
 """Clusters of three members on loopback."""
 
+import collections
 import os
 import random
 import re
@@ -14,6 +15,7 @@ import processes
 MEMBERS = 3
 # Both refuse writes beyond it; what is measured is not how they refuse.
 QUOTA_BYTES = 8 << 30
+_HANDLED = re.compile(r'^grpc_server_handled_total\{.*grpc_code="(\w+)".*\} (\S+)$', re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -88,12 +90,22 @@ class Cluster:
                 tails.append("".join(log.readlines()[-5:]))
         return "\n".join(tails)
 
+    def _metrics_page(self, i):
+        with urllib.request.urlopen(f"http://{self.endpoints[i]}/metrics", timeout=30) as page:
+            return page.read().decode()
+
+    def calls_by_code(self):
+        """How many calls have ended with each gRPC status, over all members."""
+        calls = collections.Counter()
+        for i in range(MEMBERS):
+            for code, count in _HANDLED.findall(self._metrics_page(i)):
+                calls[code] += int(float(count))
+        return calls
+
     def metrics(self, i):
         """Values by name, summed over labels."""
-        with urllib.request.urlopen(f"http://{self.endpoints[i]}/metrics", timeout=30) as page:
-            text = page.read().decode()
         values = {}
-        for line in text.splitlines():
+        for line in self._metrics_page(i).splitlines():
             if line and not line.startswith("#"):
                 name, value = re.split(r"[ {]", line, maxsplit=1)[0], line.rpartition(" ")[2]
                 values[name] = values.get(name, 0) + float(value)

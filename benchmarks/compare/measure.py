@@ -8,13 +8,18 @@ import statistics
 import subprocess
 import sys
 import time
+from pathlib import Path
 
+import etcd_benchmark
+import h2load
 import processes
 from cluster import MEMBERS, Cluster
+from scenarios import ETCD_BENCHMARK, FIRST_KEY, H2LOAD, KEEL_BENCH
 
 CONNECTIONS = 6
 VALUE_BYTES = 256
 WARM_UP_SECONDS = 1  # Load before what is measured of a round.
+WARM_UP_REQUESTS = 200  # The same for etcd's benchmark at one client; more with more clients.
 
 
 class Failed(Exception):
@@ -24,6 +29,21 @@ class Failed(Exception):
 def _own_children_seconds():
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     return usage.ru_utime + usage.ru_stime
+
+
+class _CpuMeter:
+    """CPU time since its construction: of a cluster's members, and of child processes that have ended."""
+
+    def __init__(self, cluster):
+        self._pids = cluster.pids
+        self._begin = self._read()
+
+    def _read(self):
+        return {"server_cpu_us_per_op": sum(processes.cpu_seconds(pid) for pid in self._pids),
+                "load_cpu_us_per_op": _own_children_seconds()}
+
+    def per_request(self, requests):
+        return {name: 1e6 * (seconds - self._begin[name]) / requests for name, seconds in self._read().items()}
 
 
 class Bench:
@@ -44,14 +64,61 @@ class Bench:
             raise Failed(f"{cluster.system.name}: {' '.join(command[1:])}: {err.strip()}\n{cluster.log_tails()}")
         return json.loads(out)
 
-    def start(self, system, is_filled=True):
-        """A cluster that answers, and holds every key."""
+    def _etcd_benchmark(self, cluster, load, total):
+        arguments = etcd_benchmark.arguments(load, cluster.endpoints, connections=CONNECTIONS, keys=self.keys,
+                                             value_bytes=VALUE_BYTES, total=total)
+        cpu = _CpuMeter(cluster)
+        _, out, err = processes.output_of([self.programs[ETCD_BENCHMARK], *arguments], timeout=600)
+        try:
+            result = etcd_benchmark.parse(out)
+        except ValueError as error:
+            raise Failed(f"{cluster.system.name}: benchmark {' '.join(arguments)}: {error} {err.strip()[-500:]}\n"
+                         f"{cluster.log_tails()}") from error
+        return {**result, "requests": total, **cpu.per_request(total)}
+
+    def _h2load(self, cluster, scenario, seconds):
+        body = Path(self.folder, "request")
+        body.write_bytes(h2load.body(scenario.arguments, FIRST_KEY, VALUE_BYTES))
+        before = cluster.calls_by_code()
+        cpu = _CpuMeter(cluster)
+        children = [processes.start(
+            [self.programs[H2LOAD], *h2load.arguments(scenario.arguments, endpoint, body, seconds=seconds,
+                                                      connections=CONNECTIONS // MEMBERS,
+                                                      clients=scenario.clients // MEMBERS)],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) for endpoint in cluster.endpoints]
+        try:
+            requests = sum(h2load.answers(child.communicate(timeout=seconds + 60)[0]) for child in children)
+        except (ValueError, subprocess.TimeoutExpired) as error:
+            raise Failed(f"{cluster.system.name}: {scenario.title}: {error}\n{cluster.log_tails()}") from error
+        result = {"requests": requests, "per_second": requests / seconds, **cpu.per_request(requests)}
+        # h2load does not read a call's status, and abandons the calls that are open when its time is up.
+        succeeded = (cluster.calls_by_code() - before)["OK"]
+        return {**result, "errors": max(0, requests - succeeded)}
+
+    def _round(self, scenario, cluster):
+        if scenario.generator == H2LOAD:
+            self._h2load(cluster, scenario, WARM_UP_SECONDS)
+            return self._h2load(cluster, scenario, self.duration)
+        if scenario.generator == KEEL_BENCH:
+            return self._keel_bench(cluster, [*scenario.arguments, "--warm-up", f"{WARM_UP_SECONDS}s", "--duration",
+                                              f"{self.duration}s"], scenario.connections or CONNECTIONS)
+        # This generator takes a number of requests, not a duration: the warm-up's rate gives the number.
+        warm_up = self._etcd_benchmark(cluster, scenario.arguments, int(WARM_UP_REQUESTS * scenario.clients ** 0.5))
+        return self._etcd_benchmark(cluster, scenario.arguments,
+                                    max(warm_up["requests"], int(warm_up["per_second"] * self.duration)))
+
+    def start(self, system, is_filled=True, generator=KEEL_BENCH):
+        """A cluster that answers, and holds every key of the generator."""
         cluster = Cluster(system, self.folder)
         try:
             # Waits for a leader.
             self._keel_bench(cluster, ["range", "--total", "1", "--timeout", "60s"])
             if is_filled:
-                self._keel_bench(cluster, ["put", "--sequential", "--total", str(self.keys), "--clients", "1000"])
+                # The other generators read FIRST_KEY alone.
+                keys = self.keys if generator == KEEL_BENCH else 1
+                self._keel_bench(cluster, ["put", "--sequential", "--total", str(keys), "--clients", "1000"])
+            if is_filled and generator == ETCD_BENCHMARK:
+                self._etcd_benchmark(cluster, ["put", "--sequential-keys", "--clients", "1000"], self.keys)
         except BaseException:
             cluster.stop()
             raise
@@ -63,8 +130,7 @@ class Bench:
         pids = [pid for each in clusters for pid in each.pids]
         servers = sum(processes.cpu_seconds(pid) for pid in pids)
         busy, own, begin = processes.machine_busy_seconds(), _own_children_seconds(), time.monotonic()
-        result = self._keel_bench(cluster, [*scenario.arguments, "--warm-up", f"{WARM_UP_SECONDS}s", "--duration",
-                                            f"{self.duration}s"], scenario.connections or CONNECTIONS)
+        result = self._round(scenario, cluster)
         elapsed = time.monotonic() - begin
         others = (processes.machine_busy_seconds() - busy) - (_own_children_seconds() - own)
         others -= sum(processes.cpu_seconds(pid) for pid in pids) - servers

@@ -1,5 +1,6 @@
 """Tables of what was measured: a summary for docs/performance.md, and a report with every figure."""
 
+import math
 import statistics
 
 from leader_cpu import leader_tables
@@ -144,6 +145,21 @@ def _bars(figures):
     return rows
 
 
+def limit_rows(figures):
+    """For each bar on a rate: the ratio if the load generator, at its cost beside Keel, had all cores to itself."""
+    for scenario in figures.of_kind("load"):
+        load = figures.median(scenario.key, figures.keel, "load_cpu_us_per_op")
+        bar = next((bar for bar in scenario.bars if bar.figure == "per_second"), None)
+        if bar is None or not load:
+            continue
+        cores = min(figures.conditions["cores"], figures.median(scenario.key, figures.keel, "io_threads") or math.inf)
+        for etcd in figures.etcds:
+            yield [scenario.title, etcd, _number(load),
+                   _number(figures.median(scenario.key, figures.keel, "server_cpu_us_per_op")), str(bar),
+                   _ratio(figures.ratio(scenario.key, etcd, "per_second")),
+                   _ratio(1e6 * cores / load / figures.median(scenario.key, etcd, "per_second"))]
+
+
 def _spread(figures, key, system, figure):
     values = figures.values(key, system, figure)
     if not values:
@@ -207,6 +223,13 @@ def full(figures, pictures):
     if bars:
         parts += ["## What is wanted, and what there is\n",
                   _table(["", "beside", "wanted", "measured", "so it is"], bars, names=2)]
+    limits = list(limit_rows(figures))
+    if limits:
+        parts += ["## What the load generator allows\n",
+                  "The generator shares the cores with the members. The last column is the ratio of requests per "
+                  "second that a server would reach which took no CPU and no time.\n",
+                  _table(["", "beside", "generator's CPU, µs each", "Keel's", "wanted", "measured", "limit"], limits,
+                         names=2)]
     parts += [f"![{name.partition('.')[0]}]({name})\n" for name in pictures]
     parts += ["## Everything\n", _table(
         ["", "", "per second (lowest to highest round)", "p50, ms", "p99, ms", "p99.9, ms", "server CPU, µs each",

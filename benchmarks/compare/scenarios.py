@@ -4,6 +4,11 @@ from dataclasses import dataclass, field
 
 CLIENTS = (1, 10, 100, 1000, 4000)
 OPEN_LOOP_RATES = (500, 2000, 5000)
+# Load generators.
+KEEL_BENCH = "keel-bench"
+ETCD_BENCHMARK = "etcd's benchmark"
+H2LOAD = "h2load"
+FIRST_KEY = "0" * 16  # Of keel-bench.
 
 
 @dataclass(frozen=True)
@@ -45,6 +50,7 @@ class Scenario:
     # Another scenario, and the share of Keel's requests per second there that is wanted here. Their rounds take turns.
     compared_with: str = ""
     share: float = 0
+    generator: str = KEEL_BENCH  # Of a load.
 
     @property
     def is_latency(self):
@@ -61,6 +67,15 @@ def _load(key, title, group, *arguments, clients=0, rate=0, **fields):
 
 def _clients(count):
     return "1 client" if count == 1 else f"{count:,} clients"
+
+
+def _by_etcd_benchmark(read_bars):
+    """The rows with bars, under etcd's own load generator. All its reads are of the same key."""
+    rows = [(f"put-{count}", "put", ("put",), count, bars) for count, bars in _PUT_BARS.items()]
+    rows += [(f"range-{kind}-{count}", f"{kind} read of a key", ("range", FIRST_KEY, "--consistency", kind[0]), count,
+              read_bars) for count in (100, 1000) for kind in ("linearizable", "serializable")]
+    return [_load(f"go-{key}", f"{ETCD_BENCHMARK}: {title}, {_clients(count)}", "go", *arguments, clients=count,
+                  bars=bars, generator=ETCD_BENCHMARK) for key, title, arguments, count, bars in rows]
 
 
 def all_scenarios(quick):
@@ -93,6 +108,14 @@ def all_scenarios(quick):
         _load(f"open-loop-{rate}", f"puts that come at {rate:,}/s", "open", "put", clients=10000, rate=rate)
         for rate in OPEN_LOOP_RATES
     ]
+    scenarios += [
+        _load(f"h2load-{key}", f"{H2LOAD}: {title}, 1,000 clients", "h2load", *arguments, clients=1000,
+              generator=H2LOAD)
+        for key, title, arguments in (("put", "put", ("put",)),
+                                      ("linearizable", "linearizable read of a key", ("range",)),
+                                      ("serializable", "serializable read of a key", ("range", "--serializable")))
+    ]
+    scenarios += _by_etcd_benchmark(read_bars)
     watchers, leases, seconds = ("2000", "1000", "2s") if quick else ("10000", "1000", "4s")
     scenarios += [
         Scenario("watch-fan-out", f"events to {int(watchers):,} watchers of one prefix", "program",

@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <cstdio>
+#include <ctime>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
@@ -27,6 +28,7 @@ struct Report {
   const WorkloadResult& result;
   bool has_servers = false;
   absl::Duration server_cpu = absl::ZeroDuration();  // During the run.
+  absl::Duration load_cpu = absl::ZeroDuration();    // Of keel-bench itself, during the run.
   int64_t server_rss_bytes = 0;                      // After it.
   int64_t server_rss_bytes_largest = 0;              // Of the server that has most.
 
@@ -35,9 +37,10 @@ struct Report {
   double per_second() const {
     return static_cast<double>(units()) / std::max(absl::ToDoubleSeconds(result.elapsed), 1e-9);
   }
-  double cpu_micros_per_unit() const {
-    return units() == 0 ? 0 : absl::ToDoubleMicroseconds(server_cpu) / static_cast<double>(units());
+  double MicrosPerUnit(absl::Duration cpu) const {
+    return units() == 0 ? 0 : absl::ToDoubleMicroseconds(cpu) / static_cast<double>(units());
   }
+  double cpu_micros_per_unit() const { return MicrosPerUnit(server_cpu); }
   uint64_t errors() const {
     uint64_t sum = 0;
     for (const auto& [code, count] : result.errors) sum += count;
@@ -63,7 +66,9 @@ std::string ToJson(const Report& report) {
                                  {"p50_us", absl::ToDoubleMicroseconds(latency.Quantile(0.5))},
                                  {"p99_us", absl::ToDoubleMicroseconds(latency.Quantile(0.99))},
                                  {"p999_us", absl::ToDoubleMicroseconds(latency.Quantile(0.999))},
-                                 {"max_us", absl::ToDoubleMicroseconds(latency.max())}};
+                                 {"max_us", absl::ToDoubleMicroseconds(latency.max())},
+                                 {"io_threads", report.options.io_threads},
+                                 {"load_cpu_us_per_op", report.MicrosPerUnit(report.load_cpu)}};
   for (const auto& [code, count] : report.result.errors) json["errors_by_code"][code] = count;
   if (report.has_servers) {
     json["server_cpu_us_per_op"] = report.cpu_micros_per_unit();
@@ -103,6 +108,9 @@ std::vector<std::string> Endpoints(const std::string& list, const TlsOptions& tl
   }
   return endpoints;
 }
+
+// User and system time of this process so far.
+absl::Duration OwnCpu() { return absl::Seconds(std::clock()) / CLOCKS_PER_SEC; }
 
 int Main(int argc, char** argv) {
   // A debugging aid of the library that costs a table look-up for each lock.
@@ -231,8 +239,16 @@ int Main(int argc, char** argv) {
   Report report{.options = options, .result = result, .has_servers = !pids.empty()};
   absl::StatusOr<ServerUsage> before = ServerUsage{};
   absl::StatusOr<ServerUsage> after = ServerUsage{};
-  const absl::Status status = RunWorkload(
-      options, [&] { before = ReadServerUsage(pids); }, [&] { after = ReadServerUsage(pids); }, &result);
+  absl::Duration own_cpu_before;
+  const auto begin = [&] {
+    before = ReadServerUsage(pids);
+    own_cpu_before = OwnCpu();
+  };
+  const auto end = [&] {
+    report.load_cpu = OwnCpu() - own_cpu_before;
+    after = ReadServerUsage(pids);
+  };
+  const absl::Status status = RunWorkload(options, begin, end, &result);
   for (const absl::Status& s : {status, before.status(), after.status()}) {
     if (!s.ok()) {
       absl::FPrintF(stderr, "keel-bench: %s\n", s.ToString());

@@ -1,0 +1,82 @@
+"""scripts/bench drives and reads other projects' load generators correctly, and reports what a generator allows."""
+
+import unittest
+
+import etcd_benchmark
+import h2load
+import report
+from scenarios import all_scenarios
+
+SUMMARY = """
+Summary:
+  Total:\t2.327077951 secs.
+  Requests/sec:\t1289.25
+
+Response time histogram:
+  0.001377622 [1]\t|
+  0.0048976699 [802]\t|∎∎∎∎
+
+Latency distribution:
+  10% in 9.5e-05 secs.
+  50% in 9.75e-05 secs.
+  99% in 0.02 secs.
+  99.9% in 0.5 secs.
+"""
+ERRORS = "\nError distribution:\n  [3]\tetcdserver: too many requests\n  [1]\tcontext canceled\n"
+
+
+class EtcdBenchmarkTest(unittest.TestCase):
+    def test_rate_and_quantiles_are_read_and_the_histogram_is_no_error(self):
+        figures = etcd_benchmark.parse(SUMMARY)
+        expected = {"per_second": 1289.25, "errors": 0, "p50_us": 97.5, "p99_us": 20000, "p999_us": 500000}
+        self.assertEqual(figures.keys(), expected.keys())
+        for name, value in expected.items():
+            self.assertAlmostEqual(figures[name], value, msg=name)
+
+    def test_errors_are_counted(self):
+        figures = etcd_benchmark.parse(SUMMARY + ERRORS)
+        self.assertEqual(figures["errors"], 4)
+        self.assertEqual(figures["errors_by_code"], {"etcdserver: too many requests": 3, "context canceled": 1})
+
+    def test_a_run_of_errors_alone_has_no_figures(self):
+        with self.assertRaisesRegex(ValueError, "too many requests"):
+            etcd_benchmark.parse(ERRORS)
+
+    def test_connections_are_shared_among_the_endpoints(self):
+        arguments = etcd_benchmark.arguments(["put"], ["a", "b", "c"], connections=6, keys=9, value_bytes=1, total=5)
+        self.assertEqual(arguments[arguments.index("--conns") + 1], "2")
+
+
+class H2loadTest(unittest.TestCase):
+    def test_requests_are_framed_protobuf_messages(self):
+        self.assertEqual(h2load.body(["range"], "k", 256), b"\0\0\0\0\x03\x0a\x01k")
+        self.assertEqual(h2load.body(["range", "--serializable"], "k", 256), b"\0\0\0\0\x05\x0a\x01k\x38\x01")
+        self.assertEqual(h2load.body(["put"], "k", 256), b"\0\0\0\x01\x06\x0a\x01k\x12\x80\x02" + b"v" * 256)
+
+    def test_only_answered_calls_count(self):
+        line = "requests: 70 total, 90 started, 70 done, {} succeeded, 2 failed, 0 errored, 0 timeout\n"
+        self.assertEqual(h2load.answers(line.format(68)), 68)
+        for output in (line.format(0), "could not connect"):
+            with self.assertRaises(ValueError):
+                h2load.answers(output)
+
+
+class LimitTest(unittest.TestCase):
+    def limit(self, key, **keel):
+        runs = [{"kind": "conditions", "systems": ["etcd 3", "Keel 1"], "cores": 2},
+                {"kind": "load", "scenario": key, "system": "etcd 3", "per_second": 10000},
+                {"kind": "load", "scenario": key, "system": "Keel 1", "per_second": 15000, **keel}]
+        return [row[-1] for row in report.limit_rows(report.Figures(runs, all_scenarios(quick=True)))]
+
+    def test_a_generator_may_use_every_core(self):
+        self.assertEqual(self.limit("go-put-100", load_cpu_us_per_op=50), ["4.00x"])
+
+    def test_a_generator_of_one_thread_uses_one_core(self):
+        self.assertEqual(self.limit("put-100", load_cpu_us_per_op=50, io_threads=1), ["2.00x"])
+
+    def test_figures_without_the_generators_cpu_have_no_limit(self):
+        self.assertEqual(self.limit("put-100"), [])
+
+
+if __name__ == "__main__":
+    unittest.main()
