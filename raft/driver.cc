@@ -14,6 +14,9 @@ namespace {
 // Proposals given to the core in one call; what has gathered beyond it follows at once.
 constexpr size_t kProposeBytesMax = 4u << 20;
 
+// So many bytes of proposals are a batch already, and pass a closed gate.
+constexpr size_t kGatedBytesMax = 256u << 10;
+
 // Between two looks at how far the log may be truncated, when applying is quick.
 constexpr uint64_t kTruncationCheckEntries = 1000;
 
@@ -53,6 +56,11 @@ Driver::Driver(const Driver& other, const Environment& environment)
       reads_(other.reads_.next_id(), env_.waiters),
       proposals_(other.proposals_),
       proposal_bytes_(other.proposal_bytes_),
+      gates_proposals_(other.gates_proposals_),
+      gate_(other.gate_),
+      gate_closed_until_(other.gate_closed_until_),
+      forwarded_(other.forwarded_),
+      forwarded_bytes_(other.forwarded_bytes_),
       outstanding_appends_(other.outstanding_appends_),
       truncating_(other.truncating_),
       truncation_checked_(other.truncation_checked_) {
@@ -91,6 +99,7 @@ void Driver::TurnAfterFailure(Inbox* inbox, absl::Time now, bool tick) {
   for (TransferRequest& transfer : std::exchange(transfers_, {})) transfer.done(Stopping());
   reads_.Add(&inbox->reads);
   inbox->Clear();
+  gate_closed_until_.reset();
   if (tick) Expire(now);
 }
 
@@ -109,7 +118,12 @@ void Driver::TakeInbox(Inbox* inbox, absl::Time now) {
   }
   for (Event& event : inbox->events) TakeEvent(event, now);
   for (Message& message : inbox->messages) {
-    if (const absl::Status status = core_->Step(std::move(message)); !status.ok()) env_.host->OnRefused(status);
+    if (gates_proposals_ && std::holds_alternative<ForwardProposal>(message.body)) {
+      forwarded_bytes_ += MessageBytes(message);
+      forwarded_.push_back(std::move(message));
+    } else {
+      Step(std::move(message));
+    }
   }
   for (PendingProposal& proposal : inbox->proposals) {
     if (proposal.deadline <= now) continue;
@@ -158,6 +172,10 @@ void Driver::TakeEvent(Event& event, absl::Time now) {
   std::visit(handlers, event);
 }
 
+void Driver::Step(Message message) {
+  if (const absl::Status status = core_->Step(std::move(message)); !status.ok()) env_.host->OnRefused(status);
+}
+
 void Driver::Expire(absl::Time now) {
   reads_.OnTick(now);
   env_.waiters->Expire(now);
@@ -181,8 +199,15 @@ void Driver::Settle(absl::Time now) {
     NoteLeadership();
     if (status_.observes) NoteFeeder();
     if (!transfers_.empty()) FinishTransfers();
+    ObserveRound(now);
+    const bool gate_is_open = !gate_closed_until_.has_value();
+    if (gate_is_open && !forwarded_.empty()) {
+      for (Message& message : forwarded_) Step(std::move(message));
+      forwarded_.clear();
+      forwarded_bytes_ = 0;
+    }
     if ((!proposals_.empty() || reads_.is_waiting()) && ReachesLeader()) {
-      ProposeWaiting();
+      if (gate_is_open) ProposeWaiting();
       while (const std::optional<ReadId> id = reads_.StartAttempt(now)) core_->ReadIndex(*id);
     }
     if (!core_->HasReady()) return;
@@ -225,6 +250,21 @@ void Driver::Execute(Ready ready) {
 // wait until its deadline.
 bool Driver::ReachesLeader() const {
   return status_.leader == status_.id || (status_.leader != kNobody && env_.transport->Reaches(status_.leader));
+}
+
+void Driver::ObserveRound(absl::Time now) {
+  gate_closed_until_.reset();
+  if (!gates_proposals_ || status_.role != Role::kLeader || status_.transfer_target != kNobody) return;
+  using Stage = ProposalGate::Stage;
+  const Index last = status_.last.index;
+  Stage stage = status_.commit < last ? Stage::kAppended : Stage::kCommitted;
+  if (stage == Stage::kCommitted && !is_appending() && core_->ReplicatedEverywhere() == last) {
+    stage = Stage::kStoredEverywhere;
+  }
+  gate_.Observe(last, stage, now);
+  if (now < gate_.closed_until() && proposal_bytes_ + forwarded_bytes_ < kGatedBytesMax) {
+    gate_closed_until_ = gate_.closed_until();
+  }
 }
 
 void Driver::ProposeWaiting() {

@@ -10,6 +10,7 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -18,6 +19,7 @@
 #include "raft/core.h"
 #include "raft/inbox.h"
 #include "raft/jobs.h"
+#include "raft/proposal_gate.h"
 #include "raft/read_batcher.h"
 #include "raft/transport.h"
 #include "raft/truncation_policy.h"
@@ -66,6 +68,11 @@ class Driver {
   // The last turn: every request and every read without a read index gets Stopping().
   void Stop(Inbox* inbox);
 
+  // While true, a leader holds proposals at a ProposalGate. From the next turn on; off at first.
+  void GateProposals(bool gates) { gates_proposals_ = gates; }
+  // Set while the gate is closed: a turn is due by then, even without an input.
+  std::optional<absl::Time> gate_closed_until() const { return gate_closed_until_; }
+
   const Core& core() const { return *core_; }
   // As of the end of the last turn.
   const CoreStatus& status() const { return status_; }
@@ -84,11 +91,14 @@ class Driver {
 
   void TakeInbox(Inbox* inbox, absl::Time now);
   void TakeEvent(Event& event, absl::Time now);
+  void Step(Message message);
   void Expire(absl::Time now);
   // Gives the core what waits and executes what the core wants, until the core wants nothing.
   void Settle(absl::Time now);
   void Execute(Ready ready);
   bool ReachesLeader() const;
+  // Updates gate_closed_until_.
+  void ObserveRound(absl::Time now);
   void ProposeWaiting();
   void FinishTransfers();
   void NoteLeadership();
@@ -107,6 +117,11 @@ class Driver {
   std::deque<PendingProposal> proposals_;  // Waiting for a leader or for room.
   std::vector<TransferRequest> transfers_;
   size_t proposal_bytes_ = 0;
+  bool gates_proposals_ = false;
+  ProposalGate gate_;
+  std::optional<absl::Time> gate_closed_until_;
+  std::vector<Message> forwarded_;  // Proposals of other members that wait at the gate.
+  size_t forwarded_bytes_ = 0;
   size_t outstanding_appends_ = 0;  // LogAppend jobs that have not completed.
   bool truncating_ = false;
   Index truncation_checked_;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/thread_name.h"
+#include "raft/cpu_pressure.h"
 #include "raft/log_writer.h"
 #include "raft/node_base.h"
 #include "raft/pace.h"
@@ -84,14 +85,23 @@ class ThreadedNode final : public NodeBase {
       FirstTurn(now);
       started_ = true;
     }
-    while (mailbox_.Wait(absl::ToChronoNanoseconds(next_tick - now))) {
+    absl::Time next_turn = next_tick;
+    CpuPressure pressure;
+    bool is_contended = false;
+    while (mailbox_.Wait(absl::ToChronoNanoseconds(next_turn - now))) {
       pace_.Follow();
       std::lock_guard<std::mutex> turn(turn_mu_);
       const TurnMark mark(this);
       now = clock_.Now();
       const bool ticks = now >= next_tick;
-      if (ticks) next_tick = NextTick(next_tick, now);
+      if (ticks) {
+        next_tick = NextTick(next_tick, now);
+        is_contended = pace_.busy() && driver_.status().role == Role::kLeader && pressure.IsHigh(now);
+      }
+      // With a processor to spare, overlapping rounds answer sooner than large ones.
+      driver_.GateProposals(is_contended && pace_.busy());
       TakeTurn(now, ticks);
+      next_turn = std::min(next_tick, driver_.gate_closed_until().value_or(next_tick));
     }
     std::lock_guard<std::mutex> turn(turn_mu_);
     ended_ = true;
@@ -110,6 +120,7 @@ class ThreadedNode final : public NodeBase {
       if (!started_ || ended_) return;
       const TurnMark mark(this);
       if (helps) done_by_ = DoneBy::kWhoBringsIt;
+      driver_.GateProposals(false);  // Only the raft thread can wake up when the gate is to open.
       TakeTurn(clock_.Now(), /*ticks=*/false);
       done_by_ = DoneBy::kItsThread;
     }
@@ -127,7 +138,8 @@ class ThreadedNode final : public NodeBase {
     // log is being written, new entries could not be synced here anyway. A slow disk delays nothing, because the
     // message that commits the entries ends the deferral too; nor does a slow network, because the write ends it.
     const CoreStatus& status = driver_.status();
-    mailbox_.DeferProposals(pace_.busy() && driver_.is_appending() && status.commit < status.last.index);
+    const bool is_writing = pace_.busy() && driver_.is_appending() && status.commit < status.last.index;
+    mailbox_.DeferProposals(is_writing || driver_.gate_closed_until().has_value());
   }
 
   // After a pause of the process what its peers say is news; how many ticks it missed is not.
