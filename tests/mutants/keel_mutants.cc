@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
@@ -101,11 +102,16 @@ Row Try(const Planted& planted, const std::vector<std::string>& names) {
   return row;
 }
 
-std::vector<std::string> EverythingElse() {
+// Every check; first those of the same script, suite, world or profile as one of `recorded`. Any change of the
+// simulation may move a bug out of the recorded seeds, and the other profiles take minutes to find nothing.
+std::vector<std::string> SearchOrder(const std::vector<std::string>& recorded) {
   std::vector<std::string> names = ScriptChecks();
   for (const auto& more : {UnitChecks(), ExplorerChecks(kSearchStates), SimChecks(kSearchSeeds)}) {
     names.insert(names.end(), more.begin(), more.end());
   }
+  const auto subject = [](const std::string& name) { return name.substr(0, name.find('/', name.find('/') + 1)); };
+  std::ranges::stable_partition(
+      names, [&](const std::string& name) { return std::ranges::count(recorded, subject(name), subject) > 0; });
   return names;
 }
 
@@ -132,10 +138,11 @@ int RunRecorded(const std::vector<const Planted*>& chosen) {
   std::vector<std::string> survivors;
   for (const Planted* planted : chosen) {
     const auto known = recorded.find(planted->name);
-    Row row = known == recorded.end() ? Row{.mutant = planted->name} : Try(*planted, known->second);
+    const std::vector<std::string> checks = known == recorded.end() ? std::vector<std::string>() : known->second;
+    Row row = Try(*planted, checks);
     if (row.check.empty()) {
       ++searched;
-      row = Try(*planted, EverythingElse());
+      row = Try(*planted, SearchOrder(checks));
     }
     Print(row);
     if (row.check.empty()) {
