@@ -82,6 +82,10 @@ def _version(binary):
     return first.rpartition(" ")[2] or "of unknown version"
 
 
+def _is_program(path):
+    return os.path.isfile(path) and os.access(path, os.X_OK)
+
+
 def _etcds(named):
     """Those that are named, every version once, the oldest first. If none is: the newest that Go builds or PATH has."""
     candidates = list(named)
@@ -91,7 +95,7 @@ def _etcds(named):
         candidates += [os.path.join(folder, "etcd") for folder in os.environ.get("PATH", "").split(os.pathsep)]
     found = {}
     for path in candidates:
-        if os.access(path, os.X_OK) and os.path.isfile(path):
+        if _is_program(path):
             found.setdefault(_version(path), path)
         elif path in named:
             _stop(f"--etcd {path} is no program")
@@ -102,7 +106,7 @@ def _etcds(named):
 
 def _etcd_benchmark(named):
     """The one that is named, or else the newest that Go builds; None without Go."""
-    if named and not (os.access(named, os.X_OK) and os.path.isfile(named)):
+    if named and not _is_program(named):
         _stop(f"--etcd-benchmark {named} is no program")
     return named or newest_etcd.build_benchmark(Path(ROOT, "build/newest-etcd-benchmark"))
 

@@ -1,6 +1,5 @@
 """Clusters of three members on loopback."""
 
-import collections
 import os
 import random
 import re
@@ -15,7 +14,6 @@ import processes
 MEMBERS = 3
 # Both refuse writes beyond it; what is measured is not how they refuse.
 QUOTA_BYTES = 8 << 30
-_HANDLED = re.compile(r'^grpc_server_handled_total\{.*grpc_code="(\w+)".*\} (\S+)$', re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -90,23 +88,13 @@ class Cluster:
                 tails.append("".join(log.readlines()[-5:]))
         return "\n".join(tails)
 
-    def _metrics_page(self, i):
+    def metrics(self, i, label=""):
+        """Values by name, summed over labels; with `label` ('name="value"'), of the series that have that label."""
         with urllib.request.urlopen(f"http://{self.endpoints[i]}/metrics", timeout=30) as page:
-            return page.read().decode()
-
-    def calls_by_code(self):
-        """How many calls have ended with each gRPC status, over all members."""
-        calls = collections.Counter()
-        for i in range(MEMBERS):
-            for code, count in _HANDLED.findall(self._metrics_page(i)):
-                calls[code] += int(float(count))
-        return calls
-
-    def metrics(self, i):
-        """Values by name, summed over labels."""
+            lines = page.read().decode().splitlines()
         values = {}
-        for line in self._metrics_page(i).splitlines():
-            if line and not line.startswith("#"):
+        for line in lines:
+            if line and not line.startswith("#") and label in line:
                 name, value = re.split(r"[ {]", line, maxsplit=1)[0], line.rpartition(" ")[2]
                 values[name] = values.get(name, 0) + float(value)
         return values

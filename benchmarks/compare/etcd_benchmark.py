@@ -3,7 +3,8 @@
 import re
 from collections.abc import Sequence
 
-KEY_BYTES = 16
+from scenarios import KEY_BYTES
+
 _RATE = re.compile(r"^\s*Requests/sec:\s*(\S+)$", re.MULTILINE)
 _QUANTILE = re.compile(r"^\s*([\d.]+)% in (\S+) secs\.$", re.MULTILINE)
 _QUANTILE_NAMES = {"50": "p50_us", "99": "p99_us", "99.9": "p999_us"}

@@ -31,6 +31,10 @@ def _own_children_seconds():
     return usage.ru_utime + usage.ru_stime
 
 
+def _calls_succeeded(cluster):
+    return sum(int(cluster.metrics(i, 'grpc_code="OK"').get("grpc_server_handled_total", 0)) for i in range(MEMBERS))
+
+
 class _CpuMeter:
     """CPU time since its construction: of a cluster's members, and of child processes that have ended."""
 
@@ -79,7 +83,7 @@ class Bench:
     def _h2load(self, cluster, scenario, seconds):
         body = Path(self.folder, "request")
         body.write_bytes(h2load.body(scenario.arguments, FIRST_KEY, VALUE_BYTES))
-        before = cluster.calls_by_code()
+        before = _calls_succeeded(cluster)
         cpu = _CpuMeter(cluster)
         children = [processes.start(
             [self.programs[H2LOAD], *h2load.arguments(scenario.arguments, endpoint, body, seconds=seconds,
@@ -92,7 +96,7 @@ class Bench:
             raise Failed(f"{cluster.system.name}: {scenario.title}: {error}\n{cluster.log_tails()}") from error
         result = {"requests": requests, "per_second": requests / seconds, **cpu.per_request(requests)}
         # h2load does not read a call's status, and abandons the calls that are open when its time is up.
-        succeeded = (cluster.calls_by_code() - before)["OK"]
+        succeeded = _calls_succeeded(cluster) - before
         return {**result, "errors": max(0, requests - succeeded)}
 
     def _round(self, scenario, cluster):

@@ -227,7 +227,8 @@ def full(figures, pictures):
     if limits:
         parts += ["## What the load generator allows\n",
                   "The generator shares the cores with the members. The last column is the ratio of requests per "
-                  "second that a server would reach which took no CPU and no time.\n",
+                  "second that a server would reach which took no CPU and no time, if the generator's CPU per request "
+                  "stayed as measured. keel-bench has one thread, so its limit counts one core.\n",
                   _table(["", "beside", "generator's CPU, µs each", "Keel's", "wanted", "measured", "limit"], limits,
                          names=2)]
     parts += [f"![{name.partition('.')[0]}]({name})\n" for name in pictures]

@@ -8,7 +8,8 @@ OPEN_LOOP_RATES = (500, 2000, 5000)
 KEEL_BENCH = "keel-bench"
 ETCD_BENCHMARK = "etcd's benchmark"
 H2LOAD = "h2load"
-FIRST_KEY = "0" * 16  # Of keel-bench.
+KEY_BYTES = 16  # keel-bench's default.
+FIRST_KEY = "0" * KEY_BYTES
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,6 @@
 
 #include <CLI/CLI.hpp>
 #include <cstdio>
-#include <ctime>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
@@ -108,9 +107,6 @@ std::vector<std::string> Endpoints(const std::string& list, const TlsOptions& tl
   }
   return endpoints;
 }
-
-// User and system time of this process so far.
-absl::Duration OwnCpu() { return absl::Seconds(std::clock()) / CLOCKS_PER_SEC; }
 
 int Main(int argc, char** argv) {
   // A debugging aid of the library that costs a table look-up for each lock.

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -45,6 +46,8 @@ absl::StatusOr<ServerUsage> ReadServerUsage(const std::vector<pid_t>& pids) {
   }
   return total;
 }
+
+absl::Duration OwnCpu() { return absl::Seconds(std::clock()) / CLOCKS_PER_SEC; }
 
 std::vector<pid_t> PidsOf(const std::string& name) {
   std::vector<pid_t> pids;

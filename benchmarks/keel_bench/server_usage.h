@@ -1,6 +1,6 @@
 #pragma once
 
-// What the servers cost: CPU time and memory, from /proc.
+// What the servers cost in CPU time and memory, from /proc, and what the load costs beside them.
 
 #include <sys/types.h>
 
@@ -21,6 +21,9 @@ struct ServerUsage {
 
 // kNotFound if one of them is not running.
 absl::StatusOr<ServerUsage> ReadServerUsage(const std::vector<pid_t>& pids);
+
+// User and system time of this process so far.
+absl::Duration OwnCpu();
 
 // The processes whose command name (/proc/PID/comm) is `name`.
 std::vector<pid_t> PidsOf(const std::string& name);

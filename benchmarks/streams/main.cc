@@ -10,7 +10,6 @@
 // will do.
 
 #include <stdlib.h>
-#include <sys/resource.h>
 
 #include <CLI/CLI.hpp>
 #include <deque>
@@ -98,13 +97,6 @@ class Server {
   std::optional<tools::LocalCluster> cluster_;
   std::unique_ptr<Client> client_;
 };
-
-// CPU of this process, which shares the machine with the server.
-absl::Duration OwnCpu() {
-  rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
-  return absl::DurationFromTimeval(usage.ru_utime) + absl::DurationFromTimeval(usage.ru_stime);
-}
 
 double Mebibytes(int64_t bytes) { return static_cast<double>(bytes) / (1 << 20); }
 std::string Millis(absl::Duration d) { return absl::StrFormat("%.2f ms", absl::ToDoubleMilliseconds(d)); }

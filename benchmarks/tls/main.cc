@@ -7,7 +7,6 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <ctime>
 #include <string>
 #include <utility>
 #include <vector>
@@ -89,14 +88,13 @@ class Comparison : Rounds {
                            .key_file = certs_ + "/client.key"};
     ConnectionCount count;
     KEEL_ASSIGN_OR_RETURN(const ServerUsage before, ReadServerUsage(cluster.pids()));
-    const std::clock_t own_before = std::clock();
+    const absl::Duration own_before = OwnCpu();
     KEEL_RETURN_IF_ERROR(CountConnections(target, options_.threads, absl::Seconds(options_.seconds), &count));
     KEEL_ASSIGN_OR_RETURN(const ServerUsage after, ReadServerUsage(cluster.pids()));
     const auto connections = static_cast<double>(count.connections);
     Add(cluster, "new connections per second", connections / options_.seconds);
     Add(cluster, "server CPU of a connection, us", absl::ToDoubleMicroseconds(after.cpu - before.cpu) / connections);
-    Add(cluster, "client CPU of a connection, us",
-        1e6 * static_cast<double>(std::clock() - own_before) / CLOCKS_PER_SEC / connections);
+    Add(cluster, "client CPU of a connection, us", absl::ToDoubleMicroseconds(OwnCpu() - own_before) / connections);
     Add(cluster, "p99 of a connection, ms", absl::ToDoubleMilliseconds(count.latency.Quantile(0.99)));
     return absl::OkStatus();
   }
