@@ -15,8 +15,10 @@ namespace {
 constexpr absl::Duration kChangePatience = absl::Seconds(60);
 
 bool IsNotYet(const absl::Status& status) {
+  // The outcome of a call on a broken connection is unknown; gRPC has many texts for that.
+  if (absl::IsUnknown(status)) return true;
   constexpr const char* kTexts[] = {"unhealthy cluster", "not enough started", "in sync with leader",
-                                    "Transport closed",  "Socket closed",      "request timed out"};
+                                    "request timed out"};
   return std::any_of(std::begin(kTexts), std::end(kTexts),
                      [&](const char* text) { return absl::StrContains(status.message(), text); });
 }

@@ -189,6 +189,17 @@ TEST_F(MembershipTest, ALeaderThatIsRemovedEndsAndTheOthersGoOn) {
   ExpectSameState(*client, {leader});
 }
 
+TEST_F(MembershipTest, TheFixtureRepeatsACallWhoseConnectionBroke) {
+  for (const char* text : {"Socket closed", "Transport closed", "Connection reset by peer", "Broken pipe"}) {
+    int calls = 0;
+    const auto answer = Insist([&]() -> absl::StatusOr<MembersResponse> {
+      if (++calls == 1) return absl::UnknownError(text);
+      return MembersResponse();
+    });
+    EXPECT_TRUE(answer.ok()) << answer.status();
+  }
+}
+
 TEST_F(MembershipTest, ADeadMemberIsReplacedInOneStep) {
   StartCluster(3);
   auto client = Connect();
