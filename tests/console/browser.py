@@ -5,7 +5,7 @@ import shutil
 import sys
 import urllib.parse
 
-from members import as_bytes, until
+from members import as_bytes, free_port, until
 
 SKIPPED = 77
 
@@ -30,6 +30,18 @@ FIND_CONTROL = """
     return [...scope.querySelectorAll('a, button, label')].find((element) => element.checkVisibility() &&
         (element.textContent.trim() === arguments[0] || element.ariaLabel === arguments[0]));"""
 
+# The driver clicks where a control was a moment ago. A click that misses because the page has moved does nothing, and
+# leaves `clickTarget` set.
+AIM_AT = """
+    window.clickTarget = arguments[0];
+    window.checkClick ??= (event) => {
+        if (!event.isTrusted || !window.clickTarget) return;
+        if (window.clickTarget.contains(event.target)) return void (window.clickTarget = null);
+        event.preventDefault();
+        event.stopPropagation();
+    };
+    addEventListener('click', window.checkClick, true);"""
+
 
 class Browser:
     def __init__(self):
@@ -45,7 +57,7 @@ class Browser:
         options.accept_insecure_certs = True
         options.ignore_local_proxy_environment_variables()
         self.loads = 0
-        self.driver = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
+        self.driver = webdriver.Chrome(service=Service(shutil.which("chromedriver"), port=free_port()), options=options)
 
     def close(self):
         self.driver.quit()
@@ -83,7 +95,15 @@ class Browser:
         return self.run(FIND_CONTROL, label)
 
     def click(self, label):
-        self.wait(lambda: (control := self.control(label)) and (control.click() or True), f"the control {label!r}")
+        self.wait(lambda: (control := self.control(label)) and self._hit(control), f"the control {label!r}")
+
+    def click_element(self, selector):
+        self.wait(lambda: self._hit(self.element(selector)), f"a click on {selector}")
+
+    def _hit(self, control):
+        self.run(AIM_AT, control)
+        control.click()
+        return self.run("return !window.clickTarget")
 
     def element(self, selector):
         return self.wait(lambda: self.driver.find_elements(By.CSS_SELECTOR, selector), selector)[0]

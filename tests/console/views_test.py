@@ -55,7 +55,7 @@ class ViewsTest(unittest.TestCase):
         self.open("keys", prefix="/tree/")
         page.row("big/", "450")
         self.assertEqual([row[0] for row in page.rows()], ["/tree/", MARKUP, "a", "big/", "big0", "small/"])
-        page.element("tr:last-child .disclosure").click()
+        page.click_element("tr:last-child .disclosure")
         page.row("deep/", "1")
         page.screenshot("keys")
         self.assert_no_markup()
@@ -108,6 +108,20 @@ class ViewsTest(unittest.TestCase):
             page.see(MARKUP, within=".value")
             self.assert_no_markup()
 
+    def test_the_controls_of_a_key_stay_in_place_when_its_ages_arrive(self):
+        page = self.page
+        self.cluster.put("/still/key", "1")
+        self.open("keys", prefix="/still/")
+        page.run("""const fetchNow = fetch, held = new Promise((resolve) => (window.releaseAges = resolve));
+            window.fetch = (url, ...more) => (`${url}`.includes('ages') ? held : Promise.resolve())
+                .then(() => fetchNow(url, ...more));""")
+        page.click("key")
+        page.see("Download")
+        place = page.control("Download").location
+        page.run("releaseAges()")
+        page.see(" · ", within=".card")
+        self.assertEqual(page.control("Download").location, place)
+
     def test_a_key_of_arbitrary_bytes_has_an_address_and_is_edited_as_bytes(self):
         page = self.page
         key = b"/bytes/\x00\xff%41#?&+ \\\xe2\x80\xae\xc3\xa9"
@@ -155,6 +169,7 @@ class ViewsTest(unittest.TestCase):
         self.assertIsNone(self.cluster.pair("/edit/old"))
         page.click("edit/")
         page.click("New key")
+        page.element("input.key:focus")
         page.press(r"new\xff")
         page.type("textarea", "grüß")
         page.click("Save")
@@ -186,7 +201,7 @@ class ViewsTest(unittest.TestCase):
         first, second, third = (self.cluster.put("/history/db", SETTINGS % n) for n in (8, 16, 32))
         self.open("key", key="/history/db", tab="history")
         page.see(f"From revision {second} to {third}", '-     "max": 16', '+     "max": 32')
-        page.element(f"[aria-label='Compare from revision {first}']").click()
+        page.click_element(f"[aria-label='Compare from revision {first}']")
         page.see('-     "max": 8')
         page.click("Look for changes before a deletion")
         page.row(str(deleted), "deleted")

@@ -25,8 +25,9 @@ import {
 } from '../widgets.js';
 import {historyTab, restoreButton} from './history.js';
 
+// Without `times`, the ages are left out.
 function pairFacts(pair, times) {
-  const when = (revision) => [revision, muted(` · ${age(times[revision])}`)];
+  const when = (revision) => [revision, times && muted(` · ${age(times[revision])}`)];
   return h(
     'div.card',
     facts([
@@ -141,6 +142,8 @@ export async function keyView({root, parameters, signal}) {
     } else if (hasChanged) {
       current = await get(key, {}, signal);
       if (tab === 'history') fill(outcome);
+      // The facts stand above the controls, which must not move under the pointer when the ages arrive.
+      if (current === null || !summary.hasChildNodes()) update(summary, current && pairFacts(current));
       if (!isEditing) showCurrent();
     }
     const shown = current;
@@ -161,6 +164,7 @@ export async function keyView({root, parameters, signal}) {
     content,
     showValue(old, old.modified !== now?.modified && restoreButton(old, revision, now, errors, () => go('key', {key}))),
   );
+  fill(summary, pairFacts(old));
   fill(summary, pairFacts(old, await ages([old.created, old.modified], signal)));
 }
 
