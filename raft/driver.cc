@@ -254,15 +254,15 @@ bool Driver::ReachesLeader() const {
 
 void Driver::ObserveRound(absl::Time now) {
   gate_closed_until_.reset();
-  if (!gates_proposals_ || status_.role != Role::kLeader || status_.transfer_target != kNobody) return;
+  if (status_.role != Role::kLeader || status_.transfer_target != kNobody) return;
   using Stage = ProposalGate::Stage;
   const Index last = status_.last.index;
   Stage stage = status_.commit < last ? Stage::kAppended : Stage::kCommitted;
   if (stage == Stage::kCommitted && !is_appending() && core_->ReplicatedEverywhere() == last) {
     stage = Stage::kStoredEverywhere;
   }
-  gate_.Observe(last, stage, now);
-  if (now < gate_.closed_until() && proposal_bytes_ + forwarded_bytes_ < kGatedBytesMax) {
+  gate_.Observe(last, stage, now);  // Also while the gate is off, so that it starts from the current stage.
+  if (gates_proposals_ && now < gate_.closed_until() && proposal_bytes_ + forwarded_bytes_ < kGatedBytesMax) {
     gate_closed_until_ = gate_.closed_until();
   }
 }

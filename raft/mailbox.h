@@ -50,7 +50,7 @@ class Mailbox {
   void PostApplied(Index index);
 
   // While true, proposals, forwarded ones too, are queued without being announced: they are taken with the next other
-  // input. For a consumer that knows that such an input is about to come.
+  // input. For a consumer that expects such an input soon, or whose Wait() is about to time out (ProposalGate).
   void DeferProposals(bool defer);
 
   // Waits until something has arrived, `timeout` has passed, or the mailbox is closed. False when closed: nothing more

@@ -10,6 +10,8 @@ void ProposalGate::Observe(Index last, Stage stage, absl::Time now) {
     awaited_ = stage_;
     began_ = now;
     closed_until_ = now + kHoldMax;
+  } else if (stage == stage_) {
+    return;
   }
   stage_ = stage;
   if (stage >= awaited_) {

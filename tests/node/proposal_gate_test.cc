@@ -177,6 +177,17 @@ TEST_F(ProposalGateTest, TurningTheGateOffReleasesWhatWaits) {
   EXPECT_FALSE(driver_.gate_closed_until().has_value());
 }
 
+TEST_F(ProposalGateTest, AGateThatIsTurnedOnAgainForgetsItsLastRound) {
+  Propose();
+  driver_.GateProposals(false);
+  CompleteRound();
+  Propose();
+  driver_.GateProposals(true);
+  Turn();
+  Propose();
+  EXPECT_EQ(last(), 3u);
+}
+
 TEST_F(ProposalGateTest, ADeposedLeaderForwardsWhatWaited) {
   Propose();
   Propose();
