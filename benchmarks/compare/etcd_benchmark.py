@@ -3,22 +3,20 @@
 import re
 from collections.abc import Sequence
 
-from scenarios import KEY_BYTES
-
 _RATE = re.compile(r"^\s*Requests/sec:\s*(\S+)$", re.MULTILINE)
 _QUANTILE = re.compile(r"^\s*([\d.]+)% in (\S+) secs\.$", re.MULTILINE)
 _QUANTILE_NAMES = {"50": "p50_us", "99": "p99_us", "99.9": "p999_us"}
 _ERROR = re.compile(r"^\s*\[(\d+)\]\t(.*)$", re.MULTILINE)
 
 
-def arguments(load: Sequence[str], endpoints: Sequence[str], *, connections: int, keys: int, value_bytes: int,
-              total: int) -> list[str]:
+def arguments(load: Sequence[str], endpoints: Sequence[str], *, connections: int, keys: int, key_bytes: int,
+              value_bytes: int, total: int) -> list[str]:
     """`load` starts with the subcommand. `connections` counts TCP connections."""
     # Each of the generator's "connections" is a client that connects to every endpoint.
     result = [*load, "--precise", "--endpoints", ",".join(endpoints), "--total", str(total),
               "--conns", str(max(1, connections // len(endpoints)))]
     if load[0] == "put":
-        result += ["--key-size", str(KEY_BYTES), "--val-size", str(value_bytes), "--key-space-size", str(keys)]
+        result += ["--key-size", str(key_bytes), "--val-size", str(value_bytes), "--key-space-size", str(keys)]
     return result
 
 

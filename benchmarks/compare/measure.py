@@ -14,7 +14,7 @@ import etcd_benchmark
 import h2load
 import processes
 from cluster import MEMBERS, Cluster
-from scenarios import ETCD_BENCHMARK, FIRST_KEY, H2LOAD, KEEL_BENCH
+from scenarios import ETCD_BENCHMARK, FIRST_KEY, H2LOAD, KEEL_BENCH, KEY_BYTES
 
 CONNECTIONS = 6
 VALUE_BYTES = 256
@@ -70,7 +70,7 @@ class Bench:
 
     def _etcd_benchmark(self, cluster, load, total):
         arguments = etcd_benchmark.arguments(load, cluster.endpoints, connections=CONNECTIONS, keys=self.keys,
-                                             value_bytes=VALUE_BYTES, total=total)
+                                             key_bytes=KEY_BYTES, value_bytes=VALUE_BYTES, total=total)
         cpu = _CpuMeter(cluster)
         _, out, err = processes.output_of([self.programs[ETCD_BENCHMARK], *arguments], timeout=600)
         try:

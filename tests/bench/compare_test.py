@@ -43,7 +43,8 @@ class EtcdBenchmarkTest(unittest.TestCase):
             etcd_benchmark.parse(ERRORS)
 
     def test_connections_are_shared_among_the_endpoints(self):
-        arguments = etcd_benchmark.arguments(["put"], ["a", "b", "c"], connections=6, keys=9, value_bytes=1, total=5)
+        arguments = etcd_benchmark.arguments(["put"], ["a", "b", "c"], connections=6, keys=9, key_bytes=8,
+                                             value_bytes=1, total=5)
         self.assertEqual(arguments[arguments.index("--conns") + 1], "2")
 
 
