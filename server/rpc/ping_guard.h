@@ -14,6 +14,9 @@ class PingGuard {
   void OnSent() { sent_ = true; }
   // False: this one is too much, the client is to be sent away.
   bool OnPing(absl::Time now, bool has_calls);
+  // Whether a ping at `now` looks like a busy client's bandwidth probe and not like a keepalive: the ping follows an
+  // answer, and the previous ping is recent. To be asked before OnPing().
+  bool IsBandwidthProbe(absl::Time now) const { return sent_ && now - last_ < absl::Seconds(1); }
 
  private:
   const absl::Duration min_time_;

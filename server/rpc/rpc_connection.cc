@@ -239,6 +239,28 @@ void RpcConnection::DropLate() {
   Turn();
 }
 
+void RpcConnection::LimitPingAckDelay() {
+  if (std::exchange(delays_ping_ack_, true)) return;
+  io_->delaying_ping_acks.push_back(weak_from_this());
+  if (io_->delaying_ping_acks.size() > 1) return;
+  io_->ping_ack_timer.expires_after(absl::ToChronoNanoseconds(RpcSession::kPingAckDelay));
+  io_->ping_ack_timer.async_wait([io = io_.get()](boost::system::error_code) { ReleaseOverduePingAcks(io); });
+}
+
+void RpcConnection::ReleaseOverduePingAcks(RpcIo* io) {
+  const absl::Time now = Clock::Real().Now();
+  for (const std::weak_ptr<RpcConnection>& listed : std::exchange(io->delaying_ping_acks, {})) {
+    const std::shared_ptr<RpcConnection> connection = listed.lock();
+    if (connection == nullptr) continue;
+    connection->delays_ping_ack_ = false;
+    {
+      absl::MutexLock lock(&connection->mu_);
+      connection->session_.ReleaseOverduePingAck(now);
+    }
+    connection->Turn();  // Lists the connection again if its ack is not due yet.
+  }
+}
+
 void RpcConnection::Turn(std::string_view bytes) {
   if (ended_ || lingering_) return;
   in_turn_ = true;
@@ -250,6 +272,7 @@ void RpcConnection::Turn(std::string_view bytes) {
   bool over = false;
   bool broken = false;
   bool waits = false;
+  bool delays_ping_ack = false;
   do {
     std::vector<RpcSession::Event> events = std::exchange(events_, {});
     for (RpcSession::Event& event : events) Handle(std::move(event));
@@ -264,11 +287,13 @@ void RpcConnection::Turn(std::string_view bytes) {
     over = leaving_ || session_.sends_away() ||
            (output_.empty() && (session_.is_over() || (draining_ && !session_.has_unsent())));
     waits = waits || (session_.awaits_client() && !std::exchange(awaits_client_, true));
+    delays_ping_ack = session_.delays_ping_ack();
   } while (!events_.empty() || !deliverable_.empty());
   in_turn_ = false;
   if (broken) return End();
   if (over) return LingerThenEnd();
   if (waits) AwaitClient();
+  if (delays_ping_ack) LimitPingAckDelay();
 }
 
 void RpcConnection::Handle(RpcSession::Event&& event) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -101,6 +102,14 @@ class RpcSession {
   bool has_unsent() const;
   bool refuses_calls() const { return refuses_calls_; }
 
+  // gRPC clients estimate the bandwidth with a ping after every answer. The ack of such a ping is delayed until there
+  // is other output, which saves both sides a system call per call and the client a wake-up. No ack is delayed while
+  // an answer waits for the client's window, which the estimate enlarges.
+  static constexpr absl::Duration kPingAckDelay = absl::Milliseconds(250);
+  bool delays_ping_ack() const { return delayed_ack_.has_value(); }
+  // Adds an ack that has been delayed for kPingAckDelay to the output.
+  void ReleaseOverduePingAck(absl::Time now);
+
   // Asks a silent client for a sign of life.
   void Ping();
   // No call is accepted any more, and the client is told so; those that it has begun go on.
@@ -117,6 +126,11 @@ class RpcSession {
  private:
   struct Stream;
   struct Callbacks;
+  using PingData = std::array<uint8_t, 8>;
+  struct DelayedAck {
+    PingData data;
+    absl::Time due;
+  };
 
   Stream* Find(int32_t call) const;
   void OnPath(Stream* stream, std::string_view path);
@@ -132,7 +146,9 @@ class RpcSession {
   void DropPart(Stream* stream);
   void OnHalfClose(Stream* stream);
   void OnReset(const Stream* stream);
-  void OnPing();
+  // False, for both: the client leaves too many acks unread.
+  bool OnPing(const PingData& data);
+  bool ReleasePingAck();
   // For what the client may leave open or unread.
   void Charge(Stream* stream, size_t bytes);
   // Answers with nothing but this.
@@ -160,6 +176,7 @@ class RpcSession {
   nghttp2_session* session_ = nullptr;
   LongHeaders long_headers_;
   PingGuard pings_;
+  std::optional<DelayedAck> delayed_ack_;
   absl::Time resets_paid_at_ = absl::InfinitePast();  // When the allowance of resets is whole again.
   bool speaks_http_ = false;  // The last request was none of gRPC's.
   absl::Time now_;            // Of what is being received.

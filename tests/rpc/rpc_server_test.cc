@@ -750,6 +750,27 @@ TEST_F(RpcServerTest, BytesThatWereReadBeforeAreTheFirst) {
   EXPECT_TRUE(raw.ReadUntil("12345678"));
 }
 
+TEST_F(RpcServerTest, DelayedPingAcksLeaveWhenNoAnswerFollows) {
+  Start({.threads = 1});
+  const auto probe = [](Raw* raw) {
+    raw->Send(Raw::Hello() + Raw::PingFrame() + Raw::Headers("Echo") + Raw::Message("the answer"));
+    ASSERT_TRUE(raw->ReadUntil("the answer"));
+    raw->Send(Raw::Frame(NGHTTP2_PING, 0, 0, "a probe!"));
+  };
+  for (int round = 0; round < 2; ++round) {  // The shared timer starts again.
+    Raw first(Connect());
+    Raw second(Connect());
+    probe(&first);
+    {
+      Raw closed(Connect());
+      probe(&closed);
+    }
+    probe(&second);
+    EXPECT_TRUE(first.ReadUntil("a probe!"));
+    EXPECT_TRUE(second.ReadUntil("a probe!"));
+  }
+}
+
 TEST_F(RpcServerTest, WhoPingsTooOftenIsSentAway) {
   Start();
   Raw raw(Connect());

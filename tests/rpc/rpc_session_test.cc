@@ -89,7 +89,7 @@ class RpcSessionTest : public ::testing::Test {
   void Exchange() {
     while (true) {
       const std::string there = TakeRequests();
-      ASSERT_TRUE(session_->Receive(there, absl::UnixEpoch()).ok());
+      ASSERT_TRUE(session_->Receive(there, now_).ok());
       session_->TakeEvents(&events_);
       std::string back;
       ASSERT_TRUE(session_->TakeOutput(&back).ok());
@@ -110,6 +110,7 @@ class RpcSessionTest : public ::testing::Test {
     auto& self = *static_cast<RpcSessionTest*>(user);
     if (frame->hd.type == NGHTTP2_GOAWAY) self.served_up_to_ = frame->goaway.last_stream_id;
     if (frame->hd.type == NGHTTP2_RST_STREAM) ++self.reset_;
+    if (frame->hd.type == NGHTTP2_PING) self.ping_acks_ += static_cast<char>(frame->ping.opaque_data[0]);
     return 0;
   }
   static int OnHeader(nghttp2_session*, const nghttp2_frame*, const uint8_t* name, size_t name_size,
@@ -136,6 +137,8 @@ class RpcSessionTest : public ::testing::Test {
   bool ends_request_ = true;
   std::vector<RpcSession::Event> events_;
   std::string answered_;  // Status, content type and length, and data, one behind the other.
+  absl::Time now_ = absl::UnixEpoch();
+  std::string ping_acks_;  // The first byte of each.
   int closed_ = 0;
   int reset_ = 0;                        // Of those, by the session.
   std::optional<int32_t> served_up_to_;  // As the client was told when it was sent away.
@@ -229,6 +232,83 @@ TEST_F(RpcSessionTest, CancelledCallsEndNobodysConnection) {
   events_.clear();
   Call("the next one");
   EXPECT_EQ(events_.size(), 1u);
+}
+
+// A client that pings after every answer, as gRPC's do. Its first ping has been acknowledged.
+class PingAckTest : public RpcSessionTest {
+ protected:
+  PingAckTest() {
+    CallAndAnswer();
+    Ping('0');
+    EXPECT_EQ(std::exchange(ping_acks_, ""), "0");
+  }
+
+  void CallAndAnswer(const std::string& answer = "answer") {
+    const int32_t call = Submit("request");
+    Exchange();
+    session_->Finish(call, absl::OkStatus(), Payload(answer));
+    Exchange();
+  }
+  void Ping(uint8_t mark) {
+    const uint8_t data[8] = {mark};
+    nghttp2_submit_ping(client_, NGHTTP2_FLAG_NONE, data);
+    Exchange();
+  }
+};
+
+TEST_F(PingAckTest, TheAckOfAProbeFollowsTheNextAnswerInOneOutput) {
+  CallAndAnswer();
+  Ping('a');
+  const int32_t call = Submit("request");
+  Exchange();
+  EXPECT_EQ(ping_acks_, "");
+  session_->Finish(call, absl::OkStatus(), Payload("answer"));
+  std::string output;
+  ASSERT_TRUE(session_->TakeOutput(&output).ok());
+  EXPECT_NE(output.find("answer"), std::string::npos);
+  EXPECT_TRUE(output.ends_with(std::string("\0\0\x08\x06\x01\0\0\0\0a\0\0\0\0\0\0\0", 17)));
+  EXPECT_FALSE(session_->delays_ping_ack());
+}
+
+TEST_F(PingAckTest, WithoutAnAnswerTheAckLeavesWhenItIsDue) {
+  CallAndAnswer();
+  Ping('a');
+  session_->ReleaseOverduePingAck(now_ + RpcSession::kPingAckDelay - absl::Nanoseconds(1));
+  Exchange();
+  EXPECT_EQ(ping_acks_, "");
+  session_->ReleaseOverduePingAck(now_ + RpcSession::kPingAckDelay);
+  Exchange();
+  EXPECT_EQ(ping_acks_, "a");
+}
+
+TEST_F(PingAckTest, AKeepaliveIsAcknowledgedAtOnce) {
+  Ping('a');  // No answer before it.
+  EXPECT_EQ(ping_acks_, "a");
+  now_ += absl::Seconds(1);
+  CallAndAnswer();
+  Ping('b');  // No recent ping before it.
+  EXPECT_EQ(ping_acks_, "ab");
+}
+
+TEST_F(PingAckTest, ASecondPingReleasesBothAcksInOrder) {
+  CallAndAnswer();
+  Ping('a');
+  Ping('b');
+  EXPECT_EQ(ping_acks_, "ab");
+}
+
+TEST_F(PingAckTest, NoAckIsDelayedWhileAnAnswerWaitsForTheClientsWindow) {
+  const nghttp2_settings_entry closed_window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 0};
+  nghttp2_submit_settings(client_, NGHTTP2_FLAG_NONE, &closed_window, 1);
+  CallAndAnswer();
+  ASSERT_TRUE(session_->awaits_client());
+  Ping('a');
+  EXPECT_EQ(ping_acks_, "a");
+}
+
+TEST_F(PingAckTest, AClientThatPingsWithoutReadingIsCutOff) {
+  for (int i = 0; i < 2000; ++i) nghttp2_submit_ping(client_, NGHTTP2_FLAG_NONE, nullptr);
+  EXPECT_FALSE(session_->Receive(TakeRequests(), now_).ok());
 }
 
 TEST_F(RpcSessionTest, WhatComesBehindTheGoodbyeIsNotServed) {
