@@ -21,6 +21,9 @@ SHARED_BATCHES = [
     {"tests/base", "tests/certificate", "tests/raft", "tests/sim", "tests/scenarios", "tests/log", "tests/apply"},
     {"tests/rpc", "tests/tls", "tests/http", "tests/gateway", "tests/server", "tests/pages"},
     {"tests/end_to_end", "tests/upgrade", "tests/wall_clock", "tests/install"},
+    {"tests/export", "tests/state", "tests/node", "tests/peer", "tests/console"},
+    {"tests/monitoring", "tests/tools"},
+    {"tests/namespaces", "tests/services", "tests/observers", "tests/client"},
 ]
 FLAG = re.compile(r' (?:-D|-I|-isystem )(?:\\.|"(?:\\.|[^"])*"|\S)+')
 
