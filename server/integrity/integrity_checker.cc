@@ -5,6 +5,7 @@
 #include <thread>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/synchronization/mutex.h"
@@ -14,6 +15,9 @@
 
 namespace keel::server {
 namespace {
+
+// How long a comparison without a majority is repeated, in pauses of the checker's thread.
+constexpr int kTieBreakPauses = 10;
 
 std::string Hex(uint64_t id) { return absl::StrCat(absl::Hex(id)); }
 
@@ -58,11 +62,15 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   }
 
   void Run() {
-    while (true) {
+    do {
       Turn();
-      absl::MutexLock lock(&mu_);
-      if (AwaitFor(&mu_, absl::Condition(&stopping_), pause_)) return;
-    }
+    } while (Sleep());
+  }
+
+  // For one pause. False when the checker is stopped.
+  bool Sleep() {
+    absl::MutexLock lock(&mu_);
+    return !AwaitFor(&mu_, absl::Condition(&stopping_), pause_);
   }
 
   void Turn() {
@@ -72,11 +80,11 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
     const absl::Time now = clock_.Now();
     if (options_.interval > absl::ZeroDuration() && now >= next_check_) {
       next_check_ = now + options_.interval;
-      CheckState();
+      Judge("running hash", BreakTie([this] { return CompareStates(); }));
     }
     if (options_.history_interval > absl::ZeroDuration() && now >= next_history_check_) {
       next_history_check_ = now + options_.history_interval;
-      CheckHistory();
+      Judge("hash of the history", BreakTie([this] { return CompareHistories(); }));
     }
   }
 
@@ -87,7 +95,20 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
     return members;
   }
 
-  void CheckState() {
+  // A difference may lack a majority only because a member was at another index when it was asked. The alarm for
+  // member 0 would outlast the corrupt member's removal, so the comparison is repeated first.
+  Verdict BreakTie(absl::FunctionRef<Verdict()> compare) {
+    Verdict first = compare();
+    if (observes_ || !first.differ || !first.suspects.empty() || first.compared >= Replicas().size()) return first;
+    const absl::Time deadline = clock_.Now() + kTieBreakPauses * pause_;
+    while (Sleep()) {
+      if (Verdict again = compare(); !again.suspects.empty()) return again;
+      if (clock_.Now() >= deadline) break;
+    }
+    return first;
+  }
+
+  Verdict CompareStates() {
     const std::vector<storage::MemberRecord> members = Replicas();
     std::vector<MemberHashes> said = {{.member_id = options_.member_id}};
     for (const storage::MemberRecord& member : members) {
@@ -101,15 +122,15 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
     }
     // Last, so that what the others have applied is applied here, too.
     said.front().samples = store_.hash_samples();
-    Judge("running hash", CompareHashes(said, members.size()));
+    return CompareHashes(said, members.size());
   }
 
-  void CheckHistory() {
+  Verdict CompareHistories() {
     const std::vector<storage::MemberRecord> members = Replicas();
     const auto own = store_.HashKv(storage::Revision(0));
     if (!own.ok()) {
       KEEL_LOG_WARN("cannot hash the own history", {{"error", own.status()}});
-      return;
+      return {};
     }
     const int64_t revision = own->hash_revision.value();
     const auto sample = [&](uint32_t hash) {
@@ -130,7 +151,7 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
       // Each answer costs a member a pass over its history, and one that agrees is enough for an observer.
       if (observes_ && theirs->hash == own->hash) break;
     }
-    Judge("hash of the history", CompareHashes(said, members.size()));
+    return CompareHashes(said, members.size());
   }
 
   void Judge(const char* what, const Verdict& verdict) {

@@ -78,6 +78,45 @@ TEST_F(IntegrityCheckerTest, WithoutAMajorityTheAlarmNamesNobody) {
   EXPECT_THAT(Corrupt(), ElementsAre(0u));
 }
 
+TEST_F(IntegrityCheckerTest, AMemberOneEntryBehindIsAskedAgainToBreakATie) {
+  const std::vector<storage::HashSample> earlier = member_.store().hash_samples();
+  member_.Put("a", "2");
+  Tell(2, 1);
+  Tell(3, 0);
+  {
+    absl::MutexLock lock(&told_->mu);
+    told_->next_samples[3] = earlier;
+  }
+  Start({.interval = absl::Milliseconds(5)});
+  ASSERT_TRUE(Eventually([&] { return !Corrupt().empty(); }));
+  EXPECT_THAT(Corrupt(), ElementsAre(2u));
+}
+
+TEST_F(IntegrityCheckerTest, AMemberAtAnotherCompactionIsAskedAgainToBreakATie) {
+  const auto own = member_.store().HashKv(storage::Revision(0));
+  ASSERT_TRUE(own.ok());
+  {
+    absl::MutexLock lock(&told_->mu);
+    told_->histories[2] = {.hash = own->hash + 1, .compact_revision = -1};
+    told_->histories[3] = {.hash = own->hash, .compact_revision = -1};
+    told_->next_histories[3] = {.hash = own->hash, .compact_revision = 5};
+  }
+  Start({.interval = absl::ZeroDuration(), .history_interval = absl::Milliseconds(5)});
+  ASSERT_TRUE(Eventually([&] { return !Corrupt().empty(); }));
+  EXPECT_THAT(Corrupt(), ElementsAre(2u));
+}
+
+TEST_F(IntegrityCheckerTest, ATieRaisesTheAlarmEvenIfTheDifferingMemberStopsAnswering) {
+  Tell(2, 1);
+  {
+    absl::MutexLock lock(&told_->mu);
+    told_->next_samples = std::exchange(told_->samples, {});
+  }
+  Start({.interval = absl::Milliseconds(5)});
+  ASSERT_TRUE(Eventually([&] { return !Corrupt().empty(); }));
+  EXPECT_THAT(Corrupt(), ElementsAre(0u));
+}
+
 TEST_F(IntegrityCheckerTest, TheLeaderLeavesObserversOut) {
   ASSERT_TRUE(
       member_.store().Refound({.cluster_id = 7, .members = {{.id = 1}, {.id = 2}, {.id = 3, .observer = true}}}).ok());
