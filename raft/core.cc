@@ -228,9 +228,7 @@ absl::Status Core::Impl::Dispatch(Message&& message) {
     if (const auto* beat = std::get_if<HeartbeatResponse>(&message.body)) {
       HandleHeartbeatResponse(*leader, from, *beat);
     } else if (const auto* ask = std::get_if<ReadIndexRequest>(&message.body)) {
-      // No answer when too many wait: the asker's patience is limited, and it asks again.
-      leader->reads.Add({.from = from, .id = ask->id});
-      leader->flush = true;
+      HandleReadIndexRequest(*leader, from, *ask);
     } else if (const auto* installed = std::get_if<SnapshotInstalled>(&message.body)) {
       return HandleSnapshotInstalled(*leader, from, *installed);
     }

@@ -227,6 +227,8 @@ class Core::Impl {
   void NoteEcho(LeaderRole& leader, Progress& progress, uint64_t round);
   void MaybeCommit(LeaderRole& leader);
   void ConfirmReads(LeaderRole& leader);
+  bool KnowsCommitIndex(const LeaderRole& leader) const;
+  void HandleReadIndexRequest(LeaderRole& leader, MemberId from, const ReadIndexRequest& request);
   void StartReads(LeaderRole& leader);
   void FailLeaderReads(LeaderRole& leader);
   // Everything there is to send now, once per Ready, so that whatever has queued travels together.

@@ -131,9 +131,24 @@ void Core::Impl::ConfirmReads(LeaderRole& leader) {
   leader.flush = true;  // The next round may start.
 }
 
+// Before the first commit of its own term a leader may not know what earlier leaders committed (Thesis §6.4).
+bool Core::Impl::KnowsCommitIndex(const LeaderRole& leader) const {
+  return log_.commit() >= leader.term_start || KEEL_MUTANT(kReadBeforeTermCommit);
+}
+
+// The request proves what the echo of a round would: its sender was still in this term after the read had arrived.
+// If the sender and the leader are a quorum, no later leader had been elected by then, and no round is needed.
+void Core::Impl::HandleReadIndexRequest(LeaderRole& leader, MemberId from, const ReadIndexRequest& request) {
+  if (KnowsCommitIndex(leader) && (leader.tracker.FormsQuorumWith(from) || KEEL_MUTANT(kAnySenderConfirmsRead))) {
+    return Send(from, ReadIndexResponse{.id = request.id, .index = log_.commit()});
+  }
+  // No answer when too many reads wait: the sender times out and asks again.
+  leader.reads.Add({.from = from, .id = request.id});
+  leader.flush = true;
+}
+
 void Core::Impl::StartReads(LeaderRole& leader) {
-  // Before the first commit of its own term a leader may not know what was committed before it (Thesis §6.4).
-  if (!leader.reads.can_start() || (log_.commit() < leader.term_start && !KEEL_MUTANT(kReadBeforeTermCommit))) return;
+  if (!leader.reads.can_start() || !KnowsCommitIndex(leader)) return;
   read_round_ = leader.reads.Start(log_.commit());
   ConfirmReads(leader);  // A single voter needs no one else.
 }

@@ -38,6 +38,7 @@ enum class Mutant {
   kNoNoop,
   kReadBeforeTermCommit,
   kReadWithoutQuorum,
+  kAnySenderConfirmsRead,
   kReadNumbersRepeat,
   // Membership.
   kChangeBeforeTermCommit,

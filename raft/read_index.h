@@ -1,7 +1,8 @@
 #pragma once
 
 // Linearizable reads without log entries (Thesis §6.4). The leader notes its commit index, proves by a round of
-// messages that it still led after the read had arrived, and hands the index out.
+// messages that it still led after the read had arrived, and hands the index out. A follower that forms a quorum
+// with the leader needs no round (Core::Impl::HandleReadIndexRequest).
 
 #include <cstddef>
 #include <cstdint>

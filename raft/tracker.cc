@@ -77,6 +77,11 @@ bool ProgressTracker::IsSoOfQuorum(bool own, absl::FunctionRef<bool(const Progre
          }) == 1;
 }
 
+bool ProgressTracker::FormsQuorumWith(MemberId other) const {
+  return QuorumValue(memberships_->current(),
+                     [&](MemberId id) -> uint64_t { return id == options_->id || id == other ? 1 : 0; }) == 1;
+}
+
 uint64_t ProgressTracker::QuorumHeardAt(uint64_t now) const {
   return QuorumValue(memberships_->current(),
                      [&](MemberId id) { return id == options_->id ? now : followers_.at(id).heard_at; });

@@ -38,6 +38,8 @@ class ProgressTracker {
   uint64_t QuorumHeardAt(uint64_t now) const;
   // Of a quorum `is_so` is true; of this member, `own`.
   bool IsSoOfQuorum(bool own, absl::FunctionRef<bool(const Progress&)> is_so) const;
+  // This member and `other` alone are a quorum.
+  bool FormsQuorumWith(MemberId other) const;
   // Somebody else could lead.
   bool HasOtherVoter() const;
 

@@ -28,6 +28,7 @@ const std::vector<Planted>& Catalogue() {
       PLANTED(NoNoop, "21", "a new leader appends no entry of its own"),
       PLANTED(ReadBeforeTermCommit, "21", "reads are served before the first commit of the leader's term"),
       PLANTED(ReadWithoutQuorum, "22", "reads are answered without a round to a quorum"),
+      PLANTED(AnySenderConfirmsRead, "22", "a forwarded read needs no round, though sender and leader are no quorum"),
       PLANTED(ReadNumbersRepeat, "23", "the numbers of forwarded reads begin anew with every start"),
       PLANTED(StalledDiskLeads, "26", "a leader whose disk stands still goes on leading"),
       PLANTED(NoCheckQuorum, "27", "a leader that hears of nobody goes on leading"),

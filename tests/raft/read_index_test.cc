@@ -110,14 +110,82 @@ TEST(RaftReadIndexTest, RoundIsRepeatedWithTheNextHeartbeat) {
   EXPECT_EQ(RoundSent(rig, 2), round);
 }
 
-TEST(RaftReadIndexTest, LeaderAnswersAFollowersRead) {
+TEST(RaftReadIndexTest, AFollowerThatCompletesTheQuorumIsAnsweredWithoutARound) {
   Rig rig(3);
   LeadAndCommit(rig);
   ASSERT_TRUE(rig.Receive(3, 1, ReadIndexRequest{.id = ReadId(99)}).ok());
-  ASSERT_TRUE(rig.Receive(2, 1, HeartbeatResponse{.read_round = RoundSent(rig, 2)}).ok());
+  EXPECT_EQ(rig.sent.size(), 1u);
   ASSERT_EQ(rig.Sent<ReadIndexResponse>(3).size(), 1u);
   EXPECT_EQ(rig.Sent<ReadIndexResponse>(3)[0].id, ReadId(99));
   EXPECT_EQ(rig.Sent<ReadIndexResponse>(3)[0].index, Index(1));
+}
+
+bool IsAnsweredAtOnce(Rig& rig, uint64_t sender, uint64_t term = 1) {
+  EXPECT_TRUE(rig.Receive(sender, term, ReadIndexRequest{.id = ReadId(99)}).ok());
+  return !rig.Sent<ReadIndexResponse>(sender).empty();
+}
+
+TEST(RaftReadIndexTest, AFollowersReadNeedsARoundAmongFiveVoters) {
+  Rig rig(5);
+  rig.LeadAndCommit();
+  EXPECT_FALSE(IsAnsweredAtOnce(rig, 3));
+  for (const uint64_t voter : {2, 4}) rig.Ack(voter, 1, RoundSent(rig, voter));
+  const std::vector<ReadIndexResponse> expected = {{.id = ReadId(99), .index = Index(1)}};
+  EXPECT_EQ(rig.Sent<ReadIndexResponse>(3), expected);
+}
+
+TEST(RaftReadIndexTest, ASenderWithoutAVoteConfirmsNoRead) {
+  InitialState initial = RigState(3);
+  initial.membership.learners = Ids({4});
+  initial.membership.observers = Ids({5});
+  Rig rig(RigOptions(), initial);
+  rig.LeadAndCommit();
+  EXPECT_FALSE(IsAnsweredAtOnce(rig, 4));
+  EXPECT_FALSE(IsAnsweredAtOnce(rig, 5));
+}
+
+TEST(RaftReadIndexTest, InJointConsensusTheSenderMustCompleteBothQuorums) {
+  Rig rig(3);
+  rig.LeadAndCommit();
+  ASSERT_TRUE(rig.Change({.add_voters = Ids({4}), .remove = Ids({3})}).ok());
+  EXPECT_FALSE(IsAnsweredAtOnce(rig, 3));
+  EXPECT_FALSE(IsAnsweredAtOnce(rig, 4));
+  EXPECT_TRUE(IsAnsweredAtOnce(rig, 2));
+}
+
+TEST(RaftReadIndexTest, ALeaderThatIsBeingRemovedDoesNotCountItself) {
+  Rig rig(3);
+  rig.LeadAndCommit();
+  ASSERT_TRUE(rig.Change({.remove = Ids({1})}).ok());
+  EXPECT_FALSE(IsAnsweredAtOnce(rig, 2));
+}
+
+TEST(RaftReadIndexTest, AFollowersReadIsHeldUntilTheFirstCommitOfTheTerm) {
+  Rig rig(3);
+  rig.Lead();
+  EXPECT_FALSE(IsAnsweredAtOnce(rig, 3));
+  rig.Ack(2, 1);
+  rig.Ack(2, 1, RoundSent(rig, 2));
+  EXPECT_EQ(rig.Sent<ReadIndexResponse>(3).size(), 1u);
+}
+
+TEST(RaftReadIndexTest, ARequestOfAnotherTermIsNotAnswered) {
+  Rig rig(RigOptions(), RigState(3, {1}));
+  rig.Lead();
+  rig.Ack(2, 2);
+  EXPECT_TRUE(IsAnsweredAtOnce(rig, 2, /*term=*/2));
+  EXPECT_FALSE(IsAnsweredAtOnce(rig, 3, /*term=*/1));
+  EXPECT_FALSE(IsAnsweredAtOnce(rig, 3, /*term=*/3));
+}
+
+// The request may have been sent before the leader's own read arrived.
+TEST(RaftReadIndexTest, AFollowersRequestDoesNotConfirmTheLeadersRead) {
+  Rig rig(3);
+  rig.LeadAndCommit();
+  rig.core.ReadIndex(ReadId(7));
+  rig.Drain();
+  EXPECT_TRUE(IsAnsweredAtOnce(rig, 3));
+  EXPECT_TRUE(rig.reads.empty());
 }
 
 // --- Follower.
