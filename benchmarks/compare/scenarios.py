@@ -93,6 +93,7 @@ def all_scenarios(quick):
         _load("connections-8000", "put, 8,000 clients on 8,000 connections", "put", "put", clients=8000,
               connections=8000, compared_with="connections-1000", share=0.9),
     ]
+    scenarios.append(_load("range-linearizable-1", "linearizable read of a key, 1 client", "mixed", "range", clients=1))
     for count in (100, 1000):
         scenarios.append(_load(f"range-linearizable-{count}", f"linearizable read of a key, {_clients(count)}", "mixed",
                                "range", clients=count, bars=read_bars))
