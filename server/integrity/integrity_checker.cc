@@ -100,6 +100,7 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   Verdict BreakTie(absl::FunctionRef<Verdict()> compare) {
     Verdict first = compare();
     if (observes_ || !first.differ || !first.suspects.empty() || first.compared >= Replicas().size()) return first;
+    if (IsRaised(0)) return first;
     const absl::Time deadline = clock_.Now() + kTieBreakPauses * pause_;
     while (Sleep()) {
       if (Verdict again = compare(); !again.suspects.empty()) return again;

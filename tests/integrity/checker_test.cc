@@ -117,6 +117,23 @@ TEST_F(IntegrityCheckerTest, ATieRaisesTheAlarmEvenIfTheDifferingMemberStopsAnsw
   EXPECT_THAT(Corrupt(), ElementsAre(0u));
 }
 
+TEST_F(IntegrityCheckerTest, ATieIsNotRepeatedOnceItsAlarmStands) {
+  Tell(2, 1);
+  Start({.interval = absl::Milliseconds(5)});
+  ASSERT_TRUE(Eventually([&] { return !Corrupt().empty(); }));
+  checker_->Stop();
+  Tell(2, 1);
+  {
+    absl::MutexLock lock(&told_->mu);
+    told_->asked = 0;
+  }
+  Start({.interval = absl::Milliseconds(5)});
+  ASSERT_TRUE(Eventually([&] { return checker_->counts().mismatches >= 3; }));
+  checker_->Stop();
+  absl::MutexLock lock(&told_->mu);
+  EXPECT_EQ(told_->asked, 2 * static_cast<int>(checker_->counts().checks)) << "each check asks both peers once";
+}
+
 TEST_F(IntegrityCheckerTest, TheLeaderLeavesObserversOut) {
   ASSERT_TRUE(
       member_.store().Refound({.cluster_id = 7, .members = {{.id = 1}, {.id = 2}, {.id = 3, .observer = true}}}).ok());
