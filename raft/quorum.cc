@@ -42,6 +42,10 @@ uint64_t QuorumValue(const Membership& membership, absl::FunctionRef<uint64_t(Me
   return std::min(incoming, MajorityValue(membership.outgoing_voters, value));
 }
 
+bool HoldsForQuorum(const Membership& membership, absl::FunctionRef<bool(MemberId)> holds) {
+  return QuorumValue(membership, [&](MemberId id) -> uint64_t { return holds(id) ? 1 : 0; }) == 1;
+}
+
 VoteOutcome TallyVotes(const Membership& membership, absl::FunctionRef<std::optional<bool>(MemberId)> vote) {
   const VoteOutcome incoming = TallyMajority(membership.voters, vote);
   if (!membership.is_joint() || KEEL_MUTANT(kJointCountsNewOnly)) return incoming;

@@ -15,6 +15,9 @@ namespace keel::raft {
 // §5.3, §5.4), the confirmed round from echoed rounds. 0 when nobody votes.
 uint64_t QuorumValue(const Membership& membership, absl::FunctionRef<uint64_t(MemberId)> value);
 
+// Whether the voters for which `holds` is true are a quorum.
+bool HoldsForQuorum(const Membership& membership, absl::FunctionRef<bool(MemberId)> holds);
+
 enum class VoteOutcome { kPending, kWon, kLost };
 
 // Where an election stands; `vote` gives what a voter answered, nullopt when it has not. kLost: no set of further

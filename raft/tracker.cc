@@ -72,14 +72,12 @@ uint64_t ProgressTracker::QuorumRound(uint64_t own_round) const {
 }
 
 bool ProgressTracker::IsSoOfQuorum(bool own, absl::FunctionRef<bool(const Progress&)> is_so) const {
-  return QuorumValue(memberships_->current(), [&](MemberId id) -> uint64_t {
-           return (id == options_->id ? own : is_so(followers_.at(id))) ? 1 : 0;
-         }) == 1;
+  return HoldsForQuorum(memberships_->current(),
+                        [&](MemberId id) { return id == options_->id ? own : is_so(followers_.at(id)); });
 }
 
 bool ProgressTracker::FormsQuorumWith(MemberId other) const {
-  return QuorumValue(memberships_->current(),
-                     [&](MemberId id) -> uint64_t { return id == options_->id || id == other ? 1 : 0; }) == 1;
+  return HoldsForQuorum(memberships_->current(), [&](MemberId id) { return id == options_->id || id == other; });
 }
 
 uint64_t ProgressTracker::QuorumHeardAt(uint64_t now) const {

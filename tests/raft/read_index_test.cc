@@ -6,14 +6,6 @@ namespace keel::raft {
 namespace {
 
 // A leader of three whose no-op is committed.
-void LeadAndCommit(Rig& rig) {
-  rig.Lead();
-  rig.Ack(2, 1);
-  rig.Ack(3, 1);
-  ASSERT_EQ(rig.core.status().commit, Index(1));
-  rig.Clear();
-}
-
 uint64_t RoundSent(const Rig& rig, uint64_t to) {
   const auto beats = rig.Sent<Heartbeat>(to);
   return beats.empty() ? 0 : beats.back().read_round;
@@ -21,7 +13,7 @@ uint64_t RoundSent(const Rig& rig, uint64_t to) {
 
 TEST(RaftReadIndexTest, ReadNeedsARoundThatStartedAfterIt) {
   Rig rig(3);
-  LeadAndCommit(rig);
+  rig.LeadAndCommit();
   rig.core.ReadIndex(ReadId(7));
   rig.Drain();
   EXPECT_TRUE(rig.reads.empty());
@@ -38,7 +30,7 @@ TEST(RaftReadIndexTest, ReadNeedsARoundThatStartedAfterIt) {
 
 TEST(RaftReadIndexTest, AppendResponsesConfirmAsWell) {
   Rig rig(3);
-  LeadAndCommit(rig);
+  rig.LeadAndCommit();
   rig.core.ReadIndex(ReadId(7));
   rig.Drain();
   rig.Ack(3, 1, RoundSent(rig, 3));
@@ -47,7 +39,7 @@ TEST(RaftReadIndexTest, AppendResponsesConfirmAsWell) {
 
 TEST(RaftReadIndexTest, ReadsThatArriveTogetherShareARoundAndLaterOnesTakeTheNext) {
   Rig rig(3);
-  LeadAndCommit(rig);
+  rig.LeadAndCommit();
   rig.core.ReadIndex(ReadId(1));
   rig.core.ReadIndex(ReadId(2));
   rig.Drain();
@@ -90,7 +82,7 @@ TEST(RaftReadIndexTest, SingleMemberNeedsNobody) {
 
 TEST(RaftReadIndexTest, LeaderThatStepsDownFailsItsReads) {
   Rig rig(3);
-  LeadAndCommit(rig);
+  rig.LeadAndCommit();
   rig.core.ReadIndex(ReadId(1));
   rig.Drain();
   rig.core.ReadIndex(ReadId(2));
@@ -101,7 +93,7 @@ TEST(RaftReadIndexTest, LeaderThatStepsDownFailsItsReads) {
 
 TEST(RaftReadIndexTest, RoundIsRepeatedWithTheNextHeartbeat) {
   Rig rig(3);
-  LeadAndCommit(rig);
+  rig.LeadAndCommit();
   rig.core.ReadIndex(ReadId(1));
   rig.Drain();
   const uint64_t round = RoundSent(rig, 2);
@@ -112,7 +104,7 @@ TEST(RaftReadIndexTest, RoundIsRepeatedWithTheNextHeartbeat) {
 
 TEST(RaftReadIndexTest, AFollowerThatCompletesTheQuorumIsAnsweredWithoutARound) {
   Rig rig(3);
-  LeadAndCommit(rig);
+  rig.LeadAndCommit();
   ASSERT_TRUE(rig.Receive(3, 1, ReadIndexRequest{.id = ReadId(99)}).ok());
   EXPECT_EQ(rig.sent.size(), 1u);
   ASSERT_EQ(rig.Sent<ReadIndexResponse>(3).size(), 1u);
