@@ -593,6 +593,7 @@ absl::Status ApplyBatch::ForEach(std::string_view key, std::string_view range_en
 Revision ApplyBatch::revision() const { return impl_->revision(); }
 Revision ApplyBatch::compact_revision() const { return impl_->compact_revision(); }
 int64_t ApplyBatch::stored_bytes() const { return impl_->stored_bytes(); }
+bool ApplyBatch::StoreIsFlushing() const { return impl_->StoreIsFlushing(); }
 
 absl::StatusOr<std::vector<RevisionEventsPtr>> ApplyBatch::Commit() { return impl_->Commit(); }
 

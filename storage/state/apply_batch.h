@@ -125,6 +125,9 @@ class ApplyBatch final : public KeyspaceReader {
   CompactRevisions compact_revisions() const;
   // Of all records so far, in bytes: what the batch takes several times over until Commit() returns.
   int64_t stored_bytes() const;
+  // While the store flushes, a commit may have to wait for the disk. Differs between members, so no entry's effect may
+  // depend on the result.
+  bool StoreIsFlushing() const;
 
   // Writes and publishes; what changed, by revision, for watchers. The batch is spent.
   absl::StatusOr<std::vector<RevisionEventsPtr>> Commit();

@@ -88,6 +88,7 @@ class ApplyBatch::Impl final : public VersionSource {
   Revision compact_revision() const { return point_.compact; }
   AppliedPosition applied() const { return point_.applied; }
   int64_t stored_bytes() const { return stored_bytes_; }
+  bool StoreIsFlushing() const { return generation_->engine().IsFlushing(); }
   KeyspaceQuery Query() const { return KeyspaceQuery(*this, revision(), compact_revision()); }
 
   absl::StatusOr<std::vector<RevisionEventsPtr>> Commit();

@@ -117,6 +117,10 @@ class Engine {
   // Atomic; the batch, which NewBatch() of this engine made, is spent. Not OK as well when background work has failed
   // since the start: what is written then may never become durable.
   virtual absl::Status Write(EngineBatch* batch) = 0;
+  // The first failure of background work, or OK.
+  virtual absl::Status BackgroundError() const { return absl::OkStatus(); }
+  // While a flush runs, a write may have to wait for the disk.
+  virtual bool IsFlushing() const { return false; }
 
   // Everything written before becomes durable, as one; blocks.
   virtual absl::Status Flush() = 0;

@@ -17,6 +17,7 @@
 #include "base/string_view.h"
 #include "rocksdb/env.h"
 #include "storage/state/medium.h"
+#include "storage/state/coalescing_engine.h"
 #include "storage/state/rocks_engine.h"
 
 namespace keel::storage {
@@ -201,7 +202,8 @@ class FileMediumImpl final : public StateMedium {
   }
   absl::StatusOr<std::unique_ptr<Engine>> OpenEngine(const std::string& dir, const StateOptions& options,
                                                      std::shared_ptr<FlushSignal> signal) override {
-    return OpenRocksEngine(dir, options, std::move(signal), &disk_);
+    KEEL_ASSIGN_OR_RETURN(std::unique_ptr<Engine> engine, OpenRocksEngine(dir, options, std::move(signal), &disk_));
+    return CoalesceWrites(std::move(engine));
   }
   absl::StatusOr<StatePoint> ReadPoint(const std::string& dir) override { return ReadRocksPoint(dir); }
 

@@ -195,10 +195,13 @@ class Listener : public rocksdb::EventListener {
            std::shared_ptr<rocksdb::SstFileManager> files)
       : signal_(std::move(signal)), fs_(std::move(fs)), files_(std::move(files)) {}
 
+  void OnFlushBegin(rocksdb::DB*, const rocksdb::FlushJobInfo&) override { is_flushing_.store(true); }
+
   void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) override {
     flushed_.store(true);
     if (no_room_.exchange(false)) files_->SetMaxAllowedSpaceUsage(0);
     if (signal_ != nullptr) signal_->Notify();
+    is_flushing_.store(false);
   }
 
   void OnTableFileCreationStarted(const rocksdb::TableFileCreationBriefInfo& info) override {
@@ -235,6 +238,7 @@ class Listener : public rocksdb::EventListener {
   }
 
   bool TakeFlushed() { return flushed_.exchange(false); }
+  bool is_flushing() const { return is_flushing_.load(); }
 
   absl::Status error() const {
     if (!failed_.load()) return absl::OkStatus();
@@ -248,6 +252,7 @@ class Listener : public rocksdb::EventListener {
   const std::shared_ptr<rocksdb::SstFileManager> files_;
   std::atomic<bool> no_room_ = false;  // For the last compaction.
   std::atomic<bool> flushed_ = false;
+  std::atomic<bool> is_flushing_ = false;  // RocksDB runs one flush at a time here.
   std::atomic<bool> failed_ = false;
   mutable absl::Mutex mu_;
   absl::Status error_ ABSL_GUARDED_BY(mu_);
@@ -357,6 +362,8 @@ class RocksEngine final : public Engine {
 
   std::unique_ptr<EngineBatch> NewBatch() const override { return std::make_unique<RocksBatch>(meta_, hist_); }
   absl::Status Write(EngineBatch* batch) override;
+  absl::Status BackgroundError() const override { return listener_ == nullptr ? absl::OkStatus() : listener_->error(); }
+  bool IsFlushing() const override { return listener_ != nullptr && listener_->is_flushing(); }
 
   absl::Status Flush() override;
   absl::Status Checkpoint(const std::string& dir) override;
