@@ -1,6 +1,7 @@
 #include "server/apply/applier.h"
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <iterator>
 #include <utility>
@@ -8,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/batch_scope.h"
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "base/utf8.h"
@@ -129,6 +131,8 @@ class ApplierImpl final : public Applier {
 
   bool IsQuick(const raft::Entry& entry) const override {
     if (entry.type != raft::EntryType::kCommand || entry.payload.size() > kQuickBytesMax) return false;
+    if (store_is_flushing_.load(std::memory_order_relaxed)) return false;
+    if (IsBarePut(entry.payload.view())) return true;
     command::Command command;
     return ParseCommand(entry.payload.view(), &command) && TouchesFewKeys(command);
   }
@@ -163,6 +167,7 @@ class ApplierImpl final : public Applier {
     const auto began = Stopwatch::now();
     {
       storage::ApplyBatch batch = store_->BeginBatch();
+      store_is_flushing_.store(batch.StoreIsFlushing(), std::memory_order_relaxed);
       executor_.BeginBatch();
       google::protobuf::Arena arena(arena_block_.data(), arena_block_.size());
       // All commands first: the keys they are about are looked up together.
@@ -204,6 +209,7 @@ class ApplierImpl final : public Applier {
     if (effects.members && member_events_.applied) member_events_.applied();
     if (options_.observer != nullptr) options_.observer->OnBatchApplied(absl::FromChrono(Stopwatch::now() - began));
     if (effects.over_quota) AnswerRefused(&completions);
+    const BatchScope answers;
     for (Completion& completion : completions) {
       proposer_->Complete(completion.request_id, std::move(completion.result));
     }
@@ -344,6 +350,7 @@ class ApplierImpl final : public Applier {
   LeaseKeeper* const leases_;
   std::function<void(raft::Role, raft::Term, raft::MemberId)> listener_;
   MemberEvents member_events_;
+  std::atomic<bool> store_is_flushing_ = false;  // As of the last batch.
 
   CommandExecutor executor_;
   uint64_t changing_ = 0;  // The request whose membership change is applied but for the leaving of its joint half.

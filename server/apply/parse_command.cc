@@ -13,4 +13,15 @@ bool ParseCommand(std::string_view bytes, command::Command* command) {
   return command->ParseFromCodedStream(&input) && input.ConsumedEntireMessage();
 }
 
+bool IsBarePut(std::string_view bytes) {
+  constexpr uint32_t kRequestIdTag = command::Command::kRequestIdFieldNumber << 3;  // A varint.
+  constexpr uint32_t kPutTag = command::Command::kPutFieldNumber << 3 | 2;          // Length-delimited.
+  const int size = static_cast<int>(bytes.size());
+  google::protobuf::io::CodedInputStream input(reinterpret_cast<const uint8_t*>(bytes.data()), size);
+  uint64_t request_id = 0;
+  int put_bytes = 0;
+  return input.ExpectTag(kRequestIdTag) && input.ReadVarint64(&request_id) && input.ExpectTag(kPutTag) &&
+         input.ReadVarintSizeAsInt(&put_bytes) && put_bytes == size - input.CurrentPosition();
+}
+
 }  // namespace keel::server

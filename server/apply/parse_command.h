@@ -10,4 +10,7 @@ namespace keel::server {
 // around it nests it deeper: an entry that nobody can read would end every member, at every start.
 bool ParseCommand(std::string_view bytes, command::Command* command);
 
+// True if `bytes` hold a request id, a put and nothing else. Reads only the tags: the put may still be malformed.
+bool IsBarePut(std::string_view bytes);
+
 }  // namespace keel::server

@@ -7,6 +7,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/batch_scope.h"
 #include "base/clock.h"
 #include "server/rpc/connection_call.h"
 #include "server/rpc/http_exchange.h"
@@ -18,6 +19,9 @@ namespace asio = boost::asio;
 
 // Up to so many unanswered calls, the thread that has an answer sends it.
 constexpr int kFewCalls = 2;
+// Up to so many, a thread that has a batch of answers sends them at the end of its BatchScope. Beyond that, framing
+// the answers takes longer than waking the I/O thread.
+constexpr int kBatchedCallsMax = 32;
 // Reads of one connection before the others have their turn.
 constexpr int kReadsPerTurn = 8;
 constexpr size_t kOutputKeptBytes = 256u << 10;
@@ -66,9 +70,22 @@ void RpcConnection::Want(Wish wish, Urgency urgency) {
     if (!in_turn_) PostTurn();
     return;
   }
-  if (urgency == Urgency::kByIoThread || io_->calls.load(std::memory_order_relaxed) > kFewCalls || !mu_.TryLock()) {
-    return PostTurn();
-  }
+  const int calls = io_->calls.load(std::memory_order_relaxed);
+  if (urgency == Urgency::kByIoThread || calls > kBatchedCallsMax) return PostTurn();
+  if (BatchScope::HasRoom()) return SendAfterBatch();
+  calls > kFewCalls ? PostTurn() : SendNow();
+}
+
+void RpcConnection::SendAfterBatch() {
+  if (turn_posted_.exchange(true)) return;
+  BatchScope::Defer([self = shared_from_this()] {
+    self->turn_posted_.store(false);
+    self->SendNow();
+  });
+}
+
+void RpcConnection::SendNow() {
+  if (!mu_.TryLock()) return PostTurn();
   if (!closed_) {
     GrantWishes();
     Flush();

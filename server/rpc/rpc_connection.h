@@ -81,7 +81,8 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
   enum class Urgency {
     kWithNext,    // Waits for the next wish.
     kByIoThread,  // Together with what else has been added by the time that thread runs.
-    kAtOnce,      // By the calling thread, unless the connection is in use or many calls are open.
+    kAtOnce,      // By the calling thread (at the end of its BatchScope), unless the session is in use or many
+                  // calls are open.
   };
   void Want(Wish wish, Urgency urgency);
   // Has the call's waiting messages delivered.
@@ -122,6 +123,10 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
   void LingerThenEnd();
   void End();
 
+  // Three ways to have the wishes granted and their bytes sent. The first two fall back to the third while another
+  // thread holds the session.
+  void SendNow();
+  void SendAfterBatch();  // REQUIRES: BatchScope::HasRoom().
   void PostTurn();
   void GrantWishes() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Sends what can be sent now.
@@ -144,7 +149,7 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
   bool ended_ = false;
   bool delays_ping_ack_ = false;  // Listed in RpcIo::delaying_ping_acks.
 
-  std::atomic<bool> turn_posted_{false};
+  std::atomic<bool> turn_posted_{false};  // Or a SendAfterBatch() is outstanding.
 
   absl::Mutex wishes_mu_;  // The innermost lock.
   std::vector<Wish> wishes_ ABSL_GUARDED_BY(wishes_mu_);

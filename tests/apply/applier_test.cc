@@ -6,11 +6,14 @@
 
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
+#include "absl/synchronization/notification.h"
 #include "base/random.h"
 #include "proto/command.pb.h"
 #include "raft/membership.h"
+#include "server/apply/parse_command.h"
 #include "server/apply/request_check.h"
 #include "storage/state/apply_batch.h"
 #include "tests/apply/one_member.h"
@@ -290,6 +293,39 @@ TEST(ApplierTest, QuickIsWhatTouchesFewKeysByItsWords) {
   raft::Entry membership = replica.Next(PutCommand("k", "v"));
   membership.type = raft::EntryType::kMembership;
   EXPECT_FALSE(replica.applier->IsQuick(membership));
+}
+
+TEST(ApplierTest, ABarePutIsKnownByItsTags) {
+  Command put = PutCommand("k", std::string(300, 'v'));
+  put.set_request_id(~uint64_t{0});
+  const std::string bytes = put.SerializeAsString();
+  EXPECT_TRUE(IsBarePut(bytes));
+  for (size_t size = 0; size < bytes.size(); ++size) EXPECT_FALSE(IsBarePut(bytes.substr(0, size))) << size;
+  Command deletion = DeleteCommand("a", "z");
+  EXPECT_FALSE(IsBarePut(bytes + deletion.SerializeAsString())) << "of two bodies the last counts";
+  deletion.set_request_id(1);
+  EXPECT_FALSE(IsBarePut(deletion.SerializeAsString()));
+}
+
+// A write may stall during a flush, and a thread that hears peers must not.
+TEST(ApplierTest, NothingIsQuickWhileTheStoreFlushes) {
+  absl::Notification flushing, may_end;
+  Replica replica;
+  const auto put_is_quick = [&] {
+    const raft::Entry entry = replica.Next(PutCommand("k", "v"));
+    EXPECT_TRUE(replica.applier->Apply({&entry, 1}).ok());
+    return replica.applier->IsQuick(entry);
+  };
+  ASSERT_TRUE(Eventually(put_is_quick));
+  replica.store->SetFlushListener([&] {
+    if (!flushing.HasBeenNotified()) flushing.Notify();
+    may_end.WaitForNotification();
+  });
+  const std::jthread flusher([&] { EXPECT_TRUE(replica.store->Flush().ok()); });
+  flushing.WaitForNotification();
+  EXPECT_FALSE(put_is_quick());
+  may_end.Notify();
+  EXPECT_TRUE(Eventually(put_is_quick));
 }
 
 TEST(ApplierTest, WhatItDoesNotUnderstandStopsTheMember) {

@@ -28,6 +28,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/synchronization/notification.h"
+#include "base/batch_scope.h"
 #include "base/random.h"
 #include "server/rpc/grpc_framing.h"
 
@@ -322,6 +323,35 @@ TEST_F(RpcServerTest, AnswersOfEverySizeComeBackWhole) {
     EXPECT_EQ(now.answer.size(), size);
     EXPECT_TRUE(now.answer == message);
     EXPECT_TRUE(Unary(channel, "EchoLater", message).answer == message);
+  }
+}
+
+TEST_F(RpcServerTest, ABatchOfAnswersReachesMoreConnectionsThanItsScopeHolds) {
+  constexpr size_t kConnections = BatchScope::kDeferredMax + 2;
+  constexpr size_t kCalls = 3 * kConnections;
+  std::vector<std::pair<std::shared_ptr<ServerCall>, std::string>> held;
+  methods_.Add("test.S", "Hold", {.serve = [&](std::shared_ptr<ServerCall> call, std::string message) {
+                 absl::MutexLock lock(&mu_);
+                 held.emplace_back(std::move(call), std::move(message));
+               }});
+  Start();
+  std::vector<std::shared_ptr<grpc::Channel>> channels;
+  for (size_t i = 0; i < kConnections; ++i) channels.push_back(Dial());
+  // The large answers fill their sockets, so the I/O thread has to send the rest.
+  for (const size_t size : {size_t{1}, kMessageMax, size_t{1}}) {
+    std::vector<std::jthread> callers;
+    for (size_t i = 0; i < kCalls; ++i) {
+      callers.emplace_back([&, i] {
+        const std::string message(size, static_cast<char>('a' + i));
+        EXPECT_TRUE(Unary(channels[i % kConnections], "Hold", message).answer == message) << "call " << i;
+      });
+    }
+    const BatchScope batch;
+    absl::MutexLock lock(&mu_);
+    const auto all_are_held = [&] { return held.size() == kCalls; };
+    ASSERT_TRUE(mu_.AwaitWithTimeout(absl::Condition(&all_are_held), kPatience));
+    for (auto& [call, message] : std::exchange(held, {})) call->Finish(absl::OkStatus(), Payload(std::move(message)));
+    EXPECT_FALSE(BatchScope::HasRoom());
   }
 }
 
