@@ -1,6 +1,7 @@
 #include "raft/node.h"
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <mutex>
 #include <thread>
@@ -20,6 +21,14 @@ namespace {
 // over. Slow to call it quiet: under load every turn of the raft thread that gathers more is worth two small ones.
 constexpr size_t kQuietItemsMax = 2;
 constexpr int kQuietTurns = 32;
+
+// Under load, a longer job is left to the apply thread: peers' messages wait while their reader applies.
+constexpr size_t kHelpedEntriesMax = 128;
+
+// A producer's turn may close the proposal gate while the raft thread sleeps, and waking that thread to set its timer
+// would cost what the producer's turn saves. So the raft thread looks at the gate this often.
+constexpr absl::Duration kGateCheckInterval = absl::Milliseconds(5);
+static_assert(kGateCheckInterval < ProposalGate::kHoldMax);
 
 // Says, for as long as it lives, that the calling thread is in a turn of `node`. A thread may be in turns of several:
 // where a transport calls straight into another node of the same process.
@@ -86,8 +95,6 @@ class ThreadedNode final : public NodeBase {
       started_ = true;
     }
     absl::Time next_turn = next_tick;
-    CpuPressure pressure;
-    bool is_contended = false;
     while (mailbox_.Wait(absl::ToChronoNanoseconds(next_turn - now))) {
       pace_.Follow();
       std::lock_guard<std::mutex> turn(turn_mu_);
@@ -96,22 +103,32 @@ class ThreadedNode final : public NodeBase {
       const bool ticks = now >= next_tick;
       if (ticks) {
         next_tick = NextTick(next_tick, now);
-        is_contended = pace_.busy() && driver_.status().role == Role::kLeader && pressure.IsHigh(now);
+        MeasureContention(now);
       }
-      // With a processor to spare, overlapping rounds answer sooner than large ones.
-      driver_.GateProposals(is_contended && pace_.busy());
       TakeTurn(now, ticks);
       next_turn = std::min(next_tick, driver_.gate_closed_until().value_or(next_tick));
+      if (may_gate_) next_turn = std::min(next_turn, now + kGateCheckInterval);
     }
     std::lock_guard<std::mutex> turn(turn_mu_);
     ended_ = true;
     LastTurn();
   }
 
+  // With a processor to spare, overlapping rounds on several threads answer soonest. Without one, fewer rounds and
+  // fewer hand-overs do. Reads alone gain from neither. REQUIRES: turn_mu_, on the raft thread.
+  void MeasureContention(absl::Time now) {
+    const CoreStatus& status = driver_.status();
+    const bool has_writes = std::exchange(last_at_tick_, status.last.index) != status.last.index;
+    is_contended_ = pace_.busy() && has_writes &&
+                    (options_.is_cpu_contended ? options_.is_cpu_contended() : pressure_.IsHigh(now));
+    may_gate_ = is_contended_ && status.role == Role::kLeader;
+  }
+
   void OnArrival(ProducerThread producer) override {
     pace_.Follow();
     const bool helps = producer == ProducerThread::kMayWait && !TurnMark::HasAny();
-    if (pace_.busy() || failure_.failed()) return mailbox_.Wake();
+    const bool takes_turn = !pace_.busy() || (helps && is_contended_);
+    if (!takes_turn || failure_.failed()) return mailbox_.Wake();
     // Deeper in a turn, or another thread has it: whoever has it looks again after it.
     if (TurnMark::Has(this)) return;
     {
@@ -120,7 +137,6 @@ class ThreadedNode final : public NodeBase {
       if (!started_ || ended_) return;
       const TurnMark mark(this);
       if (helps) done_by_ = DoneBy::kWhoBringsIt;
-      driver_.GateProposals(false);  // Only the raft thread can wake up when the gate is to open.
       TakeTurn(clock_.Now(), /*ticks=*/false);
       done_by_ = DoneBy::kItsThread;
     }
@@ -130,6 +146,7 @@ class ThreadedNode final : public NodeBase {
 
   // Everything from the mailbox to where it leads. REQUIRES: turn_mu_.
   void TakeTurn(absl::Time now, bool ticks) {
+    driver_.GateProposals(may_gate_ && pace_.busy());
     const size_t items = CollectInputs();
     quiet_turns_ = items > kQuietItemsMax ? 0 : std::min(quiet_turns_ + 1, kQuietTurns);
     pace_.Set(quiet_turns_ < kQuietTurns);
@@ -150,7 +167,10 @@ class ThreadedNode final : public NodeBase {
 
   void QueueLogJob(LogJob job) override { log_writer_.Push(std::move(job)); }
   void QueueApplyJob(ApplyJob job) override {
-    const bool helps = done_by_ == DoneBy::kWhoBringsIt && !pace_.busy() && IsQuick(job);
+    const auto* work = std::get_if<ApplyWork>(&job);
+    const bool is_short = work != nullptr && work->entries.size() <= kHelpedEntriesMax;
+    const bool suits_load = !pace_.busy() || (is_contended_ && is_short);
+    const bool helps = done_by_ == DoneBy::kWhoBringsIt && suits_load && IsQuick(job);
     apply_loop_.Push(std::move(job), helps ? DoneBy::kWhoBringsIt : DoneBy::kItsThread);
   }
   void QueueFetch(const FetchWork& work) override { log_reader_.Push(work); }
@@ -158,7 +178,8 @@ class ThreadedNode final : public NodeBase {
   const Clock& clock_;
 
   // Thread-safe.
-  Pace pace_;  // Set by turns.
+  Pace pace_;                               // Set by turns.
+  std::atomic<bool> is_contended_ = false;  // Set by ticks.
   LogWriter log_writer_;
   Worker<ApplyJob> apply_loop_;
   Worker<FetchWork> log_reader_;
@@ -167,6 +188,9 @@ class ThreadedNode final : public NodeBase {
   std::mutex turn_mu_;
   int quiet_turns_ = kQuietTurns;
   DoneBy done_by_ = DoneBy::kItsThread;  // What may wait of what the turn brings.
+  CpuPressure pressure_;
+  Index last_at_tick_;
+  bool may_gate_ = false;
   bool started_ = false;
   bool ended_ = false;
 

@@ -18,6 +18,9 @@
 // asleep (work_queue.h). Nobody else writes the log than its own thread: heartbeats must not stand behind a disk, a
 // leader's followers or reads would give up.
 //
+// While the processors are contended a hand-over gains no parallelism, so the readers of peers' messages and the log
+// writer take turns and apply short jobs under write load too.
+//
 // Thread-safe. Holds no policy: the driver (driver.h) decides what happens in a turn.
 
 #include <functional>
@@ -51,6 +54,8 @@ struct NodeOptions {
   // ... but no more than about this much of it, whoever needs it: more spares slow followers a snapshot, and costs
   // disk.
   uint64_t log_bytes_kept_max = uint64_t{2} << 30;
+  // Whether threads queue for processors; called in a tick under write load. Empty: ask the kernel (cpu_pressure.h).
+  std::function<bool()> is_cpu_contended;
 };
 
 struct NodeStatus {

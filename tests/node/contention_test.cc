@@ -1,0 +1,178 @@
+// Which thread takes a node's turns and applies its entries under load, with and without a processor to spare.
+
+#include <gtest/gtest.h>
+#include <pthread.h>
+
+#include <atomic>
+
+#include "base/check.h"
+#include "raft/proposal_gate.h"
+#include "tests/node/cluster.h"
+
+namespace keel::raft {
+namespace {
+
+// Member 1 of three. The test is its clock and state machine, and the test's thread is its reader of peers' messages.
+class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
+ protected:
+  // Longer than any wait of a test, so that only Tick() causes one.
+  static constexpr absl::Duration kTick = absl::Hours(1);
+
+  void Start(bool is_contended) {
+    auto log = storage::RaftLog::Open({.dir = dir_.path() + "/log", .segment_bytes = 1 << 20});
+    KEEL_CHECK_OK(log);
+    log_ = std::make_unique<TestStore>(*std::move(log), &happenings_);
+    NodeOptions options{.tick = kTick, .is_cpu_contended = [this, is_contended] {
+                          Set(&was_asked_, true);
+                          return is_contended;
+                        }};
+    options.core.id = MemberId(1);
+    InitialState initial;
+    initial.membership.voters = {MemberId(1), MemberId(2), MemberId(3)};
+    auto node = Node::Start(options, initial, log_.get(), this, this, this,
+                            [](const absl::Status& why) { ADD_FAILURE() << why; });
+    KEEL_CHECK_OK(node);
+    node_ = *std::move(node);
+  }
+
+  // With enough other messages to count as load.
+  void Receive(MessageBody body, uint64_t from = 2) {
+    Message message{.from = MemberId(from), .to = MemberId(1), .term = term_, .body = HeartbeatResponse{}};
+    std::vector<Message> messages(3, message);
+    messages.back().body = std::move(body);
+    node_->Deliver(std::move(messages));
+  }
+  void Advance(absl::Duration time) { now_ns_ += absl::ToInt64Nanoseconds(time); }
+  // REQUIRES: the log has grown, so that the tick asks whether the processors are contended.
+  void Tick() {
+    Advance(kTick);
+    Receive(HeartbeatResponse{});
+    KEEL_CHECK(happenings_.WaitUntil([this] { return was_asked_.load(); }));
+  }
+  bool AwaitAtLeast(const std::atomic<uint64_t>& index, uint64_t wanted) {
+    return happenings_.WaitUntil([&] { return index >= wanted; });
+  }
+
+  // Replicates and commits entries as the leader would. True unless the apply thread applied them.
+  bool ProducerApplies(int count, const std::string& command = "quick") {
+    AppendRequest append{.prev = last_};
+    for (int i = 0; i < count; ++i) {
+      last_ = {term_, last_.index + 1};
+      append.entries.push_back({.id = last_, .type = EntryType::kCommand, .payload = Payload(command)});
+    }
+    Receive(std::move(append));
+    KEEL_CHECK(AwaitAtLeast(acknowledged_, last_.index.value()));
+    Receive(Heartbeat{.commit = last_, .quiet = true});
+    KEEL_CHECK(AwaitAtLeast(applied_, last_.index.value()));
+    return applied_by_producer_;
+  }
+  void FollowUnderLoad(bool is_contended) {
+    Start(is_contended);
+    ProducerApplies(1);
+    Tick();
+  }
+
+  void LeadUnderContention() {
+    Start(/*is_contended=*/true);
+    Receive(Heartbeat{});
+    Receive(TimeoutNow{});
+    KEEL_CHECK(AwaitAtLeast(campaign_term_, 2));
+    term_ = Term(2);
+    Receive(VoteResponse{.granted = true});
+    KEEL_CHECK(AwaitAtLeast(sent_, 1));
+    CompleteRound();
+    Tick();
+  }
+  void CompleteRound() {
+    const uint64_t index = sent_;
+    for (const uint64_t from : {2, 3}) Receive(AppendResponse{.index = Index(index)}, from);
+    KEEL_CHECK(AwaitAtLeast(applied_, index));
+  }
+
+  TestStore& store() { return *log_; }
+  void TearDown() override { log_->Release(); }
+
+  std::atomic<uint64_t> sent_ = 0;  // The last index of the newest append.
+
+ private:
+  template <typename T>
+  void Set(std::atomic<T>* variable, T value) {
+    *variable = value;
+    happenings_.Note();
+  }
+
+  absl::Time Now() const override { return absl::FromUnixNanos(now_ns_); }
+
+  void Send(std::vector<Message> messages) override {
+    for (const Message& message : messages) {
+      if (std::holds_alternative<VoteRequest>(message.body)) Set(&campaign_term_, message.term.value());
+      if (const auto* ack = std::get_if<AppendResponse>(&message.body)) Set(&acknowledged_, ack->index.value());
+      if (const auto* append = std::get_if<AppendRequest>(&message.body); append && !append->entries.empty()) {
+        Set(&sent_, append->entries.back().id.index.value());
+      }
+    }
+  }
+  void SendSnapshot(MemberId /*follower*/, Term /*term*/) override { ADD_FAILURE(); }
+
+  absl::Status Apply(std::span<const Entry> entries) override {
+    char thread[16] = {};
+    pthread_getname_np(pthread_self(), thread, sizeof thread);
+    applied_by_producer_ = std::string_view(thread) != "apply";
+    Set(&applied_, entries.back().id.index.value());
+    return absl::OkStatus();
+  }
+  bool IsQuick(const Entry& entry) const override { return entry.payload.view() == "quick"; }
+  absl::Status Install(const SnapshotMeta& /*meta*/) override { return absl::UnimplementedError("no snapshots"); }
+  Index DurableApplied() const override { return Index(0); }
+  void OnLeadership(Role /*role*/, Term /*term*/, MemberId /*leader*/) override {}
+
+  Term term_{1};
+  EntryId last_;
+  Happenings happenings_;
+  std::atomic<int64_t> now_ns_ = 0;
+  std::atomic<bool> was_asked_ = false;
+  std::atomic<bool> applied_by_producer_ = false;
+  std::atomic<uint64_t> campaign_term_ = 0;
+  std::atomic<uint64_t> acknowledged_ = 0;
+  std::atomic<uint64_t> applied_ = 0;
+  keel::TempDir dir_;
+  std::unique_ptr<TestStore> log_;
+  std::unique_ptr<Node> node_;  // Last: its threads use everything above.
+};
+
+TEST_F(ContentionTest, WithAProcessorToSpareTheApplyThreadAppliesUnderLoad) {
+  FollowUnderLoad(/*is_contended=*/false);
+  for (int round = 0; round < 20; ++round) EXPECT_FALSE(ProducerApplies(1));
+}
+
+TEST_F(ContentionTest, OnContendedProcessorsAProducerAppliesUnderLoad) {
+  FollowUnderLoad(/*is_contended=*/true);
+  // A producer leaves the work to another thread that happens to be awake.
+  for (int round = 0; !ProducerApplies(1); ++round) ASSERT_LT(round, 2000);
+}
+
+TEST_F(ContentionTest, LongAndSlowJobsStayWithTheApplyThread) {
+  FollowUnderLoad(/*is_contended=*/true);
+  for (int round = 0; round < 20; ++round) {
+    EXPECT_FALSE(ProducerApplies(129));
+    EXPECT_FALSE(ProducerApplies(1, "slow"));
+  }
+}
+
+TEST_F(ContentionTest, AGateThatAProducerClosedOpensWithoutAMessageOrATick) {
+  LeadUnderContention();
+  for (int round = 0; round < 20; ++round) {
+    const uint64_t before = sent_;
+    store().Hold();  // The end of a write would cause a turn too.
+    Receive(ForwardProposal{.payloads = {Payload("closes the gate")}});
+    ASSERT_TRUE(AwaitAtLeast(sent_, before + 1));
+    Receive(ForwardProposal{.payloads = {Payload("waits")}});
+    Advance(ProposalGate::kHoldMax);
+    ASSERT_TRUE(AwaitAtLeast(sent_, before + 2));
+    store().Release();
+    CompleteRound();
+  }
+}
+
+}  // namespace
+}  // namespace keel::raft
