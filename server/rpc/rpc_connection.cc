@@ -19,8 +19,8 @@ namespace asio = boost::asio;
 
 // Up to so many unanswered calls, the thread that has an answer sends it.
 constexpr int kFewCalls = 2;
-// Up to so many, a thread that has a batch of answers sends them at the end of its BatchScope. Beyond that, framing
-// the answers takes longer than waking the I/O thread.
+// Up to so many, a thread that has a batch of answers sends them at the end of its BatchScope. Beyond that the I/O
+// thread sends them, while the next batch is applied.
 constexpr int kBatchedCallsMax = 32;
 // Reads of one connection before the others have their turn.
 constexpr int kReadsPerTurn = 8;
