@@ -4,6 +4,7 @@
 #include <pthread.h>
 
 #include <atomic>
+#include <thread>
 
 #include "base/check.h"
 #include "raft/proposal_gate.h"
@@ -23,7 +24,7 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
     KEEL_CHECK_OK(log);
     log_ = std::make_unique<TestStore>(*std::move(log), &happenings_);
     NodeOptions options{.tick = kTick, .is_cpu_contended = [this, is_contended] {
-                          Set(&was_asked_, true);
+                          was_asked_ = true;
                           return is_contended;
                         }};
     options.core.id = MemberId(1);
@@ -46,8 +47,13 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
   // REQUIRES: the log has grown, so that the tick asks whether the processors are contended.
   void Tick() {
     Advance(kTick);
-    Receive(HeartbeatResponse{});
-    KEEL_CHECK(happenings_.WaitUntil([this] { return was_asked_.load(); }));
+    // A turn that has read the clock already may take a message without ticking, so one message is not enough.
+    const absl::Time deadline = Clock::Real().Now() + absl::Minutes(1);
+    while (!was_asked_) {
+      KEEL_CHECK(Clock::Real().Now() < deadline) << "the node did not tick";
+      Receive(HeartbeatResponse{});
+      std::this_thread::yield();
+    }
   }
   bool AwaitAtLeast(const std::atomic<uint64_t>& index, uint64_t wanted) {
     return happenings_.WaitUntil([&] { return index >= wanted; });

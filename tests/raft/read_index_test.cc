@@ -5,7 +5,6 @@
 namespace keel::raft {
 namespace {
 
-// A leader of three whose no-op is committed.
 uint64_t RoundSent(const Rig& rig, uint64_t to) {
   const auto beats = rig.Sent<Heartbeat>(to);
   return beats.empty() ? 0 : beats.back().read_round;
