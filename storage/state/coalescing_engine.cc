@@ -13,23 +13,10 @@
 namespace keel::storage {
 namespace {
 
-struct BufferedChange {
-  bool is_meta = false;
-  std::string key;
-  std::optional<std::string> value;  // Empty for a deletion.
-
-  size_t bytes() const { return key.size() + (value.has_value() ? value->size() : 0); }
-
-  void AddTo(EngineBatch* batch) const {
-    if (value.has_value()) return is_meta ? batch->PutMeta(key, *value) : batch->PutStored(key, *value);
-    return is_meta ? batch->DeleteMeta(key) : batch->DeleteStored(key);
-  }
-};
-
 // Holds its changes while they are small, and moves them into a batch of the inner engine when they outgrow the buffer.
 class CoalescingBatch final : public EngineBatch {
  public:
-  using Changes = absl::InlinedVector<BufferedChange, 4>;
+  using Changes = absl::InlinedVector<EngineChange, 4>;
 
   explicit CoalescingBatch(const Engine* inner) : inner_(*inner) {}
 
@@ -45,8 +32,8 @@ class CoalescingBatch final : public EngineBatch {
   }
 
   void Delete(Family family, std::string_view key) override {
-    BufferedChange change{family == Family::kMeta, std::string(key), std::nullopt};
-    if (Outgrows(key.size())) return change.AddTo(large_.get());
+    EngineChange change{family == Family::kMeta, std::string(key), std::nullopt};
+    if (Outgrows(key.size())) return large_->Add(change);
     changes_.push_back(std::move(change));
   }
 
@@ -54,7 +41,7 @@ class CoalescingBatch final : public EngineBatch {
     bytes_ += more_bytes;
     if (bytes_ >= kCoalescedBytes && large_ == nullptr) {
       large_ = inner_.NewBatch();
-      for (const BufferedChange& change : std::exchange(changes_, {})) change.AddTo(large_.get());
+      for (const EngineChange& change : std::exchange(changes_, {})) large_->Add(change);
     }
     return large_ != nullptr;
   }
@@ -119,8 +106,8 @@ class CoalescingEngine final : public Engine {
     return drained.ok() ? inner_->HistIteratorBelow(end) : std::make_unique<FailedIterator>(drained);
   }
   std::unique_ptr<EngineIterator> HistIteratorAt(const EngineSnapshot& snapshot) const override {
-    const absl::Status drained = Drain();
-    return drained.ok() ? inner_->HistIteratorAt(snapshot) : std::make_unique<FailedIterator>(drained);
+    const std::lock_guard<std::mutex> lock(mu_);
+    return error_.ok() ? inner_->HistIteratorAt(snapshot) : std::make_unique<FailedIterator>(error_);
   }
 
   std::unique_ptr<EngineBatch> NewBatch() const override { return std::make_unique<CoalescingBatch>(inner_.get()); }
@@ -135,7 +122,7 @@ class CoalescingEngine final : public Engine {
     }
     const std::lock_guard<std::mutex> lock(mu_);
     KEEL_RETURN_IF_ERROR(error_);
-    for (BufferedChange& change : own.changes()) Buffer(std::move(change));
+    for (EngineChange& change : own.changes()) Buffer(std::move(change));
     return bytes_ < kCoalescedBytes ? absl::OkStatus() : WriteBuffer();
   }
   absl::Status BackgroundError() const override { return inner_->BackgroundError(); }
@@ -158,7 +145,7 @@ class CoalescingEngine final : public Engine {
   static constexpr int64_t kNoRevision = std::numeric_limits<int64_t>::max();
 
   // REQUIRES: mu_.
-  void Buffer(BufferedChange change) {
+  void Buffer(EngineChange change) {
     bytes_ += change.bytes();
     if (change.is_meta) {
       const auto [slot, is_new] = meta_slots_.try_emplace(change.key, changes_.size());
@@ -187,7 +174,7 @@ class CoalescingEngine final : public Engine {
   absl::Status WriteBuffer() const {
     if (changes_.empty() || !error_.ok()) return error_;
     const std::unique_ptr<EngineBatch> batch = inner_->NewBatch();
-    for (const BufferedChange& change : changes_) change.AddTo(batch.get());
+    for (const EngineChange& change : changes_) batch->Add(change);
     error_ = inner_->Write(batch.get());
     KEEL_RETURN_IF_ERROR(error_);
     changes_.clear();
@@ -200,7 +187,7 @@ class CoalescingEngine final : public Engine {
   const std::unique_ptr<Engine> inner_;
 
   mutable std::mutex mu_;  // Guards everything below; the atomics may be read without it.
-  mutable std::vector<BufferedChange> changes_;
+  mutable std::vector<EngineChange> changes_;
   mutable std::map<std::string, size_t> meta_slots_;           // Where each meta key is in `changes_`.
   mutable std::atomic<size_t> bytes_ = 0;                      // Replaced changes included.
   mutable std::atomic<int64_t> first_revision_ = kNoRevision;  // The lowest among the buffered history keys.

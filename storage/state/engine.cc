@@ -23,6 +23,11 @@ ChangeId EngineBatch::AddRecord(ChangeId change, const Record& record) {
   return run_.Add(change, bytes, record);
 }
 
+void EngineBatch::Add(const EngineChange& change) {
+  const Family family = change.is_meta ? Family::kMeta : Family::kHist;
+  change.value.has_value() ? Put(family, change.key, *change.value, {}) : Delete(family, change.key);
+}
+
 void EngineBatch::FinishRun() {
   if (run_.empty()) return;
   Put(Family::kHist, run_.key(), run_.value(), {});

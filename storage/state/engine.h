@@ -33,6 +33,15 @@ class FlushSignal {
   std::function<void()> listener_ ABSL_GUARDED_BY(mu_);
 };
 
+// One change of a batch, for engines that hold changes in memory.
+struct EngineChange {
+  bool is_meta = false;
+  std::string key;
+  std::optional<std::string> value;  // nullopt: a deletion.
+
+  size_t bytes() const { return key.size() + (value.has_value() ? value->size() : 0); }
+};
+
 // Changes that are written together. Of two changes of one key the later counts. Owned by one thread.
 class EngineBatch {
  public:
@@ -48,6 +57,7 @@ class EngineBatch {
   void DeleteStored(std::string_view key) { Delete(Family::kHist, key); }
   void PutMeta(std::string_view key, std::string_view value) { Put(Family::kMeta, key, value, {}); }
   void DeleteMeta(std::string_view key) { Delete(Family::kMeta, key); }
+  void Add(const EngineChange& change);
 
   // For the engine, before it takes what was collected.
   void FinishRun();

@@ -16,20 +16,14 @@ namespace {
 
 using Table = std::map<std::string, std::string, std::less<>>;
 
-struct Change {
-  bool hist;
-  std::string key;
-  std::optional<std::string> value;  // nullopt: deleted.
-};
-
 // Both families. Shared with iterators, which must not see later writes: a writer copies a table that others hold.
 struct Tables {
   std::shared_ptr<Table> meta = std::make_shared<Table>();
   std::shared_ptr<Table> hist = std::make_shared<Table>();
 
-  void Apply(const std::vector<Change>& changes) {
-    for (const Change& change : changes) {
-      std::shared_ptr<Table>& table = change.hist ? hist : meta;
+  void Apply(const std::vector<EngineChange>& changes) {
+    for (const EngineChange& change : changes) {
+      std::shared_ptr<Table>& table = change.is_meta ? meta : hist;
       if (table.use_count() > 1) table = std::make_shared<Table>(*table);
       if (change.value.has_value()) {
         (*table)[change.key] = *change.value;
@@ -54,7 +48,7 @@ class MemoryMedium::Database {
   Database() = default;
   explicit Database(const Tables& content) : written_(Copy(content)), durable_(Copy(content)) {}
 
-  void Write(std::vector<Change> changes) {
+  void Write(std::vector<EngineChange> changes) {
     absl::MutexLock lock(&mu_);
     written_.Apply(changes);
     unflushed_.push_back(std::move(changes));
@@ -137,26 +131,26 @@ class MemoryMedium::Database {
   mutable absl::Mutex mu_;
   Tables written_ ABSL_GUARDED_BY(mu_);
   Tables durable_ ABSL_GUARDED_BY(mu_);
-  std::deque<std::vector<Change>> unflushed_ ABSL_GUARDED_BY(mu_);
+  std::deque<std::vector<EngineChange>> unflushed_ ABSL_GUARDED_BY(mu_);
   bool flushed_ ABSL_GUARDED_BY(mu_) = false;
 };
 
 class MemoryMedium::Batch final : public EngineBatch {
  public:
-  std::vector<Change> Take() { return std::move(changes_); }
+  std::vector<EngineChange> Take() { return std::move(changes_); }
 
  protected:
   void Put(Family family, std::string_view key, std::string_view head, std::string_view tail) override {
     std::string value(head);
     value.append(tail);
-    changes_.push_back({.hist = family == Family::kHist, .key = std::string(key), .value = std::move(value)});
+    changes_.push_back({.is_meta = family == Family::kMeta, .key = std::string(key), .value = std::move(value)});
   }
   void Delete(Family family, std::string_view key) override {
-    changes_.push_back({.hist = family == Family::kHist, .key = std::string(key), .value = std::nullopt});
+    changes_.push_back({.is_meta = family == Family::kMeta, .key = std::string(key), .value = std::nullopt});
   }
 
  private:
-  std::vector<Change> changes_;
+  std::vector<EngineChange> changes_;
 };
 
 // Holds a table of a database.
