@@ -60,8 +60,10 @@ std::shared_ptr<Connection> MakeConnection(const std::string& endpoint, const Ur
   connection->tls = tls;
   // For a socket file gRPC shows "unix:/path" as the peer of an answered call; the target must not look like that.
   connection->target = url.is_unix() ? absl::StrCat("unix://", url.path[0] == '/' ? "" : "/", url.path) : url.Target();
-  connection->channel = grpc::CreateCustomChannel(
-      connection->target, url.is_tls() ? tls : grpc::InsecureChannelCredentials(), ArgumentsFor(url, options));
+  grpc::ChannelArguments arguments = ArgumentsFor(url, options);
+  if (!url.is_unix()) connection->socket = ChannelSocket::Track(&arguments);
+  connection->channel =
+      grpc::CreateCustomChannel(connection->target, url.is_tls() ? tls : grpc::InsecureChannelCredentials(), arguments);
   connection->queue = queue;
   connection->kv = etcdserverpb::KV::NewStub(connection->channel);
   connection->lease = etcdserverpb::Lease::NewStub(connection->channel);

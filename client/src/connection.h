@@ -10,6 +10,7 @@
 
 #include "absl/time/time.h"
 #include "base/url.h"
+#include "client/src/channel_socket.h"
 #include "keel/options.h"
 #include "proto/etcdserver_auth.grpc.pb.h"
 #include "proto/etcdserver_cluster.grpc.pb.h"
@@ -37,7 +38,8 @@ struct Connection {
   std::unique_ptr<etcdserverpb::Maintenance::Stub> maintenance;
   std::unique_ptr<etcdserverpb::Auth::Stub> auth;
   std::unique_ptr<api::Namespaces::Stub> namespaces;
-  absl::Time made_at;  // By Clock::Real().
+  absl::Time made_at;                     // By Clock::Real().
+  std::shared_ptr<ChannelSocket> socket;  // Null: not TCP, or not known.
 
   // True if `status` can only have been made on this side, because no transport was there to take the call: it is one
   // of gRPC's own texts, and no server has answered `context` (its peer would be an address, not the target).

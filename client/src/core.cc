@@ -48,15 +48,7 @@ absl::StatusOr<std::shared_ptr<Core>> Core::Create(const ClientOptions& options)
 
 Core::Core(const ClientOptions& options)
     : options_(options), key_prefix_(options.key_prefix), random_(Random::EntropySeed()) {
-  for (int i = 0; i < options.io_threads; ++i) {
-    auto io = std::make_unique<IoThread>();
-    io->thread = std::thread([queue = &io->queue] {
-      void* tag = nullptr;
-      bool ok = false;
-      while (queue->Next(&tag, &ok)) static_cast<QueueTag*>(tag)->Done(ok);
-    });
-    io_threads_.push_back(std::move(io));
-  }
+  for (int i = 0; i < options.io_threads; ++i) io_threads_.push_back(std::make_unique<IoThread>());
 }
 
 Core::~Core() { Shutdown(); }
@@ -72,11 +64,7 @@ void Core::Shutdown() {
     absl::MutexLock lock(&registry_mu_);
     registry_mu_.Await(absl::Condition(this, &Core::NoActivity));
   }
-  for (auto& io : io_threads_) {
-    if (!io->thread.joinable()) continue;
-    io->queue.Shutdown();
-    io->thread.join();
-  }
+  for (auto& io : io_threads_) io->Stop();
   callbacks_.Stop();
 }
 
@@ -190,6 +178,14 @@ absl::StatusOr<Route> Core::PickExactly(std::string_view endpoint) {
     named_[text] = known;
   }
   return Route{.connection = std::move(known), .endpoints = nullptr, .endpoint = std::nullopt};
+}
+
+void Core::BatchIfBusy(const Connection& connection) const {
+  SendBatch* const batch = IoThread::BatchFor(connection.queue);
+  if (batch == nullptr || connection.socket == nullptr) return;
+  const int64_t connections = static_cast<int64_t>(endpoint_count()) * options_.connections_per_endpoint;
+  const int64_t capacity = SendBatch::Capacity(in_flight(), connections);
+  if (capacity > 0) batch->Add(connection.socket, capacity, Clock::Real().Now());
 }
 
 void Core::Succeeded(const Route& route) {
@@ -328,7 +324,7 @@ absl::StatusOr<Endpoint> Core::MakeEndpoint(const std::string& text, int connect
   const std::shared_ptr<grpc::ChannelCredentials> tls = tls_->Current();
   for (int i = 0; i < connections; ++i) {
     const uint64_t turn = next_queue_.fetch_add(1, std::memory_order_relaxed);
-    grpc::CompletionQueue* queue = &io_threads_[turn % io_threads_.size()]->queue;
+    grpc::CompletionQueue* queue = io_threads_[turn % io_threads_.size()]->queue();
     endpoint.connections.push_back(MakeConnection(text, url, options_, tls, queue));
   }
   return endpoint;

@@ -12,7 +12,6 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -23,6 +22,7 @@
 #include "client/src/callback_threads.h"
 #include "client/src/connection.h"
 #include "client/src/endpoint_picker.h"
+#include "client/src/io_thread.h"
 #include "client/src/key_prefix.h"
 #include "client/src/renewal_streams.h"
 #include "client/src/timer_thread.h"
@@ -31,13 +31,6 @@
 #include "keel/options.h"
 
 namespace keel::client {
-
-// What a completion queue gives back. Done() runs on the I/O thread of that queue.
-class QueueTag {
- public:
-  virtual ~QueueTag() = default;
-  virtual void Done(bool ok) = 0;
-};
 
 // Calls a method of its owner, for streams that have several operations under way at once.
 template <typename Owner>
@@ -122,6 +115,8 @@ class Core : public std::enable_shared_from_this<Core> {
   Route Pick(std::span<const size_t> avoid = {}, Purpose purpose = Purpose::kOther);
   // A route to exactly this endpoint. kInvalidArgument if it cannot be read.
   absl::StatusOr<Route> PickExactly(std::string_view endpoint);
+  // To be called before a request is sent. Under load, the request of a callback joins its I/O thread's SendBatch.
+  void BatchIfBusy(const Connection& connection) const;
   void Succeeded(const Route& route);
   void Failed(const Route& route);
   // Who leads, for Balance::kLeader; empty: not known.
@@ -174,11 +169,6 @@ class Core : public std::enable_shared_from_this<Core> {
   static absl::Status ClosedError() { return absl::CancelledError("the client is closed"); }
 
  private:
-  struct IoThread {
-    grpc::CompletionQueue queue;
-    std::thread thread;
-  };
-
   explicit Core(const ClientOptions& options);
   bool HasEndpoints(const std::vector<std::string>& texts) const;
   absl::StatusOr<Endpoint> MakeEndpoint(const std::string& text, int connections);
