@@ -73,6 +73,8 @@ pub async fn tell_watch(endpoints: &[&str]) -> Result {
             expect!("the value", kv.value_str()?, seen.to_string());
         }
     }
+    // tonic keeps a failed connect for the next call to that member, even if the member is back by then.
+    let mut c = connect(endpoints).await?;
     let deletion = c.delete("watch/", Some(DeleteOptions::new().with_prefix())).await?;
     expect!("deleted", deletion.deleted(), written as i64);
     // What comes next is the deletion of all, in one response: nothing was sent twice.
