@@ -44,6 +44,8 @@ absl::Status Core::TransferLeadership(MemberId target) { return impl_->TransferL
 void Core::ReadIndex(ReadId id) { impl_->ReadIndex(id); }
 void Core::Campaign() { impl_->Campaign(); }
 void Core::SetRoom(Room room) { impl_->SetRoom(room); }
+void Core::SetIdle(bool is_idle) { impl_->SetIdle(is_idle); }
+void Core::DeferIdleFollowers(bool defers) { impl_->DeferIdleFollowers(defers); }
 void Core::SetFeederHints(std::vector<FeederHint> hints) { impl_->SetFeederHints(std::move(hints)); }
 void Core::OnAppended(const AppendTicket& ticket) { impl_->OnAppended(ticket); }
 void Core::OnApplied(Index index) { impl_->OnApplied(index); }
@@ -74,6 +76,7 @@ std::vector<FollowerStatus> Core::followers() const {
 void Core::CopyFollowers(std::vector<FollowerStatus>* out) const { impl_->CopyFollowers(out); }
 std::vector<FollowerStatus> Core::fed_observers() const { return impl_->fed_observers(); }
 Index Core::ReplicatedEverywhere() const { return impl_->ReplicatedEverywhere(); }
+bool Core::AwaitsFollowers() const { return impl_->AwaitsFollowers(); }
 
 // --- What every role shares.
 
@@ -220,7 +223,7 @@ absl::Status Core::Impl::Dispatch(Message&& message) {
   } else if (std::holds_alternative<TimeoutNow>(message.body)) {
     HandleTimeoutNow(from);
   } else if (auto* proposal = std::get_if<ForwardProposal>(&message.body)) {
-    HandleForwardProposal(std::move(proposal->payloads));
+    HandleForwardProposal(from, std::move(proposal->payloads));
   } else if (LeaderRole* leader = leader_role()) {
     if (const auto* appended = std::get_if<AppendResponse>(&message.body)) {
       return HandleAppendResponse(*leader, from, *appended);
@@ -421,9 +424,8 @@ Index Core::Impl::ReplicatedEverywhere() const {
   if (leader == nullptr) return log_.applied();
   Index least = log_.last().index;
   for (const auto& [id, progress] : leader->tracker.followers()) {
-    // One that gets nothing would fill the disks of the others, too.
-    if (progress.leaves_at != 0 || !GetsEntries(*leader, id, progress)) continue;
-    if (ticks_ - progress.heard_at < election_ticks()) least = std::min(least, progress.match());
+    // Keeping log for a follower that gets nothing would fill the disks of the others, too.
+    if (IsActiveReplica(*leader, id, progress)) least = std::min(least, progress.match());
   }
   return least;
 }

@@ -42,6 +42,8 @@ class Core::Impl {
   void ReadIndex(ReadId id);
   void Campaign();
   void SetRoom(Room room);
+  void SetIdle(bool is_idle) { is_idle_ = is_idle; }
+  void DeferIdleFollowers(bool defers);
   void SetFeederHints(std::vector<FeederHint> hints);
   void OnAppended(const AppendTicket& ticket);
   void OnApplied(Index index);
@@ -60,6 +62,7 @@ class Core::Impl {
   void CopyFollowers(std::vector<FollowerStatus>* out) const;
   std::vector<FollowerStatus> fed_observers() const;
   Index ReplicatedEverywhere() const;
+  bool AwaitsFollowers() const;
 
  private:
   enum class SendWhen { kTermDurable, kAppendDurable };
@@ -134,7 +137,7 @@ class Core::Impl {
   // To whoever has made durable what this disk has not.
   void HandOverForSlowDisk(LeaderRole& leader);
   void HandleTimeoutNow(MemberId from);
-  void HandleForwardProposal(std::vector<Payload> payloads);
+  void HandleForwardProposal(MemberId from, std::vector<Payload> payloads);
   // Gives what is held to whoever leads now.
   void ReleaseHeld();
   uint64_t HoldUntil() const { return ticks_ + 2 * election_ticks(); }
@@ -215,6 +218,20 @@ class Core::Impl {
   void HandleVoteResponse(const Message& message, const VoteResponse& response);
   void ConcludeElection();
 
+  // --- core_deferral.cc
+
+  // Clients at `follower` wait until the entries from `first` to `last` are applied there.
+  static void NoteAwaited(LeaderRole& leader, MemberId follower, Index first, Index last);
+  // The entries from `first` to the end of the log came in one ForwardProposal.
+  void NoteForwarded(LeaderRole& leader, MemberId from, Index first);
+  // REQUIRES: the commit index has not moved to `new_commit` yet.
+  void NoteFastestQuorum(LeaderRole& leader, Index new_commit);
+  bool MayDefer(const LeaderRole& leader, MemberId to, const Progress& progress) const;
+  bool DefersCommit(const LeaderRole& leader, MemberId to, const Progress& progress) const;
+  bool DefersEntries(const LeaderRole& leader, MemberId to, const Progress& progress) const;
+  bool CommitsWithout(const LeaderRole& leader, MemberId to, const Progress& progress) const;
+  bool HasSmallBacklog(const Progress& progress) const;
+
   // --- core_leader.cc
 
   void BecomeLeader();
@@ -237,6 +254,8 @@ class Core::Impl {
   void SendHeartbeat(LeaderRole& leader, MemberId to, Progress& progress);
   void SendAppends(LeaderRole& leader, MemberId to, Progress& progress);
   void SendCommit(MemberId to, Progress& progress);
+  // Heard of lately, still a member, and given entries.
+  bool IsActiveReplica(const LeaderRole& leader, MemberId id, const Progress& progress) const;
   void SendAppend(LeaderRole& leader, MemberId to, Progress& progress, std::vector<Entry> entries);
   void StartFetch(MemberId follower, const Progress& progress);
   void StartSnapshot(MemberId follower, Progress& progress);
@@ -258,6 +277,8 @@ class Core::Impl {
   std::optional<Term> resigned_term_;  // The last term in which this member stepped down for lack of a quorum.
   uint64_t corrected_at_ = 0;          // Tick at which it last told the followers of that term so.
   bool data_loss_ = false;
+
+  bool is_idle_ = false;
 
   Room room_ = Room::kEnough;
   uint64_t lacks_room_since_ = 0;

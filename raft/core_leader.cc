@@ -67,6 +67,7 @@ absl::Status Core::Impl::HandleAppendResponse(LeaderRole& leader, MemberId from,
   }
   Progress& progress = *leader.tracker.Find(from);
   NoteEcho(leader, progress, response.read_round);
+  progress.is_idle = response.idle;
   leader.flush = true;
   if (response.rejected) {
     progress.OnRejected(response.index, log_.FloorByTerm(response.hint.index, response.hint.term));
@@ -112,6 +113,7 @@ void Core::Impl::MaybeCommit(LeaderRole& leader) {
   for (Index i = std::max(log_.commit() + 1, leader.term_start); i <= index; ++i) {
     leader.uncommitted_bytes -= log_.CachedAt(i).bytes();
   }
+  NoteFastestQuorum(leader, index);
   log_.CommitTo(index);
   leader.flush = true;
   MaybeLeaveJoint(leader);
@@ -125,6 +127,7 @@ void Core::Impl::ConfirmReads(LeaderRole& leader) {
     if (read.from == kNobody) {
       AnswerRead(read.id, batch->index);
     } else {
+      NoteAwaited(leader, read.from, batch->index, batch->index);
       Send(read.from, ReadIndexResponse{.id = read.id, .index = batch->index});
     }
   }
@@ -140,6 +143,7 @@ bool Core::Impl::KnowsCommitIndex(const LeaderRole& leader) const {
 // If the sender and the leader are a quorum, no later leader had been elected by then, and no round is needed.
 void Core::Impl::HandleReadIndexRequest(LeaderRole& leader, MemberId from, const ReadIndexRequest& request) {
   if (KnowsCommitIndex(leader) && (leader.tracker.FormsQuorumWith(from) || KEEL_MUTANT(kAnySenderConfirmsRead))) {
+    NoteAwaited(leader, from, log_.commit(), log_.commit());
     return Send(from, ReadIndexResponse{.id = request.id, .index = log_.commit()});
   }
   // No answer when too many reads wait: the sender times out and asks again.
@@ -190,15 +194,19 @@ EntryId Core::Impl::CommitOf(const Progress& progress) const {
   return term.has_value() && index > Index(0) ? EntryId(*term, index) : EntryId();
 }
 
+bool Core::Impl::IsActiveReplica(const LeaderRole& leader, MemberId id, const Progress& progress) const {
+  return progress.leaves_at == 0 && ticks_ - progress.heard_at < election_ticks() && GetsEntries(leader, id, progress);
+}
+
 void Core::Impl::SendAppends(LeaderRole& leader, MemberId to, Progress& progress) {
   const bool gets_entries = GetsEntries(leader, to, progress);
   while (progress.can_send()) {
     if (progress.next() <= log_.base().index) return StartSnapshot(to, progress);
-    if (progress.next() > log_.last().index || !gets_entries) {
+    if (progress.next() > log_.last().index || !gets_entries || DefersEntries(leader, to, progress)) {
       const bool is_probe = progress.state() == Progress::State::kProbe;
       if (is_probe || progress.want_empty) {
         SendAppend(leader, to, progress, {});
-      } else {
+      } else if (!DefersCommit(leader, to, progress)) {
         SendCommit(to, progress);
       }
       return;
@@ -228,11 +236,12 @@ void Core::Impl::SendAppend(LeaderRole& leader, MemberId to, Progress& progress,
   const Index last = prev.index + entries.size();
   const size_t bytes = BytesOf(entries);
   progress.want_empty = false;
-  progress.commit_sent = std::min(log_.commit(), last);
+  // An idle follower applies one larger batch later, which costs less than several small ones.
+  const Index commit = DefersCommit(leader, to, progress) ? progress.commit_sent : log_.commit();
+  progress.commit_sent = std::min(commit, last);
   progress.OnSent(last, bytes);
-  Send(to,
-       AppendRequest{
-           .prev = prev, .entries = std::move(entries), .commit = log_.commit(), .read_round = leader.reads.round()});
+  Send(to, AppendRequest{
+               .prev = prev, .entries = std::move(entries), .commit = commit, .read_round = leader.reads.round()});
 }
 
 void Core::Impl::StartFetch(MemberId follower, const Progress& progress) {

@@ -71,11 +71,12 @@ void Core::Impl::HandleTimeoutNow(MemberId from) {
 
 // Its sender knew this member as the leader of a term. Should another lead by now, that is in a later one: what is
 // passed on never goes round, and nobody keeps a copy.
-void Core::Impl::HandleForwardProposal(std::vector<Payload> payloads) {
-  const LeaderRole* leading = leader_role();
+void Core::Impl::HandleForwardProposal(MemberId from, std::vector<Payload> payloads) {
+  LeaderRole* leading = leader_role();
   if (leading != nullptr ? !leading->transfer : leader() != kNobody) {
+    const Index first = log_.last().index + 1;
     // Refused for want of room: lost on the way, as ever with forwarded proposals.
-    Propose(std::move(payloads)).IgnoreError();
+    if (Propose(std::move(payloads)).ok() && leading != nullptr) NoteForwarded(*leading, from, first);
     return;
   }
   if (held_.payloads.empty()) held_.until = HoldUntil();

@@ -258,7 +258,7 @@ void Driver::ObserveRound(absl::Time now) {
   using Stage = ProposalGate::Stage;
   const Index last = status_.last.index;
   Stage stage = status_.commit < last ? Stage::kAppended : Stage::kCommitted;
-  if (stage == Stage::kCommitted && !is_appending() && core_->ReplicatedEverywhere() == last) {
+  if (stage == Stage::kCommitted && !is_appending() && !core_->AwaitsFollowers()) {
     stage = Stage::kStoredEverywhere;
   }
   gate_.Observe(last, stage, now);  // Also while the gate is off, so that it starts from the current stage.

@@ -73,6 +73,10 @@ class Driver {
   // Set while the gate is closed: a turn is due by then, even without an input.
   std::optional<absl::Time> gate_closed_until() const { return gate_closed_until_; }
 
+  // As in Core; from the next turn on.
+  void SetIdle(bool is_idle) { core_->SetIdle(is_idle); }
+  void DeferIdleFollowers(bool defers) { core_->DeferIdleFollowers(defers); }
+
   const Core& core() const { return *core_; }
   // As of the end of the last turn.
   const CoreStatus& status() const { return status_; }

@@ -9,6 +9,7 @@
 
 #include "base/thread_name.h"
 #include "raft/cpu_pressure.h"
+#include "raft/deferral_schedule.h"
 #include "raft/log_writer.h"
 #include "raft/node_base.h"
 #include "raft/pace.h"
@@ -103,10 +104,10 @@ class ThreadedNode final : public NodeBase {
       const bool ticks = now >= next_tick;
       if (ticks) {
         next_tick = NextTick(next_tick, now);
-        MeasureContention(now);
+        MeasureLoad(now);
       }
       TakeTurn(now, ticks);
-      next_turn = std::min(next_tick, driver_.gate_closed_until().value_or(next_tick));
+      next_turn = std::min({next_tick, driver_.gate_closed_until().value_or(next_tick), deferral_.turn_due()});
       if (may_gate_) next_turn = std::min(next_turn, now + kGateCheckInterval);
     }
     std::lock_guard<std::mutex> turn(turn_mu_);
@@ -114,14 +115,18 @@ class ThreadedNode final : public NodeBase {
     LastTurn();
   }
 
-  // With a processor to spare, overlapping rounds on several threads answer soonest. Without one, fewer rounds and
-  // fewer hand-overs do. Reads alone gain from neither. REQUIRES: turn_mu_, on the raft thread.
-  void MeasureContention(absl::Time now) {
+  // REQUIRES: turn_mu_, on the raft thread.
+  void MeasureLoad(absl::Time now) {
     const CoreStatus& status = driver_.status();
-    const bool has_writes = std::exchange(last_at_tick_, status.last.index) != status.last.index;
-    is_contended_ = pace_.busy() && has_writes &&
+    const bool leads = status.role == Role::kLeader;
+    const Index last = status.last.index;
+    const Index before = std::exchange(last_at_tick_, last);
+    deferral_.OnTick(leads && last > before ? last.value() - before.value() : 0);
+    // With a processor to spare, overlapping rounds on several threads answer soonest. Without one, fewer rounds and
+    // fewer hand-overs do. Reads alone gain from neither.
+    is_contended_ = pace_.busy() && last != before &&
                     (options_.is_cpu_contended ? options_.is_cpu_contended() : pressure_.IsHigh(now));
-    may_gate_ = is_contended_ && status.role == Role::kLeader;
+    may_gate_ = is_contended_ && leads;
   }
 
   void OnArrival(ProducerThread producer) override {
@@ -147,6 +152,8 @@ class ThreadedNode final : public NodeBase {
   // Everything from the mailbox to where it leads. REQUIRES: turn_mu_.
   void TakeTurn(absl::Time now, bool ticks) {
     driver_.GateProposals(may_gate_ && pace_.busy());
+    driver_.DeferIdleFollowers(deferral_.OnTurn(now));
+    if (options_.is_idle) driver_.SetIdle(options_.is_idle(now));
     const size_t items = CollectInputs();
     quiet_turns_ = items > kQuietItemsMax ? 0 : std::min(quiet_turns_ + 1, kQuietTurns);
     pace_.Set(quiet_turns_ < kQuietTurns);
@@ -189,6 +196,7 @@ class ThreadedNode final : public NodeBase {
   int quiet_turns_ = kQuietTurns;
   DoneBy done_by_ = DoneBy::kItsThread;  // What may wait of what the turn brings.
   CpuPressure pressure_;
+  DeferralSchedule deferral_;
   Index last_at_tick_;
   bool may_gate_ = false;
   bool started_ = false;

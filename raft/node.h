@@ -56,6 +56,9 @@ struct NodeOptions {
   uint64_t log_bytes_kept_max = uint64_t{2} << 30;
   // Whether threads queue for processors; called in a tick under write load. Empty: ask the kernel (cpu_pressure.h).
   std::function<bool()> is_cpu_contended;
+  // Whether no client reads or watches at this member, so that the state may lag (deferral_schedule.h).
+  // Called in every turn; must not block. Empty: never.
+  std::function<bool(absl::Time now)> is_idle;
 };
 
 struct NodeStatus {

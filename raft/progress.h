@@ -66,13 +66,23 @@ class Progress {
     sink(state_, match_, next_, awaiting_, pause_ticks_ > 0, moved_, want_empty, commit_sent, round_sent, round_echoed);
     sink(window_);
     for (const Flight& flight : flights_) sink(flight.last);
-    sink(leaves_at != 0, said_room);
+    sink(leaves_at != 0, said_room, is_idle, is_fast);
+    sink(is_waiting());
+    if (is_waiting()) sink(awaited_first, awaited_last);
   }
 
   // Send an empty append although there is nothing new, to find out whether something was lost.
   bool want_empty = false;
   // The highest commit index sent along.
   Index commit_sent;
+  // No client reads or watches at the follower, as of the follower's last acknowledgement.
+  bool is_idle = false;
+  // In the quorum that stored Deferral::trial first.
+  bool is_fast = false;
+  // Proposals or reads at the follower wait for the commit of entries between awaited_first and awaited_last.
+  bool is_waiting() const { return awaited_last > commit_sent; }
+  Index awaited_first;
+  Index awaited_last;
   // ReadIndex rounds: sent to it, and echoed by it.
   uint64_t round_sent = 0;
   uint64_t round_echoed = 0;

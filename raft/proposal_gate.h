@@ -6,8 +6,8 @@
 namespace keel::raft {
 
 // Keeps one round of entries in flight at a leader: proposals wait until the round before is committed and stored by
-// every member. Fewer, larger rounds cost all members fewer messages, syncs and wake-ups, and the next append carries
-// the commit index. The price is latency, so the wait is bounded:
+// every member that it was sent to. Fewer, larger rounds cost all members fewer messages, syncs and wake-ups, and the
+// next append carries the commit index. The price is latency, so the wait is bounded:
 //
 // - no round holds proposals for longer than kHoldMax;
 // - after the commit, the other members get at most as long again as the commit took;

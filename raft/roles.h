@@ -49,6 +49,24 @@ struct Transfer {
   bool asked = false;  // TimeoutNow was sent since the last tick.
 };
 
+// One period in which a leader defers messages to idle followers (core_deferral.cc).
+struct Deferral {
+  // The period's first entry goes to every follower. The members that have stored it at its commit count as fast.
+  Index trial;
+  bool leader_is_fast = false;
+  // The entries of the newest ForwardProposal.
+  struct Forwarded {
+    MemberId from = kNobody;
+    Index first;
+    Index last;
+  } forwarded;
+
+  template <typename Sink>
+  void DescribeTo(Sink& sink) const {
+    sink(trial, leader_is_fast, forwarded.from, forwarded.first, forwarded.last);
+  }
+};
+
 struct LeaderRole {
   // `options` and `memberships` outlive it; `last` is the log's, `round` the newest read round of earlier leaderships.
   LeaderRole(const CoreOptions& options, const MembershipHistory& memberships, Index last, uint64_t now, uint64_t round)
@@ -64,6 +82,7 @@ struct LeaderRole {
   bool flush = true;  // There may be something to send; TakeReady looks.
   std::optional<Transfer> transfer;
   uint64_t yield_at = 0;  // Not before this tick does it hand over, again, for want of room.
+  std::optional<Deferral> deferral;
 };
 
 }  // namespace keel::raft

@@ -15,6 +15,7 @@
 #include "raft/node.h"
 #include "server/lease/lease_keeper.h"
 #include "server/proposer.h"
+#include "server/recent_reads.h"
 #include "server/start_gate.h"
 #include "server/watch/watch_hub.h"
 #include "storage/state/state_store.h"
@@ -63,6 +64,11 @@ struct Member {
 
   // Bytes that the disk takes before writes are refused; the largest number: not known.
   std::function<uint64_t()> disk_room = [] { return std::numeric_limits<uint64_t>::max(); };
+
+  RecentReads* recent_reads = nullptr;  // Null: reads are not tracked.
+  void NoteRead() const {
+    if (recent_reads != nullptr) recent_reads->Note();
+  }
 
   // How many bytes may be stored, `in_use_bytes` included, as clients and dashboards are told: the quota, or as much as
   // the disk has room for. Negative: no limit, by configuration; 0: not known.

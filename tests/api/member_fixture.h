@@ -99,6 +99,7 @@ struct MemberOptions {
   bool learner = false;
   bool starting = false;  // It has yet to hear from a quorum how far its state has to go.
   ReplyBudget::Options replies = {};
+  RecentReads* recent_reads = nullptr;
 };
 
 // Answers every change with what the test says.
@@ -184,7 +185,8 @@ class TestMember {
                .changer = &changer_,
                .space_alarm = space_alarm_.get(),
                .metrics = &metrics_,
-               .disk_room = [] { return kDiskRoom; }};
+               .disk_room = [] { return kDiskRoom; },
+               .recent_reads = options.recent_reads};
     if (!options.starting) start_gate_.Open();
     const auto nobody_answers = [](const auto& others) { return VersionKeeper::Answers(others.size()); };
     member_.versions = &versions_.emplace(VersionKeeper::Options{.ask = nobody_answers}, &member_);

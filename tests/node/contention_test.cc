@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "base/check.h"
+#include "raft/deferral_schedule.h"
 #include "raft/proposal_gate.h"
 #include "tests/node/cluster.h"
 
@@ -78,8 +79,8 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
     Tick();
   }
 
-  void LeadUnderContention() {
-    Start(/*is_contended=*/true);
+  void Lead(bool is_contended) {
+    Start(is_contended);
     Receive(Heartbeat{});
     Receive(TimeoutNow{});
     KEEL_CHECK(AwaitAtLeast(campaign_term_, 2));
@@ -87,11 +88,14 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
     Receive(VoteResponse{.granted = true});
     KEEL_CHECK(AwaitAtLeast(sent_, 1));
     CompleteRound();
+  }
+  void LeadUnderContention() {
+    Lead(/*is_contended=*/true);
     Tick();
   }
   void CompleteRound() {
     const uint64_t index = sent_;
-    for (const uint64_t from : {2, 3}) Receive(AppendResponse{.index = Index(index)}, from);
+    for (const uint64_t from : {2, 3}) Receive(AppendResponse{.index = Index(index), .idle = true}, from);
     KEEL_CHECK(AwaitAtLeast(applied_, index));
   }
 
@@ -99,6 +103,7 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
   void TearDown() override { log_->Release(); }
 
   std::atomic<uint64_t> sent_ = 0;  // The last index of the newest append.
+  std::atomic<uint64_t> commit_sent_to_3_ = 0;
 
  private:
   template <typename T>
@@ -115,6 +120,9 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
       if (const auto* ack = std::get_if<AppendResponse>(&message.body)) Set(&acknowledged_, ack->index.value());
       if (const auto* append = std::get_if<AppendRequest>(&message.body); append && !append->entries.empty()) {
         Set(&sent_, append->entries.back().id.index.value());
+      }
+      if (const auto* notice = std::get_if<Heartbeat>(&message.body); notice && message.to == MemberId(3)) {
+        Set(&commit_sent_to_3_, notice->commit.index.value());
       }
     }
   }
@@ -177,6 +185,25 @@ TEST_F(ContentionTest, AGateThatAProducerClosedOpensWithoutAMessageOrATick) {
     ASSERT_TRUE(AwaitAtLeast(sent_, before + 2));
     store().Release();
     CompleteRound();
+  }
+}
+
+TEST_F(ContentionTest, ADeferredCommitIsSentWithoutAMessageOrATick) {
+  Lead(/*is_contended=*/false);
+  const auto commit = [this](uint64_t entries) {
+    const uint64_t last = sent_ + entries;
+    Receive(ForwardProposal{.payloads = std::vector(entries, Payload("quick"))});
+    EXPECT_TRUE(AwaitAtLeast(sent_, last));
+    CompleteRound();
+    return last;
+  };
+  commit(DeferralSchedule::kSteadyEntries);
+  Tick();
+  for (int period = 0; period < 20; ++period) {
+    const uint64_t last = commit(1);
+    EXPECT_LT(commit_sent_to_3_, last);
+    Advance(DeferralSchedule::kPeriod);
+    ASSERT_TRUE(AwaitAtLeast(commit_sent_to_3_, last));
   }
 }
 

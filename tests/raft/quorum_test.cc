@@ -6,15 +6,10 @@
 #include <vector>
 
 #include "base/random.h"
+#include "tests/raft/rig.h"
 
 namespace keel::raft {
 namespace {
-
-std::vector<MemberId> Ids(std::initializer_list<uint64_t> ids) {
-  std::vector<MemberId> out;
-  for (uint64_t id : ids) out.push_back(MemberId(id));
-  return out;
-}
 
 uint64_t Value(const Membership& membership, const std::map<uint64_t, uint64_t>& values) {
   return QuorumValue(membership, [&](MemberId id) { return values.at(id.value()); });

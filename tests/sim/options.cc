@@ -154,6 +154,7 @@ SimOptions DrawOptions(std::string_view profile, uint64_t seed) {
     f[FaultKind::kReplicateFrom] = Rate(random, 0.7, 0.1, 2);
   }
   o.gates_proposals = profile == "member" && seed % 4 == 3;  // No recorded seed has this remainder either.
+  o.defers_idle_followers = profile == "member" && (seed % 8 == 0 || seed % 8 == 3);  // Nor these.
   return o;
 }
 

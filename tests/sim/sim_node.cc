@@ -110,6 +110,10 @@ void SimNode::Tick() {
 
 void SimNode::TakeTurn(bool tick) {
   InTurn([&] {
+    if (sim_.defers_idle_followers) {
+      driver_.SetIdle(random_.Chance(0.9));
+      driver_.DeferIdleFollowers(!tick && random_.Chance(0.98));
+    }
     CollectInputs();
     Turn(clock_.Now(), tick);
   });
