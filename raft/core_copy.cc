@@ -46,9 +46,11 @@ void Core::Impl::AppendFingerprint(std::string* out) const {
   } else {
     const LeaderRole& leader = std::get<LeaderRole>(role_);
     sink(leader.tracker, leader.reads, leader.term_start, leader.uncommitted_bytes, leader.transfer.has_value());
-    sink(leader.deferral);
+    sink(leader.deferral, ticks_ < leader.suspect_until);
     if (leader.transfer) sink(leader.transfer->target, leader.transfer->asked);
-    for (const auto& [id, progress] : leader.tracker.followers()) sink(ticks_ - progress.heard_at >= election_ticks());
+    for (const auto& [id, progress] : leader.tracker.followers()) {
+      sink(ticks_ - progress.heard_at >= election_ticks(), ticks_ < progress.suspect_until);
+    }
   }
   sink(forwarded_, install_.has_value());
   if (install_) sink(install_->meta, install_->handed, install_->fed);

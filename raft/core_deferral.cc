@@ -18,10 +18,23 @@ void Core::Impl::DeferIdleFollowers(bool defers) {
   LeaderRole* leader = leader_role();
   if (leader == nullptr || leader->deferral.has_value() == defers) return;
   if (defers) {
-    leader->deferral = Deferral{.trial = log_.last().index + 1};
+    leader->deferral = Deferral{.first_commit = log_.commit(), .trial = log_.last().index + 1};
   } else {
+    NoteStalls(*leader);
     leader->deferral.reset();
     leader->flush = true;
+  }
+}
+
+// A member has stalled if it lagged for the whole period while the others committed. Such a disk tends to stall again,
+// and only full replication hides a stall from the clients.
+void Core::Impl::NoteStalls(LeaderRole& leader) {
+  if (log_.commit() < leader.deferral->trial) return;
+  const Index due = leader.deferral->first_commit;
+  const uint64_t until = ticks_ + election_ticks();
+  if (log_.stable() < due) leader.suspect_until = until;
+  for (auto& [id, progress] : leader.tracker.followers()) {
+    if (progress.match() < due) progress.suspect_until = until;
   }
 }
 
@@ -42,8 +55,10 @@ void Core::Impl::NoteFastestQuorum(LeaderRole& leader, Index new_commit) {
   if (!leader.deferral) return;
   const Index trial = leader.deferral->trial;
   if (trial <= log_.commit() || new_commit < trial) return;
-  leader.deferral->leader_is_fast = log_.stable() >= trial;
-  for (auto& [id, progress] : leader.tracker.followers()) progress.is_fast = progress.match() >= trial;
+  leader.deferral->leader_is_fast = log_.stable() >= trial && ticks_ >= leader.suspect_until;
+  for (auto& [id, progress] : leader.tracker.followers()) {
+    progress.is_fast = progress.match() >= trial && ticks_ >= progress.suspect_until;
+  }
 }
 
 bool Core::Impl::MayDefer(const LeaderRole& leader, MemberId to, const Progress& progress) const {

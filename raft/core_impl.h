@@ -220,6 +220,8 @@ class Core::Impl {
 
   // --- core_deferral.cc
 
+  // At the end of a period.
+  void NoteStalls(LeaderRole& leader);
   // Clients at `follower` wait until the entries from `first` to `last` are applied there.
   static void NoteAwaited(LeaderRole& leader, MemberId follower, Index first, Index last);
   // The entries from `first` to the end of the log came in one ForwardProposal.

@@ -79,6 +79,8 @@ class Progress {
   bool is_idle = false;
   // In the quorum that stored Deferral::trial first.
   bool is_fast = false;
+  // The follower has stalled lately, and does not count as fast before this tick.
+  uint64_t suspect_until = 0;
   // Proposals or reads at the follower wait for the commit of entries between awaited_first and awaited_last.
   bool is_waiting() const { return awaited_last > commit_sent; }
   Index awaited_first;

@@ -51,6 +51,7 @@ struct Transfer {
 
 // One period in which a leader defers messages to idle followers (core_deferral.cc).
 struct Deferral {
+  Index first_commit;  // The commit index when the period began.
   // The period's first entry goes to every follower. The members that have stored it at its commit count as fast.
   Index trial;
   bool leader_is_fast = false;
@@ -63,7 +64,7 @@ struct Deferral {
 
   template <typename Sink>
   void DescribeTo(Sink& sink) const {
-    sink(trial, leader_is_fast, forwarded.from, forwarded.first, forwarded.last);
+    sink(first_commit, trial, leader_is_fast, forwarded.from, forwarded.first, forwarded.last);
   }
 };
 
@@ -83,6 +84,7 @@ struct LeaderRole {
   std::optional<Transfer> transfer;
   uint64_t yield_at = 0;  // Not before this tick does it hand over, again, for want of room.
   std::optional<Deferral> deferral;
+  uint64_t suspect_until = 0;  // As in Progress, for the leader's own disk.
 };
 
 }  // namespace keel::raft

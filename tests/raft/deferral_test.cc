@@ -127,6 +127,24 @@ TEST_F(DeferralTest, AFollowerThatStallsDelaysTheCommitForOnePeriod) {
   EXPECT_EQ(Propose(), Members{3});
 }
 
+TEST_F(DeferralTest, AMemberThatStalledForAPeriodIsNotCountedOnForAnElectionTimeout) {
+  for (const uint64_t stalled : {1, 2}) {
+    SCOPED_TRACE(stalled);
+    for (int period = 0; period < 2; ++period) {
+      EndPeriod();
+      rig_.core.DeferIdleFollowers(true);
+      Propose();
+      stalled == 1 ? Ack(2) : rig_.Sync();
+      Ack(3);
+    }
+    for (int tick = 0; tick <= kElectionTicks; ++tick) {
+      BeginPeriod({1, 2, 3});
+      EXPECT_EQ(Propose().contains(3), tick < kElectionTicks) << tick;
+      rig_.Tick();
+    }
+  }
+}
+
 TEST_F(DeferralTest, AnUnreachableFollowerIsNotCountedOn) {
   BeginPeriod({1, 2, 3});
   rig_.core.OnUnreachable(MemberId(2));
