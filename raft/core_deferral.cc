@@ -73,18 +73,18 @@ bool Core::Impl::DefersCommit(const LeaderRole& leader, MemberId to, const Progr
 
 bool Core::Impl::DefersEntries(const LeaderRole& leader, MemberId to, const Progress& progress) const {
   if (!MayDefer(leader, to, progress) || !leader.deferral->leader_is_fast) return false;
-  return progress.awaited_last < progress.next() && CommitsWithout(leader, to, progress) && HasSmallBacklog(progress);
+  return progress.awaited_last < progress.next() && CommitsWithout(leader, progress) && HasSmallBacklog(progress);
 }
 
 // Whether the uncommitted entries are answered as soon without this follower.
-bool Core::Impl::CommitsWithout(const LeaderRole& leader, MemberId to, const Progress& progress) const {
+bool Core::Impl::CommitsWithout(const LeaderRole& leader, const Progress& progress) const {
   if (log_.commit() == log_.last().index) return true;
   const auto is_healthy = [](const Progress& other) {
     return other.state() == Progress::State::kReplicate && other.room() == Room::kEnough;
   };
   // A follower answers its client only after its own write, so that write might as well complete the quorum.
   const Deferral::Forwarded& forwarded = leader.deferral->forwarded;
-  if (forwarded.first <= log_.commit() + 1 && forwarded.last == log_.last().index && forwarded.from != to &&
+  if (forwarded.first <= log_.commit() + 1 && forwarded.last == log_.last().index &&
       leader.tracker.FormsQuorumWith(forwarded.from)) {
     const auto proposer = leader.tracker.followers().find(forwarded.from);
     return proposer != leader.tracker.followers().end() && is_healthy(proposer->second);

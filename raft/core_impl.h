@@ -231,7 +231,7 @@ class Core::Impl {
   bool MayDefer(const LeaderRole& leader, MemberId to, const Progress& progress) const;
   bool DefersCommit(const LeaderRole& leader, MemberId to, const Progress& progress) const;
   bool DefersEntries(const LeaderRole& leader, MemberId to, const Progress& progress) const;
-  bool CommitsWithout(const LeaderRole& leader, MemberId to, const Progress& progress) const;
+  bool CommitsWithout(const LeaderRole& leader, const Progress& progress) const;
   bool HasSmallBacklog(const Progress& progress) const;
 
   // --- core_leader.cc

@@ -152,6 +152,14 @@ TEST_F(DeferralTest, AnUnreachableFollowerIsNotCountedOn) {
   EXPECT_EQ(Propose(), Members{3});
 }
 
+TEST_F(DeferralTest, AProbeCarriesTheBacklog) {
+  BeginPeriod({1, 2, 3});
+  rig_.core.OnUnreachable(MemberId(3));
+  EXPECT_EQ(Propose(), Members{2});
+  Receive(3, HeartbeatResponse{});
+  EXPECT_EQ(SentLastEntry(), (Members{2, 3}));
+}
+
 TEST_F(DeferralTest, AFollowerWithAFullDiskIsNotCountedOn) {
   BeginPeriod({1, 2, 3});
   Receive(2, HeartbeatResponse{.room = Room::kNone});
@@ -165,6 +173,13 @@ TEST_F(DeferralTest, AForwardedProposalIsCommittedWithItsOwnFollower) {
     Commit({proposer});
     EXPECT_EQ(SentLastCommit(), Members{proposer});
   }
+}
+
+TEST_F(DeferralTest, AForwardingFollowerAppliesEarlierEntriesTogetherWithItsOwn) {
+  BeginPeriod({1, 2, 3});
+  Commit(Propose());
+  Forward(2);
+  EXPECT_EQ(rig_.Sent<AppendRequest>(2).at(0).commit, Index(1));
 }
 
 TEST_F(DeferralTest, OtherProposalsDoNotWaitForASlowFollowerThatForwards) {
