@@ -4,7 +4,8 @@
 // what a role does lies in core_follower.cc, core_candidate.cc and core_leader.cc (core_transfer.cc,
 // core_membership.cc, core_room.cc: handing over, changing the membership, members without room), and its data in one
 // alternative of `role_`, so that none outlives its role. An observer is a follower that takes committed entries from a
-// feeder (core_observer.cc), which may be a member in any role (core_feeder.cc).
+// feeder (core_observer.cc), which may be a member in any role (core_feeder.cc). What a leader sends to idle
+// followers late is decided in core_deferral.cc.
 
 #include <cstdint>
 #include <deque>
