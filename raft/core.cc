@@ -412,7 +412,7 @@ void Core::Impl::CopyFollowers(std::vector<FollowerStatus>* out) const {
     out->push_back({.id = id,
                     .match = progress.match(),
                     .next = progress.next(),
-                    .recently_active = ticks_ - progress.heard_at < election_ticks(),
+                    .recently_active = IsRecentlyActive(progress),
                     .state = progress.state(),
                     .room = progress.room(),
                     .spared = IsSpared(*leader, progress)});

@@ -49,7 +49,7 @@ void Core::Impl::AppendFingerprint(std::string* out) const {
     sink(leader.deferral, ticks_ < leader.suspect_until);
     if (leader.transfer) sink(leader.transfer->target, leader.transfer->asked);
     for (const auto& [id, progress] : leader.tracker.followers()) {
-      sink(ticks_ - progress.heard_at >= election_ticks(), ticks_ < progress.suspect_until);
+      sink(!IsRecentlyActive(progress), ticks_ < progress.suspect_until);
     }
   }
   sink(forwarded_, install_.has_value());

@@ -97,9 +97,7 @@ bool Core::Impl::CommitsWithout(const LeaderRole& leader, const Progress& progre
 bool Core::Impl::HasSmallBacklog(const Progress& progress) const {
   const Index last = log_.last().index;
   if (progress.next() < log_.cached_first() || progress.next() + kDeferredEntriesMax <= last) return false;
-  size_t bytes = 0;
-  for (Index index = progress.next(); index <= last; ++index) bytes += log_.CachedAt(index).bytes();
-  return bytes <= kDeferredBytesMax;
+  return log_.CachedBytes(progress.next(), last) <= kDeferredBytesMax;
 }
 
 bool Core::Impl::AwaitsFollowers() const {

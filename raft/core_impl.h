@@ -152,6 +152,7 @@ class Core::Impl {
   Need OwnNeed() const;
   // For long: who starts again is not.
   bool IsAway(const Progress& progress) const;
+  bool IsRecentlyActive(const Progress& progress) const { return ticks_ - progress.heard_at < election_ticks(); }
   // The group does without this follower, be it here or not.
   bool IsSpared(const LeaderRole& leader, const Progress& progress) const;
   bool GetsEntries(const LeaderRole& leader, MemberId id, const Progress& progress) const;
@@ -247,6 +248,7 @@ class Core::Impl {
   void NoteEcho(LeaderRole& leader, Progress& progress, uint64_t round);
   void MaybeCommit(LeaderRole& leader);
   void ConfirmReads(LeaderRole& leader);
+  void SendReadIndex(LeaderRole& leader, MemberId to, ReadId id, Index index);
   bool KnowsCommitIndex(const LeaderRole& leader) const;
   void HandleReadIndexRequest(LeaderRole& leader, MemberId from, const ReadIndexRequest& request);
   void StartReads(LeaderRole& leader);

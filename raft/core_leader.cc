@@ -110,9 +110,7 @@ void Core::Impl::MaybeCommit(LeaderRole& leader) {
   // Entries of earlier terms are committed by those of this one, never by counting (Raft §5.4.2, figure 8).
   if (index <= log_.commit() || (log_.TermAt(index) != term_ && !KEEL_MUTANT(kCommitOldTermByCounting))) return;
   if (KEEL_MUTANT(kCommitStopsAtOldTerm) && log_.TermAt(log_.commit() + 1) != term_) return;
-  for (Index i = std::max(log_.commit() + 1, leader.term_start); i <= index; ++i) {
-    leader.uncommitted_bytes -= log_.CachedAt(i).bytes();
-  }
+  leader.uncommitted_bytes -= log_.CachedBytes(std::max(log_.commit() + 1, leader.term_start), index);
   NoteFastestQuorum(leader, index);
   log_.CommitTo(index);
   leader.flush = true;
@@ -127,11 +125,15 @@ void Core::Impl::ConfirmReads(LeaderRole& leader) {
     if (read.from == kNobody) {
       AnswerRead(read.id, batch->index);
     } else {
-      NoteAwaited(leader, read.from, batch->index, batch->index);
-      Send(read.from, ReadIndexResponse{.id = read.id, .index = batch->index});
+      SendReadIndex(leader, read.from, read.id, batch->index);
     }
   }
   leader.flush = true;  // The next round may start.
+}
+
+void Core::Impl::SendReadIndex(LeaderRole& leader, MemberId to, ReadId id, Index index) {
+  NoteAwaited(leader, to, index, index);
+  Send(to, ReadIndexResponse{.id = id, .index = index});
 }
 
 // Before the first commit of its own term a leader may not know what earlier leaders committed (Thesis §6.4).
@@ -143,8 +145,7 @@ bool Core::Impl::KnowsCommitIndex(const LeaderRole& leader) const {
 // If the sender and the leader are a quorum, no later leader had been elected by then, and no round is needed.
 void Core::Impl::HandleReadIndexRequest(LeaderRole& leader, MemberId from, const ReadIndexRequest& request) {
   if (KnowsCommitIndex(leader) && (leader.tracker.FormsQuorumWith(from) || KEEL_MUTANT(kAnySenderConfirmsRead))) {
-    NoteAwaited(leader, from, log_.commit(), log_.commit());
-    return Send(from, ReadIndexResponse{.id = request.id, .index = log_.commit()});
+    return SendReadIndex(leader, from, request.id, log_.commit());
   }
   // No answer when too many reads wait: the sender times out and asks again.
   leader.reads.Add({.from = from, .id = request.id});
@@ -195,7 +196,7 @@ EntryId Core::Impl::CommitOf(const Progress& progress) const {
 }
 
 bool Core::Impl::IsActiveReplica(const LeaderRole& leader, MemberId id, const Progress& progress) const {
-  return progress.leaves_at == 0 && ticks_ - progress.heard_at < election_ticks() && GetsEntries(leader, id, progress);
+  return progress.leaves_at == 0 && IsRecentlyActive(progress) && GetsEntries(leader, id, progress);
 }
 
 void Core::Impl::SendAppends(LeaderRole& leader, MemberId to, Progress& progress) {
@@ -278,7 +279,7 @@ void Core::Impl::OnFetched(MemberId follower, std::vector<Entry> entries) {
 
 void Core::Impl::StartSnapshot(MemberId follower, Progress& progress) {
   // Not to somebody who would not take it, or has no use for it.
-  if (ticks_ - progress.heard_at >= election_ticks() || progress.leaves_at != 0) return;
+  if (!IsRecentlyActive(progress) || progress.leaves_at != 0) return;
   progress.BecomeSnapshot();
   // One that an earlier leadership started: wait for its end.
   if (!sending_snapshot_.insert(follower).second) return;

@@ -28,8 +28,7 @@ MemberId Core::Impl::Successor(const LeaderRole& leader, Index least) const {
   MemberId best = kNobody;
   std::pair<bool, Index> most;  // Whether it has room, and how much it has of the log.
   for (const auto& [id, progress] : leader.tracker.followers()) {
-    if (!membership().IsVoter(id) || progress.match() < least || ticks_ - progress.heard_at >= election_ticks())
-      continue;
+    if (!membership().IsVoter(id) || progress.match() < least || !IsRecentlyActive(progress)) continue;
     const std::pair<bool, Index> has{progress.said_room == Room::kEnough, progress.match()};
     if (best != kNobody && has <= most) continue;
     best = id;

@@ -74,6 +74,12 @@ const Entry& Log::CachedAt(Index index) const {
   return entries_[index - cached_first()];
 }
 
+size_t Log::CachedBytes(Index first, Index last) const {
+  size_t bytes = 0;
+  for (Index index = first; index <= last; ++index) bytes += CachedAt(index).bytes();
+  return bytes;
+}
+
 void Log::Append(Entry entry) {
   KEEL_CHECK_EQ(entry.id.index, last_.index + 1);
   KEEL_CHECK_GE(entry.id.term, last_.term);

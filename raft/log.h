@@ -59,6 +59,8 @@ class Log {
   // The same, up to `through` at most. REQUIRES: first <= through <= last.
   std::vector<Entry> Slice(Index first, Index through, size_t bytes_max) const;
   const Entry& CachedAt(Index index) const;
+  // Of the entries [first, last], which may be none. REQUIRES: all of them are in memory.
+  size_t CachedBytes(Index first, Index last) const;
 
   // REQUIRES: follows last().
   void Append(Entry entry);
