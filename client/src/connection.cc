@@ -29,6 +29,9 @@ grpc::ChannelArguments ArgumentsFor(const Url& url, const ClientOptions& options
                      static_cast<int>(absl::ToInt64Milliseconds(options.keepalive_timeout)));
     arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   }
+  // Both take CPU from every call: no request is ever compressed, and nothing here reads gRPC's channel statistics.
+  arguments.SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0);
+  arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
   arguments.SetMaxSendMessageSize(static_cast<int>(options.send_bytes_max));
   arguments.SetMaxReceiveMessageSize(-1);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);  // Members are reached directly, whatever the environment says.

@@ -111,7 +111,7 @@ class Core : public std::enable_shared_from_this<Core> {
     return true;
   }
 
-  // The next endpoint to try, none of `avoid` if possible. See Tour.
+  // The next endpoint to try, none of `avoid` if possible. See Tour. The calls of one SendBatch share a turn.
   Route Pick(std::span<const size_t> avoid = {}, Purpose purpose = Purpose::kOther);
   // A route to exactly this endpoint. kInvalidArgument if it cannot be read.
   absl::StatusOr<Route> PickExactly(std::string_view endpoint);
@@ -173,6 +173,12 @@ class Core : public std::enable_shared_from_this<Core> {
   bool HasEndpoints(const std::vector<std::string>& texts) const;
   absl::StatusOr<Endpoint> MakeEndpoint(const std::string& text, int connections);
   Route PickKnown(std::span<const size_t> avoid, Purpose purpose);
+  // Each I/O thread serves its own connections. If a batch kept to one connection, the busiest thread, whose batches
+  // are the longest, would attract all calls.
+  bool spreads_batches() const { return io_threads_.size() > 1; }
+  int64_t BatchCapacity() const;
+  // True on the only I/O thread while its batch takes more requests.
+  bool SharesBatchRoute() const;
   void ApplyReadOrder() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // True if a handshake is due, for which our key pair has been replaced since the channel was made.
   bool IsOutdated(const Connection& connection);
@@ -191,7 +197,6 @@ class Core : public std::enable_shared_from_this<Core> {
   std::function<void()> on_delay_;
   std::vector<std::unique_ptr<IoThread>> io_threads_;
   std::atomic<int64_t> in_flight_ = 0;
-  std::atomic<uint64_t> next_connection_ = 0;
   std::atomic<uint64_t> next_queue_ = 0;
   std::atomic<size_t> endpoint_count_ = 1;
   std::atomic<bool> has_connected_ = false;
@@ -209,6 +214,7 @@ class Core : public std::enable_shared_from_this<Core> {
   Random random_ ABSL_GUARDED_BY(mu_);
   std::shared_ptr<const std::vector<Endpoint>> endpoints_ ABSL_GUARDED_BY(mu_);
   std::optional<EndpointPicker> picker_ ABSL_GUARDED_BY(mu_);
+  uint64_t connection_turn_ ABSL_GUARDED_BY(mu_) = 0;
   std::vector<std::string> read_order_ ABSL_GUARDED_BY(mu_);
   absl::Time read_order_at_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
   std::string why_no_leader_ ABSL_GUARDED_BY(mu_);

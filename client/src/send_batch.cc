@@ -10,20 +10,22 @@ namespace keel::client {
 namespace {
 
 // Corking costs three system calls per socket and batch, which a batch must save.
-constexpr int64_t kBatchedCallsMin = 16;
+constexpr int64_t kBatchedCallsMin = 8;
 constexpr int64_t kBatchedCallsPerConnectionMin = 4;
 
 bool SetCork(int fd, int on) { return setsockopt(fd, IPPROTO_TCP, TCP_CORK, &on, sizeof(on)) == 0; }
 
 }  // namespace
 
-int64_t SendBatch::Capacity(int64_t calls_in_flight, int64_t connections) {
-  if (calls_in_flight < std::max(kBatchedCallsMin, connections * kBatchedCallsPerConnectionMin)) return 0;
+int64_t SendBatch::Capacity(int64_t calls_in_flight, int64_t connections, bool is_spread) {
+  // An application that has configured a connection for each call wants its calls kept apart.
+  if (calls_in_flight < kBatchedCallsMin || calls_in_flight <= connections) return 0;
+  if (is_spread && calls_in_flight < connections * kBatchedCallsPerConnectionMin) return 0;
   return calls_in_flight / 2;  // The servers work on the other half meanwhile.
 }
 
 void SendBatch::Add(const std::shared_ptr<ChannelSocket>& socket, int64_t capacity, absl::Time now) {
-  if (requests_ >= capacity || IsOverdue(now)) Flush();
+  if (!IsOpen(capacity, now)) Flush();
   if (std::ranges::find(corked_, socket, &CorkedSocket::socket) == corked_.end()) {
     const std::optional<int> fd = socket->FindDescriptor();
     if (!fd.has_value() || !SetCork(*fd, 1)) return;

@@ -15,10 +15,11 @@ namespace keel::client {
 // the bytes after about 200 ms. Owned by one thread.
 class SendBatch {
  public:
-  static constexpr absl::Duration kAgeMax = absl::Milliseconds(1);
+  static constexpr absl::Duration kAgeMax = absl::Milliseconds(4);
 
   // How many requests a batch may hold while so many calls are in flight; 0: too few for batching to pay.
-  static int64_t Capacity(int64_t calls_in_flight, int64_t connections);
+  // `is_spread`: the requests of a batch take turns over all connections, instead of sharing one.
+  static int64_t Capacity(int64_t calls_in_flight, int64_t connections, bool is_spread);
 
   SendBatch() = default;
   ~SendBatch() { Flush(); }
@@ -31,6 +32,8 @@ class SendBatch {
 
   bool empty() const { return requests_ == 0; }
   bool IsOverdue(absl::Time now) const { return now - began_ >= kAgeMax; }
+  // The batch has begun, and Add() would not flush it.
+  bool IsOpen(int64_t capacity, absl::Time now) const { return !empty() && requests_ < capacity && !IsOverdue(now); }
 
  private:
   struct CorkedSocket {

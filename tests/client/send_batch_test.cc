@@ -1,5 +1,6 @@
 #include "client/src/send_batch.h"
 
+#include <grpcpp/alarm.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -7,6 +8,7 @@
 #include <unistd.h>
 
 #include <future>
+#include <set>
 
 #include "client/src/unary_call.h"
 #include "tests/client/fake_server.h"
@@ -33,10 +35,13 @@ struct TrackedSocket {
 constexpr absl::Time kBatchStart = absl::FromUnixSeconds(1);
 
 TEST(SendBatchTest, HoldsHalfOfTheCallsOfBusyConnections) {
-  EXPECT_EQ(SendBatch::Capacity(15, 1), 0);
-  EXPECT_EQ(SendBatch::Capacity(16, 1), 8);
-  EXPECT_EQ(SendBatch::Capacity(1000, 6), 500);
-  EXPECT_EQ(SendBatch::Capacity(1000, 1000), 0);
+  for (const bool is_spread : {false, true}) {
+    EXPECT_EQ(SendBatch::Capacity(7, 1, is_spread), 0);
+    EXPECT_EQ(SendBatch::Capacity(8, 1, is_spread), 4);
+    EXPECT_EQ(SendBatch::Capacity(10, 6, is_spread), is_spread ? 0 : 5);
+    EXPECT_EQ(SendBatch::Capacity(1000, 6, is_spread), 500);
+    EXPECT_EQ(SendBatch::Capacity(1000, 1000, is_spread), 0);
+  }
 }
 
 TEST(SendBatchTest, FlushesWhenFull) {
@@ -73,6 +78,67 @@ TEST(SendBatchTest, LeavesAReusedDescriptorAlone) {
   batch.Add(closed.socket, 100, kBatchStart);
   EXPECT_FALSE(IsCorked(other.fd));
   EXPECT_TRUE(batch.empty());
+}
+
+// A busy round-robin client of six connections, none of which is ever opened.
+class BatchRouteTest : public ::testing::Test, QueueTag {
+ protected:
+  void OnIoThread(int io_threads, std::function<void()> check) {
+    core_ = Core::Create({.endpoints = {"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"},
+                          .balance = Balance::kRoundRobin,
+                          .connections_per_endpoint = 2,
+                          .io_threads = io_threads})
+                .value();
+    for (int i = 0; i < 2 * kCapacity; ++i) ASSERT_TRUE(core_->Enter());
+    check_ = std::move(check);
+    queue_ = core_->PickExactly("127.0.0.1:1")->connection->queue;
+    grpc::Alarm alarm;
+    alarm.Set(queue_, gpr_inf_past(GPR_CLOCK_MONOTONIC), static_cast<QueueTag*>(this));
+    core_->Shutdown();  // Runs the completion first.
+    EXPECT_EQ(check_, nullptr);
+  }
+
+  // As a call does, but into a batch that never becomes overdue.
+  Route PickAndAdd() {
+    Route route = core_->Pick();
+    IoThread::BatchFor(queue_)->Add(socket_.socket, kCapacity, absl::FromUnixSeconds(int64_t{1} << 40));
+    return route;
+  }
+
+  static constexpr int kCapacity = 20;
+  std::shared_ptr<Core> core_;
+
+ private:
+  void Done(bool /*ok*/) override { std::exchange(check_, nullptr)(); }
+
+  const TrackedSocket socket_;
+  std::function<void()> check_;
+  grpc::CompletionQueue* queue_ = nullptr;
+};
+
+TEST_F(BatchRouteTest, WholeBatchesTakeTurnsOverAllConnections) {
+  OnIoThread(1, [&] {
+    std::set<std::shared_ptr<Connection>> used;
+    for (size_t batches = 1; batches <= 6; ++batches) {
+      for (int i = 0; i < kCapacity; ++i) used.insert(PickAndAdd().connection);
+      EXPECT_EQ(used.size(), batches);
+    }
+  });
+}
+
+TEST_F(BatchRouteTest, ARetryLeavesTheEndpointOfTheBatch) {
+  OnIoThread(1, [&] {
+    const std::vector<size_t> tried = {PickAndAdd().endpoint.value_or(0)};
+    EXPECT_NE(core_->Pick(tried).endpoint, tried[0]);
+  });
+}
+
+TEST_F(BatchRouteTest, SeveralIoThreadsSpreadEveryBatch) {
+  OnIoThread(2, [&] {
+    std::set<std::shared_ptr<Connection>> used;
+    for (int i = 0; i < 6; ++i) used.insert(PickAndAdd().connection);
+    EXPECT_EQ(used.size(), 6u);
+  });
 }
 
 // Reports the arrival of the read of "second".
