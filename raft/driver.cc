@@ -58,8 +58,10 @@ Driver::Driver(const Driver& other, const Environment& environment)
       proposal_bytes_(other.proposal_bytes_),
       gates_proposals_(other.gates_proposals_),
       gate_(other.gate_),
+      commit_delay_(other.commit_delay_),
       gate_closed_until_(other.gate_closed_until_),
       forwarded_(other.forwarded_),
+      forwarded_proposals_(other.forwarded_proposals_),
       forwarded_bytes_(other.forwarded_bytes_),
       outstanding_appends_(other.outstanding_appends_),
       truncating_(other.truncating_),
@@ -100,6 +102,7 @@ void Driver::TurnAfterFailure(Inbox* inbox, absl::Time now, bool tick) {
   reads_.Add(&inbox->reads);
   inbox->Clear();
   gate_closed_until_.reset();
+  commit_delay_.reset();
   if (tick) Expire(now);
 }
 
@@ -118,7 +121,9 @@ void Driver::TakeInbox(Inbox* inbox, absl::Time now) {
   }
   for (Event& event : inbox->events) TakeEvent(event, now);
   for (Message& message : inbox->messages) {
-    if (gates_proposals_ && std::holds_alternative<ForwardProposal>(message.body)) {
+    const auto* const forward = std::get_if<ForwardProposal>(&message.body);
+    if (forward != nullptr && (gates_proposals_ || delays_commits())) {
+      forwarded_proposals_ += forward->payloads.size();
       forwarded_bytes_ += MessageBytes(message);
       forwarded_.push_back(std::move(message));
     } else {
@@ -204,7 +209,7 @@ void Driver::Settle(absl::Time now) {
     if (gate_is_open && !forwarded_.empty()) {
       for (Message& message : forwarded_) Step(std::move(message));
       forwarded_.clear();
-      forwarded_bytes_ = 0;
+      forwarded_proposals_ = forwarded_bytes_ = 0;
     }
     if ((!proposals_.empty() || reads_.is_waiting()) && ReachesLeader()) {
       if (gate_is_open) ProposeWaiting();
@@ -254,7 +259,7 @@ bool Driver::ReachesLeader() const {
 
 void Driver::ObserveRound(absl::Time now) {
   gate_closed_until_.reset();
-  if (status_.role != Role::kLeader || status_.transfer_target != kNobody) return;
+  if (status_.role != Role::kLeader || status_.transfer_target != kNobody) return commit_delay_.reset();
   using Stage = ProposalGate::Stage;
   const Index last = status_.last.index;
   Stage stage = status_.commit < last ? Stage::kAppended : Stage::kCommitted;
@@ -262,9 +267,15 @@ void Driver::ObserveRound(absl::Time now) {
     stage = Stage::kStoredEverywhere;
   }
   gate_.Observe(last, stage, now);  // Also while the gate is off, so that it starts from the current stage.
-  if (gates_proposals_ && now < gate_.closed_until() && proposal_bytes_ + forwarded_bytes_ < kGatedBytesMax) {
-    gate_closed_until_ = gate_.closed_until();
-  }
+  if (!commit_delay_) commit_delay_.emplace(last, now);
+  commit_delay_->Observe({.last = last,
+                          .commit = status_.commit,
+                          .waiting = proposals_.size() + forwarded_proposals_,
+                          .may_start = gates_proposals_},
+                         now);
+  absl::Time until = commit_delay_->closed_until();
+  if (gates_proposals_) until = std::max(until, gate_.closed_until());
+  if (now < until && proposal_bytes_ + forwarded_bytes_ < kGatedBytesMax) gate_closed_until_ = until;
 }
 
 void Driver::ProposeWaiting() {

@@ -24,7 +24,7 @@ Mailbox::PushResult Mailbox::PushProposal(PendingProposal proposal) {
     if (full) return PushResult::kFull;
     proposal_bytes_ += bytes;
     inbox_.proposals.push_back(std::move(proposal));
-    if (defers_) {
+    if (Defers()) {
       has_deferred_ = true;
       return PushResult::kOk;
     }
@@ -52,15 +52,17 @@ void Mailbox::MoveMessages(std::span<Message> messages) {
     if (closed_ || messages.empty()) return;
     bool only_proposals = true;
     for (Message& message : messages) {
-      only_proposals = only_proposals && std::holds_alternative<ForwardProposal>(message.body);
+      const auto* const forward = std::get_if<ForwardProposal>(&message.body);
+      only_proposals = only_proposals && forward != nullptr;
       const size_t bytes = MessageBytes(message);
       const bool full = inbox_.messages.size() >= limits_.items_max ||
                         (!inbox_.messages.empty() && message_bytes_ + bytes > limits_.bytes_max);
       if (full) continue;
+      if (forward != nullptr) forwarded_ += forward->payloads.size();
       message_bytes_ += bytes;
       inbox_.messages.push_back(std::move(message));
     }
-    if (defers_ && only_proposals) {
+    if (only_proposals && Defers()) {
       has_deferred_ = true;
       return;
     }
@@ -96,10 +98,11 @@ void Mailbox::PostApplied(Index index) {
   if (!closed_) inbox_.applied = std::max(inbox_.applied, index);
 }
 
-void Mailbox::DeferProposals(bool defer) {
+void Mailbox::DeferProposals(bool defer, size_t enough) {
   std::lock_guard<std::mutex> lock(mu_);
   defers_ = defer;
-  if (!defer && has_deferred_) pending_ = true;
+  enough_ = enough;
+  if (has_deferred_ && !Defers()) pending_ = true;
 }
 
 bool Mailbox::Wait(std::chrono::nanoseconds timeout) {
@@ -128,7 +131,7 @@ void Mailbox::Wake() {
 void Mailbox::Take(Inbox* inbox) {
   std::lock_guard<std::mutex> lock(mu_);
   inbox->Swap(inbox_);
-  message_bytes_ = proposal_bytes_ = 0;
+  message_bytes_ = proposal_bytes_ = forwarded_ = 0;
   pending_ = has_deferred_ = false;
 }
 

@@ -29,7 +29,7 @@ constexpr size_t kHelpedEntriesMax = 128;
 // A producer's turn may close the proposal gate while the raft thread sleeps, and waking that thread to set its timer
 // would cost what the producer's turn saves. So the raft thread looks at the gate this often.
 constexpr absl::Duration kGateCheckInterval = absl::Milliseconds(5);
-static_assert(kGateCheckInterval < ProposalGate::kHoldMax);
+static_assert(kGateCheckInterval < ProposalGate::kHoldMax && kGateCheckInterval <= CommitDelay::kWaitMax);
 
 // Says, for as long as it lives, that the calling thread is in a turn of `node`. A thread may be in turns of several:
 // where a transport calls straight into another node of the same process.
@@ -126,6 +126,7 @@ class ThreadedNode final : public NodeBase {
     // fewer hand-overs do. Reads alone gain from neither.
     is_contended_ = pace_.busy() && last != before &&
                     (options_.is_cpu_contended ? options_.is_cpu_contended() : pressure_.IsHigh(now));
+    if (driver_.delays_commits()) is_contended_ = true;  // The contention would return without the delay.
     may_gate_ = is_contended_ && leads;
   }
 
@@ -163,7 +164,7 @@ class ThreadedNode final : public NodeBase {
     // message that commits the entries ends the deferral too; nor does a slow network, because the write ends it.
     const CoreStatus& status = driver_.status();
     const bool is_writing = pace_.busy() && driver_.is_appending() && status.commit < status.last.index;
-    mailbox_.DeferProposals(is_writing || driver_.gate_closed_until().has_value());
+    mailbox_.DeferProposals(is_writing || driver_.gate_closed_until().has_value(), driver_.missing_proposals());
   }
 
   // After a pause of the process what its peers say is news; how many ticks it missed is not.

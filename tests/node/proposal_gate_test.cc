@@ -44,6 +44,16 @@ class ProposalGateTest : public testing::Test, Driver::Host, Transport, StableSt
     Acknowledge(2, index);
     Acknowledge(3, index);
   }
+  // Starts a trial of the commit delay, commits entries 3 and 4 as one round, and turns the gate off.
+  void StartCommitDelay() {
+    Propose();
+    CompleteRound();
+    Wait(CommitDelay::kInterval);
+    Receive(2, ForwardProposal{.payloads = {Payload("a"), Payload("b")}});
+    CompleteRound();
+    driver_.GateProposals(false);
+    ASSERT_EQ(driver_.missing_proposals(), 2u);
+  }
   uint64_t last() const { return driver_.status().last.index.value(); }
 
   absl::Time now_ = absl::UnixEpoch();
@@ -201,6 +211,36 @@ TEST_F(ProposalGateTest, ADeposedLeaderForwardsWhatWaited) {
     if (proposal != nullptr && message.to == MemberId(3)) forwarded += proposal->payloads.size();
   }
   EXPECT_EQ(forwarded, 2u);
+}
+
+TEST_F(ProposalGateTest, TheCommitDelayAwaitsOwnAndForwardedProposals) {
+  StartCommitDelay();
+  for (const uint64_t before : {4, 6}) {
+    Forward();
+    EXPECT_EQ(last(), before);
+    EXPECT_EQ(driver_.missing_proposals(), 1u);
+    Propose();
+    EXPECT_EQ(last(), before + 2);
+    CompleteRound();
+  }
+  Propose();
+  EXPECT_EQ(driver_.gate_closed_until(), now_ + CommitDelay::kWaitMax);
+  Wait(CommitDelay::kWaitMax);
+  EXPECT_EQ(last(), 9u);
+}
+
+TEST_F(ProposalGateTest, ALargeProposalPassesTheCommitDelay) {
+  StartCommitDelay();
+  Propose(300u << 10);
+  EXPECT_EQ(last(), 5u);
+}
+
+TEST_F(ProposalGateTest, TheCommitDelayEndsWithTheLeadership) {
+  StartCommitDelay();
+  Propose();
+  Receive(3, Heartbeat{}, /*term=*/2);
+  EXPECT_FALSE(driver_.delays_commits());
+  EXPECT_EQ(driver_.waiting_proposals(), 0u);
 }
 
 TEST_F(ProposalGateTest, AFailedMemberAsksForNoTurn) {
