@@ -13,6 +13,7 @@
 #include "raft/log_writer.h"
 #include "raft/node_base.h"
 #include "raft/pace.h"
+#include "raft/posted_turns.h"
 #include "raft/worker.h"
 
 namespace keel::raft {
@@ -79,6 +80,7 @@ class ThreadedNode final : public NodeBase {
     mailbox_.Close();
     if (raft_thread_.joinable()) raft_thread_.join();
     apply_loop_.Stop();
+    posted_turns_->Close();
     log_writer_.Stop();
     log_reader_.Stop();
     waiters_.Close(Stopping());
@@ -123,18 +125,25 @@ class ThreadedNode final : public NodeBase {
     const Index before = std::exchange(last_at_tick_, last);
     deferral_.OnTick(leads && last > before ? last.value() - before.value() : 0);
     // With a processor to spare, overlapping rounds on several threads answer soonest. Without one, fewer rounds and
-    // fewer hand-overs do. Reads alone gain from neither.
-    is_contended_ = pace_.busy() && last != before &&
-                    (options_.is_cpu_contended ? options_.is_cpu_contended() : pressure_.IsHigh(now));
+    // fewer hand-overs do.
+    is_contended_ = pace_.busy() && (options_.is_cpu_contended ? options_.is_cpu_contended() : pressure_.IsHigh(now));
     if (driver_.delays_commits()) is_contended_ = true;  // The contention would return without the delay.
-    may_gate_ = is_contended_ && leads;
+    may_gate_ = is_contended_ && leads && (last != before || driver_.delays_commits());
   }
 
   void OnArrival(ProducerThread producer) override {
     pace_.Follow();
+    if (pace_.busy()) {
+      if (!is_contended_ || TurnMark::HasAny()) return mailbox_.Wake();
+      if (EventLoop* const loop = EventLoop::OfThisThread()) return posted_turns_->Request(loop, producer);
+      if (producer == ProducerThread::kMustNotWait) return mailbox_.Wake();
+    }
+    TakeProducersTurn(producer);
+  }
+
+  void TakeProducersTurn(ProducerThread producer) {
+    if (failure_.failed()) return mailbox_.Wake();
     const bool helps = producer == ProducerThread::kMayWait && !TurnMark::HasAny();
-    const bool takes_turn = !pace_.busy() || (helps && is_contended_);
-    if (!takes_turn || failure_.failed()) return mailbox_.Wake();
     // Deeper in a turn, or another thread has it: whoever has it looks again after it.
     if (TurnMark::Has(this)) return;
     {
@@ -188,6 +197,9 @@ class ThreadedNode final : public NodeBase {
   // Thread-safe.
   Pace pace_;                               // Set by turns.
   std::atomic<bool> is_contended_ = false;  // Set by ticks.
+  const std::shared_ptr<PostedTurns> posted_turns_ = std::make_shared<PostedTurns>([this](ProducerThread producer) {
+    if (mailbox_.pending()) TakeProducersTurn(producer);
+  });
   LogWriter log_writer_;
   Worker<ApplyJob> apply_loop_;
   Worker<FetchWork> log_reader_;

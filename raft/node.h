@@ -19,7 +19,8 @@
 // leader's followers or reads would give up.
 //
 // While the processors are contended a hand-over gains no parallelism, so the readers of peers' messages and the log
-// writer take turns and apply short jobs under write load too.
+// writer take turns and apply short jobs under load too. A thread with an event loop takes one turn after all its ready
+// handlers (posted_turns.h).
 //
 // Thread-safe. Holds no policy: the driver (driver.h) decides what happens in a turn.
 
@@ -54,7 +55,7 @@ struct NodeOptions {
   // ... but no more than about this much of it, whoever needs it: more spares slow followers a snapshot, and costs
   // disk.
   uint64_t log_bytes_kept_max = uint64_t{2} << 30;
-  // Whether threads queue for processors; called in a tick under write load. Empty: ask the kernel (cpu_pressure.h).
+  // Whether threads queue for processors; called in a tick under load. Empty: ask the kernel (cpu_pressure.h).
   std::function<bool()> is_cpu_contended;
   // Whether no client reads or watches at this member, so that the state may lag (deferral_schedule.h).
   // Called in every turn; must not block. Empty: never.

@@ -12,6 +12,7 @@ void IoLoop::Start(const char* name) {
   thread_ = std::thread([this, name] {
     thread_id_.store(std::this_thread::get_id(), std::memory_order_relaxed);
     NameThread(name);
+    SetOfThisThread(this);
     context_.run();
   });
 }

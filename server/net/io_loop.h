@@ -9,13 +9,14 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
+#include "base/event_loop.h"
 
 namespace keel::server {
 
 // The world of one I/O thread. Whoever has something for it holds it by a shared_ptr, so that what comes late finds it
 // still there, if only to be dropped. Thread-safe but for the context, which is the I/O thread's once Start() has been
 // called.
-class IoLoop {
+class IoLoop final : public EventLoop {
  public:
   IoLoop() = default;
   IoLoop(const IoLoop&) = delete;
@@ -28,7 +29,7 @@ class IoLoop {
   bool is_this_thread() const { return std::this_thread::get_id() == thread_id_.load(std::memory_order_relaxed); }
 
   // Runs `work` on the I/O thread; when that has ended, drops it at once.
-  void Post(std::function<void()> work);
+  void Post(std::function<void()> work) override;
 
   // Waits until nothing is left for the thread to wait for, if it was started, and then does here what came too late
   // for it. From now on there is no thread. Idempotent.

@@ -10,6 +10,7 @@
 #include "raft/deferral_schedule.h"
 #include "raft/proposal_gate.h"
 #include "tests/node/cluster.h"
+#include "tests/node/manual_event_loop.h"
 
 namespace keel::raft {
 namespace {
@@ -45,7 +46,6 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
     node_->Deliver(std::move(messages));
   }
   void Advance(absl::Duration time) { now_ns_ += absl::ToInt64Nanoseconds(time); }
-  // REQUIRES: the log has grown, so that the tick asks whether the processors are contended.
   void Tick() {
     Advance(kTick);
     // A turn that has read the clock already may take a message without ticking, so one message is not enough.
@@ -72,6 +72,16 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
     Receive(Heartbeat{.commit = last_, .quiet = true});
     KEEL_CHECK(AwaitAtLeast(applied_, last_.index.value()));
     return applied_by_producer_;
+  }
+  // Asks a follower to campaign, on a thread with an event loop. Returns how much work that left to the loop.
+  size_t CampaignOnEventLoop() {
+    ProducerApplies(1);  // The tick's turn is over after this.
+    ManualEventLoop loop;
+    Receive(Heartbeat{});
+    Receive(TimeoutNow{});
+    const size_t posted = loop.RunPosted();
+    KEEL_CHECK(AwaitAtLeast(campaign_term_, 2));
+    return posted;
   }
   void FollowUnderLoad(bool is_contended) {
     Start(is_contended);
@@ -163,6 +173,16 @@ TEST_F(ContentionTest, OnContendedProcessorsAProducerAppliesUnderLoad) {
   FollowUnderLoad(/*is_contended=*/true);
   // A producer leaves the work to another thread that happens to be awake.
   for (int round = 0; !ProducerApplies(1); ++round) ASSERT_LT(round, 2000);
+}
+
+TEST_F(ContentionTest, OnContendedProcessorsAnEventLoopTakesOneTurnForItsArrivals) {
+  FollowUnderLoad(/*is_contended=*/true);
+  EXPECT_EQ(CampaignOnEventLoop(), 1u);
+}
+
+TEST_F(ContentionTest, WithAProcessorToSpareAnEventLoopLeavesTurnsToTheRaftThread) {
+  FollowUnderLoad(/*is_contended=*/false);
+  EXPECT_EQ(CampaignOnEventLoop(), 0u);
 }
 
 TEST_F(ContentionTest, LongAndSlowJobsStayWithTheApplyThread) {
