@@ -110,7 +110,10 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
   }
 
   TestStore& store() { return *log_; }
-  void TearDown() override { log_->Release(); }
+  void TearDown() override {
+    log_->Release();
+    node_->Stop();  // Its threads make virtual calls on this object, which would race with the destructor.
+  }
 
   std::atomic<uint64_t> sent_ = 0;  // The last index of the newest append.
   std::atomic<uint64_t> commit_sent_to_3_ = 0;
