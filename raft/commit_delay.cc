@@ -12,9 +12,9 @@ constexpr double kTrialGainMin = 1.02;
 // The rate of a younger trial is too noisy for that, and must only not be much lower.
 constexpr absl::Duration kYoungTrialMax = absl::Milliseconds(500);
 constexpr double kYoungTrialGainMin = 0.85;
-// One late writer makes two irregular rounds, which a trial survives. Four in a row end it.
+// The start of a trial or a late writer makes two to four irregular rounds. Six in a row end the trial.
 constexpr int kIrregularRoundWeight = 2;
-constexpr int kIrregularityLimit = 4 * kIrregularRoundWeight;
+constexpr int kIrregularityLimit = 6 * kIrregularRoundWeight;
 // The rate from before a trial grows stale.
 constexpr absl::Duration kTrialMax = absl::Seconds(3);
 // A shorter trial has failed, and doubles the pause before the next.

@@ -129,11 +129,11 @@ TEST_F(CommitDelayTest, ASlowWriterDoesNotSetThePaceOfTheOthers) {
   EXPECT_GT(RunFor(absl::Seconds(30)).writes, 0.97 * without.writes);
 }
 
-TEST_F(CommitDelayTest, IndependentArrivalsEndATrialAfterFourRounds) {
+TEST_F(CommitDelayTest, IndependentArrivalsEndATrialAfterAFewRounds) {
   AddArrivals(absl::Microseconds(300), absl::Seconds(30));
   const Outcome outcome = RunFor(absl::Seconds(30));
   EXPECT_GT(outcome.time_on, absl::ZeroDuration());
-  EXPECT_LT(outcome.time_on, absl::Milliseconds(150));
+  EXPECT_LT(outcome.time_on, absl::Milliseconds(250));
   EXPECT_LE(outcome.longest_write, CommitDelay::kWaitMax + 2 * kRound);
 }
 
