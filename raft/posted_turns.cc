@@ -1,12 +1,11 @@
 #include "raft/posted_turns.h"
 
-#include <mutex>
-
 namespace keel::raft {
 
 void PostedTurns::Request(EventLoop* loop, ProducerThread producer) {
-  if (producer == ProducerThread::kMayWait) may_wait_ = loop;
-  if (posted_on_.exchange(loop) != loop) loop->Post([self = shared_from_this(), loop] { self->Run(loop); });
+  LoopState* const state = StateOf(loop);
+  if (producer == ProducerThread::kMayWait) state->producer = producer;
+  if (!std::exchange(state->has_posted, true)) loop->Post([self = shared_from_this(), state] { self->Run(state); });
 }
 
 void PostedTurns::Close() {
@@ -14,10 +13,15 @@ void PostedTurns::Close() {
   take_turn_ = nullptr;
 }
 
-void PostedTurns::Run(const EventLoop* loop) {
-  posted_on_ = nullptr;
+PostedTurns::LoopState* PostedTurns::StateOf(const EventLoop* loop) {
+  const std::lock_guard lock(loops_mu_);
+  return &loops_[loop];
+}
+
+void PostedTurns::Run(LoopState* state) {
+  state->has_posted = false;
   const std::shared_lock lock(mu_);
-  if (take_turn_) take_turn_(may_wait_ == loop ? ProducerThread::kMayWait : ProducerThread::kMustNotWait);
+  if (take_turn_) take_turn_(state->producer);
 }
 
 }  // namespace keel::raft

@@ -1,8 +1,9 @@
 #pragma once
 
-#include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <shared_mutex>
 #include <utility>
 
@@ -25,12 +26,19 @@ class PostedTurns : public std::enable_shared_from_this<PostedTurns> {
   void Close();
 
  private:
-  void Run(const EventLoop* loop);
+  // Used only by the thread of its loop.
+  struct LoopState {
+    bool has_posted = false;
+    ProducerThread producer = ProducerThread::kMustNotWait;  // kMayWait once the loop has pushed as such.
+  };
+
+  LoopState* StateOf(const EventLoop* loop);
+  void Run(LoopState* state);
 
   std::shared_mutex mu_;
   std::function<void(ProducerThread)> take_turn_;  // Guarded by mu_; empty once closed.
-  std::atomic<const EventLoop*> posted_on_ = nullptr;
-  std::atomic<const EventLoop*> may_wait_ = nullptr;  // The last loop that has pushed as ProducerThread::kMayWait.
+  std::mutex loops_mu_;
+  std::map<const EventLoop*, LoopState> loops_;  // Guarded by loops_mu_; one entry per I/O thread, never erased.
 };
 
 }  // namespace keel::raft

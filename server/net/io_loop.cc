@@ -10,7 +10,6 @@ namespace keel::server {
 void IoLoop::Start(const char* name) {
   work_.emplace(context_.get_executor());
   thread_ = std::thread([this, name] {
-    thread_id_.store(std::this_thread::get_id(), std::memory_order_relaxed);
     NameThread(name);
     SetOfThisThread(this);
     context_.run();

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <functional>
@@ -26,7 +25,7 @@ class IoLoop final : public EventLoop {
 
   // `name` is the thread's, a literal. Once.
   void Start(const char* name);
-  bool is_this_thread() const { return std::this_thread::get_id() == thread_id_.load(std::memory_order_relaxed); }
+  bool is_this_thread() const { return OfThisThread() == this; }
 
   // Runs `work` on the I/O thread; when that has ended, drops it at once.
   void Post(std::function<void()> work) override;
@@ -39,7 +38,6 @@ class IoLoop final : public EventLoop {
   boost::asio::io_context context_{1};
   std::optional<boost::asio::executor_work_guard<boost::asio::io_context::executor_type>> work_;
   std::thread thread_;
-  std::atomic<std::thread::id> thread_id_;
   absl::Mutex mu_;
   bool ended_ ABSL_GUARDED_BY(mu_) = false;
 };

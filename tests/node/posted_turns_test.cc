@@ -33,6 +33,17 @@ TEST_F(PostedTurnsTest, ALoopOfClientsNeitherReliesOnTheLoopOfPeersNorWaitsForAD
   EXPECT_EQ(taken_, std::vector{ProducerThread::kMustNotWait});
 }
 
+TEST_F(PostedTurnsTest, LoopsWhoseRequestsAlternateTakeOneTurnEach) {
+  ManualEventLoop other;
+  for (int request = 0; request < 3; ++request) {
+    turns_->Request(&loop_, ProducerThread::kMayWait);
+    turns_->Request(&other, ProducerThread::kMayWait);
+  }
+  EXPECT_EQ(loop_.RunPosted(), 1u);
+  EXPECT_EQ(other.RunPosted(), 1u);
+  EXPECT_EQ(taken_, std::vector(2, ProducerThread::kMayWait));
+}
+
 TEST_F(PostedTurnsTest, ALoopMayOutliveTheNode) {
   turns_->Request(&loop_, ProducerThread::kMayWait);
   turns_->Close();
