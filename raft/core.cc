@@ -77,6 +77,7 @@ void Core::CopyFollowers(std::vector<FollowerStatus>* out) const { impl_->CopyFo
 std::vector<FollowerStatus> Core::fed_observers() const { return impl_->fed_observers(); }
 Index Core::ReplicatedEverywhere() const { return impl_->ReplicatedEverywhere(); }
 bool Core::AwaitsFollowers() const { return impl_->AwaitsFollowers(); }
+Index Core::CommittedEverywhere() const { return impl_->CommittedEverywhere(); }
 
 // --- What every role shares.
 

@@ -195,6 +195,9 @@ class Core {
   Index ReplicatedEverywhere() const;
   // This member leads, and an active follower has yet to acknowledge entries that are not deferred.
   bool AwaitsFollowers() const;
+  // The highest index that this leader and all its followers have stored, and whose commit each follower has been sent.
+  // Nothing up to there is deferred. 0 unless this member leads.
+  Index CommittedEverywhere() const;
 
  private:
   class Impl;

@@ -109,4 +109,14 @@ bool Core::Impl::AwaitsFollowers() const {
          });
 }
 
+Index Core::Impl::CommittedEverywhere() const {
+  const LeaderRole* leader = leader_role();
+  if (leader == nullptr) return Index(0);
+  Index least = log_.stable();
+  for (const auto& [id, progress] : leader->tracker.followers()) {
+    least = std::min({least, progress.match(), progress.commit_sent});
+  }
+  return least;
+}
+
 }  // namespace keel::raft

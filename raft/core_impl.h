@@ -64,6 +64,7 @@ class Core::Impl {
   std::vector<FollowerStatus> fed_observers() const;
   Index ReplicatedEverywhere() const;
   bool AwaitsFollowers() const;
+  Index CommittedEverywhere() const;
 
  private:
   enum class SendWhen { kTermDurable, kAppendDurable };

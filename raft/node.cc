@@ -162,7 +162,8 @@ class ThreadedNode final : public NodeBase {
   // Everything from the mailbox to where it leads. REQUIRES: turn_mu_.
   void TakeTurn(absl::Time now, bool ticks) {
     driver_.GateProposals(may_gate_ && pace_.busy());
-    driver_.DeferIdleFollowers(deferral_.OnTurn(now));
+    driver_.DeferIdleFollowers(deferral_.OnTurn(
+        now, {.last = driver_.status().last.index, .committed_everywhere = driver_.core().CommittedEverywhere()}));
     if (options_.is_idle) driver_.SetIdle(options_.is_idle(now));
     const size_t items = CollectInputs();
     quiet_turns_ = items > kQuietItemsMax ? 0 : std::min(quiet_turns_ + 1, kQuietTurns);

@@ -108,6 +108,19 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
     for (const uint64_t from : {2, 3}) Receive(AppendResponse{.index = Index(index), .idle = true}, from);
     KEEL_CHECK(AwaitAtLeast(applied_, index));
   }
+  // Returns the last entry's index.
+  uint64_t ForwardAndCommit(uint64_t entries, uint64_t from = 2) {
+    const uint64_t last = sent_ + entries;
+    Receive(ForwardProposal{.payloads = std::vector(entries, Payload("quick"))}, from);
+    EXPECT_TRUE(AwaitAtLeast(sent_, last));
+    CompleteRound();
+    return last;
+  }
+  void LeadDuringSteadyWrites() {
+    Lead(/*is_contended=*/false);
+    ForwardAndCommit(DeferralSchedule::kSteadyEntries);
+    Tick();
+  }
 
   TestStore& store() { return *log_; }
   void TearDown() override {
@@ -131,8 +144,9 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
     for (const Message& message : messages) {
       if (std::holds_alternative<VoteRequest>(message.body)) Set(&campaign_term_, message.term.value());
       if (const auto* ack = std::get_if<AppendResponse>(&message.body)) Set(&acknowledged_, ack->index.value());
-      if (const auto* append = std::get_if<AppendRequest>(&message.body); append && !append->entries.empty()) {
-        Set(&sent_, append->entries.back().id.index.value());
+      if (const auto* append = std::get_if<AppendRequest>(&message.body)) {
+        if (message.to == MemberId(3)) Set(&commit_sent_to_3_, append->commit.value());
+        if (!append->entries.empty()) Set(&sent_, append->entries.back().id.index.value());
       }
       if (const auto* notice = std::get_if<Heartbeat>(&message.body); notice && message.to == MemberId(3)) {
         Set(&commit_sent_to_3_, notice->commit.index.value());
@@ -212,21 +226,24 @@ TEST_F(ContentionTest, AGateThatAProducerClosedOpensWithoutAMessageOrATick) {
 }
 
 TEST_F(ContentionTest, ADeferredCommitIsSentWithoutAMessageOrATick) {
-  Lead(/*is_contended=*/false);
-  const auto commit = [this](uint64_t entries) {
-    const uint64_t last = sent_ + entries;
-    Receive(ForwardProposal{.payloads = std::vector(entries, Payload("quick"))});
-    EXPECT_TRUE(AwaitAtLeast(sent_, last));
-    CompleteRound();
-    return last;
-  };
-  commit(DeferralSchedule::kSteadyEntries);
-  Tick();
+  LeadDuringSteadyWrites();
   for (int period = 0; period < 20; ++period) {
-    const uint64_t last = commit(1);
+    const uint64_t last = ForwardAndCommit(1);
     EXPECT_LT(commit_sent_to_3_, last);
     Advance(DeferralSchedule::kPeriod);
     ASSERT_TRUE(AwaitAtLeast(commit_sent_to_3_, last));
+  }
+}
+
+TEST_F(ContentionTest, APeriodGoesOnWhileBothFollowersForward) {
+  LeadDuringSteadyWrites();
+  for (int round = 0; round < 20; ++round) {
+    const uint64_t own = ForwardAndCommit(1, /*from=*/3);
+    ASSERT_TRUE(AwaitAtLeast(commit_sent_to_3_, own));
+    ForwardAndCommit(1);
+    Advance(DeferralSchedule::kPeriod / 5);
+    ForwardAndCommit(1);
+    EXPECT_EQ(commit_sent_to_3_, own) << round;
   }
 }
 

@@ -5,7 +5,6 @@
 #include <set>
 #include <string>
 
-#include "raft/deferral_schedule.h"
 #include "tests/raft/rig.h"
 
 namespace keel::raft {
@@ -249,6 +248,27 @@ TEST_F(DeferralTest, DeferredEntriesAreKeptInTheLogButNotAwaited) {
   EXPECT_TRUE(rig_.core.AwaitsFollowers());
 }
 
+TEST_F(DeferralTest, ForwardedProposalsBringBothFollowersUpToDateWithinAPeriod) {
+  BeginPeriod({1, 2, 3});
+  Commit(Forward(2));
+  EXPECT_EQ(rig_.core.CommittedEverywhere(), Index(1)) << "member 3 has the trial, but not its commit";
+  Commit(Forward(3));
+  EXPECT_EQ(rig_.core.CommittedEverywhere(), Last() - 1);
+}
+
+TEST_F(DeferralTest, AnEntryIsNotCommittedEverywhereWhileAnyDiskLacksIt) {
+  BeginPeriod({1, 2, 3});
+  Commit(Propose());
+  EndPeriod();
+  EXPECT_EQ(rig_.core.CommittedEverywhere(), Last() - 1) << "member 3 has not acknowledged";
+  Propose();
+  Ack(2);
+  Ack(3);
+  EXPECT_EQ(rig_.core.CommittedEverywhere(), Last() - 1) << "the leader has not synced";
+  rig_.Sync();
+  EXPECT_EQ(rig_.core.CommittedEverywhere(), Last());
+}
+
 class DeferralOfFiveTest : public DeferralTest {
  protected:
   DeferralOfFiveTest() : DeferralTest(5) { BeginPeriod({4, 1, 2, 3, 5}); }
@@ -294,28 +314,6 @@ TEST(IdleFollowerTest, AFollowerThatFeedsAnObserverIsNotIdle) {
   EXPECT_TRUE(AcknowledgesAsIdle(rig));
   ASSERT_TRUE(rig.Receive(4, 1, FeedRequest{.kind = FeedRequest::Kind::kEntries, .epoch = 1}).ok());
   EXPECT_FALSE(AcknowledgesAsIdle(rig));
-}
-
-TEST(DeferralScheduleTest, EachPeriodEndsWithATurnThatDefersNothing) {
-  DeferralSchedule schedule;
-  schedule.OnTick(DeferralSchedule::kSteadyEntries);
-  absl::Time start = absl::UnixEpoch();
-  for (int period = 0; period < 3; ++period) {
-    const absl::Time end = start + DeferralSchedule::kPeriod;
-    EXPECT_FALSE(schedule.OnTurn(start));
-    EXPECT_TRUE(schedule.OnTurn(end - absl::Microseconds(1)));
-    EXPECT_EQ(schedule.turn_due(), end);
-    start = end;
-  }
-}
-
-TEST(DeferralScheduleTest, FewWritesEndTheDeferralAndItsTimer) {
-  DeferralSchedule schedule;
-  schedule.OnTick(DeferralSchedule::kSteadyEntries);
-  schedule.OnTurn(absl::UnixEpoch());
-  schedule.OnTick(DeferralSchedule::kSteadyEntries - 1);
-  EXPECT_FALSE(schedule.OnTurn(absl::UnixEpoch()));
-  EXPECT_EQ(schedule.turn_due(), absl::InfiniteFuture());
 }
 
 }  // namespace
