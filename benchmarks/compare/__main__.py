@@ -258,10 +258,11 @@ def main():
             file.write(text)
     print(report.summary(figures))
     print(f"tables and plots are in {os.path.relpath(out)}")
-    errors = sum(run.get("errors", 0) for run in runs)
-    if errors:
-        print(f"bench: {errors} requests failed", file=sys.stderr)
-    return 1 if errors else 0
+    failed = [run for run in runs if run.get("errors")]
+    for run in failed:
+        print(f"bench: {run['errors']} requests failed at {run['system']} in {run['scenario']}", file=sys.stderr)
+    expected = {(s.key, etcd) for s in scenarios if s.overloads_etcd for etcd in figures.etcds}
+    return 1 if any((run["scenario"], run["system"]) not in expected for run in failed) else 0
 
 
 if __name__ == "__main__":

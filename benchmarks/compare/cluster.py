@@ -7,6 +7,7 @@ import shutil
 import socket
 import subprocess
 import urllib.request
+from collections import Counter
 from dataclasses import dataclass
 
 import processes
@@ -88,16 +89,27 @@ class Cluster:
                 tails.append("".join(log.readlines()[-5:]))
         return "\n".join(tails)
 
-    def metrics(self, i, label=""):
-        """Values by name, summed over labels; with `label` ('name="value"'), of the series that have that label."""
+    def _metrics_page(self, i):
         with urllib.request.urlopen(f"http://{self.endpoints[i]}/metrics", timeout=30) as page:
-            lines = page.read().decode().splitlines()
+            return page.read().decode()
+
+    def metrics(self, i):
+        """Values by name, summed over labels."""
         values = {}
-        for line in lines:
-            if line and not line.startswith("#") and label in line:
+        for line in self._metrics_page(i).splitlines():
+            if line and not line.startswith("#"):
                 name, value = re.split(r"[ {]", line, maxsplit=1)[0], line.rpartition(" ")[2]
                 values[name] = values.get(name, 0) + float(value)
         return values
+
+    def calls_by_code(self):
+        """How many gRPC calls all members have finished, by the name of the status."""
+        calls = Counter()
+        for i in range(MEMBERS):
+            for code, count in re.findall(r'^grpc_server_handled_total{.*grpc_code="(\w+)".* (\S+)$',
+                                          self._metrics_page(i), re.MULTILINE):
+                calls[code] += int(float(count))
+        return calls
 
     def leader(self):
         for i in range(MEMBERS):

@@ -8,6 +8,8 @@ import statistics
 import subprocess
 import sys
 import time
+from collections import Counter
+from dataclasses import dataclass
 from pathlib import Path
 
 import etcd_benchmark
@@ -20,6 +22,8 @@ CONNECTIONS = 6
 VALUE_BYTES = 256
 WARM_UP_SECONDS = 1  # Load before what is measured of a round.
 WARM_UP_REQUESTS = 200  # The same for etcd's benchmark at one client; more with more clients.
+WARM_UP_CALLS_PER_CONNECTION = 3  # The same for etcd's benchmark on many connections,
+WARM_UP_SECONDS_MAX = 120  # which fails if those calls take longer.
 
 
 class Failed(Exception):
@@ -32,7 +36,32 @@ def _own_children_seconds():
 
 
 def _calls_succeeded(cluster):
-    return sum(int(cluster.metrics(i, 'grpc_code="OK"').get("grpc_server_handled_total", 0)) for i in range(MEMBERS))
+    return cluster.calls_by_code()["OK"]
+
+
+@dataclass(frozen=True)
+class Counters:
+    """Of a cluster and a running load generator, at one moment. Times are seconds."""
+
+    calls: Counter  # By the name of their status.
+    time: float
+    server_cpu: float
+    load_cpu: float
+
+    @classmethod
+    def read(cls, cluster, generator_pid):
+        return cls(cluster.calls_by_code(), time.monotonic(),
+                   sum(processes.cpu_seconds(pid) for pid in cluster.pids), processes.cpu_seconds(generator_pid))
+
+    def figures_since(self, begin):
+        calls = self.calls - begin.calls
+        requests, seconds = calls.pop("OK", 0), self.time - begin.time
+        if requests == 0:
+            raise Failed(f"no call succeeded in {seconds:.1f} s; give a longer --duration")
+        return {"requests": requests, "errors": calls.total(), "errors_by_code": dict(calls),
+                "per_second": requests / seconds,
+                "server_cpu_us_per_op": 1e6 * (self.server_cpu - begin.server_cpu) / requests,
+                "load_cpu_us_per_op": 1e6 * (self.load_cpu - begin.load_cpu) / requests}
 
 
 class _CpuMeter:
@@ -68,9 +97,12 @@ class Bench:
             raise Failed(f"{cluster.system.name}: {' '.join(command[1:])}: {err.strip()}\n{cluster.log_tails()}")
         return json.loads(out)
 
+    def _etcd_benchmark_arguments(self, cluster, load, total, connections=CONNECTIONS):
+        return etcd_benchmark.arguments(load, cluster.endpoints, connections=connections, keys=self.keys,
+                                        key_bytes=KEY_BYTES, value_bytes=VALUE_BYTES, total=total)
+
     def _etcd_benchmark(self, cluster, load, total):
-        arguments = etcd_benchmark.arguments(load, cluster.endpoints, connections=CONNECTIONS, keys=self.keys,
-                                             key_bytes=KEY_BYTES, value_bytes=VALUE_BYTES, total=total)
+        arguments = self._etcd_benchmark_arguments(cluster, load, total)
         cpu = _CpuMeter(cluster)
         _, out, err = processes.output_of([self.programs[ETCD_BENCHMARK], *arguments], timeout=600)
         try:
@@ -79,6 +111,30 @@ class Bench:
             raise Failed(f"{cluster.system.name}: benchmark {' '.join(arguments)}: {error} {err.strip()[-500:]}\n"
                          f"{cluster.log_tails()}") from error
         return {**result, "requests": total, **cpu.per_request(total)}
+
+    def _etcd_benchmark_once_connected(self, cluster, scenario):
+        """The generator's own figures include connecting, so the members count the calls of a later interval."""
+        warm = _calls_succeeded(cluster) + WARM_UP_CALLS_PER_CONNECTION * scenario.connections
+        arguments = self._etcd_benchmark_arguments(cluster, scenario.arguments, 10 ** 9, scenario.connections)
+        child = processes.start([self.programs[ETCD_BENCHMARK], *arguments], stdout=subprocess.DEVNULL,
+                                stderr=subprocess.DEVNULL)
+
+        def counters_after(seconds):
+            time.sleep(seconds)
+            if child.poll() is not None:
+                raise Failed(f"{cluster.system.name}: benchmark {' '.join(arguments)} ended with {child.returncode}")
+            return Counters.read(cluster, child.pid)
+
+        try:
+            deadline = time.monotonic() + WARM_UP_SECONDS_MAX
+            while (begin := counters_after(WARM_UP_SECONDS)).calls["OK"] < warm:
+                if begin.time > deadline:
+                    raise Failed(f"{cluster.system.name}: {scenario.title}: the warm-up is not done "
+                                 f"after {WARM_UP_SECONDS_MAX} s\n{cluster.log_tails()}")
+            # Thousands of calls are answered in waves, of which the interval must hold several.
+            return counters_after(2 * self.duration).figures_since(begin)
+        finally:
+            processes.stop(child)
 
     def _h2load(self, cluster, scenario, seconds):
         body = Path(self.folder, "request")
@@ -106,6 +162,8 @@ class Bench:
         if scenario.generator == KEEL_BENCH:
             return self._keel_bench(cluster, [*scenario.arguments, "--warm-up", f"{WARM_UP_SECONDS}s", "--duration",
                                               f"{self.duration}s"], scenario.connections or CONNECTIONS)
+        if scenario.connections:
+            return self._etcd_benchmark_once_connected(cluster, scenario)
         # This generator takes a number of requests, not a duration: the warm-up's rate gives the number.
         warm_up = self._etcd_benchmark(cluster, scenario.arguments, int(WARM_UP_REQUESTS * scenario.clients ** 0.5))
         return self._etcd_benchmark(cluster, scenario.arguments,

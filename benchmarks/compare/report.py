@@ -4,6 +4,7 @@ import math
 import statistics
 
 from leader_cpu import leader_tables
+from scenarios import Bar
 
 _LATENCIES = (("p50_us", "p50"), ("p99_us", "p99"), ("p999_us", "p99.9"))
 _BAR_TITLES = {
@@ -149,15 +150,20 @@ def limit_rows(figures):
     """For each bar on a rate: the ratio if the load generator, at its cost beside Keel, had all cores to itself."""
     for scenario in figures.of_kind("load"):
         load = figures.median(scenario.key, figures.keel, "load_cpu_us_per_op")
-        bar = next((bar for bar in scenario.bars if bar.figure == "per_second"), None)
-        if bar is None or not load:
+        if not load:
             continue
+        baselines = [(etcd, bar, figures.median(scenario.key, etcd, "per_second"))
+                     for bar in scenario.bars if bar.figure == "per_second" for etcd in figures.etcds]
+        baselines += [(f"its own {other.title}", Bar("per_second", at_least=scenario.share),
+                       figures.median(other.key, figures.keel, "per_second"))
+                      for other in figures.scenarios if other.key == scenario.compared_with]
         cores = min(figures.conditions["cores"], figures.median(scenario.key, figures.keel, "io_threads") or math.inf)
-        for etcd in figures.etcds:
-            yield [scenario.title, etcd, _number(load),
-                   _number(figures.median(scenario.key, figures.keel, "server_cpu_us_per_op")), str(bar),
-                   _ratio(figures.ratio(scenario.key, etcd, "per_second")),
-                   _ratio(1e6 * cores / load / figures.median(scenario.key, etcd, "per_second"))]
+        for name, bar, rate in baselines:
+            if rate:
+                yield [scenario.title, name, _number(load),
+                       _number(figures.median(scenario.key, figures.keel, "server_cpu_us_per_op")), str(bar),
+                       _ratio(figures.median(scenario.key, figures.keel, "per_second") / rate),
+                       _ratio(1e6 * cores / load / rate)]
 
 
 def _spread(figures, key, system, figure):

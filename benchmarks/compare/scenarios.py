@@ -1,6 +1,6 @@
 """What is measured. A scenario is one row of the tables: a kind of request under one load."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 CLIENTS = (1, 10, 100, 1000, 4000)
 OPEN_LOOP_RATES = (500, 2000, 5000)
@@ -58,6 +58,11 @@ class Scenario:
         """Each put waits for the events of the one before, so the rate says nothing."""
         return "--in-step" in self.arguments
 
+    @property
+    def overloads_etcd(self):
+        """etcd refuses writes while more than 5,000 committed entries wait to be applied."""
+        return self.clients > 5000 and not self.rate
+
 
 def _load(key, title, group, *arguments, clients=0, rate=0, **fields):
     arguments += ("--clients", str(clients))
@@ -70,28 +75,34 @@ def _clients(count):
     return "1 client" if count == 1 else f"{count:,} clients"
 
 
+def _puts():
+    return [_load(f"put-{count}", f"put, {_clients(count)}", "put", "put", clients=count, bars=bars)
+            for count, bars in _PUT_BARS.items()]
+
+
+def _puts_on_many_connections():
+    return [_load(f"connections-{count}", f"put, {_clients(count)} on {count:,} connections", "put", "put",
+                  clients=count, connections=count, compared_with=other, share=share)
+            for count, other, share in ((1000, "put-1000", 0.75), (8000, "connections-1000", 0.9))]
+
+
 def _by_etcd_benchmark(read_bars):
     """The rows with bars, under etcd's own load generator. All its reads are of the same key."""
-    rows = [(f"put-{count}", "put", ("put",), count, bars) for count, bars in _PUT_BARS.items()]
-    rows += [(f"range-{kind}-{count}", f"{kind} read of a key", ("range", FIRST_KEY, "--consistency", kind[0]), count,
-              read_bars) for count in (100, 1000) for kind in ("linearizable", "serializable")]
-    return [_load(f"go-{key}", f"{ETCD_BENCHMARK}: {title}, {_clients(count)}", "go", *arguments, clients=count,
-                  bars=bars, generator=ETCD_BENCHMARK) for key, title, arguments, count, bars in rows]
+    reads = [_load(f"range-{kind}-{count}", f"{kind} read of a key, {_clients(count)}", "go", "range", FIRST_KEY,
+                   "--consistency", kind[0], clients=count, bars=read_bars)
+             for count in (100, 1000) for kind in ("linearizable", "serializable")]
+    return [replace(row, key=f"go-{row.key}", title=f"{ETCD_BENCHMARK}: {row.title}", group="go",
+                    compared_with=row.compared_with and f"go-{row.compared_with}", generator=ETCD_BENCHMARK)
+            for row in [*_puts(), *_puts_on_many_connections(), *reads]]
 
 
 def all_scenarios(quick):
     """In the order in which they are run and listed."""
     read_bars = (Bar("per_second", at_least=2.5), Bar("server_cpu_us_per_op", at_most=0.6))
     scenarios = [
-        _load(f"put-{count}", f"put, {_clients(count)}", "put", "put", clients=count, bars=bars)
-        for count, bars in _PUT_BARS.items()
-    ]
-    scenarios += [
+        *_puts(),
         _load("put-4000", "put, 4,000 clients", "put", "put", clients=4000, compared_with="put-1000", share=0.9),
-        _load("connections-1000", "put, 1,000 clients on 1,000 connections", "put", "put", clients=1000,
-              connections=1000, compared_with="put-1000", share=0.75),
-        _load("connections-8000", "put, 8,000 clients on 8,000 connections", "put", "put", clients=8000,
-              connections=8000, compared_with="connections-1000", share=0.9),
+        *_puts_on_many_connections(),
     ]
     scenarios.append(_load("range-linearizable-1", "linearizable read of a key, 1 client", "mixed", "range", clients=1))
     for count in (100, 1000):

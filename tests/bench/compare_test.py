@@ -1,10 +1,12 @@
 """scripts/bench drives and reads other projects' load generators correctly, and reports what a generator allows."""
 
 import unittest
+from collections import Counter
 
 import etcd_benchmark
 import h2load
 import report
+from measure import Counters, Failed
 from scenarios import all_scenarios
 
 SUMMARY = """
@@ -62,11 +64,25 @@ class H2loadTest(unittest.TestCase):
                 h2load.answers(output)
 
 
+class CountersTest(unittest.TestCase):
+    BEGIN = Counters(Counter(OK=500, Unavailable=7), time=10, server_cpu=3, load_cpu=4)
+
+    def test_only_the_interval_counts(self):
+        end = Counters(Counter(OK=1500, Unavailable=9), time=14, server_cpu=3.5, load_cpu=5)
+        self.assertEqual(end.figures_since(self.BEGIN),
+                         {"requests": 1000, "errors": 2, "errors_by_code": {"Unavailable": 2}, "per_second": 250,
+                          "server_cpu_us_per_op": 500, "load_cpu_us_per_op": 1000})
+
+    def test_an_interval_without_a_success_has_no_figures(self):
+        with self.assertRaisesRegex(Failed, "no call succeeded in 4.0 s"):
+            Counters(Counter(OK=500, Unavailable=99), time=14, server_cpu=4, load_cpu=5).figures_since(self.BEGIN)
+
+
 class LimitTest(unittest.TestCase):
-    def limit(self, key, **keel):
+    def limit(self, key, *other_runs, **keel):
         runs = [{"kind": "conditions", "systems": ["etcd 3", "Keel 1"], "cores": 2},
                 {"kind": "load", "scenario": key, "system": "etcd 3", "per_second": 10000},
-                {"kind": "load", "scenario": key, "system": "Keel 1", "per_second": 15000, **keel}]
+                {"kind": "load", "scenario": key, "system": "Keel 1", "per_second": 15000, **keel}, *other_runs]
         return [row[-1] for row in report.limit_rows(report.Figures(runs, all_scenarios(quick=True)))]
 
     def test_a_generator_may_use_every_core(self):
@@ -74,6 +90,12 @@ class LimitTest(unittest.TestCase):
 
     def test_a_generator_of_one_thread_uses_one_core(self):
         self.assertEqual(self.limit("put-100", load_cpu_us_per_op=50, io_threads=1), ["2.00x"])
+
+    def test_a_share_is_limited_against_keels_row_under_the_same_generator(self):
+        rows = [{"kind": "load", "scenario": key, "system": "Keel 1", "per_second": rate}
+                for key, rate in (("put-1000", 25000), ("go-put-1000", 40000))]
+        self.assertEqual(self.limit("go-connections-1000", *rows, load_cpu_us_per_op=100), ["0.50x"])
+        self.assertEqual(self.limit("go-connections-1000", rows[0], load_cpu_us_per_op=100), [])
 
     def test_figures_without_the_generators_cpu_have_no_limit(self):
         self.assertEqual(self.limit("put-100"), [])
