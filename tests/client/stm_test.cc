@@ -122,8 +122,11 @@ TEST(StmTest, GivesUpAfterSoManyConflictsOrAtItsDeadline) {
   };
   const auto aborted = Atomically(*client, lose, {.attempts_max = 3});
   EXPECT_EQ(aborted.status(), absl::AbortedError("stm: conflicts in all of 3 attempts"));
-  const auto late =
-      Atomically(*client, lose, {.attempts_max = 1000000, .deadline = absl::Now() + absl::Milliseconds(200)});
+  // A deadline that happens to pass during a commit leaves the outcome unknown.
+  absl::StatusOr<StmResponse> late = absl::UnknownError("not run");
+  for (int run = 0; run < 20 && absl::IsUnknown(late.status()); ++run) {
+    late = Atomically(*client, lose, {.attempts_max = 1000000, .deadline = absl::Now() + absl::Milliseconds(200)});
+  }
   EXPECT_EQ(late.status().code(), absl::StatusCode::kDeadlineExceeded);
   EXPECT_EQ(ValueAt(*client, "a"), "meddled");
 }
