@@ -56,6 +56,10 @@ if(KEEL_SANITIZE)
   if(KEEL_SANITIZE MATCHES "thread")
     # Boost.Asio has fences, which the sanitizer does not see; it orders by locks as well.
     add_compile_options(-Wno-tsan)
+    # Under the compiler's macro, protobuf's headers lay out a map field differently than the installed library does.
+    # libstdc++ and our own code are told of the sanitizer by other macros.
+    add_compile_options(-U__SANITIZE_THREAD__)
+    add_compile_definitions(_GLIBCXX_TSAN=1 KEEL_THREAD_SANITIZER)
   endif()
 endif()
 
