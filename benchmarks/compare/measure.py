@@ -8,8 +8,6 @@ import statistics
 import subprocess
 import sys
 import time
-from collections import Counter
-from dataclasses import dataclass
 from pathlib import Path
 
 import etcd_benchmark
@@ -24,6 +22,7 @@ WARM_UP_SECONDS = 1  # Load before what is measured of a round.
 WARM_UP_REQUESTS = 200  # The same for etcd's benchmark at one client; more with more clients.
 WARM_UP_CALLS_PER_CONNECTION = 3  # The same for etcd's benchmark on many connections,
 WARM_UP_SECONDS_MAX = 120  # which fails if those calls take longer.
+COUNTED_SECONDS_MIN = 4  # Thousands of calls are answered in waves, of which a round must hold several.
 
 
 class Failed(Exception):
@@ -39,41 +38,26 @@ def _calls_succeeded(cluster):
     return cluster.calls_by_code()["OK"]
 
 
-@dataclass(frozen=True)
-class Counters:
-    """Of a cluster and a running load generator, at one moment. Times are seconds."""
-
-    calls: Counter  # By the name of their status.
-    time: float
-    server_cpu: float
-    load_cpu: float
-
-    @classmethod
-    def read(cls, cluster, generator_pid):
-        return cls(cluster.calls_by_code(), time.monotonic(),
-                   sum(processes.cpu_seconds(pid) for pid in cluster.pids), processes.cpu_seconds(generator_pid))
-
-    def figures_since(self, begin):
-        calls = self.calls - begin.calls
-        requests, seconds = calls.pop("OK", 0), self.time - begin.time
-        if requests == 0:
-            raise Failed(f"no call succeeded in {seconds:.1f} s; give a longer --duration")
-        return {"requests": requests, "errors": calls.total(), "errors_by_code": dict(calls),
-                "per_second": requests / seconds,
-                "server_cpu_us_per_op": 1e6 * (self.server_cpu - begin.server_cpu) / requests,
-                "load_cpu_us_per_op": 1e6 * (self.load_cpu - begin.load_cpu) / requests}
+def figures_of_calls(calls_by_code, seconds):
+    errors = dict(calls_by_code)
+    requests = errors.pop("OK", 0)
+    if requests == 0:
+        raise Failed(f"no call succeeded in {seconds:.1f} s; errors: {errors}")
+    return {"requests": requests, "per_second": requests / seconds, "errors": sum(errors.values()),
+            "errors_by_code": errors}
 
 
 class _CpuMeter:
-    """CPU time since its construction: of a cluster's members, and of child processes that have ended."""
+    """CPU time since its construction: of a cluster's members, and of the load (by default, of children that ended)."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, load_seconds=_own_children_seconds):
         self._pids = cluster.pids
+        self._load_seconds = load_seconds
         self._begin = self._read()
 
     def _read(self):
         return {"server_cpu_us_per_op": sum(processes.cpu_seconds(pid) for pid in self._pids),
-                "load_cpu_us_per_op": _own_children_seconds()}
+                "load_cpu_us_per_op": self._load_seconds()}
 
     def per_request(self, requests):
         return {name: 1e6 * (seconds - self._begin[name]) / requests for name, seconds in self._read().items()}
@@ -119,20 +103,23 @@ class Bench:
         child = processes.start([self.programs[ETCD_BENCHMARK], *arguments], stdout=subprocess.DEVNULL,
                                 stderr=subprocess.DEVNULL)
 
-        def counters_after(seconds):
+        def calls_after(seconds):
             time.sleep(seconds)
             if child.poll() is not None:
                 raise Failed(f"{cluster.system.name}: benchmark {' '.join(arguments)} ended with {child.returncode}")
-            return Counters.read(cluster, child.pid)
+            return cluster.calls_by_code()
 
         try:
             deadline = time.monotonic() + WARM_UP_SECONDS_MAX
-            while (begin := counters_after(WARM_UP_SECONDS)).calls["OK"] < warm:
-                if begin.time > deadline:
+            while (before := calls_after(WARM_UP_SECONDS))["OK"] < warm:
+                if time.monotonic() > deadline:
                     raise Failed(f"{cluster.system.name}: {scenario.title}: the warm-up is not done "
                                  f"after {WARM_UP_SECONDS_MAX} s\n{cluster.log_tails()}")
-            # Thousands of calls are answered in waves, of which the interval must hold several.
-            return counters_after(2 * self.duration).figures_since(begin)
+            begin = time.monotonic()
+            cpu = _CpuMeter(cluster, lambda: processes.cpu_seconds(child.pid))
+            calls = calls_after(max(self.duration, COUNTED_SECONDS_MIN)) - before
+            result = figures_of_calls(calls, time.monotonic() - begin)
+            return {**result, **cpu.per_request(result["requests"])}
         finally:
             processes.stop(child)
 

@@ -1,12 +1,11 @@
 """scripts/bench drives and reads other projects' load generators correctly, and reports what a generator allows."""
 
 import unittest
-from collections import Counter
 
 import etcd_benchmark
 import h2load
 import report
-from measure import Counters, Failed
+from measure import Failed, figures_of_calls
 from scenarios import all_scenarios
 
 SUMMARY = """
@@ -64,18 +63,14 @@ class H2loadTest(unittest.TestCase):
                 h2load.answers(output)
 
 
-class CountersTest(unittest.TestCase):
-    BEGIN = Counters(Counter(OK=500, Unavailable=7), time=10, server_cpu=3, load_cpu=4)
-
-    def test_only_the_interval_counts(self):
-        end = Counters(Counter(OK=1500, Unavailable=9), time=14, server_cpu=3.5, load_cpu=5)
-        self.assertEqual(end.figures_since(self.BEGIN),
-                         {"requests": 1000, "errors": 2, "errors_by_code": {"Unavailable": 2}, "per_second": 250,
-                          "server_cpu_us_per_op": 500, "load_cpu_us_per_op": 1000})
+class CountedCallsTest(unittest.TestCase):
+    def test_failed_calls_are_not_in_the_rate(self):
+        self.assertEqual(figures_of_calls({"OK": 1000, "Unavailable": 2}, 4),
+                         {"requests": 1000, "per_second": 250, "errors": 2, "errors_by_code": {"Unavailable": 2}})
 
     def test_an_interval_without_a_success_has_no_figures(self):
-        with self.assertRaisesRegex(Failed, "no call succeeded in 4.0 s"):
-            Counters(Counter(OK=500, Unavailable=99), time=14, server_cpu=4, load_cpu=5).figures_since(self.BEGIN)
+        with self.assertRaisesRegex(Failed, "no call succeeded in 4.0 s.*Unavailable"):
+            figures_of_calls({"Unavailable": 92}, 4)
 
 
 class LimitTest(unittest.TestCase):
