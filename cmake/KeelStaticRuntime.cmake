@@ -1,17 +1,30 @@
-# keel_static_runtime(TARGET): links Protocol Buffers and abseil into an executable from their archives. Calling them
-# through shared objects costs a member 2 to 3 % of its speed.
+# keel_static_runtime(TARGET [GRPC]): links Protocol Buffers and abseil into an executable from their archives, and with
+# GRPC the gRPC library too. Calls through shared objects cost a member 2 to 3 % of its speed, and take a fifth of a
+# client's CPU.
 #
 # Call it before TARGET names other libraries. mold then takes each symbol from the first library that offers it, and
-# leaves the shared ones out; with other linkers, or without the archives, nothing changes. Not for a program that loads
-# the gRPC library, which would bring second copies.
+# leaves the shared ones out; with other linkers, or without the archives, nothing changes. A program that uses the gRPC
+# library must say GRPC, because the shared library would load second copies of the other two.
 function(keel_static_runtime target)
+  cmake_parse_arguments(ARG "GRPC" "" "" ${ARGN})
   find_library(KEEL_PROTOBUF_ARCHIVE libprotobuf.a)
   if(KEEL_SANITIZE OR NOT KEEL_MOLD OR NOT KEEL_PROTOBUF_ARCHIVE)
     return()
   endif()
   cmake_path(GET KEEL_PROTOBUF_ARCHIVE PARENT_PATH dir)
+  set(libraries protobuf::libprotobuf absl::base)
+  set(archives ${KEEL_PROTOBUF_ARCHIVE})
+  if(ARG_GRPC)
+    list(APPEND libraries gRPC::grpc++)
+    foreach(name grpc++ grpc gpr upb address_sorting)
+      if(NOT EXISTS "${dir}/lib${name}.a")
+        return()
+      endif()
+      list(APPEND archives "${dir}/lib${name}.a")
+    endforeach()
+  endif()
   # Only archives that belong to the versions whose headers are used.
-  foreach(library protobuf::libprotobuf absl::base)
+  foreach(library IN LISTS libraries)
     get_target_property(shared ${library} LOCATION)
     cmake_path(GET shared PARENT_PATH shared_dir)
     if(NOT shared_dir STREQUAL dir)
@@ -19,5 +32,5 @@ function(keel_static_runtime target)
     endif()
   endforeach()
   file(GLOB abseil "${dir}/libabsl_*.a")
-  target_link_libraries(${target} PRIVATE -Wl,--as-needed ${KEEL_PROTOBUF_ARCHIVE} ${abseil})
+  target_link_libraries(${target} PRIVATE -Wl,--as-needed ${archives} ${abseil})
 endfunction()

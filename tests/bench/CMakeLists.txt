@@ -6,3 +6,11 @@ target_sources(bench_test PRIVATE ${CMAKE_SOURCE_DIR}/benchmarks/keel_bench/hist
 find_program(KEEL_PYTHON3 python3 REQUIRED)
 add_test(NAME Bench.Compare COMMAND ${KEEL_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/compare_test.py)
 set_tests_properties(Bench.Compare PROPERTIES TIMEOUT 120 ENVIRONMENT PYTHONPATH=${PROJECT_SOURCE_DIR}/benchmarks/compare)
+
+if(TARGET keel-bench)
+  add_test(NAME Bench.KeelBench COMMAND ${KEEL_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/keel_bench_test.py
+                                        $<TARGET_FILE:keeld> $<TARGET_FILE:keel-bench>)
+  # Serial, because the load takes every core and the members' ports are not claimed against other tests.
+  set_tests_properties(Bench.KeelBench PROPERTIES TIMEOUT 120 RUN_SERIAL TRUE
+                                                  ENVIRONMENT PYTHONPATH=${PROJECT_SOURCE_DIR}/benchmarks/compare)
+endif()
