@@ -11,6 +11,7 @@
 #include <cstdlib>
 
 #include "absl/base/config.h"
+#include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
 #include "absl/synchronization/blocking_counter.h"
 #include "absl/synchronization/mutex.h"
@@ -39,10 +40,8 @@ namespace {
 // Abseil evaluates the conditions of waiting threads inside these calls, where the sanitizer sees no lock.
 template <typename Result = void, typename... Arguments>
 Result CallUnchecked(void* function, Arguments... arguments) {
-  struct Unchecked {
-    Unchecked() { AnnotateIgnoreReadsBegin(__FILE__, __LINE__); }
-    ~Unchecked() { AnnotateIgnoreReadsEnd(__FILE__, __LINE__); }
-  } const unchecked;
+  AnnotateIgnoreReadsBegin(__FILE__, __LINE__);
+  const absl::Cleanup check_again = [] { AnnotateIgnoreReadsEnd(__FILE__, __LINE__); };
   return reinterpret_cast<Result (*)(Arguments...)>(function)(arguments...);
 }
 
