@@ -37,6 +37,9 @@ def _arguments():
                         help="only these, for example 'put-*'; again for more (--list names them)")
     parser.add_argument("--list", action="store_true", help="name the scenarios and end")
     parser.add_argument("--rounds", type=int, default=None, help="of each scenario and system; 5, quick: 1")
+    parser.add_argument("--passes", type=int, default=1,
+                        help="how often the loads with a wanted ratio to etcd run their rounds, each time on new "
+                             "clusters")
     parser.add_argument("--duration", type=float, default=None, help="of a round under load, seconds; 4, quick: 1.5")
     parser.add_argument("--keys", type=int, default=None,
                         help="that every cluster holds; 100000, quick: 10000. Memory is taken after three times as "
@@ -53,7 +56,10 @@ def _arguments():
                         help="where tables and plots go; benchmarks/results, or build/bench for a part of the whole")
     parser.add_argument("--no-plots", action="store_true", help="do without matplotlib")
     parser.add_argument("--report", metavar="RUNS.JSONL", help="measure nothing; write the report of these figures")
-    return parser.parse_args()
+    args = parser.parse_args()
+    if args.passes < 1:
+        parser.error(f"--passes {args.passes}: give 1 or more")
+    return args
 
 
 def _stop(message):
@@ -156,6 +162,7 @@ def _say(scenario, system, round_number, run):
 
 
 def _measure(bench, scenarios, systems, rounds, recorder):
+    """`rounds`: the range of their numbers."""
     def keep(scenario, system, round_number, run):
         _say(scenario, system, round_number, run)
         recorder.add(scenario.kind, scenario=scenario.key, system=system.name, round=round_number, **run)
@@ -167,7 +174,7 @@ def _measure(bench, scenarios, systems, rounds, recorder):
             for system in systems:
                 clusters.append(bench.start(system, generator=generator))
             for together in _compared([s for s in scenarios if s.kind == "load" and s.group == group]):
-                for n in range(rounds):
+                for n in rounds:
                     for scenario in together:
                         for cluster in _in_turns(clusters, n):
                             keep(scenario, cluster.system, n, bench.load(scenario, cluster, clusters))
@@ -176,11 +183,11 @@ def _measure(bench, scenarios, systems, rounds, recorder):
                 cluster.stop()
     for scenario in scenarios:
         if scenario.kind == "program":
-            for n in range(rounds):
+            for n in rounds:
                 for system in _in_turns(systems, n):
                     keep(scenario, system, n, bench.program(scenario, system))
         elif scenario.kind == "memory":
-            for n in range(min(rounds, SLOW_ROUNDS_MAX)):
+            for n in rounds[:SLOW_ROUNDS_MAX]:
                 for system in _in_turns(systems, n):
                     keep(scenario, system, n, bench.memory(scenario, system))
         elif scenario.kind == "batches":
@@ -235,11 +242,13 @@ def main():
         folder = tempfile.mkdtemp(prefix="keel-bench-", dir=args.data)
         try:
             recorder = Recorder(os.path.join(out, "runs.jsonl"))
-            recorder.add("conditions", quick=args.quick, rounds=rounds, duration=duration, keys=keys,
-                         **conditions.of(ROOT, folder, systems))
+            recorder.add("conditions", quick=args.quick, rounds=rounds, passes=args.passes, duration=duration,
+                         keys=keys, **conditions.of(ROOT, folder, systems))
             begin = time.monotonic()
             bench = Bench(programs, folder, keys=keys, duration=duration)
-            _measure(bench, wanted, systems, rounds, recorder)
+            repeated = [s for s in wanted if s.kind == "load" and s.bars]
+            for n in range(args.passes):
+                _measure(bench, repeated if n else wanted, systems, range(n * rounds, (n + 1) * rounds), recorder)
             print(f"measured in {(time.monotonic() - begin) / 60:.1f} minutes")
         except Failed as error:
             _stop(error)
@@ -261,8 +270,10 @@ def main():
     failed = [run for run in runs if run.get("errors")]
     for run in failed:
         print(f"bench: {run['errors']} requests failed at {run['system']} in {run['scenario']}", file=sys.stderr)
-    expected = {(s.key, etcd) for s in scenarios if s.overloads_etcd for etcd in figures.etcds}
-    return 1 if any((run["scenario"], run["system"]) not in expected for run in failed) else 0
+    by_key = {s.key: s for s in scenarios}
+    expected = [run for run in failed if run["system"] in figures.etcds
+                and by_key[run["scenario"]].has_overloaded_etcd(run.get("errors_by_code", {}))]
+    return 0 if expected == failed else 1
 
 
 if __name__ == "__main__":

@@ -3,8 +3,8 @@
 import math
 import statistics
 
+from bars import Bar, Comparison
 from leader_cpu import leader_tables
-from scenarios import Bar
 
 _LATENCIES = (("p50_us", "p50"), ("p99_us", "p99"), ("p999_us", "p99.9"))
 _BAR_TITLES = {
@@ -34,6 +34,9 @@ class Figures:
 
     def values(self, key, system, figure):
         return [run[figure] for run in self.runs(key, system) if figure in run]
+
+    def by_round(self, key, system, figure):
+        return {run["round"]: run[figure] for run in self.runs(key, system) if figure in run}
 
     def median(self, key, system, figure):
         """None if it was not measured."""
@@ -75,6 +78,9 @@ def _conditions(figures):
             f"keys of 16 bytes with values of 256, 6 connections spread over the members. {c['cores']} cores "
             f"({c['cpu']}), which members and load share, {c['memory_gib']} GiB, kernel {c['kernel']}, "
             f"{c['filesystem']} on which a synced write of 4 KiB takes {c['sync_ms']:g} ms, gRPC {c['grpc']}.")
+    if c.get("passes", 1) > 1:
+        text += (f" The loads with a wanted ratio to etcd have {c['passes'] * c['rounds']} rounds, on {c['passes']} "
+                 "new clusters of each system.")
     if figures.others_share() >= 0.05:
         text += (f" Programs that have nothing to do with this took {figures.others_share():.0%} of the machine "
                  "meanwhile.")
@@ -126,24 +132,26 @@ def summary(figures):
     return "\n".join(parts)
 
 
-def _bars(figures):
-    rows = []
+def _comparisons(figures, scenario):
+    """One for each bar of `scenario` and each baseline that was measured in the same rounds."""
+    baselines = [(bar, etcd, scenario.key, etcd) for bar in scenario.bars for etcd in figures.etcds]
+    baselines += [(Bar("per_second", at_least=scenario.share), f"its own {other.title}", other.key, figures.keel)
+                  for other in figures.scenarios if other.key == scenario.compared_with]
+    for bar, name, key, system in baselines:
+        keel = figures.by_round(scenario.key, figures.keel, bar.figure)
+        baseline = figures.by_round(key, system, bar.figure)
+        pairs = [(value, baseline[n]) for n, value in keel.items() if baseline.get(n)]
+        if pairs:
+            yield Comparison(bar, name, pairs)
+
+
+def bar_rows(figures):
     for scenario in figures.scenarios:
-        for bar in scenario.bars:
-            for etcd in figures.etcds:
-                ratio = figures.ratio(scenario.key, etcd, bar.figure)
-                if ratio is not None:
-                    rows.append([f"{scenario.title}: {_BAR_TITLES[bar.figure]}", etcd, str(bar), _ratio(ratio),
-                                 "met" if bar.is_met(ratio) else "**missed**"])
-    titles = {scenario.key: scenario.title for scenario in figures.scenarios}
-    for scenario in figures.scenarios:
-        here = figures.median(scenario.key, figures.keel, "per_second")
-        there = figures.median(scenario.compared_with, figures.keel, "per_second")
-        if here is not None and there:
-            rows.append([f"{scenario.title}: requests/s", f"its own {titles[scenario.compared_with]}",
-                         f"at least {scenario.share:g}x", _ratio(here / there),
-                         "met" if here / there >= scenario.share else "**missed**"])
-    return rows
+        for comparison in _comparisons(figures, scenario):
+            bar = comparison.bar
+            yield [f"{scenario.title}: {_BAR_TITLES[bar.figure]}", comparison.baseline_name, str(bar),
+                   _ratio(comparison.ratio), "met" if bar.is_met(comparison.ratio) else "**missed**",
+                   f"{comparison.rounds_met} of {len(comparison.pairs)}"]
 
 
 def limit_rows(figures):
@@ -152,18 +160,12 @@ def limit_rows(figures):
         load = figures.median(scenario.key, figures.keel, "load_cpu_us_per_op")
         if not load:
             continue
-        baselines = [(etcd, bar, figures.median(scenario.key, etcd, "per_second"))
-                     for bar in scenario.bars if bar.figure == "per_second" for etcd in figures.etcds]
-        baselines += [(f"its own {other.title}", Bar("per_second", at_least=scenario.share),
-                       figures.median(other.key, figures.keel, "per_second"))
-                      for other in figures.scenarios if other.key == scenario.compared_with]
         cores = min(figures.conditions["cores"], figures.median(scenario.key, figures.keel, "io_threads") or math.inf)
-        for name, bar, rate in baselines:
-            if rate:
-                yield [scenario.title, name, _number(load),
-                       _number(figures.median(scenario.key, figures.keel, "server_cpu_us_per_op")), str(bar),
-                       _ratio(figures.median(scenario.key, figures.keel, "per_second") / rate),
-                       _ratio(1e6 * cores / load / rate)]
+        for comparison in _comparisons(figures, scenario):
+            if comparison.bar.figure == "per_second":
+                yield [scenario.title, comparison.baseline_name, _number(load),
+                       _number(figures.median(scenario.key, figures.keel, "server_cpu_us_per_op")), str(comparison.bar),
+                       _ratio(comparison.ratio), _ratio(1e6 * cores / load / comparison.baseline)]
 
 
 def _spread(figures, key, system, figure):
@@ -225,10 +227,12 @@ def full(figures, pictures):
     """`pictures`: names of files beside it."""
     parts = ["# Keel beside etcd\n", "Written by `scripts/bench`; [benchmarks/README.md](../README.md) says what each "
              "line means and how it is measured.\n", _conditions(figures)]
-    bars = _bars(figures)
+    bars = list(bar_rows(figures))
     if bars:
         parts += ["## What is wanted, and what there is\n",
-                  _table(["", "beside", "wanted", "measured", "so it is"], bars, names=2)]
+                  "The ratio of the medians decides. The last column counts the rounds that meet the bar by "
+                  "themselves: with a count near half, another run may decide otherwise.\n",
+                  _table(["", "beside", "wanted", "measured", "result", "rounds that meet the bar"], bars, names=2)]
     limits = list(limit_rows(figures))
     if limits:
         parts += ["## What the load generator allows\n",

@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass, field, replace
 
+from bars import Bar
+
 CLIENTS = (1, 10, 100, 1000, 4000)
 OPEN_LOOP_RATES = (500, 2000, 5000)
 # Load generators.
@@ -10,22 +12,6 @@ ETCD_BENCHMARK = "etcd's benchmark"
 H2LOAD = "h2load"
 KEY_BYTES = 16  # keel-bench's default.
 FIRST_KEY = "0" * KEY_BYTES
-
-
-@dataclass(frozen=True)
-class Bar:
-    """A ratio of Keel's figure to etcd's that is wanted."""
-
-    figure: str
-    at_least: float = 0
-    at_most: float = 0
-
-    def is_met(self, ratio):
-        return ratio >= self.at_least if self.at_least else ratio <= self.at_most
-
-    def __str__(self):
-        return f"at least {self.at_least:.3g}x" if self.at_least else f"at most {self.at_most:.2g}x"
-
 
 # By the number of clients.
 _PUT_BARS = {
@@ -58,10 +44,10 @@ class Scenario:
         """Each put waits for the events of the one before, so the rate says nothing."""
         return "--in-step" in self.arguments
 
-    @property
-    def overloads_etcd(self):
-        """etcd refuses writes while more than 5,000 committed entries wait to be applied."""
-        return self.clients > 5000 and not self.rate
+    def has_overloaded_etcd(self, codes):
+        """Whether the load explains errors with these status codes. While more than 5,000 committed entries wait to be
+        applied, etcd refuses writes as "too many requests", which its metrics count as Unknown."""
+        return self.clients > 5000 and not self.rate and {code.upper() for code in codes} == {"UNKNOWN"}
 
 
 def _load(key, title, group, *arguments, clients=0, rate=0, **fields):

@@ -73,12 +73,48 @@ class CountedCallsTest(unittest.TestCase):
             figures_of_calls({"Unavailable": 92}, 4)
 
 
+class OverloadTest(unittest.TestCase):
+    def test_only_refusals_of_thousands_of_writers_are_expected(self):
+        scenarios = {s.key: s for s in all_scenarios(quick=True)}
+        for key, codes, is_expected in (("connections-8000", ["UNKNOWN"], True),
+                                        ("go-connections-8000", ["Unknown"], True),
+                                        ("go-connections-8000", ["Unknown", "Internal"], False),
+                                        ("connections-8000", [], False),
+                                        ("connections-1000", ["UNKNOWN"], False),
+                                        ("open-loop-500", ["UNKNOWN"], False)):
+            self.assertEqual(scenarios[key].has_overloaded_etcd(codes), is_expected, (key, codes))
+
+
+def rounds_of(key, system, rates, **others):
+    return [{"kind": "load", "scenario": key, "system": system, "round": n, "per_second": rate, **others}
+            for n, rate in enumerate(rates)]
+
+
+def figures_of(*runs):
+    conditions = {"kind": "conditions", "systems": ["etcd 3", "Keel 1"], "cores": 2}
+    return report.Figures([conditions, *runs], all_scenarios(quick=True))
+
+
+class BarTest(unittest.TestCase):
+    def results(self, runs):
+        return [row[2:] for row in report.bar_rows(figures_of(*runs))]
+
+    def test_the_medians_decide_and_each_round_is_counted_beside_its_own_baseline(self):
+        runs = rounds_of("put-100", "etcd 3", [10, 20, 30]) + rounds_of("put-100", "Keel 1", [30, 58, 99])
+        self.assertEqual(self.results(runs), [["at least 3x", "2.90x", "**missed**", "2 of 3"]])
+
+    def test_a_share_ignores_the_baselines_later_passes(self):
+        runs = rounds_of("put-1000", "Keel 1", [100, 500, 500]) + rounds_of("connections-1000", "Keel 1", [80])
+        self.assertEqual(self.results(runs), [["at least 0.75x", "0.80x", "met", "1 of 1"]])
+
+    def test_a_bar_without_a_baseline_has_no_row(self):
+        self.assertEqual(self.results(rounds_of("put-100", "Keel 1", [30])), [])
+
+
 class LimitTest(unittest.TestCase):
     def limit(self, key, *other_runs, **keel):
-        runs = [{"kind": "conditions", "systems": ["etcd 3", "Keel 1"], "cores": 2},
-                {"kind": "load", "scenario": key, "system": "etcd 3", "per_second": 10000},
-                {"kind": "load", "scenario": key, "system": "Keel 1", "per_second": 15000, **keel}, *other_runs]
-        return [row[-1] for row in report.limit_rows(report.Figures(runs, all_scenarios(quick=True)))]
+        runs = rounds_of(key, "etcd 3", [10000]) + rounds_of(key, "Keel 1", [15000], **keel)
+        return [row[-1] for row in report.limit_rows(figures_of(*runs, *other_runs))]
 
     def test_a_generator_may_use_every_core(self):
         self.assertEqual(self.limit("go-put-100", load_cpu_us_per_op=50), ["4.00x"])
@@ -87,8 +123,7 @@ class LimitTest(unittest.TestCase):
         self.assertEqual(self.limit("put-100", load_cpu_us_per_op=50, io_threads=1), ["2.00x"])
 
     def test_a_share_is_limited_against_keels_row_under_the_same_generator(self):
-        rows = [{"kind": "load", "scenario": key, "system": "Keel 1", "per_second": rate}
-                for key, rate in (("put-1000", 25000), ("go-put-1000", 40000))]
+        rows = rounds_of("put-1000", "Keel 1", [25000]) + rounds_of("go-put-1000", "Keel 1", [40000])
         self.assertEqual(self.limit("go-connections-1000", *rows, load_cpu_us_per_op=100), ["0.50x"])
         self.assertEqual(self.limit("go-connections-1000", rows[0], load_cpu_us_per_op=100), [])
 
