@@ -11,6 +11,7 @@
 
 #include "absl/status/status.h"
 #include "absl/synchronization/mutex.h"
+#include "base/sha256.h"
 #include "client/src/unary_call.h"
 #include "keel/types.h"
 
@@ -19,6 +20,13 @@ namespace keel::client {
 inline constexpr CallTraits kStream = {.call_class = CallClass::kRepeatable, .is_write = false, .is_stream = true};
 inline constexpr CallTraits kKeyStream = {
     .call_class = CallClass::kRepeatable, .is_write = false, .is_stream = true, .purpose = Purpose::kReadKeys};
+
+// Only the last piece of a range has a header.
+inline bool IsLastPiece(const etcdserverpb::RangeStreamResponse& piece) { return piece.range_response().has_header(); }
+// The last piece of a snapshot is the digest.
+inline bool IsLastPiece(const etcdserverpb::SnapshotResponse& piece) {
+  return piece.remaining_bytes() == 0 && piece.blob().size() == kSha256Bytes;
+}
 
 // Pieces come one at a time, and the next is asked for when the last has been taken, so the application's pace is the
 // server's. Tried again like any read, but only until the first piece. It may be left with the application for ever;
@@ -83,6 +91,7 @@ class StreamCall final : public CallBase {
       }
       phase_ = Phase::kWithCaller;
       number = ++pieces_;
+      is_last_piece_ = IsLastPiece(piece_);
     }
     // Whatever it starts comes back on this thread, so the call stays until we have returned.
     sink_(piece_, [shared = shared_, number](const absl::Status& status) {
@@ -93,6 +102,11 @@ class StreamCall final : public CallBase {
   }
 
   bool MayBeRepeated() const override { return pieces_ == 0; }
+
+  bool MayBeTruncated() const override {
+    absl::MutexLock lock(&shared_->mu);
+    return !is_last_piece_taken_;
+  }
 
   void OnCancel() override {
     absl::MutexLock lock(&shared_->mu);
@@ -110,6 +124,7 @@ class StreamCall final : public CallBase {
 
   void PieceTaken(int64_t number, const absl::Status& status) {
     if (phase_ != Phase::kWithCaller || number != pieces_) return;
+    is_last_piece_taken_ = is_last_piece_;
     if (status.ok()) return Read();
     refusal_ = status;
     attempt_context_->TryCancel();
@@ -136,6 +151,8 @@ class StreamCall final : public CallBase {
   std::unique_ptr<Reader> reader_;
   Response piece_;
   int64_t pieces_ = 0;  // That have come. Changed on the I/O thread only.
+  bool is_last_piece_ = false;
+  bool is_last_piece_taken_ = false;
   bool is_cancelled_ = false;
   absl::Status refusal_;  // By the application, of a piece.
 };

@@ -136,6 +136,8 @@ void CallBase::Done(bool ok) {
     return AttemptEnded(grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "no connection in time"), /*sent=*/false);
   }
   if (!Advance(ok)) return;
+  // On a cancellation or a deadline gRPC discards the unread messages, but keeps an OK that the server has sent.
+  if (status_.ok() && MayBeTruncated()) status_ = InterruptionStatus();
   if (status_.ok()) return Answered();
   // The revision that is asked for may be one that this client has seen elsewhere.
   if (oldest_acceptable_ > 0 && status_.error_message() == kFutureRevision && is_serializable()) {
@@ -151,6 +153,12 @@ void CallBase::Done(bool ok) {
     status_ = grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded");
   }
   AttemptEnded(status_, sent);
+}
+
+grpc::Status CallBase::InterruptionStatus() const {
+  if (cancelled_ || core_->stopping()) return grpc::Status::CANCELLED;
+  if (Clock::Real().Now() >= attempt_deadline_) return {grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded"};
+  return grpc::Status::OK;
 }
 
 void CallBase::Answered() {

@@ -71,6 +71,8 @@ class CallBase : public QueueTag, public Activity {
   virtual void Finish(absl::Status status) = 0;
   // False once another attempt could not begin where this one ended.
   virtual bool MayBeRepeated() const { return true; }
+  // True for a stream whose last piece the application has not taken.
+  virtual bool MayBeTruncated() const { return false; }
   // The call is to end; the context of an attempt has been told. Under the Core's registry lock, on any thread.
   virtual void OnCancel() {}
   // In the header of the answer that has come; 0: it has none.
@@ -91,6 +93,8 @@ class CallBase : public QueueTag, public Activity {
   // Sends once the channel is connected or refuses to be.
   void ConnectOrSend();
   void Done(bool ok) final;
+  // CANCELLED or DEADLINE_EXCEEDED if the client has interrupted the attempt, else OK.
+  grpc::Status InterruptionStatus() const;
   void Answered();
   // The member has answered a serializable read from an older state than `oldest_acceptable_`.
   void MemberIsBehind();
