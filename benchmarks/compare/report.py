@@ -145,12 +145,17 @@ def _comparisons(figures, scenario):
             yield Comparison(bar, name, pairs)
 
 
+def _ratio_beside(bar, value):
+    """Has more digits where a rounded miss would seem to meet the bar."""
+    return _ratio(value) if bar.is_met(round(value, 2)) == bar.is_met(value) else f"{value:.4f}x"
+
+
 def bar_rows(figures):
     for scenario in figures.scenarios:
         for comparison in _comparisons(figures, scenario):
             bar = comparison.bar
             yield [f"{scenario.title}: {_BAR_TITLES[bar.figure]}", comparison.baseline_name, str(bar),
-                   _ratio(comparison.ratio), "met" if bar.is_met(comparison.ratio) else "**missed**",
+                   _ratio_beside(bar, comparison.ratio), "met" if bar.is_met(comparison.ratio) else "**missed**",
                    f"{comparison.rounds_met} of {len(comparison.pairs)}"]
 
 

@@ -103,6 +103,10 @@ class BarTest(unittest.TestCase):
         runs = rounds_of("put-100", "etcd 3", [10, 20, 30]) + rounds_of("put-100", "Keel 1", [30, 58, 99])
         self.assertEqual(self.results(runs), [["at least 3x", "2.90x", "**missed**", "2 of 3"]])
 
+    def test_a_miss_is_not_rounded_up_to_the_bar(self):
+        runs = rounds_of("put-100", "etcd 3", [1000]) + rounds_of("put-100", "Keel 1", [2998])
+        self.assertEqual(self.results(runs), [["at least 3x", "2.9980x", "**missed**", "0 of 1"]])
+
     def test_a_share_ignores_the_baselines_later_passes(self):
         runs = rounds_of("put-1000", "Keel 1", [100, 500, 500]) + rounds_of("connections-1000", "Keel 1", [80])
         self.assertEqual(self.results(runs), [["at least 0.75x", "0.80x", "met", "1 of 1"]])
