@@ -70,7 +70,6 @@ std::shared_ptr<Connection> MakeConnection(const std::string& endpoint, const Ur
   connection->queue = queue;
   connection->kv = etcdserverpb::KV::NewStub(connection->channel);
   connection->lease = etcdserverpb::Lease::NewStub(connection->channel);
-  connection->watch = etcdserverpb::Watch::NewStub(connection->channel);
   connection->cluster = etcdserverpb::Cluster::NewStub(connection->channel);
   connection->keel_cluster = api::Cluster::NewStub(connection->channel);
   connection->maintenance = etcdserverpb::Maintenance::NewStub(connection->channel);

@@ -32,7 +32,6 @@ struct Connection {
   std::shared_ptr<grpc::ChannelCredentials> tls;  // For https and unixs, as they were when it was made.
   std::unique_ptr<etcdserverpb::KV::Stub> kv;
   std::unique_ptr<etcdserverpb::Lease::Stub> lease;
-  std::unique_ptr<etcdserverpb::Watch::Stub> watch;
   std::unique_ptr<etcdserverpb::Cluster::Stub> cluster;
   std::unique_ptr<api::Cluster::Stub> keel_cluster;
   std::unique_ptr<etcdserverpb::Maintenance::Stub> maintenance;

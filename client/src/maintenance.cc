@@ -54,19 +54,16 @@ using SnapshotCall = client::StreamCall<etcdserverpb::SnapshotRequest, etcdserve
 
 // etcd and members of the first release ignore this metadata, and send the one format that they have.
 constexpr char kSnapshotFormatKey[] = "keel-snapshot-format";
+constexpr char kSnapshotMethod[] = "/etcdserverpb.Maintenance/Snapshot";
 
-std::unique_ptr<SnapshotCall::Reader> OpenKeelSnapshot(Connection& connection, grpc::ClientContext* context,
-                                                       const etcdserverpb::SnapshotRequest& request,
-                                                       grpc::CompletionQueue* queue) {
+std::unique_ptr<SnapshotCall::Reader> OpenKeelSnapshot(const Connection& connection, grpc::ClientContext* context) {
   context->AddMetadata(kSnapshotFormatKey, "keel");
-  return connection.maintenance->PrepareAsyncSnapshot(context, request, queue);
+  return client::PrepareUnparsedStream<etcdserverpb::SnapshotRequest>(connection, context, kSnapshotMethod);
 }
 
-std::unique_ptr<SnapshotCall::Reader> OpenEtcdSnapshot(Connection& connection, grpc::ClientContext* context,
-                                                       const etcdserverpb::SnapshotRequest& request,
-                                                       grpc::CompletionQueue* queue) {
+std::unique_ptr<SnapshotCall::Reader> OpenEtcdSnapshot(const Connection& connection, grpc::ClientContext* context) {
   context->AddMetadata(kSnapshotFormatKey, "etcd");
-  return connection.maintenance->PrepareAsyncSnapshot(context, request, queue);
+  return client::PrepareUnparsedStream<etcdserverpb::SnapshotRequest>(connection, context, kSnapshotMethod);
 }
 
 void StartSnapshot(client::Core& core, SnapshotCall::Method open, const CallOptions& call,

@@ -50,8 +50,9 @@ void Kv::GetStreamAsync(std::string_view key, const RangeOptions& options, Async
   const absl::Time deadline = call.timeout ? Clock::Real().Now() + *call.timeout : absl::InfiniteFuture();
   auto stream = std::make_unique<RangeCall>(
       state->core, call,
-      [](Connection& connection, grpc::ClientContext* context, const RangeRequest& request,
-         grpc::CompletionQueue* queue) { return connection.kv->PrepareAsyncRangeStream(context, request, queue); },
+      [](const Connection& connection, grpc::ClientContext* context) {
+        return client::PrepareUnparsedStream<RangeRequest>(connection, context, "/etcdserverpb.KV/RangeStream");
+      },
       [state](RangeStreamResponse& piece, Taken taken) {
         state->core->key_prefix().Leave(piece.mutable_range_response());
         state->end = client::FromProto(*piece.mutable_range_response());

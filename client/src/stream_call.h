@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/synchronization/mutex.h"
 #include "base/sha256.h"
+#include "client/src/response_parsing.h"
 #include "client/src/unary_call.h"
 #include "keel/types.h"
 
@@ -34,8 +35,8 @@ inline bool IsLastPiece(const etcdserverpb::SnapshotResponse& piece) {
 template <typename Request, typename Response>
 class StreamCall final : public CallBase {
  public:
-  using Reader = grpc::ClientAsyncReader<Response>;
-  using Method = std::unique_ptr<Reader> (*)(Connection&, grpc::ClientContext*, const Request&, grpc::CompletionQueue*);
+  using Reader = UnparsedStream<Request>;
+  using Method = std::unique_ptr<Reader> (*)(const Connection&, grpc::ClientContext*);
   // On an I/O thread. It may take the piece apart until it calls Taken.
   using Sink = std::function<void(Response&, Taken)>;
   using Completion = std::function<void(absl::Status, bool any_piece)>;
@@ -66,8 +67,10 @@ class StreamCall final : public CallBase {
     absl::MutexLock lock(&shared_->mu);
     phase_ = Phase::kOpening;
     attempt_context_ = context;
-    reader_ = method_(connection, context, request_, connection.queue);
-    reader_->StartCall(tag());
+    context->set_initial_metadata_corked(true);  // The start then has no completion of its own.
+    reader_ = method_(connection, context);
+    reader_->StartCall(nullptr);
+    reader_->WriteLast(request_, grpc::WriteOptions(), tag());
   }
 
   void DropAttempt() override {
@@ -87,6 +90,11 @@ class StreamCall final : public CallBase {
       }
       if (phase_ == Phase::kOpening) {
         Read();
+        return false;
+      }
+      if (!ParseResponse(&piece_bytes_, &piece_)) {
+        is_response_malformed_ = true;
+        Abort();
         return false;
       }
       phase_ = Phase::kWithCaller;
@@ -127,13 +135,16 @@ class StreamCall final : public CallBase {
     is_last_piece_taken_ = is_last_piece_;
     if (status.ok()) return Read();
     refusal_ = status;
+    Abort();
+  }
+  void Abort() {
     attempt_context_->TryCancel();
     EndStream();
   }
   void Read() {
     phase_ = Phase::kReading;
     piece_.Clear();
-    reader_->Read(&piece_, tag());
+    reader_->Read(&piece_bytes_, tag());
   }
   void EndStream() {
     phase_ = Phase::kFinishing;
@@ -149,6 +160,7 @@ class StreamCall final : public CallBase {
   Phase phase_ = Phase::kIdle;
   grpc::ClientContext* attempt_context_ = nullptr;
   std::unique_ptr<Reader> reader_;
+  grpc::ByteBuffer piece_bytes_;
   Response piece_;
   int64_t pieces_ = 0;  // That have come. Changed on the I/O thread only.
   bool is_last_piece_ = false;

@@ -7,6 +7,7 @@
 #include "base/grpc_deadline.h"
 #include "base/grpc_status.h"
 #include "client/src/connect_error.h"
+#include "client/src/response_parsing.h"
 
 namespace keel::client {
 namespace {
@@ -136,6 +137,7 @@ void CallBase::Done(bool ok) {
     return AttemptEnded(grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "no connection in time"), /*sent=*/false);
   }
   if (!Advance(ok)) return;
+  if (std::exchange(is_response_malformed_, false)) status_ = MalformedResponse(*route_.connection);
   // On a cancellation or a deadline gRPC discards the unread messages, but keeps an OK that the server has sent.
   if (status_.ok() && MayBeTruncated()) status_ = InterruptionStatus();
   if (status_.ok()) return Answered();

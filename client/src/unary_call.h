@@ -82,6 +82,7 @@ class CallBase : public QueueTag, public Activity {
   virtual void set_serializable(bool /*serializable*/) {}
 
   grpc::Status status_;
+  bool is_response_malformed_ = false;  // Set by Advance(); overrides `status_`.
 
  private:
   static constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
@@ -159,7 +160,10 @@ class UnaryCall final : public CallBase {
     reader_->Finish(&response_, &status_, static_cast<QueueTag*>(this));
   }
   void DropAttempt() override { reader_.reset(); }
-  bool Advance(bool) override { return true; }
+  bool Advance(bool ok) override {
+    is_response_malformed_ = !ok && status_.ok();
+    return true;
+  }
   int64_t AnsweredRevision() const override {
     if constexpr (requires { response_.header().revision(); }) return response_.header().revision();
     return 0;

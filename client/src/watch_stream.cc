@@ -11,10 +11,13 @@
 #include "base/timed_wait.h"
 #include "client/src/connect_error.h"
 #include "client/src/convert.h"
+#include "client/src/response_parsing.h"
 #include "client/src/retry_policy.h"
 
 namespace keel::client {
 namespace {
+
+constexpr char kWatchMethod[] = "/etcdserverpb.Watch/Watch";
 
 // A member that does not answer a create for so long is left for another.
 constexpr absl::Duration kCreateTimeout = absl::Seconds(5);
@@ -46,7 +49,8 @@ class WatchStream::Attempt {
     token_ = std::move(token);
     if (!token_->empty()) context_.AddMetadata("token", *token_);
     if (watch_->options_.require_leader) context_.AddMetadata("hasleader", "true");
-    stream_ = route_.connection->watch->AsyncWatch(&context_, route_.connection->queue, &opened_);
+    stream_ = PrepareUnparsedStream<etcdserverpb::WatchRequest>(*route_.connection, &context_, kWatchMethod);
+    stream_->StartCall(&opened_);
   }
   void Cancel() {
     context_.TryCancel();
@@ -99,10 +103,12 @@ class WatchStream::Attempt {
   }
 
   void HasRead(bool ok) {
+    is_response_malformed_ = ok && !ParseResponse(&in_bytes_, &in_);  // Before the lock, which the consumer takes.
     absl::MutexLock lock(&watch_->mu_);
     reading_ = false;
-    if (ok && in_.canceled() && watch_->core_->tokens().Reject(token_, in_.cancel_reason())) {
-      context_.TryCancel();  // The next stream has a new token.
+    if (is_response_malformed_ ||
+        (ok && in_.canceled() && watch_->core_->tokens().Reject(token_, in_.cancel_reason()))) {
+      context_.TryCancel();  // The next stream asks again, with a new token if this one was rejected.
     } else if (ok && !watch_->ended_) {
       watch_->Receive(in_);
       if (!watch_->ended_) {
@@ -118,13 +124,13 @@ class WatchStream::Attempt {
   void Finished(bool) {
     const std::shared_ptr<WatchStream> watch = watch_;
     const Route route = route_;
-    const grpc::Status status = status_;
+    const grpc::Status status = is_response_malformed_ ? MalformedResponse(*route_.connection) : status_;
     const bool refused = route_.connection->FailedToConnect(context_, status_);
     {
       absl::MutexLock lock(&watch->mu_);
       if (create_timer_) watch->core_->timers().Cancel(*create_timer_);
       watch->attempt_ = nullptr;
-      watch->failures_ = is_created_ ? 0 : watch->failures_ + 1;
+      watch->failures_ = is_created_ && !is_response_malformed_ ? 0 : watch->failures_ + 1;
     }
     delete this;
     watch->Disconnected(route, status, refused);
@@ -136,7 +142,7 @@ class WatchStream::Attempt {
   }
   void Read() {
     reading_ = true;
-    stream_->Read(&in_, &read_);
+    stream_->Read(&in_bytes_, &read_);
   }
   void Finish() {
     finishing_ = true;
@@ -147,7 +153,8 @@ class WatchStream::Attempt {
   const Route route_;
   TokenSource::Token token_;
   grpc::ClientContext context_;
-  std::unique_ptr<grpc::ClientAsyncReaderWriter<etcdserverpb::WatchRequest, etcdserverpb::WatchResponse>> stream_;
+  std::unique_ptr<UnparsedStream<etcdserverpb::WatchRequest>> stream_;
+  grpc::ByteBuffer in_bytes_;
   etcdserverpb::WatchResponse in_;
   grpc::Status status_;
   std::optional<TimerThread::Id> create_timer_;
@@ -157,6 +164,7 @@ class WatchStream::Attempt {
   bool writing_ = false;
   bool finishing_ = false;
   bool broken_ = false;  // A read has failed: nothing more will come.
+  bool is_response_malformed_ = false;
   bool progress_wanted_ = false;
   Tag opened_{this, &Attempt::Opened};
   Tag written_{this, &Attempt::Written};

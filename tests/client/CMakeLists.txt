@@ -6,7 +6,7 @@ keel_example_tests("${CMAKE_CURRENT_BINARY_DIR}/examples_test.cc" tests/client/e
 keel_test(client_test UNITY LIBS keel_client keel_proto_grpc keel_local_cluster OpenSSL::Crypto TOGETHER ExamplesTest TIMEOUT 180)
 target_sources(client_test PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/examples_test.cc")
 set_source_files_properties("${CMAKE_CURRENT_BINARY_DIR}/examples_test.cc" cached_prefix_test.cc config_watcher_test.cc endpoints_test.cc
-  readme_test.cc service_instances_test.cc session_test.cc stream_call_test.cc unreachable_test.cc watch_test.cc
+  malformed_response_test.cc readme_test.cc service_instances_test.cc session_test.cc stream_call_test.cc unreachable_test.cc watch_test.cc
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # An example may make what others are given: a client, a session.
 set_source_files_properties("${CMAKE_CURRENT_BINARY_DIR}/examples_test.cc" PROPERTIES COMPILE_OPTIONS -Wno-shadow=local)

@@ -15,15 +15,22 @@ class FakeServer {
  public:
   explicit FakeServer(grpc::Service* service) {
     grpc::ServerBuilder builder;
-    builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
-    builder.RegisterService(service);
-    server_ = builder.BuildAndStart();
-    KEEL_CHECK(server_ != nullptr);
+    Start(builder.RegisterService(service));
+  }
+  explicit FakeServer(grpc::CallbackGenericService* service) {
+    grpc::ServerBuilder builder;
+    Start(builder.RegisterCallbackGenericService(service));
   }
 
   std::string address() const { return absl::StrCat("127.0.0.1:", port_); }
 
  private:
+  void Start(grpc::ServerBuilder& builder) {
+    builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
+    server_ = builder.BuildAndStart();
+    KEEL_CHECK(server_ != nullptr);
+  }
+
   int port_ = 0;
   std::unique_ptr<grpc::Server> server_;
 };
