@@ -1,8 +1,12 @@
 """The wanted ratios, and how measured rounds compare with them."""
 
+import random
 import statistics
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+
+CLUSTERS_MIN = 8  # Resampling fewer gives intervals that are too narrow.
+_RESAMPLES = 2000
 
 
 @dataclass(frozen=True)
@@ -37,3 +41,15 @@ class Comparison:
     @property
     def rounds_met(self) -> int:
         return sum(self.bar.is_met(keel / baseline) for keel, baseline in self.pairs)
+
+    def interval(self, rounds_per_cluster: int) -> tuple[float, float] | None:
+        """The ratio's 95 % bootstrap interval; None with too few clusters. The rounds on one cluster are not
+        independent, so whole clusters are resampled."""
+        clusters = [self.pairs[i:i + rounds_per_cluster] for i in range(0, len(self.pairs), rounds_per_cluster)]
+        if len(clusters) < CLUSTERS_MIN:
+            return None
+        rng = random.Random(0)  # The same runs give the same report.
+        samples = (rng.choices(clusters, k=len(clusters)) for _ in range(_RESAMPLES))
+        ratios = [replace(self, pairs=[pair for cluster in sample for pair in cluster]).ratio for sample in samples]
+        cuts = statistics.quantiles(ratios, n=40)
+        return cuts[0], cuts[-1]

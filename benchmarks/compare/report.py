@@ -154,8 +154,11 @@ def bar_rows(figures):
     for scenario in figures.scenarios:
         for comparison in _comparisons(figures, scenario):
             bar = comparison.bar
+            measured = _ratio_beside(bar, comparison.ratio)
+            if interval := comparison.interval(figures.conditions["rounds"]):
+                measured += f" (95 %: {interval[0]:#.3g} to {interval[1]:#.3g})"
             yield [f"{scenario.title}: {_BAR_TITLES[bar.figure]}", comparison.baseline_name, str(bar),
-                   _ratio_beside(bar, comparison.ratio), "met" if bar.is_met(comparison.ratio) else "**missed**",
+                   measured, "met" if bar.is_met(comparison.ratio) else "**missed**",
                    f"{comparison.rounds_met} of {len(comparison.pairs)}"]
 
 
@@ -170,7 +173,8 @@ def limit_rows(figures):
             if comparison.bar.figure == "per_second":
                 yield [scenario.title, comparison.baseline_name, _number(load),
                        _number(figures.median(scenario.key, figures.keel, "server_cpu_us_per_op")), str(comparison.bar),
-                       _ratio(comparison.ratio), _ratio(1e6 * cores / load / comparison.baseline)]
+                       _ratio_beside(comparison.bar, comparison.ratio),
+                       _ratio_beside(comparison.bar, 1e6 * cores / load / comparison.baseline)]
 
 
 def _spread(figures, key, system, figure):

@@ -91,7 +91,7 @@ def rounds_of(key, system, rates, **others):
 
 
 def figures_of(*runs):
-    conditions = {"kind": "conditions", "systems": ["etcd 3", "Keel 1"], "cores": 2}
+    conditions = {"kind": "conditions", "systems": ["etcd 3", "Keel 1"], "cores": 2, "rounds": 5}
     return report.Figures([conditions, *runs], all_scenarios(quick=True))
 
 
@@ -106,6 +106,18 @@ class BarTest(unittest.TestCase):
     def test_a_miss_is_not_rounded_up_to_the_bar(self):
         runs = rounds_of("put-100", "etcd 3", [1000]) + rounds_of("put-100", "Keel 1", [2998])
         self.assertEqual(self.results(runs), [["at least 3x", "2.9980x", "**missed**", "0 of 1"]])
+
+    def measured(self, rates):
+        runs = rounds_of("put-100", "etcd 3", [10] * len(rates)) + rounds_of("put-100", "Keel 1", rates)
+        return self.results(runs)[0][1]
+
+    def test_the_interval_comes_from_differences_between_clusters(self):
+        rates = [10, 20, 30, 40, 50] * 10
+        self.assertEqual(self.measured(rates), "3.00x (95 %: 3.00 to 3.00)")
+        self.assertEqual(self.measured(sorted(rates)), "3.00x (95 %: 1.50 to 4.50)")
+
+    def test_few_clusters_give_no_interval(self):
+        self.assertEqual(self.measured([10, 20, 30, 40, 50] * 7), "3.00x")
 
     def test_a_share_ignores_the_baselines_later_passes(self):
         runs = rounds_of("put-1000", "Keel 1", [100, 500, 500]) + rounds_of("connections-1000", "Keel 1", [80])
@@ -122,6 +134,9 @@ class LimitTest(unittest.TestCase):
 
     def test_a_generator_may_use_every_core(self):
         self.assertEqual(self.limit("go-put-100", load_cpu_us_per_op=50), ["4.00x"])
+
+    def test_a_limit_is_not_rounded_up_to_the_bar(self):
+        self.assertEqual(self.limit("go-put-100", load_cpu_us_per_op=66.7), ["2.9985x"])
 
     def test_a_generator_of_one_thread_uses_one_core(self):
         self.assertEqual(self.limit("put-100", load_cpu_us_per_op=50, io_threads=1), ["2.00x"])
