@@ -4,7 +4,7 @@ target_link_libraries(keeld_flags PUBLIC keel_server PRIVATE keel_storage_files 
 
 add_executable(keeld allocator_settings.cc keeld_main.cc readiness.cc)
 keel_compile_together(keeld)
-keel_optimize_less(-Og keeld_flags keeld)
+# No keel_optimize_less: these objects are linked first, so the whole member uses their copies of std::string's functions.
 keel_static_runtime(keeld)
 target_link_libraries(keeld PRIVATE keeld_flags keel_server keel_warnings)
 keel_fast_malloc(keeld)
