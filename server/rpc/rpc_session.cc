@@ -404,7 +404,7 @@ void RpcSession::OnReset(const Stream* stream) {
 
 bool RpcSession::OnPing(const PingData& data) {
   if (!ReleasePingAck()) return false;  // Acks keep the order of their pings.
-  delayed_ack_ = {data, now_ + kPingAckDelay};
+  delayed_ack_ = DelayedAck{.data = data, .pinged_at = now_};
   if (speaks_http_) return ReleasePingAck();  // Clients of HTTP know nothing of gRPC's rules.
   if (!pings_.IsBandwidthProbe(now_) && !ReleasePingAck()) return false;
   if (!pings_.OnPing(now_, !streams_.empty())) SendAway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
@@ -416,8 +416,14 @@ bool RpcSession::ReleasePingAck() {
   return !ack.has_value() || nghttp2_submit_ping(session_, NGHTTP2_FLAG_ACK, ack->data.data()) == 0;
 }
 
+bool RpcSession::SendsPingAckAfter(size_t bytes) const {
+  if (!delayed_ack_.has_value()) return false;
+  if (unread_bytes_ > 0 || delayed_ack_->bytes_since + bytes >= kPingAckHoldBytes) return true;
+  return bytes > 0 && now_ >= delayed_ack_->pinged_at + kPingAckHold;
+}
+
 void RpcSession::ReleaseOverduePingAck(absl::Time now) {
-  if (delayed_ack_.has_value() && now >= delayed_ack_->due && !ReleasePingAck()) {
+  if (delayed_ack_.has_value() && now >= delayed_ack_->pinged_at + kPingAckDelay && !ReleasePingAck()) {
     SendAway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
   }
 }
@@ -576,9 +582,10 @@ absl::Status RpcSession::TakeOutput(std::string* out) {
       continue;
     }
     // A delayed ack follows the answers: an answer that follows the ack would make the client ping again.
-    if (!delayed_ack_.has_value() || (out->empty() && unread_bytes_ == 0)) break;
+    if (!SendsPingAckAfter(out->size())) break;
     if (!ReleasePingAck()) return Broken("what is sent", NGHTTP2_ERR_FLOODED);
   }
+  if (delayed_ack_.has_value()) delayed_ack_->bytes_since += out->size();
   return absl::OkStatus();
 }
 

@@ -102,9 +102,13 @@ class RpcSession {
   bool has_unsent() const;
   bool refuses_calls() const { return refuses_calls_; }
 
-  // gRPC clients estimate the bandwidth with a ping after every answer. The ack of such a ping is delayed until there
-  // is other output, which saves both sides a system call per call and the client a wake-up. No ack is delayed while
-  // an answer waits for the client's window, which the estimate enlarges.
+  // gRPC clients estimate the bandwidth with a ping after every answer. Only one such ping is outstanding, so a delayed
+  // ack saves both sides system calls and wake-ups. The ack shares a write with other output once kPingAckHold has
+  // passed or kPingAckHoldBytes have been sent. No ack is delayed while an answer waits for the client's window, which
+  // the estimate enlarges.
+  static constexpr absl::Duration kPingAckHold = absl::Milliseconds(100);
+  // A client takes the bytes between ping and ack for one round trip's, and enlarges its window from about 42 KiB on.
+  static constexpr size_t kPingAckHoldBytes = 16 << 10;
   static constexpr absl::Duration kPingAckDelay = absl::Milliseconds(250);
   bool delays_ping_ack() const { return delayed_ack_.has_value(); }
   // Adds an ack that has been delayed for kPingAckDelay to the output.
@@ -129,9 +133,12 @@ class RpcSession {
   using PingData = std::array<uint8_t, 8>;
   struct DelayedAck {
     PingData data;
-    absl::Time due;
+    absl::Time pinged_at;
+    size_t bytes_since = 0;  // Of output.
   };
 
+  // Whether the delayed ack is to follow an output of so many bytes.
+  bool SendsPingAckAfter(size_t bytes) const;
   Stream* Find(int32_t call) const;
   void OnPath(Stream* stream, std::string_view path);
   void OnRequest(Stream* stream);

@@ -256,9 +256,22 @@ class PingAckTest : public RpcSessionTest {
   }
 };
 
-TEST_F(PingAckTest, TheAckOfAProbeFollowsTheNextAnswerInOneOutput) {
+TEST_F(PingAckTest, TheAckOfAProbeIsHeldOnlyForABoundedAmountOfOutput) {
+  const std::string half(RpcSession::kPingAckHoldBytes / 2, 'x');
   CallAndAnswer();
   Ping('a');
+  CallAndAnswer(half);
+  EXPECT_EQ(ping_acks_, "");
+  CallAndAnswer(half);
+  EXPECT_EQ(ping_acks_, "a");
+}
+
+TEST_F(PingAckTest, TheAckOfAProbeFollowsTheFirstAnswerAfterTheHoldInOneOutput) {
+  CallAndAnswer();
+  Ping('a');
+  now_ += RpcSession::kPingAckHold - absl::Nanoseconds(1);
+  CallAndAnswer();
+  now_ += absl::Nanoseconds(1);
   const int32_t call = Submit("request");
   Exchange();
   EXPECT_EQ(ping_acks_, "");
