@@ -14,6 +14,11 @@ class EventLoop {
   // Runs `work` on the loop's thread, after the handlers that are ready. A loop that has ended drops the work.
   virtual void Post(std::function<void()> work) = 0;
 
+  // For a handler of this loop. Runs `work`, which may block, on the calling thread as soon as the handler has
+  // returned. The thread runs no loop meanwhile; if `work` is slow, another thread takes the loop over. False: the loop
+  // cannot do that now, and `work` is not run.
+  virtual bool RunBlocking(std::function<void()> work) = 0;
+
  protected:
   ~EventLoop() = default;
   static void SetOfThisThread(EventLoop* loop) { of_this_thread_ = loop; }

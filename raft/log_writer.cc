@@ -20,8 +20,13 @@ size_t WriteAndReport(std::span<LogJob> jobs, StableStore* store, Transport* tra
   return result->jobs;
 }
 
-LogWriter::LogWriter(StableStore* store, Transport* transport, Mailbox* mailbox, Failure* failure, const Pace* pace)
-    : Worker("log-writer", pace,
-             [=](std::span<LogJob> jobs) { return WriteAndReport(jobs, store, transport, mailbox, failure); }) {}
+LogWriter::LogWriter(StableStore* store, Transport* transport, Mailbox* mailbox, Failure* failure, const Pace* pace,
+                     const Clock* clock)
+    : Worker("log-writer", pace, [=, this](std::span<LogJob> jobs) {
+        const absl::Time begin = clock->Now();
+        const size_t done = WriteAndReport(jobs, store, transport, mailbox, failure);
+        last_step_ns_.store(absl::ToInt64Nanoseconds(clock->Now() - begin), std::memory_order_relaxed);
+        return done;
+      }) {}
 
 }  // namespace keel::raft

@@ -10,6 +10,7 @@
 #include "base/thread_name.h"
 #include "raft/cpu_pressure.h"
 #include "raft/deferral_schedule.h"
+#include "raft/inline_write_policy.h"
 #include "raft/log_writer.h"
 #include "raft/node_base.h"
 #include "raft/pace.h"
@@ -64,7 +65,7 @@ class ThreadedNode final : public NodeBase {
                StateMachine* state_machine, const Clock* clock, std::function<void(absl::Status)> on_fatal)
       : NodeBase(options, std::move(initial), store, transport, state_machine, std::move(on_fatal)),
         clock_(*clock),
-        log_writer_(store, transport, &mailbox_, &failure_, &pace_),
+        log_writer_(std::make_shared<LogWriter>(store, transport, &mailbox_, &failure_, &pace_, clock)),
         apply_loop_("apply", &pace_, [this](std::span<ApplyJob> jobs) { return ApplyAndReport(jobs); }),
         log_reader_("log-reader", &pace_, [this](std::span<FetchWork> jobs) {
           FetchAndReport(jobs.front());
@@ -81,7 +82,7 @@ class ThreadedNode final : public NodeBase {
     if (raft_thread_.joinable()) raft_thread_.join();
     apply_loop_.Stop();
     posted_turns_->Close();
-    log_writer_.Stop();
+    log_writer_->Stop();
     log_reader_.Stop();
     waiters_.Close(Stopping());
   }
@@ -164,8 +165,10 @@ class ThreadedNode final : public NodeBase {
     driver_.GateProposals(may_gate_ && pace_.busy());
     driver_.DeferIdleFollowers(deferral_.OnTurn(
         now, {.last = driver_.status().last.index, .committed_everywhere = driver_.core().CommittedEverywhere()}));
-    if (options_.is_idle) driver_.SetIdle(options_.is_idle(now));
+    is_idle_ = options_.is_idle && options_.is_idle(now);
+    driver_.SetIdle(is_idle_);
     const size_t items = CollectInputs();
+    inline_writes_.OnTurn(inputs(), driver_.status(), now);
     quiet_turns_ = items > kQuietItemsMax ? 0 : std::min(quiet_turns_ + 1, kQuietTurns);
     pace_.Set(quiet_turns_ < kQuietTurns);
     Turn(now, ticks);
@@ -183,7 +186,20 @@ class ThreadedNode final : public NodeBase {
     return next > now ? next : now + options_.tick;
   }
 
-  void QueueLogJob(LogJob job) override { log_writer_.Push(std::move(job)); }
+  // Asks the calling thread's event loop to run the log's queue after the current handler. REQUIRES: turn_mu_.
+  bool ScheduleInlineWrite(const LogJob& job) {
+    EventLoop* const loop = EventLoop::OfThisThread();
+    if (loop == nullptr || done_by_ != DoneBy::kWhoBringsIt || pace_.busy()) return false;
+    const InlineWritePolicy::MemberState member{
+        .commit = driver_.status().commit, .last_write = log_writer_->last_step(), .is_idle = is_idle_};
+    return inline_writes_.Allows(job, member) && loop->RunBlocking([writer = log_writer_] { writer->Help(); });
+  }
+
+  void QueueLogJob(LogJob job) override {
+    const bool is_inline = ScheduleInlineWrite(job);
+    log_writer_->Push(std::move(job), is_inline ? DoneBy::kWhoBringsIt : DoneBy::kItsThread);
+    if (is_inline) done_by_ = DoneBy::kItsThread;  // Applying on this thread would delay the write.
+  }
   void QueueApplyJob(ApplyJob job) override {
     const auto* work = std::get_if<ApplyWork>(&job);
     const bool is_short = work != nullptr && work->entries.size() <= kHelpedEntriesMax;
@@ -201,7 +217,7 @@ class ThreadedNode final : public NodeBase {
   const std::shared_ptr<PostedTurns> posted_turns_ = std::make_shared<PostedTurns>([this](ProducerThread producer) {
     if (mailbox_.pending()) TakeProducersTurn(producer);
   });
-  LogWriter log_writer_;
+  const std::shared_ptr<LogWriter> log_writer_;  // Shared with an inline write, whose event loop may outlive the node.
   Worker<ApplyJob> apply_loop_;
   Worker<FetchWork> log_reader_;
 
@@ -211,7 +227,9 @@ class ThreadedNode final : public NodeBase {
   DoneBy done_by_ = DoneBy::kItsThread;  // What may wait of what the turn brings.
   CpuPressure pressure_;
   DeferralSchedule deferral_;
+  InlineWritePolicy inline_writes_;
   Index last_at_tick_;
+  bool is_idle_ = false;
   bool may_gate_ = false;
   bool started_ = false;
   bool ended_ = false;

@@ -15,8 +15,8 @@
 // take.
 //
 // In the same way who brings peers' messages, or has written the log, may apply quick entries when the thread for it is
-// asleep (work_queue.h). Nobody else writes the log than its own thread: heartbeats must not stand behind a disk, a
-// leader's followers or reads would give up.
+// asleep (work_queue.h). The reader of peers' messages may write the log too (inline_write_policy.h), but only through
+// EventLoop::RunBlocking(): if heartbeats waited for a stalled disk, followers and reads would give up.
 //
 // While the processors are contended a hand-over gains no parallelism, so the readers of peers' messages and the log
 // writer take turns and apply short jobs under load too. A thread with an event loop takes one turn after all its ready

@@ -25,6 +25,8 @@ namespace {
 
 namespace asio = boost::asio;
 
+// How long Raft messages may wait while their reader writes the log.
+constexpr auto kInlineWriteWaitMax = std::chrono::milliseconds(5);
 // A connection that says nothing, or not enough to tell what it is, is closed.
 constexpr auto kFirstBytesTimeout = std::chrono::seconds(10);
 constexpr size_t kArrivalsMax = 1024;
@@ -122,19 +124,20 @@ absl::Status PeerPort::Bind(const std::vector<Url>& urls) {
   return absl::OkStatus();
 }
 
-std::unique_ptr<RpcServer> PeerPort::StartServer() const {
-  return RpcServer::Start({.session = {.message_bytes_max = options_.message_bytes_max,
-                                       .ping_min_time = absl::ZeroDuration(),
-                                       .call_window_bytes = kPeerWindowBytes,
-                                       .connection_window_bytes = int32_t{kPeerWindowBytes}},
-                           .keepalive_interval = absl::Seconds(5),
-                           .keepalive_timeout = absl::Seconds(5)},
-                          &methods_);
+RpcServer::Options PeerPort::ServerOptions() const {
+  return {.session = {.message_bytes_max = options_.message_bytes_max,
+                      .ping_min_time = absl::ZeroDuration(),
+                      .call_window_bytes = kPeerWindowBytes,
+                      .connection_window_bytes = int32_t{kPeerWindowBytes}},
+          .keepalive_interval = absl::Seconds(5),
+          .keepalive_timeout = absl::Seconds(5)};
 }
 
 void PeerPort::Start() {
-  streams_ = StartServer();
-  calls_ = StartServer();
+  RpcServer::Options for_streams = ServerOptions();
+  for_streams.blocking_max = kInlineWriteWaitMax;
+  streams_ = RpcServer::Start(for_streams, &methods_);
+  calls_ = RpcServer::Start(ServerOptions(), &methods_);
   const bool any_tls =
       std::any_of(bound_.begin(), bound_.end(), [](const auto& socket) { return socket.url.is_tls(); });
   if (any_tls) {

@@ -54,7 +54,7 @@ class PeerPort {
   void OnFirstBytes(Arrival* arrival);
   void Refuse(int fd, std::string_view why);
   void Forget(Arrival* arrival);
-  std::unique_ptr<RpcServer> StartServer() const;
+  RpcServer::Options ServerOptions() const;
 
   ClientIo& io_;
   const Options options_;

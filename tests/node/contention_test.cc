@@ -1,4 +1,4 @@
-// Which thread takes a node's turns and applies its entries under load, with and without a processor to spare.
+// Which thread takes a node's turns, writes its log and applies its entries, by the load and the processors to spare.
 
 #include <gtest/gtest.h>
 #include <pthread.h>
@@ -83,6 +83,25 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
     KEEL_CHECK(AwaitAtLeast(campaign_term_, 2));
     return posted;
   }
+  AppendRequest NextAppend() {
+    AppendRequest append{.prev = last_, .commit = last_.index};
+    last_ = {term_, last_.index + 1};
+    append.entries.push_back({.id = last_, .type = EntryType::kCommand, .payload = Payload("quick")});
+    return append;
+  }
+  // Delivers the leader's next entry without any load. True if the write was left to `loop`; else waits for the write.
+  bool LeavesWriteTo(const ManualEventLoop& loop) {
+    node_->Deliver({{.from = MemberId(2), .to = MemberId(1), .term = term_, .body = NextAppend()}});
+    if (loop.has_posted()) return true;
+    EXPECT_TRUE(AwaitAcknowledgement());
+    return false;
+  }
+  // A producer leaves its turn to another thread that happens to be in one.
+  void ReplicateUntilWriteIsLeftTo(const ManualEventLoop& loop) {
+    for (int round = 0; !LeavesWriteTo(loop); ++round) KEEL_CHECK_LT(round, 2000);
+  }
+  bool AwaitAcknowledgement() { return AwaitAtLeast(acknowledged_, last_.index.value()); }
+  void DestroyNode() { node_ = nullptr; }
   void FollowUnderLoad(bool is_contended) {
     Start(is_contended);
     ProducerApplies(1);
@@ -125,11 +144,13 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
   TestStore& store() { return *log_; }
   void TearDown() override {
     log_->Release();
-    node_->Stop();  // Its threads make virtual calls on this object, which would race with the destructor.
+    DestroyNode();  // The node's threads make virtual calls on this object, which would race with the destructor.
   }
 
   std::atomic<uint64_t> sent_ = 0;  // The last index of the newest append.
   std::atomic<uint64_t> commit_sent_to_3_ = 0;
+  std::atomic<std::thread::id> acknowledged_by_;
+  std::atomic<int64_t> acknowledgement_ms_ = 0;  // Passes on the clock, as part of the write.
 
  private:
   template <typename T>
@@ -143,7 +164,11 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
   void Send(std::vector<Message> messages) override {
     for (const Message& message : messages) {
       if (std::holds_alternative<VoteRequest>(message.body)) Set(&campaign_term_, message.term.value());
-      if (const auto* ack = std::get_if<AppendResponse>(&message.body)) Set(&acknowledged_, ack->index.value());
+      if (const auto* ack = std::get_if<AppendResponse>(&message.body)) {
+        Advance(absl::Milliseconds(acknowledgement_ms_.load()));
+        acknowledged_by_ = std::this_thread::get_id();
+        Set(&acknowledged_, ack->index.value());
+      }
       if (const auto* append = std::get_if<AppendRequest>(&message.body)) {
         if (message.to == MemberId(3)) Set(&commit_sent_to_3_, append->commit.value());
         if (!append->entries.empty()) Set(&sent_, append->entries.back().id.index.value());
@@ -180,6 +205,58 @@ class ContentionTest : public testing::Test, Clock, Transport, StateMachine {
   std::unique_ptr<TestStore> log_;
   std::unique_ptr<Node> node_;  // Last: its threads use everything above.
 };
+
+class InlineWriteTest : public ContentionTest {
+ protected:
+  InlineWriteTest() { Start(/*is_contended=*/false); }
+
+  ManualEventLoop loop_;
+};
+
+TEST_F(InlineWriteTest, TheReaderOfAnAppendWritesAndAcknowledgesIt) {
+  loop_.AllowBlocking();
+  // The log writer takes the job if that thread has not fallen asleep yet.
+  for (int round = 0; acknowledged_by_ != std::this_thread::get_id(); ++round) {
+    ASSERT_LT(round, 2000);
+    ReplicateUntilWriteIsLeftTo(loop_);
+    loop_.RunPosted();
+    ASSERT_TRUE(AwaitAcknowledgement());
+  }
+}
+
+TEST_F(InlineWriteTest, TheLogWriterWritesWhenTheLoopRefuses) {
+  for (int round = 0; round < 20; ++round) {
+    ASSERT_FALSE(LeavesWriteTo(loop_));
+    EXPECT_NE(acknowledged_by_, std::this_thread::get_id());
+  }
+}
+
+TEST_F(InlineWriteTest, TheLogWriterWritesWhileWritesAreSlow) {
+  acknowledgement_ms_ = 2;
+  for (int round = 0; round < 20; ++round) {
+    if (round == 2) loop_.AllowBlocking();  // The first write has been timed by now.
+    ASSERT_FALSE(LeavesWriteTo(loop_));
+  }
+  acknowledgement_ms_ = 0;
+  ReplicateUntilWriteIsLeftTo(loop_);
+}
+
+TEST_F(InlineWriteTest, TheLogWriterWritesUnderLoad) {
+  loop_.AllowBlocking();
+  ReplicateUntilWriteIsLeftTo(loop_);
+  loop_.RunPosted();
+  Receive(NextAppend());
+  ASSERT_FALSE(loop_.has_posted());
+  EXPECT_TRUE(AwaitAcknowledgement());
+}
+
+TEST_F(InlineWriteTest, AScheduledWriteMayOutliveTheNode) {
+  loop_.AllowBlocking();
+  ReplicateUntilWriteIsLeftTo(loop_);
+  DestroyNode();
+  EXPECT_EQ(loop_.RunPosted(), 1u);
+  EXPECT_NE(acknowledged_by_, std::this_thread::get_id());
+}
 
 TEST_F(ContentionTest, WithAProcessorToSpareTheApplyThreadAppliesUnderLoad) {
   FollowUnderLoad(/*is_contended=*/false);

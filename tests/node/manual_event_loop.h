@@ -15,6 +15,12 @@ class ManualEventLoop final : public EventLoop {
   ~ManualEventLoop() { SetOfThisThread(nullptr); }
 
   void Post(std::function<void()> work) override { posted_.push_back(std::move(work)); }
+  bool RunBlocking(std::function<void()> work) override {
+    if (allows_blocking_) Post(std::move(work));
+    return allows_blocking_;
+  }
+  void AllowBlocking() { allows_blocking_ = true; }
+  bool has_posted() const { return !posted_.empty(); }
 
   // Returns how many pieces of work there were.
   size_t RunPosted() {
@@ -24,6 +30,7 @@ class ManualEventLoop final : public EventLoop {
   }
 
  private:
+  bool allows_blocking_ = false;
   std::vector<std::function<void()>> posted_;
 };
 
