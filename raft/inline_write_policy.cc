@@ -26,9 +26,7 @@ bool InlineWritePolicy::Allows(const LogJob& job, const MemberState& member) con
   if (append == nullptr || append->batch.entries.empty()) return false;
   // The message that commits an earlier entry would wait for this write. An idle member's commits lag anyway.
   if (!member.is_idle && member.commit + 1 < append->batch.entries.front().id.index) return false;
-  size_t bytes = 0;
-  for (const Entry& entry : append->batch.entries) bytes += entry.bytes();
-  return bytes <= kBytesMax;
+  return BytesOf(append->batch.entries) <= kBytesMax;
 }
 
 }  // namespace keel::raft

@@ -117,7 +117,7 @@ absl::StatusOr<LogResult> RunLogJobs(std::span<LogJob> jobs, StableStore* store)
   for (size_t bytes = 0; result.jobs < jobs.size() && bytes < kWriteBytesMax; ++result.jobs) {
     auto* const append = std::get_if<LogAppend>(&jobs[result.jobs]);
     if (append == nullptr) break;
-    for (const Entry& entry : append->batch.entries) bytes += entry.bytes();
+    bytes += BytesOf(append->batch.entries);
     MergeInto(&batch, std::move(append->batch));
     if (append->ticket) result.ticket = append->ticket;
     std::move(append->after.begin(), append->after.end(), std::back_inserter(result.messages));

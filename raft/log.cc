@@ -168,8 +168,7 @@ std::optional<ApplyWork> Log::TakeApplicable() {
   } else if (!backlog) {
     const auto begin = entries_.begin() + static_cast<std::ptrdiff_t>(work.first - cached_first());
     work.entries.assign(begin, begin + static_cast<std::ptrdiff_t>(work.last - work.first + 1));
-    size_t bytes = 0;
-    for (const Entry& entry : work.entries) bytes += entry.bytes();
+    const size_t bytes = BytesOf(work.entries);
     handouts_.push_back({work.last, bytes});
     handed_bytes_ += bytes;
   }
