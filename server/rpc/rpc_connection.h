@@ -44,9 +44,6 @@ struct RpcIo {
   std::array<char, 64 << 10> buffer;
   bool holds_password = false;  // `buffer` is to be wiped.
   bool stopping = false;
-  // One timer serves the delayed ping acks of all connections. The timer runs while the list is not empty.
-  std::vector<std::weak_ptr<RpcConnection>> delaying_ping_acks;
-  boost::asio::steady_timer ping_ack_timer{loop.context()};
 };
 
 // One connection of clients: its socket, its protocol, and its calls.
@@ -105,9 +102,9 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
   void AwaitClient();
   // Has the session end the calls that its client keeps waiting too long, for as long as any wait.
   void DropLate();
-  // Lists the connection for the next ReleaseOverduePingAcks().
-  void LimitPingAckDelay();
-  static void ReleaseOverduePingAcks(RpcIo* io);
+  // Has the session's delayed ping ack sent shortly after `due`, unless the ack has left by then.
+  void SchedulePingAck(absl::Time due);
+  void ReleaseOverduePingAck();
 
   // Does everything there is to do, beginning with `bytes` that have come.
   void Turn(std::string_view bytes = {});
@@ -140,6 +137,8 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
   std::vector<std::shared_ptr<ConnectionCall>> deliverable_;
   boost::asio::steady_timer timer_;  // Of silence, then of the farewell.
   boost::asio::steady_timer client_timer_;
+  boost::asio::steady_timer ping_ack_timer_;
+  absl::Time ping_ack_scheduled_ = absl::InfiniteFuture();
   bool in_turn_ = false;
   bool heard_ = false;      // Since the timer was set.
   bool asked_ = false;      // For a sign of life.
@@ -147,7 +146,6 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
   bool leaving_ = false;    // After this turn nothing more is said,
   bool lingering_ = false;  // and from then on nothing heard.
   bool ended_ = false;
-  bool delays_ping_ack_ = false;  // Listed in RpcIo::delaying_ping_acks.
 
   std::atomic<bool> turn_posted_{false};  // Or a SendAfterBatch() is outstanding.
 

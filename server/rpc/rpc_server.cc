@@ -41,7 +41,6 @@ class RpcServerImpl final : public RpcServer {
     for (const auto& io : ios_) {
       io->loop.Post([io] {
         io->stopping = true;
-        io->ping_ack_timer.cancel();  // Delayed acks leave with the goodbye.
         auto connections = io->connections;
         for (const auto& [raw, connection] : connections) connection->Leave();
       });

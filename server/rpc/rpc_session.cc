@@ -404,26 +404,25 @@ void RpcSession::OnReset(const Stream* stream) {
 
 bool RpcSession::OnPing(const PingData& data) {
   if (!ReleasePingAck()) return false;  // Acks keep the order of their pings.
-  delayed_ack_ = DelayedAck{.data = data, .pinged_at = now_};
+  delayed_ack_.emplace(data, now_);
   if (speaks_http_) return ReleasePingAck();  // Clients of HTTP know nothing of gRPC's rules.
-  if (!pings_.IsBandwidthProbe(now_) && !ReleasePingAck()) return false;
+  const bool is_probe = delayed_ack_->is_go_probe() || pings_.IsBandwidthProbe(now_);
+  if (!is_probe && !ReleasePingAck()) return false;
   if (!pings_.OnPing(now_, !streams_.empty())) SendAway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
   return true;
 }
 
 bool RpcSession::ReleasePingAck() {
-  const std::optional<DelayedAck> ack = std::exchange(delayed_ack_, std::nullopt);
-  return !ack.has_value() || nghttp2_submit_ping(session_, NGHTTP2_FLAG_ACK, ack->data.data()) == 0;
+  const std::optional<DelayedPingAck> ack = std::exchange(delayed_ack_, std::nullopt);
+  return !ack.has_value() || nghttp2_submit_ping(session_, NGHTTP2_FLAG_ACK, ack->data().data()) == 0;
 }
 
 bool RpcSession::SendsPingAckAfter(size_t bytes) const {
-  if (!delayed_ack_.has_value()) return false;
-  if (unread_bytes_ > 0 || delayed_ack_->bytes_since + bytes >= kPingAckHoldBytes) return true;
-  return bytes > 0 && now_ >= delayed_ack_->pinged_at + kPingAckHold;
+  return delayed_ack_.has_value() && (unread_bytes_ > 0 || delayed_ack_->FollowsOutput(bytes, now_));
 }
 
 void RpcSession::ReleaseOverduePingAck(absl::Time now) {
-  if (delayed_ack_.has_value() && now >= delayed_ack_->pinged_at + kPingAckDelay && !ReleasePingAck()) {
+  if (now >= ping_ack_due() && !ReleasePingAck()) {
     SendAway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
   }
 }
@@ -585,7 +584,7 @@ absl::Status RpcSession::TakeOutput(std::string* out) {
     if (!SendsPingAckAfter(out->size())) break;
     if (!ReleasePingAck()) return Broken("what is sent", NGHTTP2_ERR_FLOODED);
   }
-  if (delayed_ack_.has_value()) delayed_ack_->bytes_since += out->size();
+  if (delayed_ack_.has_value()) delayed_ack_->CountOutput(out->size());
   return absl::OkStatus();
 }
 

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -14,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "server/net/http_message.h"
+#include "server/rpc/delayed_ping_ack.h"
 #include "server/rpc/long_headers.h"
 #include "server/rpc/payload.h"
 #include "server/rpc/ping_guard.h"
@@ -102,16 +102,10 @@ class RpcSession {
   bool has_unsent() const;
   bool refuses_calls() const { return refuses_calls_; }
 
-  // gRPC clients estimate the bandwidth with a ping after every answer. Only one such ping is outstanding, so a delayed
-  // ack saves both sides system calls and wake-ups. The ack shares a write with other output once kPingAckHold has
-  // passed or kPingAckHoldBytes have been sent. No ack is delayed while an answer waits for the client's window, which
-  // the estimate enlarges.
-  static constexpr absl::Duration kPingAckHold = absl::Milliseconds(100);
-  // A client takes the bytes between ping and ack for one round trip's, and enlarges its window from about 42 KiB on.
-  static constexpr size_t kPingAckHoldBytes = 16 << 10;
-  static constexpr absl::Duration kPingAckDelay = absl::Milliseconds(250);
-  bool delays_ping_ack() const { return delayed_ack_.has_value(); }
-  // Adds an ack that has been delayed for kPingAckDelay to the output.
+  // When the DelayedPingAck of a bandwidth probe must leave; InfiniteFuture: there is none. No ack is delayed while an
+  // answer waits for the client's window, which the probe enlarges.
+  absl::Time ping_ack_due() const { return delayed_ack_.has_value() ? delayed_ack_->due() : absl::InfiniteFuture(); }
+  // Adds an ack that is due to the output.
   void ReleaseOverduePingAck(absl::Time now);
 
   // Asks a silent client for a sign of life.
@@ -130,12 +124,6 @@ class RpcSession {
  private:
   struct Stream;
   struct Callbacks;
-  using PingData = std::array<uint8_t, 8>;
-  struct DelayedAck {
-    PingData data;
-    absl::Time pinged_at;
-    size_t bytes_since = 0;  // Of output.
-  };
 
   // Whether the delayed ack is to follow an output of so many bytes.
   bool SendsPingAckAfter(size_t bytes) const;
@@ -183,7 +171,7 @@ class RpcSession {
   nghttp2_session* session_ = nullptr;
   LongHeaders long_headers_;
   PingGuard pings_;
-  std::optional<DelayedAck> delayed_ack_;
+  std::optional<DelayedPingAck> delayed_ack_;
   absl::Time resets_paid_at_ = absl::InfinitePast();  // When the allowance of resets is whole again.
   bool speaks_http_ = false;  // The last request was none of gRPC's.
   absl::Time now_;            // Of what is being received.

@@ -30,6 +30,7 @@
 #include "absl/synchronization/notification.h"
 #include "base/batch_scope.h"
 #include "base/random.h"
+#include "server/rpc/delayed_ping_ack.h"
 #include "server/rpc/grpc_framing.h"
 
 namespace keel::server {
@@ -658,7 +659,7 @@ class Raw {
   }
   static std::string PingFrame() { return Frame(NGHTTP2_PING, 0, 0, "12345678"); }
   // The first call of a connection.
-  static std::string Headers(const std::string& method) {
+  static std::string Headers(const std::string& method, uint8_t stream = 1) {
     std::string headers;
     for (const auto& [name, value] :
          std::vector<std::pair<std::string, std::string>>{{":method", "POST"},
@@ -669,10 +670,11 @@ class Raw {
       headers += static_cast<char>(name.size()) + name;
       headers += static_cast<char>(value.size()) + value;
     }
-    return Frame(NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, 1, headers);
+    return Frame(NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, stream, headers);
   }
-  static std::string Message(const std::string& message) {
-    return Frame(NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 1, std::string(GrpcPrefix(message.size()).view()) + message);
+  static std::string Message(const std::string& message, uint8_t stream = 1) {
+    return Frame(NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, stream,
+                 std::string(GrpcPrefix(message.size()).view()) + message);
   }
 
   // Everything until the server closes.
@@ -787,18 +789,41 @@ TEST_F(RpcServerTest, DelayedPingAcksLeaveWhenNoAnswerFollows) {
     ASSERT_TRUE(raw->ReadUntil("the answer"));
     raw->Send(Raw::Frame(NGHTTP2_PING, 0, 0, "a probe!"));
   };
-  for (int round = 0; round < 2; ++round) {  // The shared timer starts again.
-    Raw first(Connect());
-    Raw second(Connect());
-    probe(&first);
-    {
-      Raw closed(Connect());
-      probe(&closed);
+  Raw first(Connect());
+  Raw second(Connect());
+  probe(&first);
+  {
+    Raw closed(Connect());
+    probe(&closed);
     }
     probe(&second);
     EXPECT_TRUE(first.ReadUntil("a probe!"));
     EXPECT_TRUE(second.ReadUntil("a probe!"));
+}
+
+TEST_F(RpcServerTest, TheLongDelayOfAGoProbeHoldsUpNeitherLaterAcksNorTheStop) {
+  Start();
+  const absl::Time go_probe_due = absl::Now() + DelayedPingAck::kGoDelays.alone;
+  {
+    Raw raw(Connect());
+    raw.Send(Raw::Hello());
+    uint8_t stream = 1;
+    const auto ping_and_call = [&](const std::string& ping) {
+      const std::string text = absl::StrCat("answer ", stream);
+      raw.Send(Raw::Frame(NGHTTP2_PING, 0, 0, ping) + Raw::Headers("Echo", stream) + Raw::Message(text, stream));
+      ASSERT_TRUE(raw.ReadUntil(text));
+      stream += 2;
+    };
+    const std::string go_probe(DelayedPingAck::kGoProbe.begin(), DelayedPingAck::kGoProbe.end());
+    ping_and_call(go_probe);
+    for (const char* probe : {"probe #1", "probe #2"}) {
+      ping_and_call(probe);
+      EXPECT_TRUE(raw.ReadUntil(probe));
+    }
+    ping_and_call(go_probe);
   }
+  server_->Stop();
+  EXPECT_LT(absl::Now(), go_probe_due);
 }
 
 TEST_F(RpcServerTest, WhoPingsTooOftenIsSentAway) {

@@ -249,15 +249,15 @@ class PingAckTest : public RpcSessionTest {
     session_->Finish(call, absl::OkStatus(), Payload(answer));
     Exchange();
   }
-  void Ping(uint8_t mark) {
-    const uint8_t data[8] = {mark};
-    nghttp2_submit_ping(client_, NGHTTP2_FLAG_NONE, data);
+  void Ping(uint8_t mark) { Ping(PingData{mark}); }
+  void Ping(const PingData& data) {
+    nghttp2_submit_ping(client_, NGHTTP2_FLAG_NONE, data.data());
     Exchange();
   }
 };
 
 TEST_F(PingAckTest, TheAckOfAProbeIsHeldOnlyForABoundedAmountOfOutput) {
-  const std::string half(RpcSession::kPingAckHoldBytes / 2, 'x');
+  const std::string half(DelayedPingAck::kOutputBytesMax / 2, 'x');
   CallAndAnswer();
   Ping('a');
   CallAndAnswer(half);
@@ -269,7 +269,7 @@ TEST_F(PingAckTest, TheAckOfAProbeIsHeldOnlyForABoundedAmountOfOutput) {
 TEST_F(PingAckTest, TheAckOfAProbeFollowsTheFirstAnswerAfterTheHoldInOneOutput) {
   CallAndAnswer();
   Ping('a');
-  now_ += RpcSession::kPingAckHold - absl::Nanoseconds(1);
+  now_ += DelayedPingAck::kUsualDelays.with_output - absl::Nanoseconds(1);
   CallAndAnswer();
   now_ += absl::Nanoseconds(1);
   const int32_t call = Submit("request");
@@ -280,16 +280,16 @@ TEST_F(PingAckTest, TheAckOfAProbeFollowsTheFirstAnswerAfterTheHoldInOneOutput) 
   ASSERT_TRUE(session_->TakeOutput(&output).ok());
   EXPECT_NE(output.find("answer"), std::string::npos);
   EXPECT_TRUE(output.ends_with(std::string("\0\0\x08\x06\x01\0\0\0\0a\0\0\0\0\0\0\0", 17)));
-  EXPECT_FALSE(session_->delays_ping_ack());
+  EXPECT_EQ(session_->ping_ack_due(), absl::InfiniteFuture());
 }
 
 TEST_F(PingAckTest, WithoutAnAnswerTheAckLeavesWhenItIsDue) {
   CallAndAnswer();
   Ping('a');
-  session_->ReleaseOverduePingAck(now_ + RpcSession::kPingAckDelay - absl::Nanoseconds(1));
+  session_->ReleaseOverduePingAck(now_ + DelayedPingAck::kUsualDelays.alone - absl::Nanoseconds(1));
   Exchange();
   EXPECT_EQ(ping_acks_, "");
-  session_->ReleaseOverduePingAck(now_ + RpcSession::kPingAckDelay);
+  session_->ReleaseOverduePingAck(now_ + DelayedPingAck::kUsualDelays.alone);
   Exchange();
   EXPECT_EQ(ping_acks_, "a");
 }
@@ -301,6 +301,35 @@ TEST_F(PingAckTest, AKeepaliveIsAcknowledgedAtOnce) {
   CallAndAnswer();
   Ping('b');  // No recent ping before it.
   EXPECT_EQ(ping_acks_, "ab");
+}
+
+TEST_F(PingAckTest, AGoProbeIsRecognizedAfterAPauseAndHeldForSeconds) {
+  now_ += absl::Minutes(1);
+  CallAndAnswer();
+  Ping(DelayedPingAck::kGoProbe);
+  EXPECT_EQ(session_->ping_ack_due(), now_ + absl::Seconds(10));
+  now_ += absl::Seconds(4);
+  CallAndAnswer();
+  EXPECT_EQ(ping_acks_, "");
+  now_ += absl::Seconds(1);
+  CallAndAnswer();
+  EXPECT_EQ(ping_acks_, "\2");
+}
+
+TEST_F(PingAckTest, AKeepaliveDoesNotWaitForAGoProbe) {
+  CallAndAnswer();
+  Ping(DelayedPingAck::kGoProbe);
+  now_ += absl::Seconds(2);
+  CallAndAnswer();
+  Ping('k');
+  EXPECT_EQ(ping_acks_, "\2k");
+}
+
+TEST_F(PingAckTest, ALargeAnswerReleasesTheAckOfAGoProbe) {
+  CallAndAnswer();
+  Ping(DelayedPingAck::kGoProbe);
+  CallAndAnswer(std::string(DelayedPingAck::kOutputBytesMax, 'x'));
+  EXPECT_EQ(ping_acks_, "\2");
 }
 
 TEST_F(PingAckTest, ASecondPingReleasesBothAcksInOrder) {
