@@ -700,7 +700,9 @@ class Raw {
  private:
   bool AwaitInput() {
     pollfd wait{.fd = fd_, .events = POLLIN, .revents = 0};
-    return poll(&wait, 1, 30000) == 1;
+    const bool is_readable = poll(&wait, 1, 30000) == 1;
+    EXPECT_TRUE(is_readable) << "the server has neither sent anything nor closed the connection";
+    return is_readable;
   }
 
   const int fd_;
@@ -855,7 +857,7 @@ TEST_F(RpcServerTest, HeadersWithoutAnEndEndTheirConnection) {
   const std::string field("\x00\x01x\x01y", 5);  // A literal, "x: y".
   std::string bytes = Raw::Hello() + Raw::Frame(NGHTTP2_HEADERS, kNoFlags, 1, field);
   const std::string more = Raw::Frame(NGHTTP2_CONTINUATION, kNoFlags, 1, field);
-  for (int i = 0; i < 100; ++i) bytes += more;
+  while (bytes.size() < (129u << 10)) bytes += more;  // The server collects up to 128 KiB.
   raw.Send(bytes);
   raw.ReadToEnd();
   EXPECT_EQ(Unary(Dial(), "Echo", "still here").answer, "still here");
