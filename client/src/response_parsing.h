@@ -33,9 +33,9 @@ inline bool ParseResponse(grpc::ByteBuffer* bytes, google::protobuf::MessageLite
 
 // INTERNAL, which the retry policy treats like a reset stream.
 inline grpc::Status MalformedResponse(const Connection& connection) {
-  return {grpc::StatusCode::INTERNAL,
-          absl::StrCat("endpoint ", connection.endpoint,
-                       " sent a response that does not parse; check the server and any proxy in front of it")};
+  return {grpc::StatusCode::INTERNAL, absl::StrCat("endpoint ", connection.endpoint,
+                                                   " sent a response that does not parse or is incomplete; "
+                                                   "check the server and any proxy in front of it")};
 }
 
 }  // namespace keel::client

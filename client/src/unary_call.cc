@@ -139,7 +139,7 @@ void CallBase::Done(bool ok) {
   if (!Advance(ok)) return;
   if (std::exchange(is_response_malformed_, false)) status_ = MalformedResponse(*route_.connection);
   // On a cancellation or a deadline gRPC discards the unread messages, but keeps an OK that the server has sent.
-  if (status_.ok() && MayBeTruncated()) status_ = InterruptionStatus();
+  if (status_.ok() && MayBeTruncated()) status_ = TruncationStatus();
   if (status_.ok()) return Answered();
   // The revision that is asked for may be one that this client has seen elsewhere.
   if (oldest_acceptable_ > 0 && status_.error_message() == kFutureRevision && is_serializable()) {
@@ -157,10 +157,11 @@ void CallBase::Done(bool ok) {
   AttemptEnded(status_, sent);
 }
 
-grpc::Status CallBase::InterruptionStatus() const {
+grpc::Status CallBase::TruncationStatus() const {
   if (cancelled_ || core_->stopping()) return grpc::Status::CANCELLED;
   if (Clock::Real().Now() >= attempt_deadline_) return {grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded"};
-  return grpc::Status::OK;
+  // An incomplete snapshot is reported by the check of its digest.
+  return traits_.purpose == Purpose::kReadKeys ? MalformedResponse(*route_.connection) : grpc::Status::OK;
 }
 
 void CallBase::Answered() {

@@ -94,8 +94,8 @@ class CallBase : public QueueTag, public Activity {
   // Sends once the channel is connected or refuses to be.
   void ConnectOrSend();
   void Done(bool ok) final;
-  // CANCELLED or DEADLINE_EXCEEDED if the client has interrupted the attempt, else OK.
-  grpc::Status InterruptionStatus() const;
+  // Of a stream that has ended with OK before its last piece was taken.
+  grpc::Status TruncationStatus() const;
   void Answered();
   // The member has answered a serializable read from an older state than `oldest_acceptable_`.
   void MemberIsBehind();
@@ -154,20 +154,21 @@ class UnaryCall final : public CallBase {
   Request& request() { return request_; }
 
  private:
+  // gRPC reports OK for a call that ends without a response. Parsing a response clears this revision.
+  static constexpr int64_t kNoResponse = std::numeric_limits<int64_t>::min();
+
   void Send(Connection& connection, grpc::ClientContext* context) override {
     response_.Clear();
+    response_.mutable_header()->set_revision(kNoResponse);
     reader_ = method_(connection, context, request_, connection.queue);
     reader_->Finish(&response_, &status_, static_cast<QueueTag*>(this));
   }
   void DropAttempt() override { reader_.reset(); }
   bool Advance(bool ok) override {
-    is_response_malformed_ = !ok && status_.ok();
+    is_response_malformed_ = status_.ok() && (!ok || AnsweredRevision() == kNoResponse);
     return true;
   }
-  int64_t AnsweredRevision() const override {
-    if constexpr (requires { response_.header().revision(); }) return response_.header().revision();
-    return 0;
-  }
+  int64_t AnsweredRevision() const override { return response_.header().revision(); }
   bool is_serializable() const override { return IsSerializable(request_); }
   void set_serializable(bool serializable) override { SetSerializable(serializable, &request_); }
   void Finish(absl::Status status) override { done_(std::move(status), response_); }

@@ -1,4 +1,4 @@
-// A server whose responses do not parse. gRPC's asynchronous API reports that like the end of a stream.
+// A server whose responses do not parse or are missing. gRPC's asynchronous API reports neither as an error.
 
 #include <grpcpp/generic/async_generic_service.h>
 #include <gtest/gtest.h>
@@ -133,6 +133,30 @@ TEST_F(MalformedResponseTest, AWriteHasAnUnknownOutcomeAndIsNotRepeated) {
   EXPECT_EQ(service_->calls(), 1);
 }
 
+TEST_F(MalformedResponseTest, AReadThatEndsWithoutAResponseFails) {
+  Serve("KV/Range", {{.messages = {}}});
+  ExpectMalformed(client_->kv().Get("k", {}, {.fail_fast = true}).status());
+}
+
+TEST_F(MalformedResponseTest, AWriteThatEndsWithoutAResponseHasAnUnknownOutcome) {
+  Serve("KV/Put", {{.messages = {}}});
+  ExpectMalformed(client_->kv().Put("k", "v").status(), absl::StatusCode::kUnknown);
+  EXPECT_EQ(service_->calls(), 1);
+}
+
+TEST_F(MalformedResponseTest, AResponseOfNoBytesIsValid) {
+  Serve("KV/Range", {{.messages = {""}}});
+  const absl::StatusOr<RangeResponse> got = client_->kv().Get("k");
+  ASSERT_TRUE(got.ok()) << got.status();
+  EXPECT_EQ(got->header.revision, 0);
+}
+
+TEST_F(MalformedResponseTest, ARangeStreamWithoutItsLastPieceFails) {
+  Serve("KV/RangeStream", {{.messages = {}}, {.messages = {RangePiece()}}});
+  ExpectMalformed(StreamRange());
+  EXPECT_EQ(streamed_keys_, 1);
+}
+
 TEST_F(MalformedResponseTest, ARangeStreamFailsAlthoughTheServerSaysOk) {
   Serve("KV/RangeStream", {{.messages = {RangePiece(), WithTruncatedField(RangePiece())}}});
   ExpectMalformed(StreamRange());
@@ -146,7 +170,10 @@ TEST_F(MalformedResponseTest, ARangeStreamDoesNotWaitForTheRemainingPieces) {
 }
 
 TEST_F(MalformedResponseTest, ARangeStreamIsRepeatedBeforeItsFirstPiece) {
-  Serve("KV/RangeStream", {{.messages = {WithTruncatedField("")}}, {.messages = {RangePiece()}}});
+  etcdserverpb::RangeStreamResponse last;
+  last.mutable_range_response()->mutable_header()->set_revision(1);
+  Serve("KV/RangeStream",
+        {{.messages = {WithTruncatedField("")}}, {.messages = {RangePiece(), last.SerializeAsString()}}});
   EXPECT_EQ(StreamRange(), absl::OkStatus());
   EXPECT_EQ(streamed_keys_, 1);
 }
