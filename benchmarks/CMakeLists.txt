@@ -1,4 +1,4 @@
-foreach(dir archive auth client_bench export failover keel_bench list_bench locks micro rounds services storage_bench streams tls)
+foreach(dir archive auth client_bench export failover keel_bench list_bench locks micro null_server rounds services storage_bench streams tls)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
     add_subdirectory(${dir})
   endif()

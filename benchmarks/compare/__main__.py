@@ -18,12 +18,12 @@ import conditions
 import newest_etcd
 import processes
 import report
-from cluster import System
+from cluster import NULL_SERVER, System
 from measure import Bench, Failed
 from scenarios import ETCD_BENCHMARK, H2LOAD, all_scenarios
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PROGRAMS = ("keeld", "keel-bench", "keel-streams", "keel-locks", "keel-failover")
+PROGRAMS = ("keeld", "keel-bench", "keel-streams", "keel-locks", "keel-failover", "keel-null-server")
 SLOW_ROUNDS_MAX = 3  # Of what takes most of a minute and hardly varies.
 
 
@@ -171,13 +171,14 @@ def _measure(bench, scenarios, systems, rounds, recorder):
     for group, generator in generators.items():
         clusters = []
         try:
-            for system in systems:
+            for system in [*systems, System(NULL_SERVER, bench.programs["keel-null-server"])]:
                 clusters.append(bench.start(system, generator=generator))
             for together in _compared([s for s in scenarios if s.kind == "load" and s.group == group]):
                 for n in rounds:
                     for scenario in together:
                         for cluster in _in_turns(clusters, n):
-                            keep(scenario, cluster.system, n, bench.load(scenario, cluster, clusters))
+                            if cluster.system.name != NULL_SERVER or scenario.runs_on_null_server:
+                                keep(scenario, cluster.system, n, bench.load(scenario, cluster, clusters))
         finally:
             for cluster in clusters:
                 cluster.stop()

@@ -28,7 +28,7 @@ class Bar:
 class Comparison:
     bar: Bar
     baseline_name: str
-    pairs: Sequence[tuple[float, float]]  # Keel's figure and the baseline's, of the same round. Not empty.
+    pairs: Sequence[tuple[float, float]]  # A system's figure and the baseline's, of the same round. Not empty.
 
     @property
     def baseline(self) -> float:
@@ -36,11 +36,11 @@ class Comparison:
 
     @property
     def ratio(self) -> float:
-        return statistics.median(keel for keel, _ in self.pairs) / self.baseline
+        return statistics.median(value for value, _ in self.pairs) / self.baseline
 
     @property
     def rounds_met(self) -> int:
-        return sum(self.bar.is_met(keel / baseline) for keel, baseline in self.pairs)
+        return sum(self.bar.is_met(value / baseline) for value, baseline in self.pairs)
 
     def interval(self, rounds_per_cluster: int) -> tuple[float, float] | None:
         """The ratio's 95 % bootstrap interval; None with too few clusters. The rounds on one cluster are not

@@ -1,9 +1,9 @@
 """Tables of what was measured: a summary for docs/performance.md, and a report with every figure."""
 
-import math
 import statistics
 
 from bars import Bar, Comparison
+from cluster import NULL_SERVER
 from leader_cpu import leader_tables
 
 _LATENCIES = (("p50_us", "p50"), ("p99_us", "p99"), ("p999_us", "p99.9"))
@@ -132,15 +132,15 @@ def summary(figures):
     return "\n".join(parts)
 
 
-def _comparisons(figures, scenario):
-    """One for each bar of `scenario` and each baseline that was measured in the same rounds."""
+def _comparisons(figures, scenario, subject):
+    """Of the system `subject`: one for each bar of `scenario` and each baseline of the same rounds."""
     baselines = [(bar, etcd, scenario.key, etcd) for bar in scenario.bars for etcd in figures.etcds]
-    baselines += [(Bar("per_second", at_least=scenario.share), f"its own {other.title}", other.key, figures.keel)
+    baselines += [(Bar("per_second", at_least=scenario.share), f"Keel: {other.title}", other.key, figures.keel)
                   for other in figures.scenarios if other.key == scenario.compared_with]
     for bar, name, key, system in baselines:
-        keel = figures.by_round(scenario.key, figures.keel, bar.figure)
+        values = figures.by_round(scenario.key, subject, bar.figure)
         baseline = figures.by_round(key, system, bar.figure)
-        pairs = [(value, baseline[n]) for n, value in keel.items() if baseline.get(n)]
+        pairs = [(value, baseline[n]) for n, value in values.items() if baseline.get(n)]
         if pairs:
             yield Comparison(bar, name, pairs)
 
@@ -150,31 +150,34 @@ def _ratio_beside(bar, value):
     return _ratio(value) if bar.is_met(round(value, 2)) == bar.is_met(value) else f"{value:.4f}x"
 
 
+def _measured(figures, comparison):
+    text = _ratio_beside(comparison.bar, comparison.ratio)
+    if interval := comparison.interval(figures.conditions["rounds"]):
+        text += f" (95 %: {interval[0]:#.3g} to {interval[1]:#.3g})"
+    return text
+
+
 def bar_rows(figures):
     for scenario in figures.scenarios:
-        for comparison in _comparisons(figures, scenario):
+        for comparison in _comparisons(figures, scenario, figures.keel):
             bar = comparison.bar
-            measured = _ratio_beside(bar, comparison.ratio)
-            if interval := comparison.interval(figures.conditions["rounds"]):
-                measured += f" (95 %: {interval[0]:#.3g} to {interval[1]:#.3g})"
             yield [f"{scenario.title}: {_BAR_TITLES[bar.figure]}", comparison.baseline_name, str(bar),
-                   measured, "met" if bar.is_met(comparison.ratio) else "**missed**",
+                   _measured(figures, comparison), "met" if bar.is_met(comparison.ratio) else "**missed**",
                    f"{comparison.rounds_met} of {len(comparison.pairs)}"]
 
 
 def limit_rows(figures):
-    """For each bar on a rate: the ratio if the load generator, at its cost beside Keel, had all cores to itself."""
+    """For each bar on a rate that the null server was measured for: Keel's row and the null server's."""
     for scenario in figures.of_kind("load"):
-        load = figures.median(scenario.key, figures.keel, "load_cpu_us_per_op")
-        if not load:
+        if not figures.runs(scenario.key, NULL_SERVER):
             continue
-        cores = min(figures.conditions["cores"], figures.median(scenario.key, figures.keel, "io_threads") or math.inf)
-        for comparison in _comparisons(figures, scenario):
-            if comparison.bar.figure == "per_second":
-                yield [scenario.title, comparison.baseline_name, _number(load),
-                       _number(figures.median(scenario.key, figures.keel, "server_cpu_us_per_op")), str(comparison.bar),
-                       _ratio_beside(comparison.bar, comparison.ratio),
-                       _ratio_beside(comparison.bar, 1e6 * cores / load / comparison.baseline)]
+        for system in (figures.keel, NULL_SERVER):
+            medians = [_number(figures.median(scenario.key, system, figure))
+                       for figure in ("per_second", "load_cpu_us_per_op", "server_cpu_us_per_op")]
+            for comparison in _comparisons(figures, scenario, system):
+                if comparison.bar.figure == "per_second":
+                    yield [scenario.title, system, comparison.baseline_name, *medians, str(comparison.bar),
+                           _measured(figures, comparison)]
 
 
 def _spread(figures, key, system, figure):
@@ -245,11 +248,10 @@ def full(figures, pictures):
     limits = list(limit_rows(figures))
     if limits:
         parts += ["## What the load generator allows\n",
-                  "The generator shares the cores with the members. The last column is the ratio of requests per "
-                  "second that a server would reach which took no CPU and no time, if the generator's CPU per request "
-                  "stayed as measured. keel-bench has one thread, so its limit counts one core.\n",
-                  _table(["", "beside", "generator's CPU, µs each", "Keel's", "wanted", "measured", "limit"], limits,
-                         names=2)]
+                  "The generator shares the cores with the members. The null server answers every call at once with "
+                  "fixed bytes, without replication or a disk, so its rate is about the most that any server gets.\n",
+                  _table(["", "", "beside", "per second", "CPU, µs each: generator", "servers", "wanted", "measured"],
+                         limits, names=3)]
     parts += [f"![{name.partition('.')[0]}]({name})\n" for name in pictures]
     parts += ["## Everything\n", _table(
         ["", "", "per second (lowest to highest round)", "p50, ms", "p99, ms", "p99.9, ms", "server CPU, µs each",

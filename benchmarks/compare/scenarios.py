@@ -44,6 +44,11 @@ class Scenario:
         """Each put waits for the events of the one before, so the rate says nothing."""
         return "--in-step" in self.arguments
 
+    @property
+    def runs_on_null_server(self):
+        """Whether the load has a wanted rate that the generator itself may prevent."""
+        return self.kind == "load" and self.clients >= 1000 and bool(self.bars or self.share)
+
     def has_overloaded_etcd(self, codes):
         """Whether the load explains errors with these status codes. While more than 5,000 committed entries wait to be
         applied, etcd refuses writes as "too many requests", which its metrics count as Unknown."""

@@ -5,6 +5,7 @@ import unittest
 import etcd_benchmark
 import h2load
 import report
+from cluster import NULL_SERVER
 from measure import Failed, figures_of_calls
 from scenarios import all_scenarios
 
@@ -128,26 +129,26 @@ class BarTest(unittest.TestCase):
 
 
 class LimitTest(unittest.TestCase):
-    def limit(self, key, *other_runs, **keel):
-        runs = rounds_of(key, "etcd 3", [10000]) + rounds_of(key, "Keel 1", [15000], **keel)
-        return [row[-1] for row in report.limit_rows(figures_of(*runs, *other_runs))]
+    def ratios(self, key, null_rates, *other_runs):
+        runs = (rounds_of(key, "etcd 3", [10000]) + rounds_of(key, "Keel 1", [15000])
+                + rounds_of(key, NULL_SERVER, null_rates))
+        return {row[1]: row[-1] for row in report.limit_rows(figures_of(*runs, *other_runs))}
 
-    def test_a_generator_may_use_every_core(self):
-        self.assertEqual(self.limit("go-put-100", load_cpu_us_per_op=50), ["4.00x"])
+    def test_keel_and_the_null_server_are_compared_with_etcd(self):
+        self.assertEqual(self.ratios("go-put-1000", [40000]), {"Keel 1": "1.50x", NULL_SERVER: "4.00x"})
 
     def test_a_limit_is_not_rounded_up_to_the_bar(self):
-        self.assertEqual(self.limit("go-put-100", load_cpu_us_per_op=66.7), ["2.9985x"])
+        self.assertEqual(self.ratios("go-put-1000", [29985])[NULL_SERVER], "2.9985x")
 
-    def test_a_generator_of_one_thread_uses_one_core(self):
-        self.assertEqual(self.limit("put-100", load_cpu_us_per_op=50, io_threads=1), ["2.00x"])
+    def test_a_share_is_of_keels_rate_under_the_same_generator(self):
+        others = rounds_of("put-1000", "Keel 1", [25000]) + rounds_of("go-put-1000", NULL_SERVER, [80000])
+        self.assertEqual(self.ratios("go-connections-1000", [20000], *others), {})
+        others += rounds_of("go-put-1000", "Keel 1", [50000])
+        self.assertEqual(self.ratios("go-connections-1000", [20000], *others),
+                         {"Keel 1": "0.30x", NULL_SERVER: "0.40x"})
 
-    def test_a_share_is_limited_against_keels_row_under_the_same_generator(self):
-        rows = rounds_of("put-1000", "Keel 1", [25000]) + rounds_of("go-put-1000", "Keel 1", [40000])
-        self.assertEqual(self.limit("go-connections-1000", *rows, load_cpu_us_per_op=100), ["0.50x"])
-        self.assertEqual(self.limit("go-connections-1000", rows[0], load_cpu_us_per_op=100), [])
-
-    def test_figures_without_the_generators_cpu_have_no_limit(self):
-        self.assertEqual(self.limit("put-100"), [])
+    def test_a_load_without_the_null_server_has_no_row(self):
+        self.assertEqual(self.ratios("put-100", []), {})
 
 
 if __name__ == "__main__":

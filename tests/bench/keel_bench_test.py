@@ -1,6 +1,6 @@
 """The keel-bench program, whose libraries are linked unlike those of any other client, works against real members.
 
-Usage: keel_bench_test.py KEELD KEEL_BENCH
+Usage: keel_bench_test.py KEELD KEEL_BENCH KEEL_NULL_SERVER
 """
 
 import subprocess
@@ -8,18 +8,18 @@ import sys
 import tempfile
 import unittest
 
-from cluster import System
+from cluster import NULL_SERVER, System
 from measure import Bench
 from scenarios import all_scenarios
 
-KEELD, KEEL_BENCH = sys.argv[1:]
+KEELD, KEEL_BENCH, KEEL_NULL_SERVER = sys.argv[1:]
 
 
 class KeelBenchTest(unittest.TestCase):
-    def test_a_round_reports_requests_that_the_members_answered(self):
+    def check_round(self, system):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         bench = Bench({"keel-bench": KEEL_BENCH}, folder, keys=100, duration=1)
-        cluster = bench.start(System("Keel", KEELD))
+        cluster = bench.start(system)
         self.addCleanup(cluster.stop)
         before = cluster.calls_by_code()
         scenario = next(s for s in all_scenarios(quick=True) if s.key == "range-serializable-100")
@@ -29,6 +29,12 @@ class KeelBenchTest(unittest.TestCase):
         self.assertEqual(result["errors"], 0)
         self.assertGreater(result["requests"], 0)
         self.assertLessEqual(result["requests"], (cluster.calls_by_code() - before)["OK"])
+
+    def test_a_round_reports_requests_that_the_members_answered(self):
+        self.check_round(System("Keel", KEELD))
+
+    def test_the_null_server_answers_puts_and_reads_and_counts_them(self):
+        self.check_round(System(NULL_SERVER, KEEL_NULL_SERVER))
 
     def test_no_shared_library_brings_a_second_copy_of_a_static_one(self):
         defined = subprocess.check_output(["nm", "--defined-only", KEEL_BENCH], text=True).split()
