@@ -8,6 +8,7 @@
 #include <string>
 #include <thread>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/synchronization/notification.h"
 
 namespace keel::server {
@@ -93,14 +94,13 @@ TEST_F(IoLoopTest, WorkThatEndsDuringATakeoverLeavesOneActiveThread) {
 
 TEST_F(IoLoopTest, JoinWaitsForWorkThatOutlastsTheLoop) {
   loop_.Start("test", kQuickTakeover);
-  std::promise<void> other_thread_ended;
-  const std::future<void> ended = other_thread_ended.get_future();
+  absl::Notification other_thread_ended;
   bool is_done = false;
   ASSERT_TRUE(RunBlocking([&] {
-    ended.wait();
+    other_thread_ended.WaitForNotification();
     is_done = true;
   }));
-  InHandler([&] { other_thread_ended.set_value_at_thread_exit(); });
+  InHandler([&] { thread_local const absl::Cleanup at_exit = [&] { other_thread_ended.Notify(); }; });
   loop_.Join();
   EXPECT_TRUE(is_done);
 }
