@@ -15,6 +15,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/synchronization/mutex.h"
+#include "base/descriptor_limit.h"
 #include "base/version.h"
 #include "benchmarks/keel_bench/server_usage.h"
 #include "benchmarks/keel_bench/workload.h"
@@ -111,6 +112,7 @@ std::vector<std::string> Endpoints(const std::string& list, const TlsOptions& tl
 int Main(int argc, char** argv) {
   // A debugging aid of the library that costs a table look-up for each lock.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  RaiseDescriptorLimit();
 
   WorkloadOptions options;
   std::string endpoints = "127.0.0.1:2379";

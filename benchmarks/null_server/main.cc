@@ -4,7 +4,6 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -18,6 +17,7 @@
 #include "absl/container/node_hash_map.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "base/descriptor_limit.h"
 #include "base/status_macros.h"
 #include "base/url.h"
 #include "benchmarks/null_server/null_session.h"
@@ -98,10 +98,7 @@ class NullServer {
 };
 
 absl::Status Run(std::span<char*> arguments) {
-  if (rlimit files{}; getrlimit(RLIMIT_NOFILE, &files) == 0) {
-    files.rlim_cur = files.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &files);
-  }
+  RaiseDescriptorLimit();
   constexpr std::string_view kFlag = "--listen-client-urls=";
   for (const std::string_view argument : arguments) {
     if (!argument.starts_with(kFlag)) continue;

@@ -1,7 +1,6 @@
 // keeld: one member of a Keel cluster. Flags to configuration to Server; then signals.
 
 #include <signal.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -14,6 +13,7 @@
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
+#include "base/descriptor_limit.h"
 #include "base/log.h"
 #include "server/bootstrap.h"
 #include "server/server.h"
@@ -37,14 +37,6 @@ int Fail(const char* message, const absl::Status& status) {
   Log(LogLevel::kFatal, __FILE__, __LINE__, message, {{"error", std::string(status.message())}});
   FlushLog();
   return kExitFailure;
-}
-
-// As many descriptors as the system allows: RocksDB keeps its files open, and every client is one.
-void RaiseDescriptorLimit() {
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-  limit.rlim_cur = limit.rlim_max;
-  setrlimit(RLIMIT_NOFILE, &limit);
 }
 
 sigset_t StopSignals() {
@@ -105,7 +97,7 @@ int Run(CommandLine line) {
   const sigset_t signals = StopSignals();
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   static auto* const stop = new StopSignal(signals);  // Its thread may outlive everything.
-  RaiseDescriptorLimit();
+  RaiseDescriptorLimit();  // RocksDB keeps its files open, and every client takes a descriptor.
 
   auto server = server::Server::Start(std::move(line.config), [](absl::Status status) {
     LogFatal(status);
