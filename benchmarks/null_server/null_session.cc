@@ -2,9 +2,11 @@
 
 #include <utility>
 
-#include "absl/strings/str_cat.h"
+#include "base/bytes.h"
 #include "base/check.h"
 #include "proto/etcdserver_kv.pb.h"
+#include "server/rpc/delayed_ping_ack.h"
+#include "server/rpc/grpc_framing.h"
 
 namespace keel::bench {
 namespace {
@@ -14,8 +16,6 @@ using namespace std::string_view_literals;
 constexpr size_t kFrameHeaderBytes = 9;
 constexpr size_t kCallsMax = 100'000;
 constexpr uint32_t kReceiveWindow = 1 << 30;
-// A gRPC client probes the bandwidth with one ping at a time, so a held ack saves the client work, as it does at Keel.
-constexpr size_t kPingAckHoldBytes = 16 << 10;
 
 // HPACK. The first response adds content-type and grpc-status to the client's table, and later ones refer to both.
 constexpr std::string_view kFirstHeaders = "\210\137\020application/grpc";
@@ -25,14 +25,9 @@ constexpr std::string_view kTrailers = "\276";
 constexpr std::string_view kUnimplemented = "\210\017\020\020application/grpc\000\013grpc-status\00212"sv;
 
 std::string BigEndian(uint32_t value) {
-  return {static_cast<char>(value >> 24), static_cast<char>(value >> 16), static_cast<char>(value >> 8),
-          static_cast<char>(value)};
-}
-
-uint32_t FromBigEndian(std::string_view bytes) {
-  uint32_t value = 0;
-  for (const char byte : bytes) value = value << 8 | static_cast<uint8_t>(byte);
-  return value;
+  std::string bytes;
+  AppendBigEndian32(value, &bytes);
+  return bytes;
 }
 
 template <typename Response>
@@ -42,7 +37,7 @@ std::string GrpcMessage(Response response) {
   response.mutable_header()->set_revision(1);
   response.mutable_header()->set_raft_term(1);
   const std::string bytes = response.SerializeAsString();
-  return absl::StrCat(std::string(1, '\0'), BigEndian(static_cast<uint32_t>(bytes.size())), bytes);
+  return std::string(server::GrpcPrefix(bytes.size()).view()) + bytes;
 }
 
 // Has the sizes of the keys and values in scripts/bench.
@@ -86,9 +81,9 @@ bool NullSession::Receive(std::string_view bytes) {
     has_preface_ = true;
   }
   while (rest.size() >= kFrameHeaderBytes) {
-    const size_t size = FromBigEndian(rest.substr(0, 3));
+    const size_t size = ReadBigEndian32(rest.data()) >> 8;
     if (rest.size() < kFrameHeaderBytes + size) break;
-    if (!OnFrame(static_cast<uint8_t>(rest[3]), static_cast<uint8_t>(rest[4]), FromBigEndian(rest.substr(5, 4)),
+    if (!OnFrame(static_cast<uint8_t>(rest[3]), static_cast<uint8_t>(rest[4]), ReadBigEndian32(&rest[5]),
                  rest.substr(kFrameHeaderBytes, size))) {
       return false;
     }
@@ -117,7 +112,8 @@ bool NullSession::OnFrame(uint8_t type, uint8_t flags, uint32_t stream, std::str
       unacked_ping_ = payload;
       break;
     case NGHTTP2_WINDOW_UPDATE:
-      if (stream == 0) send_window_ += FromBigEndian(payload);
+      if (payload.size() != sizeof(uint32_t)) return false;
+      if (stream == 0) send_window_ += ReadBigEndian32(payload.data());
       break;
     default:
       break;
@@ -164,7 +160,8 @@ void NullSession::AnswerWithinWindow() {
     send_window_ -= response->size();
     sent_since_ping_ += response->size();
   }
-  if (sent_since_ping_ >= kPingAckHoldBytes) AckPing();
+  // A delayed ack saves the client work, as it does at Keel.
+  if (sent_since_ping_ >= server::DelayedPingAck::kOutputBytesMax) AckPing();
 }
 
 void NullSession::AckPing() {
@@ -173,9 +170,9 @@ void NullSession::AckPing() {
 }
 
 void NullSession::AddFrame(uint8_t type, uint8_t flags, uint32_t stream, std::string_view payload) {
-  output_ += BigEndian(static_cast<uint32_t>(payload.size()) << 8 | type);
+  AppendBigEndian32(static_cast<uint32_t>(payload.size()) << 8 | type, &output_);
   output_ += static_cast<char>(flags);
-  output_ += BigEndian(stream);
+  AppendBigEndian32(stream, &output_);
   output_ += payload;
 }
 
