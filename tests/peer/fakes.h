@@ -46,8 +46,18 @@ class FakeNode final : public raft::Node {
   void WaitApplied(raft::Index, absl::Time, raft::ReadDone) override {}
 
   void Deliver(std::vector<raft::Message> messages) override {
+    std::function<void()> then;
+    {
+      absl::MutexLock lock(&mu_);
+      for (raft::Message& message : messages) received_.push_back(std::move(message));
+      then = std::exchange(when_delivered_, nullptr);
+    }
+    if (then) then();
+  }
+  // Runs `then` once, on the thread that delivers the next messages.
+  void WhenDelivered(std::function<void()> then) {
     absl::MutexLock lock(&mu_);
-    for (raft::Message& message : messages) received_.push_back(std::move(message));
+    when_delivered_ = std::move(then);
   }
   void ReportUnreachable(raft::MemberId peer) override {
     absl::MutexLock lock(&mu_);
@@ -124,6 +134,7 @@ class FakeNode final : public raft::Node {
   std::vector<raft::MemberId> reachable_ ABSL_GUARDED_BY(mu_);
   std::vector<raft::MemberId> died_ ABSL_GUARDED_BY(mu_);
   std::vector<SnapshotSent> sent_ ABSL_GUARDED_BY(mu_);
+  std::function<void()> when_delivered_ ABSL_GUARDED_BY(mu_);
   std::function<void()> when_sent_ ABSL_GUARDED_BY(mu_);
   std::vector<SnapshotOffer> offers_ ABSL_GUARDED_BY(mu_);
 };

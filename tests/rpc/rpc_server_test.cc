@@ -658,7 +658,6 @@ class Raw {
     return frame + payload;
   }
   static std::string PingFrame() { return Frame(NGHTTP2_PING, 0, 0, "12345678"); }
-  // The first call of a connection.
   static std::string Headers(const std::string& method, uint8_t stream = 1) {
     std::string headers;
     for (const auto& [name, value] :
@@ -797,10 +796,10 @@ TEST_F(RpcServerTest, DelayedPingAcksLeaveWhenNoAnswerFollows) {
   {
     Raw closed(Connect());
     probe(&closed);
-    }
-    probe(&second);
-    EXPECT_TRUE(first.ReadUntil("a probe!"));
-    EXPECT_TRUE(second.ReadUntil("a probe!"));
+  }
+  probe(&second);
+  EXPECT_TRUE(first.ReadUntil("a probe!"));
+  EXPECT_TRUE(second.ReadUntil("a probe!"));
 }
 
 TEST_F(RpcServerTest, TheLongDelayOfAGoProbeHoldsUpNeitherLaterAcksNorTheStop) {
