@@ -38,8 +38,7 @@ def _arguments():
     parser.add_argument("--list", action="store_true", help="name the scenarios and end")
     parser.add_argument("--rounds", type=int, default=None, help="of each scenario and system; 5, quick: 1")
     parser.add_argument("--passes", type=int, default=1,
-                        help="how often the loads with a wanted ratio to etcd run their rounds, each time on new "
-                             "clusters")
+                        help="how often the loads with a target run their rounds, each time on new clusters")
     parser.add_argument("--duration", type=float, default=None, help="of a round under load, seconds; 4, quick: 1.5")
     parser.add_argument("--keys", type=int, default=None,
                         help="that every cluster holds; 100000, quick: 10000. Memory is taken after three times as "
@@ -167,13 +166,15 @@ def _measure(bench, scenarios, systems, rounds, recorder):
         _say(scenario, system, round_number, run)
         recorder.add(scenario.kind, scenario=scenario.key, system=system.name, round=round_number, **run)
 
+    null_server = System(NULL_SERVER, bench.programs["keel-null-server"])
     generators = {s.group: s.generator for s in scenarios if s.kind == "load"}
     for group, generator in generators.items():
+        loads = [s for s in scenarios if s.kind == "load" and s.group == group]
         clusters = []
         try:
-            for system in [*systems, System(NULL_SERVER, bench.programs["keel-null-server"])]:
+            for system in [*systems, null_server] if any(s.runs_on_null_server for s in loads) else systems:
                 clusters.append(bench.start(system, generator=generator))
-            for together in _compared([s for s in scenarios if s.kind == "load" and s.group == group]):
+            for together in _compared(loads):
                 for n in rounds:
                     for scenario in together:
                         for cluster in _in_turns(clusters, n):
@@ -247,7 +248,7 @@ def main():
                          keys=keys, **conditions.of(ROOT, folder, systems))
             begin = time.monotonic()
             bench = Bench(programs, folder, keys=keys, duration=duration)
-            repeated = [s for s in wanted if s.kind == "load" and s.bars]
+            repeated = [s for s in wanted if s.is_load_with_target]
             for n in range(args.passes):
                 _measure(bench, repeated if n else wanted, systems, range(n * rounds, (n + 1) * rounds), recorder)
             print(f"measured in {(time.monotonic() - begin) / 60:.1f} minutes")

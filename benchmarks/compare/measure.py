@@ -14,7 +14,7 @@ import etcd_benchmark
 import h2load
 import processes
 from cluster import MEMBERS, Cluster
-from scenarios import ETCD_BENCHMARK, FIRST_KEY, H2LOAD, KEEL_BENCH, KEY_BYTES
+from scenarios import ETCD_BENCHMARK, FIRST_KEY, GOGC_DEFAULT, H2LOAD, KEEL_BENCH, KEY_BYTES
 
 CONNECTIONS = 6
 VALUE_BYTES = 256
@@ -85,10 +85,13 @@ class Bench:
         return etcd_benchmark.arguments(load, cluster.endpoints, connections=connections, keys=self.keys,
                                         key_bytes=KEY_BYTES, value_bytes=VALUE_BYTES, total=total)
 
-    def _etcd_benchmark(self, cluster, load, total):
+    def _etcd_benchmark_command(self, arguments, gogc):
+        return ["env", f"GOGC={gogc}", self.programs[ETCD_BENCHMARK], *arguments]
+
+    def _etcd_benchmark(self, cluster, load, total, gogc=GOGC_DEFAULT):
         arguments = self._etcd_benchmark_arguments(cluster, load, total)
         cpu = _CpuMeter(cluster)
-        _, out, err = processes.output_of([self.programs[ETCD_BENCHMARK], *arguments], timeout=600)
+        _, out, err = processes.output_of(self._etcd_benchmark_command(arguments, gogc), timeout=600)
         try:
             result = etcd_benchmark.parse(out)
         except ValueError as error:
@@ -100,7 +103,7 @@ class Bench:
         """The generator's own figures include connecting, so the members count the calls of a later interval."""
         warm = _calls_succeeded(cluster) + WARM_UP_CALLS_PER_CONNECTION * scenario.connections
         arguments = self._etcd_benchmark_arguments(cluster, scenario.arguments, 10 ** 9, scenario.connections)
-        child = processes.start([self.programs[ETCD_BENCHMARK], *arguments], stdout=subprocess.DEVNULL,
+        child = processes.start(self._etcd_benchmark_command(arguments, scenario.gogc), stdout=subprocess.DEVNULL,
                                 stderr=subprocess.DEVNULL)
 
         def calls_after(seconds):
@@ -152,9 +155,10 @@ class Bench:
         if scenario.connections:
             return self._etcd_benchmark_once_connected(cluster, scenario)
         # This generator takes a number of requests, not a duration: the warm-up's rate gives the number.
-        warm_up = self._etcd_benchmark(cluster, scenario.arguments, int(WARM_UP_REQUESTS * scenario.clients ** 0.5))
-        return self._etcd_benchmark(cluster, scenario.arguments,
-                                    max(warm_up["requests"], int(warm_up["per_second"] * self.duration)))
+        total = int(WARM_UP_REQUESTS * scenario.clients ** 0.5)
+        warm_up = self._etcd_benchmark(cluster, scenario.arguments, total, scenario.gogc)
+        total = max(total, int(warm_up["per_second"] * self.duration))
+        return self._etcd_benchmark(cluster, scenario.arguments, total, scenario.gogc)
 
     def start(self, system, is_filled=True, generator=KEEL_BENCH):
         """A cluster that answers, and holds every key of the generator."""

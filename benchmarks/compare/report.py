@@ -79,7 +79,7 @@ def _conditions(figures):
             f"({c['cpu']}), which members and load share, {c['memory_gib']} GiB, kernel {c['kernel']}, "
             f"{c['filesystem']} on which a synced write of 4 KiB takes {c['sync_ms']:g} ms, gRPC {c['grpc']}.")
     if c.get("passes", 1) > 1:
-        text += (f" The loads with a wanted ratio to etcd have {c['passes'] * c['rounds']} rounds, on {c['passes']} "
+        text += (f" The loads with a target have {c['passes'] * c['rounds']} rounds, on {c['passes']} "
                  "new clusters of each system.")
     if figures.others_share() >= 0.05:
         text += (f" Programs that have nothing to do with this took {figures.others_share():.0%} of the machine "

@@ -10,6 +10,9 @@ OPEN_LOOP_RATES = (500, 2000, 5000)
 KEEL_BENCH = "keel-bench"
 ETCD_BENCHMARK = "etcd's benchmark"
 H2LOAD = "h2load"
+# Go collects garbage when the heap has grown by so many percent.
+GOGC_DEFAULT = 100
+GOGC_RELAXED = 800
 KEY_BYTES = 16  # keel-bench's default.
 FIRST_KEY = "0" * KEY_BYTES
 
@@ -38,6 +41,7 @@ class Scenario:
     compared_with: str = ""
     share: float = 0
     generator: str = KEEL_BENCH  # Of a load.
+    gogc: int = GOGC_DEFAULT  # Of etcd's benchmark, never of a server.
 
     @property
     def is_latency(self):
@@ -45,9 +49,13 @@ class Scenario:
         return "--in-step" in self.arguments
 
     @property
+    def is_load_with_target(self):
+        return self.kind == "load" and bool(self.bars or self.share)
+
+    @property
     def runs_on_null_server(self):
         """Whether the load has a wanted rate that the generator itself may prevent."""
-        return self.kind == "load" and self.clients >= 1000 and bool(self.bars or self.share)
+        return self.is_load_with_target and (self.clients >= 1000 or self.arguments[0] == "range")
 
     def has_overloaded_etcd(self, codes):
         """Whether the load explains errors with these status codes. While more than 5,000 committed entries wait to be
@@ -82,6 +90,9 @@ def _by_etcd_benchmark(read_bars):
     reads = [_load(f"range-{kind}-{count}", f"{kind} read of a key, {_clients(count)}", "go", "range", FIRST_KEY,
                    "--consistency", kind[0], clients=count, bars=read_bars)
              for count in (100, 1000) for kind in ("linearizable", "serializable")]
+    # The generator's garbage collector takes more CPU than Keel's three members need for these reads.
+    reads += [replace(row, key=f"{row.key}-gogc", title=f"{row.title}, GOGC={GOGC_RELAXED}", gogc=GOGC_RELAXED)
+              for row in reads if "serializable" in row.key]
     return [replace(row, key=f"go-{row.key}", title=f"{ETCD_BENCHMARK}: {row.title}", group="go",
                     compared_with=row.compared_with and f"go-{row.compared_with}", generator=ETCD_BENCHMARK)
             for row in [*_puts(), *_puts_on_many_connections(), *reads]]

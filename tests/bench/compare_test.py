@@ -120,7 +120,7 @@ class BarTest(unittest.TestCase):
     def test_few_clusters_give_no_interval(self):
         self.assertEqual(self.measured([10, 20, 30, 40, 50] * 7), "3.00x")
 
-    def test_a_share_ignores_the_baselines_later_passes(self):
+    def test_a_share_uses_only_the_rounds_that_both_loads_have(self):
         runs = rounds_of("put-1000", "Keel 1", [100, 500, 500]) + rounds_of("connections-1000", "Keel 1", [80])
         self.assertEqual(self.results(runs), [["at least 0.75x", "0.80x", "met", "1 of 1"]])
 
