@@ -224,7 +224,7 @@ absl::Status Core::Impl::Dispatch(Message&& message) {
   } else if (std::holds_alternative<TimeoutNow>(message.body)) {
     HandleTimeoutNow(from);
   } else if (auto* proposal = std::get_if<ForwardProposal>(&message.body)) {
-    HandleForwardProposal(from, std::move(proposal->payloads));
+    HandleForwardProposal(from, std::move(*proposal));
   } else if (LeaderRole* leader = leader_role()) {
     if (const auto* appended = std::get_if<AppendResponse>(&message.body)) {
       return HandleAppendResponse(*leader, from, *appended);
@@ -267,7 +267,12 @@ void Core::Impl::OnAppended(const AppendTicket& ticket) {
   disk_moved_at_ = ticks_;
   durable_term_ = std::max(durable_term_, ticket.term);
   log_.OnStable(ticket);
-  if (LeaderRole* leader = leader_role()) MaybeCommit(*leader);
+  if (LeaderRole* leader = leader_role()) {
+    MaybeCommit(*leader);
+    MaybeCommitConditionally(*leader);
+  } else {
+    CommitIfConditionMet();
+  }
 }
 
 void Core::Impl::OnApplied(Index index) {
@@ -383,6 +388,7 @@ void Core::Impl::CopyStatus(CoreStatus* out) const {
   out->term = term_;
   out->leader = leader();
   out->commit = log_.commit();
+  out->commit_bound = KEEL_MUTANT(kRenewIgnoresConditionalCommit) ? log_.commit() : std::max(log_.commit(), conditional_commit_max_);
   out->applied = log_.applied();
   out->last = log_.last();
   out->first = log_.first();

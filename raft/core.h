@@ -72,6 +72,8 @@ struct CoreStatus {
   MemberId feed_loop = kNobody;    // The operator has named this feeder, which is itself fed through this member.
 
   uint64_t membership_version = 0;  // Lets Core::CopyStatus skip a `membership` that has not changed.
+  // `commit`, or the highest conditional commit that this member has sent in any term, whichever is higher.
+  Index commit_bound;
 };
 
 // One follower, as its leader sees it.

@@ -34,7 +34,7 @@ void Core::Impl::AppendFingerprint(std::string* out) const {
   sink(resigned_term_ == term_ && corrected_at_ != ticks_, resigned_term_ == term_);
   sink(role_.index());
   if (const auto* follower = std::get_if<FollowerRole>(&role_)) {
-    sink(follower->leader);
+    sink(follower->leader, follower->conditional_commit);
     const bool is_fresh = follower->ignored_pre_vote.has_value() && ticks_ - follower->ignored_at <= 1;
     sink(is_fresh);
     if (is_fresh) {
@@ -46,7 +46,7 @@ void Core::Impl::AppendFingerprint(std::string* out) const {
   } else {
     const LeaderRole& leader = std::get<LeaderRole>(role_);
     sink(leader.tracker, leader.reads, leader.term_start, leader.uncommitted_bytes, leader.transfer.has_value());
-    sink(leader.deferral, ticks_ < leader.suspect_until);
+    sink(leader.deferral, ticks_ < leader.suspect_until, leader.conditional_candidate, leader.conditional);
     if (leader.transfer) sink(leader.transfer->target, leader.transfer->asked);
     for (const auto& [id, progress] : leader.tracker.followers()) {
       sink(!IsRecentlyActive(progress), ticks_ < progress.suspect_until);

@@ -83,7 +83,7 @@ bool Core::Impl::CommitsWithout(const LeaderRole& leader, const Progress& progre
     return other.state() == Progress::State::kReplicate && other.room() == Room::kEnough;
   };
   // A follower answers its client only after its own write, so that write might as well complete the quorum.
-  const Deferral::Forwarded& forwarded = leader.deferral->forwarded;
+  const ForwardedEntries& forwarded = leader.deferral->forwarded;
   if (forwarded.first <= log_.commit() + 1 && forwarded.last == log_.last().index &&
       leader.tracker.FormsQuorumWith(forwarded.from)) {
     const auto proposer = leader.tracker.followers().find(forwarded.from);

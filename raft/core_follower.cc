@@ -122,13 +122,18 @@ void Core::Impl::HandleHeartbeat(MemberId from, const Heartbeat& heartbeat) {
     const Index commit = heartbeat.commit.index;
     log_.CommitTo(KEEL_MUTANT(kCommitGoesBack) ? commit : std::max(log_.commit(), commit));
   }
+  auto& follower = std::get<FollowerRole>(role_);
+  follower.conditional_commit = std::max(follower.conditional_commit, heartbeat.conditional_commit);
+  CommitIfConditionMet();
   if (heartbeat.quiet) return;
-  if (room_ != Room::kEnough) std::get<FollowerRole>(role_).need = heartbeat.need;
-  SendHeartbeatResponse(from, heartbeat.read_round);
+  if (room_ != Room::kEnough) follower.need = heartbeat.need;
+  SendHeartbeatResponse(from, heartbeat);
 }
 
-void Core::Impl::SendHeartbeatResponse(MemberId to, uint64_t read_round) {
-  Send(to, HeartbeatResponse{.read_round = read_round, .room = room_});
+void Core::Impl::SendHeartbeatResponse(MemberId to, const Heartbeat& heartbeat) {
+  Send(to, HeartbeatResponse{.read_round = heartbeat.read_round,
+                             .room = room_,
+                             .condition_unmet = heartbeat.conditional_commit > log_.stable()});
 }
 
 void Core::Impl::HandleReadIndexResponse(MemberId from, const ReadIndexResponse& response) {
@@ -165,11 +170,12 @@ void Core::Impl::OnPeerDied(MemberId peer) {
 
 absl::Status Core::Impl::ForwardToLeader(std::vector<Payload> payloads) {
   if (leader() == kNobody) return absl::UnavailableError("no leader is known");
-  ForwardProposal proposal;
+  const ForwardProposal empty{.accepts_conditional_commit = true};
+  ForwardProposal proposal = empty;
   size_t bytes = 0;
   for (Payload& payload : payloads) {
     if (!proposal.payloads.empty() && bytes + payload.size() > options_.append_bytes_max) {
-      Send(leader(), std::exchange(proposal, {}));
+      Send(leader(), std::exchange(proposal, empty));
       bytes = 0;
     }
     bytes += payload.size() + Entry::kOverheadBytes;

@@ -5,7 +5,7 @@
 // core_membership.cc, core_room.cc: handing over, changing the membership, members without room), and its data in one
 // alternative of `role_`, so that none outlives its role. An observer is a follower that takes committed entries from a
 // feeder (core_observer.cc), which may be a member in any role (core_feeder.cc). What a leader sends to idle
-// followers late is decided in core_deferral.cc.
+// followers late is decided in core_deferral.cc, and when a follower commits first in core_conditional_commit.cc.
 
 #include <cstdint>
 #include <deque>
@@ -139,7 +139,7 @@ class Core::Impl {
   // To whoever has made durable what this disk has not.
   void HandOverForSlowDisk(LeaderRole& leader);
   void HandleTimeoutNow(MemberId from);
-  void HandleForwardProposal(MemberId from, std::vector<Payload> payloads);
+  void HandleForwardProposal(MemberId from, ForwardProposal proposal);
   // Gives what is held to whoever leads now.
   void ReleaseHeld();
   uint64_t HoldUntil() const { return ticks_ + 2 * election_ticks(); }
@@ -174,7 +174,7 @@ class Core::Impl {
   void SendAppendResponse(MemberId to, const AppendResponse& response);
   void HandleHeartbeat(MemberId from, const Heartbeat& heartbeat);
   // Every response reports the disk's free space: a leader reads an unset field as "enough".
-  void SendHeartbeatResponse(MemberId to, uint64_t read_round = 0);
+  void SendHeartbeatResponse(MemberId to, const Heartbeat& heartbeat = {});
   void HandleReadIndexResponse(MemberId from, const ReadIndexResponse& response);
   absl::Status ForwardToLeader(std::vector<Payload> payloads);
 
@@ -237,6 +237,14 @@ class Core::Impl {
   bool CommitsWithout(const LeaderRole& leader, const Progress& progress) const;
   bool HasSmallBacklog(const Progress& progress) const;
 
+  // --- core_conditional_commit.cc
+
+  void MaybeCommitConditionally(LeaderRole& leader);
+  // A follower may have answered a write beyond the leader's commit index.
+  bool HasPendingConditionalCommit(const LeaderRole& leader) const;
+  void NoteConditionUnmet(LeaderRole& leader, MemberId from, uint64_t round);
+  void CommitIfConditionMet();
+
   // --- core_leader.cc
 
   void BecomeLeader();
@@ -259,7 +267,7 @@ class Core::Impl {
   EntryId CommitOf(const Progress& progress) const;
   void SendHeartbeat(LeaderRole& leader, MemberId to, Progress& progress);
   void SendAppends(LeaderRole& leader, MemberId to, Progress& progress);
-  void SendCommit(MemberId to, Progress& progress);
+  void SendCommit(const LeaderRole& leader, MemberId to, Progress& progress);
   // Heard of lately, still a member, and given entries.
   bool IsActiveReplica(const LeaderRole& leader, MemberId id, const Progress& progress) const;
   void SendAppend(LeaderRole& leader, MemberId to, Progress& progress, std::vector<Entry> entries);
@@ -296,6 +304,7 @@ class Core::Impl {
 
   ForwardedReads forwarded_;
   uint64_t read_round_ = 0;  // Newest of all leaderships of this core.
+  Index conditional_commit_max_;  // Likewise; see CoreStatus::commit_bound.
 
   struct Install {
     SnapshotMeta meta;

@@ -80,6 +80,7 @@ absl::Status Core::Impl::HandleAppendResponse(LeaderRole& leader, MemberId from,
 void Core::Impl::HandleHeartbeatResponse(LeaderRole& leader, MemberId from, const HeartbeatResponse& response) {
   Progress& progress = *leader.tracker.Find(from);
   NoteEcho(leader, progress, response.read_round);
+  if (response.condition_unmet) NoteConditionUnmet(leader, from, response.read_round);
   NoteRoom(leader, from, progress, response.room);
   if (progress.OnHeartbeatResponse()) leader.flush = true;
 }
@@ -112,15 +113,20 @@ void Core::Impl::MaybeCommit(LeaderRole& leader) {
   if (KEEL_MUTANT(kCommitStopsAtOldTerm) && log_.TermAt(log_.commit() + 1) != term_) return;
   leader.uncommitted_bytes -= log_.CachedBytes(std::max(log_.commit() + 1, leader.term_start), index);
   NoteFastestQuorum(leader, index);
+  const bool held_reads = HasPendingConditionalCommit(leader) && leader.reads.is_under_way();
   log_.CommitTo(index);
+  if (held_reads) ConfirmReads(leader);
   leader.flush = true;
   MaybeLeaveJoint(leader);
 }
 
 void Core::Impl::ConfirmReads(LeaderRole& leader) {
+  if (HasPendingConditionalCommit(leader) && leader.conditional.unmet_in_round < leader.reads.round()) return;
   auto batch = leader.reads.Confirm(KEEL_MUTANT(kReadWithoutQuorum) ? leader.reads.round()
                                                                     : leader.tracker.QuorumRound(leader.reads.round()));
   if (!batch.has_value()) return;
+  // A follower may have committed these entries before the round began.
+  if (leader.conditional.index <= log_.commit()) batch->index = std::max(batch->index, leader.conditional.index);
   for (const ReadRounds::Read& read : batch->reads) {
     if (read.from == kNobody) {
       AnswerRead(read.id, batch->index);
@@ -144,7 +150,8 @@ bool Core::Impl::KnowsCommitIndex(const LeaderRole& leader) const {
 // The request proves what the echo of a round would: its sender was still in this term after the read had arrived.
 // If the sender and the leader are a quorum, no later leader had been elected by then, and no round is needed.
 void Core::Impl::HandleReadIndexRequest(LeaderRole& leader, MemberId from, const ReadIndexRequest& request) {
-  if (KnowsCommitIndex(leader) && (leader.tracker.FormsQuorumWith(from) || KEEL_MUTANT(kAnySenderConfirmsRead))) {
+  if (KnowsCommitIndex(leader) && !HasPendingConditionalCommit(leader) &&
+      (leader.tracker.FormsQuorumWith(from) || KEEL_MUTANT(kAnySenderConfirmsRead))) {
     return SendReadIndex(leader, from, request.id, log_.commit());
   }
   // No answer when too many reads wait: the sender times out and asks again.
@@ -185,7 +192,11 @@ void Core::Impl::SendHeartbeat(LeaderRole& leader, MemberId to, Progress& progre
   progress.round_sent = leader.reads.round();
   const EntryId commit = CommitOf(progress);
   progress.commit_sent = std::max(progress.commit_sent, commit.index);
-  Send(to, Heartbeat{.commit = commit, .read_round = leader.reads.round(), .need = NeedOf(leader, to, progress)});
+  const bool is_conditional = to == leader.conditional.follower && HasPendingConditionalCommit(leader);
+  Send(to, Heartbeat{.commit = commit,
+                     .read_round = leader.reads.round(),
+                     .need = NeedOf(leader, to, progress),
+                     .conditional_commit = is_conditional ? leader.conditional.index : Index(0)});
 }
 
 // What the follower may take for committed: beyond `match` its log may differ from ours.
@@ -208,7 +219,7 @@ void Core::Impl::SendAppends(LeaderRole& leader, MemberId to, Progress& progress
       if (is_probe || progress.want_empty) {
         SendAppend(leader, to, progress, {});
       } else if (!DefersCommit(leader, to, progress)) {
-        SendCommit(to, progress);
+        SendCommit(leader, to, progress);
       }
       return;
     }
@@ -223,10 +234,12 @@ void Core::Impl::SendAppends(LeaderRole& leader, MemberId to, Progress& progress
 
 // Followers apply, and answer their own clients, as soon as they learn of the commit. There is nothing to acknowledge:
 // if it is lost, the next heartbeat says it again.
-void Core::Impl::SendCommit(MemberId to, Progress& progress) {
+void Core::Impl::SendCommit(const LeaderRole& leader, MemberId to, Progress& progress) {
   const EntryId commit = CommitOf(progress);
   if (commit.index <= progress.commit_sent) return;
   progress.commit_sent = commit.index;
+  // The follower has met the condition, and has committed by itself.
+  if (to == leader.conditional.follower && commit.index == leader.conditional.index) return;
   Send(to, Heartbeat{.commit = commit, .quiet = true});
 }
 

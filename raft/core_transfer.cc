@@ -70,16 +70,20 @@ void Core::Impl::HandleTimeoutNow(MemberId from) {
 
 // Its sender knew this member as the leader of a term. Should another lead by now, that is in a later one: what is
 // passed on never goes round, and nobody keeps a copy.
-void Core::Impl::HandleForwardProposal(MemberId from, std::vector<Payload> payloads) {
+void Core::Impl::HandleForwardProposal(MemberId from, ForwardProposal proposal) {
   LeaderRole* leading = leader_role();
   if (leading != nullptr ? !leading->transfer : leader() != kNobody) {
     const Index first = log_.last().index + 1;
     // Refused for want of room: lost on the way, as ever with forwarded proposals.
-    if (Propose(std::move(payloads)).ok() && leading != nullptr) NoteForwarded(*leading, from, first);
+    if (!Propose(std::move(proposal.payloads)).ok() || leading == nullptr || log_.last().index < first) return;
+    NoteForwarded(*leading, from, first);
+    if (proposal.accepts_conditional_commit) {
+      leading->conditional_candidate = {.from = from, .first = first, .last = log_.last().index};
+    }
     return;
   }
   if (held_.payloads.empty()) held_.until = HoldUntil();
-  for (Payload& payload : payloads) {
+  for (Payload& payload : proposal.payloads) {
     const size_t bytes = payload.size() + Entry::kOverheadBytes;
     if (held_.bytes + bytes > options_.uncommitted_bytes_max) return;
     held_.bytes += bytes;

@@ -46,12 +46,15 @@ struct Heartbeat {
   uint64_t read_round = 0;
   bool quiet = false;         // Only tells of the commit; wants no answer.
   Need need = Need::kUnsaid;  // What the leader makes of the receiver's lack of room. Nothing, when quiet.
+  // This entry of the message's term is committed once the receiver has stored it; none: zero.
+  Index conditional_commit;
 
   friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
 };
 struct HeartbeatResponse {
   uint64_t read_round = 0;
   Room room = Room::kEnough;
+  bool condition_unmet = false;  // The heartbeat's conditional_commit is beyond the sender's durable log.
 
   friend bool operator==(const HeartbeatResponse&, const HeartbeatResponse&) = default;
 };
@@ -68,6 +71,7 @@ struct ReadIndexResponse {
 };
 struct ForwardProposal {
   std::vector<Payload> payloads;
+  bool accepts_conditional_commit = false;  // False from versions that ignore Heartbeat::conditional_commit.
 
   friend bool operator==(const ForwardProposal&, const ForwardProposal&) = default;
 };

@@ -34,12 +34,16 @@ enum class Mutant {
   kMatchGoesBack,
   kAckWholeLog,
   kCommitStopsAtOldTerm,
+  kConditionalCommitBeforeSync,
+  kConditionalCommitWithoutQuorum,
+  kConditionMetBeforeSync,
   // Reads.
   kNoNoop,
   kReadBeforeTermCommit,
   kReadWithoutQuorum,
   kAnySenderConfirmsRead,
   kReadNumbersRepeat,
+  kReadIgnoresConditionalCommit,
   // Membership.
   kChangeBeforeTermCommit,
   kSecondChangeInFlight,
@@ -60,6 +64,7 @@ enum class Mutant {
   kWaitingReadLost,
   kServeBeforeReplay,
   kRenewWithoutQuorum,
+  kRenewIgnoresConditionalCommit,
   // The log on disk.
   kDamageTakenForTornTail,
   kSyncErrorIgnored,

@@ -132,6 +132,9 @@ class Node {
   virtual MemberId leader() const = 0;
   virtual Index applied() const = 0;
   virtual Index commit() const = 0;
+  // At a leader, at least the commit index of every follower of that term. Beyond commit() while a conditional commit
+  // is pending, whose entries may yet be lost.
+  virtual Index commit_bound() const { return commit(); }
   // How long Raft's own clock has run: it counts ticks, and loses what this member stands still. A leader steps down an
   // election timeout after it has last heard from a quorum, by that clock; who has lost time may have a successor and
   // not know.

@@ -171,6 +171,7 @@ void NodeBase::Publish(bool ticked) {
 void NodeBase::OnStatus(const CoreStatus& status) {
   term_.store(status.term.value(), std::memory_order_release);
   leader_.store(status.leader.value(), std::memory_order_release);
+  RaiseTo(&commit_bound_, status.commit_bound);
   RaiseTo(&commit_, status.commit);
 }
 

@@ -40,6 +40,7 @@ class NodeBase : public Node, protected Driver::Host {
   MemberId leader() const override { return MemberId(leader_.load(std::memory_order_acquire)); }
   Index applied() const override { return Index(applied_.load(std::memory_order_acquire)); }
   Index commit() const override { return Index(commit_.load(std::memory_order_acquire)); }
+  Index commit_bound() const override { return Index(commit_bound_.load(std::memory_order_acquire)); }
   absl::Duration raft_time() const override { return ticks_.load(std::memory_order_relaxed) * options_.tick; }
 
  protected:
@@ -92,6 +93,7 @@ class NodeBase : public Node, protected Driver::Host {
   std::atomic<uint64_t> term_ = 0;
   std::atomic<uint64_t> leader_ = 0;
   std::atomic<uint64_t> commit_ = 0;
+  std::atomic<uint64_t> commit_bound_ = 0;
   std::atomic<int64_t> ticks_ = 0;
   std::atomic<size_t> pending_proposals_ = 0;
   std::atomic<size_t> pending_proposal_bytes_ = 0;

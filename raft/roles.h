@@ -27,6 +27,7 @@ struct FollowerRole {
   // The newest pre-vote request that loyalty to the leader let go unanswered, and when it came.
   std::optional<Message> ignored_pre_vote;
   uint64_t ignored_at = 0;
+  Index conditional_commit;  // The highest Heartbeat::conditional_commit of this term.
 };
 
 // What an observer knows beside FollowerRole; it outlasts terms and leaders.
@@ -49,22 +50,41 @@ struct Transfer {
   bool asked = false;  // TimeoutNow was sent since the last tick.
 };
 
+// The entries of one ForwardProposal.
+struct ForwardedEntries {
+  MemberId from = kNobody;
+  Index first;
+  Index last;
+
+  template <typename Sink>
+  void DescribeTo(Sink& sink) const {
+    sink(from, first, last);
+  }
+};
+
+// `follower` was told to commit `index` as soon as that entry is on its disk (core_conditional_commit.cc).
+struct ConditionalCommit {
+  MemberId follower = kNobody;
+  Index index;
+  uint64_t unmet_in_round = 0;  // The last read round in which the follower had not stored the entry.
+
+  template <typename Sink>
+  void DescribeTo(Sink& sink) const {
+    sink(follower, index, unmet_in_round);
+  }
+};
+
 // One period in which a leader defers messages to idle followers (core_deferral.cc).
 struct Deferral {
   Index first_commit;  // The commit index when the period began.
   // The period's first entry goes to every follower. The members that have stored it at its commit count as fast.
   Index trial;
   bool leader_is_fast = false;
-  // The entries of the newest ForwardProposal.
-  struct Forwarded {
-    MemberId from = kNobody;
-    Index first;
-    Index last;
-  } forwarded;
+  ForwardedEntries forwarded;  // The newest of this period.
 
   template <typename Sink>
   void DescribeTo(Sink& sink) const {
-    sink(first_commit, trial, leader_is_fast, forwarded.from, forwarded.first, forwarded.last);
+    sink(first_commit, trial, leader_is_fast, forwarded);
   }
 };
 
@@ -85,6 +105,8 @@ struct LeaderRole {
   uint64_t yield_at = 0;  // Not before this tick does it hand over, again, for want of room.
   std::optional<Deferral> deferral;
   uint64_t suspect_until = 0;  // As in Progress, for the leader's own disk.
+  ForwardedEntries conditional_candidate;  // The newest whose sender accepts a conditional commit.
+  ConditionalCommit conditional;           // The last one sent.
 };
 
 }  // namespace keel::raft

@@ -79,11 +79,13 @@ struct BodyEncoder {
     pb->set_read_round(body.read_round);
     pb->set_quiet(body.quiet);
     pb->set_need(static_cast<raftpb::Heartbeat::Need>(body.need));
+    pb->set_conditional_commit(body.conditional_commit.value());
   }
   void operator()(const HeartbeatResponse& body) const {
     auto* pb = out->mutable_heartbeat_response();
     pb->set_read_round(body.read_round);
     pb->set_room(static_cast<raftpb::HeartbeatResponse::Room>(body.room));
+    pb->set_condition_unmet(body.condition_unmet);
   }
   void operator()(const ReadIndexRequest& body) const { out->mutable_read_index_request()->set_id(body.id.value()); }
   void operator()(const ReadIndexResponse& body) const {
@@ -93,6 +95,7 @@ struct BodyEncoder {
   }
   void operator()(const ForwardProposal& body) const {
     auto* pb = out->mutable_forward_proposal();
+    pb->set_accepts_conditional_commit(body.accepts_conditional_commit);
     for (const Payload& payload : body.payloads) pb->add_payloads(payload.view().data(), payload.view().size());
   }
   void operator()(const SnapshotInstalled& body) const {
@@ -178,17 +181,19 @@ absl::StatusOr<MessageBody> DecodeBody(raftpb::Message&& in) {
       return Heartbeat{.commit = DecodeId(in.heartbeat().commit()),
                        .read_round = in.heartbeat().read_round(),
                        .quiet = in.heartbeat().quiet(),
-                       .need = DecodeNeed(in.heartbeat().need())};
+                       .need = DecodeNeed(in.heartbeat().need()),
+                       .conditional_commit = Index(in.heartbeat().conditional_commit())};
     case raftpb::Message::kHeartbeatResponse:
       return HeartbeatResponse{.read_round = in.heartbeat_response().read_round(),
-                               .room = DecodeRoom(in.heartbeat_response().room())};
+                               .room = DecodeRoom(in.heartbeat_response().room()),
+                               .condition_unmet = in.heartbeat_response().condition_unmet()};
     case raftpb::Message::kReadIndexRequest:
       return ReadIndexRequest{.id = ReadId(in.read_index_request().id())};
     case raftpb::Message::kReadIndexResponse:
       return ReadIndexResponse{.id = ReadId(in.read_index_response().id()),
                                .index = Index(in.read_index_response().index())};
     case raftpb::Message::kForwardProposal: {
-      ForwardProposal body;
+      ForwardProposal body{.accepts_conditional_commit = in.forward_proposal().accepts_conditional_commit()};
       body.payloads.reserve(in.forward_proposal().payloads_size());
       for (std::string& bytes : *in.mutable_forward_proposal()->mutable_payloads()) {
         body.payloads.emplace_back(std::move(bytes));

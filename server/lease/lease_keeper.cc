@@ -463,16 +463,19 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       };
       if (renewed.empty()) return node_->ReadIndex(deadline, confirmed);
       // The round that records the renewals also does the work of a read index (Thesis §6.4).
-      quorum_->Record(renewed, [this, deadline, confirmed, commit = node_->commit()](RenewalQuorum::Outcome outcome) {
-        switch (outcome) {
-          case RenewalQuorum::Outcome::kConfirmed:
-            return node_->WaitApplied(commit, deadline, confirmed);
-          case RenewalQuorum::Outcome::kRecorded:
-            return node_->ReadIndex(deadline, confirmed);
-          case RenewalQuorum::Outcome::kFailed:
-            return confirmed(NotLeader(), commit);
-        }
-      });
+      quorum_->Record(renewed,
+                      [this, deadline, confirmed, bound = node_->commit_bound()](RenewalQuorum::Outcome outcome) {
+                        switch (outcome) {
+                          case RenewalQuorum::Outcome::kConfirmed:
+                            if (bound <= node_->commit()) return node_->WaitApplied(bound, deadline, confirmed);
+                            [[fallthrough]];  // A read index finds out whether a follower has committed more, without
+                                              // waiting for disks.
+                          case RenewalQuorum::Outcome::kRecorded:
+                            return node_->ReadIndex(deadline, confirmed);
+                          case RenewalQuorum::Outcome::kFailed:
+                            return confirmed(NotLeader(), bound);
+                        }
+                      });
     });
   }
 

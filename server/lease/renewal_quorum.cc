@@ -101,7 +101,7 @@ void RenewalQuorum::Record(const std::vector<storage::LeaseId>& ids, absl::AnyIn
   request.mutable_horizon()->set_term(term_.value());
   request.mutable_horizon()->set_membership_index(status.membership_index.value());
   request.mutable_horizon()->set_age(AgeOf(horizon_, now));
-  request.set_commit(status.commit.value());
+  request.set_commit(parts_.node->commit_bound().value());
   for (const storage::LeaseId id : ids) request.add_lease_ids(id.value());
 
   const auto round = std::make_shared<Round>(Round{.membership = std::move(status.membership),

@@ -6,6 +6,6 @@ target_compile_options(keel_explorer PRIVATE $<$<CONFIG:Debug>:-O2>)
 
 add_executable(keel-explore main/keel_explore.cc)
 target_link_libraries(keel-explore PRIVATE keel_explorer keel_warnings)
-# A quarter of a minute for each two worlds; how far that gets is printed, what it finds fails.
+# The worlds share the time; how far that gets is printed, what it finds fails.
 add_test(NAME keel-explore COMMAND keel-explore --seconds=45)
 set_tests_properties(keel-explore PROPERTIES TIMEOUT 150)

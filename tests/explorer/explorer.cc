@@ -201,7 +201,8 @@ void Search::Expand(const State& state) {
       input(m, Input::kTimeout);
     }
     if (leads && state.used.beats < world_.beats_max) input(m, Input::kBeat);
-    if (leads && state.used.proposals < world_.proposals_max) input(m, Input::kPropose, state.used.proposals + 1);
+    const bool proposes = world_.forwards ? !leads && member.status.leader != raft::kNobody : leads;
+    if (proposes && state.used.proposals < world_.proposals_max) input(m, Input::kPropose, state.used.proposals + 1);
     if (leads && state.used.changes == 0 && !world_.change.empty()) input(m, Input::kChange);
     if (state.used.crashes < world_.crashes_max) input(m, Input::kCrash);
     if (state.used.snapshots < world_.snapshots_max && member.machine.applied.index > member.durable.base().index) {

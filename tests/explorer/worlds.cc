@@ -44,6 +44,18 @@ const std::vector<World>& Worlds() {
     }
     {
       World& w = all.emplace_back();
+      w.name = "conditional-commit";
+      w.description = "a follower's proposal, slow disks, a crash, a successor";
+      w.elect_first = true;
+      w.slow_disks = true;
+      w.forwards = true;
+      w.terms_max = 2;
+      w.timeouts_max = 2;
+      w.proposals_max = 1;
+      w.crashes_max = 1;
+    }
+    {
+      World& w = all.emplace_back();
       w.name = "figure-8";
       w.description = "logs that differ as in figure 8 of the paper, with two more terms to come";
       w.members[0] = {.log = {1, 2}, .term = 3, .commit = 1};

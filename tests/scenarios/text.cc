@@ -43,11 +43,12 @@ struct BodyText {
   std::string operator()(const Heartbeat& m) const {
     std::string text =
         absl::StrCat("Heartbeat commit=", Text(m.commit.index), m.quiet ? " quiet" : "", NeedText(m.need));
+    if (m.conditional_commit > Index(0)) absl::StrAppend(&text, " conditional=", Text(m.conditional_commit));
     if (m.read_round > 0) absl::StrAppend(&text, " round=", m.read_round);
     return text;
   }
   std::string operator()(const HeartbeatResponse& m) const {
-    const std::string text = absl::StrCat("HeartbeatAnswer", RoomText("room", m.room));
+    const std::string text = absl::StrCat("HeartbeatAnswer", RoomText("room", m.room), m.condition_unmet ? " unmet" : "");
     return m.read_round > 0 ? absl::StrCat(text, " round=", m.read_round) : text;
   }
   std::string operator()(const ReadIndexRequest&) const { return "ReadIndex"; }

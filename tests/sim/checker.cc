@@ -82,6 +82,7 @@ Checker::Checker(Ledger* ledger, EntryId start, uint64_t hash, Membership member
       files_bounded_(ledger, "log-files-bounded"),
       vote_while_writing_(ledger, "vote-granted-while-writing"),
       leader_behind_in_commit_(ledger, "leader-elected-behind-in-commit"),
+      follower_commits_first_(ledger, "follower-commits-first"),
       recovered_interrupted_(ledger, "interrupted-write-recovered"),
       recovered_without_interrupted_(ledger, "interrupted-write-cut"),
       log_replaced_entries_(ledger, "entries-replaced"),
@@ -272,6 +273,10 @@ void Checker::OnSend(const Member& member, const Message& message) {
   }
   const auto* ack = std::get_if<AppendResponse>(&message.body);
   if (ack != nullptr && !ack->rejected) CheckAck(member, message, *ack);
+  const auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body);
+  if (heartbeat != nullptr && heartbeat->conditional_commit > Index(0)) {
+    conditional_commits_[{message.to, message.term}] = heartbeat->conditional_commit;
+  }
 }
 
 void Checker::CheckAck(const Member& member, const Message& message, const AppendResponse& ack) {
@@ -335,8 +340,9 @@ void Checker::CheckCommit(const Member& member, const CoreStatus& status) {
       continue;
     }
     commit_agrees_.Require(i.value() == committed_.size(), [&] { return std::string("a gap in what is committed"); });
+    follower_commits_first_.Reached(!leads);
     commit_by_leader_.Require(
-        leads, [&] { return absl::StrCat(Text(member), " knows of a commit before any leader: ", Text(entry)); });
+        leads || i <= conditional_commits_[{member.id(), entry.term}], [&] { return absl::StrCat(Text(member), " committed what no leader has allowed: ", Text(entry)); });
     commit_durable_on_quorum_.Require(
         IsQuorum(status.membership,
                  [&](MemberId id) {

@@ -104,6 +104,8 @@ class Checker {
   std::vector<raft::EntryId> committed_;                                   // By index.
   std::vector<raft::Term> commit_terms_;                                   // In whose term, by index.
   std::vector<uint64_t> hashes_;                                           // Of the state, by index.
+  // The highest ever sent, by receiver and term.
+  std::map<std::pair<raft::MemberId, raft::Term>, raft::Index> conditional_commits_;
   raft::Membership committed_membership_;
   raft::Term newest_term_;
 
@@ -147,6 +149,7 @@ class Checker {
 
   Mark vote_while_writing_;
   Mark leader_behind_in_commit_;
+  Mark follower_commits_first_;
   Mark recovered_interrupted_;
   Mark recovered_without_interrupted_;
   Mark log_replaced_entries_;
