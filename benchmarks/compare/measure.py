@@ -20,6 +20,7 @@ CONNECTIONS = 6
 VALUE_BYTES = 256
 WARM_UP_SECONDS = 1  # Load before what is measured of a round.
 WARM_UP_REQUESTS = 200  # The same for etcd's benchmark at one client; more with more clients.
+WARM_UP_SECONDS_CONNECTIONS = 4  # The same for keel-bench on many connections, some of which get one call a second.
 WARM_UP_CALLS_PER_CONNECTION = 3  # The same for etcd's benchmark on many connections,
 WARM_UP_SECONDS_MAX = 120  # which fails if those calls take longer.
 COUNTED_SECONDS_MIN = 4  # Thousands of calls are answered in waves, of which a round must hold several.
@@ -150,8 +151,11 @@ class Bench:
             self._h2load(cluster, scenario, WARM_UP_SECONDS)
             return self._h2load(cluster, scenario, self.duration)
         if scenario.generator == KEEL_BENCH:
-            return self._keel_bench(cluster, [*scenario.arguments, "--warm-up", f"{WARM_UP_SECONDS}s", "--duration",
-                                              f"{self.duration}s"], scenario.connections or CONNECTIONS)
+            warm_up, duration = WARM_UP_SECONDS, self.duration
+            if scenario.connections:
+                warm_up, duration = WARM_UP_SECONDS_CONNECTIONS, max(duration, COUNTED_SECONDS_MIN)
+            return self._keel_bench(cluster, [*scenario.arguments, "--warm-up", f"{warm_up}s", "--duration",
+                                              f"{duration}s"], scenario.connections or CONNECTIONS)
         if scenario.connections:
             return self._etcd_benchmark_once_connected(cluster, scenario)
         # This generator takes a number of requests, not a duration: the warm-up's rate gives the number.
