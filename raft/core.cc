@@ -388,7 +388,8 @@ void Core::Impl::CopyStatus(CoreStatus* out) const {
   out->term = term_;
   out->leader = leader();
   out->commit = log_.commit();
-  out->commit_bound = KEEL_MUTANT(kRenewIgnoresConditionalCommit) ? log_.commit() : std::max(log_.commit(), conditional_commit_max_);
+  out->commit_bound =
+      KEEL_MUTANT(kRenewIgnoresConditionalCommit) ? log_.commit() : std::max(log_.commit(), conditional_commit_max_);
   out->applied = log_.applied();
   out->last = log_.last();
   out->first = log_.first();

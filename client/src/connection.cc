@@ -6,6 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/clock.h"
+#include "base/slow_ping_acks.h"
 
 namespace keel::client {
 namespace {
@@ -28,6 +29,9 @@ grpc::ChannelArguments ArgumentsFor(const Url& url, const ClientOptions& options
     arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS,
                      static_cast<int>(absl::ToInt64Milliseconds(options.keepalive_timeout)));
     arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
+  }
+  if (options.keepalive_timeout >= kSlowPingAcksTimeoutMin) {
+    arguments.SetString(GRPC_ARG_SECONDARY_USER_AGENT_STRING, std::string(kSlowPingAcksToken));
   }
   // Both take CPU from every call: no request is ever compressed, and nothing here reads gRPC's channel statistics.
   arguments.SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0);

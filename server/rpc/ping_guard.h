@@ -1,6 +1,10 @@
 #pragma once
 
+#include <cstdint>
+#include <optional>
+
 #include "absl/time/time.h"
+#include "server/rpc/delayed_ping_ack.h"
 
 namespace keel::server {
 
@@ -14,13 +18,17 @@ class PingGuard {
   void OnSent() { sent_ = true; }
   // False: this one is too much, the client is to be sent away.
   bool OnPing(absl::Time now, bool has_calls);
-  // Whether a ping at `now` looks like a busy client's bandwidth probe and not like a keepalive: the ping follows an
-  // answer, and the previous ping is recent. To be asked before OnPing().
-  bool IsBandwidthProbe(absl::Time now) const { return sent_ && now - last_ < absl::Seconds(1); }
+  // A call has begun whose user agent allows slow acks.
+  void OnSlowAcksAllowed(absl::Time now) { slow_acks_allowed_at_ = now; }
+  // The delays of the ack, if this ping looks like a busy client's bandwidth probe and not like a keepalive. To be
+  // asked before OnPing().
+  std::optional<DelayedPingAck::Delays> ProbeDelays(const PingData& data, absl::Time now) const;
 
  private:
   const absl::Duration min_time_;
   absl::Time last_ = absl::InfinitePast();
+  absl::Time slow_acks_allowed_at_ = absl::InfinitePast();
+  uint64_t count_ = 0;
   int strikes_ = 0;
   bool sent_ = false;
 };

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "base/slow_ping_acks.h"
 #include "base/string_view.h"
 #include "server/rpc/grpc_framing.h"
 #include "server/rpc/http2_fields.h"
@@ -105,6 +106,7 @@ struct RpcSession::Callbacks {
     } else if (name == "grpc-encoding") {
       stream->encoding = value;
     } else {
+      if (name == "user-agent" && value.ends_with(kSlowPingAcksToken)) self.pings_.OnSlowAcksAllowed(self.now_);
       stream->headers.AddMetadata(name, value);
     }
     return 0;
@@ -404,10 +406,10 @@ void RpcSession::OnReset(const Stream* stream) {
 
 bool RpcSession::OnPing(const PingData& data) {
   if (!ReleasePingAck()) return false;  // Acks keep the order of their pings.
-  delayed_ack_.emplace(data, now_);
+  const std::optional<DelayedPingAck::Delays> delays = pings_.ProbeDelays(data, now_);
+  delayed_ack_.emplace(data, delays.value_or(DelayedPingAck::Delays{}), now_);
   if (speaks_http_) return ReleasePingAck();  // Clients of HTTP know nothing of gRPC's rules.
-  const bool is_probe = delayed_ack_->is_go_probe() || pings_.IsBandwidthProbe(now_);
-  if (!is_probe && !ReleasePingAck()) return false;
+  if (!delays.has_value() && !ReleasePingAck()) return false;
   if (!pings_.OnPing(now_, !streams_.empty())) SendAway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
   return true;
 }

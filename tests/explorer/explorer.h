@@ -41,7 +41,7 @@ struct World {
   uint64_t timeouts_max = 3;  // Of any member.
   uint64_t beats_max = 0;     // Heartbeats of leaders.
   uint64_t proposals_max = 0;
-  bool forwards = false;  // Followers propose, instead of leaders.
+  bool forwards = false;     // Followers propose, instead of leaders.
   uint64_t crashes_max = 0;  // Unsynced writes are lost; the member starts again at once.
   uint64_t duplicates_max = 0;
   uint64_t drops_max = 0;         // That messages stay on their way for ever is always possible.

@@ -127,7 +127,8 @@ class Hostile {
         // One of an entry that is not there proves a loss of data, after which nothing more would happen.
         return Heartbeat{.commit = random_.Chance(0.5) ? status.last : EntryId(),
                          .read_round = random_.Next(),
-                         .quiet = random_.Chance(0.3), .conditional_commit = Index(Number(status.last.index.value()))};
+                         .quiet = random_.Chance(0.3),
+                         .conditional_commit = Index(Number(status.last.index.value()))};
       case 5:
         return HeartbeatResponse{.read_round = Number(1), .condition_unmet = random_.Chance(0.5)};
       case 6:
@@ -135,7 +136,8 @@ class Hostile {
       case 7:
         return ReadIndexResponse{.id = ReadId(random_.Next()), .index = Index(random_.Next())};
       case 8:
-        return ForwardProposal{.payloads = {Payload(std::string(random_.Below(300), 'f'))}, .accepts_conditional_commit = random_.Chance(0.5)};
+        return ForwardProposal{.payloads = {Payload(std::string(random_.Below(300), 'f'))},
+                               .accepts_conditional_commit = random_.Chance(0.5)};
       case 9:
         return SnapshotInstalled{.last = Id()};
       default:

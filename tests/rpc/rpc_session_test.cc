@@ -49,9 +49,10 @@ class RpcSessionTest : public ::testing::Test {
     answered_.clear();
     request_ = std::string(GrpcPrefix(message.size() + missing).view()) + message;
     ends_request_ = missing == 0;
-    const std::pair<const char*, const char*> headers[] = {{":method", "POST"},    {":scheme", "http"},
-                                                           {":path", path},        {":authority", "a"},
-                                                           {"grpc-timeout", "1H"}, {"content-type", content_type}};
+    std::vector<std::pair<const char*, const char*>> headers = {{":method", "POST"},    {":scheme", "http"},
+                                                                {":path", path},        {":authority", "a"},
+                                                                {"grpc-timeout", "1H"}, {"content-type", content_type}};
+    if (user_agent_ != nullptr) headers.emplace_back("user-agent", user_agent_);
     std::vector<nghttp2_nv> fields;
     for (const auto& [name, value] : headers) {
       fields.push_back({reinterpret_cast<uint8_t*>(const_cast<char*>(name)),
@@ -138,6 +139,7 @@ class RpcSessionTest : public ::testing::Test {
   std::vector<RpcSession::Event> events_;
   std::string answered_;  // Status, content type and length, and data, one behind the other.
   absl::Time now_ = absl::UnixEpoch();
+  const char* user_agent_ = nullptr;
   std::string ping_acks_;  // The first byte of each.
   int closed_ = 0;
   int reset_ = 0;                        // Of those, by the session.
@@ -314,6 +316,49 @@ TEST_F(PingAckTest, AGoProbeIsRecognizedAfterAPauseAndHeldForSeconds) {
   now_ += absl::Seconds(1);
   CallAndAnswer();
   EXPECT_EQ(ping_acks_, "\2");
+}
+
+// After a pause, so that the usual delays do not apply.
+class SlowPingAckTest : public PingAckTest {
+ protected:
+  static constexpr PingData kSecondPing = {0, 0, 0, 0, 0, 0, 0, 1};
+
+  SlowPingAckTest() {
+    user_agent_ = "grpc-c++/1.51.1 keel-slow-ping-acks";
+    now_ += absl::Minutes(1);
+  }
+  bool IsAcknowledged() const { return !ping_acks_.empty(); }
+};
+
+TEST_F(SlowPingAckTest, AProbeIsHeldForSeconds) {
+  CallAndAnswer();
+  Ping(kSecondPing);
+  EXPECT_EQ(session_->ping_ack_due(), now_ + absl::Milliseconds(2250));
+  for (const bool is_due : {false, true}) {
+    now_ += absl::Seconds(1);
+    CallAndAnswer();
+    EXPECT_EQ(IsAcknowledged(), is_due);
+  }
+}
+
+TEST_F(SlowPingAckTest, NotForAnotherUserAgent) {
+  user_agent_ = "grpc-c++/1.51.1";
+  CallAndAnswer();
+  Ping(kSecondPing);
+  EXPECT_TRUE(IsAcknowledged());
+}
+
+TEST_F(SlowPingAckTest, NotForThePingOfAProxy) {
+  CallAndAnswer();
+  Ping('p');
+  EXPECT_TRUE(IsAcknowledged());
+}
+
+TEST_F(SlowPingAckTest, NotForAKeepalive) {
+  CallAndAnswer();
+  now_ += absl::Seconds(5);
+  Ping(kSecondPing);
+  EXPECT_TRUE(IsAcknowledged());
 }
 
 TEST_F(PingAckTest, AKeepaliveDoesNotWaitForAGoProbe) {

@@ -48,7 +48,8 @@ struct BodyText {
     return text;
   }
   std::string operator()(const HeartbeatResponse& m) const {
-    const std::string text = absl::StrCat("HeartbeatAnswer", RoomText("room", m.room), m.condition_unmet ? " unmet" : "");
+    const std::string text =
+        absl::StrCat("HeartbeatAnswer", RoomText("room", m.room), m.condition_unmet ? " unmet" : "");
     return m.read_round > 0 ? absl::StrCat(text, " round=", m.read_round) : text;
   }
   std::string operator()(const ReadIndexRequest&) const { return "ReadIndex"; }

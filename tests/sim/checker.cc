@@ -341,8 +341,9 @@ void Checker::CheckCommit(const Member& member, const CoreStatus& status) {
     }
     commit_agrees_.Require(i.value() == committed_.size(), [&] { return std::string("a gap in what is committed"); });
     follower_commits_first_.Reached(!leads);
-    commit_by_leader_.Require(
-        leads || i <= conditional_commits_[{member.id(), entry.term}], [&] { return absl::StrCat(Text(member), " committed what no leader has allowed: ", Text(entry)); });
+    commit_by_leader_.Require(leads || i <= conditional_commits_[{member.id(), entry.term}], [&] {
+      return absl::StrCat(Text(member), " committed what no leader has allowed: ", Text(entry));
+    });
     commit_durable_on_quorum_.Require(
         IsQuorum(status.membership,
                  [&](MemberId id) {
