@@ -17,6 +17,7 @@ from cluster import MEMBERS, Cluster
 from scenarios import ETCD_BENCHMARK, FIRST_KEY, GOGC_DEFAULT, H2LOAD, KEEL_BENCH, KEY_BYTES
 
 CONNECTIONS = 6
+PROCESSES = 8  # Of keel-bench on many connections (README.md, "Thousands of connections").
 VALUE_BYTES = 256
 WARM_UP_SECONDS = 1  # Load before what is measured of a round.
 WARM_UP_REQUESTS = 200  # The same for etcd's benchmark at one client; more with more clients.
@@ -151,11 +152,12 @@ class Bench:
             self._h2load(cluster, scenario, WARM_UP_SECONDS)
             return self._h2load(cluster, scenario, self.duration)
         if scenario.generator == KEEL_BENCH:
-            warm_up, duration = WARM_UP_SECONDS, self.duration
+            load, warm_up, duration = scenario.arguments, WARM_UP_SECONDS, self.duration
             if scenario.connections:
+                load += ("--processes", str(PROCESSES))
                 warm_up, duration = WARM_UP_SECONDS_CONNECTIONS, max(duration, COUNTED_SECONDS_MIN)
-            return self._keel_bench(cluster, [*scenario.arguments, "--warm-up", f"{warm_up}s", "--duration",
-                                              f"{duration}s"], scenario.connections or CONNECTIONS)
+            return self._keel_bench(cluster, [*load, "--warm-up", f"{warm_up}s", "--duration", f"{duration}s"],
+                                    scenario.connections or CONNECTIONS)
         if scenario.connections:
             return self._etcd_benchmark_once_connected(cluster, scenario)
         # This generator takes a number of requests, not a duration: the warm-up's rate gives the number.

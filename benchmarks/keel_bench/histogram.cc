@@ -26,6 +26,23 @@ void Histogram::Add(absl::Duration latency) {
   buckets_[bucket].fetch_add(1, std::memory_order_relaxed);
   count_.fetch_add(1, std::memory_order_relaxed);
   sum_.fetch_add(nanos, std::memory_order_relaxed);
+  RaiseMax(nanos);
+}
+
+void Histogram::Merge(const Snapshot& other) {
+  for (size_t i = 0; i < other.buckets.size(); ++i) {
+    buckets_.at(i) += other.buckets[i];
+    count_ += other.buckets[i];
+  }
+  sum_ += other.sum_nanos;
+  RaiseMax(other.max_nanos);
+}
+
+Histogram::Snapshot Histogram::TakeSnapshot() const {
+  return {.buckets = {buckets_.begin(), buckets_.end()}, .sum_nanos = sum_, .max_nanos = max_};
+}
+
+void Histogram::RaiseMax(int64_t nanos) {
   int64_t seen = max_.load(std::memory_order_relaxed);
   while (nanos > seen && !max_.compare_exchange_weak(seen, nanos, std::memory_order_relaxed)) {
   }

@@ -18,6 +18,7 @@
 #include "base/descriptor_limit.h"
 #include "base/version.h"
 #include "benchmarks/keel_bench/server_usage.h"
+#include "benchmarks/keel_bench/split_workload.h"
 #include "benchmarks/keel_bench/workload.h"
 
 namespace keel::bench {
@@ -68,6 +69,7 @@ std::string ToJson(const Report& report) {
                                  {"p999_us", absl::ToDoubleMicroseconds(latency.Quantile(0.999))},
                                  {"max_us", absl::ToDoubleMicroseconds(latency.max())},
                                  {"io_threads", report.options.io_threads},
+                                 {"processes", report.options.processes},
                                  {"load_cpu_us_per_op", report.MicrosPerUnit(report.load_cpu)}};
   for (const auto& [code, count] : report.result.errors) json["errors_by_code"][code] = count;
   if (report.has_servers) {
@@ -146,6 +148,9 @@ int Main(int argc, char** argv) {
   app.add_option("--io-threads", options.io_threads, "threads of the client")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
+  app.add_option("--processes", options.processes, "processes that share --clients, --conns and --total")
+      ->check(CLI::Range(1, 256))
+      ->capture_default_str();
   app.add_option("--rate", options.rate,
                  "requests a second, each sent when it is due and timed from then; 0: when the last is answered")
       ->check(CLI::NonNegativeNumber)
@@ -221,6 +226,10 @@ int Main(int argc, char** argv) {
     return 2;
   }
   if (!duration.empty() && app.count("--total") == 0) options.total = 0;
+  if (const absl::Status valid = CheckProcesses(options); !valid.ok()) {
+    absl::FPrintF(stderr, "keel-bench: %s\n", valid.message());
+    return 2;
+  }
 
   std::vector<pid_t> pids;
   for (const std::string& text : std::vector<std::string>(absl::StrSplit(server_pids, ',', absl::SkipEmpty()))) {
@@ -246,13 +255,15 @@ int Main(int argc, char** argv) {
     report.load_cpu = OwnCpu() - own_cpu_before;
     after = ReadServerUsage(pids);
   };
-  const absl::Status status = RunWorkload(options, begin, end, &result);
+  const absl::Status status = options.processes > 1 ? RunSplitWorkload(options, begin, end, &result)
+                                                    : RunWorkload(options, begin, end, &result);
   for (const absl::Status& s : {status, before.status(), after.status()}) {
     if (!s.ok()) {
       absl::FPrintF(stderr, "keel-bench: %s\n", s.ToString());
       return 1;
     }
   }
+  report.load_cpu += result.children_cpu;
   report.server_cpu = after->cpu - before->cpu;
   report.server_rss_bytes = after->rss_bytes;
   report.server_rss_bytes_largest = after->rss_bytes_largest;

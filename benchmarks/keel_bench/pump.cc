@@ -87,6 +87,8 @@ class OpenLoop {
 
 Tally::Tally(const WorkloadOptions& options, WorkloadResult* result)
     : total_(options.total),
+      processes_(static_cast<uint64_t>(options.processes)),
+      process_(static_cast<uint64_t>(options.process)),
       has_warm_up_(options.warm_up > absl::ZeroDuration()),
       from_(Now() + absl::ToChronoNanoseconds(options.warm_up)),
       result_(*result) {
@@ -94,8 +96,9 @@ Tally::Tally(const WorkloadOptions& options, WorkloadResult* result)
 }
 
 bool Tally::TakeNext(SteadyTime when, uint64_t* number) {
-  *number = next_.fetch_add(1, std::memory_order_relaxed);
-  if (total_ != 0 && *number >= total_) return false;
+  const uint64_t taken = next_.fetch_add(1, std::memory_order_relaxed);
+  *number = taken * processes_ + process_;
+  if (total_ != 0 && taken >= total_) return false;
   return when < until_;
 }
 

@@ -28,7 +28,8 @@ class Tally {
   SteadyTime from() const { return from_; }
   SteadyTime until() const { return until_; }
 
-  // Takes the number of the next request, to be sent at `when`; false when there are enough.
+  // Takes the number of the next request, to be sent at `when`; false when there are enough. The processes of a
+  // workload take the numbers in turn.
   bool TakeNext(SteadyTime when, uint64_t* number);
   void Count(const absl::Status& status, SteadyTime began);
 
@@ -36,6 +37,8 @@ class Tally {
 
  private:
   const uint64_t total_;
+  const uint64_t processes_;
+  const uint64_t process_;
   const bool has_warm_up_;
   const SteadyTime from_;
   SteadyTime until_ = SteadyTime::max();

@@ -249,10 +249,12 @@ absl::Status RunLocks(const WorkloadOptions& options, Client& client, Tally* tal
 }  // namespace
 
 absl::Status RunWorkload(const WorkloadOptions& options, const std::function<void()>& about_to_start,
-                         const std::function<void()>& ended, WorkloadResult* result) {
+                         const std::function<void()>& ended, WorkloadResult* result,
+                         const std::function<void()>& connected) {
   KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<Client> client, Client::Create(ToClientOptions(options)));
   KEEL_RETURN_IF_ERROR(Connect(*client, options));
   const KeySource keys(options);
+  if (connected != nullptr) connected();
   SteadyTime began;
   std::unique_ptr<Tally> tally;
   const auto start = [&] {

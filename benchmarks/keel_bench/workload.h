@@ -26,6 +26,8 @@ struct WorkloadOptions {
   double rate = 0;      // Requests a second, sent when they are due; 0: each answer sends the next one.
   int connections = 1;  // TCP connections, spread over the endpoints.
   int io_threads = 1;
+  int processes = 1;  // That share the workload (split_workload.h).
+  int process = 0;    // The index of this process among those.
   uint64_t total = 10000;  // Requests; 0: until `duration` is over.
   absl::Duration duration = absl::InfiniteDuration();
   // Load before `duration`, not measured: when thousands of clients begin at once, the servers wait for the load at
@@ -50,14 +52,17 @@ struct WorkloadResult {
   uint64_t events = 0;
   std::map<std::string, uint64_t> errors;  // By code.
   absl::Duration elapsed = absl::ZeroDuration();
+  absl::Duration children_cpu = absl::ZeroDuration();  // Of the child processes, during `elapsed`.
   // Of a request; for watch: from sending a put to its delivery. With a rate it counts from when the request was due,
   // so that a server which stalls is charged for the requests that it kept from being sent.
   Histogram latency;
 };
 
 // Runs it to the end. `about_to_start` is called when everything is connected, `ended` right after the last answer;
-// with a warm-up at both ends of what is measured, while the load goes on.
+// with a warm-up at both ends of what is measured, while the load goes on. `connected` may block, to put off the warm-up
+// and the load.
 absl::Status RunWorkload(const WorkloadOptions& options, const std::function<void()>& about_to_start,
-                         const std::function<void()>& ended, WorkloadResult* result);
+                         const std::function<void()>& ended, WorkloadResult* result,
+                         const std::function<void()>& connected = nullptr);
 
 }  // namespace keel::bench
