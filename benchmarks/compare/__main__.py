@@ -273,8 +273,8 @@ def main():
     for run in failed:
         print(f"bench: {run['errors']} requests failed at {run['system']} in {run['scenario']}", file=sys.stderr)
     by_key = {s.key: s for s in scenarios}
-    expected = [run for run in failed if run["system"] in figures.etcds
-                and by_key[run["scenario"]].has_overloaded_etcd(run.get("errors_by_code", {}))]
+    expected = [run for run in failed if by_key[run["scenario"]].has_overloaded(
+        run.get("errors_by_code", {}), is_etcd=run["system"] in figures.etcds)]
     return 0 if expected == failed else 1
 
 

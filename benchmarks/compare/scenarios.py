@@ -57,10 +57,11 @@ class Scenario:
         """Whether the load has a wanted rate that the generator itself may prevent."""
         return self.is_load_with_target and (self.clients >= 1000 or self.arguments[0] == "range")
 
-    def has_overloaded_etcd(self, codes):
+    def has_overloaded(self, codes, is_etcd):
         """Whether the load explains errors with these status codes. While more than 5,000 committed entries wait to be
-        applied, etcd refuses writes as "too many requests", which its metrics count as Unknown."""
-        return self.clients > 5000 and not self.rate and {code.upper() for code in codes} == {"UNKNOWN"}
+        applied, both systems refuse writes as "too many requests", each with its own code."""
+        refusal = "UNKNOWN" if is_etcd else "RESOURCEEXHAUSTED"
+        return self.clients > 5000 and not self.rate and {code.upper().replace("_", "") for code in codes} == {refusal}
 
 
 def _load(key, title, group, *arguments, clients=0, rate=0, **fields):

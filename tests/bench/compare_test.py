@@ -83,7 +83,12 @@ class OverloadTest(unittest.TestCase):
                                         ("connections-8000", [], False),
                                         ("connections-1000", ["UNKNOWN"], False),
                                         ("open-loop-500", ["UNKNOWN"], False)):
-            self.assertEqual(scenarios[key].has_overloaded_etcd(codes), is_expected, (key, codes))
+            self.assertEqual(scenarios[key].has_overloaded(codes, is_etcd=True), is_expected, (key, codes))
+
+    def test_keel_refuses_with_another_code(self):
+        scenario = next(s for s in all_scenarios(quick=True) if s.key == "connections-8000")
+        for code, is_expected in (("RESOURCE_EXHAUSTED", True), ("ResourceExhausted", True), ("UNKNOWN", False)):
+            self.assertEqual(scenario.has_overloaded([code], is_etcd=False), is_expected, code)
 
 
 def rounds_of(key, system, rates, **others):
