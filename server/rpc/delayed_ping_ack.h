@@ -25,6 +25,9 @@ class DelayedPingAck {
   // grpc-go marks its probes with this payload, sets no timeout on them, and sends keepalives independently.
   static constexpr PingData kGoProbe = {2, 4, 16, 16, 9, 14, 7, 7};
   static constexpr Delays kGoDelays = {.with_output = absl::Seconds(5), .alone = absl::Seconds(10)};
+  // While no single output has reached kOutputBytesMax. After a large output the client has measured a high bandwidth,
+  // and enlarges its window only on a higher one, which an inflated round trip puts off.
+  static constexpr Delays kGoSmallOutputDelays = {.with_output = absl::Seconds(30), .alone = absl::Seconds(60)};
   // A client takes the bytes between ping and ack for one round trip's, and enlarges its window from about 42 KiB on.
   static constexpr size_t kOutputBytesMax = 16 << 10;
 

@@ -16,7 +16,9 @@ uint64_t PingNumber(const PingData& data) { return ReadBigEndian64(reinterpret_c
 }  // namespace
 
 std::optional<DelayedPingAck::Delays> PingGuard::ProbeDelays(const PingData& data, absl::Time now) const {
-  if (data == DelayedPingAck::kGoProbe) return DelayedPingAck::kGoDelays;
+  if (data == DelayedPingAck::kGoProbe) {
+    return had_large_output_ ? DelayedPingAck::kGoDelays : DelayedPingAck::kGoSmallOutputDelays;
+  }
   if (!sent_ || count_ == 0) return std::nullopt;
   // gRPC 1.51 numbers its pings. A proxy passes the user agent on, but has its own pings and timeouts.
   if (now - slow_acks_allowed_at_ < kRecentCall && PingNumber(data) == count_) return DelayedPingAck::kSlowDelays;

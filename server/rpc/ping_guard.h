@@ -16,6 +16,8 @@ class PingGuard {
 
   // Something has been sent to the client, which it may well answer with a ping.
   void OnSent() { sent_ = true; }
+  // So many bytes leave in one write.
+  void OnOutput(size_t bytes) { had_large_output_ |= bytes >= DelayedPingAck::kOutputBytesMax; }
   // False: this one is too much, the client is to be sent away.
   bool OnPing(absl::Time now, bool has_calls);
   // A call has begun whose user agent allows slow acks.
@@ -31,6 +33,7 @@ class PingGuard {
   uint64_t count_ = 0;
   int strikes_ = 0;
   bool sent_ = false;
+  bool had_large_output_ = false;
 };
 
 }  // namespace keel::server

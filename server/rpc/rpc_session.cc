@@ -587,6 +587,7 @@ absl::Status RpcSession::TakeOutput(std::string* out) {
     if (!ReleasePingAck()) return Broken("what is sent", NGHTTP2_ERR_FLOODED);
   }
   if (delayed_ack_.has_value()) delayed_ack_->CountOutput(out->size());
+  pings_.OnOutput(out->size());
   return absl::OkStatus();
 }
 

@@ -309,8 +309,8 @@ TEST_F(PingAckTest, AGoProbeIsRecognizedAfterAPauseAndHeldForSeconds) {
   now_ += absl::Minutes(1);
   CallAndAnswer();
   Ping(DelayedPingAck::kGoProbe);
-  EXPECT_EQ(session_->ping_ack_due(), now_ + absl::Seconds(10));
-  now_ += absl::Seconds(4);
+  EXPECT_EQ(session_->ping_ack_due(), now_ + absl::Seconds(60));
+  now_ += absl::Seconds(29);
   CallAndAnswer();
   EXPECT_EQ(ping_acks_, "");
   now_ += absl::Seconds(1);
@@ -375,6 +375,17 @@ TEST_F(PingAckTest, ALargeAnswerReleasesTheAckOfAGoProbe) {
   Ping(DelayedPingAck::kGoProbe);
   CallAndAnswer(std::string(DelayedPingAck::kOutputBytesMax, 'x'));
   EXPECT_EQ(ping_acks_, "\2");
+}
+
+TEST_F(PingAckTest, ALargeAnswerShortensTheDelayOfLaterGoProbes) {
+  const auto delay_after = [&](size_t answer_bytes) {
+    CallAndAnswer(std::string(answer_bytes, 'x'));
+    Ping(DelayedPingAck::kGoProbe);
+    return session_->ping_ack_due() - now_;
+  };
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(delay_after(DelayedPingAck::kOutputBytesMax / 2), absl::Seconds(60));
+  EXPECT_EQ(delay_after(DelayedPingAck::kOutputBytesMax), absl::Seconds(10));
+  EXPECT_EQ(delay_after(1), absl::Seconds(10));
 }
 
 TEST_F(PingAckTest, ASecondPingReleasesBothAcksInOrder) {
