@@ -6,13 +6,13 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "base/log.h"
 #include "base/random.h"
 #include "base/status_macros.h"
 #include "proto/command.pb.h"
 #include "raft/membership.h"
 #include "server/cluster_survey.h"
+#include "server/first_start.h"
 #include "server/peer/member_forward.h"
 #include "server/reconcile.h"
 #include "server/returning_member.h"
@@ -74,153 +74,6 @@ absl::Status CheckLearners(const Config& config, const Bootstrapped& member) {
   if (learners <= config.max_learners) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat("the cluster has ", learners, " learners but --max-learners is ",
                                                     config.max_learners, "; raise it"));
-}
-
-absl::StatusOr<std::unique_ptr<storage::RaftLog>> OpenLog(const Config& config, storage::DataDir& dir,
-                                                          storage::RaftLogObserver* observer) {
-  storage::RaftLogOptions options{.dir = dir.log_dir(), .segment_bytes = config.log_segment_bytes};
-  options.hasty_segment_bytes = std::min(options.hasty_segment_bytes, options.segment_bytes);
-  options.observer = observer;
-  options.disk = &dir.disk();
-  return storage::RaftLog::Open(options);
-}
-
-absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenStore(storage::DataDir& dir) {
-  return storage::StateStore::Open({.dir = dir.state_dir(), .medium = storage::FileMedium(&dir.disk())});
-}
-
-// Opens log and state of a directory that has no identity yet. What an interrupted first start left is removed; but
-// data that has been used is kept, since then it is the identity that got lost.
-absl::Status OpenFresh(const Config& config, storage::RaftLogObserver* observer, Bootstrapped* out) {
-  KEEL_ASSIGN_OR_RETURN(out->log, OpenLog(config, *out->data_dir, observer));
-  KEEL_ASSIGN_OR_RETURN(out->store, OpenStore(*out->data_dir));
-  // A bootstrap stands at index 1.
-  if (out->log->last_index().value() > 1 || out->store->applied().index > 1) {
-    return absl::DataLossError(absl::StrCat("data directory ", out->data_dir->path(),
-                                            " holds data but no file MEMBER that says whose; restore that file, or "
-                                            "remove the directory and let this member rejoin"));
-  }
-  if (!out->store->bootstrapped()) return absl::OkStatus();
-  // The log first: while it is there, the state says that there is something to remove.
-  out->log.reset();
-  KEEL_RETURN_IF_ERROR(storage::RaftLog::Remove(out->data_dir->log_dir()));
-  KEEL_RETURN_IF_ERROR(out->store->Clear());
-  KEEL_ASSIGN_OR_RETURN(out->log, OpenLog(config, *out->data_dir, observer));
-  return absl::OkStatus();
-}
-
-bool HasStarted(const peer::ListResponse& list, uint64_t member_id) {
-  return std::any_of(list.directories().begin(), list.directories().end(),
-                     [member_id](const auto& directory) { return directory.member_id() == member_id; });
-}
-
-// A new cluster must not be one that runs already: this member's promises of then would be forgotten.
-absl::Status CheckNotBootstrapped(const Config& config, const InitialIds& ids) {
-  for (const peer::ListResponse& list : AskMembers(config)) {
-    if (list.cluster_id() != ids.cluster_id || !HasStarted(list, *ids.self)) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        "member ", HexId(*ids.self), " has already been bootstrapped: it was a member of the running cluster ",
-        HexId(list.cluster_id()),
-        ", and what it promised there is lost with its data directory; remove the member and "
-        "add it again, then start it with --initial-cluster-state=existing"));
-  }
-  return absl::OkStatus();
-}
-
-std::string Describe(const etcdserverpb::Member& member) {
-  return absl::StrCat(HexId(member.id()), "=", absl::StrJoin(member.peerurls(), ","));
-}
-
-struct Joined {
-  uint64_t cluster_id = 0;
-  uint64_t member_id = 0;
-  std::vector<PeerAddress> peers;
-};
-
-// Finds this member in the list of a running cluster by its peer URLs. --initial-cluster must be that list: a person
-// who has another cluster in mind should hear of it now.
-absl::StatusOr<Joined> FindInCluster(const Config& config, const peer::ListResponse& list) {
-  const auto mismatch = [](const std::string& why) {
-    return absl::FailedPreconditionError(absl::StrCat("error validating peerURLs: ", why));
-  };
-  const auto find = [&config](const etcdserverpb::Member& member) {
-    std::vector<std::string> urls;
-    for (const Url& url : UsableUrls({member.peerurls().begin(), member.peerurls().end()})) {
-      urls.push_back(url.ToString());
-    }
-    std::sort(urls.begin(), urls.end());
-    return std::find_if(config.initial_cluster.begin(), config.initial_cluster.end(), [&](const auto& m) {
-      std::vector<std::string> named;
-      for (const Url& url : m.peer_urls) named.push_back(url.ToString());
-      std::sort(named.begin(), named.end());
-      return named == urls;
-    });
-  };
-  // Observers come and go in numbers, so they need not be named.
-  const auto is_left_out = [&](const etcdserverpb::Member& member) {
-    return member.isobserver() && find(member) == config.initial_cluster.end();
-  };
-  const auto members = list.members_size() - std::count_if(list.members().begin(), list.members().end(), is_left_out);
-  if (static_cast<size_t>(members) != config.initial_cluster.size()) {
-    return mismatch(absl::StrCat("member count is unequal: --initial-cluster names ", config.initial_cluster.size(),
-                                 " members, the cluster has ", members));
-  }
-  Joined joined{.cluster_id = list.cluster_id(), .member_id = 0, .peers = {}};
-  for (const etcdserverpb::Member& member : list.members()) {
-    if (is_left_out(member)) continue;
-    const auto found = find(member);
-    if (found == config.initial_cluster.end()) {
-      return mismatch(absl::StrCat("PeerURLs: no match found for existing member (", Describe(member),
-                                   ") in --initial-cluster ", FormatInitialCluster(config.initial_cluster)));
-    }
-    if (found->name == config.name) {
-      joined.member_id = member.id();
-    } else {
-      joined.peers.push_back({.id = raft::MemberId(member.id()), .urls = found->peer_urls});
-    }
-  }
-  if (joined.member_id == 0) return mismatch(absl::StrCat("member '", config.name, "' is not in the cluster"));
-  if (HasStarted(list, joined.member_id)) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("member ", HexId(joined.member_id),
-                     " has been started before with another data directory, and what it promised "
-                     "is lost with that; remove the member and add it again"));
-  }
-  return joined;
-}
-
-absl::StatusOr<Joined> FindCluster(const Config& config) {
-  const std::vector<peer::ListResponse> lists = AskMembers(config);
-  if (lists.empty()) {
-    return absl::UnavailableError(
-        absl::StrCat("could not retrieve cluster information from the given URLs: no member of --initial-cluster ",
-                     FormatInitialCluster(config.initial_cluster), " answers; start this one when they run"));
-  }
-  return FindInCluster(config, lists.front());
-}
-
-absl::Status StartFirstTime(const Config& config, storage::RaftLogObserver* observer, Bootstrapped* out) {
-  const InitialIds ids = ComputeIds(config);
-  KEEL_RETURN_IF_ERROR(OpenFresh(config, observer, out));
-  KEEL_RETURN_IF_ERROR(out->store->Bootstrap({.cluster_id = ids.cluster_id, .members = ids.members}));
-  KEEL_RETURN_IF_ERROR(
-      out->data_dir->WriteIdentity({.cluster_id = ids.cluster_id, .member_id = ids.self.value(), .name = config.name}));
-  KEEL_LOG_INFO("bootstrapped a new cluster", {{"cluster-id", HexId(ids.cluster_id)},
-                                               {"local-member-id", HexId(*ids.self)},
-                                               {"initial-cluster", FormatInitialCluster(config.initial_cluster)}});
-  return absl::OkStatus();
-}
-
-absl::Status Join(const Config& config, Joined joined, storage::RaftLogObserver* observer, Bootstrapped* out) {
-  KEEL_RETURN_IF_ERROR(OpenFresh(config, observer, out));
-  KEEL_RETURN_IF_ERROR(out->data_dir->OutgrowFlags());
-  KEEL_RETURN_IF_ERROR(out->data_dir->WriteIdentity(
-      {.cluster_id = joined.cluster_id, .member_id = joined.member_id, .name = config.name}));
-  out->peers = std::move(joined.peers);
-  KEEL_LOG_INFO("joining a running cluster", {{"cluster-id", HexId(joined.cluster_id)},
-                                              {"local-member-id", HexId(joined.member_id)},
-                                              {"initial-cluster", FormatInitialCluster(config.initial_cluster)}});
-  return absl::OkStatus();
 }
 
 // Those of `members` that this member can dial, but for itself.
@@ -344,6 +197,19 @@ constexpr char kRemovedUrl[] = "keel/removed";
 
 }  // namespace
 
+absl::StatusOr<std::unique_ptr<storage::RaftLog>> OpenLog(const Config& config, storage::DataDir& dir,
+                                                          storage::RaftLogObserver* observer) {
+  storage::RaftLogOptions options{.dir = dir.log_dir(), .segment_bytes = config.log_segment_bytes};
+  options.hasty_segment_bytes = std::min(options.hasty_segment_bytes, options.segment_bytes);
+  options.observer = observer;
+  options.disk = &dir.disk();
+  return storage::RaftLog::Open(options);
+}
+
+absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenStore(storage::DataDir& dir) {
+  return storage::StateStore::Open({.dir = dir.state_dir(), .medium = storage::FileMedium(&dir.disk())});
+}
+
 PeerBook BookOf(const storage::StateStore& store) {
   return {.applied = store.applied().index,
           .membership_index = store.membership().index,
@@ -389,26 +255,13 @@ absl::Status CheckFirstStart(const Config& config) {
 }
 
 absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObserver* observer) {
-  KEEL_ASSIGN_OR_RETURN(const bool has_identity, storage::DataDir::HasIdentity(config.data_dir));
-  std::optional<Joined> joined;
-  if (!has_identity) {
-    // Before the directory is even created: a mistake in the flags leaves no trace.
-    KEEL_RETURN_IF_ERROR(CheckFirstStart(config));
-    // Asked before anything is created.
-    if (config.initial_cluster_state == InitialClusterState::kExisting) {
-      KEEL_ASSIGN_OR_RETURN(joined, FindCluster(config));
-    } else {
-      KEEL_RETURN_IF_ERROR(CheckNotBootstrapped(config, ComputeIds(config)));
-    }
-  }
+  KEEL_ASSIGN_OR_RETURN(const bool is_restart, storage::DataDir::HasIdentity(config.data_dir));
   Bootstrapped out;
   out.process = Random::EntropySeed();
-  KEEL_ASSIGN_OR_RETURN(out.data_dir, storage::DataDir::Open(config.data_dir));
-  const bool is_restart = out.data_dir->identity().has_value();
   if (is_restart) {
+    KEEL_ASSIGN_OR_RETURN(out.data_dir, storage::DataDir::Open(config.data_dir));
+    if (!out.data_dir->identity().has_value()) return Refused(config.data_dir, "was emptied during the start");
     KEEL_RETURN_IF_ERROR(Restart(config, observer, &out));
-  } else if (joined.has_value()) {
-    KEEL_RETURN_IF_ERROR(Join(config, *std::move(joined), observer, &out));
   } else {
     KEEL_RETURN_IF_ERROR(StartFirstTime(config, observer, &out));
   }

@@ -53,6 +53,11 @@ struct InitialIds {
 };
 InitialIds ComputeIds(const Config& config);
 
+// Open the log and the state of `dir`, and create them if they are missing.
+absl::StatusOr<std::unique_ptr<storage::RaftLog>> OpenLog(const Config& config, storage::DataDir& dir,
+                                                          storage::RaftLogObserver* observer);
+absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenStore(storage::DataDir& dir);
+
 // The members as the state has them.
 PeerBook BookOf(const storage::StateStore& store);
 
