@@ -22,10 +22,10 @@
 
 /* The state of each member. All begin in term 1 under member 0, whose no-op (index 0) is committed. */
 byte term[4] = 1, leader[4];
-byte last[3], last_term[3] = 1, commit[3];
+byte last[3], last_term[3] = 1;
 
-/* The state of each leader. */
-byte term_start[4];
+/* The state of each leader. A new leader knows of no commit, which is the worst case. */
+byte term_start[4], commit[4];
 byte acknowledged[4]; /* A follower has stored the log up to here, and its acknowledgement is on the way. */
 byte writes;
 
@@ -59,7 +59,8 @@ inline follow(member, new_term, new_leader, syncs) {
   :: member == reader && (term[member] != new_term || leader[member] != new_leader) -> end_read()
   :: else
   fi;
-  term[member] = new_term; leader[member] = new_leader; term_start[member] = 0; acknowledged[member] = 0;
+  term[member] = new_term; leader[member] = new_leader;
+  term_start[member] = 0; commit[member] = 0; acknowledged[member] = 0;
   durable_term = (member == reader && syncs -> term[member] : durable_term)
 }
 
@@ -78,7 +79,6 @@ inline heartbeat(from, member) {
 inline replicate(from, member) {
   heartbeat(from, member);
   last[member] = last[from]; last_term[member] = last_term[from];
-  commit[member] = MAX(commit[member], commit[from]);
   acknowledged[from] = last[from]
 }
 
@@ -134,9 +134,9 @@ end:
 init {
   atomic {
     if
-    :: reader = LEARNER
     :: reader = 0
     :: reader = 1 /* Member 2 is symmetric to this one. */
+    :: reader = LEARNER
     fi;
     run Voter(0, 1, 2); run Voter(1, 0, 2); run Voter(2, 0, 1); run Reader()
   }
