@@ -32,7 +32,7 @@ uint64_t FirstEightBytesOfSha1(const std::string& bytes) {
   return ReadBigEndian64(reinterpret_cast<const char*>(digest));
 }
 
-std::string UrlList(const std::vector<Url>& urls) {
+std::string CommaList(const std::vector<Url>& urls) {
   return absl::StrJoin(urls, ",", [](std::string* out, const Url& url) { out->append(url.ToString()); });
 }
 
@@ -130,7 +130,7 @@ absl::Status CheckLimits(const Config& config) {
 // What clients are told of the members: none would read a message with anything else in it.
 absl::Status CheckTexts(const Config& config) {
   for (const auto& [flag, text] :
-       {std::pair("name", config.name), std::pair("advertise-client-urls", UrlList(config.advertise_client_urls)),
+       {std::pair("name", config.name), std::pair("advertise-client-urls", CommaList(config.advertise_client_urls)),
         std::pair("initial-cluster", FormatInitialCluster(config.initial_cluster))}) {
     if (!IsUtf8(text)) return absl::InvalidArgumentError(absl::StrCat("--", flag, " is not UTF-8"));
   }
@@ -217,7 +217,7 @@ absl::Status Config::ValidateFirstStart() const {
   if (self->peer_urls != initial_advertise_peer_urls) {
     return absl::InvalidArgumentError(absl::StrCat(
         "--initial-cluster has ", FormatInitialCluster({*self}), " but missing from --initial-advertise-peer-urls=",
-        UrlList(initial_advertise_peer_urls), " (both must name the same URLs for this member)"));
+        CommaList(initial_advertise_peer_urls), " (both must name the same URLs for this member)"));
   }
   return absl::OkStatus();
 }
