@@ -23,10 +23,12 @@ constexpr size_t kMessagesReserved = 4;
 
 // What a member goes on saying once it knows (Core::Step).
 constexpr char kDataLossText[] =
-    "this member's log is older than what it acknowledged (its data directory was restored or replaced); remove the "
-    "member and add it again with an empty directory";
+    "this member's log is older than what it acknowledged (its data directory was restored or replaced); use "
+    "`keelctl member replace`, and start the new member with an empty directory";
 
 }  // namespace
+
+absl::Status ForgottenEntriesError() { return absl::DataLossError(kDataLossText); }
 
 // --- The shell around Impl.
 
@@ -94,6 +96,7 @@ Core::Impl::Impl(const CoreOptions& options, InitialState initial)
   KEEL_CHECK_OK(options_.Validate());
   KEEL_CHECK_GE(term_, log_.last().term) << "the hard state is older than the log";
   KEEL_CHECK_LE(memberships_.index(), log_.last().index) << "a membership that the log does not hold";
+  if (initial.hard_state.abstains) abstention_ = Abstention{.repair_id = random_.Next() | 1, .since = term_};
   hurry_until_ = kHurryTimeouts * election_ticks();
   ResetElectionTimerInHurry();
   if (membership().IsObserver(options_.id)) StartObserving();
@@ -132,6 +135,8 @@ void Core::Impl::Tick() {
 void Core::Impl::Campaign() {
   if (leader_role() != nullptr) return;
   ResetElectionTimer();
+  // An election would make this member forget its leader, and its clients and its log go by that.
+  if (abstention_ && !observing_) return BecomeFollower(term_, kNobody);
   // A member that cannot write could win no election and lead nobody; it would only raise the term.
   if (!MayCampaign() || is_installing() || DiskIsStalled() || LeavesElectionToOthers()) return;
   StartElection(KEEL_MUTANT(kNoPreVote) ? Election::Kind::kVote : Election::Kind::kPreVote, Reason::kTimeout);
@@ -153,7 +158,7 @@ absl::Status Core::Impl::Step(Message&& message) {
     messages_after_append_.clear();
     data_loss_ = true;
   }
-  if (data_loss_) return absl::DataLossError(kDataLossText);
+  if (data_loss_) return ForgottenEntriesError();
   // Feeding has its own rules for terms: an observer must depose nobody.
   if (const auto* request = std::get_if<FeedRequest>(&message.body)) {
     HandleFeedRequest(message.from, *request);
@@ -272,6 +277,7 @@ void Core::Impl::OnAppended(const AppendTicket& ticket) {
     MaybeCommitConditionally(*leader);
   } else {
     CommitIfConditionMet();
+    EndAbstentionIfRepaired();
   }
 }
 
@@ -346,7 +352,10 @@ std::optional<AppendWork> Core::Impl::TakeAppend() {
   AppendWork work;
   // A commit index is never worth a sync of its own; it travels with what is. Only what is durable already, so that
   // even a torn write of this batch leaves it within the log.
-  const HardState now{.term = term_, .vote = vote_, .commit = std::min(log_.commit(), log_.stable())};
+  const HardState now{.term = term_,
+                      .vote = vote_,
+                      .commit = std::min(log_.commit(), log_.stable()),
+                      .abstains = abstention_.has_value()};
   if (now != written_) {
     work.hard_state = now;
     written_ = now;
@@ -400,6 +409,9 @@ void Core::Impl::CopyStatus(CoreStatus* out) const {
   out->membership_index = memberships_.index();
   out->transfer_target = leading != nullptr && leading->transfer ? leading->transfer->target : kNobody;
   out->data_loss = data_loss_;
+  out->abstains = abstention_ && !membership().IsObserver(options_.id);
+  const auto* const following = std::get_if<FollowerRole>(&role_);
+  out->leader_repairs_another = following != nullptr && following->leader_repairs_another;
   out->room = room_;
   out->need = OwnNeed();
   out->durable_term = durable_term_;
@@ -423,7 +435,8 @@ void Core::Impl::CopyFollowers(std::vector<FollowerStatus>* out) const {
                     .recently_active = IsRecentlyActive(progress),
                     .state = progress.state(),
                     .room = progress.room(),
-                    .spared = IsSpared(*leader, progress)});
+                    .spared = IsSpared(*leader, progress),
+                    .abstains = progress.abstains});
   }
 }
 

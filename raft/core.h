@@ -74,6 +74,9 @@ struct CoreStatus {
   uint64_t membership_version = 0;  // Lets Core::CopyStatus skip a `membership` that has not changed.
   // `commit`, or the highest conditional commit that this member has sent in any term, whichever is higher.
   Index commit_bound;
+  // This member neither votes nor campaigns until a leader has repaired its log. Never true of an observer.
+  bool abstains = false;
+  bool leader_repairs_another = false;  // The leader has said that another of its followers abstains.
 };
 
 // One follower, as its leader sees it.
@@ -86,7 +89,11 @@ struct FollowerStatus {
   Room room = Room::kEnough;
   // It lacks room, or has been away for some election timeouts, and a majority without it has room.
   bool spared = false;
+  bool abstains = false;
 };
+
+// The error of Core::Step once a leader has shown that this member lost entries without noticing.
+absl::Status ForgottenEntriesError();
 
 class Core {
  public:
@@ -131,7 +138,7 @@ class Core {
   // timeout (status().transfer_target), by the target's election or without it; until then Propose is refused. Takes
   // the place of one to somebody else that is under way, who may win all the same.
   //   kFailedPrecondition  this member does not lead.
-  //   kNotFound            `target` is no voter.
+  //   kNotFound            `target` is no voter, or abstains.
   absl::Status TransferLeadership(MemberId target);
 
   // Starts a linearizable read (Thesis §6.4); answered in Ready::reads, always exactly once.

@@ -27,7 +27,7 @@ std::unique_ptr<Core::Impl> Core::Impl::Clone() const {
 void Core::Impl::AppendFingerprint(std::string* out) const {
   KEEL_CHECK(!HasReady()) << "take what is ready first";
   Fingerprint sink(out);
-  sink(term_, vote_, written_, durable_term_, data_loss_, memberships_, log_);
+  sink(term_, vote_, written_, durable_term_, data_loss_, abstention_, memberships_, log_);
   // Of time, only what has come true: how long a timer has to run decides nothing before it ends.
   sink(IsSticky(), DiskIsSlow(), DiskIsStalled(), ticks_ < hurry_until_);
   sink(room_, OwnNeed(), LeavesElectionToOthers(), is_idle_);

@@ -23,7 +23,8 @@ void Core::Impl::HeardFromLeader(MemberId leader) {
 void Core::Impl::HandleVoteRequest(const Message& message, const VoteRequest& request) {
   // What this log will be is not decided yet, and a promise could not be written down.
   if (is_installing()) return;
-  const bool is_up_to_date = log_.IsUpToDate(request.last);
+  // A member that abstains cannot tell whether the candidate has the entries that it has lost itself.
+  const bool is_up_to_date = log_.IsUpToDate(request.last) && (!abstention_ || KEEL_MUTANT(kAbstainerVotes));
   if (request.pre_vote) {
     // "Would you vote for me?" changes nothing here, not even the timer (Thesis §9.6). In our own term the answer is
     // no, and teaches the candidate that it is behind.
@@ -117,15 +118,17 @@ void Core::Impl::SendAppendResponse(MemberId to, const AppendResponse& response)
 void Core::Impl::HandleHeartbeat(MemberId from, const Heartbeat& heartbeat) {
   HeardFromLeader(from);
   // The entry is the leader's, and so are all before it (Log Matching, Raft §5.3). One that is not here is in a
-  // snapshot.
-  if (!is_installing()) {
+  // snapshot, unless this member has lost it.
+  if (!is_installing() && (!abstention_ || log_.Has(heartbeat.commit))) {
     const Index commit = heartbeat.commit.index;
     log_.CommitTo(KEEL_MUTANT(kCommitGoesBack) ? commit : std::max(log_.commit(), commit));
   }
   auto& follower = std::get<FollowerRole>(role_);
   follower.conditional_commit = std::max(follower.conditional_commit, heartbeat.conditional_commit);
   CommitIfConditionMet();
+  NoteRepairTarget(heartbeat);
   if (heartbeat.quiet) return;
+  follower.leader_repairs_another = heartbeat.repairs_another;
   if (room_ != Room::kEnough) follower.need = heartbeat.need;
   SendHeartbeatResponse(from, heartbeat);
 }
@@ -133,7 +136,9 @@ void Core::Impl::HandleHeartbeat(MemberId from, const Heartbeat& heartbeat) {
 void Core::Impl::SendHeartbeatResponse(MemberId to, const Heartbeat& heartbeat) {
   Send(to, HeartbeatResponse{.read_round = heartbeat.read_round,
                              .room = room_,
-                             .condition_unmet = heartbeat.conditional_commit > log_.stable()});
+                             // A member that abstains may have stored, answered and lost those entries.
+                             .condition_unmet = heartbeat.conditional_commit > log_.stable() && !abstention_,
+                             .repair_id = abstention_ ? abstention_->repair_id : 0});
 }
 
 void Core::Impl::HandleReadIndexResponse(MemberId from, const ReadIndexResponse& response) {
@@ -214,6 +219,7 @@ void Core::Impl::OnSnapshotInstalled(const SnapshotMeta& meta) {
   install_.reset();
   log_.Reset(meta.last);
   memberships_.Reset(meta.last.index, KEEL_MUTANT(kSnapshotKeepsMembership) ? membership() : meta.membership);
+  EndAbstentionIfRepaired();
   if (observing_) RestartFeed();
   if (!fed && leader() != kNobody) Send(leader(), SnapshotInstalled{.last = meta.last}, SendWhen::kAppendDurable);
 }

@@ -79,7 +79,9 @@ class Core::Impl {
   const Membership& membership() const { return memberships_.current(); }
   bool is_installing() const { return install_.has_value(); }
   uint64_t election_ticks() const { return static_cast<uint64_t>(options_.election_ticks); }
-  bool HardStateChanged() const { return term_ != written_.term || vote_ != written_.vote; }
+  bool HardStateChanged() const {
+    return term_ != written_.term || vote_ != written_.vote || abstention_.has_value() != written_.abstains;
+  }
   bool DiskIsBusy() const { return log_.has_unstable_written() || durable_term_ < written_.term; }
   bool DiskIsStalled() const { return DiskIsBusy() && ticks_ - disk_moved_at_ >= election_ticks(); }
   // On the way there: time to hand over to somebody whose disk works.
@@ -118,6 +120,13 @@ class Core::Impl {
   bool ContradictsCommitted(EntryId id) const;
   // A leader counts on entries that this log does not hold.
   bool ShowsDataLoss(const Message& message) const;
+
+  // --- core_abstain.cc
+
+  void NoteRepairTarget(const Heartbeat& heartbeat);
+  void EndAbstentionIfRepaired();
+  void NoteAbstention(LeaderRole& leader, MemberId from, Progress& progress, uint64_t repair_id);
+  bool RepairsOtherThan(const LeaderRole& leader, MemberId id) const;
 
   // --- core_membership.cc
 
@@ -291,6 +300,7 @@ class Core::Impl {
   std::optional<Term> resigned_term_;  // The last term in which this member stepped down for lack of a quorum.
   uint64_t corrected_at_ = 0;          // Tick at which it last told the followers of that term so.
   bool data_loss_ = false;
+  std::optional<Abstention> abstention_;
 
   bool is_idle_ = false;
 

@@ -82,6 +82,7 @@ void Core::Impl::HandleHeartbeatResponse(LeaderRole& leader, MemberId from, cons
   NoteEcho(leader, progress, response.read_round);
   if (response.condition_unmet) NoteConditionUnmet(leader, from, response.read_round);
   NoteRoom(leader, from, progress, response.room);
+  NoteAbstention(leader, from, progress, response.repair_id);
   if (progress.OnHeartbeatResponse()) leader.flush = true;
 }
 
@@ -196,7 +197,8 @@ void Core::Impl::SendHeartbeat(LeaderRole& leader, MemberId to, Progress& progre
   Send(to, Heartbeat{.commit = commit,
                      .read_round = leader.reads.round(),
                      .need = NeedOf(leader, to, progress),
-                     .conditional_commit = is_conditional ? leader.conditional.index : Index(0)});
+                     .conditional_commit = is_conditional ? leader.conditional.index : Index(0),
+                     .repairs_another = RepairsOtherThan(leader, to)});
 }
 
 // What the follower may take for committed: beyond `match` its log may differ from ours.

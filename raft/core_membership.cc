@@ -11,7 +11,7 @@
 namespace keel::raft {
 
 bool Core::Impl::MayCampaign() const {
-  if (data_loss_ || term_ >= Term(kTermMax)) return false;
+  if (data_loss_ || abstention_ || term_ >= Term(kTermMax)) return false;
   if (membership().IsVoter(options_.id)) return true;
   if (KEEL_MUTANT(kLearnerCampaigns) && membership().IsLearner(options_.id)) return true;
   // The entry that took the vote away may be on this member only, and a majority of the old configuration behind it:

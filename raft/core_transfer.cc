@@ -17,6 +17,7 @@ absl::Status Core::Impl::TransferLeadership(MemberId target) {
   if (!std::binary_search(membership().voters.begin(), membership().voters.end(), target)) {
     return absl::NotFoundError("the transfer target is no voting member");
   }
+  if (leader->tracker.Find(target)->abstains) return absl::NotFoundError("the transfer target is being repaired");
   if (leader->transfer && leader->transfer->target == target) return absl::OkStatus();
   leader->transfer = Transfer{.target = target, .started_at = ticks_};
   held_.until = HoldUntil();  // What is held waits for this one's end instead.
@@ -29,6 +30,7 @@ MemberId Core::Impl::Successor(const LeaderRole& leader, Index least) const {
   std::pair<bool, Index> most;  // Whether it has room, and how much it has of the log.
   for (const auto& [id, progress] : leader.tracker.followers()) {
     if (!membership().IsVoter(id) || progress.match() < least || !IsRecentlyActive(progress)) continue;
+    if (progress.abstains) continue;
     const std::pair<bool, Index> has{progress.said_room == Room::kEnough, progress.match()};
     if (best != kNobody && has <= most) continue;
     best = id;

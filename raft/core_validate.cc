@@ -79,12 +79,11 @@ absl::Status Core::Impl::ValidateFromLeader(const Message& message) const {
 }
 
 // What a heartbeat commits its leader has seen this member acknowledge, in that term: it was durable here then, and
-// entries that match a leader's log are not cut in its term. If it is gone, or something else stands there (a damaged
-// last write is taken for one that was never finished, and what it had replaced is back), the disk has lost it. During
-// an install nothing can be said: the log is about to be replaced.
+// entries that match a leader's log are not cut in its term. If it is gone, or something else stands there, the disk has
+// lost it. During an install nothing can be said: the log is about to be replaced. A member that abstains expects it.
 bool Core::Impl::ShowsDataLoss(const Message& message) const {
   const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
-  if (heartbeat == nullptr || message.term < term_ || is_installing()) return false;
+  if (heartbeat == nullptr || message.term < term_ || is_installing() || abstention_) return false;
   const EntryId commit = heartbeat->commit;
   return commit.index > log_.last().index || (commit.index > log_.base().index && !log_.Has(commit));
 }

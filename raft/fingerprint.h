@@ -58,7 +58,7 @@ class Fingerprint {
     AddNumber(text.size());
     out_.append(text);
   }
-  void Add(const HardState& state) { (*this)(state.term, state.vote, state.commit); }
+  void Add(const HardState& state) { (*this)(state.term, state.vote, state.commit, state.abstains); }
   void Add(const Membership& m) { (*this)(m.voters, m.outgoing_voters, m.learners, m.learners_next, m.observers); }
   void Add(const SnapshotMeta& meta) { (*this)(meta.last, meta.membership); }
   // Most numbers are small.

@@ -48,6 +48,11 @@ struct Heartbeat {
   Need need = Need::kUnsaid;  // What the leader makes of the receiver's lack of room. Nothing, when quiet.
   // This entry of the message's term is committed once the receiver has stored it; none: zero.
   Index conditional_commit;
+  // These answer HeartbeatResponse::repair_id: the receiver may vote again once it has stored the entry `repair_through`
+  // of the message's term.
+  uint64_t repair_id = 0;
+  Index repair_through;
+  bool repairs_another = false;  // Another follower abstains. Not said when quiet.
 
   friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
 };
@@ -55,6 +60,7 @@ struct HeartbeatResponse {
   uint64_t read_round = 0;
   Room room = Room::kEnough;
   bool condition_unmet = false;  // The heartbeat's conditional_commit is beyond the sender's durable log.
+  uint64_t repair_id = 0;        // Nonzero while the sender abstains. Every start chooses a new one.
 
   friend bool operator==(const HeartbeatResponse&, const HeartbeatResponse&) = default;
 };

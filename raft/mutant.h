@@ -69,6 +69,15 @@ enum class Mutant {
   kDamageTakenForTornTail,
   kSyncErrorIgnored,
   kVoteNotWritten,
+  // Damage and founding.
+  kLostLogUnnoticed,
+  kDamagedLastWriteTakenForTorn,
+  kVoteKeptOnce,
+  kAbstainerVotes,
+  kAbstentionEndsEarly,
+  kFoundingsShareIdentity,
+  kFoundsWithoutAll,
+  kMovedHelloOmitsBeginning,
 };
 
 // Set once, before anything else happens in the process.

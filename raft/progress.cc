@@ -51,6 +51,12 @@ bool Progress::OnAccepted(Index index, Index log_base) {
 }
 
 bool Progress::OnRejected(Index rejected, Index agree_at) {
+  if (abstains && agree_at < match_) {
+    // The answer may be an old one, so the search for the end of its log begins where that end was.
+    if (state_ != State::kSnapshot) BecomeProbe(match_ + 1);
+    match_ = Index(0);
+    return true;
+  }
   // An answer that was overtaken: what it refuses is known to match by now.
   if (rejected <= match_) return false;
   if (state_ == State::kSnapshot) return false;

@@ -9,7 +9,8 @@
 //              that is acknowledged, lest every refusal of many send everything again.
 //   snapshot   the entries it needs are gone: nothing is sent until the snapshot has ended.
 //
-// `match` never goes back and `match < next` always (both: within one leadership). Owned by the leader's core.
+// `match < next` always. Within one leadership, `match` goes back only when the follower abstains. Owned by the leader's
+// core.
 // Source: Raft §5.3; Thesis §10.2.1 (pipelining).
 
 #include <cstddef>
@@ -66,7 +67,7 @@ class Progress {
     sink(state_, match_, next_, awaiting_, pause_ticks_ > 0, moved_, want_empty, commit_sent, round_sent, round_echoed);
     sink(window_);
     for (const Flight& flight : flights_) sink(flight.last);
-    sink(leaves_at != 0, said_room, is_idle, is_fast);
+    sink(leaves_at != 0, said_room, is_idle, is_fast, abstains);
     sink(is_waiting());
     if (is_waiting()) sink(awaited_first, awaited_last);
   }
@@ -77,6 +78,8 @@ class Progress {
   Index commit_sent;
   // No client reads or watches at the follower, as of the follower's last acknowledgement.
   bool is_idle = false;
+  // The follower may have lost entries up to `match`, as of its last answer to a heartbeat.
+  bool abstains = false;
   // In the quorum that stored Deferral::trial first.
   bool is_fast = false;
   // The follower has stalled lately, and does not count as fast before this tick.

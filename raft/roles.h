@@ -28,6 +28,19 @@ struct FollowerRole {
   std::optional<Message> ignored_pre_vote;
   uint64_t ignored_at = 0;
   Index conditional_commit;  // The highest Heartbeat::conditional_commit of this term.
+  bool leader_repairs_another = false;  // As the last heartbeat said.
+};
+
+// The state of a member that abstains (core_abstain.cc). It outlasts terms and leaders.
+struct Abstention {
+  uint64_t repair_id = 0;  // Tells a leader's answer to this process from its answers to earlier ones.
+  Term since;              // The term at the start. No lost entry was acknowledged in a later one.
+  std::optional<EntryId> repaired_at;  // A leader's last entry at some moment after the start.
+
+  template <typename Sink>
+  void DescribeTo(Sink& sink) const {
+    sink(repair_id, since, repaired_at);
+  }
 };
 
 // What an observer knows beside FollowerRole; it outlasts terms and leaders.

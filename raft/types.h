@@ -90,6 +90,8 @@ struct HardState {
   Term term;
   MemberId vote = kNobody;
   Index commit;
+  // The log may lack entries that this member has acknowledged. Recovery sets it, and core_abstain.cc clears it.
+  bool abstains = false;
 
   friend bool operator==(const HardState&, const HardState&) = default;
 };

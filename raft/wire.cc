@@ -80,12 +80,16 @@ struct BodyEncoder {
     pb->set_quiet(body.quiet);
     pb->set_need(static_cast<raftpb::Heartbeat::Need>(body.need));
     pb->set_conditional_commit(body.conditional_commit.value());
+    pb->set_repair_id(body.repair_id);
+    pb->set_repair_through(body.repair_through.value());
+    pb->set_repairs_another(body.repairs_another);
   }
   void operator()(const HeartbeatResponse& body) const {
     auto* pb = out->mutable_heartbeat_response();
     pb->set_read_round(body.read_round);
     pb->set_room(static_cast<raftpb::HeartbeatResponse::Room>(body.room));
     pb->set_condition_unmet(body.condition_unmet);
+    pb->set_repair_id(body.repair_id);
   }
   void operator()(const ReadIndexRequest& body) const { out->mutable_read_index_request()->set_id(body.id.value()); }
   void operator()(const ReadIndexResponse& body) const {
@@ -182,11 +186,15 @@ absl::StatusOr<MessageBody> DecodeBody(raftpb::Message&& in) {
                        .read_round = in.heartbeat().read_round(),
                        .quiet = in.heartbeat().quiet(),
                        .need = DecodeNeed(in.heartbeat().need()),
-                       .conditional_commit = Index(in.heartbeat().conditional_commit())};
+                       .conditional_commit = Index(in.heartbeat().conditional_commit()),
+                       .repair_id = in.heartbeat().repair_id(),
+                       .repair_through = Index(in.heartbeat().repair_through()),
+                       .repairs_another = in.heartbeat().repairs_another()};
     case raftpb::Message::kHeartbeatResponse:
       return HeartbeatResponse{.read_round = in.heartbeat_response().read_round(),
                                .room = DecodeRoom(in.heartbeat_response().room()),
-                               .condition_unmet = in.heartbeat_response().condition_unmet()};
+                               .condition_unmet = in.heartbeat_response().condition_unmet(),
+                               .repair_id = in.heartbeat_response().repair_id()};
     case raftpb::Message::kReadIndexRequest:
       return ReadIndexRequest{.id = ReadId(in.read_index_request().id())};
     case raftpb::Message::kReadIndexResponse:

@@ -21,7 +21,7 @@ raft::MemberId ChooseSuccessor(const raft::NodeStatus& status, absl::FunctionRef
   const raft::FollowerStatus* best = nullptr;
   for (const raft::FollowerStatus& follower : status.followers) {
     if (!follower.recently_active || !status.core.membership.IsVoter(follower.id)) continue;
-    if (!is_connected(follower.id)) continue;
+    if (follower.abstains || !is_connected(follower.id)) continue;
     const auto fitness = [](const raft::FollowerStatus& f) {
       return std::pair(f.room == raft::Room::kEnough, f.match);
     };
