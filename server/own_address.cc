@@ -32,16 +32,7 @@ std::optional<PeerUrls> ReadSettledUrls(const std::string& data_dir) {
 
 absl::Status WriteSettledUrls(const std::string& data_dir, const PeerUrls& urls) {
   if (ReadSettledUrls(data_dir) == urls) return absl::OkStatus();
-  storage::Disk& disk = storage::Disk::Real();
-  const std::string temporary = absl::StrCat(SettledPath(data_dir), ".tmp");
-  if (absl::Status removed = disk.Remove(temporary); !removed.ok() && !absl::IsNotFound(removed)) return removed;
-  {
-    KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<storage::DiskFile> file, disk.Create(temporary));
-    KEEL_RETURN_IF_ERROR(file->Write(0, absl::StrCat(absl::StrJoin(urls, "\n"), "\n")));
-    KEEL_RETURN_IF_ERROR(file->Sync());
-  }
-  KEEL_RETURN_IF_ERROR(disk.Rename(temporary, SettledPath(data_dir)));
-  return disk.SyncDir(data_dir);
+  return storage::ReplaceFile(storage::Disk::Real(), SettledPath(data_dir), absl::StrJoin(urls, "\n") + "\n");
 }
 
 AddressMove::Step AddressMove::Next(absl::Time now, const Facts& facts) {

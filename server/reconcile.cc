@@ -8,20 +8,6 @@
 #include "base/status_macros.h"
 
 namespace keel::server {
-namespace {
-
-// The term of the log's entry `index`; nullopt when the log does not hold it. The position it starts after counts.
-std::optional<raft::Term> TermAt(const storage::RaftLog::Recovered& log, raft::Index index) {
-  if (index == log.start.index) return log.start.term;
-  if (index < log.start.index || index > log.last) return std::nullopt;
-  std::optional<raft::Term> term;
-  for (const raft::TermRun& run : log.term_runs) {
-    if (run.first <= index) term = run.term;
-  }
-  return term;
-}
-
-}  // namespace
 
 absl::StatusOr<Reconciled> Reconcile(const storage::RaftLog::Recovered& log, storage::AppliedPosition applied,
                                      raft::Membership membership) {
@@ -34,10 +20,9 @@ absl::StatusOr<Reconciled> Reconcile(const storage::RaftLog::Recovered& log, sto
   if (position.index < log.start.index) {
     return absl::DataLossError(absl::StrCat("the log begins after entry ", log.start.index.value(),
                                             " but the state stands at ", applied.index,
-                                            ": entries between them are missing; remove the data directory and let "
-                                            "this member rejoin"));
+                                            ": entries between them are missing"));
   }
-  if (TermAt(log, position.index) == position.term) {
+  if (log.TermAt(position.index) == position.term) {
     initial.snapshot = log.start;
     initial.term_runs = log.term_runs;
     initial.memberships = log.memberships;
@@ -55,8 +40,7 @@ absl::StatusOr<Reconciled> Reconcile(const storage::RaftLog::Recovered& log, sto
   }
   if (!initial.term_runs.empty() && initial.term_runs.back().term > initial.hard_state.term) {
     return absl::DataLossError(absl::StrCat("the log has entries of term ", initial.term_runs.back().term.value(),
-                                            " but its hard state has term ", initial.hard_state.term.value(),
-                                            "; remove the data directory and let this member rejoin"));
+                                            " but its hard state has term ", initial.hard_state.term.value()));
   }
   initial.hard_state.commit = std::clamp(initial.hard_state.commit, position.index, initial.last);
   return result;
@@ -66,6 +50,10 @@ absl::StatusOr<Reconciled> RecoverLog(storage::RaftLog* log, storage::AppliedPos
                                       raft::Membership membership) {
   KEEL_ASSIGN_OR_RETURN(Reconciled reconciled, Reconcile(log->recovered(), applied, std::move(membership)));
   if (reconciled.reset_log) KEEL_RETURN_IF_ERROR(log->ResetTo(reconciled.initial.snapshot));
+  // The member will speak in the term of its state, so that term must outlast the loss of the state.
+  if (reconciled.initial.hard_state.term > log->recovered().hard_state.term) {
+    KEEL_RETURN_IF_ERROR(log->Append({.hard_state = reconciled.initial.hard_state}));
+  }
   return reconciled;
 }
 

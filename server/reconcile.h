@@ -21,7 +21,7 @@ struct Reconciled {
 absl::StatusOr<Reconciled> Reconcile(const storage::RaftLog::Recovered& log, storage::AppliedPosition applied,
                                      raft::Membership membership);
 
-// The recovery step of every start: Reconcile(), then the reset of `log` if one is needed.
+// The recovery step of every start: Reconcile(), then the changes to `log` that follow from it.
 absl::StatusOr<Reconciled> RecoverLog(storage::RaftLog* log, storage::AppliedPosition applied,
                                       raft::Membership membership);
 

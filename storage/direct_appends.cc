@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/status_macros.h"
 #include "storage/disk.h"
+#include "storage/filler.h"
 
 namespace keel::storage {
 namespace {
@@ -82,7 +83,7 @@ absl::StatusOr<bool> DirectAppends::Write(uint64_t offset, std::string_view byte
     const size_t taken = std::min(bytes.size(), buffer_bytes_ - head);
     const size_t size = BlockEnd(head + taken);
     std::memcpy(buffer_.get() + head, bytes.data(), taken);
-    std::memset(buffer_.get() + head + taken, 0, size - head - taken);
+    MakeFiller(offset + taken, size - head - taken, buffer_.get() + head + taken);
     for (size_t written = 0; written < size;) {
       const ssize_t n =
           ::pwrite(direct_fd_, buffer_.get() + written, size - written, static_cast<off_t>(start + written));

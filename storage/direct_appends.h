@@ -16,7 +16,7 @@ namespace keel::storage {
 //
 // The block in which a write ends is written again by the next one, with what it held before it: so does the cache, and
 // a device that is interrupted leaves a sector as it was or as it is to be, which here is the same up to the old end.
-// What lay behind the end of a write, in its last block, becomes zeroes.
+// What lay behind the end of a write, in its last block, becomes filler (filler.h).
 //
 // One caller at a time. Reads of the file through the cache may overlap.
 class DirectAppends {

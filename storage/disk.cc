@@ -11,6 +11,7 @@
 #include <system_error>
 
 #include "absl/strings/cord.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "storage/direct_appends.h"
@@ -68,6 +69,8 @@ class PosixFile final : public DiskFile {
     return static_cast<uint64_t>(st.st_size);
   }
 
+  void DropCache() override { (void)::posix_fadvise(fd_, 0, 0, POSIX_FADV_DONTNEED); }
+
  private:
   absl::Status WithPath(const absl::Status& status) const {
     absl::Status named(status.code(), absl::StrCat(status.message(), " ", path_));
@@ -80,13 +83,6 @@ class PosixFile final : public DiskFile {
   const std::string path_;
   std::unique_ptr<DirectAppends> appends_;  // Null: writes go through the cache.
 };
-
-std::string ParentOf(const std::string& path) {
-  const size_t end = path.find_last_not_of('/');
-  const size_t slash = end == std::string::npos ? std::string::npos : path.rfind('/', end);
-  if (slash == std::string::npos) return ".";
-  return slash == 0 ? "/" : path.substr(0, slash);
-}
 
 class PosixDisk final : public Disk {
  public:
@@ -210,6 +206,39 @@ absl::StatusOr<std::string> ReadWhole(const DiskFile& file) {
   KEEL_ASSIGN_OR_RETURN(const size_t got, file.Read(0, bytes.size(), bytes.data()));
   bytes.resize(got);
   return bytes;
+}
+
+absl::StatusOr<std::string> ReadWhole(Disk& disk, const std::string& path) {
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, disk.Open(path));
+  return ReadWhole(*file);
+}
+
+bool IsDeviceError(const absl::Status& status) { return absl::StrContains(status.message(), std::strerror(EIO)); }
+
+std::string ParentOf(const std::string& path) {
+  const size_t end = path.find_last_not_of('/');
+  const size_t slash = end == std::string::npos ? std::string::npos : path.rfind('/', end);
+  if (slash == std::string::npos) return ".";
+  return slash == 0 ? "/" : path.substr(0, slash);
+}
+
+absl::Status ReplaceFile(Disk& disk, const std::string& path, std::string_view content) {
+  const std::string temporary = path + ".tmp";
+  const absl::Status written = WithRoom(disk, ParentOf(path), [&]() -> absl::Status {
+    if (absl::Status removed = disk.Remove(temporary); !removed.ok() && !absl::IsNotFound(removed)) return removed;
+    KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, disk.Create(temporary));
+    KEEL_RETURN_IF_ERROR(file->Write(0, content));
+    return file->Sync();
+  });
+  KEEL_RETURN_IF_ERROR(written);
+  KEEL_RETURN_IF_ERROR(disk.Rename(temporary, path));
+  return disk.SyncDir(ParentOf(path));
+}
+
+absl::Status RemoveFile(Disk& disk, const std::string& path) {
+  const absl::Status removed = disk.Remove(path);
+  if (absl::IsNotFound(removed)) return absl::OkStatus();
+  return removed.ok() ? disk.SyncDir(ParentOf(path)) : removed;
 }
 
 }  // namespace keel::storage

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <memory>
 #include <string>
@@ -26,7 +27,7 @@ class DiskFile {
   // Writes all of `bytes` at `offset`. After an error any part of them may be there.
   virtual absl::Status Write(uint64_t offset, std::string_view bytes) = 0;
   // Says how the file will be written from now on. At its end only: what lies behind a write, within 4096 bytes, may
-  // become zeroes, and each write is synced before the next. Then the system's cache may be left out.
+  // become filler (filler.h), and each write is synced before the next. Then the system's cache may be left out.
   enum class Writes { kAnywhere, kAtItsEnd };
   virtual void Expect(Writes /*writes*/) {}
   // Returns when what was written, and the metadata needed to find it, is on the device. An error is final for the
@@ -35,6 +36,8 @@ class DiskFile {
   // Up to `n` bytes at `offset` into `out`; fewer only at the end of the file.
   virtual absl::StatusOr<size_t> Read(uint64_t offset, size_t n, char* out) const = 0;
   virtual absl::StatusOr<uint64_t> Size() const = 0;
+  // Asks the system to serve the next reads from the device instead of its cache.
+  virtual void DropCache() {}
 };
 
 // Thread-safe.
@@ -75,6 +78,9 @@ bool IsNoRoom(int error);
 // open files, do not count.
 bool IsNoRoom(const absl::Status& status);
 
+// Whether `status` reports EIO, as a bad sector does. It may come from ErrnoStatus() or from RocksDB.
+bool IsDeviceError(const absl::Status& status);
+
 // Does `step`, which writes below `path`, and repeats it while it finds no room and `disk` has made some. `step`
 // returns an absl::Status or an absl::StatusOr and may be done twice.
 template <typename Step>
@@ -93,5 +99,19 @@ auto WithRoom(Disk& disk, const std::string& path, const Step& step) {
 
 // The whole file. REQUIRES: it is small enough to be held in memory.
 absl::StatusOr<std::string> ReadWhole(const DiskFile& file);
+absl::StatusOr<std::string> ReadWhole(Disk& disk, const std::string& path);
+
+// Replaces the file `path`, or creates it, atomically and durably.
+absl::Status ReplaceFile(Disk& disk, const std::string& path, std::string_view content);
+// Removes the file `path` durably. A missing file is fine.
+absl::Status RemoveFile(Disk& disk, const std::string& path);
+// The directory that holds `path`.
+std::string ParentOf(const std::string& path);
+
+// Damaged files and directories keep their place under a name that begins with this. No member reads or removes them.
+inline constexpr char kSetAsidePrefix[] = "damaged-";
+
+// A scrub calls this after it has read so many bytes. It may block to limit the rate, and an error ends the scrub.
+using ScrubPace = std::function<absl::Status(size_t bytes)>;
 
 }  // namespace keel::storage

@@ -10,10 +10,12 @@
 #include "base/status_macros.h"
 #include "raft/mutant.h"
 #include "storage/disk.h"
+#include "storage/log/diagnosis.h"
 #include "storage/log/record.h"
 #include "storage/log/recovery.h"
 #include "storage/log/segment.h"
 #include "storage/log/spare_pool.h"
+#include "storage/log/vote_file.h"
 
 namespace keel::storage {
 namespace {
@@ -22,6 +24,15 @@ namespace {
 constexpr uint64_t kReadBytesMax = 1u << 20;
 // Kept between appends; a rare larger write gives its memory back.
 constexpr size_t kBufferBytesKept = 4u << 20;
+// So much filler follows even the last write of a segment, so that a file that was cut there is known as damaged.
+constexpr uint64_t kSegmentEndBytes = kRecordHeaderBytes;
+
+absl::Status SetAside(Disk& disk, const std::string& dir, const std::vector<std::string>& paths) {
+  for (const std::string& path : paths) {
+    KEEL_RETURN_IF_ERROR(disk.Rename(path, absl::StrCat(dir, "/", kSetAsidePrefix, path.substr(dir.size() + 1))));
+  }
+  return disk.SyncDir(dir);
+}
 
 class RaftLogImpl final : public RaftLog {
  public:
@@ -31,6 +42,7 @@ class RaftLogImpl final : public RaftLog {
         recovered_(std::move(recovered.facts)),
         hard_state_(recovered_.hard_state),
         next_sequence_(recovered.next_sequence),
+        vote_file_(disk, options.vote_path),
         spares_(disk, options.dir, options.segment_bytes, options.spare_segments, options.spare_work,
                 std::move(recovered.spares)),
         segments_(std::move(recovered.segments)) {
@@ -38,10 +50,41 @@ class RaftLogImpl final : public RaftLog {
     if (!segments_.empty()) segments_.active().file->Expect(DiskFile::Writes::kAtItsEnd);
   }
 
-  // A log that is new gets its first segment.
-  absl::Status Begin() {
-    if (!segments_.empty()) return absl::OkStatus();
-    return AddSegment({}, /*resets=*/false, 0, options_.hasty_segment_bytes);
+  // A log that is new gets its first segment. `last_write` is that of any other log.
+  absl::Status Begin(std::string_view last_write) {
+    if (segments_.empty()) {
+      KEEL_RETURN_IF_ERROR(AddSegment({}, /*resets=*/false, 0, 0));
+      return WriteVoteFile();
+    }
+    // If the process that made the last write ended because its sync failed, the page cache holds what the disk does
+    // not, and says it is clean. Writing it again makes it count.
+    KEEL_RETURN_IF_ERROR(WriteAndSync(active().file.get(), active().end - last_write.size(), last_write));
+    // It may also have ended between beginning a segment and closing the one before.
+    if (segments_.all().size() > 1) KEEL_RETURN_IF_ERROR(Close(**(segments_.all().end() - 2)));
+    return WriteVoteFile();
+  }
+
+  // Replaces this damaged log by a new one that abstains. It begins at the state's position and takes over the entries
+  // that are still readable. A crash in between leaves a log that abstains or is found damaged again.
+  absl::Status Rebuild(const std::vector<std::string>& damaged) {
+    const raft::EntryId applied = *options_.applied;
+    RecoveredLog empty{.next_sequence = next_sequence_};
+    empty.facts.hard_state = {
+        .term = hard_state_.term, .vote = hard_state_.vote, .commit = applied.index, .abstains = true};
+    // No segment reaches this position, so whatever a crash leaves of them counts as damaged.
+    KEEL_RETURN_IF_ERROR(WriteVoteFile({.sequence = next_sequence_}, last().index));
+    KEEL_RETURN_IF_ERROR(SetAside(disk_, options_.dir, damaged));
+    RaftLogOptions options = options_;
+    options.spare_segments = 0;
+    RaftLogImpl rebuilt(options, &disk_, std::move(empty));
+    KEEL_RETURN_IF_ERROR(rebuilt.ResetTo(applied));
+    if (recovered_.TermAt(applied.index) != applied.term) return absl::OkStatus();
+    while (rebuilt.last_index() < last_index()) {
+      KEEL_ASSIGN_OR_RETURN(std::vector<raft::Entry> entries,
+                            Read(rebuilt.last_index() + 1, last_index(), kBufferBytesKept));
+      KEEL_RETURN_IF_ERROR(rebuilt.Append({.entries = std::move(entries)}));
+    }
+    return absl::OkStatus();
   }
 
   absl::Status Append(const raft::StableBatch& batch) override {
@@ -55,7 +98,7 @@ class RaftLogImpl final : public RaftLog {
     while (first <= last) {
       const absl::Status status = ReadSome(&first, last, bytes_max, &bytes, &entries);
       if (status.code() == absl::StatusCode::kOutOfRange) break;  // `bytes_max` reached.
-      if (!status.ok()) return status;
+      if (!status.ok()) return NoteIfDamage(status);
     }
     return entries;
   }
@@ -81,7 +124,7 @@ class RaftLogImpl final : public RaftLog {
       for (const auto& segment : segments_.DropBeforeLast()) paths.push_back(segment->path);
     }
     spares_.Recycle(paths);
-    return absl::OkStatus();
+    return Final(WriteVoteFile());
   }
 
   const Recovered& recovered() const override { return recovered_; }
@@ -99,7 +142,54 @@ class RaftLogImpl final : public RaftLog {
     return segments_.last().index;
   }
 
+  absl::Status Scrub(const ScrubPace& pace) const override {
+    // One segment at a time is held, since an open file keeps its disk space. Those begun meanwhile are left out.
+    const uint64_t newest = [this] {
+      std::lock_guard<std::mutex> lock(mu_);
+      return segments_.active().header.sequence;
+    }();
+    for (uint64_t sequence = 0;; ++sequence) {
+      std::unique_lock<std::mutex> lock(mu_);
+      const auto oldest = [this] { return segments_.all().front()->header.sequence; };
+      sequence = std::max(sequence, oldest());
+      if (sequence > newest) return absl::OkStatus();
+      const std::shared_ptr<const Segment> segment = segments_.all()[sequence - oldest()];
+      const uint64_t end = segment->end;
+      lock.unlock();
+      const absl::Status status = ScrubSegment(disk_, *segment, end, pace);
+      lock.lock();
+      const bool was_recycled = sequence < oldest();
+      lock.unlock();
+      if (!status.ok() && !was_recycled) return NoteIfDamage(status);
+    }
+  }
+
+  absl::Status damage() const override {
+    std::lock_guard<std::mutex> lock(mu_);
+    return damage_;
+  }
+
  private:
+  absl::Status NoteIfDamage(absl::Status status) const {
+    std::lock_guard<std::mutex> lock(mu_);
+    if (absl::IsDataLoss(status) || IsDeviceError(status)) damage_.Update(status);
+    return status;
+  }
+
+  absl::Status WriteVoteFile() {
+    const Segment& segment = active();
+    return WriteVoteFile({.sequence = segment.header.sequence, .offset = segment.end}, last().index);
+  }
+  absl::Status WriteVoteFile(LogPosition synced, raft::Index last) {
+    return vote_file_.Write(
+        {.start = options_.starts + 1, .term = hard_state_.term, .vote = hard_state_.vote, .synced = synced, .last = last});
+  }
+
+  // Zeroes take the place of the filler behind a segment that has a successor. Should that be lost, they read as damage.
+  absl::Status Close(const Segment& segment) {
+    return WriteAndSync(segment.file.get(), segment.end, std::string(kSegmentEndBytes, '\0'));
+  }
+
   // After a failed write or sync nobody knows what the disk holds, and a later success would not tell (the system
   // reports lost pages once): the first failure stays.
   absl::Status Final(absl::Status status) {
@@ -112,10 +202,10 @@ class RaftLogImpl final : public RaftLog {
     const raft::EntryId last = this->last();
     uint64_t bytes = batch.hard_state ? EncodedRecordBytes(sizeof(uint64_t)) : 0;
     for (const raft::Entry& entry : batch.entries) bytes += EncodedRecordBytes(entry.payload.size());
-    if (bytes > kSegmentBytesMax - 2 * kSegmentHeaderBytes - kRecordHeaderBytes) {
+    if (bytes > kSegmentBytesMax - 2 * kSegmentHeaderBytes - kRecordHeaderBytes - kSegmentEndBytes) {
       return absl::InvalidArgumentError(absl::StrCat("an append of ", bytes, " bytes is too large for the log"));
     }
-    if (active().end + bytes > active().capacity && HasWrites(active())) {
+    if (!active().ends_in_filler || active().end + bytes + kSegmentEndBytes > active().capacity) {
       KEEL_RETURN_IF_ERROR(AddSegment(last, /*resets=*/false, active().chain, bytes));
     }
     if (batch.hard_state) {
@@ -133,7 +223,7 @@ class RaftLogImpl final : public RaftLog {
     WriteEncoder encoder(segment.header.sequence, segment.end, segment.chain, &buffer_);
     if (batch.hard_state) encoder.AddHardState(hard_state_);
     for (const raft::Entry& entry : batch.entries) offsets_.push_back(encoder.AddEntry(entry));
-    const uint32_t chain = encoder.Finish();
+    const uint32_t chain = encoder.Finish(/*before_filler=*/true);
     KEEL_RETURN_IF_ERROR(WriteAndSync(segment.file.get(), segment.end, buffer_));
     {
       std::lock_guard<std::mutex> lock(mu_);
@@ -143,7 +233,7 @@ class RaftLogImpl final : public RaftLog {
     }
     if (segment.end > segment.capacity / 2) spares_.Prepare();
     if (buffer_.capacity() > kBufferBytesKept) std::string().swap(buffer_);
-    return absl::OkStatus();
+    return WriteVoteFile();
   }
 
   // A full disk is no failure yet, if room can be made for the write: then all of it is written again. That is safe
@@ -166,11 +256,6 @@ class RaftLogImpl final : public RaftLog {
     return absl::OkStatus();
   }
 
-  // Whether more than the hard state it was begun with is in it.
-  static bool HasWrites(const Segment& segment) {
-    return segment.end > kSegmentHeaderBytes + EncodedRecordBytes(sizeof(uint64_t));
-  }
-
   // Begins a segment with room for `bytes`. It gets its name, by which recovery finds it, only when its header and hard
   // state are durable, so a crash leaves it whole or not there.
   absl::Status AddSegment(raft::EntryId start, bool resets, uint32_t previous, uint64_t bytes) {
@@ -179,27 +264,26 @@ class RaftLogImpl final : public RaftLog {
     std::string begin = EncodeSegmentHeader(&segment->header);
     WriteEncoder encoder(next_sequence_, begin.size(), segment->header.crc, &begin);
     encoder.AddHardState(hard_state_);
-    segment->chain = encoder.Finish();
+    segment->chain = encoder.Finish(/*before_filler=*/true);
     segment->end = begin.size();
+    segment->ends_in_filler = true;
 
     const std::optional<std::string> spare = spares_.Take();
     const std::string made_of = spare.value_or(absl::StrCat(options_.dir, "/", kHastyName));
     KEEL_ASSIGN_OR_RETURN(segment->file, spare ? disk_.Open(made_of)
                                                : WithRoom(disk_, options_.dir, [&] { return disk_.Create(made_of); }));
     segment->file->Expect(DiskFile::Writes::kAtItsEnd);
-    if (spare) {
-      KEEL_ASSIGN_OR_RETURN(segment->capacity, segment->file->Size());
-    } else {
-      segment->capacity =
-          std::max(std::min(options_.hasty_segment_bytes, options_.segment_bytes), begin.size() + bytes);
-      KEEL_RETURN_IF_ERROR(WithRoom(
-          disk_, options_.dir, [&] { return SparePool::FillWithZeroes(segment->file.get(), 0, segment->capacity); }));
-    }
+    KEEL_ASSIGN_OR_RETURN(const uint64_t filled, segment->file->Size());
+    segment->capacity = std::max({filled, std::min(options_.hasty_segment_bytes, options_.segment_bytes),
+                                  begin.size() + bytes + kSegmentEndBytes});
+    KEEL_RETURN_IF_ERROR(WithRoom(
+        disk_, options_.dir, [&] { return SparePool::WriteFiller(segment->file.get(), filled, segment->capacity); }));
     KEEL_RETURN_IF_ERROR(WriteAndSync(segment->file.get(), 0, begin));
     segment->path = absl::StrCat(options_.dir, "/", SegmentName(next_sequence_));
     KEEL_RETURN_IF_ERROR(WithRoom(disk_, options_.dir, [&] { return disk_.Rename(made_of, segment->path); }));
     KEEL_RETURN_IF_ERROR(disk_.SyncDir(options_.dir));
     ++next_sequence_;
+    if (!segments_.empty()) KEEL_RETURN_IF_ERROR(Close(active()));
     std::lock_guard<std::mutex> lock(mu_);
     if (!segments_.empty()) segments_.active().file->Expect(DiskFile::Writes::kAnywhere);  // It is only read now.
     segments_.Add(std::move(segment));
@@ -259,7 +343,7 @@ class RaftLogImpl final : public RaftLog {
       if (index <= segments_.start().index) return Truncated(index);
     }
     return absl::DataLossError(absl::StrCat(segment.path, ": the record of entry ", index.value(),
-                                            " is damaged at offset ", offset, "; stop the member and check its disk"));
+                                            " is damaged at offset ", offset));
   }
 
   static absl::Status Truncated(raft::Index index) {
@@ -284,6 +368,7 @@ class RaftLogImpl final : public RaftLog {
   absl::Status failed_;
   raft::HardState hard_state_;
   uint64_t next_sequence_;
+  VoteFile vote_file_;
   std::string buffer_;
   std::vector<uint64_t> offsets_;
 
@@ -293,6 +378,7 @@ class RaftLogImpl final : public RaftLog {
   // (it takes the packaged absl::Mutex, built without it, for no lock at all).
   mutable std::mutex mu_;
   SegmentList segments_;  // Guarded by mu_.
+  mutable absl::Status damage_;  // Guarded by mu_.
 
   static constexpr char kHastyName[] = "filling-segment";
 };
@@ -302,10 +388,34 @@ class RaftLogImpl final : public RaftLog {
 absl::StatusOr<std::unique_ptr<RaftLog>> RaftLog::Open(const RaftLogOptions& options) {
   Disk* const disk = options.disk != nullptr ? options.disk : &Disk::Real();
   KEEL_RETURN_IF_ERROR(disk->CreateDir(options.dir));
-  KEEL_ASSIGN_OR_RETURN(RecoveredLog recovered, RecoverLog(*disk, options.dir));
-  auto log = std::make_unique<RaftLogImpl>(options, disk, std::move(recovered));
-  KEEL_RETURN_IF_ERROR(log->Begin());
+  KEEL_ASSIGN_OR_RETURN(LogDiagnosis found, DiagnoseLog(*disk, options));
+  if (found.damage) {
+    if (!options.on_damage) return absl::DataLossError(found.damage->what);
+    KEEL_CHECK(options.applied.has_value());
+    KEEL_RETURN_IF_ERROR(options.on_damage(*found.damage));
+    if (found.damage->loss == LogDamage::Loss::kNothing) {
+      KEEL_RETURN_IF_ERROR(SetAside(*disk, options.dir, found.to_set_aside));
+    } else {
+      KEEL_RETURN_IF_ERROR(RaftLogImpl(options, disk, std::move(found.log)).Rebuild(found.to_set_aside));
+    }
+    RaftLogOptions strict = options;
+    strict.on_damage = nullptr;
+    return Open(strict);
+  }
+  const std::string last_write = std::move(found.log.last_write);
+  auto log = std::make_unique<RaftLogImpl>(options, disk, std::move(found.log));
+  KEEL_RETURN_IF_ERROR(log->Begin(last_write));
   return std::unique_ptr<RaftLog>(std::move(log));
+}
+
+std::optional<raft::Term> RaftLog::Recovered::TermAt(raft::Index index) const {
+  if (index == start.index) return start.term;
+  if (index < start.index || index > last) return std::nullopt;
+  std::optional<raft::Term> term;
+  for (const raft::TermRun& run : term_runs) {
+    if (run.first <= index) term = run.term;
+  }
+  return term;
 }
 
 absl::Status RaftLog::Remove(const std::string& dir) {

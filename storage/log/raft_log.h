@@ -4,7 +4,9 @@
 // Format and recovery rules: storage/README.md. Thread contract: raft/stable_store.h.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "raft/core.h"
 #include "raft/stable_store.h"
+#include "storage/disk.h"
 
 namespace keel::storage {
 
@@ -19,17 +22,38 @@ namespace keel::storage {
 // and so in one order: what a simulation needs.
 enum class SpareWork { kOwnThread, kByCaller };
 
+struct LogDamage {
+  enum class Loss {
+    kNothing,  // The state holds every entry of the damaged segments.
+    kEntries,  // Entries that the member has acknowledged may be gone.
+    kVote,     // So may its last term and vote, since the vote file is missing, damaged or out of date too.
+  };
+  Loss loss = Loss::kEntries;
+  std::string what;  // Names the file, the offset and the doubtful entries.
+};
+
 struct RaftLogOptions {
   std::string dir;  // Created when missing.
   uint64_t segment_bytes = 64u << 20;
   // Of a segment made when no spare is ready, the very first one included: it is filled while an append waits.
   uint64_t hasty_segment_bytes = 4u << 20;
-  int spare_segments = 1;  // Zero-filled or recycled files kept ready, so that a sync changes no file metadata.
+  int spare_segments = 1;  // Filled files kept ready, so that a sync changes no file metadata.
   SpareWork spare_work = SpareWork::kOwnThread;
   // Durations and bytes of writes, for metrics; may be null. Must outlive the log.
   class RaftLogObserver* observer = nullptr;
   // Where the files are; null: the machine's own disk. Must outlive the log.
   class Disk* disk = nullptr;
+
+  // The place of the vote file (vote_file.h), outside `dir`. Empty: there is none.
+  std::string vote_path;
+  // How often the member has started before. From the second start on, a missing log is damage.
+  uint64_t starts = 0;
+  // The position of the state. A log that begins after it counts as damaged.
+  std::optional<raft::EntryId> applied;
+  // Open() calls this when it finds damage, before it changes a segment, and returns its error. After OK, the damaged
+  // segments are set aside, and the log holds what could be saved; HardState::abstains says whether that may be too
+  // little. Null: damage is an error. REQUIRES: `applied`.
+  std::function<absl::Status(const LogDamage&)> on_damage;
 };
 
 class RaftLogObserver {
@@ -49,10 +73,13 @@ class RaftLog : public raft::StableStore {
     std::vector<raft::MembershipRecord> memberships;  // Its membership entries, ascending.
     raft::Index last;
     uint64_t torn_bytes = 0;  // Bytes of an unfinished last write that were cut off.
+
+    // The term of the entry `index`; nullopt when the log does not hold it. The position it starts after counts.
+    std::optional<raft::Term> TermAt(raft::Index index) const;
   };
 
-  // Opens or creates; cuts a torn tail. kDataLoss: damage before the tail; the message names file and offset and says
-  // what to do. kFailedPrecondition: the format is newer. (A second process is kept out by DataDir's lock.)
+  // Opens or creates; cuts a torn tail. kDataLoss: damage, unless `on_damage` accepts it; the message names file and
+  // offset. kFailedPrecondition: the format is newer. (A second process is kept out by DataDir's lock.)
   static absl::StatusOr<std::unique_ptr<RaftLog>> Open(const RaftLogOptions& options);
   // Removes the log in `dir`, but not the directory, which may be a file system of its own. A crash in between leaves
   // the older part of the log. REQUIRES: it is not open.
@@ -62,6 +89,11 @@ class RaftLog : public raft::StableStore {
   virtual const Recovered& recovered() const = 0;
   virtual raft::Index first_index() const = 0;
   virtual raft::Index last_index() const = 0;
+
+  // Reads every record from the device and checks it. kDataLoss: damage. Thread-safe, may overlap everything.
+  virtual absl::Status Scrub(const ScrubPace& pace) const = 0;
+  // The first damage that Read() or Scrub() has met, or OK. Thread-safe.
+  virtual absl::Status damage() const = 0;
 };
 
 }  // namespace keel::storage

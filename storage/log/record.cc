@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "storage/filler.h"
 
 namespace keel::storage {
 namespace {
@@ -13,6 +14,9 @@ namespace {
 constexpr std::string_view kMagic = "KEEL-LOG";
 constexpr uint32_t kHeaderResets = 1;
 constexpr uint8_t kRecordEndsWrite = 1;
+// Versions before 0.3 ignore these two.
+constexpr uint8_t kRecordBeforeFiller = 2;
+constexpr uint8_t kRecordAbstains = 4;
 
 // Offsets of a record's fields.
 constexpr size_t kCrcAt = 0;
@@ -53,8 +57,11 @@ absl::StatusOr<SegmentHeader> DecodeSegmentHeader(std::string_view bytes) {
   if (bytes.substr(0, kMagic.size()) != kMagic) return absl::DataLossError("does not begin as a log segment");
   const char* const p = bytes.data();
   const uint32_t format = ReadLittleEndian32(p + 8);
-  // The format decides where the checksum is, so it is looked at first.
-  if (format > kLogFormat && format < 1000) {
+  // The format decides where the checksum is, so it is looked at first. A header whose checksum fits our format
+  // number is ours, and its number is damaged.
+  std::string as_ours(bytes.substr(0, 44));
+  std::memcpy(as_ours.data() + 8, &kLogFormat, sizeof kLogFormat);
+  if (format > kLogFormat && format < 1000 && Crc32c(as_ours) != ReadLittleEndian32(p + 44)) {
     return absl::FailedPreconditionError(
         absl::StrCat("has log format ", format, ", this version knows up to ", kLogFormat, "; run a newer one"));
   }
@@ -103,6 +110,8 @@ std::optional<LogRecord> DecodeRecord(uint32_t seed, std::string_view bytes) {
   record.type = static_cast<RecordType>(type);
   record.entry_type = static_cast<raft::EntryType>(entry_type);
   record.ends_write = (static_cast<uint8_t>(p[kFlagsAt]) & kRecordEndsWrite) != 0;
+  record.before_filler = (static_cast<uint8_t>(p[kFlagsAt]) & kRecordBeforeFiller) != 0;
+  record.abstains = (static_cast<uint8_t>(p[kFlagsAt]) & kRecordAbstains) != 0;
   record.previous = ReadLittleEndian32(p + kPreviousAt);
   record.write_begin = uint64_t{ReadLittleEndian32(p + kWriteAt)} * kRecordAlignment;
   record.id.index = raft::Index(ReadLittleEndian64(p + kIndexAt));
@@ -111,11 +120,29 @@ std::optional<LogRecord> DecodeRecord(uint32_t seed, std::string_view bytes) {
   return record;
 }
 
+bool IsTornRecord(uint32_t seed, uint32_t chain, std::string_view bytes) {
+  if (HasFillerWord(bytes.substr(0, kRecordHeaderBytes))) return true;
+  if (bytes.size() < kRecordHeaderBytes || ReadLittleEndian32(bytes.data() + kPreviousAt) != chain) return false;
+  const uint32_t length = ReadLittleEndian32(bytes.data() + kLengthAt);
+  const size_t size = EncodedRecordBytes(length);
+  if (size > bytes.size() || !HasFillerWord(bytes.substr(0, size))) return false;
+  // A flipped bit in the length makes a whole record reach into the filler behind it.
+  std::string record(bytes.substr(0, size));
+  for (uint32_t bit = 1; bit != 0; bit <<= 1) {
+    if ((length & bit) == 0) continue;
+    const uint32_t shorter = length ^ bit;
+    std::memcpy(record.data() + kLengthAt, &shorter, sizeof shorter);
+    if (DecodeRecord(seed, record)) return false;
+  }
+  return true;
+}
+
 std::optional<raft::HardState> HardStateOf(const LogRecord& record) {
   if (record.payload.size() != sizeof(uint64_t)) return std::nullopt;
   return raft::HardState{.term = record.id.term,
                          .vote = raft::MemberId(ReadLittleEndian64(record.payload.data())),
-                         .commit = record.id.index};
+                         .commit = record.id.index,
+                         .abstains = record.abstains};
 }
 
 WriteEncoder::WriteEncoder(uint64_t sequence, uint64_t offset, uint32_t chain, std::string* out)
@@ -126,7 +153,9 @@ WriteEncoder::WriteEncoder(uint64_t sequence, uint64_t offset, uint32_t chain, s
 uint64_t WriteEncoder::AddHardState(const raft::HardState& hard_state) {
   std::string vote;
   AppendLittleEndian64(hard_state.vote.value(), &vote);
-  return Add(RecordType::kHardState, 0, {.term = hard_state.term, .index = hard_state.commit}, vote);
+  const uint64_t offset = Add(RecordType::kHardState, 0, {.term = hard_state.term, .index = hard_state.commit}, vote);
+  if (hard_state.abstains) (*out_)[*last_ + kFlagsAt] = static_cast<char>(kRecordAbstains);
+  return offset;
 }
 
 uint64_t WriteEncoder::AddEntry(const raft::Entry& entry) {
@@ -160,9 +189,9 @@ void WriteEncoder::Seal() {
   std::memcpy(p + kCrcAt, &chain_, sizeof chain_);
 }
 
-uint32_t WriteEncoder::Finish() {
+uint32_t WriteEncoder::Finish(bool before_filler) {
   KEEL_CHECK(last_.has_value());
-  (*out_)[*last_ + kFlagsAt] = static_cast<char>(kRecordEndsWrite);
+  (*out_)[*last_ + kFlagsAt] |= static_cast<char>(kRecordEndsWrite | (before_filler ? kRecordBeforeFiller : 0));
   Seal();
   return chain_;
 }

@@ -50,6 +50,8 @@ struct LogRecord {
   RecordType type = RecordType::kEntry;
   raft::EntryType entry_type = raft::EntryType::kNoop;  // Of an entry.
   bool ends_write = false;                              // The last one of its write.
+  bool before_filler = false;  // The rest of the segment held nothing but filler when this record ended its write.
+  bool abstains = false;       // HardState::abstains.
   uint32_t crc = 0;
   uint32_t previous = 0;     // The crc of the record before it, or of the header.
   uint64_t write_begin = 0;  // Offset of the first record of its write.
@@ -67,6 +69,10 @@ uint32_t RecordSeed(uint64_t sequence);
 // The record at the front of `bytes`; nullopt when there is no valid one of this segment. Does not check `previous`.
 std::optional<LogRecord> DecodeRecord(uint32_t seed, std::string_view bytes);
 
+// Whether the invalid record at the front of `bytes` can be what a crash left of a write over filler. Otherwise the
+// record was written in full and damaged later. `chain` is the checksum that it should continue.
+bool IsTornRecord(uint32_t seed, uint32_t chain, std::string_view bytes);
+
 // Of a hard state record. nullopt: the payload has a wrong size.
 std::optional<raft::HardState> HardStateOf(const LogRecord& record);
 
@@ -80,7 +86,7 @@ class WriteEncoder {
   uint64_t AddHardState(const raft::HardState& hard_state);
   uint64_t AddEntry(const raft::Entry& entry);
   // Marks the last record as the end of the write; returns its checksum, from which the next write continues.
-  uint32_t Finish();
+  uint32_t Finish(bool before_filler = false);
 
  private:
   uint64_t Add(RecordType type, uint8_t entry_type, raft::EntryId id, std::string_view payload);

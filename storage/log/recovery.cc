@@ -10,15 +10,13 @@
 #include "base/string_view.h"
 #include "raft/membership.h"
 #include "raft/mutant.h"
+#include "storage/filler.h"
 #include "storage/log/spare_pool.h"
 
 namespace keel::storage {
 namespace {
 
-// What Raft can still do for a member whose log is damaged.
-constexpr char kAdvice[] =
-    "; the log of this member cannot be trusted: stop it, replace the disk if it is failing, remove its data directory "
-    "and add the member again, so that it receives the data from the others";
+constexpr uint64_t kScrubStepBytes = 256u << 10;
 
 // Checking whether something valid follows the end of the log costs checksums over whatever bytes are there; this
 // bounds them even when somebody has written values that look like records.
@@ -30,7 +28,7 @@ bool IsReachable(raft::EntryId id) {
 }
 
 absl::Status Damage(const std::string& path, uint64_t offset, const std::string& what) {
-  return absl::DataLossError(absl::StrCat(path, ": ", what, " at offset ", offset, kAdvice));
+  return absl::DataLossError(absl::StrCat(path, ": ", what, " at offset ", offset));
 }
 
 // The replay of the log's records, write by write.
@@ -123,6 +121,8 @@ struct Scan {
   uint32_t chain = 0;                  // As of `end`.
   uint64_t bad = 0;                    // Offset of the first record that is not valid; `end` or later.
   uint64_t torn_bytes = 0;             // From `end` on, what can be told to be an unfinished write.
+  uint32_t bad_chain = 0;              // What the record at `bad` should continue.
+  bool before_filler = false;          // The last whole write has that flag.
 };
 
 absl::StatusOr<Scan> ScanSegment(const SegmentHeader& header, std::string_view content, Replay* replay) {
@@ -146,8 +146,10 @@ absl::StatusOr<Scan> ScanSegment(const SegmentHeader& header, std::string_view c
     scan.last_write_begin = write_begin;
     scan.end = offset;
     scan.chain = chain;
+    scan.before_filler = record->before_filler;
   }
   scan.bad = offset;
+  scan.bad_chain = chain;
   scan.torn_bytes = offset - scan.end;
   if (offset + kRecordHeaderBytes <= content.size() && ReadLittleEndian32(content.data() + offset + 4) == chain) {
     const uint64_t length = EncodedRecordBytes(ReadLittleEndian32(content.data() + offset + 8));
@@ -177,11 +179,13 @@ absl::Status ReadSegment(Disk& disk, const std::string& dir, uint64_t sequence, 
   auto segment = std::make_shared<Segment>();
   segment->path = absl::StrCat(dir, "/", SegmentName(sequence));
   KEEL_ASSIGN_OR_RETURN(segment->file, disk.Open(segment->path));
-  KEEL_ASSIGN_OR_RETURN(const std::string content, ReadWhole(*segment->file));
+  absl::StatusOr<std::string> read = ReadWhole(*segment->file);
+  if (IsDeviceError(read.status())) read = ReadWhole(*segment->file);  // Only a lasting error is damage.
+  if (IsDeviceError(read.status())) return absl::DataLossError(read.status().message());
+  KEEL_ASSIGN_OR_RETURN(const std::string content, std::move(read));
   absl::StatusOr<SegmentHeader> header = DecodeSegmentHeader(content);
   if (!header.ok()) {
     const std::string text = absl::StrCat(segment->path, " ", header.status().message());
-    if (absl::IsDataLoss(header.status())) return absl::DataLossError(absl::StrCat(text, kAdvice));
     return absl::Status(header.status().code(), text);
   }
   if (header->sequence != sequence) {
@@ -194,6 +198,7 @@ absl::Status ReadSegment(Disk& disk, const std::string& dir, uint64_t sequence, 
   segment->header = *header;
   segment->capacity = content.size();
   KEEL_RETURN_IF_ERROR(replay->Begin(segment));
+  segment->end = content.size();  // Entries before an impossible record stay readable.
   KEEL_ASSIGN_OR_RETURN(const Scan scan, ScanSegment(*header, content, replay));
   segment->end = scan.end;
   segment->chain = *chain = scan.chain;
@@ -202,24 +207,28 @@ absl::Status ReadSegment(Disk& disk, const std::string& dir, uint64_t sequence, 
   if (!is_last) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(replay->End());
 
-  if (const std::optional<uint64_t> later = LaterWrite(*header, content, scan.end);
-      later && !KEEL_MUTANT(kDamageTakenForTornTail)) {
+  const auto from = [&content](uint64_t offset) {
+    return std::string_view(content).substr(std::min<uint64_t>(offset, content.size()));
+  };
+  log->facts.torn_bytes = scan.torn_bytes;
+  log->last_write = content.substr(scan.last_write_begin, scan.end - scan.last_write_begin);
+  log->last_write.resize(scan.end - scan.last_write_begin);  // A cut file may lack the padding.
+  segment->ends_in_filler = scan.before_filler && IsAllFiller(from(scan.end));
+  if (segment->ends_in_filler || KEEL_MUTANT(kDamageTakenForTornTail)) return absl::OkStatus();
+  if (const std::optional<uint64_t> later = LaterWrite(*header, content, scan.end)) {
     return Damage(segment->path, scan.bad, absl::StrCat("damaged record, followed by a later write at ", *later, ","));
   }
-  log->facts.torn_bytes = scan.torn_bytes;
-  // If the process that made the last write ended because its sync failed, the page cache holds what the disk does not,
-  // and says it is clean. Writing it again makes it count.
-  const std::string_view last_write =
-      std::string_view(content).substr(scan.last_write_begin, scan.end - scan.last_write_begin);
-  return WithRoom(disk, segment->path, [&]() -> absl::Status {
-    KEEL_RETURN_IF_ERROR(segment->file->Write(scan.last_write_begin, last_write));
-    return segment->file->Sync();
-  });
+  // A version before 0.3 wrote over zeroes and old records, so its last write always counts as torn.
+  if (scan.before_filler && !IsTornRecord(RecordSeed(sequence), scan.bad_chain, from(scan.bad)) &&
+      !KEEL_MUTANT(kDamagedLastWriteTakenForTorn)) {
+    return Damage(segment->path, scan.bad, "the end of the log is damaged or missing");
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace
 
-absl::StatusOr<RecoveredLog> RecoverLog(Disk& disk, const std::string& dir) {
+absl::StatusOr<RecoveredLog> RecoverLog(Disk& disk, const std::string& dir, uint64_t first_sequence) {
   RecoveredLog log;
   // A process that was killed before it had synced the directory leaves names that are there and yet not durable.
   // Nothing may be promised by what is written into such a file, nor may a file be written over that a power cut could
@@ -232,8 +241,11 @@ absl::StatusOr<RecoveredLog> RecoverLog(Disk& disk, const std::string& dir) {
     if (const std::optional<uint64_t> sequence = SequenceOfName(name)) {
       KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, disk.Open(path));
       std::string bytes(kSegmentHeaderBytes, '\0');
-      KEEL_ASSIGN_OR_RETURN(const size_t got, file->Read(0, bytes.size(), bytes.data()));
-      bytes.resize(got);
+      absl::StatusOr<size_t> got = file->Read(0, bytes.size(), bytes.data());
+      if (IsDeviceError(got.status())) got = file->Read(0, bytes.size(), bytes.data());
+      if (!IsDeviceError(got.status())) KEEL_RETURN_IF_ERROR(got.status());
+      bytes.resize(got.value_or(0));
+      log.sequences.push_back(*sequence);
       const absl::StatusOr<SegmentHeader> header = DecodeSegmentHeader(bytes);
       sequences[*sequence] = header.ok() && header->resets;
     } else if (SparePool::IsUnfinished(name)) {
@@ -246,9 +258,9 @@ absl::StatusOr<RecoveredLog> RecoverLog(Disk& disk, const std::string& dir) {
   log.next_sequence = sequences.rbegin()->first + 1;
 
   // Nothing before the last reset counts.
-  uint64_t first = sequences.begin()->first;
+  uint64_t first = std::max(first_sequence, sequences.begin()->first);
   for (const auto& [sequence, resets] : sequences) {
-    if (resets) first = sequence;
+    if (resets) first = std::max(first, sequence);
   }
   Replay replay(&log.segments, &log.facts, &log.obsolete);
   uint32_t chain = 0;
@@ -260,22 +272,58 @@ absl::StatusOr<RecoveredLog> RecoverLog(Disk& disk, const std::string& dir) {
       continue;
     }
     if (sequence != expected) {
-      return absl::DataLossError(
-          absl::StrCat(dir, "/", SegmentName(expected), " is missing, later segments are there", kAdvice));
+      log.damage =
+          absl::DataLossError(absl::StrCat(dir, "/", SegmentName(expected), " is missing, later segments are there"));
+      break;
     }
     ++expected;
-    KEEL_RETURN_IF_ERROR(
-        ReadSegment(disk, dir, sequence, sequence == first, sequence + 1 == log.next_sequence, &replay, &log, &chain));
+    log.damage =
+        ReadSegment(disk, dir, sequence, sequence == first, sequence + 1 == log.next_sequence, &replay, &log, &chain);
+    if (absl::IsDataLoss(log.damage)) break;
+    KEEL_RETURN_IF_ERROR(log.damage);
   }
   log.facts.start = log.segments.start();
   log.facts.last = log.segments.last().index;
-  if (log.facts.hard_state.commit > log.facts.last) {
+  if (log.damage.ok() && log.facts.hard_state.commit > log.facts.last) {
     const Segment& active = log.segments.active();
-    return Damage(active.path, active.end,
-                  absl::StrCat("entries up to ", log.facts.hard_state.commit.value(),
-                               " were stored, the log now ends with entry ", log.facts.last.value()));
+    log.damage = Damage(active.path, active.end,
+                        absl::StrCat("entries up to ", log.facts.hard_state.commit.value(),
+                                     " were stored, the log now ends with entry ", log.facts.last.value()));
   }
   return log;
+}
+
+absl::Status ScrubSegment(Disk& disk, const Segment& segment, uint64_t end, const ScrubPace& pace) {
+  // By its name, as the next start will open it.
+  const absl::StatusOr<std::unique_ptr<DiskFile>> file = disk.Open(segment.path);
+  if (absl::IsNotFound(file.status())) return absl::DataLossError(absl::StrCat(segment.path, " is missing"));
+  KEEL_RETURN_IF_ERROR(file.status());
+  (*file)->DropCache();
+  const uint32_t seed = RecordSeed(segment.header.sequence);
+  uint32_t chain = segment.header.crc;
+  std::string unchecked;  // The bytes before `offset` that make no whole record yet.
+  for (uint64_t offset = 0; offset < end;) {
+    const size_t step = std::min(kScrubStepBytes, end - offset);
+    unchecked.resize(unchecked.size() + step);
+    const absl::StatusOr<size_t> got = (*file)->Read(offset, step, &unchecked[unchecked.size() - step]);
+    if (IsDeviceError(got.status())) return absl::DataLossError(got.status().message());
+    KEEL_RETURN_IF_ERROR(got.status());
+    if (*got < step) return Damage(segment.path, offset + *got, "the file ends early");
+    std::string_view rest = unchecked;
+    if (offset == 0) {
+      if (!DecodeSegmentHeader(rest).ok()) return Damage(segment.path, 0, "damaged header");
+      rest.remove_prefix(kSegmentHeaderBytes);
+    }
+    for (auto record = DecodeRecord(seed, rest); record && record->previous == chain; record = DecodeRecord(seed, rest)) {
+      chain = record->crc;
+      rest.remove_prefix(record->encoded_bytes());
+    }
+    unchecked.erase(0, unchecked.size() - rest.size());
+    offset += step;
+    KEEL_RETURN_IF_ERROR(pace(step));
+  }
+  (*file)->DropCache();
+  return unchecked.empty() ? absl::OkStatus() : Damage(segment.path, end - unchecked.size(), "damaged record");
 }
 
 }  // namespace keel::storage

@@ -18,7 +18,8 @@ struct Segment {
   std::string path;
   SegmentHeader header;
   std::unique_ptr<DiskFile> file;
-  uint64_t capacity = 0;  // Bytes that are already written (by zeroes or old records), so that syncing them is cheap.
+  uint64_t capacity = 0;  // Bytes that are already written (with filler), so that syncing them is cheap.
+  bool ends_in_filler = false;  // Nothing else follows `end`. Only then may the segment take another write.
 
   // The next record goes here, and continues this checksum.
   uint64_t end = 0;
@@ -67,6 +68,7 @@ class SegmentList {
   // Bytes of file from the record of index + 1 to the end of the log, leaving out what lies in between.
   uint64_t BytesAfter(raft::Index index) const;
 
+  const std::deque<std::shared_ptr<Segment>>& all() const { return segments_; }
   bool empty() const { return segments_.empty(); }
   Segment& active() const { return *segments_.back(); }
   raft::EntryId start() const { return start_; }

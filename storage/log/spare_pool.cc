@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "base/status_macros.h"
+#include "storage/filler.h"
 
 namespace keel::storage {
 namespace {
@@ -33,13 +34,13 @@ SparePool::SparePool(Disk* disk, std::string dir, uint64_t segment_bytes, int sp
   for (const std::string& path : found) {
     const absl::StatusOr<std::unique_ptr<DiskFile>> file = disk_->Open(path);
     const absl::StatusOr<uint64_t> size = file.ok() ? (*file)->Size() : file.status();
-    if (size.ok() && *size == segment_bytes_ && spares_.size() < spares_max_) {
-      spares_.push_back(path);
+    if (size.ok() && *size == segment_bytes_ && used_.size() < spares_max_) {
+      used_.push_back(path);
     } else if (const absl::Status removed = disk_->Remove(path); !removed.ok()) {
       KEEL_LOG_WARN("cannot remove a spare log segment", {{"error", removed}});
     }
   }
-  for (const std::string& path : spares_) {
+  for (const std::string& path : used_) {
     // Their numbers are taken; any number above them is free.
     uint64_t number = 0;
     for (const char c : path.substr(path.rfind('-') + 1)) {
@@ -105,29 +106,31 @@ absl::Status SparePool::RecycleOne(const std::string& path, bool keep, const std
   return moved;
 }
 
-absl::Status SparePool::FillWithZeroes(DiskFile* file, uint64_t from, uint64_t to) {
-  // Never written, so it takes no memory. A constant would add its size to the program.
-  static char zeroes[kFillStepBytes];
+absl::Status SparePool::WriteFiller(DiskFile* file, uint64_t from, uint64_t to) {
+  std::string filler;
   while (from < to) {
     const size_t step = static_cast<size_t>(std::min<uint64_t>(kFillStepBytes, to - from));
-    KEEL_RETURN_IF_ERROR(file->Write(from, std::string_view(zeroes, step)));
+    filler.resize(step);
+    MakeFiller(from, step, filler.data());
+    KEEL_RETURN_IF_ERROR(file->Write(from, filler));
     KEEL_RETURN_IF_ERROR(file->Sync());
     from += step;
   }
   return absl::OkStatus();
 }
 
-absl::Status SparePool::Fill(const std::string& spare) {
-  const std::string unfinished = absl::StrCat(dir_, "/", kUnfinishedPrefix, spare);
+absl::Status SparePool::Fill(const std::string& spare, const std::optional<std::string>& used) {
+  const std::string unfinished = used.value_or(absl::StrCat(dir_, "/", kUnfinishedPrefix, spare));
   const absl::Status filled = [&]() -> absl::Status {
-    KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, disk_->Create(unfinished));
+    KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file,
+                          used ? disk_->Open(unfinished) : disk_->Create(unfinished));
     file->Expect(DiskFile::Writes::kAtItsEnd);
     for (uint64_t at = 0; at < segment_bytes_; at += kFillStepBytes) {
       {
         std::lock_guard<std::mutex> lock(mu_);
         if (stopping_) return absl::CancelledError("stopping");
       }
-      KEEL_RETURN_IF_ERROR(FillWithZeroes(file.get(), at, std::min<uint64_t>(segment_bytes_, at + kFillStepBytes)));
+      KEEL_RETURN_IF_ERROR(WriteFiller(file.get(), at, std::min<uint64_t>(segment_bytes_, at + kFillStepBytes)));
     }
     KEEL_RETURN_IF_ERROR(disk_->Rename(unfinished, absl::StrCat(dir_, "/", kSparePrefix, spare)));
     return disk_->SyncDir(dir_);
@@ -149,7 +152,7 @@ void SparePool::WorkOnce(std::unique_lock<std::mutex>* lock) {
   if (has_recycled()) {
     const std::string path = recycled_.front();
     const std::string spare = absl::StrCat(dir_, "/", kSparePrefix, NextName());
-    bool keep = spares_.size() < spares_max_;
+    bool keep = spares_.size() + used_.size() < spares_max_;
     lock->unlock();
     if (keep) {
       const absl::StatusOr<std::unique_ptr<DiskFile>> file = disk_->Open(path);
@@ -166,15 +169,20 @@ void SparePool::WorkOnce(std::unique_lock<std::mutex>* lock) {
       return;
     }
     recycled_.pop_front();
-    if (keep && !is_gone) spares_.push_back(spare);
+    if (keep && !is_gone) used_.push_back(spare);
     return;
   }
   wanted_ = false;
   if (spares_.size() >= spares_max_) return;
   const std::string name = NextName();
+  std::optional<std::string> used;
+  if (!used_.empty()) {
+    used = std::move(used_.back());
+    used_.pop_back();
+  }
   lock->unlock();
-  const bool has_room = disk_->FreeBytes(dir_) / kRoomPerSpare >= segment_bytes_;
-  const absl::Status status = has_room ? Fill(name) : absl::CancelledError("no room to spare");
+  const bool has_room = used || disk_->FreeBytes(dir_) / kRoomPerSpare >= segment_bytes_;
+  const absl::Status status = has_room ? Fill(name, used) : absl::CancelledError("no room to spare");
   lock->lock();
   if (status.ok()) {
     spares_.push_back(absl::StrCat(dir_, "/", kSparePrefix, name));

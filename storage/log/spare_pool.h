@@ -15,7 +15,7 @@
 
 namespace keel::storage {
 
-// Files ready to become segments: full of zeroes or of old records, so that writing over them changes no metadata and a
+// Files ready to become segments: full of filler (filler.h), so that writing over them changes no metadata and a
 // sync costs one write to the device. Old segments come in, new ones are filled, on a thread of its own, because both
 // take milliseconds that no append should wait for; or by the caller (SpareWork::kByCaller).
 //
@@ -40,9 +40,9 @@ class SparePool {
   static bool IsSpare(const std::string& name);
   static bool IsUnfinished(const std::string& name);
 
-  // Writes zeroes over [from, to) of a file, syncing every step, so that others' syncs do not wait behind one large
+  // Writes filler over [from, to) of a file, syncing every step, so that others' syncs do not wait behind one large
   // one.
-  static absl::Status FillWithZeroes(DiskFile* file, uint64_t from, uint64_t to);
+  static absl::Status WriteFiller(DiskFile* file, uint64_t from, uint64_t to);
 
  private:
   void Run();
@@ -53,7 +53,8 @@ class SparePool {
   // What the caller does instead of the thread, when there is none.
   void WorkOff();
   absl::Status RecycleOne(const std::string& path, bool keep, const std::string& spare);
-  absl::Status Fill(const std::string& spare);
+  // Writes over the file `used`, or creates one.
+  absl::Status Fill(const std::string& spare, const std::optional<std::string>& used);
   std::string NextName();
 
   Disk* const disk_;
@@ -65,6 +66,7 @@ class SparePool {
   std::mutex mu_;
   std::condition_variable changed_;
   std::vector<std::string> spares_;   // Guarded by mu_.
+  std::vector<std::string> used_;     // Guarded by mu_. Files that hold old records, and are filled when one is needed.
   std::deque<std::string> recycled_;  // Guarded by mu_. Waiting for the thread.
   bool wanted_ = false;               // Guarded by mu_.
   bool is_stuck_ = false;             // Guarded by mu_. The oldest of recycled_ failed; the next call tries it again.

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/random.h"
 #include "storage/disk.h"
+#include "storage/filler.h"
 #include "tests/log/temp_dir.h"
 
 namespace keel::storage {
@@ -41,7 +42,7 @@ class DirectAppendsTest : public ::testing::Test {
     expected_.replace(end_, bytes.size(), bytes);
     end_ += bytes.size();
     const size_t block_end = (end_ + kBlock - 1) / kBlock * kBlock;
-    expected_.replace(end_, block_end - end_, std::string(block_end - end_, '\0'));
+    for (size_t at = end_; at < block_end; ++at) expected_[at] = kFillerWord[at % kFillerWord.size()];
   }
   std::string Content() const {
     std::string content(expected_.size() + 1, '?');
@@ -56,7 +57,7 @@ class DirectAppendsTest : public ::testing::Test {
   size_t end_ = 0;
 };
 
-TEST_F(DirectAppendsTest, TheFileHoldsWhatWasAppendedAndZeroesUpToTheNextBlock) {
+TEST_F(DirectAppendsTest, TheFileHoldsWhatWasAppendedAndFillerUpToTheNextBlock) {
   const uint64_t seed = Random::EntropySeed();
   SCOPED_TRACE(absl::StrCat("seed ", seed));
   Random random(seed);

@@ -133,8 +133,11 @@ TEST(RecordTest, ANewerFormatIsToldFromDamage) {
   SegmentHeader header{.sequence = 1};
   std::string bytes = EncodeSegmentHeader(&header);
   bytes[8] = 2;
+  EXPECT_EQ(DecodeSegmentHeader(bytes).status().code(), absl::StatusCode::kDataLoss) << "the checksum is format 1's";
+  bytes[44] ^= 1;
   EXPECT_EQ(DecodeSegmentHeader(bytes).status().code(), absl::StatusCode::kFailedPrecondition);
   bytes[8] = 1;
+  bytes[44] ^= 1;
   bytes[20] = static_cast<char>(bytes[20] ^ 1);
   EXPECT_EQ(DecodeSegmentHeader(bytes).status().code(), absl::StatusCode::kDataLoss);
   EXPECT_EQ(DecodeSegmentHeader("KEEL-LOG").status().code(), absl::StatusCode::kDataLoss);

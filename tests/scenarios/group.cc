@@ -88,6 +88,11 @@ absl::Status Group::OpenLog(Member& member) {
   options.segment_bytes = options.hasty_segment_bytes = member.options.segment_bytes;
   options.spare_segments = 0;
   options.disk = member.disk.get();
+  options.vote_path = "./VOTE";
+  options.applied = member.durable_machine.last;
+  options.on_damage = [](const storage::LogDamage& damage) {
+    return damage.loss == storage::LogDamage::Loss::kVote ? absl::DataLossError(damage.what) : absl::OkStatus();
+  };
   auto log = storage::RaftLog::Open(options);
   KEEL_RETURN_IF_ERROR(log.status());
   member.log = *std::move(log);
@@ -130,6 +135,7 @@ absl::Status Group::Start(Member& member) {
   if (found.torn_bytes > 0) {
     Note(absl::StrCat(Text(member.options.id), " cuts ", found.torn_bytes, " torn bytes off its log"));
   }
+  if (found.hard_state.abstains) Note(absl::StrCat(Text(member.options.id), " abstains"));
   Input(member.options.id, [](Core&) {});
   return absl::OkStatus();
 }

@@ -65,7 +65,8 @@ TEST_F(StartCheckTest, ALogOfANewerVersionIsNamedAndLeftAlone) {
   for (const auto& entry : fs::directory_iterator(config_.data_dir + "/log")) {
     if (entry.path().extension() == ".log") segment = entry.path();
   }
-  std::fstream(segment, std::ios::binary | std::ios::in | std::ios::out).seekp(8).put(9);  // The format's lowest byte.
+  // The format's lowest byte, and a checksum that is not format 1's.
+  std::fstream(segment, std::ios::binary | std::ios::in | std::ios::out).seekp(8).put(9).seekp(44).write("its!", 4);
 
   const auto before = Times(dir_.path());
   EXPECT_THAT(Refusal(config_), AllOf(HasSubstr(segment), HasSubstr("log format 9")));

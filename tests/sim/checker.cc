@@ -44,6 +44,7 @@ Checker::Checker(Ledger* ledger, EntryId start, uint64_t hash, Membership member
       commit_terms_(start.index.value() + 1),
       hashes_(start.index.value() + 1, hash),
       committed_membership_(std::move(membership)),
+      damage_(ledger, &committed_),
       election_safety_(ledger, "election-safety"),
       leader_append_only_(ledger, "leader-append-only"),
       log_matching_(ledger, "log-matching"),
@@ -104,10 +105,25 @@ bool Checker::IsQuorum(const Membership& membership, const std::function<bool(Me
 // --- Restarts.
 
 void Checker::OnRecovered(const Member& member, storage::RaftLog& log) {
-  if (exempt_.count(member.id()) != 0) return;
   const auto& found = log.recovered();
+  damage_.OnRecovered(member, found);
+  if (damage_.IsForgetful(member.id())) return;
   const LogMirror& durable = member.durable();
   const auto& batch = member.interrupted();
+  const HardState& before = member.durable_hard_state();
+  const auto same_promise = [&](const HardState& a) {
+    return a.term == found.hard_state.term && a.vote == found.hard_state.vote;
+  };
+  // An interrupted start may have stored the term of the state.
+  const bool is_of_start = member.interrupted_reset() && found.hard_state.term > before.term;
+  hard_state_kept_.Require(
+      is_of_start || same_promise(before) || (batch && batch->hard_state && same_promise(*batch->hard_state)), [&] {
+        return absl::StrCat(Text(member), " recovered term ", found.hard_state.term.value(), " and vote ",
+                            found.hard_state.vote.value(), ", but term ", before.term.value(), " and vote ",
+                            before.vote.value(), " were durable");
+      });
+  // A member that does not abstain has lost nothing, whatever was done to its disk.
+  if (found.hard_state.abstains) return;
   const auto read = [&](Index from, Index to) {
     absl::StatusOr<std::vector<Entry>> entries = log.Read(from, to, SIZE_MAX);
     // A read may be made to fail; then there is nothing to compare.
@@ -146,31 +162,22 @@ void Checker::OnRecovered(const Member& member, storage::RaftLog& log) {
   };
   log_keeps_durable_.Require(is_durable || is_with_batch || found.last >= durable.last().index, describe);
   log_invents_nothing_.Require(is_durable || is_with_batch, describe);
-  const HardState& before = member.durable_hard_state();
-  const auto same_promise = [&](const HardState& a) {
-    return a.term == found.hard_state.term && a.vote == found.hard_state.vote;
-  };
-  hard_state_kept_.Require(
-      same_promise(before) || (batch && batch->hard_state && same_promise(*batch->hard_state)), [&] {
-        return absl::StrCat(Text(member), " recovered term ", found.hard_state.term.value(), " and vote ",
-                            found.hard_state.vote.value(), ", but term ", before.term.value(), " and vote ",
-                            before.vote.value(), " were durable");
-      });
 }
 
 void Checker::OnStarted(const Member& member) {
+  damage_.OnStarted(member);
   const HardState& hard_state = member.durable_hard_state();
   const Term term = member.status().term;
   // Term and vote are for all time; the rest begins anew with each start.
   const auto promised = votes_.find({member.id(), hard_state.term});
-  if (promised != votes_.end() && exempt_.count(member.id()) == 0) {
+  if (promised != votes_.end() && !damage_.IsForgetful(member.id())) {
     vote_stable_.Require(promised->second == hard_state.vote, [&] {
       return absl::StrCat(Text(member), " forgot its vote of term ", hard_state.term.value());
     });
   }
   Seen& seen = SeenOf(member.id());
   // A single voter leads at once. If the crash took even the term, nobody has heard of it, and it may come again.
-  if (seen.leads > hard_state.term && exempt_.count(member.id()) == 0) {
+  if (seen.leads > hard_state.term && !damage_.IsForgetful(member.id())) {
     std::erase_if(entries_, [&](const auto& entry) { return entry.first.second == seen.leads; });
     leaders_.erase(seen.leads);
   }
@@ -196,6 +203,7 @@ void Checker::OnWrite(const Member& member, const raft::StableBatch& work) {
   const Term term_before = seen.term;
   if (work.hard_state) {
     const HardState& now = *work.hard_state;
+    damage_.OnWrite(member, now);
     term_monotonic_.Require(now.term >= seen.term, [&] { return absl::StrCat(Text(member), ": the term went back"); });
     vote_stable_.Require(now.term > seen.term || seen.vote == raft::kNobody || now.vote == seen.vote, [&] {
       return absl::StrCat(Text(member), " changed its vote within term ", now.term.value());
@@ -241,6 +249,7 @@ void Checker::OnWrite(const Member& member, const raft::StableBatch& work) {
 }
 
 void Checker::OnSend(const Member& member, const Message& message) {
+  damage_.OnSend(member, message);
   const auto* request = std::get_if<raft::VoteRequest>(&message.body);
   const auto* vote = std::get_if<raft::VoteResponse>(&message.body);
   // A pre-vote promises nothing.
@@ -251,9 +260,7 @@ void Checker::OnSend(const Member& member, const Message& message) {
     return;
   }
   const HardState& durable = member.durable_hard_state();
-  // A damaged log may know of an earlier term than the state does, which is on the disk as well.
-  const bool is_exempt = exempt_.count(member.id()) != 0;
-  term_durable_.Require(is_exempt || durable.term >= message.term, [&] {
+  term_durable_.Require(durable.term >= message.term, [&] {
     return absl::StrCat(Text(member), " spoke in term ", message.term.value(), ", which is not on its disk");
   });
   if (request != nullptr) {
@@ -348,7 +355,7 @@ void Checker::CheckCommit(const Member& member, const CoreStatus& status) {
         IsQuorum(status.membership,
                  [&](MemberId id) {
                    const Member* m = MemberOf(id);
-                   if (exempt_.count(id) != 0) return true;
+                   if (damage_.WasDamaged(id)) return true;
                    return m != nullptr && m->durable().Covers(entry);
                  }),
         [&] { return absl::StrCat(Text(member), " committed ", Text(entry), ", which is not durable on a quorum"); });
@@ -402,14 +409,14 @@ void Checker::CheckFollowers(const Member& member, std::span<const raft::Followe
     });
     if (follower.id.value() >= matches.size()) matches.resize(follower.id.value() + 1);
     Index& match = matches[follower.id.value()];
-    match_monotonic_.Require(follower.match >= match, [&] {
+    match_monotonic_.Require(follower.match >= match || follower.abstains, [&] {
       return absl::StrCat(Text(member), ": match of ", Text(follower.id), " went back from ", match.value(), " to ",
                           follower.match.value());
     });
     if (match == follower.match) continue;
     match = follower.match;
     const Member* peer = MemberOf(follower.id);
-    if (peer == nullptr || exempt_.count(peer->id()) != 0 || follower.match < log.base().index) continue;
+    if (peer == nullptr || damage_.WasDamaged(peer->id()) || follower.match < log.base().index) continue;
     // In a later term it may have been told to drop what this one had it write.
     if (peer->durable_hard_state().term > status.term) continue;
     match_durable_.Require(peer->durable().Covers({*log.TermAt(follower.match), follower.match}), [&] {

@@ -15,6 +15,7 @@
 
 #include "raft/core.h"
 #include "storage/log/raft_log.h"
+#include "tests/sim/damage_checker.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/log_mirror.h"
 #include "tests/sim/member.h"
@@ -53,8 +54,7 @@ class Checker {
   // At equal positions every state machine has had this hash; what was compared so far.
   uint64_t HashAt(raft::Index index) const { return hashes_.at(index.value()); }
 
-  // Tells a rule that may be broken by what the world did to a member's disk behind its back.
-  void Exempt(raft::MemberId id) { exempt_.insert(id); }
+  DamageChecker& damage() { return damage_; }
 
  private:
   // While none of these changes, neither does the membership in use nor the one expected.
@@ -96,7 +96,6 @@ class Checker {
 
   const std::vector<const Member*>* members_ = nullptr;
   std::vector<Seen> seen_;  // By node.
-  std::set<raft::MemberId> exempt_;
   std::map<raft::Term, raft::MemberId> leaders_;
   std::map<raft::Term, std::vector<raft::Index>> matches_;                 // Counted by a term's leader, by node.
   std::map<std::pair<raft::MemberId, raft::Term>, raft::MemberId> votes_;  // Ever sent.
@@ -110,6 +109,7 @@ class Checker {
   raft::Term newest_term_;
 
   // The rules.
+  DamageChecker damage_;
   Invariant election_safety_;
   Invariant leader_append_only_;
   Invariant log_matching_;

@@ -47,7 +47,6 @@ Cluster::Cluster(World* world, Ledger* ledger, const SimOptions& options, const 
       leader_has_room_(ledger, "leader-has-room"),
       goes_on_without_room_(ledger, "majority-with-room-commits"),
       spared_gets_nothing_(ledger, "spared-member-gets-no-entries"),
-      damage_was_done_(ledger, "only-damaged-members-give-up"),
       transfers_begun_(ledger, "transfer-begun"),
       changes_begun_(ledger, "membership-change-begun"),
       rollbacks_refused_(ledger, "older-directory-refused"),
@@ -89,12 +88,16 @@ void Cluster::Run(const FaultSchedule& schedule, Workload* workload) {
     });
   }
   world_.RunFor(options_.safety);
+  ScrubDamaged();
   const std::set<int> core = ChooseCore();
   EndFaults();
   workload->End();
   if (core.empty()) {
     ++ledger_.totals["runs without a majority left"];
-    return;
+    // The group may stand still, but whatever it does with all its links up must be right.
+    HealAmong(Involved());
+    world_.RunFor(10 * election_timeout());
+    return workload->Check();
   }
   HealAmong(core);
   ShutOut(core);
@@ -102,7 +105,7 @@ void Cluster::Run(const FaultSchedule& schedule, Workload* workload) {
   // Then for everybody who still can.
   std::set<int> all;
   for (const int node : Involved()) {
-    if (damaged_.count(node) == 0) all.insert(node);
+    if (CanBeRepaired(node)) all.insert(node);
   }
   if (all != core) {
     HealAmong(all);
@@ -149,7 +152,7 @@ void Cluster::Deliver(int from, int to, const std::string& bytes) {
   if (!message.ok()) {
     throw Violation{"messages-decode", absl::StrCat("a message from ", from, ": ", message.status().ToString())};
   }
-  if (!IsKeptFromRolledBack(from, to, message->term)) receiver.Deliver(*std::move(message));
+  receiver.Deliver(*std::move(message));
 }
 
 void Cluster::SendSnapshot(const Member& from, const raft::SnapshotWork& work, const raft::SnapshotMeta& meta,
@@ -184,17 +187,16 @@ void Cluster::SendSnapshot(const Member& from, const raft::SnapshotWork& work, c
 // --- News of members.
 
 void Cluster::OnStarted(const Member& member) {
-  damage_was_done_.Require(true, [] { return std::string(); });
   checker_.OnStarted(member);
 }
 
 void Cluster::OnLost(const Member& member, const absl::Status& why) {
   world_.Trace(member.node(), " gives up: ", why.ToString());
   ++ledger_.totals["members given up"];
-  rollbacks_refused_.Reached(rolled_back_under_.contains(member.node()));
-  damage_was_done_.Require(damaged_.count(member.node()) != 0, [&] {
-    return absl::StrCat("member ", member.node(), " gives up, though nothing was done to its disk: ", why.ToString());
-  });
+  if (why != raft::ForgottenEntriesError()) return;
+  rollbacks_refused_.Reached();
+  if (checker_.damage().IsForgetful(member.id())) return;
+  throw Violation{"only-rolled-back-members-are-refused", absl::StrCat("member ", member.node(), ": ", why.ToString())};
 }
 
 void Cluster::OnInstalled(const Member& member) {
@@ -207,7 +209,7 @@ void Cluster::OnStepped(const Member& member, const char* message, raft::MemberI
   if (!status.ok()) ++ledger_.totals["messages refused"];
   // Whoever has left, or is not known yet, is not listened to.
   const bool is_stranger =
-      absl::IsFailedPrecondition(status) && (options_.spares > 0 || damaged_.count(member.node()) != 0);
+      absl::IsFailedPrecondition(status) && (options_.spares > 0 || checker_.damage().WasDamaged(member.id()));
   accepts_.Require(status.ok() || is_stranger || absl::IsDataLoss(status), [&] {
     return absl::StrCat("member ", member.node(), " refused a ", message, " of member ", from.value(), ": ",
                         status.ToString());

@@ -88,6 +88,9 @@ class Cluster final : public MemberHost {
   void OnRecovered(const Member& member, storage::RaftLog& log) override { checker_.OnRecovered(member, log); }
   void OnStarted(const Member& member) override;
   void OnStopping(const Member& member) override;
+  void OnDamageFound(const Member& member, const absl::Status& what) override {
+    checker_.damage().OnDamageFound(member, what.ToString());
+  }
   void OnLost(const Member& member, const absl::Status& why) override;
   void OnWrite(const Member& member, const raft::StableBatch& work) override { checker_.OnWrite(member, work); }
   void OnHandedToApply(const Member& member, const raft::ApplyWork& work) override {
@@ -112,20 +115,14 @@ class Cluster final : public MemberHost {
   void CheckFeeders(const std::set<int>& nodes);
   // A removed member goes on until somebody notices.
   void RetireRemoved();
-  // Its directory becomes what it was some time ago, or empty, or loses its newest write, under the same id.
-  void RollBack(const FaultEvent& event, int target);
-  struct Leadership {
-    int leader = 0;
-    raft::Term term;
-  };
-  bool Lasts(const Leadership& leadership);
-  // A member that has lost data exchanges messages only with the leader of that moment, and only during that term.
-  bool IsKeptFromRolledBack(int from, int to, raft::Term term);
-  void WatchRolledBack(int node);
-  void DamageDisk(const FaultEvent& event, Member& member);
-  void RotLog(Member& member, uint64_t param);
-  // False: the log has no such write, or cannot be read.
-  bool RotTail(Member& member);
+  // cluster_damage.cc
+  void DamageDisk(const FaultEvent& event, Member& victim);
+  bool MayDamage(int node);
+  bool CanBeRepaired(int node);
+  // The member holds all that it has promised, and knows so.
+  bool IsSound(int node);
+  // Restarts the members that have yet to meet their damage, as the scrubber would.
+  void ScrubDamaged();
 
   // Faults end for these, and they must recover; the others are shut out, one way or another.
   std::set<int> ChooseCore();
@@ -157,9 +154,7 @@ class Cluster final : public MemberHost {
   std::vector<LinkCodec> codecs_;                // By link.
   std::vector<raft::FollowerStatus> followers_;  // Of OnEvent(), kept for its memory.
   LinkCuts cuts_;
-  std::set<int> damaged_;  // Their disks have been tampered with.
   std::set<int> may_run_;  // Founders and those that were added, until they are retired.
-  std::map<int, Leadership> rolled_back_under_;
   int next_spare_;
   std::set<raft::MemberId> once_observers_;
   std::map<int, std::optional<Member::Directory>> older_directories_;
@@ -178,7 +173,6 @@ class Cluster final : public MemberHost {
   Invariant leader_has_room_;
   Invariant goes_on_without_room_;
   Invariant spared_gets_nothing_;
-  Invariant damage_was_done_;
   Mark transfers_begun_;
   Mark changes_begun_;
   Mark rollbacks_refused_;

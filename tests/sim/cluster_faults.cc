@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "storage/log/record.h"
 #include "tests/sim/cluster.h"
 
 namespace keel::sim {
@@ -40,9 +38,11 @@ void Cluster::Apply(const FaultEvent& event) {
     case FaultKind::kDiskStall:
       return victim.StallDiskUntil(world_.now() + event.duration);
     case FaultKind::kDiskError:
+      return victim.disk().FailNext(static_cast<SimDisk::Fault>(event.param % 5));
     case FaultKind::kDiskFull:
-    case FaultKind::kBitRot:
-      return DamageDisk(event, victim);
+      victim.disk().SetFull(true);
+      world_.At(event.duration, [&victim] { victim.disk().SetFull(false); });
+      return;
     case FaultKind::kDiskLow:
       victim.SetRoom(event.param % 2 == 0 ? raft::Room::kLow : raft::Room::kNone);
       world_.At(event.duration, [this, &victim] {
@@ -81,7 +81,14 @@ void Cluster::Apply(const FaultEvent& event) {
     case FaultKind::kRollback:
     case FaultKind::kWipe:
     case FaultKind::kTailRot:
-      return RollBack(event, target);
+    case FaultKind::kBitRot:
+    case FaultKind::kZeroes:
+    case FaultKind::kLostFile:
+    case FaultKind::kLostLog:
+    case FaultKind::kLostState:
+    case FaultKind::kOlderLog:
+    case FaultKind::kOlderState:
+      return DamageDisk(event, victim);
     case FaultKind::kAddLearner:
     case FaultKind::kPromote:
     case FaultKind::kAddVoter:
@@ -188,136 +195,6 @@ void Cluster::RetireRemoved() {
     member(*it).Kill();
     it = may_run_.erase(it);
   }
-}
-
-// --- Links.
-
-// --- Disks.
-
-void Cluster::DamageDisk(const FaultEvent& event, Member& victim) {
-  switch (event.kind) {
-    case FaultKind::kDiskError:
-      return victim.disk().FailNext(static_cast<SimDisk::Fault>(event.param % 5));
-    case FaultKind::kDiskFull:
-      victim.disk().SetFull(true);
-      world_.At(event.duration, [&victim] { victim.disk().SetFull(false); });
-      return;
-    default:
-      return RotLog(victim, event.param);
-  }
-}
-
-void Cluster::RollBack(const FaultEvent& event, int target) {
-  // What a member with an older directory may break before anybody notices, no protocol can prevent; so the one who
-  // notices, the leader, is the only one it can talk to until then.
-  const int leader = Leader();
-  Member& victim = member(target);
-  std::set<int> damaged = damaged_;
-  damaged.insert(target);
-  if (leader == 0 || leader == target || !victim.is_up() || 2 * static_cast<int>(damaged.size()) >= options_.members) {
-    return;
-  }
-  // One that the others have left behind while it was paused cannot tell what the victim has promised since.
-  if (member(leader).status().term < victim.status().term) return;
-  const raft::Index durable = victim.durable().last().index;
-  raft::Index match;
-  for (const raft::FollowerStatus& follower : member(leader).core().followers()) {
-    if (follower.id == victim.id()) match = follower.match;
-  }
-  const std::optional<Member::Directory>& older = older_directories_[target];
-  const bool restores = event.kind == FaultKind::kRollback;
-  if (restores && (!older || older->last >= match)) return;
-  if (match == raft::Index(0) || match > durable) return;
-  victim.PowerCut(SimDisk::Loss::kNothing);
-  if (event.kind == FaultKind::kTailRot && !RotTail(victim)) return victim.Start();
-  damaged_ = std::move(damaged);
-  checker_.Exempt(victim.id());
-  if (event.kind == FaultKind::kWipe) victim.Wipe();
-  if (restores) victim.Restore(*older);
-  world_.Trace(target, restores                         ? " is back in an older directory"
-                       : event.kind == FaultKind::kWipe ? " has lost its directory"
-                                                        : " has lost its last write");
-  for (int m = 1; m <= nodes(); ++m) {
-    if (m == leader) continue;
-    // For good: in the recovery it does not count.
-    cuts_.CutForGood(target, m);
-  }
-  rolled_back_under_[target] = {.leader = leader, .term = member(leader).status().term};
-  victim.Start();
-  WatchRolledBack(target);
-}
-
-bool Cluster::Lasts(const Leadership& leadership) {
-  const Member& leader = member(leadership.leader);
-  return leader.is_up() && leader.status().role == raft::Role::kLeader && leader.status().term == leadership.term;
-}
-
-bool Cluster::IsKeptFromRolledBack(int from, int to, raft::Term term) {
-  if (const auto it = rolled_back_under_.find(to); it != rolled_back_under_.end()) {
-    return from != it->second.leader || term != it->second.term || !Lasts(it->second);
-  }
-  const auto it = rolled_back_under_.find(from);
-  return it != rolled_back_under_.end() && (to != it->second.leader || !Lasts(it->second));
-}
-
-void Cluster::WatchRolledBack(int node) {
-  world_.At(options_.tick, [this, node] {
-    Member& m = member(node);
-    if (m.is_lost() || !may_run_.contains(node)) return;
-    if (faults_ && Lasts(rolled_back_under_.at(node))) return WatchRolledBack(node);
-    world_.Trace(node, " is taken away undecided");
-    ++ledger_.totals["older directories undecided"];
-    m.Kill();
-    may_run_.erase(node);
-  });
-}
-
-void Cluster::RotLog(Member& victim, uint64_t param) {
-  // Never a majority: nothing could be promised then but to stop. And never the newest segment but for its beginning:
-  // damage to the last write is taken for the end of the log (storage/README.md), which is kTailRot's affair.
-  std::set<int> damaged = damaged_;
-  damaged.insert(victim.node());
-  if (2 * static_cast<int>(damaged.size()) >= options_.members) return;
-  const absl::StatusOr<std::vector<std::string>> names = victim.disk().List("log");
-  if (!names.ok()) return;
-  std::vector<std::string> segments;
-  for (const std::string& name : *names) {
-    if (absl::EndsWith(name, ".log")) segments.push_back(absl::StrCat("log/", name));
-  }
-  if (segments.empty()) return;
-  const std::string& path = segments[param % segments.size()];
-  const bool is_newest = &path == &segments.back();
-  if (!victim.disk().FlipBit(path, 0, is_newest ? storage::kSegmentHeaderBytes : UINT64_MAX)) return;
-  world_.Trace("a bit of ", path, " of ", victim.node(), " turned");
-  damaged_ = std::move(damaged);
-  checker_.Exempt(victim.id());
-}
-
-bool Cluster::RotTail(Member& victim) {
-  const absl::StatusOr<std::vector<std::string>> names = victim.disk().List("log");
-  if (!names.ok()) return false;
-  std::string path;
-  for (const std::string& name : *names) {
-    if (absl::EndsWith(name, ".log")) path = absl::StrCat("log/", name);
-  }
-  const absl::StatusOr<std::unique_ptr<storage::DiskFile>> file = victim.disk().Open(path);
-  const absl::StatusOr<std::string> content = file.ok() ? storage::ReadWhole(**file) : file.status();
-  const absl::StatusOr<storage::SegmentHeader> header =
-      content.ok() ? storage::DecodeSegmentHeader(*content) : content.status();
-  if (!header.ok()) return false;
-  const uint32_t seed = storage::RecordSeed(header->sequence);
-  uint32_t chain = header->crc;
-  uint64_t begin = 0;  // Of the last write.
-  uint64_t end = storage::kSegmentHeaderBytes;
-  while (end < content->size()) {
-    const auto record = storage::DecodeRecord(seed, std::string_view(*content).substr(end));
-    if (!record || record->previous != chain) break;
-    begin = record->write_begin;
-    end += record->encoded_bytes();
-    chain = record->crc;
-  }
-  // The write that begins a segment is known to have been synced.
-  return begin > storage::kSegmentHeaderBytes && victim.disk().FlipBit(path, begin, end);
 }
 
 }  // namespace keel::sim

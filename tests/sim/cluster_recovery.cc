@@ -58,7 +58,7 @@ std::set<int> Cluster::ChooseCore() {
   const std::set<int> involved = Involved();
   std::set<int> usable;
   for (const int node : involved) {
-    if (damaged_.count(node) == 0) usable.insert(node);
+    if (IsSound(node)) usable.insert(node);
   }
   std::vector<int> voters;
   for (const MemberId id : membership.voters) {
@@ -67,6 +67,7 @@ std::set<int> Cluster::ChooseCore() {
   const size_t majority = membership.voters.size() / 2 + 1;
   if (voters.size() < majority) return {};
   // A change that is not committed may need others than what is committed says.
+  if (IsChanging(involved) && usable != involved) return {};
   if (!options_.majority_core || IsChanging(involved)) return usable;
   while (voters.size() > majority) {
     voters.erase(voters.begin() + static_cast<std::ptrdiff_t>(random_.Below(voters.size())));
@@ -126,7 +127,7 @@ bool Cluster::HaveCaughtUp(const std::set<int>& among) const {
     const Member& m = *members_[static_cast<size_t>(node)];
     if (!m.is_up() || m.waiting_reads() != 0) return false;
     const raft::CoreStatus& status = m.status();
-    return status.commit == newest && status.applied == newest;
+    return status.commit == newest && status.applied == newest && !status.abstains;
   });
 }
 
@@ -143,6 +144,7 @@ std::string Cluster::Describe(const std::set<int>& among) const {
     absl::StrAppend(&text, " ", raft::RoleName(status.role), " term ", status.term.value(), " log ",
                     status.first.value(), "..", status.last.index.value(), " commit ", status.commit.value(),
                     " applied ", status.applied.value(), " reads ", m.waiting_reads());
+    if (status.abstains) absl::StrAppend(&text, " abstains");
     if (status.observes) absl::StrAppend(&text, " feeder ", status.feeder.value());
   }
   return absl::StrCat(text, ")");

@@ -135,7 +135,8 @@ class SimDisk::File final : public storage::DiskFile {
 
  private:
   void StorePart(uint64_t offset, std::string_view bytes) {
-    inode_->Write(offset, bytes.substr(0, disk_.random_.Below(bytes.size() + 1)));
+    // Devices stop at a sector and kernels at a page. The log relies on no more than a multiple of four bytes.
+    inode_->Write(offset, bytes.substr(0, disk_.random_.Below(bytes.size() + 1) / 4 * 4));
   }
 
   SimDisk& disk_;
@@ -302,14 +303,40 @@ bool SimDisk::FlipBit(const std::string& path, uint64_t first, uint64_t last) {
 std::shared_ptr<const SimDisk::Image> SimDisk::Save() const { return std::make_shared<const Image>(*this); }
 
 void SimDisk::Load(const Image& image) {
-  Wipe();
+  Restart();
+  Load(image, "");
+}
+
+void SimDisk::Load(const Image& image, const std::string& prefix) {
+  Lose(prefix);
   for (const auto& [name, content] : image.files()) {
+    if (!name.starts_with(prefix)) continue;
     auto inode = std::make_shared<Inode>();
     inode->content = content;
     inode->Sync();
     names_.emplace(name, inode);
+    durable_names_.emplace(name, inode);
   }
-  durable_names_ = names_;
+}
+
+std::string* SimDisk::Content(const std::string& path) {
+  const auto it = names_.find(path);
+  return it == names_.end() ? nullptr : &it->second->content;
+}
+
+std::vector<std::string> SimDisk::Paths(const std::string& prefix) const {
+  std::vector<std::string> paths;
+  for (const auto& [name, inode] : names_) {
+    if (name.starts_with(prefix)) paths.push_back(name);
+  }
+  return paths;
+}
+
+void SimDisk::Lose(const std::string& prefix) {
+  const auto is_lost = [&](const auto& name) { return name.first.starts_with(prefix); };
+  std::erase_if(names_, is_lost);
+  std::erase_if(durable_names_, is_lost);
+  std::erase_if(changes_, [&](const NameChange& change) { return change.to.starts_with(prefix); });
 }
 
 void SimDisk::Wipe() {

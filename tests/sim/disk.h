@@ -42,7 +42,7 @@ class SimDisk final : public storage::Disk {
   // --- Faults.
 
   enum class Fault {
-    kWriteError,   // The next write fails and stores any part of its bytes.
+    kWriteError,   // The next write fails and stores any number of its first 4-byte words.
     kShortWrite,   // The same for want of space.
     kSyncError,    // The next sync fails; what it should have stored counts as clean from then on.
     kReadError,    // The next read fails.
@@ -70,10 +70,19 @@ class SimDisk final : public storage::Disk {
   // Turns one bit of what is at rest in `path`, in [first, last). False: there is nothing there.
   bool FlipBit(const std::string& path, uint64_t first, uint64_t last);
 
+  // The content of a file at rest, to be damaged; null: there is no such file.
+  std::string* Content(const std::string& path);
+  // Paths that begin with `prefix`, ascending.
+  std::vector<std::string> Paths(const std::string& prefix) const;
+  // These files vanish behind the process's back, durably.
+  void Lose(const std::string& prefix);
+
   // The whole disk as it is now, and back to that.
   class Image;
   std::shared_ptr<const Image> Save() const;
   void Load(const Image& image);
+  // The same for the files whose paths begin with `prefix`.
+  void Load(const Image& image, const std::string& prefix);
   void Wipe();
 
   uint64_t bytes() const;

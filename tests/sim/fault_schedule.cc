@@ -19,7 +19,8 @@ constexpr const char* kNames[] = {"kill",       "power-cut",    "power-cut-all",
                                   "muted",      "deafened",     "swizzle",          "flap",          "clog",
                                   "campaign",   "peer-died",    "transfer",         "add-learner",   "promote",
                                   "add-voter",  "remove",       "replace",          "truncate",      "tail-rot",
-                                  "disk-low",   "add-observer", "promote-observer", "replicate-from"};
+                                  "disk-low",   "add-observer", "promote-observer", "replicate-from", "zeroes",
+                                  "lost-file",  "lost-log",     "lost-state",       "older-log",     "older-state"};
 static_assert(std::size(kNames) == kFaultKinds);
 
 // A member that leads is where most faults matter.

@@ -45,13 +45,19 @@ enum class FaultKind {
   kRemove,
   kReplace,   // Remove the target and add another in one step.
   kTruncate,  // The state becomes durable and the log before it goes.
-  kTailRot,   // A bit of the last write to the log turns, after it was synced, while the member is down.
+  kTailRot,   // The last synced writes to the log get a flipped bit, are zeroed, or are cut off.
   kDiskLow,   // For `duration` the target says that its disk has little room, or none: `param` says which.
   kAddObserver,
   kPromoteObserver,  // To a learner.
   kReplicateFrom,  // The target prefers `other` as its feeder from now on; with an odd `param`, `other` the target too.
+  kZeroes,         // A sector of a file of the log, or all of the file, reads as zeroes.
+  kLostFile,       // A segment, a spare or the vote file is gone.
+  kLostLog,        // The log's directory is empty.
+  kLostState,      // The state is gone, or has been set aside.
+  kOlderLog,       // The log alone is replaced by an older copy.
+  kOlderState,     // So is the state.
 };
-inline constexpr size_t kFaultKinds = static_cast<size_t>(FaultKind::kReplicateFrom) + 1;
+inline constexpr size_t kFaultKinds = static_cast<size_t>(FaultKind::kOlderState) + 1;
 
 const char* FaultName(FaultKind kind);  // "power-cut"
 

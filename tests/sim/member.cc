@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/reconcile.h"
+#include "tests/sim/log_damage.h"
 
 namespace keel::sim {
 namespace {
@@ -14,7 +15,6 @@ using raft::Entry;
 using raft::Index;
 using raft::MemberId;
 
-constexpr char kLogDir[] = "log";
 // A rolled segment and a recycled one take about this many operations of the disk.
 constexpr uint64_t kOperationsOfOneWrite = 12;
 
@@ -76,6 +76,7 @@ void Member::Start() {
     node_.reset();
     log_.reset();
     if (absl::IsDataLoss(status)) {
+      host_.OnDamageFound(*this, status);
       lost_ = true;
       host_.OnLost(*this, status);
       return;
@@ -90,23 +91,18 @@ void Member::Start() {
   }
   const raft::CoreStatus status = this->status();
   world_.Trace(node(), " starts: term ", status.term.value(), " log ", status.first.value(), "..",
-               status.last.index.value(), " applied ", status.applied.value());
+               status.last.index.value(), " applied ", status.applied.value(), status.abstains ? " abstains" : "");
   host_.OnStarted(*this);
   node_->ReportRoom(room_);
   node_->Start();
 }
 
 absl::Status Member::Open() {
-  const storage::RaftLogOptions log_options{.dir = kLogDir,
-                                            .segment_bytes = options_.segment_bytes,
-                                            .hasty_segment_bytes = options_.segment_bytes,
-                                            .spare_segments = options_.spare_segments,
-                                            .spare_work = storage::SpareWork::kByCaller,
-                                            .disk = &disk_};
   KEEL_RETURN_IF_ERROR(machine_->Recover());
-  KEEL_ASSIGN_OR_RETURN(log_, storage::RaftLog::Open(log_options));
-  host_.OnRecovered(*this, *log_);
   const raft::EntryId applied = machine_->applied();
+  KEEL_ASSIGN_OR_RETURN(log_, storage::RaftLog::Open(RepairingLogOptions(options_, &disk_, starts_, applied)));
+  disk_.Lose(absl::StrCat(kLogFiles, storage::kSetAsidePrefix));  // As an operator would.
+  host_.OnRecovered(*this, *log_);
   absl::StatusOr<server::Reconciled> recovered = server::RecoverLog(
       log_.get(), {.index = applied.index.value(), .term = applied.term.value()}, machine_->membership());
   if (!recovered.ok()) {
@@ -129,7 +125,8 @@ absl::Status Member::Open() {
     }
   }
   written_ = durable_;
-  durable_hard_state_ = log_->recovered().hard_state;
+  durable_hard_state_ = reconciled.initial.hard_state;
+  ++starts_;
   interrupted_.reset();
   interrupted_reset_.reset();
 
@@ -170,7 +167,8 @@ void Member::Fail(const absl::Status& status) {
   world_.Trace(node(), " fails: ", status.ToString());
   ++ledger_.totals["members ended by their disk"];
   Stop(Machine::CrashKind::kKill, [this] { disk_.Restart(); });
-  if (absl::IsDataLoss(status)) {
+  if (absl::IsDataLoss(status)) host_.OnDamageFound(*this, status);
+  if (status == raft::ForgottenEntriesError()) {
     lost_ = true;
     host_.OnLost(*this, status);
     return;
@@ -188,11 +186,16 @@ void Member::SetRoom(raft::Room room) {
 std::optional<Member::Directory> Member::Save() {
   absl::StatusOr<std::string> state = machine_->TakeSnapshot();
   if (!state.ok()) return std::nullopt;
-  return Directory{.log = disk_.Save(), .state = *std::move(state), .last = durable_.last().index};
+  return Directory{.log = disk_.Save(), .state = *std::move(state), .starts = starts_};
 }
 
 void Member::Restore(const Directory& directory) {
   disk_.Load(*directory.log);
+  starts_ = directory.starts;
+  RestoreState(directory);
+}
+
+void Member::RestoreState(const Directory& directory) {
   machine_->Wipe();
   (void)machine_->Install(directory.state);
 }

@@ -48,6 +48,7 @@ class MemberHost {
   virtual void OnStarted(const Member& member) = 0;
   // Before the core is gone.
   virtual void OnStopping(const Member& member) = 0;
+  virtual void OnDamageFound(const Member& member, const absl::Status& what) = 0;
   // It is given up for good: its data is damaged.
   virtual void OnLost(const Member& member, const absl::Status& why) = 0;
   // It handed out a write, before the mirror knows.
@@ -90,10 +91,11 @@ class Member final : SimNode::Process, raft::StableStore, raft::StateMachine, ra
   struct Directory {
     std::shared_ptr<const SimDisk::Image> log;
     std::string state;
-    raft::Index last;
+    uint64_t starts = 0;
   };
   std::optional<Directory> Save();
   void Restore(const Directory& directory);
+  void RestoreState(const Directory& directory);
   void Wipe();
   // From now on it is not slow, and its clock is right.
   void EndFaults();
@@ -201,6 +203,7 @@ class Member final : SimNode::Process, raft::StableStore, raft::StateMachine, ra
   double clock_rate_ = 1;
   bool faults_ = true;
   bool lost_ = false;
+  uint64_t starts_ = 0;
   uint64_t life_ = 0;  // Events of earlier ones are void.
   struct Scheduled {
     uint64_t life;

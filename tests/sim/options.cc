@@ -153,6 +153,14 @@ SimOptions DrawOptions(std::string_view profile, uint64_t seed) {
     f[FaultKind::kPromoteObserver] = Rate(random, 0.5, 0.03, 0.5);
     f[FaultKind::kReplicateFrom] = Rate(random, 0.7, 0.1, 2);
   }
+  if (profile == "disk" || (profile == "member" && seed % 4 == 3)) {
+    for (const FaultKind kind : {FaultKind::kBitRot, FaultKind::kTailRot, FaultKind::kZeroes, FaultKind::kLostFile,
+                                 FaultKind::kLostLog, FaultKind::kLostState, FaultKind::kOlderLog,
+                                 FaultKind::kOlderState}) {
+      if (f[kind] == 0) f[kind] = Rate(random, 0.2, 0.02, 0.2);
+    }
+    o.damages_majority = random.Chance(0.25);
+  }
   o.gates_proposals = profile == "member" && seed % 4 == 3;  // No recorded seed has this remainder either.
   o.defers_idle_followers = profile == "member" && (seed % 8 == 0 || seed % 8 == 3);  // Nor these.
   return o;
@@ -171,7 +179,8 @@ std::string SimOptions::ToString() const {
       " delay=", ms(network.delay_mean), " drop=", rate(network.drop), " duplicate=", rate(network.duplicate),
       " replay=", rate(network.replay), " straggler=", rate(network.straggler), " down=", ms(down_max),
       " think=", ms(think), " patience=", ms(patience), " keys=", keys, " reads=", rate(reads),
-      " payload=", payload_max, " majority_core=", majority_core, " faults:", faults.ToString());
+      " payload=", payload_max, " majority_core=", majority_core, " damages_majority=", damages_majority,
+      " faults:", faults.ToString());
 }
 
 }  // namespace keel::sim

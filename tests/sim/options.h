@@ -63,6 +63,7 @@ struct SimOptions {
   double clock_skew = 0;       // Members' clocks run up to this much faster or slower.
   double report_lost = 0.5;    // Chance that a lost message is reported unreachable.
   double report_died = 0;      // Chance that peers learn at once that a process has ended.
+  bool damages_majority = false;  // Damage goes on when a minority is damaged already.
   bool majority_core = false;  // Only a majority heals in the end.
 
   // The world.

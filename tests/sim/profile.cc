@@ -64,12 +64,18 @@ std::vector<std::string> WithFixedMembers(std::vector<std::string> idle) {
   return idle;
 }
 
+std::vector<std::string> WithoutDamage() {
+  std::vector<std::string> idle(std::begin(DamageChecker::kNames), std::end(DamageChecker::kNames));
+  idle.emplace_back("older-directory-refused");
+  return idle;
+}
+
 }  // namespace
 
 std::vector<Profile>& Profiles() {
   static auto* const profiles = new std::vector<Profile>{
       RegisterProfile("core", "raft core, log and a register machine under every class of fault",
-                      WithFixedMembers({"older-directory-refused"})),
+                      WithFixedMembers(WithoutDamage())),
       RegisterProfile("member",
                       "the same, with members and observers added, promoted, replaced and removed all the time",
                       {"older-directory-refused"}),
