@@ -60,7 +60,7 @@ keel_room(keel_server_archive UNITY
   PUBLIC keel_storage_log keel_storage_state
   PRIVATE absl::cleanup)
 keel_room(keel_server UNITY
-  DIRS . metrics
+  DIRS . metrics repair
   EXCEPT disk_watch.cc lifecycle.cc proposer.cc space_alarm.cc
   PUBLIC keel_server_integrity keel_server_api keel_server_gateway keel_server_http keel_server_peer keel_server_apply
          keel_server_watch keel_storage_log

@@ -46,15 +46,9 @@ absl::Status Refused(const std::string& path, const std::string& why) {
   return absl::FailedPreconditionError(absl::StrCat("data directory ", path, " ", why));
 }
 
-absl::Status CheckState(const std::string& path, const storage::MemberIdentity& identity, const storage::RaftLog& log,
+absl::Status CheckState(const std::string& path, const storage::MemberIdentity& identity,
                         const storage::StateStore& store) {
-  if (!store.bootstrapped()) {
-    // One that joins has nothing until its first snapshot.
-    if (log.last_index().value() == 0) return absl::OkStatus();
-    return absl::DataLossError(absl::StrCat("data directory ", path,
-                                            " has lost its state; remove it and let this member rejoin, or restore a "
-                                            "snapshot"));
-  }
+  if (!store.bootstrapped()) return absl::OkStatus();  // A member that joins or is repaired waits for a snapshot.
   if (store.cluster_id() != identity.cluster_id) {
     return Refused(path, absl::StrCat("mixes two clusters: the member belongs to ", HexId(identity.cluster_id),
                                       ", the state to ", HexId(store.cluster_id()), "; restore one of them whole"));
@@ -95,16 +89,14 @@ void FindPeersAgain(const Config& config, Bootstrapped* out) {
   out->peers = PeersAmong(lists.front().members(), out->identity.member_id);
 }
 
-absl::Status Restart(const Config& config, storage::RaftLogObserver* observer, Bootstrapped* out) {
-  out->identity = *out->data_dir->identity();
-  KEEL_ASSIGN_OR_RETURN(out->log, OpenLog(config, *out->data_dir, observer));
-  KEEL_ASSIGN_OR_RETURN(out->store, OpenStore(*out->data_dir));
+absl::Status Restart(const Config& config, DataOpener* opener, Bootstrapped* out) {
+  KEEL_ASSIGN_OR_RETURN(out->store, opener->OpenState());
   const ReturningMember returning{.identity = out->identity,
                                   .data_dir = out->data_dir->path(),
                                   .has_outgrown_flags = out->data_dir->has_outgrown_flags(),
                                   .members = out->store->members()};
   KEEL_RETURN_IF_ERROR(CheckFlags(config, returning));
-  KEEL_RETURN_IF_ERROR(CheckState(out->data_dir->path(), out->identity, *out->log, *out->store));
+  KEEL_RETURN_IF_ERROR(CheckState(out->data_dir->path(), out->identity, *out->store));
   if (!out->store->bootstrapped()) FindPeersAgain(config, out);
   out->hints = HintsOf(config, returning);
   out->has_moved = HasMoved(config, returning);
@@ -112,7 +104,10 @@ absl::Status Restart(const Config& config, storage::RaftLogObserver* observer, B
 }
 
 // Log and state as one start.
-absl::Status Recover(Bootstrapped* out) {
+absl::Status Recover(DataOpener* opener, Bootstrapped* out) {
+  out->log.reset();
+  KEEL_ASSIGN_OR_RETURN(out->log, opener->OpenLog(*out->store));
+  out->damage = opener->damage();
   const storage::RaftLog::Recovered& log = out->log->recovered();
   KEEL_ASSIGN_OR_RETURN(Reconciled reconciled,
                         RecoverLog(out->log.get(), out->store->applied(), FromStored(out->store->membership())));
@@ -128,7 +123,7 @@ absl::Status Recover(Bootstrapped* out) {
 
 // Ends the log with an entry that makes this member the only one. It is in force from the start, so what the log holds,
 // committed or not, is committed by this member alone: nothing that was acknowledged is lost.
-absl::Status MakeOnlyMember(const Config& config, storage::RaftLogObserver* observer, Bootstrapped* out) {
+absl::Status MakeOnlyMember(DataOpener* opener, Bootstrapped* out) {
   if (!out->store->bootstrapped()) return Refused(out->data_dir->path(), "holds no state yet to found a cluster on");
   const raft::MemberId self(out->identity.member_id);
   const raft::Term term = out->initial.hard_state.term + 1;
@@ -140,11 +135,9 @@ absl::Status MakeOnlyMember(const Config& config, storage::RaftLogObserver* obse
   hard_state.term = term;
   hard_state.vote = self;
   KEEL_RETURN_IF_ERROR(out->log->Append({.hard_state = hard_state, .entries = {std::move(entry)}}));
-  out->log.reset();
-  KEEL_ASSIGN_OR_RETURN(out->log, OpenLog(config, *out->data_dir, observer));
   KEEL_LOG_WARN("forced a new cluster of this member alone; remove --force-new-cluster before the next start",
                 {{"local-member-id", HexId(out->identity.member_id)}, {"cluster-id", HexId(out->identity.cluster_id)}});
-  return Recover(out);
+  return Recover(opener, out);
 }
 
 // Asks the others before anything is said or written as this member.
@@ -156,7 +149,8 @@ absl::Status CheckWelcome(const Config& config, const Bootstrapped& member) {
                            .process = member.process,
                            .recovered = {member.initial.hard_state.term, member.initial.last},
                            .peer_urls = {},
-                           .beginning = member.store->beginning()});
+                           .beginning = member.store->beginning(),
+                           .abstains = member.KnowsOfLoss()});
   std::vector<std::pair<Url, raftpb::PeerHello>> questions;
   for (const storage::MemberRecord& record : member.store->members()) {
     if (record.id == identity.member_id) continue;
@@ -174,6 +168,7 @@ absl::Status CheckWelcome(const Config& config, const Bootstrapped& member) {
   for (const auto& answer : answers) {
     if (!answer.ok()) continue;
     if (answer->refusal() == raftpb::PeerAck::REMOVED) return RemovedError(identity.member_id);
+    if (answer->refusal() == raftpb::PeerAck::FORGETFUL) NoteForgotten(*member.data_dir, answer->reason());
     if (answer->refusal() == raftpb::PeerAck::FORGETFUL || answer->refusal() == raftpb::PeerAck::OTHER_HISTORY) {
       return absl::FailedPreconditionError(answer->reason());
     }
@@ -199,15 +194,7 @@ constexpr char kRemovedUrl[] = "keel/removed";
 
 absl::StatusOr<std::unique_ptr<storage::RaftLog>> OpenLog(const Config& config, storage::DataDir& dir,
                                                           storage::RaftLogObserver* observer) {
-  storage::RaftLogOptions options{.dir = dir.log_dir(), .segment_bytes = config.log_segment_bytes};
-  options.hasty_segment_bytes = std::min(options.hasty_segment_bytes, options.segment_bytes);
-  options.observer = observer;
-  options.disk = &dir.disk();
-  return storage::RaftLog::Open(options);
-}
-
-absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenStore(storage::DataDir& dir) {
-  return storage::StateStore::Open({.dir = dir.state_dir(), .medium = storage::FileMedium(&dir.disk())});
+  return storage::RaftLog::Open(LogOptionsOf(config, dir, observer));
 }
 
 PeerBook BookOf(const storage::StateStore& store) {
@@ -261,15 +248,16 @@ absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObs
   if (is_restart) {
     KEEL_ASSIGN_OR_RETURN(out.data_dir, storage::DataDir::Open(config.data_dir));
     if (!out.data_dir->identity().has_value()) return Refused(config.data_dir, "was emptied during the start");
-    KEEL_RETURN_IF_ERROR(Restart(config, observer, &out));
   } else {
     KEEL_RETURN_IF_ERROR(StartFirstTime(config, observer, &out));
   }
   out.identity = *out.data_dir->identity();
-  KEEL_RETURN_IF_ERROR(Recover(&out));
+  DataOpener opener(&config, out.data_dir.get(), observer);
+  if (is_restart) KEEL_RETURN_IF_ERROR(Restart(config, &opener, &out));
+  KEEL_RETURN_IF_ERROR(Recover(&opener, &out));
   if (is_restart) KEEL_RETURN_IF_ERROR(CheckLearners(config, out));
   if (config.force_new_cluster) {
-    KEEL_RETURN_IF_ERROR(MakeOnlyMember(config, observer, &out));
+    KEEL_RETURN_IF_ERROR(MakeOnlyMember(&opener, &out));
   } else if (is_restart) {
     KEEL_RETURN_IF_ERROR(CheckWelcome(config, out));
   }

@@ -22,6 +22,7 @@
 #include "raft/core.h"
 #include "server/config.h"
 #include "server/peer/peer_network.h"
+#include "server/repair/data_opener.h"
 #include "storage/data_dir.h"
 #include "storage/log/raft_log.h"
 #include "storage/state/state_store.h"
@@ -43,6 +44,10 @@ struct Bootstrapped {
   // Where members may be by the flags, if not where the state has them.
   std::vector<PeerAddress> hints;
   bool has_moved = false;  // The flags say where this member is, and not the state.
+  StartDamage damage;
+
+  // The log may be shorter than the peers remember it, and this member has taken that into account.
+  bool KnowsOfLoss() const { return initial.hard_state.abstains || damage.is_accepted; }
 };
 
 // The cluster that the flags of a first start describe: the same ids for everybody who has the same flags.
@@ -56,7 +61,6 @@ InitialIds ComputeIds(const Config& config);
 // Open the log and the state of `dir`, and create them if they are missing.
 absl::StatusOr<std::unique_ptr<storage::RaftLog>> OpenLog(const Config& config, storage::DataDir& dir,
                                                           storage::RaftLogObserver* observer);
-absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenStore(storage::DataDir& dir);
 
 // The members as the state has them.
 PeerBook BookOf(const storage::StateStore& store);
@@ -78,7 +82,7 @@ absl::Status CheckFirstStart(const Config& config);
 //                        the cluster does not know this member, or knows it with another directory.
 //   kPermissionDenied    the directory cannot be looked into.
 //   kUnavailable         joining: no member of the cluster answers.
-//   kDataLoss            log or state are damaged, or there is a hole between them.
+//   kDataLoss            the data is damaged, and no peer can repair it.
 //   IsRemovedError()
 // The text says what to do.
 absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObserver* observer);

@@ -67,6 +67,9 @@ struct Config {
   absl::Duration corrupt_check_time = absl::ZeroDuration();
   bool initial_corrupt_check = false;  // Compare with the other members before serving.
   absl::Duration compact_hash_check_time = absl::Seconds(5);
+  std::string accept_data_loss;  // The token of one incident (repair/damage_note.h).
+  absl::Duration scrub_interval = absl::Hours(24);
+  uint64_t scrub_bytes_per_second = 16u << 20;
   absl::Duration downgrade_check_time = absl::Seconds(5);
   absl::Duration watch_progress_notify_interval = absl::Minutes(10);
   absl::Duration grpc_keepalive_min_time = absl::Seconds(5);

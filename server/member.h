@@ -35,6 +35,12 @@ struct Limits {
   absl::Duration request_timeout = absl::Seconds(7);  // 5 s + 2 * election timeout.
 };
 
+struct ScrubResult {
+  uint64_t bytes = 0;
+  std::string damage;  // Empty: all data is sound.
+};
+using ScrubDone = absl::AnyInvocable<void(const absl::StatusOr<ScrubResult>&)>;
+
 struct Member {
   uint64_t cluster_id = 0;
   uint64_t member_id = 0;
@@ -64,6 +70,11 @@ struct Member {
 
   // Bytes that the disk takes before writes are refused; the largest number: not known.
   std::function<uint64_t()> disk_room = [] { return std::numeric_limits<uint64_t>::max(); };
+
+  // An error while the member's data is damaged or being repaired.
+  std::function<absl::Status()> data_health = [] { return absl::OkStatus(); };
+  // Starts a scrub (repair/scrubber.h).
+  std::function<void(ScrubDone)> scrub = [](ScrubDone done) { done(absl::UnimplementedError("no scrubber")); };
 
   RecentReads* recent_reads = nullptr;  // Null: reads are not tracked.
   void NoteRead() const {

@@ -50,6 +50,9 @@
 #include "server/plain_text.h"
 #include "server/proposer.h"
 #include "server/reachability.h"
+#include "server/repair/peers_file.h"
+#include "server/repair/repairer.h"
+#include "server/repair/scrubber.h"
 #include "server/returning_member.h"
 #include "server/rpc/rpc_server.h"
 #include "server/space_alarm.h"
@@ -192,6 +195,7 @@ class ServerImpl final : public Server {
     if (!config_.audit_log.empty()) {
       KEEL_ASSIGN_OR_RETURN(audit_, AuditLog::Open({.path = config_.audit_log, .reads = config_.audit_reads}));
     }
+    repairer_.emplace(Repairer::Options{ElectionTimeout(), [this](absl::Status why) { fatal_(std::move(why)); }}, &data_);
     CreateParts();
     KEEL_RETURN_IF_ERROR(StartRaft());
     KEEL_RETURN_IF_ERROR(StartServing());
@@ -227,6 +231,8 @@ class ServerImpl final : public Server {
     if (stopped_) return;
     stopped_ = true;
     if (data_.data_dir != nullptr) data_.data_dir->disk().StopWaiting();
+    if (repairer_) repairer_->Stop();
+    if (scrubber_) scrubber_->Stop();
     TakeLeave();
     if (data_.store != nullptr) data_.store->EndLongReads();
     if (publisher_ != nullptr) publisher_->Stop();
@@ -392,8 +398,8 @@ class ServerImpl final : public Server {
 
   void RefusedByPeer(raftpb::PeerAck::Refusal refusal, const std::string& reason) {
     if (refusal == raftpb::PeerAck::REMOVED) Removed();
-    if (refusal == raftpb::PeerAck::FORGETFUL || refusal == raftpb::PeerAck::OTHER_HISTORY)
-      fatal_(absl::FailedPreconditionError(reason));
+    if (refusal == raftpb::PeerAck::FORGETFUL) repairer_->OnForgotten(absl::FailedPreconditionError(reason));
+    if (refusal == raftpb::PeerAck::OTHER_HISTORY) fatal_(absl::FailedPreconditionError(reason));
   }
 
   absl::Status StartRaft() {
@@ -404,6 +410,8 @@ class ServerImpl final : public Server {
     peer_options.directory = {.id = data_.identity.directory_id, .starts = data_.identity.starts};
     peer_options.process = data_.process;
     peer_options.recovered = {data_.initial.hard_state.term, data_.initial.last};
+    peer_options.abstains = data_.KnowsOfLoss();
+    peer_options.seen = ReadPeersFile(data_.data_dir->path());
     peer_options.peer_urls = Texts(config_.initial_advertise_peer_urls);
     peer_options.joining = !data_.store->bootstrapped();
     peer_options.peers = data_.peers;
@@ -443,7 +451,7 @@ class ServerImpl final : public Server {
     if (archiver_ != nullptr) state_machine = archiver_.get();
     KEEL_ASSIGN_OR_RETURN(
         node_, raft::Node::Start(node_options, data_.initial, data_.log.get(), peers_.get(), state_machine,
-                                 &Clock::Real(), [this](absl::Status status) { fatal_(std::move(status)); }));
+                                 &Clock::Real(), [this](const absl::Status& why) { repairer_->OnFailure(why); }));
     // Before it stands for election.
     (void)disk_watch_.emplace([this] { return RoomOnDisk(); }, node_.get()).Poll();
     peers_->SetRefusalListener(
@@ -481,6 +489,8 @@ class ServerImpl final : public Server {
     member_.limits.quota_bytes = config_.quota_backend_bytes;
     member_.disk_room = [this] { return data_.data_dir->disk().BytesUntilLow(); };
     member_.limits.request_timeout = RequestTimeout();
+    member_.data_health = [this] { return repairer_->Health(); };
+    member_.scrub = [this](ScrubDone done) { scrubber_->Request(std::move(done)); };
     member_.clock = &Clock::Real();
     member_.node = node_.get();
     member_.start_gate = &start_gate_;
@@ -511,8 +521,31 @@ class ServerImpl final : public Server {
 
   absl::Duration RequestTimeout() const { return absl::Seconds(5) + 2 * ElectionTimeout(); }
 
+  // Starts the parts that look for damage and repair it.
+  void StartChecks() {
+    repairer_->Start(&member_, peers_.get());
+    scrubber_.emplace(Scrubber::Options{config_.scrub_interval, config_.scrub_bytes_per_second}, &data_, metrics_.get());
+    const auto observer_differs = [this](const absl::Status& why) { data_.store->NoteIfDamage(why).IgnoreError(); };
+    integrity_ = IntegrityChecker::Start({.member_id = data_.identity.member_id,
+                                          .interval = config_.compact_hash_check_time,
+                                          .history_interval = config_.corrupt_check_time,
+                                          .request_timeout = RequestTimeout(),
+                                          .observer_differs = observer_differs},
+                                         &Clock::Real(), data_.store.get(), node_.get(), proposer_.get(),
+                                         DialIntegrityPeers(data_.identity.cluster_id, tls_.peers().client));
+    metrics_->AddSeries({.name = "keel_state_hash_differs",
+                         .help = "1 if this member's last comparison of the members' states found a difference.",
+                         .value = [this] { return integrity_->counts().differs ? 1.0 : 0.0; }});
+    metrics_->SetIntegrity([this] {
+      const IntegrityChecker::Counts counts = integrity_->counts();
+      return Metrics::Integrity{
+          .checks = counts.checks, .comparisons = counts.comparisons, .mismatches = counts.mismatches};
+    });
+  }
+
   absl::Status StartServing() {
     FillMember();
+    StartChecks();
     const auto ask_versions = [this](const std::vector<storage::MemberRecord>& members) {
       return AskVersions(members, data_.identity.cluster_id, tls_.peers().client);
     };
@@ -581,22 +614,9 @@ class ServerImpl final : public Server {
     };
     maintenance_ = Maintenance::Start(maintenance, &Clock::Real(), data_.store.get(), data_.log.get(), node_.get(),
                                       proposer_.get(), space_alarm_.get(),
-                                      [this](absl::Status status) { fatal_(std::move(status)); });
+                                      [this](const absl::Status& why) { repairer_->OnFailure(why); });
 
     if (archiver_ != nullptr) archiver_->Start();
-
-    integrity_ = IntegrityChecker::Start({.member_id = data_.identity.member_id,
-                                          .interval = config_.compact_hash_check_time,
-                                          .history_interval = config_.corrupt_check_time,
-                                          .request_timeout = RequestTimeout(),
-                                          .observer_differs = [this](const absl::Status& why) { fatal_(why); }},
-                                         &Clock::Real(), data_.store.get(), node_.get(), proposer_.get(),
-                                         DialIntegrityPeers(data_.identity.cluster_id, tls_.peers().client));
-    metrics_->SetIntegrity([this] {
-      const IntegrityChecker::Counts counts = integrity_->counts();
-      return Metrics::Integrity{
-          .checks = counts.checks, .comparisons = counts.comparisons, .mismatches = counts.mismatches};
-    });
 
     sample_service_.Serve(&member_);
 
@@ -702,6 +722,8 @@ class ServerImpl final : public Server {
   AuthOptions auth_;
   std::unique_ptr<AuditLog> audit_;
   Bootstrapped data_;
+  std::optional<Repairer> repairer_;
+  std::optional<Scrubber> scrubber_;
   std::unique_ptr<Proposer> proposer_;
   std::unique_ptr<SpaceAlarm> space_alarm_;
   std::unique_ptr<WatchHub> watch_;

@@ -13,11 +13,16 @@
 
 namespace keel::server {
 
+// A member passes this to `on_fatal` in order to be repaired: its owner stops it, and starts a new Server with the same
+// configuration.
+inline absl::Status RestartRequest() { return absl::AbortedError("the member must restart to repair its data"); }
+
 class Server {
  public:
   // Returns when the member listens and takes part in its group; it may not know a leader yet. The error says what is
   // wrong and what to do; nothing has then been changed on disk that a next start would trip over. `on_fatal` is called
-  // once, on any thread, when the member cannot go on (a failed disk); the process should then end with code 1.
+  // once, on any thread, when the member cannot go on (a failed disk); the process should then end with code 1,
+  // unless the status is RestartRequest().
   // IsRemovedError() (bootstrap.h): this member has been removed before, which is no failure.
   static absl::StatusOr<std::unique_ptr<Server>> Start(Config config, std::function<void(absl::Status)> on_fatal);
   virtual ~Server() = default;

@@ -20,6 +20,7 @@
 #include "absl/strings/str_split.h"
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/log.h"
 #include "base/random.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
@@ -32,6 +33,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr int kMemberFileFormat = 2;
+constexpr char kIdentityCopyName[] = "MEMBER.copy";
 
 // A name goes into a line of text, so it must stay on it.
 bool IsMemberNameSafe(std::string_view name) {
@@ -54,8 +56,7 @@ bool ConsumeHex(absl::string_view line, absl::string_view key, uint64_t* value) 
 }
 
 absl::StatusOr<MemberIdentity> DecodeIdentity(const std::string& path, const std::string& text) {
-  const absl::Status damaged = absl::DataLossError(
-      absl::StrCat(path, " is damaged; restore it from a copy, or remove the data directory and add the member again"));
+  const absl::Status damaged = absl::DataLossError(absl::StrCat(path, " is damaged"));
   const std::vector<absl::string_view> lines = absl::StrSplit(text, '\n');
   absl::string_view first = lines[0];
   int format = 0;
@@ -74,6 +75,14 @@ absl::StatusOr<MemberIdentity> DecodeIdentity(const std::string& path, const std
   identity.name = std::string(lines[3].substr(5));
   if (text != EncodeIdentity(identity)) return damaged;  // The checksum, and every other byte.
   return identity;
+}
+
+absl::StatusOr<MemberIdentity> ReadIdentityFile(const std::string& path) {
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, Disk::Real().Open(path));
+  file->DropCache();
+  const absl::StatusOr<std::string> text = ReadWhole(*file);
+  if (IsDeviceError(text.status())) return absl::DataLossError(text.status().message());
+  return text.ok() ? DecodeIdentity(path, *text) : text.status();
 }
 
 class DataDirImpl final : public DataDir {
@@ -110,7 +119,26 @@ class DataDirImpl final : public DataDir {
     KEEL_CHECK(identity_.has_value());
     MemberIdentity counted = *identity_;
     ++counted.starts;
+    // The copy first, so that it never counts fewer starts than the other members have been told.
+    KEEL_RETURN_IF_ERROR(ReplaceFile(disk_, absl::StrCat(path_, "/", kIdentityCopyName), EncodeIdentity(counted)));
     return Replace(counted);
+  }
+
+  absl::StatusOr<std::string> RepairIdentity() override {
+    KEEL_CHECK(identity_.has_value());
+    std::string found;
+    for (const char* const name : {kIdentityName, kIdentityCopyName}) {
+      const std::string path = absl::StrCat(path_, "/", name);
+      const absl::Status read = ReadIdentityFile(path).status();
+      const bool is_missing = absl::IsNotFound(read);
+      if (read.ok() || (is_missing && name == kIdentityCopyName)) continue;  // Versions before 0.3 made no copy.
+      if (!is_missing && !absl::IsDataLoss(read) && !absl::IsFailedPrecondition(read)) return read;
+      if (!is_missing) KEEL_RETURN_IF_ERROR(disk_.Rename(path, absl::StrCat(path_, "/", kSetAsidePrefix, name)));
+      KEEL_RETURN_IF_ERROR(ReplaceFile(disk_, path, EncodeIdentity(*identity_)));
+      found = absl::StrCat(path, is_missing ? " was missing" : " was damaged");
+      KEEL_LOG_WARN("restored the member file from its other copy", {{"damage", found}});
+    }
+    return found;
   }
 
   std::string log_dir() const override { return path_ + "/log"; }
@@ -123,17 +151,7 @@ class DataDirImpl final : public DataDir {
   std::string OutgrownMark() const { return path_ + "/OUTGROWN"; }
 
   absl::Status Replace(const MemberIdentity& identity) {
-    Disk& disk = Disk::Real();
-    const std::string temporary = absl::StrCat(path_, "/", kIdentityName, ".tmp");
-    const absl::Status written = WithRoom(disk_, path_, [&]() -> absl::Status {
-      if (absl::Status removed = disk.Remove(temporary); !removed.ok() && !absl::IsNotFound(removed)) return removed;
-      KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, disk.Create(temporary));
-      KEEL_RETURN_IF_ERROR(file->Write(0, EncodeIdentity(identity)));
-      return file->Sync();
-    });
-    KEEL_RETURN_IF_ERROR(written);
-    KEEL_RETURN_IF_ERROR(disk.Rename(temporary, absl::StrCat(path_, "/", kIdentityName)));
-    KEEL_RETURN_IF_ERROR(disk.SyncDir(path_));
+    KEEL_RETURN_IF_ERROR(ReplaceFile(disk_, absl::StrCat(path_, "/", kIdentityName), EncodeIdentity(identity)));
     identity_ = identity;
     return absl::OkStatus();
   }
@@ -195,7 +213,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const std::string& given)
 absl::StatusOr<bool> DataDir::HasIdentity(const std::string& path) {
   const std::string identity_path = absl::StrCat(path, "/", kIdentityName);
   const int fd = ::open(identity_path.c_str(), O_RDWR | O_CLOEXEC);  // As it will be: it may be there but not for us.
-  if (fd < 0 && errno == ENOENT) return false;
+  if (fd < 0 && errno == ENOENT) return ::access(absl::StrCat(path, "/", kIdentityCopyName).c_str(), F_OK) == 0;
   if (fd < 0) return OpenError(errno, identity_path);
   ::close(fd);
   return true;
@@ -204,11 +222,13 @@ absl::StatusOr<bool> DataDir::HasIdentity(const std::string& path) {
 absl::StatusOr<std::optional<MemberIdentity>> DataDir::ReadIdentity(const std::string& path) {
   KEEL_ASSIGN_OR_RETURN(const bool is_there, HasIdentity(path));
   if (!is_there) return std::nullopt;
-  const std::string identity_path = absl::StrCat(path, "/", kIdentityName);
-  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, Disk::Real().Open(identity_path));
-  KEEL_ASSIGN_OR_RETURN(const std::string text, ReadWhole(*file));
-  KEEL_ASSIGN_OR_RETURN(MemberIdentity read, DecodeIdentity(identity_path, text));
-  return read;
+  const absl::StatusOr<MemberIdentity> read = ReadIdentityFile(absl::StrCat(path, "/", kIdentityName));
+  if (read.ok()) return *read;
+  const absl::StatusOr<MemberIdentity> copy = ReadIdentityFile(absl::StrCat(path, "/", kIdentityCopyName));
+  if (copy.ok()) return *copy;
+  const absl::Status& why = absl::IsNotFound(read.status()) ? copy.status() : read.status();
+  if (!absl::IsDataLoss(why)) return why;
+  return absl::DataLossError(absl::StrCat(why.message(), ", and there is no sound copy. ", kLostMemberAdvice));
 }
 
 void DataDir::RemoveLeftovers(const std::string& path) {

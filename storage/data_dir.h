@@ -5,6 +5,8 @@
 //   <data-dir>/            0700
 //     MEMBER               identity: format, cluster id, member id, name, the directory's own id, and how many times a
 //                          member was started on it (text; always replaced as a whole)
+//     MEMBER.copy          the same, in case MEMBER is damaged
+//     VOTE                 see log/vote_file.h
 //     OUTGROWN             an empty file: the flags for a first start do not describe the member any more
 //     ADVERTISED           the server's; see server/own_address.h
 //     LOCK                 held while a process uses the directory
@@ -28,6 +30,11 @@ class MemberDisk;
 
 inline constexpr char kIdentityName[] = "MEMBER";
 inline constexpr char kDirLockName[] = "LOCK";
+
+// What an operator does about a member that cannot be repaired.
+inline constexpr char kLostMemberAdvice[] =
+    "If a majority is running, use `keelctl member replace`; otherwise restore all members from one backup "
+    "(docs/operations.md)";
 
 struct MemberIdentity {
   uint64_t cluster_id = 0;
@@ -70,6 +77,9 @@ class DataDir {
   // Counts one more start, durably. Before anything is promised to anybody.
   // REQUIRES: identity().
   virtual absl::Status CountStart() = 0;
+  // Sets a damaged member file or copy aside and writes it anew. Returns what was wrong; empty: nothing.
+  // REQUIRES: identity().
+  virtual absl::StatusOr<std::string> RepairIdentity() = 0;
 
   virtual std::string log_dir() const = 0;
   virtual std::string state_dir() const = 0;

@@ -205,6 +205,20 @@ absl::StatusOr<UpgradeStatusResponse> Maintenance::UpgradeStatus(std::string_vie
   return Await<UpgradeStatusResponse>([&](auto done) { UpgradeStatusAsync(endpoint, call, std::move(done)); });
 }
 
+void Maintenance::ScrubAsync(std::string_view endpoint, const CallOptions& call, Callback<ScrubResponse> done) {
+  client::StartCall<&Connection::keel_cluster, &api::Cluster::Stub::AsyncScrub, ScrubResponse>(
+      core_, kWrite, At(endpoint, call), [](api::ScrubRequest*) { return absl::OkStatus(); },
+      [](api::ScrubResponse& r) {
+        return ScrubResponse{
+            .header = client::FromProto(r.header()), .bytes_read = r.bytes_read(), .damage = r.damage()};
+      },
+      std::move(done));
+}
+
+absl::StatusOr<ScrubResponse> Maintenance::Scrub(std::string_view endpoint, const CallOptions& call) {
+  return Await<ScrubResponse>([&](auto done) { ScrubAsync(endpoint, call, std::move(done)); });
+}
+
 absl::StatusOr<StatusResponse> Maintenance::Status(std::string_view endpoint, const CallOptions& call) {
   return Await<StatusResponse>([&](auto done) { StatusAsync(endpoint, call, std::move(done)); });
 }

@@ -116,13 +116,26 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The alarm {{ $labels.alarm_type }} is raised for member {{ $labels.server_id }} of {{ $labels.job }}.
-          description: Puts are refused. For NOSPACE, delete and compact, or add space. For CORRUPT, replace the member.
+          description: Puts are refused. For NOSPACE, delete and compact, or add space. For CORRUPT, the member repairs itself; replace it if the alarm stays.
       - alert: KeelStateMismatch
         expr: max by (job) (increase(keel_state_hash_mismatches_total{job=~".*keel.*"}[30m])) > 0
         labels: {severity: critical}
         annotations:
           summary: The members of {{ $labels.job }} hold different states.
-          description: The leader's log and "keelctl alarm list" name the member that differs. Replace that member.
+          description: The leader's log and "keelctl alarm list" name the member that differs. It repairs itself from its peers. Check its memory and disk.
+      - alert: KeelMemberDamaged
+        expr: keel_member_damaged{job=~".*keel.*"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The data of {{ $labels.instance }} of {{ $labels.job }} is damaged and has not been repaired.
+          description: A repair needs a quorum of the other members. Start those that are down, and run "keelctl doctor".
+      - alert: KeelMemberRepaired
+        expr: time() - (keel_repair_last_timestamp_seconds{job=~".*keel.*"} > 0) < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} has repaired damaged data."
+          description: Its log names the file. Check the disk, then remove the files named damaged-* from the data directory.
       - alert: KeelDiskLow
         expr: keel_disk_low{job=~".*keel.*"} == 1
         for: 1m

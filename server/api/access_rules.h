@@ -55,6 +55,7 @@ inline Needs NeedsOf(const etcdserverpb::MemberPromoteRequest&) { return {.who =
 inline Needs NeedsOf(const etcdserverpb::DefragmentRequest&) { return {.who = Needs::Who::kRoot}; }
 inline Needs NeedsOf(const etcdserverpb::MoveLeaderRequest&) { return {.who = Needs::Who::kRoot}; }
 inline Needs NeedsOf(const api::MemberReplaceRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const api::ScrubRequest&) { return {.who = Needs::Who::kRoot}; }
 inline Needs NeedsOf(const etcdserverpb::HashRequest&) {
   return {.who = Needs::Who::kRoot, .kind = Needs::Kind::kRead};
 }
@@ -135,6 +136,7 @@ Needs NeedsOf(const etcdserverpb::AuthRoleRevokePermissionRequest& request);
 inline CallClass ClassOf(const google::protobuf::MessageLite&) { return CallClass::kOrdinary; }
 inline CallClass ClassOf(const etcdserverpb::StatusRequest&) { return CallClass::kLearnersToo; }
 inline CallClass ClassOf(const api::UpgradeStatusRequest&) { return CallClass::kLearnersToo; }
+inline CallClass ClassOf(const api::ScrubRequest&) { return CallClass::kLearnersToo; }
 inline CallClass ClassOf(const etcdserverpb::RangeRequest& request) {
   return request.serializable() ? CallClass::kLearnersToo : CallClass::kOrdinary;
 }

@@ -25,6 +25,17 @@ void ClusterService::AddTo(RpcMethods* methods) const {
       [member = base_->member](const Call& /*call*/, const auto& /*request*/, auto* response, Done done) {
         HandleUpgradeStatus(*member, response, std::move(done));
       });
+  AddPatient<api::ScrubRequest, api::ScrubResponse>(
+      methods, base_, {"keel.api.Cluster", "Scrub"},
+      [member = base_->member](const Call& /*call*/, const auto& /*request*/, auto* response, Done done) {
+        member->scrub([member, response, done = std::move(done)](const absl::StatusOr<ScrubResult>& result) mutable {
+          if (!result.ok()) return done(result.status());
+          member->FillHeader(0, response->mutable_header());
+          response->set_bytes_read(result->bytes);
+          response->set_damage(result->damage);
+          done(absl::OkStatus());
+        });
+      });
 }
 
 }  // namespace keel::server

@@ -18,7 +18,8 @@ using grpc::health::v1::HealthListResponse;
 constexpr RpcName HealthRpc(const char* method) { return {"grpc.health.v1.Health", method}; }
 
 HealthCheckResponse::ServingStatus StatusOf(const Member& member) {
-  return member.HasCaughtUp() ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING;
+  const bool serves = member.HasCaughtUp() && member.data_health().ok();
+  return serves ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING;
 }
 
 // Says how it is once: while the server serves, nothing changes.

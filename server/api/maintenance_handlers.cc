@@ -79,6 +79,7 @@ void MaintenanceHandlers::Status(const Call&, const etcdserverpb::StatusRequest&
   if (!member.HasCaughtUp()) {
     response->add_errors("the member is starting: it has yet to learn from a quorum how far its state has to go");
   }
+  if (const absl::Status data = member.data_health(); !data.ok()) response->add_errors(std::string(data.message()));
   if (core.room != raft::Room::kEnough) response->add_errors(kDiskFull);
   for (const auto& alarm : member.store->alarms()) response->add_errors(AlarmLine(alarm));
   member.FillHeader(member.ShownRevision(), response->mutable_header());

@@ -63,6 +63,7 @@ void SnapshotPager::FillAndTell(etcdserverpb::SnapshotResponse* response, PieceD
   absl::StatusOr<bool> last = preparing.ok() ? Fill(response) : preparing;
   if (!last.ok() && !absl::IsCancelled(last.status())) {
     KEEL_LOG_WARN("a snapshot for a client failed", {{"dir", dir_}, {"error", last.status()}});
+    base_->member->store->NoteIfDamage(last.status()).IgnoreError();
   }
   done(std::move(last));
 }

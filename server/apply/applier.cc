@@ -109,8 +109,8 @@ class ApplierImpl final : public Applier {
     KEEL_RETURN_IF_ERROR(installed);
     if (FromStored(store_->membership()) != meta.membership) {
       return absl::DataLossError(absl::StrCat("the snapshot at entry ", meta.last.index.value(),
-                                              " holds another membership than was told with it; remove the data "
-                                              "directory and let this member rejoin"));
+                                              " holds another membership than was told with it; use "
+                                              "`keelctl member replace`"));
     }
     executor_.Reload();
     KEEL_LOG_INFO("installed a snapshot",

@@ -366,6 +366,7 @@ void Sealer::JobEnded(const BaseWriter::Outcome& outcome) {
   const absl::Time now = options_.clock->Now();
   if (outcome.base.has_value()) {
     base_retry_.Record(outcome.base->status(), now);
+    if (absl::IsDataLoss(outcome.base->status())) parts_.store->NoteIfDamage(outcome.base->status()).IgnoreError();
     if (outcome.base->ok()) BaseWritten(**outcome.base);
     parts_.uploader->ResumeAll();
   }

@@ -49,6 +49,7 @@ class Examination {
 
   std::vector<Finding> Run() {
     Members();
+    Damage();
     // Advice about a quorum is dangerous where the voters are not known.
     const bool is_seen = std::any_of(facts_.members.begin(), facts_.members.end(), [](const MemberFacts& member) {
       return member.id != 0 && !member.endpoint.empty();
@@ -96,6 +97,31 @@ class Examination {
     for (const MemberFacts& member : facts_.members) {
       if (member.metrics.ok()) body(member, *member.metrics);
     }
+  }
+
+  // It goes by metrics, because a member that has lost its state answers no requests.
+  void Damage() {
+    bool is_reported = false;
+    ForEachMetrics([&](const MemberFacts& member, const MetricsPage& page) {
+      is_reported |= page.has("keel_member_damaged");
+      const double set_aside = page.Sum("keel_repair_set_aside_bytes");
+      const absl::Time repaired = absl::UnixEpoch() + absl::Seconds(page.Sum("keel_repair_last_timestamp_seconds"));
+      if (page.Sum("keel_member_abstains") > 0) {
+        Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has lost data and abstains from elections"),
+            page.Sum("etcd_server_has_leader") > 0
+                ? "wait: the leader is repairing it"
+                : "start the other members; if no sound majority is left, its log names the token for "
+                  "--accept-data-loss (docs/damage.md)");
+      } else if (page.Sum("keel_member_damaged") > 0) {
+        Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
+            "it repairs itself once the other members form a quorum; a single member needs a restore");
+      } else if (set_aside > 0 || (repaired > absl::UnixEpoch() && facts_.now - repaired < absl::Hours(1))) {
+        Say(Severity::kWarning, "damage",
+            absl::StrCat(Named(member), " has recovered from damage, and keeps ", HumanSize(set_aside), " set aside"),
+            "check its disk, then remove what is named damaged-* in its data directory, log/ and state/");
+      }
+    });
+    if (is_reported) SayOkUnlessFound("damage", "no member has found damage in its data");
   }
 
   void Members() {
@@ -284,7 +310,7 @@ class Examination {
             "disarm`");
       } else {
         Say(Severity::kProblem, "alarms", absl::StrCat(who, "CORRUPT: its state differs from the others'"),
-            "take it out of service, `member replace` it by an empty one, then `alarm disarm`");
+            "it repairs itself and ends the alarm; if the alarm stays, `member replace` it, then `alarm disarm`");
       }
     }
     SayOkUnlessFound("alarms", "none");
@@ -352,8 +378,11 @@ class Examination {
     ForEachMetrics([&](const MemberFacts& member, const MetricsPage& page) {
       checked = checked || page.has("keel_state_hash_checks_total");
       if (page.Sum("keel_state_hash_mismatches_total") == 0) return;
-      Say(Severity::kProblem, "integrity", absl::StrCat(Named(member), " found members whose states differ"),
-          "compare `endpoint hashkv --cluster`; replace the one that is alone");
+      // The counter stays up after a repair.
+      const bool agree_now = page.has("keel_state_hash_differs") && page.Sum("keel_state_hash_differs") == 0;
+      Say(agree_now ? Severity::kWarning : Severity::kProblem, "integrity",
+          absl::StrCat(Named(member), " found members whose states differ", agree_now ? " earlier" : ""),
+          "compare `endpoint hashkv --cluster`; if one stays alone, `member replace` it");
     });
     if (checked) SayOkUnlessFound("integrity", "no comparison of states found a difference");
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
 #include "server/metrics.h"
 
 namespace keel::server {
@@ -67,6 +68,7 @@ void HealthChecks::ReadLinearizably(absl::AnyInvocable<void(absl::Status)> done)
 void HealthChecks::Check(const Query& query, absl::AnyInvocable<void(std::string)> done) const {
   const bool serializable = query.First("serializable") == "true";
   std::string reason = AlarmReason(member_.store->alarms(), query.All("exclude"));
+  if (reason.empty() && !serializable && !member_.data_health().ok()) reason = "DATA DAMAGED";
   if (reason.empty() && !serializable && member_.node->leader() == raft::kNobody) reason = "RAFT NO LEADER";
   if (!reason.empty()) return done(std::move(reason));
 
@@ -83,6 +85,7 @@ void HealthChecks::Check(const Query& query, absl::AnyInvocable<void(std::string
 }
 
 absl::Status HealthChecks::RunLocal(ProbeKind kind, ProbeCheck check) const {
+  if (check == ProbeCheck::kDataCorruption) KEEL_RETURN_IF_ERROR(member_.data_health());
   if (kind == ProbeKind::kReady && !member_.HasCaughtUp()) {
     return absl::UnavailableError("the member is starting and has yet to catch up with the cluster");
   }

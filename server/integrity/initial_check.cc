@@ -15,8 +15,7 @@ namespace {
 absl::Status Differs(uint64_t member_id, uint64_t peer_id, const std::string& where) {
   return absl::DataLossError(absl::StrCat("found data inconsistency with peers: member ", HexId(member_id),
                                           " and its peer ", HexId(peer_id), " differ ", where,
-                                          "; if it is this member that is wrong, remove it from the cluster and add it "
-                                          "again with an empty data directory"));
+                                          "; if it is this member that is wrong, use `keelctl member replace`"));
 }
 
 void NotCompared(uint64_t peer_id, const std::string& why) {

@@ -38,7 +38,7 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   ~IntegrityCheckerImpl() override { Stop(); }
 
   Counts counts() const override {
-    return {.checks = checks_.load(), .comparisons = comparisons_.load(), .mismatches = mismatches_.load()};
+    return {.checks = checks_, .comparisons = comparisons_, .mismatches = mismatches_, .differs = differs_};
   }
 
   void Stop() override {
@@ -52,7 +52,7 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   }
 
  private:
-  // How soon a member notices that it leads, or that it has been found to differ.
+  // How soon a member notices that it leads.
   static absl::Duration Pause(const Options& options) {
     absl::Duration pause = absl::Milliseconds(200);
     for (const absl::Duration interval : {options.interval, options.history_interval}) {
@@ -74,9 +74,8 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   }
 
   void Turn() {
-    TellOfOwnAlarm();
     observes_ = store_.membership().IsObserver(options_.member_id);
-    if (node_.status().core.role != raft::Role::kLeader && !observes_) return;
+    if (node_.status().core.role != raft::Role::kLeader && !observes_) return differs_.store(false);
     const absl::Time now = clock_.Now();
     if (options_.interval > absl::ZeroDuration() && now >= next_check_) {
       next_check_ = now + options_.interval;
@@ -159,13 +158,14 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
     if (verdict.compared < 2) return;
     checks_.fetch_add(1);
     comparisons_.fetch_add(verdict.compared - 1);
+    differs_ = verdict.differ;
     if (!verdict.differ) return;
     mismatches_.fetch_add(1);
     if (observes_) {
       if (std::ranges::find(verdict.suspects, options_.member_id) == verdict.suspects.end()) return;
       return options_.observer_differs(absl::DataLossError(
           absl::StrCat("the state of observer ", Hex(options_.member_id), " differs from that of a majority (", what,
-                       " at ", verdict.index, "); remove the member and add it again with an empty data directory")));
+                       " at ", verdict.index, ")")));
     }
     std::vector<uint64_t> suspects = verdict.suspects;
     if (suspects.empty()) suspects.push_back(0);  // Nobody knows who is right.
@@ -201,17 +201,6 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
                      });
   }
 
-  void TellOfOwnAlarm() {
-    const bool raised = IsRaised(options_.member_id);
-    if (raised && !told_) {
-      KEEL_LOG_ERROR(
-          "the state of this member differs from the other members'; remove it from the cluster, add it again with an "
-          "empty data directory, then disarm the alarm",
-          {{"member", Hex(options_.member_id)}});
-    }
-    told_ = raised;
-  }
-
   const Options options_;
   const Clock& clock_;
   const storage::StateStore& store_;
@@ -222,11 +211,11 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   std::atomic<uint64_t> checks_{0};
   std::atomic<uint64_t> comparisons_{0};
   std::atomic<uint64_t> mismatches_{0};
+  std::atomic<bool> differs_{false};
 
   // The thread's own.
   absl::Time next_check_;
   absl::Time next_history_check_;
-  bool told_ = false;
   bool observes_ = false;
 
   absl::Mutex mu_;

@@ -1,7 +1,7 @@
 #pragma once
 
 // Finds out in the background whether the members' states are the same. The leader asks; who differs from the majority
-// gets the CORRUPT alarm, and says so itself. An observer compares itself with the others, and raises no alarm.
+// gets the CORRUPT alarm, and repairs itself. An observer compares itself with the others, and raises no alarm.
 
 #include <atomic>
 #include <cstdint>
@@ -55,6 +55,7 @@ class IntegrityChecker {
     uint64_t checks = 0;       // In which at least one peer was compared.
     uint64_t comparisons = 0;  // Of a peer with this member.
     uint64_t mismatches = 0;   // Checks that found a difference.
+    bool differs = false;      // The last check found one, and this member is still the one that checks.
   };
 
   // Starts the thread. Everything passed outlives it.

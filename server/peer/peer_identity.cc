@@ -100,7 +100,8 @@ raftpb::PeerHello PeerIdentity::HelloTo(raft::MemberId peer) const {
   hello.set_starts(self_.directory.starts);
   hello.set_process(self_.process);
   hello.mutable_recovered()->set_term(self_.recovered.term.value());
-  hello.mutable_recovered()->set_index(self_.recovered.index.value());
+  // A loss that the member knows of is no reason to refuse it. Peers of every version accept the highest index.
+  hello.mutable_recovered()->set_index(self_.abstains ? raft::kIndexMax : self_.recovered.index.value());
   absl::ReaderMutexLock lock(&mu_);
   if (!moved_to_.empty()) {
     for (const std::string& url : moved_to_) hello.add_peer_urls(url);
@@ -228,6 +229,20 @@ std::string PeerIdentity::WhyForgetful(const raftpb::PeerHello& hello) const {
         kRejoin);
   }
   return "";
+}
+
+std::vector<PeerStart> PeerIdentity::SeenStarts() const {
+  absl::ReaderMutexLock lock(&mu_);
+  std::vector<PeerStart> starts;
+  for (const auto& [id, seen] : seen_) starts.push_back({id.value(), seen.directory, seen.process});
+  return starts;
+}
+
+void PeerIdentity::RecallStarts(const std::vector<PeerStart>& starts) {
+  absl::MutexLock lock(&mu_);
+  for (const PeerStart& start : starts) {
+    seen_[raft::MemberId(start.member_id)] = {.directory = start.directory, .process = start.process};
+  }
 }
 
 void PeerIdentity::NotePromise(uint64_t process, const raft::Message& message) {

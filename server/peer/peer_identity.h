@@ -49,6 +49,16 @@ struct PeerSelf {
   raft::EntryId recovered;                  // Term and last index that this process found on its disk.
   std::vector<std::string> peer_urls = {};  // Where it can be reached.
   uint64_t beginning = 0;                   // StateStore::beginning(); a book replaces it.
+  bool abstains = false;                    // The member knows that its log is shorter than it was.
+};
+
+// The last process of a peer that this member has accepted.
+struct PeerStart {
+  uint64_t member_id = 0;
+  storage::DirectoryRecord directory;
+  uint64_t process = 0;
+
+  friend bool operator==(const PeerStart&, const PeerStart&) = default;
 };
 
 // The members as the state has them.
@@ -109,6 +119,9 @@ class PeerIdentity {
   // A message of an accepted caller, whose hello named `process`: what it promises by it is remembered, so that a later
   // process on an older copy of its disk is known.
   void NotePromise(uint64_t process, const raft::Message& message);
+  // These carry what Greet() has remembered from one process of this member to the next.
+  std::vector<PeerStart> SeenStarts() const;
+  void RecallStarts(const std::vector<PeerStart>& starts);
 
  private:
   // What a member was seen to be and to promise.

@@ -40,7 +40,8 @@ PeerSelf SelfOf(const PeerNetworkOptions& options) {
           .directory = options.directory,
           .process = options.process,
           .recovered = options.recovered,
-          .peer_urls = options.peer_urls};
+          .peer_urls = options.peer_urls,
+          .abstains = options.abstains};
 }
 
 absl::Status Check(const PeerNetworkOptions& options) {
@@ -107,6 +108,7 @@ class PeerNetworkImpl final : public PeerNetwork {
     if (options.add_methods) options.add_methods(&methods_);
     if (options.joining) identity_.SetJoining();
     identity_.SetMoved(options.moved_to);
+    identity_.RecallStarts(options.seen);
   }
 
   ~PeerNetworkImpl() override { Stop(); }
@@ -229,6 +231,7 @@ class PeerNetworkImpl final : public PeerNetwork {
     refused_ = std::move(refused);
   }
 
+  std::vector<PeerStart> SeenStarts() const override { return identity_.SeenStarts(); }
   void SetHasLeader(bool has_leader) override { identity_.SetHasLeader(has_leader); }
 
   void SetBook(const PeerBook& book) override {

@@ -73,6 +73,8 @@ struct PeerNetworkOptions {
   // A heartbeat that leaves this long after the one before it is late; 0: none is.
   absl::Duration heartbeat_late = absl::ZeroDuration();
   std::vector<NamedFeeder> replicate_from;  // The first choice first.
+  bool abstains = false;                    // See PeerSelf.
+  std::vector<PeerStart> seen;              // SeenStarts() of the last process.
 };
 
 struct PeerCounters {
@@ -116,6 +118,7 @@ class PeerNetwork : public raft::Transport, public LeaseForwarder {
   virtual void SetBook(const PeerBook& book) = 0;
   // See PeerIdentity.
   virtual void SetHasLeader(bool has_leader) = 0;
+  virtual std::vector<PeerStart> SeenStarts() const = 0;
   // Log entry `index`, not applied yet, makes it a member or gives it this address: dialled there and welcome at once;
   // a book from `index` or later decides.
   virtual void Expect(const PeerAddress& peer, uint64_t index) = 0;

@@ -147,7 +147,7 @@ absl::Status SnapshotSender::SendFiles(const std::string& dir, raft::MemberId fo
   while (true) {
     auto data = reader->Next(options_.chunk_bytes);
     if (!data.ok()) {
-      read = data.status();
+      read = store_->NoteIfDamage(data.status());
       upload->Cancel();
       break;
     }

@@ -136,6 +136,7 @@ class CoalescingEngine final : public Engine {
     KEEL_RETURN_IF_ERROR(Drain());
     return inner_->Checkpoint(dir);
   }
+  absl::Status Scrub(const ScrubPace& pace) const override { return inner_->Scrub(pace); }
   void Abandon() override { inner_->Abandon(); }
 
   int64_t AllocatedBytes() const override { return inner_->AllocatedBytes() + static_cast<int64_t>(bytes_); }

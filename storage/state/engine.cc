@@ -17,6 +17,18 @@ void FlushSignal::Notify() {
   if (listener_) listener_();
 }
 
+absl::Status FlushSignal::NoteIfDamage(absl::Status status) {
+  if (status.ok() || !(absl::IsDataLoss(status) || IsDeviceError(status))) return status;
+  absl::MutexLock lock(&damage_mu_);
+  damage_.Update(status);
+  return status;
+}
+
+absl::Status FlushSignal::damage() const {
+  absl::MutexLock lock(&damage_mu_);
+  return damage_;
+}
+
 ChangeId EngineBatch::AddRecord(ChangeId change, const Record& record) {
   const size_t bytes = StoredBytes(record) - kRecordKeyBytes;
   if (!run_.Takes(change, bytes)) FinishRun();
@@ -63,7 +75,7 @@ absl::StatusOr<Record> ParseRecord(ChangeId change, std::string_view stored) {
   const std::optional<RecordView> view = is_whole ? DecodeRecord(stored) : std::nullopt;
   if (!view.has_value()) {
     return absl::DataLossError(absl::StrCat("state: the record of change ", change.revision.value(), ".", change.sub,
-                                            " is damaged; restore this member from a snapshot"));
+                                            " is damaged"));
   }
   return ToRecord(*view);
 }

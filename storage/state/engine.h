@@ -15,6 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
+#include "storage/disk.h"
 #include "storage/state/meta_codec.h"
 #include "storage/state/record.h"
 #include "storage/state/record_run.h"
@@ -28,9 +29,15 @@ class FlushSignal {
   void SetListener(std::function<void()> listener);
   void Notify();
 
+  // Returns `status`, and keeps the first one that shows damaged or unreadable files.
+  absl::Status NoteIfDamage(absl::Status status);
+  absl::Status damage() const;
+
  private:
   absl::Mutex mu_;
   std::function<void()> listener_ ABSL_GUARDED_BY(mu_);
+  mutable absl::Mutex damage_mu_;
+  absl::Status damage_ ABSL_GUARDED_BY(damage_mu_);
 };
 
 // One change of a batch, for engines that hold changes in memory.
@@ -136,6 +143,8 @@ class Engine {
   virtual absl::Status Flush() = 0;
   // `dir` must not exist. Includes everything written before the call.
   virtual absl::Status Checkpoint(const std::string& dir) = 0;
+  // Reads the files from the device and checks them. An engine without files has nothing to do.
+  virtual absl::Status Scrub(const ScrubPace& /*pace*/) const { return absl::OkStatus(); }
   // The database will be removed: what is not durable yet need not become so when it closes.
   virtual void Abandon() = 0;
 

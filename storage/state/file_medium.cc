@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <charconv>
 #include <cstdint>
@@ -120,7 +121,7 @@ absl::StatusOr<std::optional<uint64_t>> ReadCurrent(const std::string& dir) {
   auto [end, parse_error] = std::from_chars(first, last, number);
   if (!std::string_view(name).starts_with(kPrefix) || parse_error != std::errc() || end != last || number == 0) {
     return absl::DataLossError(
-        absl::StrCat("state: ", path, " does not name a generation; restore this member from a snapshot"));
+        absl::StrCat("state: ", path, " does not name a generation"));
   }
   return number;
 }
@@ -133,14 +134,15 @@ absl::StatusOr<std::unique_ptr<GenerationDir>> FileGenerationDir::Open(const std
 
   KEEL_ASSIGN_OR_RETURN(const std::optional<uint64_t> number, ReadCurrent(dir));
   std::error_code error;
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, Disk::Real().List(dir));
+  const auto generation = std::ranges::find_if(names, [](const std::string& name) { return name.starts_with(kPrefix); });
+  const bool has_generation = generation != names.end();
   if (!number.has_value()) {
     // It is there before the first generation is.
-    for (fs::directory_iterator it(dir, error), end; !error && it != end; it.increment(error)) {
-      if (!it->path().filename().string().starts_with(kPrefix)) continue;
-      return absl::DataLossError(absl::StrCat("state: ", dir, "/", kCurrentName, " is missing, and ",
-                                              it->path().string(), " is there: restore this member from a snapshot"));
+    if (has_generation) {
+      return absl::DataLossError(
+          absl::StrCat("state: ", dir, "/", kCurrentName, " is missing, and ", dir, "/", *generation, " is there"));
     }
-    if (error) return FromErrno(error.value(), "list", dir);
     KEEL_RETURN_IF_ERROR(self->WriteCurrent(1));
     return self;
   }
@@ -149,9 +151,9 @@ absl::StatusOr<std::unique_ptr<GenerationDir>> FileGenerationDir::Open(const std
   // not be removed on the word of a name that a power cut would take back.
   KEEL_RETURN_IF_ERROR(SyncDir(dir));
   // The first generation is created after CURRENT; any later one was complete before.
-  if (*number > 1 && !fs::is_directory(self->current(), error)) {
+  if (!fs::is_directory(self->current(), error) && (*number > 1 || has_generation)) {
     return absl::DataLossError(
-        absl::StrCat("state: ", self->current(), " is missing; restore this member from a snapshot"));
+        absl::StrCat("state: ", self->current(), " is missing"));
   }
   return self;
 }
@@ -235,6 +237,22 @@ absl::StatusOr<std::optional<std::string>> CurrentGeneration(const std::string& 
   KEEL_ASSIGN_OR_RETURN(const std::optional<uint64_t> number, ReadCurrent(dir));
   if (!number.has_value()) return std::nullopt;
   return PathOfGeneration(dir, *number);
+}
+
+absl::Status SetStateAside(const std::string& dir) {
+  Disk& disk = Disk::Real();
+  KEEL_RETURN_IF_ERROR(disk.CreateDir(dir));
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(dir));
+  int number = 1;
+  while (std::binary_search(names.begin(), names.end(), absl::StrCat(kSetAsidePrefix, number))) ++number;
+  const std::string aside = absl::StrCat(dir, "/", kSetAsidePrefix, number);
+  KEEL_RETURN_IF_ERROR(disk.CreateDir(aside));
+  for (const std::string& name : names) {
+    if (name != kCurrentName && !name.starts_with(kPrefix)) continue;
+    KEEL_RETURN_IF_ERROR(disk.Rename(absl::StrCat(dir, "/", name), absl::StrCat(aside, "/", name)));
+  }
+  KEEL_RETURN_IF_ERROR(disk.SyncDir(aside));
+  return disk.SyncDir(dir);
 }
 
 std::shared_ptr<StateMedium> FileMedium() {

@@ -17,8 +17,7 @@ namespace keel::storage {
 namespace {
 
 absl::Status Damaged(const std::string& dir, std::string_view what) {
-  return absl::DataLossError(absl::StrCat("state: ", dir, ": ", ToAbsl(what),
-                                          "; remove this member and add it again, or restore it from a snapshot"));
+  return absl::DataLossError(absl::StrCat("state: ", dir, ": ", ToAbsl(what)));
 }
 
 }  // namespace

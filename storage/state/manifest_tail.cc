@@ -79,9 +79,7 @@ absl::StatusOr<std::optional<ManifestTail>> ManifestTail::Cut(const std::string&
   const uint64_t whole = scan.whole_bytes;
   if (whole == content.size()) return std::nullopt;
   if (whole == 0 || scan.records_behind > kRecordsBehindMax) {
-    return absl::DataLossError(absl::StrCat("state: ", path, " is damaged at offset ", whole,
-                                            "; remove the data directory and let this member rejoin, or restore a "
-                                            "snapshot"));
+    return absl::DataLossError(absl::StrCat("state: ", path, " is damaged at offset ", whole));
   }
   if (::truncate(path.c_str(), static_cast<off_t>(whole)) != 0) {
     return ErrnoStatus(errno, absl::StrCat("truncate ", path));

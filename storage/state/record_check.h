@@ -15,13 +15,13 @@ namespace keel::storage {
 
 inline absl::Status DamagedRecord(ChangeId change, std::string_view how) {
   return absl::DataLossError(absl::StrCat("state: the record of change ", change.revision.value(), ".", change.sub, " ",
-                                          ToAbsl(how), "; restore this member from a snapshot"));
+                                          ToAbsl(how)));
 }
 
 // It must be there.
 inline absl::Status MustExist(absl::Status status) {
   if (!absl::IsNotFound(status)) return status;
-  return absl::DataLossError(absl::StrCat(status.message(), "; restore this member from a snapshot"));
+  return absl::DataLossError(status.message());
 }
 
 // It must be a pair; the views point into `kv`.

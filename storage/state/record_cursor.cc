@@ -87,7 +87,7 @@ void RecordCursor::Damaged() {
   valid_ = false;
   is_damaged_ = true;
   status_ = absl::DataLossError(absl::StrCat("state: the history is damaged after change ", change_.revision.value(),
-                                             ".", change_.sub, "; restore this member from a snapshot"));
+                                             ".", change_.sub));
 }
 
 absl::StatusOr<Record> FindRecord(const Engine& engine, ChangeId change) {

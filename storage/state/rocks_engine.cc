@@ -23,6 +23,7 @@
 #include "rocksdb/utilities/table_properties_collectors.h"
 #include "rocksdb/write_batch.h"
 #include "storage/state/manifest_tail.h"
+#include "storage/state/rocks_scrub.h"
 #include "storage/state/state_files.h"
 
 namespace keel::storage {
@@ -200,7 +201,7 @@ class Listener : public rocksdb::EventListener {
   void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) override {
     flushed_.store(true);
     if (no_room_.exchange(false)) files_->SetMaxAllowedSpaceUsage(0);
-    if (signal_ != nullptr) signal_->Notify();
+    signal_->Notify();
     is_flushing_.store(false);
   }
 
@@ -234,6 +235,7 @@ class Listener : public rocksdb::EventListener {
     }
     absl::MutexLock lock(&mu_);
     if (error_.ok()) error_ = FromRocks(*error, "background work failed");
+    if (error->IsCorruption()) signal_->NoteIfDamage(error_).IgnoreError();
     failed_.store(true);
   }
 
@@ -287,10 +289,11 @@ class RocksBatch final : public EngineBatch {
 
 class RocksIterator final : public EngineIterator {
  public:
-  explicit RocksIterator(rocksdb::Iterator* it) : it_(it) {}
+  RocksIterator(FlushSignal* signal, rocksdb::Iterator* it) : signal_(*signal), it_(it) {}
   // Of the records below `end`.
-  RocksIterator(rocksdb::DB* db, rocksdb::ReadOptions options, rocksdb::ColumnFamilyHandle* family, ChangeId end)
-      : end_(EncodeRecordKey(end)), end_slice_(end_) {
+  RocksIterator(FlushSignal* signal, rocksdb::DB* db, rocksdb::ReadOptions options, rocksdb::ColumnFamilyHandle* family,
+                ChangeId end)
+      : signal_(*signal), end_(EncodeRecordKey(end)), end_slice_(end_) {
     options.iterate_upper_bound = &end_slice_;
     it_.reset(db->NewIterator(options, family));
   }
@@ -302,9 +305,12 @@ class RocksIterator final : public EngineIterator {
   bool Valid() const override { return it_->Valid(); }
   std::string_view key() const override { return FromSlice(it_->key()); }
   std::string_view value() const override { return FromSlice(it_->value()); }
-  absl::Status status(std::string_view what) const override { return FromRocks(it_->status(), what); }
+  absl::Status status(std::string_view what) const override {
+    return signal_.NoteIfDamage(FromRocks(it_->status(), what));
+  }
 
  private:
+  FlushSignal& signal_;
   const std::string end_;
   const rocksdb::Slice end_slice_;  // The iterator looks at it.
   std::unique_ptr<rocksdb::Iterator> it_;
@@ -346,18 +352,18 @@ class RocksEngine final : public Engine {
 
   std::unique_ptr<EngineSnapshot> Snapshot() const override { return std::make_unique<RocksSnapshot>(db_.get()); }
   std::unique_ptr<EngineIterator> MetaIterator() const override {
-    return std::make_unique<RocksIterator>(db_->NewIterator(rocksdb::ReadOptions(), meta_));
+    return std::make_unique<RocksIterator>(signal_.get(), db_->NewIterator(rocksdb::ReadOptions(), meta_));
   }
   std::unique_ptr<EngineIterator> HistIterator() const override {
-    return std::make_unique<RocksIterator>(db_->NewIterator(ScanOptions(kLongReadahead), hist_));
+    return std::make_unique<RocksIterator>(signal_.get(), db_->NewIterator(ScanOptions(kLongReadahead), hist_));
   }
   std::unique_ptr<EngineIterator> HistIteratorBelow(ChangeId end) const override {
-    return std::make_unique<RocksIterator>(db_.get(), ScanOptions(kShortReadahead), hist_, end);
+    return std::make_unique<RocksIterator>(signal_.get(), db_.get(), ScanOptions(kShortReadahead), hist_, end);
   }
   std::unique_ptr<EngineIterator> HistIteratorAt(const EngineSnapshot& snapshot) const override {
     rocksdb::ReadOptions options = ScanOptions(kLongReadahead);
     options.snapshot = static_cast<const RocksSnapshot&>(snapshot).get();
-    return std::make_unique<RocksIterator>(db_->NewIterator(options, hist_));
+    return std::make_unique<RocksIterator>(signal_.get(), db_->NewIterator(options, hist_));
   }
 
   std::unique_ptr<EngineBatch> NewBatch() const override { return std::make_unique<RocksBatch>(meta_, hist_); }
@@ -367,6 +373,7 @@ class RocksEngine final : public Engine {
 
   absl::Status Flush() override;
   absl::Status Checkpoint(const std::string& dir) override;
+  absl::Status Scrub(const ScrubPace& pace) const override { return ScrubDatabase(db_.get(), pace); }
   void Abandon() override;
 
   int64_t AllocatedBytes() const override;
@@ -380,6 +387,7 @@ class RocksEngine final : public Engine {
   void MergeSmallFiles();
 
   std::unique_ptr<rocksdb::Env> env_;  // Outlives the database.
+  std::shared_ptr<FlushSignal> signal_ = std::make_shared<FlushSignal>();
   std::shared_ptr<Listener> listener_;
   std::unique_ptr<rocksdb::DB> db_;
   rocksdb::ColumnFamilyHandle* meta_ = nullptr;  // Owned by handles_.
@@ -396,9 +404,11 @@ absl::StatusOr<std::unique_ptr<Engine>> RocksEngine::Open(const std::string& dir
   engine->env_ = rocksdb::NewCompositeEnv(files);
   db_options.env = engine->env_.get();
   db_options.sst_file_manager.reset(rocksdb::NewSstFileManager(db_options.env, files));
-  engine->listener_ = std::make_shared<Listener>(std::move(signal), files, db_options.sst_file_manager);
+  if (signal != nullptr) engine->signal_ = std::move(signal);
+  engine->listener_ = std::make_shared<Listener>(engine->signal_, files, db_options.sst_file_manager);
   db_options.listeners.push_back(engine->listener_);
   rocksdb::DB* db = nullptr;
+  KEEL_RETURN_IF_ERROR(CheckManifestExists(dir));
   KEEL_ASSIGN_OR_RETURN(const std::optional<ManifestTail> tail, ManifestTail::Cut(dir));
   rocksdb::Status status = rocksdb::DB::Open(
       db_options, dir, {{rocksdb::kDefaultColumnFamilyName, MetaOptions()}, {kHistName, HistOptions(options)}},
@@ -408,7 +418,7 @@ absl::StatusOr<std::unique_ptr<Engine>> RocksEngine::Open(const std::string& dir
     KEEL_LOG_INFO("cut an unfinished write off the database's manifest",
                   {{"path", tail->path()}, {"offset", tail->offset()}, {"bytes", tail->bytes()}});
   }
-  if (!status.ok()) return FromRocks(status, absl::StrCat("cannot open ", dir));
+  if (!status.ok()) return FromOwnFiles(status, absl::StrCat("cannot open ", dir));
   engine->db_.reset(db);
   engine->meta_ = engine->handles_[0];
   engine->hist_ = engine->handles_[1];
@@ -442,7 +452,7 @@ absl::StatusOr<std::optional<std::string>> RocksEngine::GetMeta(std::string_view
   std::string value;
   rocksdb::Status status = db_->Get(rocksdb::ReadOptions(), meta_, ToSlice(key), &value);
   if (status.IsNotFound()) return std::nullopt;
-  if (!status.ok()) return FromRocks(status, "read of meta");
+  if (!status.ok()) return signal_->NoteIfDamage(FromRocks(status, "read of meta"));
   return value;
 }
 
@@ -452,7 +462,7 @@ absl::StatusOr<std::optional<StatePoint>> RocksEngine::DurablePoint() const {
   std::string value;
   rocksdb::Status status = db_->Get(options, meta_, ToSlice(kPointKey), &value);
   if (status.IsNotFound()) return std::nullopt;
-  if (!status.ok()) return FromRocks(status, "read of the durable point");
+  if (!status.ok()) return signal_->NoteIfDamage(FromRocks(status, "read of the durable point"));
   KEEL_ASSIGN_OR_RETURN(StatePoint point, ParsePoint(value, "the durable point"));
   return point;
 }
@@ -461,7 +471,7 @@ absl::StatusOr<Record> RocksEngine::GetRecord(ChangeId change) const {
   rocksdb::PinnableSlice stored;
   rocksdb::Status status = db_->Get(HistReadOptions(), hist_, EncodeStoredKey(change), &stored);
   if (!status.ok()) {
-    return FromRocks(status, ReadOf(change));
+    return signal_->NoteIfDamage(FromRocks(status, ReadOf(change)));
   }
   return ParseRecord(change, FromSlice(stored));
 }
@@ -478,7 +488,7 @@ absl::Status RocksEngine::GetRecords(const std::vector<ChangeId>& changes, std::
   records->reserve(changes.size());
   for (size_t i = 0; i < changes.size(); ++i) {
     if (!statuses[i].ok()) {
-      return FromRocks(statuses[i], ReadOf(changes[i]));
+      return signal_->NoteIfDamage(FromRocks(statuses[i], ReadOf(changes[i])));
     }
     KEEL_ASSIGN_OR_RETURN(Record record, ParseRecord(changes[i], FromSlice(values[i])));
     records->push_back(std::move(record));
@@ -527,7 +537,9 @@ absl::Status RocksEngine::Checkpoint(const std::string& dir) {
   if (!status.ok()) return FromRocks(status, "checkpoint");
   std::unique_ptr<rocksdb::Checkpoint> checkpoint(raw);
   // 0: flush first, whatever the size of the log that we do not have.
-  return FromRocks(checkpoint->CreateCheckpoint(dir, 0), absl::StrCat("checkpoint to ", dir));
+  status = checkpoint->CreateCheckpoint(dir, 0);
+  if (!status.ok()) KEEL_RETURN_IF_ERROR(CheckFilesExist(db_.get()));
+  return FromRocks(status, absl::StrCat("checkpoint to ", dir));
 }
 
 void RocksEngine::Abandon() {

@@ -109,7 +109,7 @@ absl::StatusOr<bool> RunSweep::Step(int64_t keys_max) {
       const std::optional<Remains> remains = Without(marks, it->value());
       if (!remains.has_value()) {
         return absl::DataLossError(absl::StrCat("state: the run of change ", key->change.revision.value(), ".",
-                                                key->change.sub, " is damaged; restore this member from a snapshot"));
+                                                key->change.sub, " is damaged"));
       }
       if (remains->record_bytes <= remains->lost_bytes) {
         if (remains->record_bytes == 0) {

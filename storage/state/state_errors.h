@@ -23,14 +23,14 @@ inline absl::Status KeyNotFoundError() { return absl::InvalidArgumentError("etcd
 // Keel's own: a member that forgot what it promised.
 inline absl::Status OtherDirectoryError(uint64_t member_id) {
   return absl::FailedPreconditionError(absl::StrFormat(
-      "member %x speaks from another data directory than the cluster knows it by: what it promised is lost; remove the "
-      "member and add it again with an empty directory",
+      "member %x speaks from another data directory than the cluster knows it by: what it promised is lost; use "
+      "`keelctl member replace`, and start the new member with an empty directory",
       member_id));
 }
 inline absl::Status OlderDirectoryError(uint64_t member_id) {
   return absl::FailedPreconditionError(absl::StrFormat(
-      "the data directory of member %x is older than what the member has promised since; remove the member and add it "
-      "again with an empty directory",
+      "the data directory of member %x is older than what the member has promised since; use "
+      "`keelctl member replace`, and start the new member with an empty directory",
       member_id));
 }
 

@@ -32,8 +32,7 @@ absl::Status CheckFormat(const std::string& dir, const std::string& stored) {
   const std::optional<uint32_t> number = DecodeFormat(stored);
   if (!number.has_value()) {
     return absl::DataLossError(absl::StrCat("state: ", dir,
-                                            ": its format number is damaged; remove this member and add it again, or "
-                                            "restore it from a snapshot"));
+                                            ": its format number is damaged"));
   }
   if (*number >= kFormatWithoutRuns && *number <= kFormatWithAuth) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat("state: ", dir, " has format ", *number,

@@ -89,6 +89,13 @@ class StateStoreImpl final : public StateStore {
   absl::Status FlushForDowngrade() override;
   void SetFlushListener(std::function<void()> listener) override { signal_->SetListener(std::move(listener)); }
 
+  absl::Status Scrub(const ScrubPace& pace) const override {
+    if (medium_->disk() != nullptr) KEEL_RETURN_IF_ERROR(NoteIfDamage(CurrentGeneration(options_.dir).status()));
+    return NoteIfDamage(Current()->engine().Scrub(pace));
+  }
+  absl::Status damage() const override { return signal_->damage(); }
+  absl::Status NoteIfDamage(absl::Status status) const override { return signal_->NoteIfDamage(std::move(status)); }
+
   absl::StatusOr<AppliedPosition> Checkpoint(const std::string& dir) override;
   absl::Status Install(const std::string& dir) override;
   absl::Status Clear() override;
@@ -343,9 +350,10 @@ absl::StatusOr<AppliedPosition> StateStoreImpl::Checkpoint(const std::string& di
   if (medium_->Exists(dir)) {
     return absl::FailedPreconditionError(absl::StrCat("state: ", dir, " exists already"));
   }
-  KEEL_RETURN_IF_ERROR(Current()->engine().Checkpoint(dir));
-  KEEL_ASSIGN_OR_RETURN(StatePoint point, medium_->ReadPoint(dir));
-  return point.applied;
+  KEEL_RETURN_IF_ERROR(NoteIfDamage(Current()->engine().Checkpoint(dir)));
+  const absl::StatusOr<StatePoint> point = medium_->ReadPoint(dir);
+  if (!point.ok()) return NoteIfDamage(point.status());
+  return point->applied;
 }
 
 absl::Status StateStoreImpl::Install(const std::string& dir) {

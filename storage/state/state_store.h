@@ -30,6 +30,7 @@
 #include "proto/etcdserver_cluster.pb.h"
 #include "proto/etcdserver_kv.pb.h"
 #include "proto/etcdserver_maintenance.pb.h"
+#include "storage/disk.h"
 #include "storage/event.h"
 #include "storage/revision.h"
 #include "storage/state/hash_trail.h"
@@ -160,7 +161,7 @@ struct HashResult {
 
 class StateStore {
  public:
-  // Opens or creates. kDataLoss: damaged, the message says what and what to do. kFailedPrecondition: in use by another
+  // Opens or creates. kDataLoss: damaged, the message says where. kFailedPrecondition: in use by another
   // process, or of a format this version does not know.
   static absl::StatusOr<std::unique_ptr<StateStore>> Open(const StateOptions& options);
   virtual ~StateStore() = default;
@@ -265,6 +266,15 @@ class StateStore {
   virtual absl::Status FlushForDowngrade() { return Flush(); }
   // Told on a RocksDB thread, after a flush, that durable_applied() may have moved. Must not block or write.
   virtual void SetFlushListener(std::function<void()> listener) = 0;
+
+  // --- Damage.
+
+  // Reads the state's files from the device and checks them. kDataLoss: damage. Any thread.
+  virtual absl::Status Scrub(const ScrubPace& /*pace*/) const { return absl::OkStatus(); }
+  // The first damage that a read, a scrub or background work has met, or OK.
+  virtual absl::Status damage() const { return absl::OkStatus(); }
+  // A checkpoint shares the state's files, so its reader passes its errors through here.
+  virtual absl::Status NoteIfDamage(absl::Status status) const { return status; }
 
   // --- Snapshots.
 

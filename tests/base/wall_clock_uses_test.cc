@@ -57,6 +57,8 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/net/self_signed.cc",
       "server/net/tls_context.cc",
       "server/net/tls_source.cc",
+      "server/repair/repairer.cc",
+      "server/repair/scrubber.cc",
       "server/rpc/http_exchange.cc",
       "server/trace/trace_exporter.cc",
   };

@@ -243,27 +243,28 @@ TEST_F(AlarmTest, AMemberThatAppliedSomethingElseIsFoundOut) {
   ASSERT_TRUE(client->kv().Put("k1", "real").ok());
   ASSERT_TRUE(cluster_->Start(victim).ok());
 
-  std::vector<Alarm> alarms;
-  ASSERT_TRUE(Eventually([&] {
-    const auto response = client->maintenance().Alarms();
-    if (response.ok()) alarms = response->alarms;
-    return !alarms.empty();
-  }));
-  ASSERT_EQ(alarms.size(), 1u);
-  EXPECT_EQ(alarms[0].type, AlarmType::kCorrupt);
-  const auto status = client->maintenance().Status(cluster_->endpoint(victim));
-  ASSERT_TRUE(status.ok()) << status.status();
-  EXPECT_EQ(alarms[0].member_id, status->header.member_id);
-  EXPECT_TRUE(Eventually([&] {
-    return absl::StrContains(cluster_->LogTails(1 << 20), "the state of this member differs from the other members'");
-  }));
+  ASSERT_TRUE(Eventually([&] { return Metric(victim, "keel_repair_last_timestamp_seconds") > 0; }));
+  EXPECT_TRUE(absl::StrContains(LogOf(victim), "the state of this member differs from the majority's"));
+  EXPECT_TRUE(absl::StrContains(cluster_->LogTails(1 << 20), "members differ in their state; raising an alarm"));
+  for (const int other : {leader, (leader + 2) % 3}) EXPECT_EQ(Metric(other, "keel_repair_set_aside_bytes"), 0);
+  EXPECT_GT(Metric(Leader(), "keel_state_hash_mismatches_total"), 0);
+  EXPECT_TRUE(Eventually([&] { return client->kv().Put("a", "v").ok(); })) << "the repaired member ends the alarm";
+  EXPECT_EQ(Connect(cluster_->endpoint(victim))->kv().Get("k1")->kvs.at(0).value, "real");
+  ExpectEqualHashes();
+
+  // An operator's alarm stops all changes too, and starts no repair.
+  const uint64_t id = client->maintenance().Status(cluster_->endpoint(leader))->header.member_id;
+  ASSERT_TRUE(client->maintenance().ActivateAlarm({.member_id = id, .type = AlarmType::kCorrupt}).ok());
   constexpr char kCorrupt[] = "etcdserver: corrupt cluster";
   EXPECT_EQ(client->kv().Put("a", "v").status().message(), kCorrupt);
   EXPECT_EQ(client->kv().Delete("a").status().message(), kCorrupt);
   EXPECT_EQ(client->kv().Compact(5).status().message(), kCorrupt);
   EXPECT_EQ(client->leases().Grant(absl::Seconds(60)).status().message(), kCorrupt);
   EXPECT_EQ(client->kv().Get("k2")->kvs.size(), 1u);
-  EXPECT_GT(Metric(Leader(), "keel_state_hash_mismatches_total"), 0);
+  const double checks = Metric(Leader(), "keel_state_hash_checks_total");
+  ASSERT_TRUE(Eventually([&] { return Metric(Leader(), "keel_state_hash_checks_total") >= checks + 3; }));
+  EXPECT_EQ(Metric(leader, "keel_member_damaged"), 0);
+  EXPECT_EQ(Metric(leader, "keel_repair_set_aside_bytes"), 0);
 }
 
 }  // namespace

@@ -158,6 +158,25 @@ tests:
       - {expr: *firing, eval_time: 1m, exp_samples: []}
       - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="KeelStateMismatch",job="keel-bad"}', value: 1}]}
 
+  - name: KeelMemberDamaged
+    interval: 1m
+    input_series:
+      - {series: 'keel_member_damaged{job="keel-bad",instance="a"}', values: '0 1x9'}
+      - {series: 'keel_member_damaged{job="keel-good",instance="a"}', values: '0 1 1 0x7'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 3m, exp_samples: []}
+      - {expr: *firing, eval_time: 7m, exp_samples: [{labels: '{alertname="KeelMemberDamaged",job="keel-bad"}', value: 1}]}
+
+  - name: KeelMemberRepaired
+    interval: 1m
+    input_series:
+      - {series: 'keel_repair_last_timestamp_seconds{job="keel-bad",instance="a"}', values: '0 0 100x70'}
+      - {series: 'keel_repair_last_timestamp_seconds{job="keel-good",instance="a"}', values: '0x72'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="KeelMemberRepaired",job="keel-bad"}', value: 1}]}
+      - {expr: *firing, eval_time: 70m, exp_samples: []}
+
   - name: KeelDiskLow
     interval: 1m
     input_series:

@@ -118,7 +118,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "elect", "service", "config"});
   PutIntoGroup(app, kOperationsGroup,
                {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot", "archive",
-                "restore", "namespace", "make-mirror", "check", "top", "doctor", "cert"});
+                "restore", "namespace", "make-mirror", "check", "top", "doctor", "scrub", "cert"});
   PutIntoGroup(app, kAccessGroup, {"auth", "user", "role", "can", "audit"});
   PutIntoGroup(app, kToolGroup, {"completion", "man", "version"});
 }

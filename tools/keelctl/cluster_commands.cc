@@ -7,6 +7,7 @@
 #include "absl/time/clock.h"
 #include "base/clock.h"
 #include "base/url.h"
+#include "base/human_size.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/endpoint_set.h"
 #include "tools/keelctl/member_environment.h"
@@ -197,6 +198,31 @@ Outcome RunDefrag(Context& context, bool whole_cluster) {
   return outcome;
 }
 
+Outcome RunScrub(Context& context, bool whole_cluster) {
+  auto client = context.client();
+  if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
+  auto endpoints = EndpointSet(context, whole_cluster);
+  if (!endpoints.ok()) return Outcome::Of(endpoints.status());
+  const CallOptions patient{.timeout =
+                                context.flags.command_timeout_given ? context.flags.command_timeout : absl::Hours(24)};
+  Maintenance& maintenance = (*client)->maintenance();
+  Outcome outcome;
+  for (const std::string& endpoint : *endpoints) {
+    // A member that is down is reported after the usual timeout.
+    const absl::Status reached = maintenance.Status(endpoint).status();
+    const absl::StatusOr<ScrubResponse> found = reached.ok() ? maintenance.Scrub(endpoint, patient) : reached;
+    if (!found.ok()) {
+      context.err << endpoint << " was not scrubbed: " << ErrorText(found.status()) << "\n";
+    } else if (found->damage.empty()) {
+      context.out << endpoint << " is sound: checked " << HumanSize(found->bytes_read) << std::endl;
+    } else {
+      context.out << endpoint << " is damaged: " << found->damage << "; `keelctl doctor` shows the repair" << std::endl;
+    }
+    if (!found.ok() || !found->damage.empty()) outcome.code = kExitError;
+  }
+  return outcome;
+}
+
 }  // namespace
 
 absl::StatusOr<std::vector<std::string>> EndpointSet(Context& context, bool whole_cluster) {
@@ -273,6 +299,9 @@ void AddClusterCommands(CLI::App& app, Context& context, Outcome& outcome) {
              [&context] { return RunAlarmDisarm(context); });
 
   auto whole_cluster = std::make_shared<bool>(false);
+  AddCommand(app, "scrub", "have members read and check all their files, one member after the other", Formats::kIgnored,
+             context, outcome, [&context, whole_cluster] { return RunScrub(context, *whole_cluster); })
+      ->add_flag("--cluster", *whole_cluster, "every member of the cluster");
   AddCommand(app, "defrag", "accepted for compatibility: there is nothing to defragment", Formats::kIgnored, context,
              outcome, [&context, whole_cluster] { return RunDefrag(context, *whole_cluster); })
       ->add_flag("--cluster", *whole_cluster, "every member of the cluster");

@@ -100,6 +100,7 @@ keelctl member remove 8211f1d0f64f3269     # the id as `member list` shows it)"}
     {"keelctl move-leader", R"(keelctl move-leader n2                     # --endpoints must include the leader)"},
     {"keelctl alarm list", R"(keelctl alarm list)"},
     {"keelctl alarm disarm", R"(keelctl alarm disarm                       # after the cause is gone)"},
+    {"keelctl scrub", R"(keelctl scrub --cluster                    # exit status 1 if a member finds damage)"},
     {"keelctl defrag", R"(keelctl defrag --cluster)"},
     {"keelctl upgrade status", R"(keelctl upgrade status                     # who runs what, and what that holds back
 keelctl upgrade status -w json)"},

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <iostream>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -75,31 +76,31 @@ class StopSignal {
     absl::MutexLock lock(&mu_);
     serves_ = true;
   }
+  void AskForRestart() {
+    absl::MutexLock lock(&mu_);
+    restarts_ = true;
+  }
+  // Returns the signal, or 0 after AskForRestart(); then a signal ends the process at once, until the next Serve().
   int Wait() {
     absl::MutexLock lock(&mu_);
-    mu_.Await(absl::Condition(
-        +[](int* signal) { return *signal != 0; }, &signal_));
+    mu_.Await(absl::Condition(this, &StopSignal::IsDue));
+    restarts_ = serves_ = false;
     return signal_;
   }
 
  private:
+  bool IsDue() const ABSL_SHARED_LOCKS_REQUIRED(mu_) { return signal_ != 0 || restarts_; }
+
   absl::Mutex mu_;
   bool serves_ ABSL_GUARDED_BY(mu_) = false;
+  bool restarts_ ABSL_GUARDED_BY(mu_) = false;
   int signal_ ABSL_GUARDED_BY(mu_) = 0;
 };
 
-int Run(CommandLine line) {
-  const absl::Status log = ConfigureLog(
-      {.level = line.config.log_level, .format = line.config.log_format, .outputs = line.config.log_outputs});
-  if (!log.ok()) return Fail("cannot open the log output", log);
-  for (const std::string& warning : line.warnings) KEEL_LOG_WARN(warning);
-  // Before any thread starts, so that all inherit it and the signals come to who waits for them.
-  const sigset_t signals = StopSignals();
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-  static auto* const stop = new StopSignal(signals);  // Its thread may outlive everything.
-  RaiseDescriptorLimit();  // RocksDB keeps its files open, and every client takes a descriptor.
-
-  auto server = server::Server::Start(std::move(line.config), [](absl::Status status) {
+// Runs the member until it ends, and returns the exit code. Returns nullopt when it is to be started again.
+std::optional<int> RunMember(const server::Config& config, StopSignal* stop) {
+  auto server = server::Server::Start(config, [stop](absl::Status status) {
+    if (status == server::RestartRequest()) return stop->AskForRestart();
     LogFatal(status);
     _exit(kExitFailure);  // Nothing may be written any more: what the disk holds is not known.
   });
@@ -120,6 +121,8 @@ int Run(CommandLine line) {
   });
 
   const int signal = stop->Wait();
+  if (signal == 0) return std::nullopt;
+  const sigset_t signals = StopSignals();
   if (!removed) KEEL_LOG_INFO("received signal; shutting down", {{"signal", strsignal(signal)}});
   pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);  // A second one ends the process at once.
   (*server)->Stop();
@@ -129,6 +132,24 @@ int Run(CommandLine line) {
     return 0;
   }
   return EndBy(signal);
+}
+
+int Run(CommandLine line) {
+  const absl::Status log = ConfigureLog(
+      {.level = line.config.log_level, .format = line.config.log_format, .outputs = line.config.log_outputs});
+  if (!log.ok()) return Fail("cannot open the log output", log);
+  for (const std::string& warning : line.warnings) KEEL_LOG_WARN(warning);
+  // Before any thread starts, so that all inherit it and the signals come to who waits for them.
+  const sigset_t signals = StopSignals();
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  static auto* const stop = new StopSignal(signals);  // Its thread may outlive everything.
+  RaiseDescriptorLimit();  // RocksDB keeps its files open, and every client takes a descriptor.
+
+  while (true) {
+    if (const std::optional<int> code = RunMember(line.config, stop)) return *code;
+    KEEL_LOG_INFO("starting again in order to repair the member's data");
+    line.config.force_new_cluster = false;  // Members may have been added since.
+  }
 }
 
 int Refuse(const absl::Status& status) {

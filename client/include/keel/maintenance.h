@@ -75,6 +75,12 @@ struct AlarmResponse {
   std::vector<Alarm> alarms = {};
 };
 
+struct ScrubResponse {
+  ResponseHeader header;
+  uint64_t bytes_read = 0;
+  std::string damage;  // The first damage that was found, with its file. Empty: all data is sound.
+};
+
 struct DefragmentResponse {
   ResponseHeader header = {};  // Servers leave it empty.
 };
@@ -153,6 +159,10 @@ class Maintenance {
   // Keel's own; works without a quorum. kUnimplemented: the member runs version 0.1.
   absl::StatusOr<UpgradeStatusResponse> UpgradeStatus(std::string_view endpoint, const CallOptions& call = {});
 
+  // Keel's own: the member reads and checks all its files. That lasts as long as its data is large, so set a timeout in
+  // `call`. Damage is no error of the call. kUnimplemented: the member runs a version before 0.3.
+  absl::StatusOr<ScrubResponse> Scrub(std::string_view endpoint, const CallOptions& call = {});
+
   // The same without waiting; see Callback. `done` may run before the call returns.
   void StatusAsync(std::string_view endpoint, const CallOptions& call, Callback<StatusResponse> done);
   void HashKvAsync(std::string_view endpoint, int64_t revision, const CallOptions& call, Callback<HashKvResponse> done);
@@ -166,6 +176,7 @@ class Maintenance {
   void DowngradeAsync(DowngradeAction action, std::string_view version, const CallOptions& call,
                       Callback<DowngradeResponse> done);
   void UpgradeStatusAsync(std::string_view endpoint, const CallOptions& call, Callback<UpgradeStatusResponse> done);
+  void ScrubAsync(std::string_view endpoint, const CallOptions& call, Callback<ScrubResponse> done);
 
   // Streams a snapshot of the member into `sink`, on this thread, until it ends or `sink` returns an error (which is
   // then returned). The default timeout does not apply: only one in `call` does.

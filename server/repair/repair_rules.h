@@ -1,0 +1,38 @@
+#pragma once
+
+// What a running member does once it has found damage in its own data. Pure.
+
+#include <cstdint>
+
+#include "absl/functional/function_ref.h"
+#include "raft/core.h"
+#include "raft/quorum.h"
+
+namespace keel::server {
+
+enum class RepairStep : uint8_t {
+  kWait,      // The member stays in the quorum, and is not ready.
+  kHandOver,  // It leads, and another member must.
+  kRestart,   // The next start sets the damaged part aside.
+  kHalt,      // It is the only voter, so no leader will ever repair it.
+};
+
+// `has_failed` says that the damage has already stopped the member's log or apply.
+inline RepairStep NextRepairStep(const raft::CoreStatus& status, bool has_failed,
+                                 absl::FunctionRef<bool(raft::MemberId)> is_connected) {
+  const raft::Membership& members = status.membership;
+  if (raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id == status.id; })) return RepairStep::kHalt;
+  if (has_failed || status.abstains || !members.IsVoter(status.id)) return RepairStep::kRestart;
+  if (status.role == raft::Role::kLeader) return RepairStep::kHandOver;
+  // Without a leader, this member's data may be the best that is left.
+  if (status.leader == raft::kNobody) return RepairStep::kWait;
+  // One member is repaired at a time, so that enough others can vote if the leader fails.
+  if (status.leader_repairs_another) return RepairStep::kWait;
+  // The repair should cost the cluster no quorum. Between two voters it always does.
+  const bool can_be_spared = raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id != status.id; });
+  const bool is_spared =
+      raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id != status.id && is_connected(id); });
+  return is_spared || !can_be_spared ? RepairStep::kRestart : RepairStep::kWait;
+}
+
+}  // namespace keel::server

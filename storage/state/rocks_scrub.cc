@@ -1,0 +1,145 @@
+#include "storage/state/rocks_scrub.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "rocksdb/file_system.h"
+#include "rocksdb/sst_file_reader.h"
+#include "storage/state/manifest_tail.h"
+#include "storage/state/rocks_engine.h"
+
+namespace keel::storage {
+namespace {
+
+constexpr size_t kScrubReadBytes = 256U << 10;
+
+class PacedFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
+ public:
+  PacedFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, const ScrubPace* pace)
+      : FSRandomAccessFileOwnerWrapper(std::move(file)), pace_(*pace) {}
+
+  rocksdb::IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions& options, rocksdb::Slice* result,
+                         char* scratch, rocksdb::IODebugContext* context) const override {
+    rocksdb::IOStatus status = target()->Read(offset, size, options, result, scratch, context);
+    if (status.ok() && !pace_(result->size()).ok()) return rocksdb::IOStatus::IOError("the scrub was ended");
+    return status;
+  }
+
+ private:
+  const ScrubPace& pace_;
+};
+
+// Reads through it are direct, so that they see the device and push nothing out of the cache.
+class ScrubFiles final : public rocksdb::FileSystemWrapper {
+ public:
+  explicit ScrubFiles(const ScrubPace* pace) : FileSystemWrapper(rocksdb::FileSystem::Default()), pace_(pace) {}
+
+  const char* Name() const override { return "KeelScrubFiles"; }
+
+  rocksdb::IOStatus NewRandomAccessFile(const std::string& path, const rocksdb::FileOptions& options,
+                                        std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                                        rocksdb::IODebugContext* context) override {
+    rocksdb::FileOptions direct = options;
+    direct.use_direct_reads = true;
+    rocksdb::IOStatus status = target()->NewRandomAccessFile(path, direct, file, context);
+    if (!status.ok()) status = target()->NewRandomAccessFile(path, options, file, context);
+    if (status.ok()) *file = std::make_unique<PacedFile>(std::move(*file), pace_);
+    return status;
+  }
+
+ private:
+  const ScrubPace* const pace_;
+};
+
+absl::Status ScrubTable(const std::string& path, const ScrubPace& pace) {
+  const std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(std::make_shared<ScrubFiles>(&pace));
+  rocksdb::Options options;
+  options.env = env.get();
+  rocksdb::SstFileReader reader(options);
+  rocksdb::ReadOptions read;
+  read.readahead_size = kScrubReadBytes;
+  rocksdb::Status status = reader.Open(path);
+  if (status.ok()) status = reader.VerifyChecksum(read);
+  KEEL_RETURN_IF_ERROR(pace(0));  // RocksDB may report a read that the pace has ended as corruption.
+  return FromOwnFiles(status, absl::StrCat("scrub of ", path));
+}
+
+absl::Status ScrubManifest(const std::string& path, uint64_t size, const ScrubPace& pace) {
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, Disk::Real().Open(path));
+  file->DropCache();
+  KEEL_ASSIGN_OR_RETURN(const std::string content, ReadWhole(*file));
+  if (const uint64_t whole = ScanManifest(content).whole_bytes; whole < size) {
+    return absl::DataLossError(absl::StrCat("state: ", path, " is damaged at offset ", whole));
+  }
+  KEEL_RETURN_IF_ERROR(CheckManifestExists(ParentOf(path)));
+  return pace(content.size());
+}
+
+// Runs `check` on the manifest and on each table. An error counts only if the database still uses the file afterwards.
+absl::Status CheckLiveFiles(rocksdb::DB* db,
+                            absl::FunctionRef<absl::Status(const std::string& path, uint64_t manifest_bytes)> check) {
+  const auto list = [db](std::vector<std::string>* names, uint64_t* manifest_bytes) {
+    return FromRocks(db->GetLiveFiles(*names, manifest_bytes, /*flush_memtable=*/false), "list of the files");
+  };
+  std::vector<std::string> names;
+  uint64_t manifest_bytes = 0;
+  KEEL_RETURN_IF_ERROR(list(&names, &manifest_bytes));
+  for (const std::string& name : names) {
+    if (!name.ends_with(".sst") && !name.starts_with("/MANIFEST")) continue;
+    const absl::Status status = check(db->GetName() + name, manifest_bytes);
+    if (status.ok()) continue;
+    std::vector<std::string> now;
+    uint64_t ignored = 0;
+    KEEL_RETURN_IF_ERROR(list(&now, &ignored));
+    if (std::ranges::find(now, name) == now.end()) continue;
+    return absl::IsNotFound(status) ? absl::DataLossError(absl::StrCat("state: ", status.message())) : status;
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status FromOwnFiles(const rocksdb::Status& status, std::string_view what) {
+  const absl::Status converted = FromRocks(status, what);
+  // RocksDB calls it corruption when it cannot look at a table, whatever the reason.
+  for (const char* reason : {"Permission denied", "Too many open files", "Cannot allocate memory"}) {
+    if (absl::StrContains(converted.message(), reason)) return absl::InternalError(converted.message());
+  }
+  const bool is_damage =
+      status.IsPathNotFound() || status.IsNotFound() || status.IsNotSupported() || IsDeviceError(converted);
+  return is_damage ? absl::DataLossError(converted.message()) : converted;
+}
+
+absl::Status CheckManifestExists(const std::string& dir) {
+  const absl::StatusOr<std::string> current = ReadWhole(Disk::Real(), dir + "/CURRENT");
+  if (!absl::IsNotFound(current.status())) KEEL_RETURN_IF_ERROR(current.status());
+  const absl::StatusOr<std::vector<std::string>> names = Disk::Real().List(dir);
+  if (!names.ok()) return absl::IsNotFound(names.status()) ? absl::OkStatus() : names.status();
+  if (current.ok()) {
+    if (std::ranges::any_of(*names, [&](const std::string& name) { return name + "\n" == *current; }))
+      return absl::OkStatus();
+    return absl::DataLossError(
+        absl::StrCat("state: ", dir, "/CURRENT is damaged, or the manifest that it names is missing"));
+  }
+  if (std::ranges::none_of(*names, [](const std::string& name) { return name.ends_with(".sst"); }))
+    return absl::OkStatus();
+  return absl::DataLossError(absl::StrCat("state: ", dir, "/CURRENT is missing"));
+}
+
+absl::Status CheckFilesExist(rocksdb::DB* db) {
+  return CheckLiveFiles(db, [](const std::string& path, uint64_t) { return Disk::Real().Open(path).status(); });
+}
+
+absl::Status ScrubDatabase(rocksdb::DB* db, const ScrubPace& pace) {
+  return CheckLiveFiles(db, [&pace](const std::string& path, uint64_t manifest_bytes) {
+    return path.ends_with(".sst") ? ScrubTable(path, pace) : ScrubManifest(path, manifest_bytes, pace);
+  });
+}
+
+}  // namespace keel::storage

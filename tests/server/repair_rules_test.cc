@@ -1,0 +1,44 @@
+#include "server/repair/repair_rules.h"
+
+#include <gtest/gtest.h>
+
+namespace keel::server {
+namespace {
+
+// Member 1 has found damage, and follows member 2.
+class RepairRulesTest : public testing::Test {
+ protected:
+  RepairStep Step(bool has_failed = false) const {
+    return NextRepairStep(status_, has_failed, [this](raft::MemberId id) { return id != away_; });
+  }
+
+  raft::CoreStatus status_{.id = raft::MemberId(1),
+                           .leader = raft::MemberId(2),
+                           .membership = {.voters = {raft::MemberId(1), raft::MemberId(2), raft::MemberId(3)}}};
+  raft::MemberId away_;
+};
+
+TEST_F(RepairRulesTest, AFollowerKeepsItsDataWhileTheClusterNeedsIt) {
+  EXPECT_EQ(Step(), RepairStep::kRestart);
+  away_ = raft::MemberId(3);
+  EXPECT_EQ(Step(), RepairStep::kWait);
+  away_ = raft::kNobody;
+  status_.leader_repairs_another = true;
+  EXPECT_EQ(Step(), RepairStep::kWait);
+  status_.leader_repairs_another = false;
+  status_.leader = raft::kNobody;
+  EXPECT_EQ(Step(), RepairStep::kWait);
+  EXPECT_EQ(Step(/*has_failed=*/true), RepairStep::kRestart);
+}
+
+TEST_F(RepairRulesTest, OneOfTwoVotersIsRepairedAndTheOnlyOneHalts) {
+  status_.membership.voters.pop_back();
+  EXPECT_EQ(Step(), RepairStep::kRestart);
+  status_.role = raft::Role::kLeader;
+  EXPECT_EQ(Step(), RepairStep::kHandOver);
+  status_.membership.voters.pop_back();
+  EXPECT_EQ(Step(), RepairStep::kHalt);
+}
+
+}  // namespace
+}  // namespace keel::server
