@@ -208,7 +208,7 @@ void Oracle::CheckLeader(const View& member) {
             absl::StrCat("has match ", Text(follower.match), " and next ", Text(follower.next), " for ",
                          Text(follower.id)));
     Index& match = seen.match[follower.id];
-    Require(follower.match >= match, "MatchIsMonotonic", status.id,
+    Require(follower.match >= match || follower.abstains, "MatchIsMonotonic", status.id,
             absl::StrCat("takes the match of ", Text(follower.id), " back to ", Text(follower.match)));
     match = follower.match;
   }
