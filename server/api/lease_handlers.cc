@@ -66,7 +66,7 @@ void LeaseHandlers::LeaseLeases(const Call& call, const etcdserverpb::LeaseLease
 }
 
 void LeaseHandlers::KeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request,
-                              etcdserverpb::LeaseKeepAliveResponse* response, Done done, bool is_prompt) const {
+                              etcdserverpb::LeaseKeepAliveResponse* response, Done done) const {
   const Member* member = base_->member;
   member->FillHeader(member->ShownRevision(), response->mutable_header());
   response->set_id(request.id());
@@ -77,7 +77,6 @@ void LeaseHandlers::KeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request
     response->set_ttl(*ttl);
     done(absl::OkStatus());
   };
-  if (is_prompt) return member->leases->RenewPromptly(id, deadline, std::move(renewed));
   member->leases->Renew(id, deadline, std::move(renewed));
 }
 

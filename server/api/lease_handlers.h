@@ -29,9 +29,8 @@ class LeaseHandlers {
 
   // One renewal of a LeaseKeepAlive stream whose opening was admitted; it has the server's request timeout. The header
   // is as of before the renewal, so that its revision never exceeds one at which the lease was revoked.
-  // `is_prompt`: see LeaseKeeper::RenewPromptly().
   void KeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request, etcdserverpb::LeaseKeepAliveResponse* response,
-                 Done done, bool is_prompt = false) const;
+                 Done done) const;
 
  private:
   const ApiBase* const base_;

@@ -48,12 +48,9 @@ class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
   void OnRequest(const LeaseKeepAliveRequest& request, const std::shared_ptr<const auth::Identity>&) override {
     auto renewal = std::make_shared<Renewal>();
     bool read_on;
-    bool is_prompt;
     {
       absl::MutexLock lock(&mu_);
       renewals_.push_back(renewal);
-      // The first renewal of a stream may be its only one, with a caller who waits for the answer.
-      is_prompt = !std::exchange(has_renewed_, true);
       read_on = renewals_.size() < kRenewalsMax;
       read_paused_ = !read_on;
     }
@@ -65,7 +62,7 @@ class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
       }
       Advance();
     };
-    handlers_.KeepAlive(request, &renewal->response, std::move(renewed), is_prompt);
+    handlers_.KeepAlive(request, &renewal->response, std::move(renewed));
     if (read_on) Read();
   }
 
@@ -128,7 +125,6 @@ class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
   absl::Mutex mu_;
   std::deque<std::shared_ptr<Renewal>> renewals_ ABSL_GUARDED_BY(mu_);  // In the order of their requests.
   bool sending_ ABSL_GUARDED_BY(mu_) = false;                           // Somebody is at it, or there is no room.
-  bool has_renewed_ ABSL_GUARDED_BY(mu_) = false;
   bool read_paused_ ABSL_GUARDED_BY(mu_) = false;
   bool half_closed_ ABSL_GUARDED_BY(mu_) = false;
 };

@@ -29,7 +29,6 @@ struct LeaseCall {
   uint64_t serial = 0;  // Order of arrival.
   Kind kind = Kind::kRenew;
   Route route = Route::kAnywhere;
-  bool is_prompt = false;  // From RenewPromptly().
   storage::LeaseId id;
   absl::Time arrived;
   absl::Time deadline;

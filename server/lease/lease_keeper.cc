@@ -21,7 +21,6 @@
 #include "base/timed_wait.h"
 #include "server/lease/lease_call.h"
 #include "server/lease/lease_table.h"
-#include "server/lease/renewal_pacer.h"
 #include "server/lease/renewal_quorum.h"
 #include "server/lease/service_guard.h"
 #include "server/stopped.h"
@@ -109,13 +108,6 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   void Renew(storage::LeaseId id, absl::Time deadline,
              absl::AnyInvocable<void(absl::StatusOr<int64_t>)> done) override {
     Enter({NewCall(Kind::kRenew, Route::kAnywhere, id, deadline, TtlOnly(std::move(done)))});
-  }
-
-  void RenewPromptly(storage::LeaseId id, absl::Time deadline,
-                     absl::AnyInvocable<void(absl::StatusOr<int64_t>)> done) override {
-    const LeaseCallPtr call = NewCall(Kind::kRenew, Route::kAnywhere, id, deadline, TtlOnly(std::move(done)));
-    call->is_prompt = true;
-    Enter({call});
   }
 
   void RenewAsLeader(std::vector<storage::LeaseId> ids, absl::Time deadline,
@@ -271,13 +263,8 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     open_.insert(open_.end(), call);
     earliest_deadline_ = std::min(earliest_deadline_, call->deadline);
     queued_.push_back(call);
-    if (MayWait(*call)) pacer_.Count(now);
-    if (call->is_prompt && pacer_.ShortenHold(now)) Wake();
-    if (!MayWait(*call) || !pacer_.is_holding() || queued_.size() >= RenewalPacer::kBatchMax) Wake();
+    Wake();
   }
-
-  // What a peer forwards has had its wait there.
-  static bool MayWait(const LeaseCall& call) { return call.kind == Kind::kRenew && call.route == Route::kAnywhere; }
 
   void Wake() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { work_ = true; }
 
@@ -290,7 +277,6 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     if (call->stage == Stage::kDone) return;
     call->stage = Stage::kDone;
     open_.erase(call);
-    if (MayWait(*call) && answer.ok()) pacer_.Answered(absl::Seconds(answer->ttl), call->arrived);
     actions->push_back(
         [done = std::move(call->done), answer = std::move(answer)]() mutable { done(std::move(answer)); });
   }
@@ -334,7 +320,6 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     if (IsPromoted() && expire_at_once_ && !expiring_) {
       check = std::min(check, std::max(expiries_not_before_ - clock_->Now(), absl::ZeroDuration()));
     }
-    if (pacer_.is_holding()) return std::min(check, std::max(pacer_.next_look() - clock_->Now(), absl::ZeroDuration()));
     return open_.empty() && confirmed_ == nullptr ? check : std::min(check, kDeadlineTick);
   }
 
@@ -398,25 +383,13 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     return TimedOut();
   }
 
-  // Whether what is queued waits for more renewals to travel with it.
-  bool HoldsQueue(absl::Time now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
-    const bool can_serve = IsLeader() ? IsPromoted() : leader_ != raft::kNobody;
-    if (can_serve && !queued_.empty() && pacer_.Hold(queued_.size(), now) &&
-        std::ranges::all_of(queued_, [](const LeaseCallPtr& call) { return MayWait(*call); })) {
-      return true;
-    }
-    pacer_.Release();
-    return false;
-  }
-
   // Sends what is queued on its way: to a quorum when this member leads, else to the leader.
   void RouteQueued(absl::Time now, Actions* actions) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     if (IsLeader()) {
       if (confirming_ != nullptr || confirmed_ != nullptr) return;
-      if (!HoldsQueue(now) && (!queued_.empty() || !IsPromoted())) Confirm(now, actions);
+      if (!queued_.empty() || !IsPromoted()) Confirm(now, actions);
       return;
     }
-    if (HoldsQueue(now)) return;
     std::deque<LeaseCallPtr> later;
     std::vector<LeaseCallPtr> renewals;
     const auto flush = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
@@ -657,16 +630,13 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   // However many are due at once, they take turns with everybody else's writes: one entry of few at a time, and a pause
   // after it for as long as it took.
   //
-  // A lease that was alive when the first of the calls that wait for a quorum, or are held, arrived is left alone: one
-  // of them may be its renewal.
+  // A lease that was alive when the first of the calls that wait for a quorum arrived is left alone: one of them
+  // may be its renewal.
   void ProposeExpiries(absl::Time now, Actions* actions) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     if (expiring_ || now < expiries_not_before_ || (now < next_check_ && !expire_at_once_)) return;
     expire_at_once_ = false;
     next_check_ = now + options_.check_interval;
-    absl::Time decided_until = confirming_ == nullptr ? now : confirming_->arrived;
-    if (pacer_.is_holding()) {
-      for (const LeaseCallPtr& call : queued_) decided_until = std::min(decided_until, call->arrived);
-    }
+    const absl::Time decided_until = confirming_ == nullptr ? now : confirming_->arrived;
     std::vector<LeaseTable::Expired> expired = table_.FindExpired(decided_until, options_.expiries_per_entry_max);
     if (expired.empty()) return;
     expiring_ = true;
@@ -876,7 +846,6 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   uint64_t next_serial_ ABSL_GUARDED_BY(mutex_) = 0;
   absl::Time earliest_deadline_ ABSL_GUARDED_BY(mutex_) = absl::InfiniteFuture();  // No open call's is earlier.
   std::deque<LeaseCallPtr> queued_ ABSL_GUARDED_BY(mutex_);
-  RenewalPacer pacer_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_map<storage::LeaseId, std::vector<LeaseCallPtr>> ending_ ABSL_GUARDED_BY(mutex_);
   LeaseCallGroupPtr confirming_ ABSL_GUARDED_BY(mutex_);  // A quorum is being asked.
   LeaseCallGroupPtr confirmed_ ABSL_GUARDED_BY(mutex_);   // It has said yes; to be served.

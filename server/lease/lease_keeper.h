@@ -91,11 +91,6 @@ class LeaseKeeper {
   // kUnavailable "etcdserver: no leader", "etcdserver: request timed out"; kUnknown "not a primary lessor".
   virtual void Renew(storage::LeaseId id, absl::Time deadline,
                      absl::AnyInvocable<void(absl::StatusOr<int64_t>)> done) = 0;
-  // The same, but held only briefly for other renewals: the client may renew many leases one after the other.
-  virtual void RenewPromptly(storage::LeaseId id, absl::Time deadline,
-                             absl::AnyInvocable<void(absl::StatusOr<int64_t>)> done) {
-    Renew(id, deadline, std::move(done));
-  }
   // The same for many at once and only if this member leads, else kUnavailable "etcdserver: not leader"; for peers.
   // Does not wait for the end of a lease that has expired, so that one does not hold up the others: kLeaseIsEnding.
   virtual void RenewAsLeader(std::vector<storage::LeaseId> ids, absl::Time deadline,

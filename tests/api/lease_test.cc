@@ -1,5 +1,4 @@
 #include "tests/api/member_fixture.h"
-#include "tests/server/null_lease_keeper.h"
 
 namespace keel::server {
 namespace {
@@ -124,34 +123,6 @@ TEST(KeepAliveTest, AnswersInOrderAndEndsWithTheClientsHalf) {
   LeaseKeepAliveResponse response;
   EXPECT_FALSE(stream->Read(&response));
   EXPECT_THAT(stream->Finish(), Succeeds());
-}
-
-// Tells by the TTL of its answer how it was asked to renew.
-class HoldReportingKeeper final : public NullLeaseKeeper {
- public:
-  static constexpr int64_t kUsual = 1;
-  static constexpr int64_t kPrompt = 2;
-
-  void Renew(storage::LeaseId, absl::Time, Answer<int64_t> done) override { done(kUsual); }
-  void RenewPromptly(storage::LeaseId, absl::Time, Answer<int64_t> done) override { done(kPrompt); }
-};
-
-TEST(KeepAliveTest, OnlyTheFirstRenewalOfEachStreamIsPrompt) {
-  HoldReportingKeeper keeper;
-  TestMember member;
-  member.ServeLeasesFrom(&keeper);
-  for (int streams = 0; streams < 2; ++streams) {
-    Context context;
-    auto stream = member.lease().LeaseKeepAlive(&context);
-    for (const int64_t expected : {keeper.kPrompt, keeper.kUsual, keeper.kUsual}) {
-      LeaseKeepAliveResponse response;
-      ASSERT_TRUE(stream->Write(KeepAliveOf(1)));
-      ASSERT_TRUE(stream->Read(&response));
-      EXPECT_EQ(response.ttl(), expected);
-    }
-    stream->WritesDone();
-    EXPECT_THAT(stream->Finish(), Succeeds());
-  }
 }
 
 TEST(KeepAliveTest, ARevokedLeaseAnswersZeroAndTheStreamGoesOn) {

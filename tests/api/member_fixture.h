@@ -244,8 +244,6 @@ class TestMember {
   FakeChanger& changer() { return changer_; }
   ApiServices& services() { return *services_; }
   StartGate& start_gate() { return start_gate_; }
-  // Before the first call. `leases` outlives this member.
-  void ServeLeasesFrom(LeaseKeeper* leases) { member_.leases = leases; }
   const Member& member() const { return member_; }
   const std::filesystem::path& dir() const { return dir_; }
   const std::shared_ptr<grpc::Channel>& channel() { return channel_; }

@@ -137,6 +137,15 @@ TEST_F(LeaseKeeperTest, ManyRenewalsShareARoundTrip) {
   EXPECT_LE(member_.node().reads() - before, 5u);
 }
 
+// The clock stands still during each call, so a renewal that waited for a timer would never be answered.
+TEST_F(LeaseKeeperTest, ASteadyStreamOfRenewalsIsNotDelayed) {
+  member_.Grant(5, 60);
+  for (int i = 0; i < 600; ++i) {
+    member_.clock().Advance(absl::Milliseconds(5));
+    ASSERT_EQ(*Renew(5).Get(), 60);
+  }
+}
+
 TEST_F(LeaseKeeperTest, AForwardedBatchTakesOneRoundTrip) {
   AwaitPromotion();
   member_.Grant(1, 60);

@@ -209,7 +209,7 @@ void FullCluster::CheckLeaseKeepsItsTime() {
   member.leases().LeaseGrant(call, calls->grant, &calls->granted, [calls](const absl::Status&) {});
   world_.RunFor(kSecond);
   const SimTime renewed_at = world_.now();
-  member.leases().KeepAlive(calls->renew, &calls->renewed, [calls](const absl::Status&) {}, /*is_prompt=*/true);
+  member.leases().KeepAlive(calls->renew, &calls->renewed, [calls](const absl::Status&) {});
   world_.RunFor(3 * kSecond);
   if (calls->renewed.ttl() != kTtl || Leader() != leader || member.raft().term() != term) return;
   oracle_.OnLeaseHeld(kId, kTtl, renewed_at, options_.max_clock_rate());
@@ -221,7 +221,7 @@ void FullCluster::CheckLeaseKeepsItsTime() {
     const auto answered = [this, calls, sent = world_.now()](const absl::Status& status) {
       if (status.ok()) oracle_.OnLeaseHeld(kId, calls->renewed.ttl(), sent, options_.max_clock_rate());
     };
-    member.leases().KeepAlive(calls->renew, &calls->renewed, answered, /*is_prompt=*/true);
+    member.leases().KeepAlive(calls->renew, &calls->renewed, answered);
     world_.RunFor(100 * kMillisecond);
     member.Kill();
     network_.Heal();
