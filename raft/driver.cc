@@ -43,7 +43,7 @@ Driver::Driver(const NodeOptions& options, InitialState initial, const Environme
       core_(std::make_unique<Core>(options.core, std::move(initial))),
       status_(core_->status()),
       truncation_(options.log_entries_kept, options.log_bytes_kept_max),
-      reads_(ReadId(options.core.seed >> 1), env_.waiters) {}
+      reads_(ReadId(options.core.seed >> 1), options.election_timeout(), env_.waiters) {}
 
 Driver::Driver(const Driver& other, const Environment& environment)
     : env_(environment),
@@ -53,7 +53,7 @@ Driver::Driver(const Driver& other, const Environment& environment)
       logged_feeder_(other.logged_feeder_),
       logged_loop_(other.logged_loop_),
       truncation_(other.truncation_),
-      reads_(other.reads_.next_id(), env_.waiters),
+      reads_(other.reads_.next_id(), other.reads_.attempt_timeout(), env_.waiters),
       proposals_(other.proposals_),
       proposal_bytes_(other.proposal_bytes_),
       gates_proposals_(other.gates_proposals_),

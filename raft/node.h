@@ -60,6 +60,8 @@ struct NodeOptions {
   // Whether no client reads or watches at this member, so that the state may lag (deferral_schedule.h).
   // Called in every turn; must not block. Empty: never.
   std::function<bool(absl::Time now)> is_idle;
+
+  absl::Duration election_timeout() const { return tick * core.election_ticks; }
 };
 
 struct NodeStatus {

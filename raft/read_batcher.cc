@@ -11,7 +11,6 @@ namespace {
 
 // More than one, so that a read need not wait for the round trip before it; few, so that they stay batches.
 constexpr size_t kAttemptsMax = 4;
-constexpr absl::Duration kAttemptTimeout = absl::Milliseconds(500);
 
 void MoveAll(std::vector<PendingRead>* from, std::vector<PendingRead>* to) {
   to->insert(to->end(), std::make_move_iterator(from->begin()), std::make_move_iterator(from->end()));
@@ -62,7 +61,7 @@ void ReadBatcher::OnTick(absl::Time now) {
   backing_off_ = false;
   for (auto it = attempts_.begin(); it != attempts_.end();) {
     Expire(now, &it->second.reads);
-    if (now - it->second.started < kAttemptTimeout) {
+    if (now - it->second.started < attempt_timeout_) {
       ++it;
       continue;
     }

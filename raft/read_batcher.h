@@ -20,7 +20,8 @@ namespace keel::raft {
 class ReadBatcher {
  public:
   // Ids count from `first_id`. Answered reads go to `waiters`, which must outlive this.
-  ReadBatcher(ReadId first_id, ReadWaiters* waiters) : next_id_(first_id), waiters_(*waiters) {}
+  ReadBatcher(ReadId first_id, absl::Duration attempt_timeout, ReadWaiters* waiters)
+      : next_id_(first_id), attempt_timeout_(attempt_timeout), waiters_(*waiters) {}
 
   void Add(std::vector<PendingRead>* reads);
 
@@ -30,6 +31,7 @@ class ReadBatcher {
   bool is_waiting() const { return !waiting_.empty(); }  // For an attempt to begin.
   size_t size() const;                                   // All that have no answer yet.
   ReadId next_id() const { return next_id_; }
+  absl::Duration attempt_timeout() const { return attempt_timeout_; }
   void OnResult(const ReadResult& result);
   // Whoever leads now may answer: try again at once.
   void OnLeaderChange() { backing_off_ = false; }
@@ -44,6 +46,7 @@ class ReadBatcher {
   };
 
   ReadId next_id_;
+  const absl::Duration attempt_timeout_;
   ReadWaiters& waiters_;
   std::vector<PendingRead> waiting_;
   std::map<ReadId, Attempt> attempts_;

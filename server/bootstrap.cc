@@ -162,8 +162,8 @@ absl::Status CheckWelcome(const Config& config, const Bootstrapped& member) {
     for (const Url& url : hint.urls) questions.emplace_back(url, self.HelloTo(hint.id));
   }
   const std::shared_ptr<TlsSource> tls = CallerTls(config);
-  const auto answers = AskAll(questions, [&tls](const auto& question) {
-    return Introduce(question.first, tls, question.second, kAskTimeout / 2);
+  const auto answers = AskAll(questions, [&](const auto& question) {
+    return Introduce(question.first, tls, question.second, AskTimeout(config) / 2);
   });
   for (const auto& answer : answers) {
     if (!answer.ok()) continue;

@@ -6,6 +6,10 @@
 
 namespace keel::server {
 
+absl::Duration AskTimeout(const Config& config) {
+  return std::max(absl::Seconds(1), absl::Milliseconds(config.election_ms));
+}
+
 std::vector<peer::ListResponse> AskMembers(const Config& config) {
   std::vector<Url> urls;
   for (const InitialMember& member : config.initial_cluster) {
@@ -13,7 +17,7 @@ std::vector<peer::ListResponse> AskMembers(const Config& config) {
   }
   const std::shared_ptr<TlsSource> tls = CallerTls(config);
   std::vector<peer::ListResponse> lists;
-  for (auto& answer : AskAll(urls, [&tls](const Url& url) { return FetchMembers(url, tls, kAskTimeout); })) {
+  for (auto& answer : AskAll(urls, [&](const Url& url) { return FetchMembers(url, tls, AskTimeout(config)); })) {
     if (answer.ok() && answer->membership_index() > 0) lists.push_back(*std::move(answer));
   }
   std::stable_sort(lists.begin(), lists.end(),

@@ -13,7 +13,8 @@
 
 namespace keel::server {
 
-inline constexpr absl::Duration kAskTimeout = absl::Seconds(1);
+// How long a member gets to answer, the setup of the connection included.
+absl::Duration AskTimeout(const Config& config);
 
 // Asks all at once and returns when all have been answered.
 template <typename Question, typename Ask>

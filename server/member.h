@@ -33,6 +33,7 @@ struct Limits {
   size_t txn_ops_max = 128;
   int64_t quota_bytes = 0;                            // As configured: none unless positive.
   absl::Duration request_timeout = absl::Seconds(7);  // 5 s + 2 * election timeout.
+  absl::Duration election_timeout = absl::Seconds(1);
 };
 
 struct ScrubResult {

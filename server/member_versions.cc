@@ -1,5 +1,7 @@
 #include "server/member_versions.h"
 
+#include <algorithm>
+
 #include "server/cluster_survey.h"
 #include "server/peer/member_forward.h"
 #include "server/peer/peer_identity.h"
@@ -7,11 +9,11 @@
 namespace keel::server {
 
 VersionKeeper::Answers AskVersions(const std::vector<storage::MemberRecord>& members, uint64_t cluster_id,
-                                   const std::shared_ptr<TlsSource>& tls) {
-  constexpr absl::Duration kAnswerTimeout = absl::Seconds(2);
+                                   const std::shared_ptr<TlsSource>& tls, absl::Duration election_timeout) {
+  const absl::Duration timeout = std::max(absl::Seconds(2), election_timeout);
   return AskAll(members, [&](const storage::MemberRecord& member) -> std::optional<MemberVersion::Answer> {
     for (const Url& url : UsableUrls(member.peer_urls)) {
-      const absl::StatusOr<peer::ListResponse> list = FetchMembers(url, tls, kAnswerTimeout);
+      const absl::StatusOr<peer::ListResponse> list = FetchMembers(url, tls, timeout);
       if (!list.ok() || list->cluster_id() != cluster_id) continue;
       return MemberVersion::Answer{.release = list->release(), .downgrade_target = list->downgrade_target()};
     }

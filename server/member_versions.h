@@ -13,6 +13,6 @@ namespace keel::server {
 
 // As VersionKeeper::Options::ask. An answer for another cluster counts as none.
 VersionKeeper::Answers AskVersions(const std::vector<storage::MemberRecord>& members, uint64_t cluster_id,
-                                   const std::shared_ptr<TlsSource>& tls);
+                                   const std::shared_ptr<TlsSource>& tls, absl::Duration election_timeout);
 
 }  // namespace keel::server

@@ -65,7 +65,7 @@ namespace {
 
 // How long calls in progress may take to end by themselves when the member stops; with a quorum they need milliseconds.
 constexpr absl::Duration kDrain = absl::Milliseconds(300);
-// How long a leader that stops waits for its successor; with a healthy one it needs milliseconds.
+// How long a leader that stops waits for its successor at least; a healthy one nearby needs milliseconds.
 constexpr absl::Duration kFarewell = absl::Milliseconds(400);
 // What a client may receive beyond the largest request (docs/protocol.md, "Limits"); larger watch responses are split.
 constexpr size_t kGrpcOverheadBytes = 512u << 10;
@@ -187,7 +187,7 @@ class ServerImpl final : public Server {
     KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
     KEEL_ASSIGN_OR_RETURN(data_, Bootstrap(config_, &sync_times_));
     if (config_.initial_corrupt_check && data_.store->bootstrapped()) {
-      const std::unique_ptr<IntegrityPeers> peers = DialIntegrityPeers(data_.identity.cluster_id, tls_.peers().client);
+      const std::unique_ptr<IntegrityPeers> peers = NewIntegrityPeers();
       KEEL_RETURN_IF_ERROR(CheckAgainstPeers(data_.identity.member_id, *data_.store, peers.get()));
     }
     CheckOwnAddress();
@@ -261,6 +261,10 @@ class ServerImpl final : public Server {
   ReplicatedParts Parts() const { return {node_.get(), proposer_.get(), watch_.get(), leases_.get()}; }
 
   absl::Duration ElectionTimeout() const { return absl::Milliseconds(config_.election_ms); }
+
+  std::unique_ptr<IntegrityPeers> NewIntegrityPeers() const {
+    return DialIntegrityPeers(data_.identity.cluster_id, tls_.peers().client, ElectionTimeout());
+  }
 
   raft::Room RoomOnDisk() {
     storage::MemberDisk& disk = data_.data_dir->disk();
@@ -433,6 +437,7 @@ class ServerImpl final : public Server {
       metrics_->PeerAnswered(peer.value(), took);
     };
     peer_options.snapshots = metrics_->snapshots();
+    peer_options.election_timeout = ElectionTimeout();
     peer_options.heartbeat_late = 2 * absl::Milliseconds(config_.heartbeat_ms);
     peer_options.replicate_from = NamedFeedersOf(config_);
     KEEL_ASSIGN_OR_RETURN(peers_, PeerNetwork::Start(peer_options, data_.store.get()));
@@ -463,6 +468,7 @@ class ServerImpl final : public Server {
                               .rules = {.strict = config_.strict_reconfig_check, .learners_max = config_.max_learners},
                               .token = config_.initial_cluster_token,
                               .request_timeout = RequestTimeout(),
+                              .catch_up_max = std::max(absl::Seconds(1), ElectionTimeout()),
                               .promoted = [this](const absl::Status& result) { metrics_->LearnerPromoted(result); },
                               .allows_observers = [this] { return versions_->Require(kObservers); }},
                              &Clock::Real(), node_.get(), data_.store.get(), proposer_.get(), peers_.get());
@@ -489,6 +495,7 @@ class ServerImpl final : public Server {
     member_.limits.quota_bytes = config_.quota_backend_bytes;
     member_.disk_room = [this] { return data_.data_dir->disk().BytesUntilLow(); };
     member_.limits.request_timeout = RequestTimeout();
+    member_.limits.election_timeout = ElectionTimeout();
     member_.data_health = [this] { return repairer_->Health(); };
     member_.scrub = [this](ScrubDone done) { scrubber_->Request(std::move(done)); };
     member_.clock = &Clock::Real();
@@ -532,7 +539,7 @@ class ServerImpl final : public Server {
                                           .request_timeout = RequestTimeout(),
                                           .observer_differs = observer_differs},
                                          &Clock::Real(), data_.store.get(), node_.get(), proposer_.get(),
-                                         DialIntegrityPeers(data_.identity.cluster_id, tls_.peers().client));
+                                         NewIntegrityPeers());
     metrics_->AddSeries({.name = "keel_state_hash_differs",
                          .help = "1 if this member's last comparison of the members' states found a difference.",
                          .value = [this] { return integrity_->counts().differs ? 1.0 : 0.0; }});
@@ -547,7 +554,7 @@ class ServerImpl final : public Server {
     FillMember();
     StartChecks();
     const auto ask_versions = [this](const std::vector<storage::MemberRecord>& members) {
-      return AskVersions(members, data_.identity.cluster_id, tls_.peers().client);
+      return AskVersions(members, data_.identity.cluster_id, tls_.peers().client, ElectionTimeout());
     };
     versions_ = std::make_unique<VersionKeeper>(
         VersionKeeper::Options{.ask = ask_versions, .interval = config_.downgrade_check_time}, &member_);
@@ -682,11 +689,13 @@ class ServerImpl final : public Server {
       absl::Status status;
     };
     auto handover = std::make_shared<Handover>();
-    node_->TransferLeadership(successor, Clock::Real().Now() + kFarewell, [handover](const absl::Status& status) {
+    // A handover takes two round trips, and an election timeout has room for at least five.
+    const absl::Duration timeout = std::max(kFarewell, ElectionTimeout() * 2 / 5);
+    node_->TransferLeadership(successor, Clock::Real().Now() + timeout, [handover](const absl::Status& status) {
       handover->status = status;
       handover->ended.Notify();
     });
-    if (!handover->ended.WaitFor(kFarewell)) {
+    if (!handover->ended.WaitFor(timeout)) {
       KEEL_LOG_WARN("leadership was not taken over in time; the others elect a leader by themselves");
     } else if (!handover->status.ok()) {
       KEEL_LOG_WARN("leadership was not taken over", {{"error", handover->status}});

@@ -12,8 +12,10 @@
 namespace keel::server {
 namespace {
 
-// Longer than a read that `doctor` calls slow, shorter than the interval at which a page asks.
-constexpr absl::Duration kGatherTimeout = absl::Milliseconds(1500);
+// The members get an election timeout to answer, within these bounds. The lower one exceeds a read that `doctor` calls
+// slow, and the upper one is below the timeout of the page's request.
+constexpr absl::Duration kGatherTimeoutMin = absl::Milliseconds(1500);
+constexpr absl::Duration kGatherTimeoutMax = absl::Seconds(10);
 constexpr size_t kSampleBytesMax = 4u << 20;
 
 struct TimedSample {
@@ -60,7 +62,7 @@ ClusterFacts ClusterSampler::Gather(const std::vector<storage::MemberRecord>& me
     return std::none_of(members.begin(), members.end(), [&](const auto& member) { return member.id == entry.first; });
   });
   const absl::Time begin = Clock::Real().Now();
-  const absl::Time deadline = begin + kGatherTimeout;
+  const absl::Time deadline = begin + std::clamp(member_.limits.election_timeout, kGatherTimeoutMin, kGatherTimeoutMax);
   ClusterFacts facts{.now = absl::Now()};
   std::vector<TimedSample> samples(members.size());
   absl::BlockingCounter pending(static_cast<int>(members.size()) + 1);
@@ -107,7 +109,9 @@ RpcChannel* ClusterSampler::ChannelTo(const storage::MemberRecord& peer) {
     std::vector<Url> urls = UsableUrls(peer.peer_urls);
     if (urls.empty()) return nullptr;
     const ClientConnection::Options options = {.message_bytes_max = kSampleBytesMax, .dial = {.tls = tls_}};
-    known = {.urls = peer.peer_urls, .channel = std::make_unique<RpcChannel>(&io_, std::move(urls), options)};
+    known = {.urls = peer.peer_urls,
+             .channel = std::make_unique<RpcChannel>(&io_, std::move(urls),
+                                                     options.WithTimeoutsOfAtLeast(member_.limits.election_timeout))};
   }
   return known.channel.get();
 }

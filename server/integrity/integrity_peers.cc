@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <string>
@@ -20,7 +21,8 @@ constexpr absl::Duration kHistoryTimeout = absl::Seconds(30);  // A peer reads i
 
 class DialledPeers final : public IntegrityPeers {
  public:
-  DialledPeers(uint64_t cluster_id, std::shared_ptr<TlsSource> tls) : cluster_id_(cluster_id), tls_(std::move(tls)) {}
+  DialledPeers(uint64_t cluster_id, std::shared_ptr<TlsSource> tls, absl::Duration election_timeout)
+      : cluster_id_(cluster_id), tls_(std::move(tls)), election_timeout_(election_timeout) {}
 
   absl::StatusOr<std::vector<storage::HashSample>> StateHashes(const storage::MemberRecord& peer) override {
     KEEL_ASSIGN_OR_RETURN(RpcChannel * channel, ChannelTo(peer));
@@ -28,7 +30,8 @@ class DialledPeers final : public IntegrityPeers {
     request.set_cluster_id(cluster_id_);
     KEEL_ASSIGN_OR_RETURN(const auto response,
                           calls_.AskAndWait<integrity::StateHashesResponse>(
-                              channel, "/keel.integrity.Integrity/StateHashes", request, In(kHashesTimeout)));
+                              channel, "/keel.integrity.Integrity/StateHashes", request,
+                              In(std::max(kHashesTimeout, election_timeout_))));
     std::vector<storage::HashSample> samples;
     for (const auto& sample : response.samples()) samples.push_back({.index = sample.index(), .hash = sample.hash()});
     return samples;
@@ -65,13 +68,16 @@ class DialledPeers final : public IntegrityPeers {
       }
       if (urls.empty()) return absl::NotFoundError("the member has no peer URL");
       const ClientConnection::Options options = {.message_bytes_max = kMessageBytesMax, .dial = {.tls = tls_}};
-      dialled = {.urls = peer.peer_urls, .channel = std::make_unique<RpcChannel>(&io_, std::move(urls), options)};
+      dialled = {.urls = peer.peer_urls,
+                 .channel = std::make_unique<RpcChannel>(&io_, std::move(urls),
+                                                         options.WithTimeoutsOfAtLeast(election_timeout_))};
     }
     return dialled.channel.get();
   }
 
   const uint64_t cluster_id_;
   const std::shared_ptr<TlsSource> tls_;
+  const absl::Duration election_timeout_;
   ClientIo io_{"hash-io"};
   std::map<uint64_t, Dialled> dialled_;  // The asking thread's. Bounded by the members there have ever been.
   PeerCalls calls_;
@@ -79,8 +85,9 @@ class DialledPeers final : public IntegrityPeers {
 
 }  // namespace
 
-std::unique_ptr<IntegrityPeers> DialIntegrityPeers(uint64_t cluster_id, std::shared_ptr<TlsSource> tls) {
-  return std::make_unique<DialledPeers>(cluster_id, std::move(tls));
+std::unique_ptr<IntegrityPeers> DialIntegrityPeers(uint64_t cluster_id, std::shared_ptr<TlsSource> tls,
+                                                   absl::Duration election_timeout) {
+  return std::make_unique<DialledPeers>(cluster_id, std::move(tls), election_timeout);
 }
 
 }  // namespace keel::server

@@ -34,8 +34,6 @@ using Stage = LeaseCall::Stage;
 
 constexpr absl::Duration kDeadlineTick = absl::Milliseconds(50);  // Between two looks for overdue calls.
 constexpr absl::Duration kRetryPause = absl::Milliseconds(50);    // After a forward that failed.
-constexpr absl::Duration kProposalTimeout = absl::Seconds(5);     // Of expiries and checkpoints; they are repeated.
-constexpr absl::Duration kForwardTimeout = absl::Seconds(5);      // Of one attempt.
 constexpr size_t kForwardsMax = 16;                               // In flight.
 constexpr size_t kRenewalsPerForwardMax = 1000;
 constexpr size_t kCheckpointsPerEntryMax = 1000;
@@ -265,6 +263,9 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     queued_.push_back(call);
     Wake();
   }
+
+  // A forwarded call or a proposal that has no answer after this time is given up.
+  absl::Duration AttemptTimeout() const { return std::max(absl::Seconds(5), 2 * options_.election_timeout); }
 
   void Wake() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { work_ = true; }
 
@@ -682,7 +683,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   // other leader can have renewed the leases before the decision, and their holders know that they must register again.
   void SubmitExpiry(std::vector<command::Command> retention, command::Command expiry, uint64_t epoch, absl::Time now,
                     Proposer::Done done) {
-    const absl::Time deadline = now + kProposalTimeout;
+    const absl::Time deadline = now + AttemptTimeout();
     if (retention.empty()) return proposer_->Submit(std::move(expiry), deadline, std::move(done));
     command::Command fence;
     fence.mutable_lease_expire()->set_term(expiry.lease_expire().term());
@@ -704,7 +705,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   // The guard's commands. A retention that fails, for example under the NOSPACE alarm, does not hold up the expiry.
   void SubmitAll(std::vector<command::Command> commands) {
     for (command::Command& command : commands) {
-      proposer_->Submit(std::move(command), clock_->Now() + kProposalTimeout, [](absl::StatusOr<ApplyResult> result) {
+      proposer_->Submit(std::move(command), clock_->Now() + AttemptTimeout(), [](absl::StatusOr<ApplyResult> result) {
         if (Applied(result)) return;
         KEEL_LOG_WARN("a command of the mass-expiry guard failed",
                       {{"error", result.ok() ? result->status : result.status()}});
@@ -742,7 +743,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   // All proposals are submitted by the worker, in the order of the decisions, so that the log has them in this order.
   void Propose(command::Command command, absl::Time now, Proposer::Done done, Actions* actions) {
     actions->push_back([this, now, command = std::move(command), done = std::move(done)]() mutable {
-      proposer_->Submit(std::move(command), now + kProposalTimeout, std::move(done));
+      proposer_->Submit(std::move(command), now + AttemptTimeout(), std::move(done));
     });
   }
 
@@ -763,7 +764,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       deadline = std::max(deadline, call->deadline);
       ids.push_back(call->id);
     }
-    deadline = std::min(deadline, now + kForwardTimeout);
+    deadline = std::min(deadline, now + AttemptTimeout());
     const Kind kind = calls.front()->kind;
     group->calls = std::move(calls);
     actions->push_back([this, leader = leader_, kind, ids = std::move(ids), deadline, group]() mutable {

@@ -18,7 +18,8 @@ template <typename Response, typename Request>
 absl::StatusOr<Response> AskOnce(const Url& url, const std::shared_ptr<TlsSource>& tls, const std::string& method,
                                  const Request& request, absl::Duration timeout) {
   ClientIo io("peer-ask");
-  RpcChannel channel(&io, {url}, {.message_bytes_max = kAnswerBytesMax, .dial = {.tls = tls}});
+  const ClientConnection::Options options{.message_bytes_max = kAnswerBytesMax, .dial = {.tls = tls}};
+  RpcChannel channel(&io, {url}, options.WithTimeoutsOfAtLeast(timeout));
   PeerCalls calls;
   return calls.AskAndWait<Response>(&channel, method, request, Clock::Real().Now() + timeout);
 }

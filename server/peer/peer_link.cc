@@ -147,9 +147,9 @@ void PeerLink::Dial() {
     stream = stream_.get();
     writer_ = Writer::kBusy;  // With the hello.
   }
-  stream->Open(&io_,
-               {.message_bytes_max = options_.message_bytes_max, .dial = {.tls = options_.tls}, .is_marked = true},
-               identity_.HelloTo(options_.peer));
+  const ClientConnection::Options connection{
+      .message_bytes_max = options_.message_bytes_max, .dial = {.tls = options_.tls}, .is_marked = true};
+  stream->Open(&io_, connection.WithTimeoutsOfAtLeast(options_.election_timeout), identity_.HelloTo(options_.peer));
 }
 
 void PeerLink::DialLater(absl::Duration delay) {

@@ -31,6 +31,7 @@ struct PeerLinkOptions {
   std::shared_ptr<TlsSource> tls;  // For URLs that ask for TLS.
   absl::Duration redial_min;  // After a failed attempt; doubles up to redial_max.
   absl::Duration redial_max;
+  absl::Duration election_timeout = absl::Seconds(1);  // The peer gets at least this long for an answer.
 };
 
 // What a link has to tell. Called without locks held, on any thread that sends or on those that read; none may block.

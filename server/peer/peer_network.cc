@@ -31,6 +31,7 @@ namespace keel::server {
 namespace {
 
 constexpr absl::Duration kPingInterval = absl::Seconds(3);
+constexpr absl::Duration kPingTimeoutMin = absl::Seconds(1);
 // While a process ends, its listening socket may outlive a connection for a moment.
 constexpr absl::Duration kProbePatience = absl::Milliseconds(300);
 
@@ -92,7 +93,8 @@ class PeerNetworkImpl final : public PeerNetwork {
         port_(&io_,
               {.message_bytes_max = options.message_bytes_max,
                .tls = options.tls.server,
-               .checks_addresses = options.tls.checks_addresses},
+               .checks_addresses = options.tls.checks_addresses,
+               .election_timeout = options.election_timeout},
               &methods_),
         lease_client_(options.cluster_id),
         member_service_(&identity_, store),
@@ -130,7 +132,7 @@ class PeerNetworkImpl final : public PeerNetwork {
     if (options_.book.has_value()) SetBook(*options_.book);
     if (!options_.answered) return;
     ping_.emplace(
-        kPingInterval, [this] { return PingTargets(); },
+        kPingInterval, std::max(kPingTimeoutMin, options_.election_timeout), [this] { return PingTargets(); },
         [this](raft::MemberId peer, absl::Duration took) { NoteRoundTrip(peer, took); });
   }
 
@@ -430,9 +432,9 @@ class PeerNetworkImpl final : public PeerNetwork {
   }
 
   std::shared_ptr<RpcChannel> NewChannel(const std::vector<Url>& urls) {
-    return std::make_shared<RpcChannel>(&io_, urls,
-                                        ClientConnection::Options{.message_bytes_max = options_.message_bytes_max,
-                                                                  .dial = {.tls = options_.tls.client}});
+    const ClientConnection::Options connection{.message_bytes_max = options_.message_bytes_max,
+                                               .dial = {.tls = options_.tls.client}};
+    return std::make_shared<RpcChannel>(&io_, urls, connection.WithTimeoutsOfAtLeast(options_.election_timeout));
   }
 
   std::shared_ptr<PeerLink> NewLink(raft::MemberId id, const std::vector<Url>& dialled) {
@@ -444,7 +446,8 @@ class PeerNetworkImpl final : public PeerNetwork {
                         .message_bytes_max = options_.message_bytes_max,
                         .tls = options_.tls.client,
                         .redial_min = options_.redial_min,
-                        .redial_max = options_.redial_max},
+                        .redial_max = options_.redial_max,
+                        .election_timeout = options_.election_timeout},
         &io_, &identity_,
         PeerLinkEvents{
             .reachable = [this, id] { delivery_.WithNode([id](raft::Node& node) { node.ReportReachable(id); }); },
@@ -535,7 +538,8 @@ class PeerNetworkImpl final : public PeerNetwork {
   // A broken connection is a dead process, a dead machine or a dead network; the first can be told at once.
   void Probe(raft::MemberId peer, const std::vector<Url>& urls) {
     auto liveness = std::make_shared<Liveness>();
-    probes_.Run([urls, liveness] { *liveness = ProbePeer(urls, kProbePatience); },
+    const absl::Duration timeout = std::max(kProbePatience, options_.election_timeout / 4);
+    probes_.Run([urls, liveness, timeout] { *liveness = ProbePeer(urls, timeout); },
                 [this, peer, liveness] {
                   if (*liveness != Liveness::kEnded) return;
                   KEEL_LOG_INFO("the process of a peer has ended",

@@ -57,6 +57,7 @@ struct PeerNetworkOptions {
   size_t queue_messages_max = 4096;
   size_t snapshot_chunk_bytes = 256u << 10;
   size_t message_bytes_max = 64u << 20;  // Receive limit of one frame.
+  absl::Duration election_timeout = absl::Seconds(1);  // A peer gets at least this long for an answer.
   // After a failed attempt to reach a peer; the wait doubles from the one to the other. A peer that calls here is
   // dialled at once.
   absl::Duration redial_min = absl::Milliseconds(50);

@@ -11,14 +11,17 @@
 namespace keel::server {
 namespace {
 
-constexpr absl::Duration kPingPatience = absl::Seconds(1);
 constexpr char kCheck[] = "/grpc.health.v1.Health/Check";
 
 }  // namespace
 
-PeerPing::PeerPing(absl::Duration interval, std::function<std::vector<Peer>()> peers,
+PeerPing::PeerPing(absl::Duration interval, absl::Duration timeout, std::function<std::vector<Peer>()> peers,
                    std::function<void(raft::MemberId, absl::Duration)> answered)
-    : interval_(interval), peers_(std::move(peers)), answered_(std::move(answered)), thread_([this] { Run(); }) {}
+    : interval_(interval),
+      timeout_(timeout),
+      peers_(std::move(peers)),
+      answered_(std::move(answered)),
+      thread_([this] { Run(); }) {}
 
 void PeerPing::Hurry() {
   absl::MutexLock lock(&mu_);
@@ -40,7 +43,7 @@ void PeerPing::Run() {
     for (const Peer& peer : peers_()) {
       const auto begin = std::chrono::steady_clock::now();
       const auto answer = calls_.AskAndWait<grpc::health::v1::HealthCheckResponse>(
-          peer.channel.get(), kCheck, grpc::health::v1::HealthCheckRequest(), Clock::Real().Now() + kPingPatience);
+          peer.channel.get(), kCheck, grpc::health::v1::HealthCheckRequest(), Clock::Real().Now() + timeout_);
       if (answer.ok()) answered_(peer.id, absl::FromChrono(std::chrono::steady_clock::now() - begin));
     }
     absl::MutexLock lock(&mu_);

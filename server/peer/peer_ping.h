@@ -24,7 +24,7 @@ class PeerPing {
   };
 
   // `peers` says whom to ask; `answered` hears of those that did. Both on the ping's thread.
-  PeerPing(absl::Duration interval, std::function<std::vector<Peer>()> peers,
+  PeerPing(absl::Duration interval, absl::Duration timeout, std::function<std::vector<Peer>()> peers,
            std::function<void(raft::MemberId peer, absl::Duration took)> answered);
   ~PeerPing() { Stop(); }
   PeerPing(const PeerPing&) = delete;
@@ -40,6 +40,7 @@ class PeerPing {
   bool IsWoken() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return stopping_ || hurried_; }
 
   const absl::Duration interval_;
+  const absl::Duration timeout_;
   const std::function<std::vector<Peer>()> peers_;
   const std::function<void(raft::MemberId, absl::Duration)> answered_;
   PeerCalls calls_;

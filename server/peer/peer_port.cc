@@ -130,7 +130,7 @@ RpcServer::Options PeerPort::ServerOptions() const {
                       .call_window_bytes = kPeerWindowBytes,
                       .connection_window_bytes = int32_t{kPeerWindowBytes}},
           .keepalive_interval = absl::Seconds(5),
-          .keepalive_timeout = absl::Seconds(5)};
+          .keepalive_timeout = std::max(absl::Seconds(5), options_.election_timeout)};
 }
 
 void PeerPort::Start() {

@@ -29,6 +29,7 @@ class PeerPort {
     std::shared_ptr<TlsSource> tls;  // For URLs that ask for it.
     // Whoever calls has to do so from where its certificate is for.
     bool checks_addresses = true;
+    absl::Duration election_timeout = absl::Seconds(1);  // A caller gets at least this long to answer a ping.
   };
 
   // `io` outlives this. `methods` are complete when it starts, and outlive it, too.

@@ -24,6 +24,15 @@ ClientSession::Options SessionOptions(const Url& url, const ClientConnection::Op
 
 }  // namespace
 
+ClientConnection::Options ClientConnection::Options::WithTimeoutsOfAtLeast(absl::Duration least) const {
+  Options raised = *this;
+  for (absl::Duration* timeout :
+       {&raised.dial.timeout, &raised.dial.handshake_timeout, &raised.answer_timeout, &raised.ping_timeout}) {
+    if (*timeout < least) *timeout = least;
+  }
+  return raised;
+}
+
 ClientConnection::ClientConnection(ClientIo* io, const Url& url, const Options& options)
     : io_(*io), url_(url), options_(options), timer_(io->context()), session_(SessionOptions(url, options)) {}
 

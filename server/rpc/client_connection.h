@@ -41,6 +41,9 @@ class ClientConnection : public std::enable_shared_from_this<ClientConnection> {
     absl::Duration ping_interval = absl::Seconds(2);   // While there are calls: after as much silence the server is
     absl::Duration ping_timeout = absl::Seconds(2);    // asked to answer, and given so long.
     bool is_marked = false;                            // ClientSession::Options
+
+    // Returns these options with no timeout shorter than `least`, for a server that may be far away.
+    Options WithTimeoutsOfAtLeast(absl::Duration least) const;
   };
   struct CallEvents {
     std::function<void(std::string message)> message;

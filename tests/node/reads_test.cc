@@ -30,7 +30,7 @@ class ReadBatcherTest : public ::testing::Test {
 
   using Answers = std::pair<int, absl::StatusCode>;
   AppliedWaiters waiters_{Index(10)};
-  ReadBatcher batcher_{ReadId(100), &waiters_};
+  ReadBatcher batcher_{ReadId(100), absl::Seconds(2), &waiters_};
   std::vector<Answers> answers_;
 };
 
@@ -81,10 +81,10 @@ TEST_F(ReadBatcherTest, AChangeOfLeaderMakesTheRetryImmediate) {
 TEST_F(ReadBatcherTest, AnAttemptWithoutAnAnswerIsGivenUp) {
   Read(1, 5000);
   const ReadId lost = *batcher_.StartAttempt(At(0));
-  batcher_.OnTick(At(400));
-  EXPECT_EQ(batcher_.StartAttempt(At(400)), std::nullopt);
-  batcher_.OnTick(At(500));
-  const auto again = batcher_.StartAttempt(At(500));
+  batcher_.OnTick(At(1900));
+  EXPECT_EQ(batcher_.StartAttempt(At(1900)), std::nullopt);
+  batcher_.OnTick(At(2000));
+  const auto again = batcher_.StartAttempt(At(2000));
   ASSERT_TRUE(again.has_value());
   EXPECT_NE(*again, lost);
   Answer(lost, absl::OkStatus(), 5);

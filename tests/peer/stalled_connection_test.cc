@@ -12,6 +12,7 @@
 
 #include "absl/synchronization/mutex.h"
 #include "absl/synchronization/notification.h"
+#include "absl/time/clock.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "tests/peer/peer_fixture.h"
@@ -19,10 +20,12 @@
 namespace keel::server {
 namespace {
 
-// Forwards connections to a port of this machine, and can close or stall each of them.
+// Forwards connections to a port of this machine, and can close or stall each of them. A new connection carries
+// nothing until `setup_time` has passed.
 class StallingProxy {
  public:
-  StallingProxy(uint16_t port, uint16_t target_port) : target_port_(target_port) {
+  StallingProxy(uint16_t port, uint16_t target_port, absl::Duration setup_time = absl::ZeroDuration())
+      : target_port_(target_port), setup_time_(setup_time) {
     const sockaddr_in address = Loopback(port);
     KEEL_CHECK(bind(listener_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0);
     KEEL_CHECK(listen(listener_, SOMAXCONN) == 0);
@@ -88,6 +91,7 @@ class StallingProxy {
     while (true) {
       const int client = accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
       if (client < 0) return;
+      absl::SleepFor(setup_time_);
       const int server = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
       const sockaddr_in target = Loopback(target_port_);
       KEEL_CHECK(connect(server, reinterpret_cast<const sockaddr*>(&target), sizeof target) == 0);
@@ -101,11 +105,36 @@ class StallingProxy {
   }
 
   const uint16_t target_port_;
+  const absl::Duration setup_time_;
   const int listener_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   absl::Mutex mutex_;
   std::deque<Connection> connections_;  // Guarded by mutex_ while the acceptor runs.
   std::thread acceptor_;
 };
+
+absl::Status ForwardOneRenewal(PeerNetwork& network, raft::MemberId leader) {
+  absl::Notification done;
+  absl::Status status;
+  network.Renew(leader, {storage::LeaseId(3)}, Clock::Real().Now() + kGenerous,
+                [&](const absl::StatusOr<std::vector<int64_t>>& ttls) {
+                  status = ttls.status();
+                  done.Notify();
+                });
+  done.WaitForNotification();
+  return status;
+}
+
+TEST_F(PeerNetworkTest, ADistantPeerGetsAnElectionTimeoutToAnswer) {
+  auto b = StartMember(2);
+  const Url proxy_url = FreeUrl();
+  const StallingProxy proxy(proxy_url.port, urls_[b_].port, absl::Milliseconds(1200));
+  auto options = OptionsFor(a_);
+  options.peers = {{.id = b_, .urls = {proxy_url}}};
+  options.election_timeout = absl::Seconds(15);
+  auto a = StartMember(options);
+  ASSERT_TRUE(AwaitConnected(*a->network, 1));
+  EXPECT_EQ(ForwardOneRenewal(*a->network, b_), absl::OkStatus());
+}
 
 // After a partition the message stream is dialled again, while the connection for calls may still be in TCP's backoff.
 TEST_F(PeerNetworkTest, CallsGetANewConnectionAfterTheStreamBroke) {
@@ -116,25 +145,14 @@ TEST_F(PeerNetworkTest, CallsGetANewConnectionAfterTheStreamBroke) {
   auto a = StartMember(options);
   // Only now, so that the node is attached when the first stream is reported.
   StallingProxy proxy(proxy_url.port, urls_[b_].port);
-  const auto forward_renewal = [&] {
-    absl::Notification done;
-    absl::Status status;
-    a->network->Renew(b_, {storage::LeaseId(3)}, Clock::Real().Now() + kGenerous,
-                      [&](const absl::StatusOr<std::vector<int64_t>>& ttls) {
-                        status = ttls.status();
-                        done.Notify();
-                      });
-    done.WaitForNotification();
-    return status;
-  };
   ASSERT_EQ(a->node.AwaitReachable(1).size(), 1u);
   const size_t stream_connections = proxy.accepted();
-  ASSERT_EQ(forward_renewal(), absl::OkStatus());
+  ASSERT_EQ(ForwardOneRenewal(*a->network, b_), absl::OkStatus());
   ASSERT_GT(proxy.accepted(), stream_connections);
 
   proxy.CloseFirstAndStallOthers(stream_connections);
   ASSERT_GE(a->node.AwaitReachable(2).size(), 2u);
-  EXPECT_EQ(forward_renewal(), absl::OkStatus());
+  EXPECT_EQ(ForwardOneRenewal(*a->network, b_), absl::OkStatus());
 }
 
 }  // namespace
