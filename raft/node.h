@@ -34,6 +34,7 @@
 #include "absl/time/time.h"
 #include "base/clock.h"
 #include "raft/core.h"
+#include "raft/outages.h"
 #include "raft/stable_store.h"
 #include "raft/state_machine.h"
 #include "raft/transport.h"
@@ -129,6 +130,8 @@ class Node {
 
   // A consistent copy; does not wait for the raft thread.
   virtual NodeStatus status() const = 0;
+  // When this member was without a leader. It calls nothing back, so the caller may hold locks.
+  virtual Outages outages() const { return {}; }
   // Cheaper: one atomic read each.
   virtual Term term() const = 0;
   virtual MemberId leader() const = 0;

@@ -134,9 +134,16 @@ NodeStatus NodeBase::status() const {
   return status;
 }
 
+Outages NodeBase::outages() const {
+  std::lock_guard<std::mutex> lock(status_mu_);
+  return outages_;
+}
+
 void NodeBase::FirstTurn(absl::Time now) {
   driver_.Start(now);
   Publish(/*ticked=*/false);
+  std::lock_guard<std::mutex> lock(status_mu_);
+  outages_ = Outages(options_.election_timeout(), now);
 }
 
 size_t NodeBase::CollectInputs() {
@@ -149,6 +156,10 @@ void NodeBase::Turn(absl::Time now, bool tick) {
   if (tick) ticks_.fetch_add(1, std::memory_order_relaxed);
   driver_.Turn(&inbox_, now, tick);
   Publish(tick);
+  if (tick && leader() != kNobody) {
+    std::lock_guard<std::mutex> lock(status_mu_);
+    outages_.NoteLeader(now);
+  }
 }
 
 void NodeBase::LastTurn() {

@@ -36,6 +36,7 @@ class NodeBase : public Node, protected Driver::Host {
   void OfferSnapshot(MemberId from, Term term, const SnapshotMeta& meta, std::function<void(bool)> decided) override;
 
   NodeStatus status() const override;
+  Outages outages() const override;
   Term term() const override { return Term(term_.load(std::memory_order_acquire)); }
   MemberId leader() const override { return MemberId(leader_.load(std::memory_order_acquire)); }
   Index applied() const override { return Index(applied_.load(std::memory_order_acquire)); }
@@ -102,6 +103,7 @@ class NodeBase : public Node, protected Driver::Host {
   std::atomic<uint64_t> refused_messages_ = 0;
   mutable std::mutex status_mu_;
   NodeStatus status_;  // Guarded by status_mu_.
+  Outages outages_;    // Guarded by status_mu_.
 };
 
 }  // namespace keel::raft

@@ -327,6 +327,11 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   void Work(Actions* actions) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     const absl::Time now = clock_->Now();
     if (seen_epoch_ != epoch_) FollowLeadership(now);
+    // A leader that was paused together with its quorum is still in office afterwards.
+    if (IsPromoted() && now - worked_at_ > options_.election_timeout) {
+      table_.Postpone(worked_at_, node_->outages().Since(worked_at_, now), now);
+    }
+    worked_at_ = now;
     if (earliest_deadline_ <= now) EndOverdue(now, actions);
     if (confirmed_ != nullptr && IsPromoted()) ServeConfirmed(now, actions);
     RouteQueued(now, actions);
@@ -827,9 +832,10 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   std::shared_ptr<RenewalQuorum> quorum_;  // Of the last term in which this member led.
   ServiceGuard guard_;                     // Called without the lock, except for is_release_due().
   bool surveying_ = false;
+  absl::Time worked_at_;  // The time of the last Work().
   absl::Time next_announcement_ = absl::InfinitePast();
 
-  // A leaf: nothing of other rooms but the clock and the store's look-up of one lease is called under it.
+  // A leaf: nothing of other rooms but the clock, Raft's times and the look-up of one lease is called under it.
   mutable absl::Mutex mutex_;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
   bool work_ ABSL_GUARDED_BY(mutex_) = false;  // The worker has something to look at.

@@ -44,6 +44,17 @@ void LeaseTable::Insert(const storage::LeaseRecord& lease, absl::Time now, absl:
   }
 }
 
+void LeaseTable::Postpone(absl::Time alive_at, absl::Duration outage, absl::Time now) {
+  if (outage == absl::ZeroDuration()) return;
+  for (auto& [id, lease] : leases_) {
+    const absl::Time deadline = std::min(lease.deadline + outage, now + absl::Seconds(lease.granted_ttl));
+    if (lease.deadline <= alive_at || deadline <= lease.deadline) continue;
+    by_deadline_.erase({lease.deadline, id});
+    lease.deadline = deadline;
+    by_deadline_.emplace(deadline, id);
+  }
+}
+
 void LeaseTable::Remove(storage::LeaseId id) {
   auto it = leases_.find(id);
   if (it == leases_.end()) return;

@@ -36,6 +36,9 @@ class LeaseTable {
                absl::Time last_request = absl::InfiniteFuture());
   // Added to `last_request`, for clients that count the TTL from the answer.
   static constexpr absl::Duration kAnswerTime = absl::Milliseconds(500);
+  // Gives each lease that was alive at `alive_at` the time of an outage back, but no more than its TTL from `now`.
+  // REQUIRES: no FindExpired() or Renew() has looked beyond `alive_at`.
+  void Postpone(absl::Time alive_at, absl::Duration outage, absl::Time now);
   void Remove(storage::LeaseId id);
 
   enum class Renewal {

@@ -51,16 +51,18 @@ absl::StatusOr<peer::RecallRenewalsResponse> RenewalMemory::Recall(const peer::R
   }
   absl::ReleasableMutexLock lock(&mutex_);
   const absl::Time now = clock_.Now();
+  const raft::Outages outages = node_->outages();
+  const auto age = [&](absl::Time time) { return AgeOf(time + outages.Since(time, now), now); };
   peer::RecallRenewalsResponse response;
   *response.mutable_horizon() = horizon_;
-  response.mutable_horizon()->set_age(horizon_.term() == 0 ? 0 : AgeOf(horizon_time_, now));
-  response.set_memory_age(AgeOf(since_, now));
+  response.mutable_horizon()->set_age(horizon_.term() == 0 ? 0 : age(horizon_time_));
+  response.set_memory_age(age(since_));
   for (const auto& [id, heard] : leases_) {
     peer::RecallRenewalsResponse::Lease* lease = response.add_leases();
     lease->set_id(id.value());
-    if (heard.renewed != absl::InfinitePast()) lease->set_renewal_age(AgeOf(heard.renewed, now));
+    if (heard.renewed != absl::InfinitePast()) lease->set_renewal_age(age(heard.renewed));
     lease->set_grant_index(heard.grant_index);
-    if (heard.grant_index != 0) lease->set_grant_age(AgeOf(heard.granted, now));
+    if (heard.grant_index != 0) lease->set_grant_age(age(heard.granted));
   }
   lock.Release();
   // The order of a hash map differs from run to run, and a simulation must repeat itself byte for byte.

@@ -32,7 +32,8 @@ class RenewalMemory {
 
   // OK also confirms that this member had not voted in a later term when the renewals were recorded.
   absl::Status Record(const peer::RecordRenewalsRequest& request);
-  // After an answer, every Record() of an earlier term is refused, also after a restart.
+  // After an answer, every Record() of an earlier term is refused, also after a restart. The ages leave out this
+  // member's outages, in which a holder may have been unable to renew.
   absl::StatusOr<peer::RecallRenewalsResponse> Recall(const peer::RecallRenewalsRequest& request) const;
 
   void OnGranted(const storage::LeaseRecord& lease);

@@ -207,5 +207,18 @@ TEST_F(LeaseTableTest, RandomStepsAgreeWithAModel) {
   }
 }
 
+TEST_F(LeaseTableTest, AnOutageRevivesNoLeaseAndGivesNoMoreThanTheTtl) {
+  const storage::LeaseId fresh(99);
+  const absl::Time now = kStart + absl::Seconds(64);
+  table_.Grant(Record(kA, 4), kStart);
+  table_.Grant(Record(kB, 10), kStart);
+  table_.Grant(Record(fresh, 10), now);
+  table_.Postpone(kStart + absl::Seconds(4), absl::Seconds(60), now);
+  EXPECT_EQ(table_.first_deadline(), kStart + absl::Seconds(4));
+  EXPECT_EQ(table_.FindExpired(now, 10).size(), 1u);
+  EXPECT_EQ(table_.Find(kB, now)->remaining, absl::Seconds(6));
+  EXPECT_EQ(table_.Find(fresh, now)->remaining, absl::Seconds(10));
+}
+
 }  // namespace
 }  // namespace keel::server

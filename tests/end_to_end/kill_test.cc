@@ -55,6 +55,31 @@ TEST_F(KillTest, KillingEveryMemberAtOnceLosesNothingAcknowledged) {
   ExpectSameState(*client);
 }
 
+// Paused members keep their record of renewals, unlike restarted ones.
+TEST_F(KillTest, AnOutageOfTheQuorumDoesNotCountAgainstALease) {
+  static constexpr absl::Duration kTtl = absl::Seconds(100);
+  static constexpr absl::Duration kOutage = absl::Seconds(5);
+  StartCluster(3, {"--heartbeat-interval=50", "--election-timeout=500"});
+  auto client = Connect();
+  for (const bool pauses_leader : {false, true}) {
+    SCOPED_TRACE(pauses_leader ? "the leader and a follower are paused" : "both followers are paused");
+    const int first = Leader() + (pauses_leader ? 0 : 1);
+    const auto lease = client->leases().Grant(kTtl);
+    ASSERT_TRUE(lease.ok()) << lease.status();
+    const absl::Time renewed = absl::Now();
+    ASSERT_TRUE(client->leases().KeepAliveOnce(lease->id).ok());
+    for (const int member : {first, first + 1}) cluster_->Signal(member % 3, SIGSTOP);
+    absl::SleepFor(kOutage);
+    for (const int member : {first, first + 1}) cluster_->Signal(member % 3, SIGCONT);
+    WaitHealthy();
+    const auto left = client->leases().TimeToLive(lease->id);
+    ASSERT_TRUE(left.ok()) << left.status();
+    // The members take up to a second to notice, and the answer is rounded down.
+    const absl::Duration counted_max = absl::Now() - renewed - kOutage + absl::Seconds(2);
+    EXPECT_GE(absl::Seconds(left->ttl_seconds), kTtl - counted_max);
+  }
+}
+
 // What a member had not flushed is replayed from its log once it has heard from the others. Until then it may not answer:
 // neither with an old value, nor to a watch from now on with old changes.
 TEST_F(KillTest, AMemberThatStartsAgainDoesNotShowThePast) {

@@ -214,6 +214,7 @@ void FullCluster::CheckLeaseKeepsItsTime() {
   if (calls->renewed.ttl() != kTtl || Leader() != leader || member.raft().term() != term) return;
   oracle_.OnLeaseHeld(kId, kTtl, renewed_at, options_.max_clock_rate());
 
+  const SimTime failed_at = world_.now();
   if (random_.Chance(0.5)) {
     // A last renewal reaches the leader when its links are cut. If the leader acknowledges it, it is a promise too.
     for (int node = 1; node <= nodes(); ++node) network_.SetLink(leader, node, false);
@@ -234,7 +235,9 @@ void FullCluster::CheckLeaseKeepsItsTime() {
     return static_cast<SimTime>(static_cast<double>(time) / (1 - options_.sim.clock_skew));
   };
   const SimTime election = options_.sim.tick * options_.sim.core.election_ticks;
-  const SimTime due = std::max(renewed_at + slowest(kTtl * kSecond), world_.now()) + slowest(kSecond + election);
+  const SimTime outage = std::max(world_.now() - failed_at, election) - election;
+  const SimTime due =
+      std::max(renewed_at + slowest(kTtl * kSecond) + outage, world_.now()) + slowest(kSecond + election);
   lease_keeps_time_.Require(world_.RunUntil([this] { return oracle_.LeaseGoneSince(kId) != 0; }, due - world_.now()),
                             [&] {
                               return absl::StrCat("a lease of ", kTtl, " s, last renewed at ", FormatTime(renewed_at),
