@@ -1,5 +1,6 @@
 #include "server/api/snapshot_pager.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -12,6 +13,34 @@
 #include "storage/state/file_check.h"
 
 namespace keel::server {
+namespace {
+
+// A member knows no leader at most this many election timeouts after it has lost its quorum.
+constexpr int kTimeoutsToLoseLeader = 3;
+
+void AcceptLocalState(Done done) {
+  KEEL_LOG_WARN("this member has no leader or its disk is full: its backup may lack the latest writes");
+  done(absl::OkStatus());
+}
+
+// Waits for a read point, so that the backup holds every write that was answered before the call. A member that cannot
+// follow a leader gives what it has instead, because that may be all that is left of the cluster.
+void AwaitBackupPoint(const Member& member, const Call& call, Done done) {
+  if (!member.HasCaughtUp()) return AwaitReadable(member, call, std::move(done));
+  const absl::Time now = member.clock->Now();
+  const bool is_cut_off = member.node->leader() == raft::kNobody && member.node->outages().IsOngoing(now);
+  if (is_cut_off || member.IsSpared()) return AcceptLocalState(std::move(done));
+  Call first_attempt = call;
+  first_attempt.deadline = std::min(call.deadline, now + kTimeoutsToLoseLeader * member.limits.election_timeout);
+  AwaitReadable(member, first_attempt, [&member, call, done = std::move(done)](absl::Status status) mutable {
+    if (status.ok()) return done(std::move(status));
+    const raft::CoreStatus core = member.node->status().core;
+    if (core.leader == raft::kNobody || core.room != raft::Room::kEnough) return AcceptLocalState(std::move(done));
+    AwaitReadable(member, call, std::move(done));
+  });
+}
+
+}  // namespace
 
 absl::StatusOr<std::shared_ptr<SnapshotPager>> SnapshotPager::Create(const ApiBase* base, Call call,
                                                                      SnapshotFormat format,
@@ -41,12 +70,12 @@ SnapshotPager::~SnapshotPager() {
 }
 
 void SnapshotPager::Next(etcdserverpb::SnapshotResponse* response, PieceDone done) {
-  // A backup made of a state that lags behind the log would lack writes that clients know to be done.
-  AwaitCaughtUp(*base_->member, call_,
-                [self = shared_from_this(), response, done = std::move(done)](absl::Status caught_up) mutable {
-                  if (!caught_up.ok()) return done(std::move(caught_up));
-                  self->FillLater(response, std::move(done));
-                });
+  if (sent_ > 0) return FillLater(response, std::move(done));
+  AwaitBackupPoint(*base_->member, call_,
+                   [self = shared_from_this(), response, done = std::move(done)](absl::Status status) mutable {
+                     if (!status.ok()) return done(std::move(status));
+                     self->FillLater(response, std::move(done));
+                   });
 }
 
 void SnapshotPager::FillLater(etcdserverpb::SnapshotResponse* response, PieceDone done) {

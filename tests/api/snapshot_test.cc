@@ -1,4 +1,5 @@
 #include <filesystem>
+#include <future>
 
 #include "base/sha256.h"
 #include "base/version.h"
@@ -97,6 +98,30 @@ TEST(SnapshotTest, MetadataChoosesTheFormat) {
   EXPECT_THAT(
       member.maintenance().Snapshot(&context, {})->Finish(),
       Fails(grpc::StatusCode::INVALID_ARGUMENT, R"(metadata keel-snapshot-format is "zip"; use "keel" or "etcd")"));
+}
+
+TEST(SnapshotTest, TheImageHoldsWhatIsAppliedUpToAReadPoint) {
+  TestMember member;
+  member.node().HoldReads();
+  auto backup = std::async(std::launch::async, [&] { return Receive(&member, "etcd"); });
+  EXPECT_TRUE(Await([&] { return member.node().held_reads() == 1; }));
+  MustPut(&member, "key", "answered by a follower");
+  member.node().ReleaseReads();
+  EXPECT_NE(backup.get().image.find("answered by a follower"), std::string::npos);
+}
+
+TEST(SnapshotTest, OnlyAMemberThatHasLostItsLeaderGoesOnWithoutAReadPoint) {
+  for (const bool has_leader : {true, false}) {
+    TestMember member;
+    member.node().SetLeader(has_leader ? raft::MemberId(99) : raft::kNobody, raft::Term{2});
+    member.node().HoldReads();
+    auto backup = std::async(std::launch::async, [&] { return Receive(&member); });
+    EXPECT_TRUE(Await([&] { return member.node().held_reads() == 1; }));
+    const size_t reads = member.node().reads();
+    member.node().ReleaseReads(absl::DeadlineExceededError("late"));
+    EXPECT_FALSE(backup.get().digest.empty());
+    EXPECT_EQ(member.node().reads() - reads, has_leader ? 1u : 0u);
+  }
 }
 
 TEST(SnapshotTest, NeitherLeaderNorVoteIsNeeded) {
