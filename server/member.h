@@ -66,9 +66,6 @@ struct Member {
   // False: this member has just started, and its state may be older than what it answered before.
   bool HasCaughtUp() const { return start_gate == nullptr || start_gate->is_open(); }
 
-  // That of the state here; 0 while it may be older than what this member showed before it stopped.
-  int64_t ShownRevision() const { return HasCaughtUp() ? store->current_revision().value() : 0; }
-
   // Bytes that the disk takes before writes are refused; the largest number: not known.
   std::function<uint64_t()> disk_room = [] { return std::numeric_limits<uint64_t>::max(); };
 

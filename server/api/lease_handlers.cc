@@ -68,7 +68,7 @@ void LeaseHandlers::LeaseLeases(const Call& call, const etcdserverpb::LeaseLease
 void LeaseHandlers::KeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request,
                               etcdserverpb::LeaseKeepAliveResponse* response, Done done) const {
   const Member* member = base_->member;
-  member->FillHeader(member->ShownRevision(), response->mutable_header());
+  member->FillHeader(member->store->current_revision().value(), response->mutable_header());
   response->set_id(request.id());
   const storage::LeaseId id{request.id()};
   const absl::Time deadline = member->clock->Now() + member->limits.request_timeout;

@@ -26,6 +26,10 @@ std::string AlarmLine(const etcdserverpb::AlarmMember& alarm) {
 // One of StatusResponse.errors.
 constexpr char kDiskFull[] = "etcdserver: the disk of this member is nearly full";
 
+// After a crash the stored revision may be far behind the member's own log, whose replay needs no quorum. Status waits
+// this long for the replay, and then answers anyway, so that an operator can look at a member that is stuck.
+constexpr absl::Duration kReplayWaitMax = absl::Seconds(1);
+
 absl::Status NotLeader() { return absl::FailedPreconditionError("etcdserver: not leader"); }
 
 }  // namespace
@@ -51,9 +55,19 @@ void MaintenanceHandlers::Alarm(const Call& call, const etcdserverpb::AlarmReque
   AwaitReadable(*base_->member, call, std::move(list));
 }
 
-void MaintenanceHandlers::Status(const Call&, const etcdserverpb::StatusRequest&,
+void MaintenanceHandlers::Status(const Call& call, const etcdserverpb::StatusRequest&,
                                  etcdserverpb::StatusResponse* response, Done done) const {
   const Member& member = *base_->member;
+  auto answer = [&member, response, done = std::move(done)](const absl::Status&, raft::Index) mutable {
+    FillStatus(member, response);
+    done(absl::OkStatus());
+  };
+  const raft::Index commit = member.node->commit();
+  if (member.HasCaughtUp() || member.node->applied() >= commit) return answer(absl::OkStatus(), commit);
+  member.node->WaitApplied(commit, std::min(call.deadline, member.clock->Now() + kReplayWaitMax), std::move(answer));
+}
+
+void FillStatus(const Member& member, etcdserverpb::StatusResponse* response) {
   const raft::CoreStatus core = member.node->status().core;
   const storage::StateSizes sizes = member.store->sizes();
   response->set_version(kProtocolVersion);
@@ -82,8 +96,7 @@ void MaintenanceHandlers::Status(const Call&, const etcdserverpb::StatusRequest&
   if (const absl::Status data = member.data_health(); !data.ok()) response->add_errors(std::string(data.message()));
   if (core.room != raft::Room::kEnough) response->add_errors(kDiskFull);
   for (const auto& alarm : member.store->alarms()) response->add_errors(AlarmLine(alarm));
-  member.FillHeader(member.ShownRevision(), response->mutable_header());
-  done(absl::OkStatus());
+  member.FillHeader(member.store->current_revision().value(), response->mutable_header());
 }
 
 void MaintenanceHandlers::Defragment(const Call&, const etcdserverpb::DefragmentRequest&,

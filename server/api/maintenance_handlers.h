@@ -22,7 +22,7 @@ class MaintenanceHandlers {
   // GET reads linearizably and leaves no entry in the log.
   void Alarm(const Call& call, const etcdserverpb::AlarmRequest& request, etcdserverpb::AlarmResponse* response,
              Done done) const;
-  // Local: works without a leader. Of a member that has just started it says so, with revision 0.
+  // Local: works without a leader. A member that is starting says so, and gives the revision that it has reached.
   void Status(const Call& call, const etcdserverpb::StatusRequest& request, etcdserverpb::StatusResponse* response,
               Done done) const;
   // Answers at once: space comes back by itself, nothing has to be defragmented.
@@ -52,5 +52,8 @@ class MaintenanceHandlers {
   const std::shared_ptr<AnsweredHashes> answered_hashes_ = std::make_shared<AnsweredHashes>();
   const std::shared_ptr<SnapshotPager::Slots> snapshot_slots_ = std::make_shared<SnapshotPager::Slots>();
 };
+
+// Fills in the answer to Status as of now.
+void FillStatus(const Member& member, etcdserverpb::StatusResponse* response);
 
 }  // namespace keel::server

@@ -15,8 +15,7 @@ namespace keel::server {
 
 console::SampleResponse SampleOf(const Member& member) {
   console::SampleResponse sample;
-  const ApiBase base{.member = &member};  // Status uses nothing else, and answers at once.
-  MaintenanceHandlers(&base).Status({}, {}, sample.mutable_status(), [](const absl::Status&) {});
+  FillStatus(member, sample.mutable_status());
   const std::string page = member.metrics->Render(member);
   for (const absl::string_view line : absl::StrSplit(page, '\n', absl::SkipEmpty())) {
     if (line[0] == '#' || absl::StartsWith(line, "grpc_") || absl::StartsWith(line, "keel_namespace_")) continue;

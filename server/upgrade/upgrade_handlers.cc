@@ -87,7 +87,7 @@ void HandleUpgradeStatus(const Member& member, api::UpgradeStatusResponse* respo
       [&member, response, done = std::move(done)](const absl::StatusOr<std::vector<MemberVersion>>& members) mutable {
         if (!members.ok()) return done(members.status());
         DescribeUpgrade(*members, response);
-        member.FillHeader(member.ShownRevision(), response->mutable_header());
+        member.FillHeader(member.store->current_revision().value(), response->mutable_header());
         done(absl::OkStatus());
       });
 }

@@ -132,7 +132,7 @@ TEST_F(StartTest, WatchFromNowBeginsBehindTheReplay) {
   EXPECT_EQ(response.events(0).kv().mod_revision(), news);
 }
 
-// It is how operators look at a member whose cluster has no quorum, so it does not wait; but it shows no old revision.
+// It is how operators look at a member whose cluster has no quorum, so it does not wait.
 TEST_F(StartTest, StatusSaysThatTheMemberIsStarting) {
   const int64_t before = MustPut(&member_, "k", "v");
   etcdserverpb::StatusResponse response;
@@ -140,7 +140,7 @@ TEST_F(StartTest, StatusSaysThatTheMemberIsStarting) {
     Context context;
     ASSERT_THAT(member_.maintenance().Status(&context, {}, &response), Succeeds());
   }
-  EXPECT_EQ(response.header().revision(), 0);
+  EXPECT_EQ(response.header().revision(), before);
   ASSERT_EQ(response.errors_size(), 1);
   EXPECT_THAT(response.errors(0), testing::HasSubstr("the member is starting"));
 

@@ -63,7 +63,8 @@ class FailuresTest(unittest.TestCase):
         self.page.run("""
             const realFetch = window.fetch;
             window.fetch = (url, options) => window.isStarting && `${url}`.endsWith('maintenance/status')
-                ? Promise.resolve(Response.json({header: {}})) : realFetch(url, options);
+                ? Promise.resolve(Response.json({header: {revision: '1'}, errors: ['the member is starting']}))
+                : realFetch(url, options);
             window.isStarting = true;""")
         self.page.run(f"location.hash = '#/{view}'")
 

@@ -80,6 +80,20 @@ TEST_F(KillTest, AnOutageOfTheQuorumDoesNotCountAgainstALease) {
   }
 }
 
+TEST_F(KillTest, AMemberThatStartsWithoutAQuorumTellsTheRevisionOfItsLog) {
+  StartCluster();
+  const int member = Leader();
+  auto client = Connect(cluster_->endpoint(member));
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(client->kv().Put("k", "v").ok());
+  for (int i = 0; i < cluster_->size(); ++i) cluster_->Kill(i);
+  ASSERT_TRUE(cluster_->Start(member).ok());
+  absl::StatusOr<StatusResponse> status;
+  ASSERT_TRUE(Eventually([&] { return (status = client->maintenance().Status(cluster_->endpoint(member))).ok(); }));
+  // Only a quorum knows that the last put, at revision 21, was committed.
+  EXPECT_GE(status->header.revision, 20);
+  EXPECT_THAT(status->errors, testing::Contains(testing::HasSubstr("the member is starting")));
+}
+
 // What a member had not flushed is replayed from its log once it has heard from the others. Until then it may not answer:
 // neither with an old value, nor to a watch from now on with old changes.
 TEST_F(KillTest, AMemberThatStartsAgainDoesNotShowThePast) {

@@ -14,8 +14,8 @@ let membersRead = -Infinity;
 
 // Throws a transient error while the member is starting.
 export async function currentRevision(signal) {
-  const {header} = await call('maintenance/status', {}, signal);
-  if (header.revision === undefined) throw unavailable('The member is starting.');
+  const {header, errors} = await call('maintenance/status', {}, signal);
+  if (errors?.some((text) => text.includes('is starting'))) throw unavailable('The member is starting.');
   return BigInt(header.revision);
 }
 
