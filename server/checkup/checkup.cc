@@ -43,11 +43,23 @@ std::optional<double> DiskRoom(const MemberFacts& member) {
   return member.metrics->Sum(kName);
 }
 
+// The random identity of the member's founding. Empty if the member does not tell, as older versions do not.
+std::string FoundingOf(const MemberFacts& member) {
+  if (!member.metrics.ok()) return "";
+  for (const MetricsPage::Sample& sample : member.metrics->samples("keel_cluster_founding_info")) {
+    if (const auto id = sample.labels.find("id"); id != sample.labels.end()) return id->second;
+  }
+  return "";
+}
+
 class Examination {
  public:
   explicit Examination(const ClusterFacts& facts) : facts_(facts) {}
 
   std::vector<Finding> Run() {
+    // Every other check would compare members that have nothing to do with each other.
+    Clusters();
+    if (!findings_.empty()) return std::move(findings_);
     Members();
     Damage();
     // Advice about a quorum is dangerous where the voters are not known.
@@ -122,6 +134,32 @@ class Examination {
       }
     });
     if (is_reported) SayOkUnlessFound("damage", "no member has found damage in its data");
+  }
+
+  // Two foundings from the same flags share a cluster id, so both identities are compared.
+  void Clusters() {
+    using Groups = std::map<std::string, std::vector<std::string>>;
+    Groups by_id;
+    Groups by_founding;
+    for (const auto* list : {&facts_.members, &facts_.other_endpoints}) {
+      for (const MemberFacts& member : *list) {
+        if (member.status.ok()) {
+          by_id[absl::StrCat("cluster id ", absl::Hex(member.status->header.cluster_id))].push_back(Named(member));
+        }
+        if (const std::string founding = FoundingOf(member); !founding.empty()) {
+          by_founding["founding " + founding].push_back(Named(member));
+        }
+      }
+    }
+    const Groups& groups = by_founding.size() > by_id.size() ? by_founding : by_id;
+    if (groups.size() < 2) return;
+    std::vector<std::string> parts;
+    for (const auto& [identity, names] : groups) parts.push_back(identity + " at " + absl::StrJoin(names, ", "));
+    Say(Severity::kProblem, "clusters",
+        absl::StrCat("the endpoints belong to ", groups.size(), " different clusters: ", absl::StrJoin(parts, "; ")),
+        "if they are meant to be separate, correct --endpoints or --advertise-client-urls; otherwise each has its own "
+        "data: stop the clients, back each up, choose one to keep, and let the other members join it with empty data "
+        "directories (`member add`, or `member replace` for those that it lists)");
   }
 
   void Members() {

@@ -43,6 +43,7 @@ struct ClusterFacts {
   std::vector<MemberFacts> members;
   std::vector<Certificate> own_certificates = {};  // By which keelctl proves who it is; its issuers' behind it.
   absl::StatusOr<absl::Duration> read = absl::UnknownError("not tried");  // A linearizable read, and how long it took.
+  std::vector<MemberFacts> other_endpoints = {};  // The given endpoints that the member list does not name.
 };
 
 enum class Severity { kOk, kWarning, kProblem };
@@ -58,6 +59,7 @@ struct Finding {
 };
 
 // One finding or more for every subject, also where all is well; of a cluster that cannot be seen, only "members".
+// Endpoints of several clusters give only "clusters".
 std::vector<Finding> Examine(const ClusterFacts& facts);
 
 }  // namespace keel

@@ -404,6 +404,18 @@ TEST_F(KeelctlOwnTest, AsksWhetherAPeerPortIsMeantToBeAClientPort) {
   EXPECT_THAT(doctor.out, Not(HasSubstr("--force-new-cluster")));
 }
 
+TEST_F(KeelctlOwnTest, DoctorSeesAnEndpointOfAnotherCluster) {
+  StartCluster(1);
+  const TempDir other_dir;
+  auto other = tools::LocalCluster::Create({.keeld = KEELD_PATH, .dir = other_dir.path(), .members = 1});
+  ASSERT_TRUE(other.ok() && other->StartAll().ok());
+  ASSERT_TRUE(Eventually([&] { return Keelctl({"get", "a", "--endpoints=" + other->endpoints()}).exit_code == 0; }));
+  const auto doctor = Keelctl({"doctor", absl::StrCat("--endpoints=", cluster_->endpoints(), ",", other->endpoints())});
+  EXPECT_EQ(doctor.exit_code, 2);
+  EXPECT_THAT(doctor.out, testing::AllOf(HasSubstr("2 different clusters"), HasSubstr(cluster_->endpoint(0)),
+                                         HasSubstr(other->endpoint(0))));
+}
+
 TEST_F(KeelctlOwnTest, AWatchSaysThatItWaitsForALeaderAndGoesOnWhereItWas) {
   StartCluster(3);
   auto watch = Background({"watch", "--prefix", "w/"}, "watch");

@@ -76,6 +76,23 @@ TEST(CheckupTest, AHealthyClusterGivesOneLineForEverySubject) {
                                     "lag", "integrity", "elections", "files", "clocks", "certificates"));
 }
 
+TEST(CheckupTest, TwoFoundingsUnderOneClusterIdAreTwoClusters) {
+  ClusterFacts facts = Healthy();
+  const auto founded = [&](size_t member, const char* id) {
+    facts.members[member].metrics = MetricsPage::Parse(absl::StrCat("keel_cluster_founding_info{id=\"", id, "\"} 1\n"));
+  };
+  founded(0, "00000000000000aa");
+  founded(1, "00000000000000aa");
+  EXPECT_EQ(Examine(facts).front().subject, "members") << "a member of an older version names no founding";
+  founded(2, "00000000000000bb");
+  const std::vector<Finding> findings = Examine(facts);
+  ASSERT_EQ(findings.size(), 1u);
+  EXPECT_EQ(findings[0].severity, Severity::kProblem);
+  EXPECT_EQ(findings[0].text,
+            "the endpoints belong to 2 different clusters: founding 00000000000000aa at n1 (10.0.0.1:2379), "
+            "n2 (10.0.0.2:2379); founding 00000000000000bb at n3 (10.0.0.3:2379)");
+}
+
 TEST(CheckupTest, WhereNobodyAnswersNothingIsSaidToBeWell) {
   ClusterFacts facts = Healthy();
   facts.read = absl::UnavailableError("refused");

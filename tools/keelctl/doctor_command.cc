@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <future>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -74,11 +75,20 @@ std::vector<Certificate> OwnCertificates(const Context& context) {
 ClusterFacts Gather(const Context& context, Client& client) {
   ClusterFacts facts{
       .now = absl::Now(), .members = ListMembers(context, client), .own_certificates = OwnCertificates(context)};
+  // The list is one endpoint's, and the others may belong to another cluster.
+  for (const std::string& endpoint : context.flags.endpoints) {
+    const bool is_listed = std::any_of(facts.members.begin(), facts.members.end(), [&](const MemberFacts& member) {
+      return member.endpoint == endpoint || member.endpoint.ends_with("://" + endpoint);
+    });
+    if (!is_listed) facts.other_endpoints.push_back({.name = endpoint, .endpoint = endpoint});
+  }
   std::vector<std::future<void>> asked;
-  for (MemberFacts& member : facts.members) {
-    if (member.endpoint.empty()) continue;
-    asked.push_back(
-        std::async(std::launch::async, [&context, &client, &member] { AskMember(context, client, &member); }));
+  for (auto* list : {&facts.members, &facts.other_endpoints}) {
+    for (MemberFacts& member : *list) {
+      if (member.endpoint.empty()) continue;
+      asked.push_back(
+          std::async(std::launch::async, [&context, &client, &member] { AskMember(context, client, &member); }));
+    }
   }
   const absl::Time start = absl::Now();
   auto read = client.kv().Get("health", {.count_only = true});
