@@ -19,6 +19,7 @@ option(KEEL_WARNINGS_AS_ERRORS "Treat compiler warnings as errors" ${PROJECT_IS_
 if(KEEL_CLIENT_ONLY AND (KEEL_TESTS OR KEEL_BENCHMARKS))
   message(FATAL_ERROR "KEEL_TESTS and KEEL_BENCHMARKS need the servers: set KEEL_CLIENT_ONLY=OFF")
 endif()
+option(KEEL_QUICK_BUILD "Optimise less where that saves much build time: for development and CI" OFF)
 set(KEEL_SANITIZE "" CACHE STRING "Comma-separated sanitizers: address,undefined or thread")
 option(KEEL_LIBFUZZER "Instrument the code for libFuzzer; needs clang" OFF)
 

@@ -12,7 +12,11 @@ function(keel_compile_together target)
 endfunction()
 
 # keel_optimize_less(LEVEL TARGETS...): for code that runs seldom or waits for the network, and is slow to compile at -O2.
+# It has an effect only with KEEL_QUICK_BUILD.
 function(keel_optimize_less level)
+  if(NOT KEEL_QUICK_BUILD)
+    return()
+  endif()
   foreach(target IN LISTS ARGN)
     target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:${level}>)
   endforeach()
