@@ -12,7 +12,7 @@ if(NOT CMAKE_SCRIPT_MODE_FILE)
       COMMAND ${CMAKE_COMMAND} "-DDIR=${dir}" "-DOUTPUT=${output}" -P "${CMAKE_CURRENT_FUNCTION_LIST_FILE}"
       DEPENDS ${files} "${output}.files" "${CMAKE_CURRENT_FUNCTION_LIST_FILE}"
       VERBATIM)
-    target_sources(${target} PRIVATE "${output}")
+    keel_generates(${target} "${output}")
     target_include_directories(${target} SYSTEM PRIVATE "${KEEL_GEN_DIR}")
   endfunction()
   return()

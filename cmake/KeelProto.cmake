@@ -31,6 +31,7 @@ function(keel_proto name)
   endforeach()
   list(REMOVE_ITEM sources ${service_sources} "")
   add_library(${name} STATIC ${sources})
+  keel_generates(${name} ${sources})
   target_include_directories(${name} SYSTEM PUBLIC "$<BUILD_INTERFACE:${KEEL_GEN_DIR}>")
   target_link_libraries(${name} PUBLIC protobuf::libprotobuf)
   # Protobuf's debug assertions would run for every field that is parsed or written. They check protobuf itself, not the

@@ -31,6 +31,15 @@ function(keel_inline_more)
   endforeach()
 endfunction()
 
+# keel_generates(TARGET FILES...): has FILES generated before TARGET is compiled. The target keel_generated makes all such
+# files and compiles nothing, which is what scripts/lint needs.
+add_custom_target(keel_generated)
+function(keel_generates target)
+  add_custom_target(${target}_generated DEPENDS ${ARGN})
+  add_dependencies(${target} ${target}_generated)
+  add_dependencies(keel_generated ${target}_generated)
+endfunction()
+
 # keel_room(NAME [UNITY] [DIRS dirs...] [FILES files...] [EXCEPT files...] [PUBLIC libs...] [PRIVATE libs...])
 # One static library of every source file in the given folders (default: this one), plus FILES, without EXCEPT. Headers
 # are included by their path from the root; the PUBLIC and PRIVATE libraries are the arrows of docs/ARCHITECTURE.md.

@@ -1,18 +1,19 @@
-"""Prepares clang-tidy for many files at once.
+"""Groups files into batches for clang-tidy.
 
-    tidy_batches.py BUILD_DIR OUT_DIR < files
-
-Headers take nearly all of the time that clang-tidy needs for a file. So the files of a top-level directory, or of a
-directory of tests, or of several (SHARED_BATCHES), are put into one source that includes them all. Prints the
-sources; OUT_DIR then holds them and their compile_commands.json. A file with main() stays alone, and so does one with
-KEEL_LINT_ALONE in its text: the way out when names of two files collide.
+Headers take most of the time that clang-tidy needs for a file. So the files of a top-level directory, or of a
+directory of tests, or of several (SHARED_BATCHES), are put into one source that includes them all. A file with main()
+stays alone, and so does one with KEEL_LINT_ALONE in its text: the way out when names of two files collide.
 """
 
 import json
 import re
+import shlex
 import sys
 from collections import defaultdict
+from dataclasses import dataclass
 from pathlib import Path
+
+from includers import IncludeGraph
 
 BATCH_MAX = 64
 # Directories that share a batch, because they have few new files and the names in their headers do not collide.
@@ -22,47 +23,45 @@ SHARED_BATCHES = [
     {"tests/rpc", "tests/tls", "tests/http", "tests/gateway", "tests/server", "tests/pages"},
     {"tests/end_to_end", "tests/upgrade", "tests/wall_clock", "tests/install"},
     {"tests/export", "tests/state", "tests/node", "tests/peer", "tests/console"},
-    {"tests/monitoring", "tests/tools"},
+    {"tests/monitoring", "tests/tools", "tests/support", "tests/interop"},
     {"tests/namespaces", "tests/services", "tests/observers", "tests/client"},
 ]
 FLAG = re.compile(r' (?:-D|-I|-isystem )(?:\\.|"(?:\\.|[^"])*"|\S)+')
 
 
-def command_of(batch: list[dict[str, str]], source: Path) -> str:
-    """The compile command of the first file, with the definitions and include directories of all."""
-    flags = (flag for entry in batch for flag in FLAG.findall(entry["command"]))
-    return batch[0]["command"].replace(batch[0]["file"], str(source)) + "".join(dict.fromkeys(flags))
+@dataclass
+class Batch:
+    files: list[str]
+    flags: list[str]
 
 
-def main() -> None:
-    build, out = Path(sys.argv[1]), Path(sys.argv[2])
-    wanted = {str(Path(line.strip()).resolve()) for line in sys.stdin if line.strip()}
-    batches: dict[str, list[dict[str, str]]] = defaultdict(list)
+def flags_of(commands: list[str]) -> list[str]:
+    """Returns the flags of the first command, with the definitions and include directories of all."""
+    shared = dict.fromkeys(flag for command in commands for flag in FLAG.findall(command))
+    return shlex.split(commands[0].partition(" -o ")[0] + "".join(shared))[1:]
+
+
+def group_of(file: str) -> str:
+    if re.search(r"KEEL_LINT_ALONE|^int main\(", Path(file).read_text(encoding="utf-8"), re.MULTILINE):
+        return file
+    top, below = Path(file).parts[:2]
+    directory = f"tests/{below}" if top == "tests" else top
+    return next((min(group) for group in SHARED_BATCHES if directory in group), directory)
+
+
+def make_batches(build: Path, files: list[str]) -> list[Batch]:
+    """Returns the largest batch first. The paths of `files` are relative to the working directory."""
+    commands: dict[str, str] = {}
     for entry in json.loads((build / "compile_commands.json").read_text()):
-        file = entry["file"]
-        if file not in wanted:
-            continue
-        wanted.remove(file)
-        alone = re.search(r"KEEL_LINT_ALONE|^int main\(", Path(file).read_text(), re.MULTILINE)
-        top, below = Path(file).relative_to(Path.cwd()).parts[:2]
-        directory = f"tests/{below}" if top == "tests" else top
-        shared = next((min(group) for group in SHARED_BATCHES if directory in group), directory)
-        batches[file if alone else shared].append(entry)
-    if wanted:
-        sys.exit(f"lint: no target compiles {', '.join(sorted(wanted))}")
-
-    out.mkdir(parents=True, exist_ok=True)
-    commands: list[dict[str, str]] = []
-    for entries in sorted(batches.values(), key=len, reverse=True):
-        for first in range(0, len(entries), BATCH_MAX):
-            batch = entries[first : first + BATCH_MAX]
-            source = out / f"batch_{len(commands)}.cc"
-            source.write_text("".join(f'#include "{entry["file"]}"\n' for entry in batch))
-            command = command_of(batch, source)
-            commands.append({"directory": batch[0]["directory"], "command": command, "file": str(source)})
-            print(source)
-    (out / "compile_commands.json").write_text(json.dumps(commands))
-
-
-if __name__ == "__main__":
-    main()
+        commands.setdefault(str(Path(entry["file"]).resolve()).removeprefix(f"{Path.cwd()}/"), entry["command"])
+    graph = IncludeGraph()
+    groups: dict[str, list[tuple[str, str]]] = defaultdict(list)
+    for file in sorted(files):
+        sources = sorted(graph.with_includers([file]) & commands.keys())
+        if not sources:
+            sys.exit(f"lint: no target compiles {file}")
+        # A header that none of the checked sources includes joins a batch itself, with the flags of an includer.
+        if file in commands or set(sources).isdisjoint(files):
+            groups[group_of(file)].append((file, commands[sources[0]]))
+    parts = [dict(group[i : i + BATCH_MAX]) for group in groups.values() for i in range(0, len(group), BATCH_MAX)]
+    return [Batch(list(part), flags_of(list(part.values()))) for part in sorted(parts, key=len, reverse=True)]
