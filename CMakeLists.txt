@@ -18,6 +18,7 @@ include(KeelEmbed)
 include(KeelAllocator)
 include(KeelStaticRuntime)
 include(KeelSnippet)
+include(KeelTest)
 include(KeelInstall)
 
 # The arrows between the rooms, as docs/ARCHITECTURE.md draws them:

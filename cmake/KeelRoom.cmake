@@ -1,5 +1,3 @@
-include(GoogleTest)
-
 option(KEEL_UNITY "Compile many files as one unit, because most of the time goes into common headers" ON)
 
 # For targets made with UNITY. A file whose names cannot stand beside those of others has SKIP_UNITY_BUILD_INCLUSION.
@@ -72,49 +70,4 @@ function(keel_room name)
     keel_compile_together(${name})
     set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE 80)  # A room is one unit.
   endif()
-endfunction()
-
-# keel_test(NAME [UNITY] [DIRS dirs...] [LIBS libs...] [TIMEOUT seconds] [LABELS labels...] [ENVIRONMENT vars...]
-#           [TOGETHER suites...])
-# One test binary of every *_test.cc (and fake) in the given folders; ctest lists each of its cases by name. The suites
-# in TOGETHER share what is costly to start, so ctest runs each of them as a whole.
-function(keel_test name)
-  cmake_parse_arguments(ARG "UNITY" "TIMEOUT" "DIRS;LIBS;ENVIRONMENT;LABELS;DEPENDS;TOGETHER" ${ARGN})
-  if(NOT ARG_DIRS)
-    set(ARG_DIRS .)
-  endif()
-  if(NOT ARG_TIMEOUT)
-    set(ARG_TIMEOUT 120)
-  endif()
-  set(sources)
-  foreach(dir IN LISTS ARG_DIRS)
-    file(GLOB found CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/${dir}/*.cc")
-    list(APPEND sources ${found})
-  endforeach()
-  if(NOT sources)
-    message(FATAL_ERROR "keel_test(${name}): no sources in ${ARG_DIRS}")
-  endif()
-  add_executable(${name} ${sources})
-  target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
-  target_link_libraries(${name} PRIVATE ${ARG_LIBS} GTest::gmock GTest::gtest GTest::gtest_main keel_warnings)
-  # Optimising a test case takes longer than running it. The libraries under test keep the flags of the build.
-  keel_optimize_less(-Og ${name})
-  if(ARG_UNITY)
-    keel_compile_together(${name})
-  endif()
-  if(ARG_DEPENDS)
-    add_dependencies(${name} ${ARG_DEPENDS})
-  endif()
-  set(alone)
-  foreach(suite IN LISTS ARG_TOGETHER)
-    string(APPEND alone ":${suite}.*")
-    add_test(NAME ${suite} COMMAND ${name} --gtest_filter=${suite}.*)
-    set_tests_properties(${suite} PROPERTIES TIMEOUT ${ARG_TIMEOUT} ENVIRONMENT "${ARG_ENVIRONMENT}"
-                         LABELS "${ARG_LABELS}" FAIL_REGULAR_EXPRESSION "Running 0 tests")
-  endforeach()
-  if(alone)
-    string(REGEX REPLACE "^:" "TEST_FILTER;-" alone "${alone}")
-  endif()
-  gtest_discover_tests(${name} ${alone} DISCOVERY_MODE PRE_TEST PROPERTIES TIMEOUT ${ARG_TIMEOUT}
-                       ENVIRONMENT "${ARG_ENVIRONMENT}" LABELS "${ARG_LABELS}")
 endfunction()

@@ -1,15 +1,24 @@
-# For a test binary that starts real members and runs keelctl.
-function(keel_use_process_fixture target)
-  target_sources(${target} PRIVATE ${PROJECT_SOURCE_DIR}/tests/end_to_end/fixture.cc)
-  target_compile_definitions(${target} PRIVATE KEELD_PATH="$<TARGET_FILE:keeld>" KEELCTL_PATH="$<TARGET_FILE:keelctl>")
-endfunction()
-
-# A folder per room, mirroring the tree; then the tests of the whole.
-foreach(room base certificate rpc bench raft sim scenarios explorer mutants node log crash member_crash state import export apply watch peer integrity api http gateway tls server client wall_clock tools end_to_end observers upgrade archive namespaces services monitoring console differential auth contract interop install pages docs fuzz faults)
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${room}/CMakeLists.txt)
-    add_subdirectory(${room})
-  endif()
+# The folders of one program share its namespaces, so their classes and test suites need distinct names. "sim" links its
+# own build of raft/, and each of the last three programs replaces functions of the C library for the whole process.
+foreach(program core storage sim server client cluster member-crash moved-member)
+  keel_test_program(${program})
 endforeach()
-# The simulation's profiles first, then the one binary that runs them all.
-add_subdirectory(sim_full)
-add_subdirectory(sim/main)
+if(NOT KEEL_SANITIZE)
+  keel_test_program(wall-clock)
+endif()
+
+# Each line names a module and its folders.
+keel_test_folders(base support base certificate)
+keel_test_folders(raft raft node scenarios explorer mutants)
+keel_test_folders(storage log crash state import export)
+keel_test_folders(server rpc apply watch peer integrity api http gateway tls server member_crash console auth archive
+                  namespaces services monitoring)
+keel_test_folders(client client)
+keel_test_folders(tools tools scripts)
+keel_test_folders(benchmarks bench)
+keel_test_folders(sim sim sim_full sim/main)
+keel_test_folders(cluster end_to_end observers upgrade wall_clock faults)
+keel_test_folders(compatibility differential contract interop)
+keel_test_folders(packaging install)
+keel_test_folders(docs docs pages)
+keel_test_folders(fuzz fuzz)

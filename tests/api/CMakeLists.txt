@@ -1,3 +1,6 @@
-keel_test(api_test UNITY
-  LIBS keel_server_api keel_server_http keel_server_rpc keel_server_apply keel_server_lock keel_server_watch keel_storage_state keel_raft keel_proto_test_grpc gRPC::grpc++)
+keel_test(api_test PROGRAM server
+  LIBS keel_server_api keel_server_http keel_server_rpc keel_server_apply keel_server_lock keel_server_watch
+    keel_storage_state keel_raft keel_proto_test_grpc gRPC::grpc++
+  QUICK .
+  SLOW RangeBudgetTest SnapshotTest)
 set_source_files_properties(reply_budget_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -68,7 +68,7 @@ TEST(AdmissionTest, CallersThatRequireALeaderAreToldThereIsNone) {
   request.set_serializable(true);
   etcdserverpb::RangeResponse response;
   Context plain;
-  EXPECT_TRUE(Await([&] {
+  EXPECT_TRUE(Eventually([&] {
     Context requiring(/*require_leader=*/true);
     return !member.kv().Range(&requiring, request, &response).ok();
   }));

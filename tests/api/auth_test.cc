@@ -50,7 +50,7 @@ TEST(AuthTest, AWriteIsJudgedAtItsPlaceInTheLog) {
   ProposeToEnableAuth(member);
   etcdserverpb::PutResponse response;
   auto put = std::async(std::launch::async, [&] { return Put(&member, PutOf("k", "v"), &response); });
-  ASSERT_TRUE(Await([&] { return member.node().proposals() == 4; }));
+  ASSERT_TRUE(Eventually([&] { return member.node().proposals() == 4; }));
   member.node().ReleaseProposals();
   EXPECT_THAT(put.get(), Fails(StatusCode::INVALID_ARGUMENT, "etcdserver: user name is empty"));
   EXPECT_EQ(member.store().current_revision().value(), 1);
@@ -61,7 +61,7 @@ TEST(AuthTest, AReadIsJudgedAgainAfterItHasWaited) {
   member.node().HoldReads();
   etcdserverpb::RangeResponse response;
   auto read = std::async(std::launch::async, [&] { return Range(&member, RangeOf("k"), &response); });
-  ASSERT_TRUE(Await([&] { return member.node().held_reads() >= 1; }));
+  ASSERT_TRUE(Eventually([&] { return member.node().held_reads() >= 1; }));
   ProposeToEnableAuth(member);
   member.node().ReleaseReads();
   EXPECT_THAT(read.get(), Fails(StatusCode::INVALID_ARGUMENT, "etcdserver: user name is empty"));

@@ -139,7 +139,7 @@ TEST(KvTest, LinearizableReadsWaitForTheReadGate) {
     // Written after the read began, before the gate let it pass.
     EXPECT_EQ(response.kvs(0).value(), "2");
   });
-  EXPECT_TRUE(Await([&member] { return member.node().held_reads() == 1; }));
+  EXPECT_TRUE(Eventually([&member] { return member.node().held_reads() == 1; }));
   MustPut(&member, "a", "2");
   member.node().ReleaseReads();
   reader.join();
@@ -159,7 +159,7 @@ TEST(KvTest, ReadsThatTheGateGivesUpAreTimedOutOrStopped) {
       etcdserverpb::RangeResponse response;
       EXPECT_THAT(Range(&member, RangeOf("a"), &response), Fails(StatusCode::UNAVAILABLE, c.text));
     });
-    EXPECT_TRUE(Await([&member] { return member.node().held_reads() == 1; }));
+    EXPECT_TRUE(Eventually([&member] { return member.node().held_reads() == 1; }));
     member.node().ReleaseReads(c.gate);
     reader.join();
   }
@@ -219,7 +219,7 @@ TEST(KvTest, PhysicalCompactionAnswersWhenTheSpaceIsFree) {
     }
   };
   std::thread first(compact, true);
-  EXPECT_TRUE(Await([&member] { return member.store().compact_revision().value() == 20; }));
+  EXPECT_TRUE(Eventually([&member] { return member.store().compact_revision().value() == 20; }));
   // It has been compacted before, but that is still running: this one waits too.
   std::thread second(compact, false);
   etcdserverpb::RangeResponse response;
@@ -246,10 +246,10 @@ TEST(KvTest, PhysicalCompactionEndsWithItsCaller) {
     etcdserverpb::CompactionResponse response;
     EXPECT_EQ(member.kv().Compact(&context, request, &response).error_code(), StatusCode::CANCELLED);
   });
-  EXPECT_TRUE(Await([&member] { return member.store().compact_revision().value() == 3; }));
+  EXPECT_TRUE(Eventually([&member] { return member.store().compact_revision().value() == 3; }));
   context.TryCancel();
   caller.join();
-  EXPECT_TRUE(Await([&member] { return !member.metrics().handled("etcdserverpb.KV/Compact").empty(); }));
+  EXPECT_TRUE(Eventually([&member] { return !member.metrics().handled("etcdserverpb.KV/Compact").empty(); }));
   EXPECT_THAT(member.metrics().handled("etcdserverpb.KV/Compact"), ElementsAre(absl::StatusCode::kCancelled));
 }
 

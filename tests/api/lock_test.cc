@@ -34,7 +34,7 @@ grpc::Status Campaign(TestMember* member, const std::string& name, int64_t lease
   return member->election().Campaign(&context, request, response);
 }
 
-TEST(LockTest, WhatDoesNotFitIsRefusedAndRaisesTheAlarm) {
+TEST(LockApiTest, WhatDoesNotFitIsRefusedAndRaisesTheAlarm) {
   constexpr char kText[] = "etcdserver: mvcc: database space exceeded";
   const std::string much(8 << 10, 'x');
   {
@@ -56,7 +56,7 @@ TEST(LockTest, WhatDoesNotFitIsRefusedAndRaisesTheAlarm) {
   EXPECT_FALSE(member.store().alarms().empty());
 }
 
-TEST(LockTest, TheSecondWaitsUntilTheFirstLeaseEnds) {
+TEST(LockApiTest, TheSecondWaitsUntilTheFirstLeaseEnds) {
   TestMember member;
   const int64_t first = MustGrant(&member);
   const int64_t second = MustGrant(&member);
@@ -74,7 +74,7 @@ TEST(LockTest, TheSecondWaitsUntilTheFirstLeaseEnds) {
     EXPECT_EQ(granted.key(), absl::StrCat("m/", absl::Hex(second)));
     locked = true;
   });
-  EXPECT_TRUE(Await([&member] { return KeysUnder(&member, "m") == 2; }));
+  EXPECT_TRUE(Eventually([&member] { return KeysUnder(&member, "m") == 2; }));
   EXPECT_FALSE(locked);
   etcdserverpb::LeaseRevokeResponse revoked;
   ASSERT_THAT(Revoke(&member, first, &revoked), Succeeds());
@@ -88,7 +88,7 @@ TEST(LockTest, TheSecondWaitsUntilTheFirstLeaseEnds) {
   EXPECT_EQ(KeysUnder(&member, "m"), 0);
 }
 
-TEST(LockTest, ACallerThatGivesUpLeavesTheLine) {
+TEST(LockApiTest, ACallerThatGivesUpLeavesTheLine) {
   TestMember member;
   const int64_t first = MustGrant(&member);
   const int64_t second = MustGrant(&member);
@@ -100,13 +100,13 @@ TEST(LockTest, ACallerThatGivesUpLeavesTheLine) {
     v3lockpb::LockResponse never;
     EXPECT_EQ(Lock(&member, "m", second, &never, &giving_up).error_code(), StatusCode::CANCELLED);
   });
-  EXPECT_TRUE(Await([&member] { return KeysUnder(&member, "m") == 2; }));
+  EXPECT_TRUE(Eventually([&member] { return KeysUnder(&member, "m") == 2; }));
   giving_up.TryCancel();
   waiter.join();
-  EXPECT_TRUE(Await([&member] { return KeysUnder(&member, "m") == 1; }));
+  EXPECT_TRUE(Eventually([&member] { return KeysUnder(&member, "m") == 1; }));
 }
 
-TEST(LockTest, ErrorsFromBelowAreUnknownWithTheirText) {
+TEST(LockApiTest, ErrorsFromBelowAreUnknownWithTheirText) {
   TestMember member;
   Context context;
   v3lockpb::LockResponse response;
@@ -114,7 +114,7 @@ TEST(LockTest, ErrorsFromBelowAreUnknownWithTheirText) {
               Fails(StatusCode::UNKNOWN, "etcdserver: requested lease not found"));
 }
 
-TEST(LockTest, StopEndsWaiters) {
+TEST(LockApiTest, StopEndsWaiters) {
   TestMember member;
   const int64_t first = MustGrant(&member);
   const int64_t second = MustGrant(&member);
@@ -127,7 +127,7 @@ TEST(LockTest, StopEndsWaiters) {
     EXPECT_THAT(Lock(&member, "m", second, &never, &waiting),
                 Fails(StatusCode::UNAVAILABLE, "etcdserver: server stopped"));
   });
-  EXPECT_TRUE(Await([&member] { return KeysUnder(&member, "m") == 2; }));
+  EXPECT_TRUE(Eventually([&member] { return KeysUnder(&member, "m") == 2; }));
   member.services().Stop();
   waiter.join();
 }
@@ -192,7 +192,7 @@ TEST(ElectionTest, TheNextCandidateWinsWhenTheLeaderResigns) {
     EXPECT_THAT(Campaign(&member, "e", second, "two", &later), Succeeds());
     EXPECT_EQ(later.leader().lease(), second);
   });
-  EXPECT_TRUE(Await([&member] { return KeysUnder(&member, "e") == 2; }));
+  EXPECT_TRUE(Eventually([&member] { return KeysUnder(&member, "e") == 2; }));
   Context context;
   v3electionpb::ResignRequest resign;
   *resign.mutable_leader() = won.leader();

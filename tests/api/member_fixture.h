@@ -37,6 +37,8 @@
 #include "server/space_alarm.h"
 #include "server/upgrade/version_keeper.h"
 #include "tests/apply/fake_node.h"
+#include "tests/support/eventually.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::server {
 
@@ -44,16 +46,6 @@ inline constexpr uint64_t kClusterId = 0xfedcba9876543210u;
 inline constexpr uint64_t kMemberId = 0x8899aabbccddeeffu;
 inline constexpr size_t kMessageOverheadBytes = 512u << 10;
 inline constexpr uint64_t kDiskRoom = 1000;
-
-// Waits for `condition`, for a generous time. For what tells nobody when it changes.
-inline bool Await(const std::function<bool()>& condition) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20);
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > deadline) return false;
-    std::this_thread::yield();
-  }
-  return true;
-}
 
 // Counts what it is told, by "service/method".
 class CountingMetrics final : public Metrics {
@@ -137,7 +129,6 @@ class FakeChanger final : public MemberChanger {
 class TestMember {
  public:
   explicit TestMember(const MemberOptions& options = {}) {
-    dir_ = std::filesystem::temp_directory_path() / absl::StrCat("keel_api_test_", Random::EntropySeed());
     std::filesystem::create_directories(dir_ / "scratch");
     auto store = storage::StateStore::Open({.dir = dir_ / "state"});
     KEEL_CHECK_OK(store);
@@ -168,7 +159,7 @@ class TestMember {
     leases_->Start();
     hub_->Start();
     // The lease keeper confirms its leadership once; from then on a test can count and hold reads.
-    KEEL_CHECK(Await([this] { return node_->reads() == 1; }));
+    KEEL_CHECK(Eventually([this] { return node_->reads() == 1; }));
 
     member_ = {.cluster_id = kClusterId,
                .member_id = kMemberId,
@@ -227,7 +218,6 @@ class TestMember {
     hub_->Stop();
     leases_->Stop();
     KEEL_CHECK_OK(store_->Close());
-    std::filesystem::remove_all(dir_);
   }
 
   etcdserverpb::KV::Stub& kv() { return *kv_; }
@@ -249,7 +239,8 @@ class TestMember {
   const std::shared_ptr<grpc::Channel>& channel() { return channel_; }
 
  private:
-  std::filesystem::path dir_;
+  TempDir temp_;
+  const std::filesystem::path dir_ = temp_.path();
   CountingMetrics metrics_;
   FakeChanger changer_;
   std::unique_ptr<storage::StateStore> store_;

@@ -74,7 +74,7 @@ TEST(RangeBudgetTest, AStreamIsHeldBackByItsReader) {
     EXPECT_THAT(reader.ReadRest(&pairs), Succeeds());
   }
   EXPECT_EQ(pairs, kManyKeys);
-  EXPECT_TRUE(Await([&] { return member.services().reply_stats().in_use_bytes == 0; }));
+  EXPECT_TRUE(Eventually([&] { return member.services().reply_stats().in_use_bytes == 0; }));
   const ReplyBudget::Stats stats = member.services().reply_stats();
   // The piece that is made and those that gRPC has not got rid of.
   EXPECT_LT(stats.in_use_bytes_max, 8 * kMiB);
@@ -89,7 +89,7 @@ TEST(RangeBudgetTest, CancellationGivesTheMemoryBack) {
     EXPECT_GT(reader.ReadOne(), 0);
     reader.Cancel();
   }
-  EXPECT_TRUE(Await([&] { return member.services().reply_stats().in_use_bytes == 0; }));
+  EXPECT_TRUE(Eventually([&] { return member.services().reply_stats().in_use_bytes == 0; }));
 }
 
 TEST(RangeBudgetTest, StreamsShareLittleMemoryAndAllGetThrough) {
@@ -139,7 +139,7 @@ TEST(RangeBudgetTest, ARangeAboveTheLimitIsTheSameReplyInLittleMemory) {
     ASSERT_THAT(Range(&tight, request, &response), Succeeds());
     EXPECT_TRUE(response.SerializeAsString() == expected.SerializeAsString());
   }
-  EXPECT_TRUE(Await([&] { return tight.services().reply_stats().in_use_bytes == 0; }));
+  EXPECT_TRUE(Eventually([&] { return tight.services().reply_stats().in_use_bytes == 0; }));
   EXPECT_LE(tight.services().reply_stats().in_use_bytes_max, 3 * kMiB);
   EXPECT_EQ(tight.services().reply_stats().too_large, 0u);
 }
@@ -202,7 +202,7 @@ TEST(RangeBudgetTest, ARangeInPartsKeepsItsRevisionUntilThatIsCompacted) {
   ASSERT_THAT(member.kv().Compact(&context, compaction, &ignored), Succeeds());
   EXPECT_THAT(compacted.Finish(&response),
               Fails(StatusCode::OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted"));
-  EXPECT_TRUE(Await([&] { return member.services().reply_stats().in_use_bytes == 0; }));
+  EXPECT_TRUE(Eventually([&] { return member.services().reply_stats().in_use_bytes == 0; }));
 }
 
 TEST(RangeBudgetTest, ASortedRangeThatIsTooLargeSaysWhatToDo) {
@@ -227,7 +227,7 @@ TEST(RangeBudgetTest, ASortedRangeThatIsTooLargeSaysWhatToDo) {
   page.set_limit(15);
   EXPECT_THAT(Range(&member, page, &response), Succeeds());
   EXPECT_EQ(response.kvs_size(), 15);
-  EXPECT_TRUE(Await([&] { return member.services().reply_stats().in_use_bytes == 0; }));
+  EXPECT_TRUE(Eventually([&] { return member.services().reply_stats().in_use_bytes == 0; }));
 }
 
 TEST(RangeBudgetTest, ASortedRangeThatFindsNoMemoryWaitsLikeAnyOther) {
@@ -239,7 +239,7 @@ TEST(RangeBudgetTest, ASortedRangeThatFindsNoMemoryWaitsLikeAnyOther) {
   newest.set_limit(15);
   etcdserverpb::RangeResponse response;
   grpc::Status refused;
-  EXPECT_TRUE(Await([&] { return !(refused = Range(&member, newest, &response)).ok(); }));
+  EXPECT_TRUE(Eventually([&] { return !(refused = Range(&member, newest, &response)).ok(); }));
   EXPECT_THAT(refused, Fails(StatusCode::RESOURCE_EXHAUSTED, kOverload));
 }
 
@@ -267,7 +267,7 @@ TEST(RangeBudgetTest, ATxnOfManyRangesIsOneReply) {
   txn.mutable_success()->RemoveLast();
   ASSERT_THAT(Txn(&member, txn, &response), Succeeds());
   EXPECT_EQ(response.responses(0).response_range().kvs_size(), 12);
-  EXPECT_TRUE(Await([&] { return member.services().reply_stats().in_use_bytes == 0; }));
+  EXPECT_TRUE(Eventually([&] { return member.services().reply_stats().in_use_bytes == 0; }));
 }
 
 // A transaction whose answer has begun to come, and is not read.
@@ -303,7 +303,7 @@ TEST(RangeBudgetTest, LargeAnswersToWritesThatNobodyReadsLeaveNoRoomForOthers) {
   etcdserverpb::RangeResponse written;
   ASSERT_THAT(Range(&member, RangeOf("written"), &written), Succeeds());
   EXPECT_EQ(written.kvs(0).version(), 4) << "what was not answered is done all the same";
-  EXPECT_TRUE(Await([&] { return Txn(&member, write("large", 50), &response).ok(); }));
+  EXPECT_TRUE(Eventually([&] { return Txn(&member, write("large", 50), &response).ok(); }));
 }
 
 TEST(RangeBudgetTest, AnswersToReadOnlyTxnsAreNotRefusedAndLeaveWritesTheirRoom) {
@@ -332,12 +332,12 @@ TEST(RangeBudgetTest, AnOverloadedMemberAnswersSmallReadsAndRefusesLargeOnesInTh
   etcdserverpb::RangeRequest page = RangeOf("k", "l");
   page.set_limit(15);
   grpc::Status refused;
-  EXPECT_TRUE(Await([&] { return !(refused = Range(&member, page, &response)).ok(); }));
+  EXPECT_TRUE(Eventually([&] { return !(refused = Range(&member, page, &response)).ok(); }));
   EXPECT_THAT(refused, Fails(StatusCode::RESOURCE_EXHAUSTED, kOverload));
   EXPECT_THAT(Range(&member, RangeOf("small"), &response), Succeeds());
   EXPECT_GE(member.services().reply_stats().overloads, 1u);
   sleeper.Cancel();
-  EXPECT_TRUE(Await([&] { return member.services().reply_stats().in_use_bytes == 0; }));
+  EXPECT_TRUE(Eventually([&] { return member.services().reply_stats().in_use_bytes == 0; }));
   EXPECT_THAT(Range(&member, page, &response), Succeeds());
   EXPECT_EQ(response.kvs_size(), 15);
 }
@@ -358,7 +358,7 @@ TEST(RangeBudgetTest, AReadThatWaitedBeginsAgainAndSeesTheWhole) {
     }
   });
   // One that waits, and goes on waiting: the sleeper has filled all buffers.
-  EXPECT_TRUE(Await([&] {
+  EXPECT_TRUE(Eventually([&] {
     const int before = answered;
     if (member.services().reply_stats().waiting == 0) return false;
     absl::SleepFor(absl::Milliseconds(200));

@@ -20,7 +20,7 @@ std::string Noise(size_t bytes) {
 }
 
 bool ScratchIsEmpty(TestMember* member) {
-  return Await([member] { return fs::is_empty(fs::path(member->member().scratch_dir)); });
+  return Eventually([member] { return fs::is_empty(fs::path(member->member().scratch_dir)); });
 }
 
 struct Received {
@@ -104,7 +104,7 @@ TEST(SnapshotTest, TheImageHoldsWhatIsAppliedUpToAReadPoint) {
   TestMember member;
   member.node().HoldReads();
   auto backup = std::async(std::launch::async, [&] { return Receive(&member, "etcd"); });
-  EXPECT_TRUE(Await([&] { return member.node().held_reads() == 1; }));
+  EXPECT_TRUE(Eventually([&] { return member.node().held_reads() == 1; }));
   MustPut(&member, "key", "answered by a follower");
   member.node().ReleaseReads();
   EXPECT_NE(backup.get().image.find("answered by a follower"), std::string::npos);
@@ -116,7 +116,7 @@ TEST(SnapshotTest, OnlyAMemberThatHasLostItsLeaderGoesOnWithoutAReadPoint) {
     member.node().SetLeader(has_leader ? raft::MemberId(99) : raft::kNobody, raft::Term{2});
     member.node().HoldReads();
     auto backup = std::async(std::launch::async, [&] { return Receive(&member); });
-    EXPECT_TRUE(Await([&] { return member.node().held_reads() == 1; }));
+    EXPECT_TRUE(Eventually([&] { return member.node().held_reads() == 1; }));
     const size_t reads = member.node().reads();
     member.node().ReleaseReads(absl::DeadlineExceededError("late"));
     EXPECT_FALSE(backup.get().digest.empty());

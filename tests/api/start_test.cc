@@ -17,7 +17,8 @@ class StartTest : public ::testing::Test {
   template <typename Ask>
   auto AnswerAfterReplay(Ask ask) {
     auto answer = std::async(std::launch::async, ask);
-    EXPECT_TRUE(Await([this] { return member_.node().held_reads() == 1; })) << "answered from the state of the start";
+    EXPECT_TRUE(Eventually([this] { return member_.node().held_reads() == 1; }))
+        << "answered from the state of the start";
     replayed_ = MustPut(&member_, "k", "replayed");
     member_.node().ReleaseReads();
     return answer.get();
@@ -117,7 +118,7 @@ TEST_F(StartTest, WatchFromNowBeginsBehindTheReplay) {
   etcdserverpb::WatchRequest request;
   request.mutable_create_request()->set_key("k");
   ASSERT_TRUE(stream->Write(request));
-  ASSERT_TRUE(Await([this] { return member_.node().held_reads() == 1; })) << "began at the state of the start";
+  ASSERT_TRUE(Eventually([this] { return member_.node().held_reads() == 1; })) << "began at the state of the start";
   replayed_ = MustPut(&member_, "k", "replayed");
   member_.node().ReleaseReads();
 
@@ -158,7 +159,7 @@ TEST_F(StartTest, AReadThatGetsNoReadPointSaysSo) {
     etcdserverpb::RangeResponse response;
     return Range(&member_, request, &response);
   });
-  ASSERT_TRUE(Await([this] { return member_.node().held_reads() == 1; }));
+  ASSERT_TRUE(Eventually([this] { return member_.node().held_reads() == 1; }));
   member_.node().ReleaseReads(absl::DeadlineExceededError("late"));
   EXPECT_THAT(answer.get(), Fails(grpc::StatusCode::UNAVAILABLE, "etcdserver: request timed out"));
   EXPECT_FALSE(member_.start_gate().is_open());

@@ -286,9 +286,9 @@ TEST(WatchTest, StopDoesNotWaitForAClientThatReadsNothing) {
 TEST(WatchTest, LeavingClientsAreCounted) {
   TestMember member;
   { Watching watch(&member); }
-  EXPECT_TRUE(Await([&member] { return member.metrics().handled("etcdserverpb.Watch/Watch").size() == 1; }));
+  EXPECT_TRUE(Eventually([&member] { return member.metrics().handled("etcdserverpb.Watch/Watch").size() == 1; }));
   EXPECT_EQ(member.metrics().handled("etcdserverpb.Watch/Watch")[0], absl::StatusCode::kCancelled);
-  EXPECT_TRUE(Await([&member] { return member.member().watch->stats().streams == 0; }));
+  EXPECT_TRUE(Eventually([&member] { return member.member().watch->stats().streams == 0; }));
 }
 
 }  // namespace

@@ -116,7 +116,7 @@ class Replica {
   const std::string& dir() const { return dir_.path(); }
 
  private:
-  TemporaryDir dir_;
+  TempDir dir_;
   uint64_t index_ = 2;  // The bootstrap's 1, and one left out so that the first call waits.
 
  public:

@@ -23,6 +23,8 @@
 #include "storage/state/state_store.h"
 #include "tests/apply/fake_clock.h"
 #include "tests/apply/fake_node.h"
+#include "tests/support/eventually.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::server {
 
@@ -60,30 +62,6 @@ class Awaited {
     std::optional<T> value;
   };
   std::shared_ptr<State> state_ = std::make_shared<State>();
-};
-
-// Waits for what no callback tells.
-template <typename Condition>
-bool Eventually(Condition condition) {
-  for (int i = 0; i < 6000; ++i) {
-    if (condition()) return true;
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
-  }
-  return false;
-}
-
-class TemporaryDir {
- public:
-  TemporaryDir() {
-    std::string pattern = (std::filesystem::temp_directory_path() / "keel-apply-XXXXXX").string();
-    KEEL_CHECK(mkdtemp(pattern.data()) != nullptr);
-    path_ = pattern;
-  }
-  ~TemporaryDir() { std::filesystem::remove_all(path_); }
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
 };
 
 struct OneMemberOptions {
@@ -182,7 +160,7 @@ class OneMember {
   }
 
  private:
-  TemporaryDir dir_;
+  TempDir dir_;
   FakeClock clock_;
   std::unique_ptr<storage::StateStore> store_;
   std::unique_ptr<Proposer> proposer_;

@@ -93,7 +93,7 @@ class SpaceAlarmTest : public testing::Test {
     return proposer_.submitted.size();
   }
 
-  TemporaryDir dir_;
+  TempDir dir_;
   FakeClock clock_;
   std::unique_ptr<storage::StateStore> store_;
   RecordingProposer proposer_;
@@ -242,7 +242,7 @@ TEST_F(SpaceAlarmTest, WhoIsRefusedIsToldAlsoWhenTheAlarmCannotBeRaised) {
 }
 
 TEST_F(SpaceAlarmTest, AFullDiskCountsOnceThereIsAState) {
-  TemporaryDir dir;
+  TempDir dir;
   const auto joining = storage::StateStore::Open({.dir = dir.path() + "/state"});
   ASSERT_TRUE(joining.ok()) << joining.status();
   disk_ = SpaceAlarm::DiskState::kLowAndNeeded;

@@ -77,7 +77,7 @@ class TxnEvaluatorTest : public testing::Test {
     return facts->has_value();
   }
 
-  TemporaryDir dir_;
+  TempDir dir_;
   std::unique_ptr<storage::StateStore> store_;
   uint64_t index_ = 1;  // The bootstrap's.
   AnswerRoom room_;

@@ -18,7 +18,7 @@
 #include "server/archive/archiver.h"
 #include "server/archive/catalog.h"
 #include "server/restore/archive_restore.h"
-#include "tests/log/temp_dir.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::server::archive {
 

@@ -149,8 +149,7 @@ TEST_F(AuthTest, S9_B112_ACertificateIsAUserOverGrpcOnly) {
   const std::string dir = dir_.path();
   ASSERT_TRUE(CreateAuthority(dir, "ca", 1).ok());
   for (const char* name : {"n1", "root", "ann"}) ASSERT_TRUE(IssueCertificate(dir, {.name = name, .days = 1}).ok());
-  cluster_ = std::make_unique<tools::LocalCluster>(
-      *tools::LocalCluster::Create({.keeld = KEELD_PATH, .dir = dir, .members = 1, .tls_dir = dir}));
+  cluster_ = std::make_unique<tools::LocalCluster>(NewCluster({.dir = dir, .members = 1, .tls_dir = dir}));
   const auto as = [&](const std::string& name, std::vector<std::string> args) {
     args.insert(args.end(),
                 {"--cacert", dir + "/ca.crt", "--cert", dir + "/" + name + ".crt", "--key", dir + "/" + name + ".key"});

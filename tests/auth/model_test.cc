@@ -84,10 +84,10 @@ class Episode {
         random_(seed),
         traffic_(seed),
         tally_(*tally),
-        cluster_(*tools::LocalCluster::Create({.keeld = options.server,
-                                               .dir = dir_.path(),
-                                               .members = options.members,
-                                               .extra_flags = {"--bcrypt-cost=4"}})) {}
+        cluster_(NewCluster({.keeld = options.server,
+                             .dir = dir_.path(),
+                             .members = options.members,
+                             .extra_flags = {"--bcrypt-cost=4"}})) {}
 
   // False: a request timed out, so that the model cannot know the state any more.
   bool Run() {

@@ -26,8 +26,8 @@ class AuthOperationsTest : public AuthTest {
     EXPECT_THAT(Admin("AuthStatus", "", member), HasSubstr("enabled: true authRevision: 7"));
   }
   void Prepare(const std::string& server, int members) {
-    cluster_ = std::make_unique<tools::LocalCluster>(
-        *tools::LocalCluster::Create({.keeld = server, .dir = dir_.path(), .members = members}));
+    cluster_ =
+        std::make_unique<tools::LocalCluster>(NewCluster({.keeld = server, .dir = dir_.path(), .members = members}));
   }
 };
 

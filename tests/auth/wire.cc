@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "proto/etcdserver_auth.pb.h"
+#include "tests/support/paths.h"
 
 namespace keel::test {
 namespace {
@@ -39,7 +40,7 @@ const std::map<std::string, differential::Method>& ClientMethods() {
     auto* const methods = new std::map<std::string, differential::Method>;
     const std::set<std::string> for_peers = {"raft.proto", "peer.proto", "integrity.proto", "renewals.proto",
                                              "console.proto"};
-    for (const auto& entry : std::filesystem::directory_iterator(KEEL_SOURCE_DIR "/proto")) {
+    for (const auto& entry : std::filesystem::directory_iterator(SourcePath("proto"))) {
       const std::string name = entry.path().filename();
       if (!name.ends_with(".proto") || for_peers.contains(name)) continue;
       const auto* const file = google::protobuf::DescriptorPool::generated_pool()->FindFileByName("proto/" + name);

@@ -1,2 +1,1 @@
-keel_test(base_test UNITY LIBS keel_base)
-target_compile_definitions(base_test PRIVATE KEEL_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+keel_test(base_test PROGRAM core LIBS keel_base QUICK .)

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel {
 namespace {
@@ -17,13 +18,8 @@ namespace fs = std::filesystem;
 
 class LinksTest : public ::testing::Test {
  protected:
-  LinksTest() {
-    std::string name = (fs::temp_directory_path() / "keel-links-XXXXXX").string();
-    dir_ = fs::canonical(mkdtemp(name.data()));
-  }
-  ~LinksTest() override { fs::remove_all(dir_); }
-
-  fs::path dir_;
+  TempDir temp_;
+  const fs::path dir_ = fs::canonical(temp_.path());
 };
 
 TEST_F(LinksTest, LeadToWhereAFileIsOrWouldBe) {

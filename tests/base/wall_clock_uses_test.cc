@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "tests/support/paths.h"
 
 namespace keel {
 namespace {
@@ -94,7 +95,7 @@ TEST(WallClockUsesTest, AreFoundInCodeAndNotInComments) {
 }
 
 TEST(WallClockUsesTest, ThereAreNoneInTheRooms) {
-  const std::filesystem::path root = KEEL_SOURCE_DIR;
+  const std::filesystem::path root = SourcePath();
   for (const char* room : {"base", "certificate", "raft", "storage", "server", "client/src"}) {
     int sources = 0;
     for (const auto& entry : std::filesystem::recursive_directory_iterator(root / room)) {

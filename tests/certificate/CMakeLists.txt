@@ -1,1 +1,1 @@
-keel_test(certificate_test UNITY LIBS keel_certificate)
+keel_test(certificate_test PROGRAM core LIBS keel_certificate QUICK .)

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel {
 namespace {
@@ -32,19 +33,14 @@ std::string MessageOf(const absl::Status& status) { return std::string(status.me
 
 class AuthorityTest : public ::testing::Test {
  protected:
-  void SetUp() override {
-    std::string name = testing::TempDir() + "keel-authority-XXXXXX";
-    ASSERT_NE(mkdtemp(name.data()), nullptr);
-    dir_ = name;
-  }
-  void TearDown() override { std::filesystem::remove_all(dir_); }
   void MakeAuthority(int days = 3650) {
     const auto made = CreateAuthority(dir_, "Example CA", days);
     ASSERT_TRUE(made.ok()) << made.status();
   }
   std::string File(const std::string& name) const { return dir_ + "/" + name; }
 
-  std::string dir_;
+  TempDir temp_;
+  const std::string dir_ = temp_.path();
 };
 
 TEST_F(AuthorityTest, SignsMembersAndClients) {

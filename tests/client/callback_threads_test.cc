@@ -62,9 +62,9 @@ TEST(CallbackThreadsTest, HoweverManyBlockTheNextRunsAndTheThreadsEndAfterwards)
   }
   threads.Post([&] { told.Notify(); });
   EXPECT_TRUE(told.WaitForNotificationWithTimeout(kLong));
-  EXPECT_TRUE(testing::Eventually([] { return LivingThread::count() == 100; }));
+  EXPECT_TRUE(Eventually([] { return LivingThread::count() == 100; }));
   end.Notify();
-  EXPECT_TRUE(testing::Eventually([] { return LivingThread::count() <= 1; }));
+  EXPECT_TRUE(Eventually([] { return LivingThread::count() <= 1; }));
   timers.Stop();
 }
 

@@ -13,8 +13,6 @@
 namespace keel {
 namespace {
 
-using testing::Eventually;
-
 std::unique_ptr<Client> Connect(const ClientOptions& options) {
   auto client = Client::Create(options);
   EXPECT_TRUE(client.ok()) << client.status();

@@ -9,7 +9,6 @@ namespace keel::testing {
 TestCluster* ExamplesTest::cluster_ = nullptr;
 
 void ExamplesTest::SetUpTestSuite() {
-  if (!ServerBinary().ok()) return;
   auto cluster = TestCluster::Start(1);
   ASSERT_TRUE(cluster.ok()) << cluster.status();
   cluster_ = cluster->release();
@@ -21,7 +20,7 @@ void ExamplesTest::TearDownTestSuite() {
 }
 
 void ExamplesTest::Run(const Example& example, int counts) {
-  if (cluster_ == nullptr) GTEST_SKIP() << ServerBinary().status();
+  ASSERT_NE(cluster_, nullptr) << "the suite's cluster did not start";
   endpoints = cluster_->endpoints();
   const auto client = Client::Create({.endpoints = endpoints});
   ASSERT_TRUE(client.ok()) << client.status();

@@ -28,7 +28,7 @@ TEST(PatienceTest, WhatWasGivenUpInTheBackgroundIsNotLeft) {
   EXPECT_TRUE(patience.has_left());
   network.Break();
   network.Set(FaultyProxy::Mode::kPass);
-  EXPECT_TRUE(testing::Eventually([&] { return !patience.has_left(); }));
+  EXPECT_TRUE(Eventually([&] { return !patience.has_left(); }));
   EXPECT_EQ(CountKeys(*direct, "place"), 0);
 }
 

@@ -25,6 +25,7 @@
 #include "tests/client/faulty_proxy.h"
 #include "tests/client/recipe_test_base.h"
 #include "tests/client/test_cluster.h"
+#include "tests/support/paths.h"
 
 namespace keel {
 namespace {
@@ -209,8 +210,9 @@ TEST(RecipeFaultsTest, NothingHappensTwiceAndNobodyIsInsideTogether) {
       worker.proxies.push_back(std::make_unique<FaultyProxy>(cluster->endpoint(m)));
       addresses.push_back(worker.proxies.back()->address());
     }
-    worker.process = std::make_unique<Process>(std::vector<std::string>{
-        KEEL_RECIPE_WORKER_PATH, absl::StrJoin(addresses, ","), absl::StrCat(w), absl::StrCat(random.Next())});
+    worker.process = std::make_unique<Process>(std::vector<std::string>{BuildPath("tests/client/recipe_worker"),
+                                                                        absl::StrJoin(addresses, ","), absl::StrCat(w),
+                                                                        absl::StrCat(random.Next())});
     worker.reader = std::thread([&worker] {
       for (std::string line = worker.process->ReadLine(); !line.empty(); line = worker.process->ReadLine()) {
         worker.lines.push_back(absl::StrSplit(line, ' '));

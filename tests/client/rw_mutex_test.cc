@@ -178,7 +178,7 @@ TEST(RwMutexTest, ALockWaitsForAnUnlockThatIsUnderWay) {
   ASSERT_TRUE(mutex.Lock(Soon()).ok());
   cluster->Pause(0);
   std::thread unlocks([&] { (void)mutex.Unlock(); });
-  EXPECT_TRUE(testing::Eventually([&] { return !mutex.held(); }));
+  EXPECT_TRUE(Eventually([&] { return !mutex.held(); }));
   EXPECT_EQ(mutex.Lock(AtOnce()).code(), absl::StatusCode::kDeadlineExceeded);
   cluster->Resume(0);
   unlocks.join();

@@ -15,7 +15,6 @@ namespace {
 
 using testing::Connect;
 using ::testing::ElementsAre;
-using testing::Eventually;
 using ::testing::IsEmpty;
 using ::testing::UnorderedElementsAre;
 

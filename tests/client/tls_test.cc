@@ -12,6 +12,7 @@
 #include "keel/client.h"
 #include "proto/etcdserver_kv.grpc.pb.h"
 #include "tests/client/test_certificates.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel {
 namespace {
@@ -60,12 +61,6 @@ class TlsServer {
 
 class TlsTest : public ::testing::Test {
  protected:
-  TlsTest() {
-    std::string path = ::testing::TempDir() + "/keel_tls_test.XXXXXX";
-    dir_ = mkdtemp(path.data());
-  }
-  ~TlsTest() override { std::filesystem::remove_all(dir_); }
-
   static CertificateAuthority Authority(const std::string& name) {
     auto authority = CertificateAuthority::Create(name);
     EXPECT_TRUE(authority.ok()) << authority.status();
@@ -104,7 +99,8 @@ class TlsTest : public ::testing::Test {
   const CertificateAuthority::Request user_ = {.common_name = "user"};
 
  private:
-  std::string dir_;
+  TempDir temp_;
+  const std::string dir_ = temp_.path();
   int files_ = 0;
 };
 

@@ -1,7 +1,4 @@
-keel_test(console_test UNITY LIBS keel_server_console keel_checkup)
-if(NOT TARGET keeld OR NOT TARGET keelctl)
-  return()
-endif()
+keel_test(console_test PROGRAM server LIBS keel_server_console keel_checkup QUICK .)
 # Debian's Python, which has Debian's Selenium. Without Selenium or Chromium the browser tests say so and are skipped.
 find_program(KEEL_SYSTEM_PYTHON3 python3 HINTS /usr/bin REQUIRED)
 foreach(suite http views failures)
@@ -9,3 +6,4 @@ foreach(suite http views failures)
   set_tests_properties(Console.${suite} PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77
     ENVIRONMENT "KEELD=$<TARGET_FILE:keeld>;KEELCTL=$<TARGET_FILE:keelctl>")
 endforeach()
+keel_tests_need(keeld keelctl)

@@ -1,10 +1,7 @@
 #include "tests/contract/cluster_fixture.h"
 
 #include <signal.h>
-#include <stdlib.h>
-#include <unistd.h>
 
-#include <filesystem>
 #include <iostream>
 
 #include "absl/strings/match.h"
@@ -14,6 +11,9 @@
 #include "base/check.h"
 #include "base/string_view.h"
 #include "tests/gateway/http_client.h"
+#include "tests/support/eventually.h"
+#include "tests/support/members.h"
+#include "tests/support/paths.h"
 
 namespace keel::contract {
 namespace {
@@ -30,38 +30,23 @@ void PollPause() { absl::SleepFor(absl::Milliseconds(10)); }
 
 }  // namespace
 
-Members::Members(std::string dir, tools::LocalCluster processes)
-    : dir_(std::move(dir)),
-      processes_(std::move(processes)),
+Members::Members(int members, std::vector<std::string> flags)
+    : processes_(NewCluster({.keeld = is_etcd() ? "etcd" : KEELD_PATH,
+                             .dir = dir_.path(),
+                             .members = members,
+                             .extra_flags = std::move(flags)})),
       endpoints_(static_cast<size_t>(processes_.size())),
       paused_(static_cast<size_t>(processes_.size())) {
   for (int i = 0; i < processes_.size(); ++i) at(i).Connect(processes_.endpoint(i));
 }
 
-Members::~Members() {
-  std::error_code ignored;
-  for (int i = 0; i < size(); ++i) {
-    if (processes_.Running(i)) processes_.Kill(i);
-  }
-  std::filesystem::remove_all(dir_, ignored);
-}
-
 std::unique_ptr<Members> Members::Start(int members, std::vector<std::string> flags) {
-  std::string dir = absl::StrCat(access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp", "/keel-contract-XXXXXX");
-  KEEL_CHECK(mkdtemp(dir.data()) != nullptr);
   flags.insert(flags.begin(), kTiming.begin(), kTiming.end());
-  auto processes = tools::LocalCluster::Create(
-      {.keeld = is_etcd() ? "etcd" : KEELD_PATH, .dir = dir, .members = members, .extra_flags = std::move(flags)});
-  KEEL_CHECK_OK(processes);
-  std::unique_ptr<Members> cluster(new Members(dir, *std::move(processes)));
+  std::unique_ptr<Members> cluster(new Members(members, std::move(flags)));
   cluster->Heal();
-  const absl::Time deadline = absl::Now() + kStartPatience;
-  while (!testing::Test::HasFailure() && !cluster->AllNamed()) {
-    if (absl::Now() > deadline) {
-      ADD_FAILURE() << "not every member publishes its name";
-      return nullptr;
-    }
-    PollPause();
+  if (!Eventually([&] { return testing::Test::HasFailure() || cluster->AllNamed(); })) {
+    ADD_FAILURE() << "not every member publishes its name";
+    return nullptr;
   }
   return cluster;
 }
@@ -113,18 +98,15 @@ void Members::Leave(int member) {
 }
 
 void Members::AwaitHealthy(int member) {
-  const absl::Time deadline = absl::Now() + kStartPatience;
-  while (true) {
+  const auto probe = [&](const std::string&) {
     const std::string answer = at(member).Error("range key: 'health'", absl::Seconds(1));
-    if (absl::StartsWith(answer, "ok")) return;
     // A learner says so, and reads for itself.
-    if (absl::StrContains(answer, "learner") &&
-        at(member).Call("range key: 'health' serializable: true", absl::Seconds(1)).status.ok()) {
-      return;
-    }
-    ASSERT_LT(absl::Now(), deadline) << processes_.name(member) << " does not become healthy";
-    PollPause();
-  }
+    const bool serves = absl::StartsWith(answer, "ok") ||
+                        (absl::StrContains(answer, "learner") &&
+                         at(member).Call("range key: 'health' serializable: true", absl::Seconds(1)).status.ok());
+    return serves ? absl::OkStatus() : absl::UnavailableError(answer);
+  };
+  ASSERT_EQ(AwaitMember(processes_, member, probe), absl::OkStatus());
 }
 
 std::unique_ptr<Members> ClusterContract::shared_;
@@ -199,11 +181,7 @@ std::unique_ptr<Client> ClusterContract::NewClient(std::vector<int> of, ClientOp
 }
 
 void ClusterContract::Await(const std::function<bool()>& reached, std::string_view what) {
-  const absl::Time deadline = absl::Now() + kPatience;
-  while (!reached()) {
-    ASSERT_LT(absl::Now(), deadline) << what;
-    PollPause();
-  }
+  ASSERT_TRUE(Eventually(reached, kPatience)) << what;
 }
 
 double ClusterContract::Metric(int member, std::string_view name) {

@@ -24,6 +24,7 @@
 #include "proto/etcdserver_watch.pb.h"
 #include "tests/contract/endpoint.h"
 #include "tests/contract/fixture.h"
+#include "tests/support/temp_dir.h"
 #include "tools/local_cluster/local_cluster.h"
 
 namespace keel::contract {
@@ -33,7 +34,6 @@ class Members {
  public:
   // Null, and a failure of the test, when it does not start.
   static std::unique_ptr<Members> Start(int members, std::vector<std::string> flags);
-  ~Members();
 
   tools::LocalCluster& processes() { return processes_; }
   Endpoint& at(int member) { return endpoints_[static_cast<size_t>(member)]; }
@@ -51,10 +51,10 @@ class Members {
   void AwaitHealthy(int member);
 
  private:
-  Members(std::string dir, tools::LocalCluster processes);
+  Members(int members, std::vector<std::string> flags);
   bool AllNamed();
 
-  const std::string dir_;
+  TempDir dir_{TempDir::Medium::kMemory};
   tools::LocalCluster processes_;
   std::vector<Endpoint> endpoints_;
   std::vector<bool> paused_;

@@ -2,6 +2,8 @@
 
 #include <iostream>
 
+#include "tests/support/paths.h"
+
 namespace keel::contract {
 
 void Contract::SetUp() {

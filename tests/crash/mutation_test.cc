@@ -12,8 +12,8 @@
 #include "storage/log/raft_log.h"
 #include "storage/snapshot/backup_file.h"
 #include "storage/snapshot/snapshot_stream.h"
-#include "tests/log/temp_dir.h"
 #include "tests/sim/disk.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::storage {
 namespace {

@@ -81,9 +81,7 @@ class SmallDisksTest : public AlarmTest {
   }
 
   void StartWithSmallDisks(const std::vector<int>& members) {
-    auto cluster = tools::LocalCluster::Create({.keeld = KEELD_PATH, .dir = dir_.path(), .members = 3});
-    ASSERT_TRUE(cluster.ok()) << cluster.status();
-    cluster_ = std::make_unique<tools::LocalCluster>(*std::move(cluster));
+    cluster_ = std::make_unique<tools::LocalCluster>(NewCluster({.dir = dir_.path(), .members = 3}));
     for (int member : members) {
       const char* const dir = cluster_->data_dir(member).c_str();
       ASSERT_EQ(mkdir(dir, 0700), 0);

@@ -120,10 +120,8 @@ class CaSwapTest : public ClusterTest {
 
 TEST_F(CaSwapTest, S17_NoRequestFailsWhileTheAuthorityIsReplaced) {
   in_use_ = MakeCertificates("old");
-  auto cluster =
-      tools::LocalCluster::Create({.keeld = KEELD_PATH, .dir = dir_.path(), .members = kMembers, .tls_dir = in_use_});
-  ASSERT_TRUE(cluster.ok()) << cluster.status();
-  cluster_ = std::make_unique<tools::LocalCluster>(*std::move(cluster));
+  cluster_ =
+      std::make_unique<tools::LocalCluster>(NewCluster({.dir = dir_.path(), .members = kMembers, .tls_dir = in_use_}));
   ASSERT_TRUE(cluster_->StartAll().ok());
   AwaitServing();
 

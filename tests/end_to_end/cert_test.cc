@@ -42,10 +42,8 @@ class CertTest : public ClusterTest {
     return RunProgram(argv);
   }
   void StartTlsCluster(int members) {
-    auto cluster =
-        tools::LocalCluster::Create({.keeld = KEELD_PATH, .dir = dir_.path(), .members = members, .tls_dir = certs_});
-    ASSERT_TRUE(cluster.ok()) << cluster.status();
-    cluster_ = std::make_unique<tools::LocalCluster>(*std::move(cluster));
+    cluster_ =
+        std::make_unique<tools::LocalCluster>(NewCluster({.dir = dir_.path(), .members = members, .tls_dir = certs_}));
     ASSERT_TRUE(cluster_->StartAll().ok());
     const absl::Time deadline = absl::Now() + absl::Seconds(60);
     while (As("alice", KEELCTL_PATH, {"put", "ready", "1"}).exit_code != 0) {

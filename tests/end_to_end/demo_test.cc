@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tests/end_to_end/fixture.h"
+#include "tests/support/paths.h"
 
 namespace keel::test {
 namespace {
@@ -21,9 +22,9 @@ TEST(DemoTest, TellsItsStory) {
     file << "Package: p" << i << "\nArchitecture: amd64\nDescription: " << std::string(500, 'd') << "\n\n";
   }
   file.close();
-  auto result =
-      tools::RunCommand({.argv = {KEEL_DEMO_PATH, "--keeld", KEELD_PATH, "--packages", packages, "--increments", "10"}},
-                        absl::Seconds(120));
+  auto result = tools::RunCommand({.argv = {BuildPath("tools/demo/keel-demo"), "--keeld", KEELD_PATH, "--packages",
+                                            packages, "--increments", "10"}},
+                                  absl::Seconds(120));
   ASSERT_TRUE(result.ok()) << result.status();
   EXPECT_EQ(result->exit_code, 0) << result->out << result->err;
   EXPECT_THAT(result->out, HasSubstr("Loaded 200 packages"));

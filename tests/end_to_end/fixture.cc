@@ -2,13 +2,11 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
-#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
-#include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -27,17 +25,6 @@ namespace {
 constexpr absl::Duration kPatience = absl::Seconds(60);
 
 }  // namespace
-
-TempDir::TempDir() {
-  std::string name = (std::filesystem::temp_directory_path() / "keel-test-XXXXXX").string();
-  KEEL_CHECK(mkdtemp(name.data()) != nullptr);
-  path_ = name;
-}
-
-TempDir::~TempDir() {
-  std::error_code ignored;
-  std::filesystem::remove_all(path_, ignored);
-}
 
 std::vector<std::string> RestoreFlags(const tools::LocalCluster& cluster, int member) {
   std::vector<std::string> flags;
@@ -68,10 +55,8 @@ void ClusterTest::TearDown() {
 }
 
 void ClusterTest::StartCluster(int members, std::vector<std::string> extra_flags) {
-  auto cluster = tools::LocalCluster::Create(
-      {.keeld = KEELD_PATH, .dir = dir_.path(), .members = members, .extra_flags = std::move(extra_flags)});
-  ASSERT_TRUE(cluster.ok()) << cluster.status();
-  cluster_ = std::make_unique<tools::LocalCluster>(*std::move(cluster));
+  cluster_ = std::make_unique<tools::LocalCluster>(
+      NewCluster({.dir = dir_.path(), .members = members, .extra_flags = std::move(extra_flags)}));
   ASSERT_TRUE(cluster_->StartAll().ok());
   WaitHealthy();
   // A member answers a moment before it has published its name and its directory, of which many tests ask.
@@ -88,15 +73,6 @@ std::unique_ptr<Client> ClusterTest::Connect(const std::string& endpoint) {
   auto client = Client::Create({.endpoints = endpoints, .timeout = absl::Seconds(30)});
   KEEL_CHECK_OK(client);
   return *std::move(client);
-}
-
-bool ClusterTest::Eventually(const std::function<bool()>& holds) {
-  const absl::Time deadline = absl::Now() + kPatience;
-  while (!holds()) {
-    if (absl::Now() > deadline) return false;
-    absl::SleepFor(absl::Milliseconds(50));
-  }
-  return true;
 }
 
 std::pair<int, std::string> ClusterTest::HttpGet(int member, const std::string& path) {
@@ -125,19 +101,17 @@ std::pair<int, std::string> ClusterTest::HttpGet(int member, const std::string& 
 }
 
 bool ClusterTest::Healthy(int member, absl::Duration timeout) {
-  const absl::Time deadline = absl::Now() + timeout;
-  while (absl::Now() < deadline) {
-    if (HttpGet(member, "/health").first == 200) return true;
-    // The member refuses or resets while it starts; this is a poll of another process, not a wait for our own work.
-    absl::SleepFor(absl::Milliseconds(20));
-  }
-  return false;
+  return Eventually([&] { return HttpGet(member, "/health").first == 200; }, timeout);
 }
 
 void ClusterTest::WaitHealthy() {
   for (int i = 0; i < cluster_->size(); ++i) {
     if (!cluster_->Running(i)) continue;
-    ASSERT_TRUE(Healthy(i, kPatience)) << cluster_->name(i) << " did not become healthy";
+    const auto probe = [&](const std::string&) {
+      const auto [code, body] = HttpGet(i, "/health");
+      return code == 200 ? absl::OkStatus() : absl::UnavailableError(absl::StrCat("/health answers ", code, " ", body));
+    };
+    ASSERT_EQ(AwaitMember(*cluster_, i, probe), absl::OkStatus());
   }
 }
 
@@ -169,12 +143,8 @@ std::string ClusterTest::Read(const std::string& output) const {
 }
 
 void ClusterTest::WaitFor(const std::string& output, const std::string& text) {
-  const absl::Time deadline = absl::Now() + absl::Seconds(30);
-  while (absl::Now() < deadline) {
-    if (Read(output).find(text) != std::string::npos) return;
-    absl::SleepFor(absl::Milliseconds(10));
-  }
-  ADD_FAILURE() << "'" << text << "' did not appear in: " << Read(output);
+  EXPECT_TRUE(Eventually([&] { return absl::StrContains(Read(output), text); }, absl::Seconds(30)))
+      << "'" << text << "' did not appear in: " << Read(output);
 }
 
 std::string ClusterTest::EtcdctlOk(std::vector<std::string> args, std::string stdin_text) {

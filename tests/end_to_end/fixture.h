@@ -10,22 +10,13 @@
 #include <vector>
 
 #include "keel/client.h"
+#include "tests/support/eventually.h"
+#include "tests/support/members.h"
+#include "tests/support/paths.h"
+#include "tests/support/temp_dir.h"
 #include "tools/local_cluster/local_cluster.h"
 
 namespace keel::test {
-
-// A new directory below the system's place for such, removed with everything in it.
-class TempDir {
- public:
-  TempDir();
-  ~TempDir();
-  TempDir(const TempDir&) = delete;
-  TempDir& operator=(const TempDir&) = delete;
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
-};
 
 // All that a file holds; empty when there is none.
 std::string ReadFile(const std::string& path);
@@ -50,8 +41,6 @@ class ClusterTest : public ::testing::Test {
 
   // A client of all members, or of one endpoint.
   std::unique_ptr<Client> Connect(const std::string& endpoint = "");
-  // Asks for what other processes do until it is so. False: it was not within a minute.
-  static bool Eventually(const std::function<bool()>& holds);
 
   // Debian's etcdctl against all members; "--endpoints" first.
   tools::CommandResult Etcdctl(std::vector<std::string> args, std::string stdin_text = "",

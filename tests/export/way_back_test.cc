@@ -148,8 +148,7 @@ TEST_F(WayBackTest, KeelRestoresWhatEtcdctlSaved) {
   ASSERT_NO_FATAL_FAILURE(EnableAuth());
   RunProgramOk({"etcdctl", endpoint_flag_, "--user=root:root-secret", "snapshot", "save", File("etcd.db")});
   std::filesystem::create_directory(File("new"));
-  tools::LocalCluster restored =
-      tools::LocalCluster::Create({.keeld = KEELD_PATH, .dir = File("new"), .members = 1}).value();
+  tools::LocalCluster restored = NewCluster({.dir = File("new"), .members = 1});
   RunProgramOk({KEELCTL_PATH, "snapshot", "restore", File("etcd.db"), "--name=n1", "--data-dir=" + restored.data_dir(0),
                 "--initial-cluster=n1=" + restored.peer_url(0),
                 "--initial-advertise-peer-urls=" + restored.peer_url(0)});
@@ -262,8 +261,8 @@ TEST_F(FirstReleaseTest, ItsKeelctlRestoresWhatItSavesFromANewMember) {
 
 TEST_F(FirstReleaseTest, WhoAsksItsMemberForEtcdsFormatIsToldToExport) {
   std::filesystem::create_directory(File("old"));
-  cluster_ = std::make_unique<tools::LocalCluster>(
-      tools::LocalCluster::Create({.keeld = File("keeld"), .dir = File("old"), .members = 1}).value());
+  cluster_ =
+      std::make_unique<tools::LocalCluster>(NewCluster({.keeld = File("keeld"), .dir = File("old"), .members = 1}));
   ASSERT_TRUE(cluster_->StartAll().ok());
   ASSERT_NO_FATAL_FAILURE(WaitHealthy());
   const std::string endpoint = "--endpoints=" + cluster_->endpoint(0);

@@ -1,8 +1,5 @@
 # The fault lab is a Go program, which its tests build. Without Go, its modules or the right to create namespaces they
 # are skipped with a printed reason.
-if(NOT TARGET keeld OR NOT TARGET keelctl)
-  return()
-endif()
 set(run ${CMAKE_CURRENT_SOURCE_DIR}/run ${PROJECT_BINARY_DIR})
 add_test(NAME Faults.checker COMMAND ${run} checker)
 add_test(NAME Faults.cleanup COMMAND ${run} cleanup)
@@ -10,8 +7,9 @@ add_test(NAME Faults.cleanup COMMAND ${run} cleanup)
 add_test(NAME Faults.lab COMMAND ${run} lab -duration 280s)
 add_test(NAME Faults.observers
   COMMAND ${run} lab -observers 3 -rounds 1 -faults observer-feeder-*,observer-kill,observer-promote,cut-leader)
-# The lab stops by itself before this timeout. The Go client of tests/interop is built first and fills Go's cache.
+# The lab stops by itself before this timeout, which leaves time for a slow build.
 set_tests_properties(Faults.checker Faults.cleanup Faults.lab Faults.observers PROPERTIES
-  TIMEOUT 1200 LABELS faults SKIP_RETURN_CODE 77 DEPENDS Interop.go.build)
+  TIMEOUT 2700 SKIP_RETURN_CODE 77)
 # The longest test starts early.
 set_tests_properties(Faults.lab PROPERTIES COST 300)
+keel_tests_need(keeld keelctl)

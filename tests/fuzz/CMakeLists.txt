@@ -43,14 +43,11 @@ else()
   set(driver keel-fuzz)
   add_executable(keel-fuzz main/seeded_main.cc)
   target_link_libraries(keel-fuzz PRIVATE keel_ctl keel_server keeld_flags)
-  target_compile_options(keel-fuzz PRIVATE $<$<CONFIG:Release>:-Og>)
-  target_compile_definitions(keel-fuzz PRIVATE KEEL_FUZZ_REGRESSIONS="${CMAKE_CURRENT_SOURCE_DIR}/regressions")
-  foreach(source IN LISTS target_sources)
-    cmake_path(GET source STEM name)
-    add_test(NAME fuzz.${name} COMMAND keel-fuzz ${name})
-    # One at a time and from the start on, so that they fill one place of scripts/test beside the other tests.
-    set_tests_properties(fuzz.${name} PROPERTIES LABELS fuzz RESOURCE_LOCK fuzz COST 400 TIMEOUT 900)
-  endforeach()
+  keel_test_code(keel-fuzz)
+  keel_tests_need(keel-fuzz)
+  list(TRANSFORM target_sources REPLACE "^.*/(.*)\\.cc$" "\\1" OUTPUT_VARIABLE targets)
+  add_test(NAME Fuzz.AllTargets COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run $<TARGET_FILE:keel-fuzz> ${targets})
+  set_tests_properties(Fuzz.AllTargets PROPERTIES COST 400 TIMEOUT 1800)
 
   # Gives scripts/lint a compile command for the file.
   add_library(keel_libfuzzer_hooks OBJECT EXCLUDE_FROM_ALL main/libfuzzer_hooks.cc)
@@ -59,6 +56,6 @@ endif()
 
 target_sources(${driver} PRIVATE ${sources} ${target_sources} ${root}/tests/sim/disk.cc)
 keel_compile_together(${driver})
-target_link_libraries(${driver} PRIVATE keel_storage_import GTest::gtest keel_warnings)
+target_link_libraries(${driver} PRIVATE keel_storage_import GTest::gtest keel_test_support keel_warnings)
 # memory_connection.cc takes the place of these calls.
 target_link_options(${driver} PRIVATE -Wl,--wrap=recv,--wrap=sendmsg)

@@ -51,7 +51,7 @@ class EtcdComparisonTest : public ::testing::Test {
     const std::string etcd = EtcdPath();
     if (etcd.empty()) GTEST_SKIP() << "no etcd on PATH to compare with (Debian package etcd-server)";
     Config config = OneMember(dir_.path());
-    auto server = Server::Start(std::move(config), [](absl::Status status) { ADD_FAILURE() << "fatal: " << status; });
+    auto server = StartServer(std::move(config));
     ASSERT_TRUE(server.ok()) << server.status();
     server_ = *std::move(server);
     auto ready = std::make_shared<absl::Notification>();

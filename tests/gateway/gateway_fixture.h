@@ -27,7 +27,7 @@ class GatewayTest : public ::testing::Test {
  protected:
   void SetUp() override {
     Config config = OneMember(dir_.path());
-    auto server = Server::Start(std::move(config), [](absl::Status status) { ADD_FAILURE() << "fatal: " << status; });
+    auto server = StartServer(std::move(config));
     ASSERT_TRUE(server.ok()) << server.status();
     server_ = *std::move(server);
     url_ = server_->client_addresses().front();

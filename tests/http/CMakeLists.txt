@@ -1,1 +1,1 @@
-keel_test(http_test UNITY LIBS keel_server_http keel_server_rpc gRPC::grpc++ Boost::headers)
+keel_test(http_test PROGRAM server LIBS keel_server_http keel_server_rpc gRPC::grpc++ Boost::headers QUICK .)

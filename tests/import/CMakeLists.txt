@@ -1,1 +1,1 @@
-keel_test(import_test LIBS keel_storage_import keel_storage_state keel_storage_files)
+keel_test(import_test PROGRAM storage LIBS keel_storage_import keel_storage_state keel_storage_files QUICK .)

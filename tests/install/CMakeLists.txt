@@ -1,13 +1,16 @@
 # Installs the whole build into a folder and uses it as another project would. The example is compiled without
 # sanitizers, so it cannot be linked with a build that has them.
-if(TARGET keeld AND TARGET keelctl AND NOT KEEL_SANITIZE)
-  keel_test(install_test UNITY LIBS keel_local_cluster keel_client DEPENDS keeld keelctl TIMEOUT 900
-            TOGETHER InstallTest PackageTest)
-  target_compile_definitions(install_test PRIVATE
-    KEEL_BUILD_DIR="${CMAKE_BINARY_DIR}"
-    KEEL_SOURCE_DIR="${CMAKE_SOURCE_DIR}"
+if(NOT KEEL_SANITIZE)
+  keel_test(install_test PROGRAM cluster
+    LIBS keel_local_cluster keel_client
+    DEPENDS keeld keeld_man_page keelctl
+    TIMEOUT 900
+    TOGETHER InstallTest PackageTest)
+  target_compile_definitions(install_test_cases PRIVATE
     KEEL_CMAKE="${CMAKE_COMMAND}"
     KEEL_CPACK="${CMAKE_CPACK_COMMAND}"
     KEEL_CXX="${CMAKE_CXX_COMPILER}"
-    KEELCTL_PATH="$<TARGET_FILE:keelctl>")
+    KEEL_CXX_LAUNCHER="${CMAKE_CXX_COMPILER_LAUNCHER}")
 endif()
+add_test(NAME Install.OptimisationLevels COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/levels_test.sh)
+set_tests_properties(Install.OptimisationLevels PROPERTIES TIMEOUT 300)

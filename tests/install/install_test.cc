@@ -12,6 +12,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "keel/client.h"
+#include "tests/support/paths.h"
+#include "tests/support/read_probe.h"
+#include "tests/support/temp_dir.h"
 #include "tools/local_cluster/local_cluster.h"
 
 namespace keel {
@@ -22,30 +25,18 @@ using ::testing::HasSubstr;
 class InstallTest : public ::testing::Test {
  protected:
   static void SetUpTestSuite() {
-    std::string dir = (std::filesystem::temp_directory_path() / "keel_install.XXXXXX").string();
-    ASSERT_NE(mkdtemp(dir.data()), nullptr);
-    dir_ = new std::string(dir);
-    Run({KEEL_CMAKE, "--install", KEEL_BUILD_DIR, "--prefix", Prefix()});
-    std::filesystem::create_directories(absl::StrCat(dir, "/data"));
-    auto cluster = tools::LocalCluster::Create(
-        {.keeld = Prefix() + "/bin/keeld", .dir = dir + "/data", .members = 1, .extra_flags = {}});
-    ASSERT_TRUE(cluster.ok()) << cluster.status();
-    cluster_ = new tools::LocalCluster(*std::move(cluster));
-    ASSERT_TRUE(cluster_->StartAll().ok());
-    auto client = Client::Create({.endpoints = {cluster_->endpoint(0)}});
-    ASSERT_TRUE(client.ok()) << client.status();
-    const auto ready = (*client)->kv().Get("ready", {}, {.timeout = absl::Minutes(1), .wait_for_ready = true});
-    ASSERT_TRUE(ready.ok()) << ready.status() << cluster_->LogTails();
+    dir_ = new TempDir;
+    Run({KEEL_CMAKE, "--install", BuildPath(), "--prefix", Prefix()});
+    cluster_ =
+        new tools::LocalCluster(NewCluster({.keeld = Prefix() + "/bin/keeld", .dir = dir_->path(), .members = 1}));
+    ASSERT_EQ(StartMembers(*cluster_, ReadProbe()), absl::OkStatus());
   }
   static void TearDownTestSuite() {
     delete cluster_;
-    if (dir_ == nullptr) return;
-    std::error_code ignored;
-    std::filesystem::remove_all(*dir_, ignored);
     delete dir_;
   }
 
-  static std::string Prefix() { return *dir_ + "/prefix"; }
+  static std::string Prefix() { return *dir_ / "prefix"; }
 
   // What it printed; all of it when it fails. Long enough to compile the library.
   static std::string Run(const std::vector<std::string>& argv, const std::vector<std::string>& environment = {}) {
@@ -60,11 +51,11 @@ class InstallTest : public ::testing::Test {
     EXPECT_EQ(Run({program, cluster_->endpoint(0)}), "example/greeting = hello\nwritten under the lock\n");
   }
 
-  static std::string* dir_;
+  static TempDir* dir_;
   static tools::LocalCluster* cluster_;
 };
 
-std::string* InstallTest::dir_ = nullptr;
+TempDir* InstallTest::dir_ = nullptr;
 tools::LocalCluster* InstallTest::cluster_ = nullptr;
 
 TEST_F(InstallTest, TheInstalledCommandLineTalksToTheInstalledDaemon) {
@@ -87,7 +78,7 @@ TEST_F(InstallTest, NothingNamesTheFoldersItWasBuiltIn) {
     ++files;
     std::ifstream in(entry.path(), std::ios::binary);
     const std::string bytes((std::istreambuf_iterator<char>(in)), {});
-    for (const std::string folder : {KEEL_SOURCE_DIR, KEEL_BUILD_DIR}) {
+    for (const std::string& folder : {SourcePath(), BuildPath()}) {
       const size_t at = bytes.find(folder + "/");
       EXPECT_EQ(at, std::string::npos) << entry.path() << ": " << bytes.substr(at, 200);
     }
@@ -97,30 +88,31 @@ TEST_F(InstallTest, NothingNamesTheFoldersItWasBuiltIn) {
 
 // As a project does that takes the library from its repository by FetchContent, without the download.
 TEST_F(InstallTest, AnotherProjectBuildsTheLibraryAloneAndRuns) {
-  const std::string build = *dir_ + "/fetched";
-  Run({KEEL_CMAKE, "-S", KEEL_SOURCE_DIR "/tests/install/fetched", "-B", build, "-DCMAKE_BUILD_TYPE=Debug",
-       "-DKEEL_REPOSITORY=none", "-DKEEL_COMMIT=none", "-DKEEL_EXAMPLE=" KEEL_SOURCE_DIR "/client/example/main.cc",
-       "-DFETCHCONTENT_SOURCE_DIR_KEEL=" KEEL_SOURCE_DIR, "-DCMAKE_CXX_COMPILER=" KEEL_CXX});
+  const std::string build = *dir_ / "fetched";
+  Run({KEEL_CMAKE, "-S", SourcePath("tests/install/fetched"), "-B", build, "-DCMAKE_BUILD_TYPE=Debug",
+       "-DKEEL_REPOSITORY=none", "-DKEEL_COMMIT=none", "-DKEEL_EXAMPLE=" + SourcePath("client/example/main.cc"),
+       "-DFETCHCONTENT_SOURCE_DIR_KEEL=" + SourcePath(), "-DCMAKE_CXX_COMPILER=" KEEL_CXX,
+       "-DCMAKE_CXX_COMPILER_LAUNCHER=" KEEL_CXX_LAUNCHER});
   EXPECT_FALSE(std::filesystem::exists(build + "/_deps/keel-build/server")) << "the servers come along";
-  Run({KEEL_CMAKE, "--build", build, "--parallel", "2"});
+  Run({KEEL_CMAKE, "--build", build, "--parallel", "2"}, {"CCACHE_BASEDIR=" + build, "CCACHE_NOHASHDIR=1"});
   ExpectItWorks(build + "/somebody_elses");
 }
 
 TEST_F(InstallTest, TheExampleBuildsByFindPackageAndRuns) {
-  const std::string build = *dir_ + "/by_cmake";
-  Run({KEEL_CMAKE, "-S", KEEL_SOURCE_DIR "/client/example", "-B", build, "-DCMAKE_PREFIX_PATH=" + Prefix(),
+  const std::string build = *dir_ / "by_cmake";
+  Run({KEEL_CMAKE, "-S", SourcePath("client/example"), "-B", build, "-DCMAKE_PREFIX_PATH=" + Prefix(),
        "-DCMAKE_CXX_COMPILER=" KEEL_CXX});
   Run({KEEL_CMAKE, "--build", build});
   ExpectItWorks(build + "/keel_example");
 }
 
 TEST_F(InstallTest, TheExampleBuildsByPkgConfigAndRuns) {
-  const std::string program = *dir_ + "/by_pkg_config";
+  const std::string program = *dir_ / "by_pkg_config";
   std::string pkgconfig;
   for (const auto& entry : std::filesystem::recursive_directory_iterator(Prefix())) {
     if (entry.path().filename() == "keel.pc") pkgconfig = entry.path().parent_path();
   }
-  Run({"make", "-f", KEEL_SOURCE_DIR "/client/example/Makefile", "OUT=" + program, "CXX=" KEEL_CXX},
+  Run({"make", "-f", SourcePath("client/example/Makefile"), "OUT=" + program, "CXX=" KEEL_CXX},
       {"PKG_CONFIG_PATH=" + pkgconfig});
   ExpectItWorks(program);
 }

@@ -23,6 +23,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
+#include "tests/support/paths.h"
 #include "tools/local_cluster/child_process.h"
 
 namespace keel {
@@ -88,9 +89,8 @@ class PackageTest : public ::testing::Test {
     ASSERT_NE(mkdtemp(dir.data()), nullptr);
     dir_ = new std::string(dir);
     ASSERT_EQ(mount("keel", dir.c_str(), "tmpfs", 0, nullptr), 0) << std::strerror(errno);
-    ExecuteOk({KEEL_CPACK, "-G", "DEB", "-B", dir + "/built", "--config",
-               std::string(KEEL_BUILD_DIR) + "/CPackConfig.cmake", "-D", "CPACK_COMPONENTS_ALL=keeld;service", "-D",
-               "CPACK_DEBIAN_COMPRESSION_TYPE=none"});
+    ExecuteOk({KEEL_CPACK, "-G", "DEB", "-B", dir + "/built", "--config", BuildPath("CPackConfig.cmake"), "-D",
+               "CPACK_COMPONENTS_ALL=keeld;service", "-D", "CPACK_DEBIAN_COMPRESSION_TYPE=none"});
     for (const auto& entry : fs::directory_iterator(dir + "/built")) {
       if (entry.path().extension() == ".deb") fs::rename(entry.path(), Package());
     }

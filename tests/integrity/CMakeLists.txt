@@ -1,1 +1,3 @@
-keel_test(integrity_test UNITY LIBS keel_server_integrity keel_server_apply keel_server_watch keel_storage_state keel_raft)
+keel_test(integrity_test PROGRAM server
+  LIBS keel_server_integrity keel_server_apply keel_server_watch keel_storage_state keel_raft
+  QUICK .)

@@ -1,38 +1,34 @@
 # Clients of other languages against keeld: a build and a run for each, and pairs that share a lock. What a machine has
 # no toolchain or registry for is skipped with a printed reason.
-if(NOT TARGET keeld)
-  return()
-endif()
 keel_room(keel_interop_library UNITY PUBLIC keel_local_cluster keel_client PRIVATE keel_certificate)
+keel_test_code(keel_interop_library)
 add_executable(keel-interop main/keel_interop.cc)
 add_dependencies(keel-interop keeld keelctl)
 target_include_directories(keel-interop PRIVATE ${KEEL_CLI11_INCLUDE})
-target_compile_definitions(keel-interop PRIVATE
-  KEELD_PATH="$<TARGET_FILE:keeld>"
-  KEELCTL_PATH="$<TARGET_FILE:keelctl>"
-  SERVICES_PAGE_PATH="${PROJECT_SOURCE_DIR}/docs/services.md"
-  CLIENTS_PATH="${CMAKE_CURRENT_SOURCE_DIR}/clients"
-  WORK_PATH="${CMAKE_CURRENT_BINARY_DIR}/clients")
-target_link_libraries(keel-interop PRIVATE keel_interop_library keel_warnings)
+target_link_libraries(keel-interop PRIVATE keel_interop_library)
+keel_test_code(keel-interop)
+keel_tests_need(keel-interop)
+keel_test(interop_test PROGRAM client DIR test LIBS keel_interop_library QUICK .)
 
 # interop_case(NAME COMMAND... [BUILDS client] [NEEDS clients...])
 function(interop_case name)
   cmake_parse_arguments(ARG "" "BUILDS;TIMEOUT" "COMMAND;NEEDS" ${ARGN})
   add_test(NAME Interop.${name} COMMAND keel-interop ${ARG_COMMAND})
-  set_tests_properties(Interop.${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS interop SKIP_RETURN_CODE 77)
+  set_tests_properties(Interop.${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT} SKIP_RETURN_CODE 77)
   if(ARG_BUILDS)
-    set_tests_properties(Interop.${name} PROPERTIES FIXTURES_SETUP interop_${ARG_BUILDS})
+    set_tests_properties(Interop.${name} PROPERTIES FIXTURES_SETUP interop_${ARG_BUILDS} COST 100)
   endif()
   list(TRANSFORM ARG_NEEDS PREPEND interop_)
   set_tests_properties(Interop.${name} PROPERTIES FIXTURES_REQUIRED "${ARG_NEEDS}")
 endfunction()
 
+set(build_timeout 2700)  # A build runs at low priority. One that hangs for this long fails.
 foreach(client etcdctl go python gateway node rust java)
-  interop_case(${client}.build COMMAND build ${client} BUILDS ${client} TIMEOUT 420)
+  interop_case(${client}.build COMMAND build ${client} BUILDS ${client} TIMEOUT ${build_timeout})
   interop_case(${client} COMMAND run ${client} --auth NEEDS ${client} TIMEOUT 240)
 endforeach()
 # After the Go client's build, whose compiled packages it reuses.
-interop_case(discovery.build COMMAND build discovery BUILDS discovery NEEDS go TIMEOUT 420)
+interop_case(discovery.build COMMAND build discovery BUILDS discovery NEEDS go TIMEOUT ${build_timeout})
 interop_case(discovery COMMAND run discovery --auth NEEDS discovery TIMEOUT 240)
 # Pairs that share a lock protocol, in plain text.
 foreach(pair "etcdctl;go" "gateway;go" "python;node" "go;java" "go;rust" "rust;java")

@@ -5,9 +5,6 @@
 namespace keel::interop {
 namespace {
 
-constexpr absl::Duration kDownloadLimit = absl::Seconds(90);
-constexpr absl::Duration kCompileLimit = absl::Seconds(300);
-
 // What every client can tell, and what only some can.
 std::vector<std::string> Stories(std::vector<std::string> more = {}) {
   std::vector<std::string> stories = {"kv", "range", "compaction", "txn", "watch", "lease", "lock"};
@@ -34,8 +31,8 @@ ClientProgram Go(const std::string& dir) {
           .environment = {"GOTOOLCHAIN=local", "GOFLAGS=-mod=readonly -modcacherw -trimpath -buildvcs=false",
                           "CGO_ENABLED=0", absl::StrCat("GOMODCACHE=", dir, "/cache")},
           .locks = {"go.mod", "go.sum"},
-          .download = {{{"go", "list", "-deps", "."}, kDownloadLimit}},
-          .compile = {{{"go", "build", "-o", "stories", "."}, kCompileLimit}},
+          .download = {{"go", "list", "-deps", "."}},
+          .compile = {{"go", "build", "-o", "stories", "."}},
           .run = {dir + "/stories"},
           .stories = Stories({"election", "stm", "recipes", "kubernetes"})};
 }
@@ -45,8 +42,8 @@ ClientProgram Discovery(const std::string& dir, const std::string& go_dir) {
   ClientProgram program = Go(go_dir);
   program.name = "discovery";
   program.client = "CoreDNS 1.14.7, and grpc-go with etcd's resolver";
-  program.download = {{{"go", "list", "-deps", "./coredns", "./discovery"}, kDownloadLimit}};
-  program.compile = {{{"go", "build", "-o", "bin/", "./coredns", "./discovery"}, kCompileLimit}};
+  program.download = {{"go", "list", "-deps", "./coredns", "./discovery"}};
+  program.compile = {{"go", "build", "-o", "bin/", "./coredns", "./discovery"}};
   program.run = {dir + "/bin/discovery"};
   program.stories = {"discovery", "health", "mass-expiry", "deregistration"};
   return program;
@@ -62,11 +59,10 @@ ClientProgram Python(const std::string& dir) {
           .environment = {absl::StrCat("PYTHONPATH=", dir, "/packages"), "PYTHONDONTWRITEBYTECODE=1",
                           "GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS=50"},
           .locks = {"requirements.txt"},
-          .download = {{{"python3", "-m", "pip", "install", "--quiet", "--no-deps", "--upgrade", "--cache-dir",
-                         dir + "/cache", "--target", dir + "/packages", "-r", "requirements.txt"},
-                        kDownloadLimit},
+          .download = {{"python3", "-m", "pip", "install", "--quiet", "--no-deps", "--upgrade", "--cache-dir",
+                        dir + "/cache", "--target", dir + "/packages", "-r", "requirements.txt"},
                        // There are no binary packages for every interpreter.
-                       {{"python3", "-c", "import etcd3"}, kDownloadLimit}},
+                       {"python3", "-c", "import etcd3"}},
           .run = {"python3", dir + "/etcd3_stories.py"},
           .lock_protocol = LockProtocol::kOneKey,
           .stories = Stories()};
@@ -88,8 +84,7 @@ ClientProgram Node(const std::string& dir) {
           .client = "npm's etcd3 1.1.2",
           .needs = {"node", "npm"},
           .locks = {"package.json", "package-lock.json"},
-          .download = {{{"npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--cache", dir + "/cache"},
-                        kDownloadLimit}},
+          .download = {{"npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--cache", dir + "/cache"}},
           .run = {"node", dir + "/stories.js"},
           .lock_protocol = LockProtocol::kOneKey,
           .stories = Stories({"election"})};
@@ -102,8 +97,8 @@ ClientProgram Rust(const std::string& dir) {
           .needs = {"cargo", "rustc", "cc", "protoc"},
           .environment = {absl::StrCat("CARGO_TARGET_DIR=", dir, "/target")},
           .locks = {"Cargo.toml", "Cargo.lock"},
-          .download = {{{"cargo", "fetch", "--locked"}, kDownloadLimit}},
-          .compile = {{{"cargo", "build", "--quiet", "--locked", "--offline"}, kCompileLimit}},
+          .download = {{"cargo", "fetch", "--locked"}},
+          .compile = {{"cargo", "build", "--quiet", "--locked", "--offline"}},
           .run = {dir + "/target/debug/stories"},
           .stories = Stories({"election"})};
 }
@@ -114,10 +109,9 @@ ClientProgram Java(const std::string& dir) {
           .client = "Maven Central's jetcd 0.8.5",
           .needs = {"java", "javac", "mvn", "bash"},
           .locks = {"pom.xml"},
-          .download = {{{"mvn", "--batch-mode", "--quiet", absl::StrCat("-Dmaven.repo.local=", dir, "/cache"),
-                         "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory=lib"},
-                        kDownloadLimit}},
-          .compile = {{{"bash", "-c", "javac -cp 'lib/*' -d classes *.java"}, kCompileLimit}},
+          .download = {{"mvn", "--batch-mode", "--quiet", absl::StrCat("-Dmaven.repo.local=", dir, "/cache"),
+                        "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory=lib"}},
+          .compile = {{"bash", "-c", "javac -cp 'lib/*' -d classes *.java"}},
           .run = {"java", "-cp", dir + "/classes:" + dir + "/lib/*", "Stories"},
           .stories = Stories({"election"})};
 }

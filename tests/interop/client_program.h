@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "absl/time/time.h"
 
 namespace keel::interop {
 
@@ -18,10 +17,7 @@ enum class LockProtocol {
 
 struct ClientProgram {
   // A command of the build. Its output is shown only if it fails.
-  struct Command {
-    std::vector<std::string> argv;
-    absl::Duration limit;
-  };
+  using Command = std::vector<std::string>;
 
   std::string name;
   std::string folder;                    // Of its sources, below clients/.
@@ -29,7 +25,7 @@ struct ClientProgram {
   std::vector<std::string> needs;        // Programs that must be found in PATH.
   std::vector<std::string> environment;  // Of the build and of the program.
   std::vector<std::string> locks;        // Files that decide what is downloaded.
-  std::vector<Command> download;         // Where one of these fails the registry is out of reach: skipped.
+  std::vector<Command> download;         // A failure that unavailable.txt lists is a skip.
   std::vector<Command> compile;          // Where one of these fails the program is wrong: failed.
   std::vector<std::string> run;
   LockProtocol lock_protocol = LockProtocol::kQueueOfLeases;

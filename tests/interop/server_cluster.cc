@@ -1,14 +1,12 @@
 #include "tests/interop/server_cluster.h"
 
-#include <stdlib.h>
-
-#include <filesystem>
-
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "certificate/authority.h"
+#include "tests/support/members.h"
 
 namespace keel::interop {
 namespace {
@@ -30,29 +28,24 @@ absl::Status MakeCertificates(const std::string& dir) {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<ServerCluster>> ServerCluster::Start(const std::string& server, Transport transport) {
-  std::string dir = (std::filesystem::temp_directory_path() / "keel-interop-XXXXXX").string();
-  if (mkdtemp(dir.data()) == nullptr) return absl::InternalError("cannot make a temporary folder");
-  const std::string tls_dir = transport != Transport::kPlain ? dir + "/certs" : "";
+  std::unique_ptr<ServerCluster> started(new ServerCluster(transport));
+  const std::string& tls_dir = started->tls_dir_;
   if (!tls_dir.empty()) KEEL_RETURN_IF_ERROR(MakeCertificates(tls_dir));
   const bool login = transport == Transport::kMutualTlsAndLogin;
   // Certificates are still demanded, by the authority's file, but name no user: else JSON requests would be refused.
   std::vector<std::string> flags;
   if (login) flags = {"--client-cert-auth=false", "--bcrypt-cost=4"};
-  auto cluster = tools::LocalCluster::Create({.keeld = server, .dir = dir, .extra_flags = flags, .tls_dir = tls_dir});
-  KEEL_RETURN_IF_ERROR(cluster.status());
-  std::vector<std::string> endpoints;
-  for (int i = 0; i < cluster->size(); ++i) endpoints.push_back(cluster->endpoint(i));
+  started->cluster_ =
+      NewCluster({.keeld = server, .dir = started->dir_.path(), .extra_flags = flags, .tls_dir = tls_dir});
+  const std::vector<std::string> endpoints = absl::StrSplit(started->cluster_.endpoints(), ',');
   ClientOptions options = {.endpoints = endpoints, .user = login ? "root" : "", .password = login ? kPassword : ""};
   if (!tls_dir.empty()) {
     options.tls = {
         .ca_file = tls_dir + "/ca.crt", .cert_file = tls_dir + "/client.crt", .key_file = tls_dir + "/client.key"};
   }
-  auto client = Client::Create(options);
-  KEEL_RETURN_IF_ERROR(client.status());
-  std::unique_ptr<ServerCluster> started(new ServerCluster(dir, tls_dir, *std::move(cluster), *std::move(client)));
+  KEEL_ASSIGN_OR_RETURN(started->client_, Client::Create(options));
   KEEL_RETURN_IF_ERROR(started->cluster_.StartAll());
-  const absl::Status ready = started->AwaitAll();
-  if (!ready.ok()) return absl::InternalError(absl::StrCat(ready.message(), "\n", started->LogTails()));
+  KEEL_RETURN_IF_ERROR(started->AwaitAll());
   if (login) KEEL_RETURN_IF_ERROR(started->EnableAuth());
   return started;
 }
@@ -64,14 +57,6 @@ absl::Status ServerCluster::EnableAuth() {
   KEEL_RETURN_IF_ERROR(client_->auth().Enable(patient).status());
   demands_login_ = true;
   return AwaitAll();
-}
-
-ServerCluster::~ServerCluster() {
-  for (int i = 0; i < cluster_.size(); ++i) {
-    if (cluster_.Running(i)) cluster_.Kill(i);
-  }
-  std::error_code ignored;
-  std::filesystem::remove_all(dir_, ignored);
 }
 
 std::string ServerCluster::endpoints() const { return absl::StrReplaceAll(cluster_.endpoints(), {{"https://", ""}}); }
@@ -110,19 +95,10 @@ absl::Status ServerCluster::RestartKilled() {
 }
 
 absl::Status ServerCluster::AwaitAll() {
-  const absl::Time deadline = absl::Now() + kPatience;
-  for (int i = 0; i < cluster_.size(); ++i) {
-    while (true) {
-      const auto read = client_->kv().Get("ready", {}, {.timeout = absl::Seconds(2), .endpoint = cluster_.endpoint(i)});
-      if (read.ok()) break;
-      if (!cluster_.Running(i)) return absl::InternalError(cluster_.name(i) + " has ended");
-      if (absl::Now() > deadline) {
-        return absl::DeadlineExceededError(
-            absl::StrCat(cluster_.name(i), " does not answer: ", read.status().ToString()));
-      }
-      absl::SleepFor(kPause);
-    }
-  }
+  const auto probe = [this](const std::string& endpoint) {
+    return client_->kv().Get("ready", {}, {.timeout = absl::Seconds(2), .endpoint = endpoint}).status();
+  };
+  for (int i = 0; i < cluster_.size(); ++i) KEEL_RETURN_IF_ERROR(AwaitMember(cluster_, i, probe));
   return absl::OkStatus();
 }
 

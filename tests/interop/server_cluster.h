@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "keel/client.h"
+#include "tests/support/temp_dir.h"
 #include "tools/local_cluster/local_cluster.h"
 
 namespace keel::interop {
@@ -21,7 +22,6 @@ class ServerCluster {
  public:
   // `server` is a path or found in PATH. Returns when every member answers a linearizable read.
   static absl::StatusOr<std::unique_ptr<ServerCluster>> Start(const std::string& server, Transport transport);
-  ~ServerCluster();
 
   // kill -9: the leader first, later those that have not been killed yet; so after three calls, with RestartKilled()
   // between them, every stream of every client has been cut at least once. Returns what was killed.
@@ -37,13 +37,12 @@ class ServerCluster {
   std::string LogTails() const { return cluster_.LogTails(); }
 
  private:
-  ServerCluster(std::string dir, std::string tls_dir, tools::LocalCluster cluster, std::unique_ptr<Client> client)
-      : dir_(std::move(dir)), tls_dir_(std::move(tls_dir)), cluster_(std::move(cluster)), client_(std::move(client)) {}
+  explicit ServerCluster(Transport transport) : tls_dir_(transport == Transport::kPlain ? "" : dir_ / "certs") {}
   absl::Status AwaitAll();
   absl::Status EnableAuth();
   absl::StatusOr<int> Leader();
 
-  const std::string dir_;
+  TempDir dir_;
   const std::string tls_dir_;  // Empty: plain text.
   tools::LocalCluster cluster_;
   std::unique_ptr<Client> client_;

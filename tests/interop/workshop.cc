@@ -15,6 +15,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "base/status_macros.h"
+#include "tests/support/paths.h"
 #include "tools/local_cluster/child_process.h"
 
 namespace keel::interop {
@@ -24,8 +25,8 @@ namespace fs = std::filesystem;
 
 constexpr char kBuilt[] = "built";
 constexpr char kSkipped[] = "skipped: ";
-// What `timeout` exits with when it had to end the command.
-constexpr int kTimedOut = 124;
+// This is longer than ctest waits for a build, so it only ends a hung build that was started by hand.
+constexpr absl::Duration kCommandTimeout = absl::Hours(1);
 
 bool InPath(const std::string& program) {
   const char* path = std::getenv("PATH");
@@ -78,6 +79,15 @@ std::string LastWords(std::string_view text) {
   return absl::StrJoin(lines, " | ");
 }
 
+bool SaysUnavailable(const std::string& output) {
+  const std::string lowered = absl::AsciiStrToLower(output);
+  const std::string texts = Contents(SourcePath("tests/interop/unavailable.txt"));
+  for (absl::string_view text : absl::StrSplit(texts, '\n', absl::SkipEmpty())) {
+    if (text.front() != '#' && absl::StrContains(lowered, text)) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 absl::StatusOr<BuildOutcome> Workshop::Build() {
@@ -101,17 +111,14 @@ absl::StatusOr<BuildOutcome> Workshop::BuildAfresh() {
     fs::remove(downloaded_file);
     for (const ClientProgram::Command& command : program_.download) {
       const absl::Status status = Run(command);
-      if (!status.ok()) return BuildOutcome{.skipped = true, .reason = absl::StrCat("download: ", status.message())};
+      if (absl::IsUnavailable(status)) {
+        return BuildOutcome{.skipped = true, .reason = absl::StrCat("download: ", status.message())};
+      }
+      KEEL_RETURN_IF_ERROR(status);
     }
     Write(downloaded_file, Locks());
   }
-  for (const ClientProgram::Command& command : program_.compile) {
-    const absl::Status status = Run(command);
-    if (absl::IsDeadlineExceeded(status)) {
-      return BuildOutcome{.skipped = true, .reason = absl::StrCat("compilation: ", status.message())};
-    }
-    KEEL_RETURN_IF_ERROR(status);
-  }
+  for (const ClientProgram::Command& command : program_.compile) KEEL_RETURN_IF_ERROR(Run(command));
   return BuildOutcome{};
 }
 
@@ -126,28 +133,15 @@ absl::StatusOr<BuildOutcome> Workshop::Outcome() const {
 }
 
 absl::Status Workshop::Run(const ClientProgram::Command& command) const {
-  // `timeout` ends the compilers that a build tool has started as well; other tests come first on a busy machine.
-  std::vector<std::string> argv = {"nice",
-                                   "-n",
-                                   "10",
-                                   "env",
-                                   "-C",
-                                   dir_,
-                                   "timeout",
-                                   "--kill-after=5",
-                                   absl::StrCat(absl::ToInt64Seconds(command.limit))};
-  argv.insert(argv.end(), command.argv.begin(), command.argv.end());
-  const std::string what = absl::StrJoin(command.argv, " ");
-  auto result =
-      tools::RunCommand({.argv = argv, .environment = program_.environment}, command.limit + absl::Seconds(30));
-  KEEL_RETURN_IF_ERROR(result.status());
-  if (result->exit_code == kTimedOut) {
-    return absl::DeadlineExceededError(
-        absl::StrCat("'", what, "' did not end within ", absl::FormatDuration(command.limit)));
-  }
-  if (result->exit_code == 0) return absl::OkStatus();
-  return absl::InternalError(
-      absl::StrCat("'", what, "' failed: ", LastWords(absl::StrCat(result->out, "\n", result->err))));
+  // Other tests come first on a busy machine.
+  std::vector<std::string> argv = {"nice", "-n", "10", "env", "-C", dir_};
+  argv.insert(argv.end(), command.begin(), command.end());
+  KEEL_ASSIGN_OR_RETURN(const tools::CommandResult result,
+                        tools::RunCommand({.argv = argv, .environment = program_.environment}, kCommandTimeout));
+  if (result.exit_code == 0) return absl::OkStatus();
+  const std::string output = absl::StrCat(result.out, "\n", result.err);
+  return absl::Status(SaysUnavailable(output) ? absl::StatusCode::kUnavailable : absl::StatusCode::kInternal,
+                      absl::StrCat("'", absl::StrJoin(command, " "), "' failed: ", LastWords(output)));
 }
 
 std::string Workshop::Locks() const {

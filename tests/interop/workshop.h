@@ -22,8 +22,8 @@ class Workshop {
   Workshop(ClientProgram program, std::string sources, std::string dir)
       : program_(std::move(program)), sources_(std::move(sources)), dir_(std::move(dir)) {}
 
-  // Skipped: a toolchain or a registry is missing, or took longer than the limit. An error: the program does not
-  // compile. What was downloaded for the same lock files is kept.
+  // Skipped: a toolchain or a registry is missing. Every other failure is an error, and a slow command is waited for.
+  // What was downloaded for the same lock files is kept.
   absl::StatusOr<BuildOutcome> Build();
   // What the last Build() ended with. kFailedPrecondition: there was none, or it failed.
   absl::StatusOr<BuildOutcome> Outcome() const;

@@ -1,2 +1,5 @@
-keel_test(log_test UNITY LIBS keel_storage_log keel_storage_files)
+keel_test(log_test PROGRAM storage
+  LIBS keel_storage_log keel_storage_files
+  QUICK .
+  SLOW QuotaTest RaftLogTest.Random SnapshotStreamTest.NoFlippedBit)
 set_source_files_properties(disk_reserve_test.cc raft_log_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

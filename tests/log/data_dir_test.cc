@@ -10,7 +10,7 @@
 #include <fstream>
 #include <iterator>
 
-#include "tests/log/temp_dir.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::storage {
 namespace {

@@ -10,7 +10,7 @@
 #include "base/random.h"
 #include "storage/disk.h"
 #include "storage/filler.h"
-#include "tests/log/temp_dir.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::storage {
 namespace {

@@ -18,7 +18,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tests/log/mounted_image.h"
-#include "tests/log/temp_dir.h"
+#include "tests/support/temp_dir.h"
 
 namespace {
 

@@ -12,7 +12,7 @@
 #include "storage/log/raft_log.h"
 #include "storage/log/segment.h"
 #include "storage/log/vote_file.h"
-#include "tests/log/temp_dir.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::storage {
 namespace {

@@ -7,7 +7,7 @@
 #include <fstream>
 #include <thread>
 
-#include "tests/log/temp_dir.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::storage {
 namespace {

@@ -15,7 +15,7 @@
 #include "storage/log/record.h"
 #include "storage/log/segment.h"
 #include "tests/log/faulty_disk.h"
-#include "tests/log/temp_dir.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::storage {
 namespace {

@@ -14,7 +14,7 @@
 #include "base/random.h"
 #include "base/sha256.h"
 #include "storage/snapshot/backup_file.h"
-#include "tests/log/temp_dir.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::storage {
 namespace {

@@ -40,15 +40,6 @@ constexpr char kPrefix[] = "crash/";
 constexpr uint64_t kLogSegmentBytes = 8u << 10;
 constexpr uint64_t kCatchupEntries = 20;
 
-// Where images are made: in memory, where the machine has such a place.
-std::string ScratchRoot() {
-  std::error_code error;
-  const std::filesystem::path memory = "/dev/shm";
-  const auto space = std::filesystem::space(memory, error);
-  if (!error && space.available > (256u << 20)) return memory.string();
-  return std::filesystem::temp_directory_path().string();
-}
-
 // A number from the environment.
 uint64_t Setting(const char* name, uint64_t otherwise) {
   const char* const text = std::getenv(name);
@@ -110,7 +101,7 @@ class Trio {
   Client& client() { return *client_; }
 
   void Start(size_t i) {
-    auto server = Server::Start(configs_[i], [](const absl::Status& status) { FAIL() << status; });
+    auto server = StartServer(configs_[i]);
     ASSERT_TRUE(server.ok()) << server.status();
     servers_[i] = *std::move(server);
   }
@@ -299,8 +290,8 @@ TEST(MemberCrashTest, AfterEveryFileOperationOfItsLifeAMemberComesBackWhole) {
   ASSERT_NO_FATAL_FAILURE(LiveAndTrace(&trio, absl::StrCat(dir.path(), "/n3"), &life));
   trio.Stop(0);
 
-  std::string scratch = absl::StrCat(ScratchRoot(), "/keel-crash-XXXXXX");
-  ASSERT_NE(mkdtemp(scratch.data()), nullptr);
+  const TempDir images_dir(TempDir::Medium::kMemory);
+  const std::string& scratch = images_dir.path();
   Config config = trio.config(2);
   const crash::HastySyncs hasty;
   Random random(seed);
@@ -347,7 +338,6 @@ TEST(MemberCrashTest, AfterEveryFileOperationOfItsLifeAMemberComesBackWhole) {
     examine(some, "a power cut that took some of it");
     if (HasFailure()) break;
   }
-  std::filesystem::remove_all(scratch);
   std::cout << operations << " file operations, " << images << " images, " << examined.size()
             << " of them different, opened and found whole, " << acknowledged << " revisions acknowledged\n";
   // The life has been a full one.

@@ -16,13 +16,14 @@
 #include "tests/end_to_end/fixture.h"
 #include "tests/monitoring/fake_collector.h"
 #include "tests/monitoring/query_check.h"
+#include "tests/support/paths.h"
 
 namespace keel::test {
 namespace {
 
-constexpr char kAlertsFile[] = KEEL_SOURCE_DIR "/packaging/monitoring/alerts.yaml";
-constexpr char kDashboardFile[] = KEEL_SOURCE_DIR "/packaging/monitoring/dashboard.json";
-constexpr char kAlertTestsFile[] = KEEL_SOURCE_DIR "/tests/monitoring/alerts_test.yaml";
+const std::string kAlertsFile = SourcePath("packaging/monitoring/alerts.yaml");
+const std::string kDashboardFile = SourcePath("packaging/monitoring/dashboard.json");
+const std::string kAlertTestsFile = SourcePath("tests/monitoring/alerts_test.yaml");
 
 struct NamedQuery {
   std::string owner;  // An alert, a panel or a variable.
@@ -114,15 +115,12 @@ TEST_F(ExportedSeriesTest, TheDashboardAndTheAlertsNameOnlyWhatAMemberExports) {
   OutputOf({KEELCTL_PATH, "cert", "ca", "--dir", certs});
   for (const char* member : {"n1", "n2"}) OutputOf({KEELCTL_PATH, "cert", "member", member, "--dir", certs});
   FakeCollector collector;
-  auto cluster = tools::LocalCluster::Create(
-      {.keeld = KEELD_PATH,
-       .dir = dir_.path(),
-       .members = 2,
-       .extra_flags = {"--archive-dir=" + dir_.path() + "/archive", "--enable-distributed-tracing",
-                       "--distributed-tracing-address=" + collector.address()},
-       .tls_dir = certs});
-  ASSERT_TRUE(cluster.ok()) << cluster.status();
-  cluster_ = std::make_unique<tools::LocalCluster>(*std::move(cluster));
+  cluster_ = std::make_unique<tools::LocalCluster>(
+      NewCluster({.dir = dir_.path(),
+                  .members = 2,
+                  .extra_flags = {"--archive-dir=" + dir_.path() + "/archive", "--enable-distributed-tracing",
+                                  "--distributed-tracing-address=" + collector.address()},
+                  .tls_dir = certs}));
   ASSERT_TRUE(cluster_->StartAll().ok());
   const auto ask = [&](const std::string& path, const std::string& body) {
     std::vector<std::string> curl = {"curl",

@@ -11,14 +11,15 @@ keel_compile_together(keel-mutants)
 set_source_files_properties(${root}/tests/raft/fast_election_test.cc ${root}/tests/scenarios/interpreter.cc
   ${root}/tests/scenarios/oracle.cc ${root}/tests/scenarios/text.cc ${root}/tests/sim/isolation.cc
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-target_compile_definitions(keel-mutants PRIVATE
-  KEEL_MUTANTS=1
-  KEEL_STORIES_DIR="${root}/tests/scenarios/stories"
-  KEEL_RECORDED_CHECKS="${CMAKE_CURRENT_SOURCE_DIR}/recorded.txt")
+target_compile_definitions(keel-mutants PRIVATE KEEL_MUTANTS=1)
 # Unoptimised, the seeds would take too long; fully optimised, the build would.
 target_compile_options(keel-mutants PRIVATE -Og)
+if(CMAKE_BUILD_TYPE STREQUAL "Release")  # Elsewhere the precompiled header is for another level.
+  keel_test_code(keel-mutants)
+endif()
 # The rest of a whole member comes from the ordinary libraries; the linker takes from them only what is missing.
 target_link_libraries(keel-mutants PRIVATE keel_sim_full keel_base keel_proto keel_storage_files absl::any_invocable absl::btree
-                      absl::flat_hash_map absl::flat_hash_set GTest::gmock GTest::gtest keel_warnings)
+                      absl::flat_hash_map absl::flat_hash_set GTest::gmock GTest::gtest keel_test_support keel_warnings)
 add_test(NAME keel-mutants COMMAND keel-mutants)
 set_tests_properties(keel-mutants PROPERTIES TIMEOUT 300)
+keel_tests_need(keel-mutants)

@@ -14,6 +14,7 @@
 #include "tests/explorer/explorer.h"
 #include "tests/scenarios/script.h"
 #include "tests/sim/profile.h"
+#include "tests/support/paths.h"
 
 namespace keel::mutants {
 namespace {
@@ -74,7 +75,8 @@ std::optional<Check> FindCheck(std::string_view name) {
   Check check;
   check.name = std::string(name);
   if (parts[0] == "script" && parts.size() == 2) {
-    const std::filesystem::path path = std::filesystem::path(KEEL_STORIES_DIR) / (parts[1] + ".txt");
+    const std::filesystem::path path =
+        std::filesystem::path(SourcePath("tests/scenarios/stories")) / (parts[1] + ".txt");
     if (!std::filesystem::exists(path)) return std::nullopt;
     check.seconds_max = kScriptSeconds;
     check.run = [path](volatile uint64_t*) { return RunStory(path); };
@@ -109,7 +111,7 @@ std::optional<Check> FindCheck(std::string_view name) {
 
 std::vector<std::string> ScriptChecks() {
   std::vector<std::string> names;
-  for (const auto& file : std::filesystem::directory_iterator(KEEL_STORIES_DIR)) {
+  for (const auto& file : std::filesystem::directory_iterator(SourcePath("tests/scenarios/stories"))) {
     if (file.path().extension() == ".txt") names.push_back(absl::StrCat("script/", file.path().stem().string()));
   }
   std::sort(names.begin(), names.end());

@@ -30,6 +30,7 @@
 #include "tests/mutants/checks.h"
 #include "tests/mutants/isolated.h"
 #include "tests/sim_full/cluster.h"
+#include "tests/support/paths.h"
 
 namespace keel::mutants {
 namespace {
@@ -47,7 +48,7 @@ struct Row {
 
 std::map<std::string, std::vector<std::string>> Recorded() {
   std::map<std::string, std::vector<std::string>> recorded;
-  std::ifstream in(KEEL_RECORDED_CHECKS);
+  std::ifstream in(SourcePath("tests/mutants/recorded.txt"));
   std::string line;
   while (std::getline(in, line)) {
     std::istringstream words(line);

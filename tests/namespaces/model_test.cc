@@ -346,7 +346,7 @@ class NamespaceModelTest : public ::testing::Test {
 
   const uint64_t seed_ = Seed();
   Random random_{seed_};
-  test::TempDir dir_;
+  TempDir dir_;
   NamespaceModel model_;
   Replica single_{{.dir = dir_.path() + "/state",
                    .value_cache_bytes = 16u << 10,

@@ -15,7 +15,7 @@
 
 #include "raft/node.h"
 #include "storage/log/raft_log.h"
-#include "tests/log/temp_dir.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::raft {
 

@@ -12,9 +12,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "tests/log/temp_dir.h"
 #include "tests/pages/private_network.h"
 #include "tests/pages/shell_blocks.h"
+#include "tests/support/paths.h"
+#include "tests/support/temp_dir.h"
 #include "tools/local_cluster/child_process.h"
 
 namespace keel::test {
@@ -70,7 +71,7 @@ sudo() { echo 'what changes the machine is to be marked as not tested'; return 1
       absl::StrAppend(&script,
                       "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir own && cd own\nunset ${!KEELCTL_*}\n");
     }
-    for (const ShellBlock& block : ShellBlocks(Contents(absl::StrCat(KEEL_SOURCE_DIR, "/", page)))) {
+    for (const ShellBlock& block : ShellBlocks(Contents(SourcePath(page)))) {
       const std::string place = absl::StrCat(page, ":", block.line);
       if (block.left_out.empty()) {
         absl::StrAppend(&script, "echo '--- ", place, "'\n", block.text);
@@ -89,7 +90,7 @@ size_t LastBlockStart(const std::string& said) {
 }
 
 TEST(PagesTest, NoCommandOfTheOperationsGuideIsLeftOut) {
-  const std::vector<ShellBlock> blocks = ShellBlocks(Contents(KEEL_SOURCE_DIR "/docs/operations.md"));
+  const std::vector<ShellBlock> blocks = ShellBlocks(Contents(SourcePath("docs/operations.md")));
   EXPECT_FALSE(blocks.empty());
   for (const ShellBlock& block : blocks) EXPECT_EQ(block.left_out, "") << "line " << block.line;
 }
@@ -100,7 +101,7 @@ TEST(PagesTest, NoAddressIsInTheEphemeralPortRange) {
   const std::regex address(R"(for i in [\d ]*(\d);|(?:127\.0\.0\.1:|localhost:|\[\d\]=)(\$\{i\})?(\d{1,5}))");
   int addresses = 0;
   for (const std::string page : kPages) {
-    const std::string text = Contents(absl::StrCat(KEEL_SOURCE_DIR, "/", page));
+    const std::string text = Contents(SourcePath(page));
     std::string last_i;
     for (std::sregex_iterator it(text.begin(), text.end(), address), end; it != end; ++it) {
       if (it->length(1) > 0) {
@@ -123,7 +124,8 @@ TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   }
   const TempDir dir;
   const TempDir logs;
-  const std::string path = absl::StrCat("PATH=", KEEL_PROGRAM_DIRS, ":", getenv("PATH"));
+  const std::string path =
+      absl::StrCat("PATH=", BuildPath("tools/keeld"), ":", BuildPath("tools/keelctl"), ":", getenv("PATH"));
   auto shell = tools::ChildProcess::Start(
       {.argv = {"bash", "-c", Session(dir.path())}, .environment = {path}, .output_file = logs / "session"});
   ASSERT_TRUE(shell.ok()) << shell.status();

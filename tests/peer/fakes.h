@@ -21,8 +21,11 @@
 #include "server/lease/lease_keeper.h"
 #include "tests/server/free_port.h"
 #include "tests/server/null_lease_keeper.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::server {
+// Other folders of the same test program have classes with these names.
+inline namespace peer_tests {
 
 inline constexpr absl::Duration kGenerous = absl::Seconds(20);
 
@@ -167,25 +170,5 @@ class FakeLeaseKeeper final : public NullLeaseKeeper {
 
 inline Url FreeUrl() { return {.scheme = Url::Scheme::kHttp, .host = "127.0.0.1", .port = FreePort(), .path = ""}; }
 
-// An empty directory, removed at the end.
-class TempDir {
- public:
-  TempDir() {
-    std::string pattern = (std::filesystem::temp_directory_path() / "keel-peer-XXXXXX").string();
-    KEEL_CHECK(mkdtemp(pattern.data()) != nullptr);
-    path_ = pattern;
-  }
-  ~TempDir() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
-  }
-  TempDir(const TempDir&) = delete;
-  TempDir& operator=(const TempDir&) = delete;
-
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
-};
-
+}  // namespace peer_tests
 }  // namespace keel::server

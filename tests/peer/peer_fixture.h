@@ -11,8 +11,11 @@
 
 #include "server/peer/peer_network.h"
 #include "tests/peer/fakes.h"
+#include "tests/support/eventually.h"
 
 namespace keel::server {
+// Other folders of the same test program have classes with these names.
+inline namespace peer_tests {
 
 inline constexpr uint64_t kCluster = 0xc1;
 
@@ -61,17 +64,11 @@ class PeerNetworkTest : public ::testing::Test {
   static bool AwaitConnected(const PeerNetwork& network, int count) {
     return AwaitTrue([&] { return network.connected() == count; });
   }
-  static bool AwaitTrue(const std::function<bool()>& condition) {
-    const absl::Time deadline = absl::Now() + kGenerous;
-    while (!condition()) {
-      if (absl::Now() > deadline) return false;
-      std::this_thread::sleep_for(std::chrono::milliseconds(2));
-    }
-    return true;
-  }
+  static bool AwaitTrue(const std::function<bool()>& condition) { return Eventually(condition, kGenerous); }
 
   std::map<raft::MemberId, Url> urls_;
   const raft::MemberId a_{1}, b_{2}, c_{3};
 };
 
+}  // namespace peer_tests
 }  // namespace keel::server

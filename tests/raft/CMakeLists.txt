@@ -1,5 +1,5 @@
 set_source_files_properties(fast_election_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-keel_test(raft_test UNITY LIBS keel_raft)
+keel_test(raft_test PROGRAM core LIBS keel_raft QUICK .)
 
 file(GLOB models CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/raft/model/*.pml)
 foreach(model ${models})

@@ -1,11 +1,10 @@
-// One test per file in stories/. `--rewrite` records what the scripts print now; read the difference before you keep
-// it. A broken invariant and a false `expect` fail all the same.
+// One test per file in stories/. With KEEL_REWRITE_STORIES=1 it records what the scripts print now; read the difference
+// before you keep it. A broken invariant and a false `expect` fail all the same.
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <cstdio>
-#include <cstring>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <set>
@@ -16,11 +15,10 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "tests/scenarios/script.h"
+#include "tests/support/paths.h"
 
 namespace keel::raft::scenario {
 namespace {
-
-bool rewrite = false;
 
 std::string Load(const std::filesystem::path& path) {
   std::ifstream in(path);
@@ -33,12 +31,13 @@ class Story : public testing::Test {
  public:
   explicit Story(std::filesystem::path path) : path_(std::move(path)) {}
   void TestBody() override {
+    KEEL_CHECK_OK(ConfigureLog({.level = LogLevel::kError}));  // The driver logs every election.
     const absl::StatusOr<Script> script = ParseScript(Load(path_));
     ASSERT_TRUE(script.ok()) << path_ << ": " << script.status().message();
     SCOPED_TRACE(script->claim);
     const ScriptResult result = RunScript(*script);
     EXPECT_GT(result.comparisons, 0u) << "nothing was compared";
-    if (rewrite) {
+    if (std::getenv("KEEL_REWRITE_STORIES") != nullptr) {
       std::ofstream(path_) << result.rewritten;
       // What was recorded must run as recorded; only this shows what `expect` and the oracle say.
       const absl::StatusOr<Script> again = ParseScript(result.rewritten);
@@ -46,7 +45,7 @@ class Story : public testing::Test {
       EXPECT_EQ(RunScript(*again).failure, "") << path_.filename();
       return;
     }
-    EXPECT_EQ(result.failure, "") << path_.filename() << " (to record what it prints now: scenario_test --rewrite)";
+    EXPECT_EQ(result.failure, "") << path_.filename() << " (to record what it prints now: KEEL_REWRITE_STORIES=1)";
   }
 
  private:
@@ -55,12 +54,20 @@ class Story : public testing::Test {
 
 std::vector<std::filesystem::path> Stories() {
   std::vector<std::filesystem::path> paths;
-  for (const auto& file : std::filesystem::directory_iterator(KEEL_STORIES_DIR)) {
+  for (const auto& file : std::filesystem::directory_iterator(SourcePath("tests/scenarios/stories"))) {
     if (file.path().extension() == ".txt") paths.push_back(file.path());
   }
   std::sort(paths.begin(), paths.end());
   return paths;
 }
+
+[[maybe_unused]] const bool kStoriesAreRegistered = [] {
+  for (const std::filesystem::path& path : Stories()) {
+    testing::RegisterTest("ScenarioTest", path.stem().c_str(), nullptr, nullptr, __FILE__, __LINE__,
+                          [path]() -> testing::Test* { return new Story(path); });
+  }
+  return true;
+}();
 
 // The historical failures that concern Raft, membership, snapshots and reads; E27 is topology_test.cc.
 constexpr const char* kMustBeCovered[] = {"J1",  "J5",  "J6",  "J7",  "J8",  "J10", "E2",  "E12",      "E13",
@@ -100,20 +107,3 @@ sync 2
 
 }  // namespace
 }  // namespace keel::raft::scenario
-
-int main(int argc, char** argv) {
-  KEEL_CHECK_OK(keel::ConfigureLog({.level = keel::LogLevel::kError}));  // The driver logs every election.
-  testing::InitGoogleTest(&argc, argv);
-  using keel::raft::scenario::Story;
-  for (int i = 1; i < argc; ++i) keel::raft::scenario::rewrite |= std::strcmp(argv[i], "--rewrite") == 0;
-  const std::vector<std::filesystem::path> stories = keel::raft::scenario::Stories();
-  if (stories.empty()) {
-    std::fprintf(stderr, "no stories in %s\n", KEEL_STORIES_DIR);
-    return 1;
-  }
-  for (const std::filesystem::path& path : stories) {
-    testing::RegisterTest("ScenarioTest", path.stem().c_str(), nullptr, nullptr, __FILE__, __LINE__,
-                          [path]() -> testing::Test* { return new Story(path); });
-  }
-  return RUN_ALL_TESTS();
-}

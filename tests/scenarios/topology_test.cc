@@ -6,6 +6,8 @@
 
 #include <functional>
 
+#include "base/check.h"
+#include "base/log.h"
 #include "tests/scenarios/group.h"
 
 namespace keel::raft::scenario {
@@ -32,6 +34,7 @@ void InTopology(Group* group, uint64_t n, const LinkIsUp& is_up) {
 }
 
 void ExpectLeaderWherePossible(uint64_t n, const LinkIsUp& is_up) {
+  KEEL_CHECK_OK(ConfigureLog({.level = LogLevel::kError}));  // The driver logs every election.
   Group group;
   ASSERT_NO_FATAL_FAILURE(InTopology(&group, n, is_up));
   bool possible = false;

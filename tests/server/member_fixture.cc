@@ -1,22 +1,17 @@
 #include "tests/server/member_fixture.h"
 
 #include <arpa/inet.h>
-#include <stdlib.h>
+#include <gtest/gtest.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <cstdio>
-#include <filesystem>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
-#include "base/check.h"
 #include "base/string_view.h"
 
 namespace keel::server {
 namespace {
-
-constexpr absl::Duration kPatience = absl::Seconds(60);
 
 sockaddr_in Loopback(uint16_t port) {
   sockaddr_in address{};
@@ -27,17 +22,6 @@ sockaddr_in Loopback(uint16_t port) {
 }
 
 }  // namespace
-
-TempDir::TempDir() {
-  std::string name = (std::filesystem::temp_directory_path() / "keel-server-XXXXXX").string();
-  KEEL_CHECK(mkdtemp(name.data()) != nullptr);
-  path_ = name;
-}
-
-TempDir::~TempDir() {
-  std::error_code ignored;
-  std::filesystem::remove_all(path_, ignored);
-}
 
 Config OneMember(const std::string& dir) {
   Config config;
@@ -51,6 +35,10 @@ Config OneMember(const std::string& dir) {
   config.heartbeat_ms = 20;
   config.election_ms = 100;
   return config;
+}
+
+absl::StatusOr<std::unique_ptr<Server>> StartServer(Config config) {
+  return Server::Start(std::move(config), [](const absl::Status& status) { ADD_FAILURE() << "fatal: " << status; });
 }
 
 HttpAnswer HttpCall(const Url& url, std::string_view method, std::string_view target) {
@@ -74,15 +62,6 @@ HttpAnswer HttpCall(const Url& url, std::string_view method, std::string_view ta
   answer.headers = text.substr(0, end + 2);
   answer.body = text.substr(end + 4);
   return answer;
-}
-
-bool Eventually(const std::function<bool()>& holds) {
-  const absl::Time deadline = absl::Now() + kPatience;
-  while (!holds()) {
-    if (absl::Now() > deadline) return false;
-    absl::SleepFor(absl::Milliseconds(5));  // Between two looks at something that tells nobody when it changes.
-  }
-  return true;
 }
 
 }  // namespace keel::server

@@ -10,22 +10,16 @@
 
 #include "server/server.h"
 #include "tests/server/free_port.h"
+#include "tests/support/eventually.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::server {
 
-// A directory that goes with the test.
-class TempDir {
- public:
-  TempDir();
-  ~TempDir();
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
-};
-
 // A member alone in its cluster: n1 on free ports of 127.0.0.1, data in <dir>/n1, quick elections.
 Config OneMember(const std::string& dir);
+
+// Starts a member in this process. A fatal error of the running member fails the test.
+absl::StatusOr<std::unique_ptr<Server>> StartServer(Config config);
 
 struct HttpAnswer {
   int status = 0;
@@ -35,8 +29,5 @@ struct HttpAnswer {
 
 // One request on a connection of its own.
 HttpAnswer HttpCall(const Url& url, std::string_view method, std::string_view target);
-
-// Calls `holds` until it says true; false after a generous while.
-bool Eventually(const std::function<bool()>& holds);
 
 }  // namespace keel::server

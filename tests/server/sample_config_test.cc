@@ -98,7 +98,7 @@ TEST_P(SampleConfigTest, StartsAMember) {
   ASSERT_TRUE(line.ok()) << line.status();
   EXPECT_THAT(line->warnings, ElementsAre(HasSubstr("enable-pprof"), HasSubstr("read ")));
   EXPECT_EQ(line->config.log_level, LogLevel::kDebug);
-  auto server = Server::Start(line->config, [](const absl::Status& status) { ADD_FAILURE() << "fatal: " << status; });
+  auto server = StartServer(line->config);
   ASSERT_TRUE(server.ok()) << server.status();
   absl::Notification ready;
   (*server)->OnReady([&ready] { ready.Notify(); });

@@ -32,7 +32,7 @@ using ::testing::Not;
 class ServerTest : public ::testing::Test {
  protected:
   void Start(Config config) {
-    auto server = Server::Start(std::move(config), [](absl::Status status) { ADD_FAILURE() << "fatal: " << status; });
+    auto server = StartServer(std::move(config));
     ASSERT_TRUE(server.ok()) << server.status();
     server_ = *std::move(server);
     url_ = server_->client_addresses().front();

@@ -33,7 +33,7 @@ class StartCheckTest : public ::testing::Test {
   StartCheckTest() : config_(OneMember(dir_.path())) {}
 
   std::unique_ptr<Server> StartMember() {
-    auto server = Server::Start(config_, [](const absl::Status& status) { FAIL() << status; });
+    auto server = StartServer(config_);
     EXPECT_TRUE(server.ok()) << server.status();
     absl::Notification ready;
     (*server)->OnReady([&ready] { ready.Notify(); });

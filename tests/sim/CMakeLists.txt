@@ -8,5 +8,5 @@ keel_room(keel_sim UNITY
   PRIVATE absl::btree absl::flat_hash_map)
 set(inline_more -O3 --param=inline-unit-growth=200 --param=max-inline-insns-auto=60)
 target_compile_options(keel_sim PRIVATE "$<$<AND:$<CONFIG:Release>,$<CXX_COMPILER_ID:GNU>>:${inline_more}>")
-keel_test(keel_sim_test UNITY DIRS test LIBS keel_sim TIMEOUT 300)
+keel_test(keel_sim_test PROGRAM sim DIR test LIBS keel_sim TIMEOUT 300)
 set_source_files_properties(isolation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -17,25 +17,9 @@
 #include "gtest/gtest.h"
 #include "storage/state/apply_batch.h"
 #include "storage/state/state_store.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::storage {
-
-// Removed with everything in it at the end.
-class TempDir {
- public:
-  TempDir() {
-    std::string pattern = ::testing::TempDir() + "/keel-state-XXXXXX";
-    path_ = mkdtemp(pattern.data());
-  }
-  ~TempDir() { std::filesystem::remove_all(path_); }
-  TempDir(const TempDir&) = delete;
-  TempDir& operator=(const TempDir&) = delete;
-
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
-};
 
 inline etcdserverpb::PutRequest PutOf(const std::string& key, const std::string& value, int64_t lease = 0) {
   etcdserverpb::PutRequest request;

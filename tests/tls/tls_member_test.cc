@@ -19,6 +19,7 @@
 #include "server/server.h"
 #include "tests/gateway/curl_client.h"
 #include "tests/server/member_fixture.h"
+#include "tests/support/paths.h"
 #include "tests/tls/test_authority.h"
 #include "tests/tls/tls_client.h"
 #include "tools/local_cluster/child_process.h"
@@ -41,8 +42,7 @@ class TlsMemberTest : public ::testing::Test {
     config.advertise_client_urls = config.listen_client_urls;
     config.listen_metrics_urls = {Url{.scheme = Url::Scheme::kHttps, .host = "127.0.0.1", .port = FreePort()}};
     metrics_url_ = config.listen_metrics_urls.front();
-    auto server =
-        Server::Start(std::move(config), [](const absl::Status& status) { ADD_FAILURE() << "fatal: " << status; });
+    auto server = StartServer(std::move(config));
     ASSERT_TRUE(server.ok()) << server.status();
     server_ = *std::move(server);
     url_ = server_->client_addresses().front();
@@ -128,8 +128,8 @@ TEST_F(TlsMemberTest, EveryClientIsServedOnOnePort) {
   }
   EXPECT_THAT(Run("etcdctl", {"put", "a", "1"}), StartsWith("OK"));
   EXPECT_EQ(Run("etcdctl", {"get", "a"}), "a\n1\n");
-  EXPECT_THAT(Run(KEEL_KEELCTL_PATH, {"put", "b", "2"}), StartsWith("OK"));
-  EXPECT_EQ(Run(KEEL_KEELCTL_PATH, {"get", "b"}), "b\n2\n");
+  EXPECT_THAT(Run(KEELCTL_PATH, {"put", "b", "2"}), StartsWith("OK"));
+  EXPECT_EQ(Run(KEELCTL_PATH, {"get", "b"}), "b\n2\n");
 }
 
 TEST_F(TlsMemberTest, WebSocketsComeThroughTls) {

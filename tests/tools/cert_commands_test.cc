@@ -13,6 +13,7 @@
 #include "absl/time/clock.h"
 #include "certificate/certificate_maker.h"
 #include "server/checkup/expiry.h"
+#include "tests/support/temp_dir.h"
 #include "tools/keelctl/certificate_report.h"
 #include "tools/keelctl/cli.h"
 
@@ -33,13 +34,6 @@ class CertCommandsTest : public ::testing::Test {
     std::string err;
   };
 
-  void SetUp() override {
-    std::string name = testing::TempDir() + "keel-cert-XXXXXX";
-    ASSERT_NE(mkdtemp(name.data()), nullptr);
-    dir_ = name;
-  }
-  void TearDown() override { std::filesystem::remove_all(dir_); }
-
   Said Cert(std::vector<std::string> args) {
     args.insert(args.begin(), "cert");
     std::istringstream in;
@@ -51,7 +45,8 @@ class CertCommandsTest : public ::testing::Test {
   std::string In(const std::string& file) const { return dir_ + "/" + file; }
   std::string Dir() const { return "--dir=" + dir_; }
 
-  std::string dir_;
+  TempDir temp_;
+  const std::string dir_ = temp_.path();
 };
 
 TEST_F(CertCommandsTest, MakesAnAuthorityMembersAndClientsAndShowsThem) {

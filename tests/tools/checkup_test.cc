@@ -9,6 +9,7 @@
 #include <sstream>
 
 #include "absl/strings/str_cat.h"
+#include "tests/support/temp_dir.h"
 #include "tools/keelctl/growth_watch.h"
 #include "tools/keelctl/load_run.h"
 #include "tools/keelctl/progress_bar.h"
@@ -401,8 +402,8 @@ TEST(ProgressBarTest, WritesOverItselfAndOnlyWhereItIsSeen) {
 }
 
 TEST(GrowthWatchTest, AddsUpFilesAtAnyDepthAndShowsThem) {
-  std::string dir = (std::filesystem::temp_directory_path() / "keel-growth-XXXXXX").string();
-  ASSERT_NE(mkdtemp(dir.data()), nullptr);
+  const TempDir temp;
+  const std::string& dir = temp.path();
   EXPECT_EQ(GrowthWatch::BytesIn(dir + "/absent"), 0);
   std::filesystem::create_directories(dir + "/a/b");
   std::ofstream(dir + "/one") << "12345";
@@ -414,7 +415,6 @@ TEST(GrowthWatchTest, AddsUpFilesAtAnyDepthAndShowsThem) {
     GrowthWatch watch(bar, dir, 16);
   }
   EXPECT_THAT(err.str(), HasSubstr(" 50% 8 B written"));
-  std::filesystem::remove_all(dir);
 }
 
 }  // namespace

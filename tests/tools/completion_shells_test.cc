@@ -11,6 +11,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "tests/support/paths.h"
+#include "tests/support/temp_dir.h"
 #include "tools/keelctl/completion.h"
 #include "tools/local_cluster/child_process.h"
 
@@ -26,12 +28,6 @@ using Lines = std::vector<std::string>;
 // A folder with the script of one shell in it; keelctl is in PATH.
 class CompletionShellsTest : public ::testing::Test {
  protected:
-  void SetUp() override {
-    dir_ = (std::filesystem::temp_directory_path() / "keel-completion-XXXXXX").string();
-    ASSERT_NE(mkdtemp(dir_.data()), nullptr);
-  }
-  void TearDown() override { std::filesystem::remove_all(dir_); }
-
   static bool Has(const std::string& shell) {
     const auto found = tools::RunCommand({.argv = {"sh", "-c", absl::StrCat("command -v ", shell)}});
     return found.ok() && found->exit_code == 0;
@@ -52,7 +48,7 @@ class CompletionShellsTest : public ::testing::Test {
     Write("here/backup.db", "");
     std::vector<std::string> in_folder = {"sh", "-c", absl::StrCat("cd '", dir_, "/here' && exec \"$@\""), "sh"};
     in_folder.insert(in_folder.end(), argv.begin(), argv.end());
-    const std::string bin = std::filesystem::path(KEEL_KEELCTL_PATH).parent_path().string();
+    const std::string bin = std::filesystem::path(KEELCTL_PATH).parent_path().string();
     const auto result = tools::RunCommand(
         {.argv = in_folder,
          .environment = {absl::StrCat("PATH=", bin, ":", std::getenv("PATH")), absl::StrCat("HOME=", dir_),
@@ -66,7 +62,8 @@ class CompletionShellsTest : public ::testing::Test {
     return absl::StrSplit(result->out, '\n', absl::SkipEmpty());
   }
 
-  std::string dir_;
+  TempDir temp_;
+  const std::string dir_ = temp_.path();
 };
 
 TEST_F(CompletionShellsTest, Bash) {

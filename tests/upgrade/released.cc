@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "tests/support/paths.h"
 #include "tools/local_cluster/child_process.h"
 
 namespace keel::test {
@@ -17,7 +18,7 @@ std::string ReleasedDir() {
   if (const char* const named = std::getenv("KEEL_RELEASED"); named != nullptr) {
     return fs::is_directory(named, ignored) ? named : "";
   }
-  for (fs::path dir = KEEL_SOURCE_DIR; dir.has_relative_path(); dir = dir.parent_path()) {
+  for (fs::path dir = SourcePath(); dir.has_relative_path(); dir = dir.parent_path()) {
     const fs::path released = dir.parent_path() / "shared" / "released";
     if (fs::is_directory(released, ignored)) return released.string();
   }

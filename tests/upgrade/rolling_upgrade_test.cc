@@ -4,7 +4,7 @@
 //
 // The new program is the keeld that was built with this test; KEEL_UPGRADE_TO names another one:
 //
-//   KEEL_UPGRADE_TO=/elsewhere/keeld build/release/tests/upgrade/upgrade_test
+//   KEEL_UPGRADE_TO=/elsewhere/keeld scripts/test upgrade
 //
 // The released ones are found by released.h.
 

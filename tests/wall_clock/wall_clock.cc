@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "tests/support/paths.h"
 
 extern "C" std::atomic<int64_t>* KeelTestWallClockShift();
 
@@ -30,7 +31,8 @@ WallClock::WallClock() : shift_(KeelTestWallClockShift()) {}
 WallClock::WallClock(std::string file) : file_(std::move(file)), shift_(MakeShift(file_)) {}
 
 std::vector<std::string> WallClock::Environment() const {
-  return {absl::StrCat("LD_PRELOAD=", KEEL_TEST_SHIFTED_TIME), absl::StrCat("KEEL_TEST_WALL_CLOCK=", file_)};
+  return {absl::StrCat("LD_PRELOAD=", BuildPath("tests/wall_clock/libkeel_test_shifted_time.so")),
+          absl::StrCat("KEEL_TEST_WALL_CLOCK=", file_)};
 }
 
 }  // namespace keel::test

@@ -20,6 +20,9 @@
 #include "keel/mutex.h"
 #include "keel/session.h"
 #include "keel/watch.h"
+#include "tests/support/members.h"
+#include "tests/support/paths.h"
+#include "tests/support/temp_dir.h"
 #include "tools/local_cluster/local_cluster.h"
 
 namespace keel::test {
@@ -38,23 +41,15 @@ absl::Duration Took(const std::function<void()>& wait) {
 
 class WallClockTest : public ::testing::Test {
  protected:
-  WallClockTest() {
-    std::string pattern = absl::StrCat(std::filesystem::temp_directory_path().string(), "/keel-wall-clock-XXXXXX");
-    dir_ = mkdtemp(pattern.data());
-    members_clock_.emplace(dir_ + "/clock");
-  }
+  WallClockTest() { members_clock_.emplace(dir_ + "/clock"); }
   ~WallClockTest() override {
     if (HasFailure() && cluster_.has_value()) std::cerr << cluster_->LogTails();
     client_.reset();
     cluster_.reset();
-    std::filesystem::remove_all(dir_);
   }
 
   void Start(int members) {
-    auto cluster = tools::LocalCluster::Create(
-        {.keeld = KEELD_PATH, .dir = dir_, .members = members, .environment = members_clock_->Environment()});
-    ASSERT_TRUE(cluster.ok()) << cluster.status();
-    cluster_ = *std::move(cluster);
+    cluster_ = NewCluster({.dir = dir_, .members = members, .environment = members_clock_->Environment()});
     ASSERT_TRUE(cluster_->StartAll().ok());
     auto client = Client::Create({.endpoints = {cluster_->endpoint(0)}});
     ASSERT_TRUE(client.ok()) << client.status();
@@ -75,7 +70,8 @@ class WallClockTest : public ::testing::Test {
     return took;
   }
 
-  std::string dir_;
+  TempDir temp_;
+  const std::string dir_ = temp_.path();
   std::optional<WallClock> members_clock_;
   std::optional<tools::LocalCluster> cluster_;
   std::unique_ptr<Client> client_;

@@ -1,1 +1,1 @@
-keel_test(watch_test UNITY LIBS keel_server_watch)
+keel_test(watch_test PROGRAM server LIBS keel_server_watch QUICK . SLOW WatchRandomTest)

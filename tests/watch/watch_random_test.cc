@@ -12,6 +12,7 @@
 
 #include "base/random.h"
 #include "server/watch/watcher.h"
+#include "tests/support/temp_dir.h"
 #include "tests/watch/watch_fixture.h"
 
 namespace keel::server {
@@ -43,18 +44,10 @@ class MemoryKeyspace final : public Keyspace {
 class RealKeyspace final : public Keyspace {
  public:
   RealKeyspace() {
-    std::string pattern = (std::filesystem::temp_directory_path() / "keel-watch-XXXXXX").string();
-    KEEL_CHECK(mkdtemp(pattern.data()) != nullptr);
-    dir_ = pattern;
-    auto store = storage::StateStore::Open({.dir = dir_ + "/state"});
+    auto store = storage::StateStore::Open({.dir = dir_ / "state"});
     KEEL_CHECK_OK(store);
     store_ = *std::move(store);
     KEEL_CHECK_OK(store_->Bootstrap({.cluster_id = 1}));
-  }
-  ~RealKeyspace() override {
-    store_.reset();
-    std::error_code ignored;
-    std::filesystem::remove_all(dir_, ignored);
   }
 
   storage::StateStore* store() override { return store_.get(); }
@@ -96,7 +89,7 @@ class RealKeyspace final : public Keyspace {
   }
 
  private:
-  std::string dir_;
+  TempDir dir_;
   std::unique_ptr<storage::StateStore> store_;
   uint64_t index_ = 1;  // The bootstrap's.
 };

@@ -12,16 +12,17 @@
 
 #include "base/random.h"
 #include "tests/differential/campaign.h"
+#include "tests/support/paths.h"
 
 int main(int argc, char** argv) {
   using namespace keel::differential;
   CampaignOptions options;
   options.program = argv[0];
-  options.servers.keeld = KEELD_PATH;
+  options.servers.keeld = keel::KEELD_PATH;
   options.seed = keel::Random::EntropySeed() % 1'000'000'000;
   double seconds = 40;
   std::string replay;
-  std::string scripts = SEQUENCES_PATH;
+  std::string scripts = keel::SourcePath("tests/differential/sequences");
 
   CLI::App app("Compares keeld with etcd, request by request.");
   app.add_option("--seed", options.seed, "seed of the generated sequences; printed, and by default a new one");

@@ -1,7 +1,7 @@
 // keel-fuzz TARGET            runs the target's regression inputs, its seeds, and mutations of the seeds
 // keel-fuzz TARGET INPUT...   runs the target on these files
 //
-// KEEL_FUZZ_SECONDS (60) is how long the mutations go on, KEEL_FUZZ_SEED (1) chooses them.
+// KEEL_FUZZ_SECONDS (60) is how long the mutations go on, KEEL_FUZZ_SEED (default: a fresh one) chooses them.
 
 #include <sched.h>
 #include <sys/mman.h>
@@ -30,11 +30,12 @@
 #include "base/string_view.h"
 #include "tests/fuzz/mutation.h"
 #include "tests/fuzz/target.h"
+#include "tests/support/paths.h"
 
 namespace keel::fuzz {
 namespace {
 
-// These many mutations run at normal priority however long they take, the rest only while a processor is idle.
+// These many mutations run at the inherited priority however long they take, the rest only while a processor is idle.
 constexpr uint64_t kMutationsMin = 2000;
 constexpr size_t kInputBytesMax = 16u << 10;
 constexpr size_t kPoolSizeMax = 256;
@@ -69,7 +70,7 @@ bool RunOne(const Target& target, const std::string& input, CurrentInput* curren
 }
 
 void RunRegressions(const Target& target, CurrentInput* current) {
-  for (const auto& file : std::filesystem::directory_iterator(KEEL_FUZZ_REGRESSIONS)) {
+  for (const auto& file : std::filesystem::directory_iterator(SourcePath("tests/fuzz/regressions"))) {
     if (!file.path().filename().string().starts_with(absl::StrCat(ToAbsl(target.name), "."))) continue;
     std::cout << "regression " << file.path().filename().string() << std::endl;
     RunOne(target, ReadInput(file.path()), current);
@@ -118,7 +119,7 @@ int Main(int argc, char** argv) {
     }
     return 0;
   }
-  const uint64_t seed = NumberFromEnvironment("KEEL_FUZZ_SEED", 1);
+  const uint64_t seed = NumberFromEnvironment("KEEL_FUZZ_SEED", Random::EntropySeed());
   const std::chrono::seconds duration(NumberFromEnvironment("KEEL_FUZZ_SECONDS", 60));
   std::cout << "KEEL_FUZZ_SEED=" << seed << " KEEL_FUZZ_SECONDS=" << duration.count() << std::endl;
 

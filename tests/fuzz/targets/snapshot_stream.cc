@@ -11,7 +11,7 @@
 #include "storage/snapshot/backup_file.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/target.h"
-#include "tests/log/temp_dir.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::fuzz {
 namespace snapshot_target {

@@ -15,14 +15,17 @@
 #include "tests/interop/client_program.h"
 #include "tests/interop/trial.h"
 #include "tests/interop/workshop.h"
+#include "tests/support/paths.h"
 
 namespace keel::interop {
 namespace {
 
 constexpr int kSkipCode = 77;  // What ctest takes for "skipped".
 
+std::string WorkDir() { return BuildPath("tests/interop/clients"); }
+
 Workshop WorkshopOf(const ClientProgram& program) {
-  return Workshop(program, std::string(CLIENTS_PATH "/") + program.folder, std::string(WORK_PATH "/") + program.name);
+  return Workshop(program, SourcePath("tests/interop/clients/" + program.folder), WorkDir() + "/" + program.name);
 }
 
 int Fail(const absl::Status& status) {
@@ -36,7 +39,7 @@ int Skip(const ClientProgram& program, const std::string& reason) {
 }
 
 int Build(const std::string& name) {
-  const auto program = FindClientProgram(WORK_PATH, name);
+  const auto program = FindClientProgram(WorkDir(), name);
   if (!program.ok()) return Fail(program.status());
   const auto outcome = WorkshopOf(*program).Build();
   if (!outcome.ok()) return Fail(outcome.status());
@@ -48,7 +51,7 @@ int Build(const std::string& name) {
 int Run(const std::vector<std::string>& names, const std::string& server, Transport transport) {
   std::vector<ClientProgram> programs;
   for (const std::string& name : names) {
-    auto program = FindClientProgram(WORK_PATH, name);
+    auto program = FindClientProgram(WorkDir(), name);
     if (!program.ok()) return Fail(program.status());
     const auto outcome = WorkshopOf(*program).Outcome();
     if (!outcome.ok()) return Fail(outcome.status());
@@ -61,7 +64,7 @@ int Run(const std::vector<std::string>& names, const std::string& server, Transp
 }
 
 int List() {
-  for (const ClientProgram& program : ClientPrograms(WORK_PATH)) {
+  for (const ClientProgram& program : ClientPrograms(WorkDir())) {
     std::cout << program.name << ": " << program.client << "\n";
   }
   return 0;
@@ -91,7 +94,7 @@ int Main(int argc, char** argv) {
   CLI11_PARSE(app, argc, argv);
 
   setenv("STORIES_KEELCTL", KEELCTL_PATH, /*overwrite=*/1);
-  setenv("STORIES_SERVICES_PAGE", SERVICES_PAGE_PATH, /*overwrite=*/1);
+  setenv("STORIES_SERVICES_PAGE", SourcePath("docs/services.md").c_str(), /*overwrite=*/1);
   if (list->parsed()) return List();
   if (build->parsed()) return Build(name);
   return Run(pair->parsed() ? std::vector<std::string>{name, other} : std::vector<std::string>{name}, server,

@@ -1,0 +1,53 @@
+# ctest includes this file whenever it starts, and asks each test program for its cases. gtest_discover_tests() cannot do
+# this job, because the labels and the timeout of a case depend on its folder. See keel_test() in KeelTest.cmake.
+cmake_policy(VERSION 3.25)
+
+# Sets keel_program, and keel_cases to lines of the form "SUITE.CASE FILE".
+macro(keel_list_cases program)
+  set(keel_program "${program}")
+  set(keel_cases "")
+  if(EXISTS "${keel_program}")
+    execute_process(COMMAND "${keel_program}" --list-cases OUTPUT_VARIABLE keel_cases OUTPUT_STRIP_TRAILING_WHITESPACE
+                    COMMAND_ERROR_IS_FATAL ANY)
+    string(REPLACE "\n" ";" keel_cases "${keel_cases}")
+  endif()
+endmacro()
+
+# Registers the cases of FOLDER, and removes them from keel_cases.
+function(keel_add_cases folder)
+  cmake_parse_arguments(ARG "" "TIMEOUT" "LABELS;TOGETHER;QUICK;SLOW" ${ARGN})
+  if(NOT EXISTS "${keel_program}")
+    add_test(${folder}_NOT_BUILT "${keel_program}")
+    set_tests_properties(${folder}_NOT_BUILT PROPERTIES LABELS "${ARG_LABELS}")
+    return()
+  endif()
+  set(properties TIMEOUT ${ARG_TIMEOUT} FAIL_REGULAR_EXPRESSION "Running 0 tests")
+  foreach(suite IN LISTS ARG_TOGETHER)
+    list(FILTER keel_cases EXCLUDE REGEX "^${suite}\\.")
+    add_test(${suite} "${keel_program}" --gtest_filter=${suite}.*)
+    set_tests_properties(${suite} PROPERTIES ${properties} LABELS "${ARG_LABELS}")
+  endforeach()
+
+  set(in_folder "[ /]${folder}/[^/]+$")
+  set(names ${keel_cases})
+  list(FILTER names INCLUDE REGEX "${in_folder}")
+  list(TRANSFORM names REPLACE " .*" "")
+  list(JOIN ARG_QUICK "|" quick)
+  list(JOIN ARG_SLOW "|" slow)
+  foreach(name IN LISTS names)
+    set(labels ${ARG_LABELS})
+    if(quick AND name MATCHES "^(${quick})" AND NOT (slow AND name MATCHES "^(${slow})"))
+      list(APPEND labels quick)
+    endif()
+    add_test(${name} "${keel_program}" --gtest_filter=${name})
+    set_tests_properties(${name} PROPERTIES ${properties} LABELS "${labels}" SKIP_REGULAR_EXPRESSION "\\[  SKIPPED \\]")
+  endforeach()
+  list(FILTER keel_cases EXCLUDE REGEX "${in_folder}")
+  set(keel_cases "${keel_cases}" PARENT_SCOPE)
+endfunction()
+
+function(keel_check_no_case_is_left)
+  if(keel_cases)
+    message(FATAL_ERROR "${keel_program} has cases outside the folders that keel_test() names: ${keel_cases}")
+  endif()
+endfunction()

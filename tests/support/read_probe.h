@@ -1,0 +1,20 @@
+#pragma once
+
+#include <string>
+
+#include "base/status_macros.h"
+#include "keel/client.h"
+#include "tests/support/members.h"
+
+namespace keel {
+
+// Succeeds when the member answers a linearizable read in plain text, for which it needs a leader. The function is
+// inline so that only its callers link the client library.
+inline MemberProbe ReadProbe() {
+  return [](const std::string& endpoint) -> absl::Status {
+    KEEL_ASSIGN_OR_RETURN(const auto client, Client::Create({.endpoints = {endpoint}}));
+    return client->kv().Get("ready", {}, {.timeout = absl::Seconds(2), .wait_for_ready = true}).status();
+  };
+}
+
+}  // namespace keel

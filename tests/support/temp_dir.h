@@ -1,0 +1,28 @@
+#pragma once
+
+#include <string>
+
+namespace keel {
+
+// A new, empty directory. The destructor removes it with all that it holds.
+class TempDir {
+ public:
+  enum class Medium {
+    kDisk,    // The directory is below TMPDIR.
+    kMemory,  // Syncs cost nothing there. A machine with little shared memory uses the disk instead.
+  };
+
+  TempDir() : TempDir(Medium::kDisk) {}
+  explicit TempDir(Medium medium);
+  ~TempDir();
+  TempDir(const TempDir&) = delete;
+  TempDir& operator=(const TempDir&) = delete;
+
+  const std::string& path() const { return path_; }
+  std::string operator/(const std::string& name) const { return path_ + "/" + name; }
+
+ private:
+  std::string path_;
+};
+
+}  // namespace keel
