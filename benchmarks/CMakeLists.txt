@@ -1,5 +1,5 @@
-foreach(dir archive auth client_bench export failover keel_bench list_bench locks micro null_server rounds services storage_bench streams tls)
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
-    add_subdirectory(${dir})
-  endif()
-endforeach()
+add_subdirectory(keel_bench)
+add_subdirectory(measure)
+add_subdirectory(micro)
+add_subdirectory(null_server)
+add_subdirectory(storage_bench)  # It reports its own resident memory, to which the gRPC library would add.

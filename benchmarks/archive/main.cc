@@ -1,6 +1,6 @@
-// keel-archive-bench: what archiving costs puts, and how long a restore takes.
+// keel-measure archive: what archiving costs puts, and how long a restore takes.
 //
-//   keel-archive-bench build/release/tools/keeld/keeld --rounds 5 --seconds 10
+//   keel-measure archive build/release/tools/keeld/keeld --rounds 5 --seconds 10
 
 #include <signal.h>
 #include <sys/resource.h>
@@ -11,12 +11,17 @@
 #include "absl/time/clock.h"
 #include "base/clock.h"
 #include "base/status_macros.h"
+#include "benchmarks/measure/commands.h"
 #include "benchmarks/rounds/rounds.h"
 #include "keel/client.h"
 #include "tools/local_cluster/metric.h"
 
-namespace keel::bench {
+namespace keel::bench::archive_command {
 namespace {
+
+std::string KeelctlOfThisBuild() {
+  return std::filesystem::read_symlink("/proc/self/exe").parent_path() / "../../tools/keelctl/keelctl";
+}
 
 struct ArchiveBenchOptions {
   std::string only;
@@ -105,7 +110,7 @@ class ArchiveMeasurement : Rounds {
   }
 
   absl::Status TimeRestore(const Cluster& cluster, const char* what, std::vector<std::string> argv) {
-    argv.insert(argv.begin(), {KEELCTL_PATH, "restore", "--from=" + archive_, "--data-dir=" + restored_});
+    argv.insert(argv.begin(), {KeelctlOfThisBuild(), "restore", "--from=" + archive_, "--data-dir=" + restored_});
     const absl::Time begin = Clock::Real().Now();
     const absl::Duration cpu_before = CpuOfEndedChildren();
     KEEL_ASSIGN_OR_RETURN(const tools::CommandResult result, tools::RunCommand({.argv = argv}, absl::Minutes(30)));
@@ -131,18 +136,17 @@ class ArchiveMeasurement : Rounds {
 };
 
 }  // namespace
-}  // namespace keel::bench
 
-// NOLINTNEXTLINE(bugprone-exception-escape): CLI11 throws for flags that are declared wrongly.
-int main(int argc, char** argv) {
-  keel::bench::RoundOptions options{.seconds = 10};
-  keel::bench::ArchiveBenchOptions own;
+int Main(int argc, char** argv) {
+  RoundOptions options{.seconds = 10};
+  ArchiveBenchOptions own;
   CLI::App app("Says what archiving costs puts, and how long a restore takes.");
   app.add_option("--only", own.only, "one of the two measurements")->check(CLI::IsMember({"puts", "restore"}));
   app.add_option("--keys", own.keys, "in the base, and changes after it")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
-  return keel::bench::RunRounds(app, argc, argv, options, [&](const std::string& dir) {
-    return keel::bench::ArchiveMeasurement(options, own, dir).Run();
-  });
+  return RunRounds(app, argc, argv, options,
+                   [&](const std::string& dir) { return ArchiveMeasurement(options, own, dir).Run(); });
 }
+
+}  // namespace keel::bench::archive_command

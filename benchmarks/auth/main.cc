@@ -1,6 +1,6 @@
-// keel-auth-bench: what authentication costs, with 1,000 roles of 10 permissions.
+// keel-measure auth: what authentication costs, with 1,000 roles of 10 permissions.
 //
-//   keel-auth-bench build/release/tools/keeld/keeld etcd --rounds 5
+//   keel-measure auth build/release/tools/keeld/keeld etcd --rounds 5
 //
 // The first program is measured with authentication on and off, and beside a storm of logins; all are asked for logins.
 
@@ -9,10 +9,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "benchmarks/measure/commands.h"
 #include "benchmarks/rounds/rounds.h"
 #include "keel/client.h"
 
-namespace keel::bench {
+namespace keel::bench::auth_command {
 namespace {
 
 constexpr int kRoles = 1000;
@@ -144,13 +145,12 @@ class AuthComparison : Rounds {
 };
 
 }  // namespace
-}  // namespace keel::bench
 
-// NOLINTNEXTLINE(bugprone-exception-escape): CLI11 throws for flags that are declared wrongly.
-int main(int argc, char** argv) {
-  keel::bench::RoundOptions options;
+int Main(int argc, char** argv) {
+  RoundOptions options;
   CLI::App app("Says what authentication costs a server.");
-  return keel::bench::RunRounds(app, argc, argv, options, [&](const std::string& dir) {
-    return keel::bench::AuthComparison(options, dir).Run();
-  });
+  return RunRounds(app, argc, argv, options,
+                   [&](const std::string& dir) { return AuthComparison(options, dir).Run(); });
 }
+
+}  // namespace keel::bench::auth_command

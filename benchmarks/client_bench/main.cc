@@ -1,7 +1,7 @@
-// keel-client-bench: what the client library costs by itself, against a running server.
+// keel-measure client: what the client library costs by itself, against a running server.
 //
-//   keel-client-bench puts --endpoint 127.0.0.1:2379 --in-flight 100 --total 100000
-//   keel-client-bench cache --endpoint 127.0.0.1:2379 --keys 100000 --puts 1000
+//   keel-measure client puts --endpoint 127.0.0.1:2379 --in-flight 100 --total 100000
+//   keel-measure client cache --endpoint 127.0.0.1:2379 --keys 100000 --puts 1000
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -14,10 +14,11 @@
 #include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
 #include "base/check.h"
+#include "benchmarks/measure/commands.h"
 #include "keel/cached_prefix.h"
 #include "keel/client.h"
 
-namespace keel::bench {
+namespace keel::bench::client_command {
 namespace {
 
 struct Options {
@@ -107,9 +108,13 @@ void MeasureCache(Client& client, const Options& o) {
               static_cast<int>(found));
 }
 
+}  // namespace
+
 int Main(int argc, char** argv) {
+  // Debian's abseil looks for lock cycles at every lock, which costs a tenth of the time.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   Options o;
-  CLI::App app("What the client library costs by itself", "keel-client-bench");
+  CLI::App app("What the client library costs by itself", "keel-measure client");
   app.require_subcommand(1);
   app.fallthrough();  // Inherited by the subcommands made from here on.
   app.add_option("--endpoint", o.endpoint, "the member's client address")->capture_default_str();
@@ -133,11 +138,4 @@ int Main(int argc, char** argv) {
   return 0;
 }
 
-}  // namespace
-}  // namespace keel::bench
-
-int main(int argc, char** argv) {
-  // Debian's abseil looks for lock cycles at every lock, which costs a tenth of the time.
-  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
-  return keel::bench::Main(argc, argv);
-}
+}  // namespace keel::bench::client_command

@@ -23,7 +23,7 @@ from measure import Bench, Failed
 from scenarios import ETCD_BENCHMARK, H2LOAD, all_scenarios
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PROGRAMS = ("keeld", "keel-bench", "keel-streams", "keel-locks", "keel-failover", "keel-null-server")
+PROGRAMS = ("keeld", "keel-bench", "keel-measure", "keel-null-server")
 SLOW_ROUNDS_MAX = 3  # Of what takes most of a minute and hardly varies.
 
 

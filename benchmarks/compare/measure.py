@@ -201,11 +201,11 @@ class Bench:
 
     def program(self, scenario, system):
         """One round of a program that starts its own cluster."""
-        command = [self.programs[scenario.program], *scenario.arguments, "--dir", self.folder]
-        if scenario.program == "keel-failover":
+        command = [self.programs["keel-measure"], scenario.program, *scenario.arguments, "--dir", self.folder]
+        if scenario.program == "failover":
             command += [system.binary]
         else:
-            command[2:2] = [system.binary]
+            command[3:3] = [system.binary]
         code, out, err = processes.output_of(command, timeout=600)
         if code != 0:
             raise Failed(f"{system.name}: {scenario.program} {' '.join(scenario.arguments)}: {err.strip()}")

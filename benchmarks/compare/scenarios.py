@@ -32,7 +32,7 @@ class Scenario:
     kind: str
     arguments: tuple = ()
     group: str = ""
-    program: str = ""
+    program: str = ""  # A subcommand of keel-measure.
     clients: int = 0
     rate: int = 0
     bars: tuple = field(default=())
@@ -136,21 +136,21 @@ def all_scenarios(quick):
     scenarios += [
         Scenario("watch-fan-out", f"events to {int(watchers):,} watchers of one prefix", "program",
                  ("fanout", "--members", "3", "--conns", "12", "--watchers", watchers, "--json"),
-                 program="keel-streams", bars=(Bar("per_second", at_least=2),)),
+                 program="streams", bars=(Bar("per_second", at_least=2),)),
         Scenario("watch-last", "put until 1,000 watchers have heard of it", "program",
                  ("fanout", "--members", "3", "--conns", "12", "--watchers", "1000", "--in-step", "--json"),
-                 program="keel-streams"),
+                 program="streams"),
         Scenario("watch-first", "put until one watcher has heard of it", "program",
                  ("fanout", "--members", "3", "--conns", "1", "--watchers", "1", "--puts", "1000", "--in-step",
-                  "--json"), program="keel-streams", bars=(Bar("p50_us", at_most=1),)),
+                  "--json"), program="streams", bars=(Bar("p50_us", at_most=1),)),
         Scenario("lease-renewal", f"renewals of {int(leases):,} leases", "program",
                  ("renew", "--members", "3", "--conns", "6", "--leases", leases, "--duration", seconds, "--json"),
-                 program="keel-streams"),
+                 program="streams"),
         Scenario("lock-handover", "a lock from its holder to who waits", "program",
-                 ("handover", "--rounds", "100" if quick else "200", "--json"), program="keel-locks"),
+                 ("handover", "--rounds", "100" if quick else "200", "--json"), program="locks"),
         Scenario("leader-kill", "kill -9 of the leader until a write is taken", "program",
                  ("--rounds", "2" if quick else "4", "--silences", "0", "--restarts", "0", "--json"),
-                 program="keel-failover", bars=(Bar("gap_ms", at_most=1 / 3),)),
+                 program="failover", bars=(Bar("gap_ms", at_most=1 / 3),)),
         Scenario("memory", "resident memory of a member after the same puts", "memory", clients=1000,
                  bars=(Bar("server_rss_bytes_mean", at_most=0.7),)),
         Scenario("batches", "entries per sync of the log", "batches", clients=1000),

@@ -1,6 +1,6 @@
-// keel-export-bench: how long a member takes to send a snapshot in Keel's format and in etcd's.
+// keel-measure export: how long a member takes to send a snapshot in Keel's format and in etcd's.
 //
-//   keel-export-bench build/release/tools/keeld/keeld --keys 1000000 --value-size 256
+//   keel-measure export build/release/tools/keeld/keeld --keys 1000000 --value-size 256
 
 #include <algorithm>
 #include <string>
@@ -10,10 +10,11 @@
 #include "base/clock.h"
 #include "base/status_macros.h"
 #include "benchmarks/keel_bench/server_usage.h"
+#include "benchmarks/measure/commands.h"
 #include "benchmarks/rounds/rounds.h"
 #include "keel/client.h"
 
-namespace keel::bench {
+namespace keel::bench::export_command {
 namespace {
 
 struct StateSize {
@@ -90,16 +91,15 @@ class SnapshotComparison : Rounds {
 };
 
 }  // namespace
-}  // namespace keel::bench
 
-// NOLINTNEXTLINE(bugprone-exception-escape): CLI11 throws for flags that are declared wrongly.
-int main(int argc, char** argv) {
-  keel::bench::RoundOptions options;
-  keel::bench::StateSize size;
+int Main(int argc, char** argv) {
+  RoundOptions options;
+  StateSize size;
   CLI::App app("Says how long a snapshot takes in Keel's format and in etcd's.");
   app.add_option("--keys", size.keys, "keys of 31 bytes")->check(CLI::PositiveNumber)->capture_default_str();
   app.add_option("--value-size", size.value_bytes, "bytes of a value")->capture_default_str();
-  return keel::bench::RunRounds(app, argc, argv, options, [&](const std::string& dir) {
-    return keel::bench::SnapshotComparison(options, size, dir).Run();
-  });
+  return RunRounds(app, argc, argv, options,
+                   [&](const std::string& dir) { return SnapshotComparison(options, size, dir).Run(); });
 }
+
+}  // namespace keel::bench::export_command

@@ -1,7 +1,7 @@
-// keel-failover: for how long a cluster of three takes no writes when its leader is killed, when it falls silent as a
-// machine does that is gone, and when members are restarted one after another.
+// keel-measure failover: for how long a cluster of three takes no writes when its leader is killed, when it falls
+// silent as a machine does that is gone, and when members are restarted one after another.
 //
-//   keel-failover build/release/tools/keeld/keeld etcd --rounds 20
+//   keel-measure failover build/release/tools/keeld/keeld etcd --rounds 20
 //
 // Every program named is started as three members on loopback with its own defaults; any that takes etcd's flags will
 // do.
@@ -24,9 +24,10 @@
 #include "base/status_macros.h"
 #include "base/version.h"
 #include "benchmarks/failover/prober.h"
+#include "benchmarks/measure/commands.h"
 #include "tools/local_cluster/local_cluster.h"
 
-namespace keel::bench {
+namespace keel::bench::failover_command {
 namespace {
 
 constexpr absl::Duration kPatience = absl::Seconds(60);
@@ -179,12 +180,14 @@ absl::Status Measure(const std::string& server, const Options& options) {
   return status;
 }
 
+}  // namespace
+
 int Main(int argc, char** argv) {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   Options options;
   options.dir = std::filesystem::temp_directory_path().string();
   CLI::App app("Says for how long a cluster of three takes no writes when its leader is killed or members restart.");
-  app.set_version_flag("--version", std::string("keel-failover ") + kVersion);
+  app.set_version_flag("--version", std::string("keel-measure failover ") + kVersion);
   app.add_option("servers", options.servers, "programs to measure, one after another")->required();
   app.add_option("--rounds", options.rounds, "times the leader is killed")->capture_default_str();
   app.add_option("--silences", options.silences, "times the leader is stopped")->capture_default_str();
@@ -204,14 +207,11 @@ int Main(int argc, char** argv) {
   }
   for (const std::string& server : options.servers) {
     if (const absl::Status status = Measure(server, options); !status.ok()) {
-      absl::FPrintF(stderr, "keel-failover: %s: %s\n", server, std::string(status.message()));
+      absl::FPrintF(stderr, "keel-measure failover: %s: %s\n", server, std::string(status.message()));
       return 1;
     }
   }
   return 0;
 }
 
-}  // namespace
-}  // namespace keel::bench
-
-int main(int argc, char** argv) { return keel::bench::Main(argc, argv); }
+}  // namespace keel::bench::failover_command

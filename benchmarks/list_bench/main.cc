@@ -1,6 +1,6 @@
-// keel-list-bench: how much more memory a member takes while a client lists everything it has.
+// keel-measure list: how much more memory a member takes while a client lists everything it has.
 //
-//   keel-list-bench --endpoint 127.0.0.1:2379 --pid $(pidof keeld) --keys 1000000
+//   keel-measure list --endpoint 127.0.0.1:2379 --pid $(pidof keeld) --keys 1000000
 //
 // Fills the keyspace (keys of 31 bytes), unless it has so many keys already, and lists it in several ways. The peak is
 // the kernel's own high-water mark of the process, reset before each listing; so it must run on the member's machine,
@@ -18,9 +18,10 @@
 #include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
 #include "base/check.h"
+#include "benchmarks/measure/commands.h"
 #include "keel/client.h"
 
-namespace keel::bench {
+namespace keel::bench::list_command {
 namespace {
 
 struct Options {
@@ -117,6 +118,8 @@ void Measure(const Options& options, const std::string& what, const std::functio
   std::fflush(stdout);
 }
 
+}  // namespace
+
 int Main(int argc, char** argv) {
   Options options;
   CLI::App app("Peak memory of a member while it is listed");
@@ -147,7 +150,4 @@ int Main(int argc, char** argv) {
   return 0;
 }
 
-}  // namespace
-}  // namespace keel::bench
-
-int main(int argc, char** argv) { return keel::bench::Main(argc, argv); }
+}  // namespace keel::bench::list_command

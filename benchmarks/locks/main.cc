@@ -1,9 +1,9 @@
-// keel-locks: what waiting for a lock costs.
+// keel-measure locks: what waiting for a lock costs.
 //
-//   keel-locks handover build/release/tools/keeld/keeld [--processes 2] [--rounds 500]
+//   keel-measure locks handover build/release/tools/keeld/keeld [--processes 2] [--rounds 500]
 //     Processes that take and release one Mutex in turns. Time from the call of Unlock in one to the return of Lock in
 //     the next. --json prints it for programs to read.
-//   keel-locks herd build/release/tools/keeld/keeld [--waiters 1000]
+//   keel-measure locks herd build/release/tools/keeld/keeld [--waiters 1000]
 //     So many waiters for one Mutex, each of a session of its own, and one release that goes through all of them. Time
 //     per hand over, and the events that the servers sent for it, by their metrics: one per release, however many wait.
 //
@@ -32,13 +32,14 @@
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "benchmarks/measure/commands.h"
 #include "keel/client.h"
 #include "keel/mutex.h"
 #include "keel/session.h"
 #include "tools/local_cluster/local_cluster.h"
 #include "tools/local_cluster/metric.h"
 
-namespace keel {
+namespace keel::bench::locks_command {
 namespace {
 
 constexpr int kSamplesMax = 1 << 20;
@@ -226,10 +227,9 @@ int Herd(const std::vector<std::string>& endpoints, int waiters) {
 }
 
 }  // namespace
-}  // namespace keel
 
-int main(int argc, char** argv) {
-  CLI::App app("What waiting for a lock costs.", "keel-locks");
+int Main(int argc, char** argv) {
+  CLI::App app("What waiting for a lock costs.", "keel-measure locks");
   app.require_subcommand(1);
   std::string server, parent = std::filesystem::temp_directory_path();
   int processes = 2, rounds = 500, waiters = 1000, members = 3;
@@ -254,11 +254,11 @@ int main(int argc, char** argv) {
   }
   int result = 1;
   {
-    auto cluster = keel::tools::LocalCluster::Create({.keeld = server, .dir = dir, .members = members});
+    auto cluster = tools::LocalCluster::Create({.keeld = server, .dir = dir, .members = members});
     absl::Status started = cluster.ok() ? cluster->StartAll() : cluster.status();
     if (started.ok()) {
       const std::vector<std::string> endpoints = absl::StrSplit(cluster->endpoints(), ',');
-      result = handover->parsed() ? keel::HandOver(endpoints, processes, rounds, json) : keel::Herd(endpoints, waiters);
+      result = handover->parsed() ? HandOver(endpoints, processes, rounds, json) : Herd(endpoints, waiters);
     } else {
       std::cerr << started << "\n";
     }
@@ -267,3 +267,5 @@ int main(int argc, char** argv) {
   std::filesystem::remove_all(dir, ignored);
   return result;
 }
+
+}  // namespace keel::bench::locks_command

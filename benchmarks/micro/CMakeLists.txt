@@ -1,17 +1,17 @@
-# One program per *_benchmark.cc (Google Benchmark); each prints its own table. ctest runs every one of them for a
-# blink, so that they still work when somebody needs a figure.
-file(GLOB benchmarks CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*_benchmark.cc")
-foreach(source IN LISTS benchmarks)
-  get_filename_component(name "${source}" NAME_WE)
-  add_executable(${name} "${source}")
-  target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})
-  target_link_libraries(${name} PRIVATE keel_server_apply keel_server_watch keel_storage_log benchmark::benchmark_main
-                                        keel_warnings)
-  keel_fast_malloc(${name})
-  if(KEEL_TESTS)
-    add_test(NAME micro.${name} COMMAND ${name} --benchmark_min_time=0.001)
-    set_tests_properties(micro.${name} PROPERTIES ENVIRONMENT KEEL_BENCHMARK_BLINK=1 TIMEOUT 120 LABELS benchmark
-                                                  FAIL_REGULAR_EXPRESSION "ERROR OCCURRED;did not match any")
-  endif()
-endforeach()
-target_link_libraries(request_timing_benchmark PRIVATE keel_server_api prometheus-cpp::core)
+# Each SUBJECT_benchmark.cc (Google Benchmark) has the namespace SUBJECT, with which the names of its benchmarks begin.
+# ctest runs every subject for a blink, so that they still work when somebody needs a figure.
+file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_benchmark.cc)
+add_executable(keel-micro ${sources})
+keel_compile_together(keel-micro)
+target_link_libraries(keel-micro PRIVATE keel_server_api keel_storage_log prometheus-cpp::core benchmark::benchmark_main
+                                         keel_warnings)
+keel_fast_malloc(keel-micro)
+if(KEEL_TESTS)
+  keel_label_needs(benchmarks keel-micro)
+  list(TRANSFORM sources REPLACE "_benchmark.cc" "" OUTPUT_VARIABLE subjects)
+  foreach(subject IN LISTS subjects)
+    add_test(NAME micro.${subject} COMMAND keel-micro --benchmark_filter=^${subject}:: --benchmark_min_time=0.001)
+    set_tests_properties(micro.${subject} PROPERTIES ENVIRONMENT KEEL_BENCHMARK_BLINK=1 TIMEOUT 120 LABELS benchmarks
+                         FAIL_REGULAR_EXPRESSION "ERROR OCCURRED;did not match any;Failed to match any")
+  endforeach()
+endif()

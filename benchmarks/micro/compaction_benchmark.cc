@@ -20,7 +20,7 @@
 #include "storage/state/apply_batch.h"
 #include "storage/state/state_store.h"
 
-namespace keel::storage {
+namespace keel::storage::compaction {
 namespace {
 
 using SteadyClock = std::chrono::steady_clock;
@@ -121,7 +121,7 @@ void PutLatency(benchmark::State& state) {
   state.counters["max_us"] = micros.back();
   state.counters["steps"] = static_cast<double>(steps_during);
 }
-BENCHMARK(PutLatency)->ArgName("compacting")->Arg(0)->Arg(1)->Iterations(1)->Unit(benchmark::kMillisecond);
+BENCHMARK(compaction::PutLatency)->ArgName("compacting")->Arg(0)->Arg(1)->Iterations(1)->Unit(benchmark::kMillisecond);
 
 }  // namespace
-}  // namespace keel::storage
+}  // namespace keel::storage::compaction

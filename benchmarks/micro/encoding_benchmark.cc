@@ -12,7 +12,7 @@
 #include "storage/state/index_entry.h"
 #include "storage/state/record.h"
 
-namespace keel {
+namespace keel::encoding {
 namespace {
 
 constexpr size_t kValueBytes = 256;
@@ -36,7 +36,7 @@ void RecordKey(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(RecordKey);
+BENCHMARK(encoding::RecordKey);
 
 void EncodePair(benchmark::State& state) {
   const std::string value(kValueBytes, 'v');
@@ -44,7 +44,7 @@ void EncodePair(benchmark::State& state) {
   for (auto _ : state) benchmark::DoNotOptimize(storage::EncodeKeyValue(fields));
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(EncodePair);
+BENCHMARK(encoding::EncodePair);
 
 void DecodePair(benchmark::State& state) {
   const std::string value(kValueBytes, 'v');
@@ -56,7 +56,7 @@ void DecodePair(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(DecodePair);
+BENCHMARK(encoding::DecodePair);
 
 void IndexEntryThereAndBack(benchmark::State& state) {
   const storage::IndexEntry entry{.mod = {.revision = storage::Revision(123456), .sub = 0},
@@ -71,7 +71,7 @@ void IndexEntryThereAndBack(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(IndexEntryThereAndBack);
+BENCHMARK(encoding::IndexEntryThereAndBack);
 
 // What the leader sends a follower: so many puts in one message.
 raft::Message AppendOf(int64_t count) {
@@ -96,7 +96,7 @@ void EncodeAppend(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations() * state.range(0));
 }
-BENCHMARK(EncodeAppend)->Arg(1)->Arg(64);
+BENCHMARK(encoding::EncodeAppend)->Arg(1)->Arg(64);
 
 void DecodeAppend(benchmark::State& state) {
   raftpb::Message encoded;
@@ -111,7 +111,7 @@ void DecodeAppend(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations() * state.range(0));
 }
-BENCHMARK(DecodeAppend)->Arg(1)->Arg(64);
+BENCHMARK(encoding::DecodeAppend)->Arg(1)->Arg(64);
 
 }  // namespace
-}  // namespace keel
+}  // namespace keel::encoding

@@ -16,7 +16,7 @@
 #include "storage/state/apply_batch.h"
 #include "storage/state/state_store.h"
 
-namespace keel::storage {
+namespace keel::storage::keyspace {
 namespace {
 
 const int64_t kKeys = bench::Scaled(1000000, 10000);
@@ -94,7 +94,7 @@ void PutInBatches(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations() * kBatch);
 }
-BENCHMARK(PutInBatches)->Arg(1000)->Arg(kKeys);
+BENCHMARK(keyspace::PutInBatches)->Arg(1000)->Arg(kKeys);
 
 void GetLatest(benchmark::State& state) {
   Keyspace& keyspace = Keyspace::Get();
@@ -111,7 +111,7 @@ void GetLatest(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(GetLatest)->Arg(1000)->Arg(kKeys);
+BENCHMARK(keyspace::GetLatest)->Arg(1000)->Arg(kKeys);
 
 void RangeHundred(benchmark::State& state) {
   Keyspace& keyspace = Keyspace::Get();
@@ -127,7 +127,7 @@ void RangeHundred(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(RangeHundred);
+BENCHMARK(keyspace::RangeHundred);
 
 void CountRange(benchmark::State& state) {
   Keyspace& keyspace = Keyspace::Get();
@@ -144,13 +144,13 @@ void CountRange(benchmark::State& state) {
   }
   state.SetItemsProcessed(keys);
 }
-BENCHMARK(CountRange)->Unit(benchmark::kMillisecond);
+BENCHMARK(keyspace::CountRange)->Unit(benchmark::kMillisecond);
 
 void HashOfAMillion(benchmark::State& state) {
   Keyspace& keyspace = Keyspace::Get();
   for (auto _ : state) benchmark::DoNotOptimize(keyspace.store().HashKv(Revision(0)));
 }
-BENCHMARK(HashOfAMillion)->Unit(benchmark::kMillisecond)->Iterations(1);
+BENCHMARK(keyspace::HashOfAMillion)->Unit(benchmark::kMillisecond)->Iterations(1);
 
 }  // namespace
-}  // namespace keel::storage
+}  // namespace keel::storage::keyspace

@@ -15,7 +15,7 @@
 #include "raft/core.h"
 #include "raft/log.h"
 
-namespace keel::raft {
+namespace keel::raft::raft_core {
 namespace {
 
 constexpr size_t kPayloadBytes = 300;
@@ -100,7 +100,7 @@ void LogAppend(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations() * state.range(0));
 }
-BENCHMARK(LogAppend)->Arg(1)->Arg(64);
+BENCHMARK(raft_core::LogAppend)->Arg(1)->Arg(64);
 
 // A follower takes a message of so many entries, writes them, answers, and applies what the message before brought.
 void FollowerStep(benchmark::State& state) {
@@ -125,7 +125,7 @@ void FollowerStep(benchmark::State& state) {
   KEEL_CHECK(follower->status().last == prev);
   state.SetItemsProcessed(state.iterations() * state.range(0));
 }
-BENCHMARK(FollowerStep)->Arg(1)->Arg(64);
+BENCHMARK(raft_core::FollowerStep)->Arg(1)->Arg(64);
 
 // From the proposal of so many entries until all three members have applied them.
 void GroupRound(benchmark::State& state) {
@@ -140,7 +140,7 @@ void GroupRound(benchmark::State& state) {
   KEEL_CHECK(group.leader().status().applied == before + entries);
   state.SetItemsProcessed(static_cast<int64_t>(entries));
 }
-BENCHMARK(GroupRound)->Arg(1)->Arg(64);
+BENCHMARK(raft_core::GroupRound)->Arg(1)->Arg(64);
 
 // The read gate: so many reads arrive at the leader together, share a round, and go on when a follower has answered it.
 void ReadGate(benchmark::State& state) {
@@ -164,7 +164,7 @@ void ReadGate(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations() * state.range(0));
 }
-BENCHMARK(ReadGate)->Arg(1)->Arg(64);
+BENCHMARK(raft_core::ReadGate)->Arg(1)->Arg(64);
 
 }  // namespace
-}  // namespace keel::raft
+}  // namespace keel::raft::raft_core

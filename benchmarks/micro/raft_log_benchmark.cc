@@ -1,6 +1,6 @@
 // What one synced append costs, by the number of entries in it. The disk decides; name it with every figure.
 //
-//   raft_log_benchmark --benchmark_min_time=2     # In $TMPDIR, which should be on the disk in question.
+//   keel-micro --benchmark_filter=raft_log:: --benchmark_min_time=2   # $TMPDIR should be on the disk in question.
 
 #include <benchmark/benchmark.h>
 #include <stdlib.h>
@@ -15,7 +15,7 @@
 #include "benchmarks/micro/scale.h"
 #include "storage/log/raft_log.h"
 
-namespace keel::storage {
+namespace keel::storage::raft_log {
 namespace {
 
 constexpr size_t kPayloadBytes = 300;
@@ -65,7 +65,7 @@ void BM_Append(benchmark::State& state) {
   state.counters["p99_us"] = micros[micros.size() * 99 / 100];
   state.SetItemsProcessed(static_cast<int64_t>(next - 1));
 }
-BENCHMARK(BM_Append)->Arg(1)->Arg(8)->Arg(64)->Arg(256)->UseRealTime()->Unit(benchmark::kMicrosecond);
+BENCHMARK(raft_log::BM_Append)->Arg(1)->Arg(8)->Arg(64)->Arg(256)->UseRealTime()->Unit(benchmark::kMicrosecond);
 
 void BM_Read(benchmark::State& state) {
   const Directory dir;
@@ -85,7 +85,7 @@ void BM_Read(benchmark::State& state) {
   }
   state.SetItemsProcessed(static_cast<int64_t>(state.iterations()) * static_cast<int64_t>(count));
 }
-BENCHMARK(BM_Read)->Arg(1)->Arg(64)->Arg(1000)->Unit(benchmark::kMicrosecond);
+BENCHMARK(raft_log::BM_Read)->Arg(1)->Arg(64)->Arg(1000)->Unit(benchmark::kMicrosecond);
 
 // A start with a log of this many entries.
 void BM_Open(benchmark::State& state) {
@@ -103,7 +103,7 @@ void BM_Open(benchmark::State& state) {
     KEEL_CHECK_OK(log.status());
   }
 }
-BENCHMARK(BM_Open)->Arg(1000)->Arg(bench::Scaled(100000, 2000))->UseRealTime()->Unit(benchmark::kMillisecond);
+BENCHMARK(raft_log::BM_Open)->Arg(1000)->Arg(bench::Scaled(100000, 2000))->UseRealTime()->Unit(benchmark::kMillisecond);
 
 }  // namespace
-}  // namespace keel::storage
+}  // namespace keel::storage::raft_log

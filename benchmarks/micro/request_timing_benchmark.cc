@@ -13,7 +13,7 @@
 #include "server/trace/otlp_encoding.h"
 #include "server/trace/request_observer.h"
 
-namespace keel::server {
+namespace keel::server::request_timing {
 namespace {
 
 // The timestamps that a put takes only for its stages.
@@ -33,7 +33,7 @@ void HandlingHistogram(benchmark::State& state) {
     durations.Add(took);
   }
 }
-BENCHMARK(HandlingHistogram);
+BENCHMARK(request_timing::HandlingHistogram);
 
 // On the member that takes the request.
 void TracingOffPerPut(benchmark::State& state) {
@@ -44,7 +44,7 @@ void TracingOffPerPut(benchmark::State& state) {
     benchmark::DoNotOptimize(observer.Wants(absl::Microseconds(700)));
   }
 }
-BENCHMARK(TracingOffPerPut);
+BENCHMARK(request_timing::TracingOffPerPut);
 
 // On every member, for one log sync and one applied batch, however many puts they hold.
 void TracingOffPerBatch(benchmark::State& state) {
@@ -58,7 +58,7 @@ void TracingOffPerBatch(benchmark::State& state) {
     activity->apply_batches.Add({.began = applied - took, .ended = applied});
   }
 }
-BENCHMARK(TracingOffPerBatch);
+BENCHMARK(request_timing::TracingOffPerBatch);
 
 SampledRequest SampleOnePut() {
   static const auto& headers =
@@ -82,7 +82,7 @@ SampledRequest SampleOnePut() {
 void ReportSampledPut(benchmark::State& state) {
   for ([[maybe_unused]] auto _ : state) benchmark::DoNotOptimize(SampleOnePut());
 }
-BENCHMARK(ReportSampledPut);
+BENCHMARK(request_timing::ReportSampledPut);
 
 // On the export thread.
 void EncodeSampledPuts(benchmark::State& state) {
@@ -91,7 +91,7 @@ void EncodeSampledPuts(benchmark::State& state) {
   for ([[maybe_unused]] auto _ : state) benchmark::DoNotOptimize(EncodeSpans({}, batch, absl::ZeroDuration(), &ids));
   state.SetItemsProcessed(state.iterations() * static_cast<int64_t>(batch.size()));
 }
-BENCHMARK(EncodeSampledPuts);
+BENCHMARK(request_timing::EncodeSampledPuts);
 
 }  // namespace
-}  // namespace keel::server
+}  // namespace keel::server::request_timing

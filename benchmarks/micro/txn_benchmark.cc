@@ -15,7 +15,7 @@
 #include "storage/state/memory_medium.h"
 #include "storage/state/state_store.h"
 
-namespace keel::server {
+namespace keel::server::txn {
 namespace {
 
 const int64_t kKeys = bench::Scaled(100000, 1000);
@@ -78,7 +78,7 @@ void CompareAndPut(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(CompareAndPut);
+BENCHMARK(txn::CompareAndPut);
 
 // So many comparisons of single keys, and the read of one, on a view: nothing is written.
 void ReadOnlyTxn(benchmark::State& state) {
@@ -101,7 +101,7 @@ void ReadOnlyTxn(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(ReadOnlyTxn)->Arg(1)->Arg(16);
+BENCHMARK(txn::ReadOnlyTxn)->Arg(1)->Arg(16);
 
 }  // namespace
-}  // namespace keel::server
+}  // namespace keel::server::txn

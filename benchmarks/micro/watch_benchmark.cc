@@ -13,7 +13,7 @@
 #include "benchmarks/micro/scale.h"
 #include "server/watch/watcher_index.h"
 
-namespace keel::server {
+namespace keel::server::watch {
 namespace {
 
 const int64_t kWatchers = bench::Scaled(100000, 1000);
@@ -59,14 +59,14 @@ void MatchOneOfManyKeys(benchmark::State& state) {
   for (int64_t i = 0; i < kWatchers; ++i) watchers.Add({.kind = KeyRange::Kind::kKey, .begin = KeyOf(i), .end = ""});
   Match(state, watchers, "", 1);
 }
-BENCHMARK(MatchOneOfManyKeys);
+BENCHMARK(watch::MatchOneOfManyKeys);
 
 void MatchNoneOfManyKeys(benchmark::State& state) {
   Watchers watchers;
   for (int64_t i = 0; i < kWatchers; ++i) watchers.Add({.kind = KeyRange::Kind::kKey, .begin = KeyOf(i), .end = ""});
   Match(state, watchers, "/other", 0);
 }
-BENCHMARK(MatchNoneOfManyKeys);
+BENCHMARK(watch::MatchNoneOfManyKeys);
 
 void MatchOneOfManyRanges(benchmark::State& state) {
   Watchers watchers;
@@ -75,7 +75,7 @@ void MatchOneOfManyRanges(benchmark::State& state) {
   }
   Match(state, watchers, "/pod", 1);
 }
-BENCHMARK(MatchOneOfManyRanges);
+BENCHMARK(watch::MatchOneOfManyRanges);
 
 // All watch the same prefix: what a fan-out costs before anything is sent. Items are watchers.
 void MatchAll(benchmark::State& state) {
@@ -90,7 +90,7 @@ void MatchAll(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations() * kWatchers);
 }
-BENCHMARK(MatchAll)->Unit(benchmark::kMicrosecond);
+BENCHMARK(watch::MatchAll)->Unit(benchmark::kMicrosecond);
 
 }  // namespace
-}  // namespace keel::server
+}  // namespace keel::server::watch

@@ -1,6 +1,6 @@
-// keel-services: what registered instances cost three members, and how a mass expiry of all of them goes.
+// keel-measure services: what registered instances cost three members, and how a mass expiry of all of them goes.
 //
-//   keel-services KEELD [INSTANCES=10000] [CONNECTIONS=300] [TTL_SECONDS=10]
+//   keel-measure services KEELD [INSTANCES=10000] [CONNECTIONS=300] [TTL_SECONDS=10]
 //
 // The instances belong to one service and live in a second process. They start evenly spread over the
 // renewal period; those that a member answers together then renew together.
@@ -25,13 +25,14 @@
 #include "base/clock.h"
 #include "base/status_macros.h"
 #include "benchmarks/keel_bench/server_usage.h"
+#include "benchmarks/measure/commands.h"
 #include "client/src/service_keys.h"
 #include "keel/client.h"
 #include "keel/service_registry.h"
 #include "keel/session.h"
 #include "tools/local_cluster/local_cluster.h"
 
-namespace keel::bench {
+namespace keel::bench::services_command {
 namespace {
 
 constexpr absl::Duration kMeasuredTime = absl::Seconds(10);
@@ -126,6 +127,7 @@ absl::Status Measure(const std::string& keeld, const std::string& dir, const Loa
   KEEL_RETURN_IF_ERROR(PrintCpu(cluster, *client, "idle"));
   tools::ChildProcess::Options options;
   options.argv = {std::filesystem::read_symlink("/proc/self/exe"),
+                  "services",
                   keeld,
                   absl::StrCat(load.instances),
                   absl::StrCat(load.connections),
@@ -141,15 +143,19 @@ absl::Status Measure(const std::string& keeld, const std::string& dir, const Loa
   return AwaitAll(*client, load, /*retained=*/false, "all back");
 }
 
-int Main(const std::vector<std::string>& args) {
+}  // namespace
+
+int Main(int argc, char** argv) {
+  const std::vector<std::string> args(argv + 1, argv + argc);
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   setvbuf(stdout, nullptr, _IOLBF, 0);
   Load load;
   const auto read = [&](size_t at, int* value) {
     return at >= args.size() || (absl::SimpleAtoi(args[at], value) && *value > 0);
   };
-  if (args.empty() || !read(1, &load.instances) || !read(2, &load.connections) || !read(3, &load.ttl_seconds)) {
-    std::fprintf(stderr, "usage: keel-services KEELD [INSTANCES] [CONNECTIONS] [TTL_SECONDS]\n");
+  if (args.empty() || args[0].starts_with("-") || !read(1, &load.instances) || !read(2, &load.connections) ||
+      !read(3, &load.ttl_seconds)) {
+    std::fprintf(stderr, "usage: keel-measure services KEELD [INSTANCES] [CONNECTIONS] [TTL_SECONDS]\n");
     return 2;
   }
   absl::Status status = absl::InternalError("cannot make a temporary directory");
@@ -164,7 +170,4 @@ int Main(const std::vector<std::string>& args) {
   return status.ok() ? 0 : 1;
 }
 
-}  // namespace
-}  // namespace keel::bench
-
-int main(int argc, char** argv) { return keel::bench::Main({argv + 1, argv + argc}); }
+}  // namespace keel::bench::services_command

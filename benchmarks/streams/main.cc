@@ -1,10 +1,9 @@
-// keel-streams: what many watchers and many leases cost, for each server named in turn.
+// keel-measure streams: what many watchers and many leases cost, for each server named in turn.
 //
-//   keel-streams fanout build/release/tools/keeld/keeld etcd    # one writer, 10,000 watchers of one prefix
-//   keel-streams idle   build/release/tools/keeld/keeld etcd    # puts beside 100,000 watchers of other keys
-//   keel-streams renew  build/release/tools/keeld/keeld etcd    # renewals as fast as they are answered
-//   keel-streams leases build/release/tools/keeld/keeld etcd    # puts beside 100,000 leases that are renewed and
-//   expire
+//   keel-measure streams fanout KEELD etcd    # one writer, 10,000 watchers of one prefix
+//   keel-measure streams idle   KEELD etcd    # puts beside 100,000 watchers of other keys
+//   keel-measure streams renew  KEELD etcd    # renewals as fast as they are answered
+//   keel-measure streams leases KEELD etcd    # puts beside 100,000 leases that are renewed and expire
 //
 // A server is one member on loopback (fanout and renew: --members) with its own defaults; any that takes etcd's flags
 // will do.
@@ -29,13 +28,14 @@
 #include "base/version.h"
 #include "benchmarks/keel_bench/histogram.h"
 #include "benchmarks/keel_bench/server_usage.h"
+#include "benchmarks/measure/commands.h"
 #include "benchmarks/streams/streams.h"
 #include "keel/client.h"
 #include "server/checkup/metrics_page.h"
 #include "tools/keelctl/http_get.h"
 #include "tools/local_cluster/local_cluster.h"
 
-namespace keel::bench {
+namespace keel::bench::streams_command {
 namespace {
 
 struct Options {
@@ -427,13 +427,15 @@ absl::Status Leases(const Options& options, const std::string& name, Server& ser
           options.expiring, Millis(sown), Millis(gone), renewals->lost()));
 }
 
+}  // namespace
+
 int Main(int argc, char** argv) {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   Options options;
   options.dir = std::filesystem::temp_directory_path().string();
   std::string duration = "5s";
   CLI::App app("Says what many watchers and many leases cost a server.");
-  app.set_version_flag("--version", std::string("keel-streams ") + kVersion);
+  app.set_version_flag("--version", std::string("keel-measure streams ") + kVersion);
   app.require_subcommand(1);
   app.fallthrough();
   app.add_option("--dir", options.dir, "where the servers keep their data")->capture_default_str();
@@ -469,11 +471,11 @@ int Main(int argc, char** argv) {
   const std::string scenario = app.get_subcommands().at(0)->get_name();
   const bool measures_a_cluster = scenario == "fanout" || scenario == "renew";
   if (!measures_a_cluster && (options.json || options.members != 1)) {
-    absl::FPrintF(stderr, "keel-streams: %s has neither --json nor --members\n", scenario);
+    absl::FPrintF(stderr, "keel-measure streams: %s has neither --json nor --members\n", scenario);
     return 2;
   }
   if (!absl::ParseDuration(duration, &options.phase) || options.phase <= absl::ZeroDuration()) {
-    absl::FPrintF(stderr, "keel-streams: --duration %s is not a duration like 10s\n", duration);
+    absl::FPrintF(stderr, "keel-measure streams: --duration %s is not a duration like 10s\n", duration);
     return 2;
   }
   const auto run = scenario == "fanout" ? Fanout : scenario == "idle" ? Idle : scenario == "renew" ? Renew : Leases;
@@ -482,7 +484,7 @@ int Main(int argc, char** argv) {
     const absl::Status status =
         server.ok() ? run(options, std::filesystem::path(program).filename(), **server) : server.status();
     if (!status.ok()) {
-      absl::FPrintF(stderr, "keel-streams: %s: %s\n", program, status.ToString());
+      absl::FPrintF(stderr, "keel-measure streams: %s: %s\n", program, status.ToString());
       return 1;
     }
     std::fflush(stdout);
@@ -490,7 +492,4 @@ int Main(int argc, char** argv) {
   return 0;
 }
 
-}  // namespace
-}  // namespace keel::bench
-
-int main(int argc, char** argv) { return keel::bench::Main(argc, argv); }
+}  // namespace keel::bench::streams_command

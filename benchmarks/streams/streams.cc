@@ -78,7 +78,7 @@ bool ExchangeAll(const std::vector<std::unique_ptr<RawStream>>& streams, absl::D
   for (size_t i = 0; i < ready.size(); ++i) {
     if (ready[i].revents == 0) continue;
     if (const absl::Status status = streams[i]->Exchange(receive); !status.ok()) {
-      absl::FPrintF(stderr, "keel-streams: %s\n", status.ToString());
+      absl::FPrintF(stderr, "keel-measure streams: %s\n", status.ToString());
       return false;
     }
   }

@@ -1,6 +1,6 @@
-// keel-tls: what TLS costs, and what clients cost that never finish their handshake.
+// keel-measure tls: what TLS costs, and what clients cost that never finish their handshake.
 //
-//   keel-tls build/release/tools/keeld/keeld etcd --rounds 5
+//   keel-measure tls build/release/tools/keeld/keeld etcd --rounds 5
 //
 // Every program named is started on loopback with its own defaults; any that takes etcd's flags will do. Rounds take
 // turns, so that a busy minute of the machine falls on all alike.
@@ -20,12 +20,13 @@
 #include "base/version.h"
 #include "benchmarks/keel_bench/server_usage.h"
 #include "benchmarks/keel_bench/workload.h"
+#include "benchmarks/measure/commands.h"
 #include "benchmarks/rounds/rounds.h"
 #include "benchmarks/tls/connections.h"
 #include "certificate/authority.h"
 #include "tools/local_cluster/local_cluster.h"
 
-namespace keel::bench {
+namespace keel::bench::tls_command {
 namespace {
 
 constexpr int kDaysValid = 2;
@@ -159,10 +160,12 @@ class Comparison : Rounds {
   const Options& options_;
 };
 
+}  // namespace
+
 int Main(int argc, char** argv) {
   Options options;
   CLI::App app("Says what TLS costs a server, and what clients cost that never finish their handshake.");
-  app.set_version_flag("--version", std::string("keel-tls ") + kVersion);
+  app.set_version_flag("--version", std::string("keel-measure tls ") + kVersion);
   app.add_option("--threads", options.threads, "clients that connect anew all the time")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
@@ -175,8 +178,4 @@ int Main(int argc, char** argv) {
   return RunRounds(app, argc, argv, options, [&](const std::string& dir) { return Comparison(options, dir).Run(); });
 }
 
-}  // namespace
-}  // namespace keel::bench
-
-// NOLINTNEXTLINE(bugprone-exception-escape): CLI11 throws for flags that are declared wrongly.
-int main(int argc, char** argv) { return keel::bench::Main(argc, argv); }
+}  // namespace keel::bench::tls_command

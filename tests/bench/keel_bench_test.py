@@ -1,6 +1,6 @@
 """The keel-bench program, whose libraries are linked unlike those of any other client, works against real members.
 
-Usage: keel_bench_test.py KEELD KEEL_BENCH KEEL_NULL_SERVER
+Usage: keel_bench_test.py KEELD KEEL_BENCH KEEL_NULL_SERVER KEEL_MEASURE
 """
 
 import base64
@@ -24,7 +24,7 @@ from cluster import NULL_SERVER, System
 from measure import Bench
 from scenarios import all_scenarios
 
-KEELD, KEEL_BENCH, KEEL_NULL_SERVER = sys.argv[1:]
+KEELD, KEEL_BENCH, KEEL_NULL_SERVER, KEEL_MEASURE = sys.argv[1:]
 
 
 class KeelBenchTest(unittest.TestCase):
@@ -154,6 +154,18 @@ def children_of(pid):
             if f"\nPPid:\t{pid}\n".encode() in (folder / "status").read_bytes():
                 children.append(int(folder.name))
     return sorted(children)
+
+
+class KeelMeasureTest(unittest.TestCase):
+    def test_the_comparison_runs_a_subcommand(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        bench = Bench({"keel-measure": KEEL_MEASURE}, folder, keys=100, duration=1)
+        scenario = next(s for s in all_scenarios(quick=True) if s.key == "lock-handover")
+        self.assertGreater(bench.program(scenario, System("Keel", KEELD))["requests"], 0)
+
+    def test_every_subcommand_of_the_comparison_exists(self):
+        for name in {s.program for s in all_scenarios(quick=True) if s.program}:
+            self.assertIn(f"keel-measure {name}", subprocess.check_output([KEEL_MEASURE, name, "--help"], text=True))
 
 
 if __name__ == "__main__":

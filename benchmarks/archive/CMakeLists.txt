@@ -1,7 +1,0 @@
-if(TARGET keelctl)
-  add_executable(keel-archive-bench main.cc)
-  target_link_libraries(keel-archive-bench PRIVATE keel_bench_rounds keel_warnings)
-  target_compile_definitions(keel-archive-bench PRIVATE KEELCTL_PATH="$<TARGET_FILE:keelctl>")
-  add_dependencies(keel-archive-bench keelctl)
-  keel_fast_malloc(keel-archive-bench)
-endif()

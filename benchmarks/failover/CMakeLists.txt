@@ -1,6 +1,0 @@
-file(GLOB keel_failover_sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.cc")
-add_executable(keel-failover ${keel_failover_sources})
-keel_compile_together(keel-failover)
-target_include_directories(keel-failover PRIVATE ${CMAKE_SOURCE_DIR})
-target_include_directories(keel-failover SYSTEM PRIVATE ${KEEL_CLI11_INCLUDE} ${KEEL_JSON_INCLUDE})
-target_link_libraries(keel-failover PRIVATE keel_client keel_local_cluster keel_base keel_warnings)
