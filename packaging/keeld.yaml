@@ -18,6 +18,8 @@ initial-advertise-peer-urls: 'http://localhost:2380'
 initial-cluster: 'n1=http://localhost:2380'
 initial-cluster-token: 'keel'
 initial-cluster-state: 'new'
+# The first start waits for all of them, so that members with lost disks cannot found a second cluster.
+initial-cluster-wait-for-all: true
 
 # Who did what: a JSON line for each write, login and refusal. `keelctl help auth` says how to make users.
 #audit-log: '/var/log/keel/audit.log'

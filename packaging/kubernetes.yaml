@@ -49,6 +49,7 @@ spec:
             - --listen-peer-urls=http://0.0.0.0:2380
             - --initial-advertise-peer-urls=http://$(POD).keel:2380
             - --initial-cluster=keel-0=http://keel-0.keel:2380,keel-1=http://keel-1.keel:2380,keel-2=http://keel-2.keel:2380
+            - --initial-cluster-wait-for-all  # Two pods with empty volumes must not found a second cluster.
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}

@@ -1,6 +1,6 @@
 keel_room(keel_server_apply UNITY
   DIRS apply lease rights
-  FILES disk_watch.cc lifecycle.cc proposer.cc space_alarm.cc
+  FILES disk_watch.cc lifecycle.cc member_rules.cc proposer.cc space_alarm.cc
   PUBLIC keel_raft keel_storage_state
   PRIVATE absl::flat_hash_map absl::btree)
 keel_room(keel_server_watch UNITY
@@ -23,6 +23,9 @@ keel_room(keel_server_peer UNITY
   DIRS peer
   PUBLIC keel_raft keel_storage_state keel_server_net keel_server_rpc
   PRIVATE keel_server_apply keel_storage_files absl::flat_hash_map)
+keel_room(keel_server_founding UNITY
+  DIRS founding
+  PUBLIC keel_server_apply keel_server_peer keel_storage_files)
 keel_room(keel_server_auth UNITY
   DIRS auth
   PUBLIC keel_server_apply absl::flat_hash_map
@@ -61,10 +64,10 @@ keel_room(keel_server_archive UNITY
   PRIVATE absl::cleanup)
 keel_room(keel_server UNITY
   DIRS . metrics repair
-  EXCEPT disk_watch.cc lifecycle.cc proposer.cc space_alarm.cc
+  EXCEPT disk_watch.cc lifecycle.cc member_rules.cc proposer.cc space_alarm.cc
   PUBLIC keel_server_integrity keel_server_api keel_server_gateway keel_server_http keel_server_peer keel_server_apply
          keel_server_watch keel_storage_log
-         keel_storage_state keel_server_archive
+         keel_storage_state keel_server_archive keel_server_founding
   PRIVATE keel_server_console keel_server_net prometheus-cpp::core OpenSSL::Crypto absl::flat_hash_map)
 # Offline: data directories out of backups.
 keel_room(keel_server_restore UNITY
@@ -73,6 +76,7 @@ keel_room(keel_server_restore UNITY
   PRIVATE keel_storage_files absl::cleanup)
 keel_inline_more(keel_server_api keel_server_apply keel_server_peer keel_server_rpc)
 keel_optimize_less(-O1 keel_server_console keel_server_gateway keel_server_http keel_server_lock)
-keel_optimize_less(-Og keel_checkup keel_server_integrity keel_server_restore)
-# keel-mutants replaces these two objects by its own.
-set_source_files_properties(lifecycle.cc lease/renewal_quorum.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+keel_optimize_less(-Og keel_checkup keel_server_founding keel_server_integrity keel_server_restore)
+# keel-mutants replaces these objects by its own.
+set_source_files_properties(lifecycle.cc lease/renewal_quorum.cc founding/founder.cc peer/peer_identity.cc
+  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

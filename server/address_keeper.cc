@@ -58,7 +58,7 @@ class AddressKeeperImpl final : public AddressKeeper {
       const absl::Time now = clock_.Now();
       const bool has_leader = node_.leader() != raft::kNobody;
       if (!has_leader && now >= report_at) {
-        Report();
+        if (peers_.is_admitted()) Report();  // Until then, the founding service says what is missing.
         pause = std::min(2 * pause, absl::Minutes(1));
         report_at = now + pause;
       }

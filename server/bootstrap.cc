@@ -149,7 +149,7 @@ absl::Status CheckWelcome(const Config& config, const Bootstrapped& member) {
                            .process = member.process,
                            .recovered = {member.initial.hard_state.term, member.initial.last},
                            .peer_urls = {},
-                           .beginning = member.store->beginning(),
+                           .beginning = member.founding->id(),
                            .abstains = member.KnowsOfLoss()});
   std::vector<std::pair<Url, raftpb::PeerHello>> questions;
   for (const storage::MemberRecord& record : member.store->members()) {
@@ -195,14 +195,6 @@ constexpr char kRemovedUrl[] = "keel/removed";
 absl::StatusOr<std::unique_ptr<storage::RaftLog>> OpenLog(const Config& config, storage::DataDir& dir,
                                                           storage::RaftLogObserver* observer) {
   return storage::RaftLog::Open(LogOptionsOf(config, dir, observer));
-}
-
-PeerBook BookOf(const storage::StateStore& store) {
-  return {.applied = store.applied().index,
-          .membership_index = store.membership().index,
-          .members = store.members(),
-          .removed = store.removed_members(),
-          .beginning = store.beginning()};
 }
 
 std::vector<NamedFeeder> NamedFeedersOf(const Config& config) {
@@ -256,9 +248,9 @@ absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObs
   if (is_restart) KEEL_RETURN_IF_ERROR(Restart(config, &opener, &out));
   KEEL_RETURN_IF_ERROR(Recover(&opener, &out));
   if (is_restart) KEEL_RETURN_IF_ERROR(CheckLearners(config, out));
-  if (config.force_new_cluster) {
-    KEEL_RETURN_IF_ERROR(MakeOnlyMember(&opener, &out));
-  } else if (is_restart) {
+  if (config.force_new_cluster) KEEL_RETURN_IF_ERROR(MakeOnlyMember(&opener, &out));
+  KEEL_RETURN_IF_ERROR(OpenFounding(config, &out));
+  if (is_restart && !config.force_new_cluster && out.founding->record().admitted()) {
     KEEL_RETURN_IF_ERROR(CheckWelcome(config, out));
   }
   KEEL_RETURN_IF_ERROR(out.data_dir->CountStart());

@@ -21,6 +21,7 @@
 #include "absl/status/statusor.h"
 #include "raft/core.h"
 #include "server/config.h"
+#include "server/founding/founding_file.h"
 #include "server/peer/peer_network.h"
 #include "server/repair/data_opener.h"
 #include "storage/data_dir.h"
@@ -34,6 +35,7 @@ struct Bootstrapped {
   std::unique_ptr<storage::DataDir> data_dir;
   std::unique_ptr<storage::RaftLog> log;
   std::unique_ptr<storage::StateStore> store;
+  std::unique_ptr<FoundingFile> founding;
   storage::MemberIdentity identity;
   raft::InitialState initial;
   uint64_t process = 0;  // Random; of this start.
@@ -61,9 +63,6 @@ InitialIds ComputeIds(const Config& config);
 // Open the log and the state of `dir`, and create them if they are missing.
 absl::StatusOr<std::unique_ptr<storage::RaftLog>> OpenLog(const Config& config, storage::DataDir& dir,
                                                           storage::RaftLogObserver* observer);
-
-// The members as the state has them.
-PeerBook BookOf(const storage::StateStore& store);
 
 // Of --replicate-from.
 std::vector<NamedFeeder> NamedFeedersOf(const Config& config);

@@ -44,6 +44,7 @@ struct Config {
   bool initial_cluster_given = false;
   InitialClusterState initial_cluster_state = InitialClusterState::kNew;
   std::string initial_cluster_token = "etcd-cluster";
+  bool initial_cluster_wait_for_all = false;
   bool strict_reconfig_check = true;
   int max_learners = 1;
   std::vector<std::string> replicate_from;  // Names, ids or peer URLs of the members that should feed this observer.

@@ -8,6 +8,9 @@
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "server/cluster_survey.h"
+#include "server/returning_member.h"
+#include "server/upgrade/cluster_version.h"
+#include "storage/member_disk.h"
 
 namespace keel::server {
 namespace {
@@ -21,8 +24,9 @@ absl::Status OpenFresh(const Config& config, storage::RaftLogObserver* observer,
   if (out->log->last_index().value() > 1 || out->store->applied().index > 1) {
     return absl::DataLossError(absl::StrCat("data directory ", out->data_dir->path(),
                                             " holds data but no file MEMBER that says whose; restore that file, or "
-                                            "remove the directory and let this member rejoin"));
+                                            "use `keelctl member replace`"));
   }
+  KEEL_RETURN_IF_ERROR(FoundingFile::Remove(&out->data_dir->disk(), out->data_dir->path()));
   if (!out->store->bootstrapped()) return absl::OkStatus();
   // The log first: while it is there, the state says that there is something to remove.
   out->log.reset();
@@ -39,13 +43,10 @@ bool HasStarted(const peer::ListResponse& list, uint64_t member_id) {
 
 // A new cluster must not be one that runs already: this member's promises of then would be forgotten.
 absl::Status CheckNotBootstrapped(const Config& config, const InitialIds& ids) {
+  const uint64_t self = ids.self.value_or(0);
   for (const peer::ListResponse& list : AskMembers(config)) {
-    if (list.cluster_id() != ids.cluster_id || !HasStarted(list, *ids.self)) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        "member ", HexId(*ids.self), " has already been bootstrapped: it was a member of the running cluster ",
-        HexId(list.cluster_id()),
-        ", and what it promised there is lost with its data directory; remove the member and "
-        "add it again, then start it with --initial-cluster-state=existing"));
+    if (list.cluster_id() != ids.cluster_id || !HasStarted(list, self)) continue;
+    return absl::FailedPreconditionError(LostDirectoryText(self, ids.cluster_id));
   }
   return absl::OkStatus();
 }
@@ -104,10 +105,7 @@ absl::StatusOr<Joined> FindInCluster(const Config& config, const peer::ListRespo
   }
   if (joined.member_id == 0) return mismatch(absl::StrCat("member '", config.name, "' is not in the cluster"));
   if (HasStarted(list, joined.member_id)) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("member ", HexId(joined.member_id),
-                     " has been started before with another data directory, and what it promised "
-                     "is lost with that; remove the member and add it again"));
+    return absl::FailedPreconditionError(LostDirectoryText(joined.member_id, joined.cluster_id));
   }
   return joined;
 }
@@ -124,12 +122,13 @@ absl::StatusOr<Joined> FindCluster(const Config& config) {
 
 absl::Status FoundCluster(const Config& config, storage::RaftLogObserver* observer, Bootstrapped* out) {
   const InitialIds ids = ComputeIds(config);
+  const uint64_t self = ids.self.value_or(0);
   KEEL_RETURN_IF_ERROR(OpenFresh(config, observer, out));
   KEEL_RETURN_IF_ERROR(out->store->Bootstrap({.cluster_id = ids.cluster_id, .members = ids.members}));
   KEEL_RETURN_IF_ERROR(
-      out->data_dir->WriteIdentity({.cluster_id = ids.cluster_id, .member_id = ids.self.value(), .name = config.name}));
+      out->data_dir->WriteIdentity({.cluster_id = ids.cluster_id, .member_id = self, .name = config.name}));
   KEEL_LOG_INFO("bootstrapped a new cluster", {{"cluster-id", HexId(ids.cluster_id)},
-                                               {"local-member-id", HexId(*ids.self)},
+                                               {"local-member-id", HexId(self)},
                                                {"initial-cluster", FormatInitialCluster(config.initial_cluster)}});
   return absl::OkStatus();
 }
@@ -162,6 +161,47 @@ absl::Status StartFirstTime(const Config& config, storage::RaftLogObserver* obse
         absl::StrCat("another process has just made a member of data directory ", config.data_dir, "; start again"));
   }
   return joined.has_value() ? Join(config, *std::move(joined), observer, out) : FoundCluster(config, observer, out);
+}
+
+absl::Status OpenFounding(const Config& config, Bootstrapped* out) {
+  KEEL_ASSIGN_OR_RETURN(FoundingFile file, FoundingFile::Open(&out->data_dir->disk(), out->data_dir->path(),
+                                                              out->store.get(), out->initial));
+  out->founding = std::make_unique<FoundingFile>(std::move(file));
+  const bool is_new_and_alone = !out->founding->record().admitted() && out->store->members().size() == 1;
+  if (!is_new_and_alone && !config.force_new_cluster) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(out->founding->FoundAlone(Random::EntropySeed()));
+  KEEL_LOG_INFO("founded the cluster",
+                {{"founding-id", absl::StrCat(absl::Hex(out->founding->id(), absl::kZeroPad16))}});
+  return absl::OkStatus();
+}
+
+FoundingService::Options FoundingOptionsOf(const Config& config, const Bootstrapped& member,
+                                           std::shared_ptr<TlsSource> tls) {
+  FoundingService::Options options;
+  options.founder = member.founding->Complete({.cluster_id = member.identity.cluster_id,
+                                               .member_id = member.identity.member_id,
+                                               .directory_id = member.identity.directory_id,
+                                               .waits_for_all = config.initial_cluster_wait_for_all,
+                                               .backoff = absl::Milliseconds(config.election_ms),
+                                               .seed = Random::EntropySeed()});
+  options.peer_urls = UrlTexts(config.initial_advertise_peer_urls);
+  options.version = OwnVersion();
+  options.tls = std::move(tls);
+  options.call_timeout = AskTimeout(config);
+  options.peers = member.peers;
+  for (const storage::MemberRecord& record : member.store->members()) {
+    if (record.id == member.identity.member_id) continue;
+    options.peers.push_back({.id = raft::MemberId(record.id), .urls = UsableUrls(record.peer_urls)});
+    options.names[record.id] = absl::StrJoin(record.peer_urls, "+");
+  }
+  // The flags add the names, and the addresses of members that have moved since a restore.
+  for (const InitialMember& initial : config.initial_cluster) {
+    if (initial.name == config.name) continue;
+    const uint64_t id = ComputeMemberId(initial.peer_urls, config.initial_cluster_token);
+    options.peers.push_back({.id = raft::MemberId(id), .urls = initial.peer_urls});
+    if (options.names.contains(id)) options.names[id] = initial.name;
+  }
+  return options;
 }
 
 }  // namespace keel::server

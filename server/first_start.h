@@ -5,6 +5,7 @@
 #include "absl/status/status.h"
 #include "server/bootstrap.h"
 #include "server/config.h"
+#include "server/founding/founding_service.h"
 
 namespace keel::server {
 
@@ -12,5 +13,12 @@ namespace keel::server {
 // the flags leaves no trace on disk. The errors are those of Bootstrap().
 // REQUIRES: the directory holds no identity.
 absl::Status StartFirstTime(const Config& config, storage::RaftLogObserver* observer, Bootstrapped* out);
+
+// Sets out->founding at every start, after log and state have been recovered. A member that is alone, or is forced to
+// be, founds its cluster here.
+absl::Status OpenFounding(const Config& config, Bootstrapped* out);
+
+FoundingService::Options FoundingOptionsOf(const Config& config, const Bootstrapped& member,
+                                           std::shared_ptr<TlsSource> tls);
 
 }  // namespace keel::server

@@ -470,6 +470,10 @@ class MetricsImpl final : public Metrics {
     cluster_version_.Add({{"cluster_version", absl::StrCat(parts[0], ".", parts[1])}}).Set(1);
     for (auto& [id, gauge] : votes_seen_) gauge->Set(0);
     for (const storage::MemberRecord& each : member.store->members()) {
+      // The state records no directory before it holds the founding's identity.
+      if (each.directory.id != 0 && member.store->beginning() != 0) {
+        founding_.Add({{"id", absl::StrCat(absl::Hex(member.store->beginning(), absl::kZeroPad16))}}).Set(1);
+      }
       const std::string id(absl::StrCat(absl::Hex(each.id)));
       Gauge& gauge = votes_.Add({{"server_id", id}});
       gauge.Set(each.votes());
@@ -531,6 +535,8 @@ class MetricsImpl final : public Metrics {
   TwoNames txns_{&registry_, "txn", "Transactions applied."};
   RpcMetrics rpcs_;
   prometheus::Family<Gauge>& server_id_ = registry_.Gauges("etcd_server_id", "The member's id in hexadecimal.");
+  prometheus::Family<Gauge>& founding_ =
+      registry_.Gauges("keel_cluster_founding_info", "The identity of the cluster's founding, equal on all members.");
   prometheus::Family<Gauge>& server_version_ =
       registry_.Gauges("etcd_server_version", "The release of the v3 protocol served.");
   prometheus::Family<Gauge>& cluster_version_ =

@@ -29,6 +29,7 @@
 #include "server/console/console.h"
 #include "server/console/sample_service.h"
 #include "server/disk_watch.h"
+#include "server/first_start.h"
 #include "server/gateway/gateway.h"
 #include "server/http/client_listener.h"
 #include "server/http/http_handler.h"
@@ -233,6 +234,7 @@ class ServerImpl final : public Server {
     if (data_.data_dir != nullptr) data_.data_dir->disk().StopWaiting();
     if (repairer_) repairer_->Stop();
     if (scrubber_) scrubber_->Stop();
+    if (founding_ != nullptr) founding_->Stop();
     TakeLeave();
     if (data_.store != nullptr) data_.store->EndLongReads();
     if (publisher_ != nullptr) publisher_->Stop();
@@ -263,7 +265,7 @@ class ServerImpl final : public Server {
   absl::Duration ElectionTimeout() const { return absl::Milliseconds(config_.election_ms); }
 
   std::unique_ptr<IntegrityPeers> NewIntegrityPeers() const {
-    return DialIntegrityPeers(data_.identity.cluster_id, tls_.peers().client, ElectionTimeout());
+    return DialIntegrityPeers(data_.store.get(), tls_.peers().client, ElectionTimeout());
   }
 
   raft::Room RoomOnDisk() {
@@ -338,6 +340,11 @@ class ServerImpl final : public Server {
     peers_->SetBook(book);
     NoteOwnUrls();
     if (std::binary_search(book.removed.begin(), book.removed.end(), data_.identity.member_id)) Removed();
+  }
+
+  void Admitted(uint64_t founding_id) {
+    if (data_.store->bootstrapped()) peers_->SetBook(BookOf(*data_.store));  // It now has the founders' directories.
+    peers_->Admit(founding_id);
   }
 
   // Says before anybody has tried it that no other member comes to where this one tells them to. An address of which
@@ -418,6 +425,9 @@ class ServerImpl final : public Server {
     peer_options.seen = ReadPeersFile(data_.data_dir->path());
     peer_options.peer_urls = Texts(config_.initial_advertise_peer_urls);
     peer_options.joining = !data_.store->bootstrapped();
+    peer_options.beginning = data_.founding->id();
+    peer_options.former_beginning = data_.founding->record().origin();
+    peer_options.is_admitted = data_.founding->record().admitted();
     peer_options.peers = data_.peers;
     peer_options.hints = data_.hints;
     if (data_.has_moved) peer_options.moved_to = UrlTexts(config_.initial_advertise_peer_urls);
@@ -427,7 +437,10 @@ class ServerImpl final : public Server {
     peer_options.message_bytes_max = std::max(peer_options.message_bytes_max, config_.max_request_bytes + (1u << 20));
     peer_options.queue_bytes_max = std::max(peer_options.queue_bytes_max, 2 * peer_options.message_bytes_max);
     integrity_service_.emplace(data_.identity.cluster_id, data_.store.get());
+    founding_ = FoundingService::Create(FoundingOptionsOf(config_, data_, tls_.peers().client), data_.founding.get(),
+                                        data_.store.get(), proposer_.get());
     peer_options.add_methods = [this](RpcMethods* methods) {
+      founding_->AddTo(methods);
       integrity_service_->AddTo(methods);
       sample_service_.AddTo(methods);
     };
@@ -482,6 +495,9 @@ class ServerImpl final : public Server {
                                            changer_.get(), [this] { AddressSettled(); });
     peers_->Attach(node_.get(), leases_.get(),
                    [this](const raft::SnapshotMeta& meta) { return applier_->IncomingSnapshotDir(meta); });
+    founding_->Start(node_.get(), {.admitted = [this](uint64_t founding_id) { Admitted(founding_id); },
+                                   .removed = [this] { Removed(); },
+                                   .failed = [this](absl::Status status) { fatal_(std::move(status)); }});
     return absl::OkStatus();
   }
 
@@ -740,6 +756,7 @@ class ServerImpl final : public Server {
   std::unique_ptr<Applier> applier_;
   std::optional<IntegrityService> integrity_service_;
   SampleService sample_service_;
+  std::unique_ptr<FoundingService> founding_;
   std::unique_ptr<PeerNetwork> peers_;
   std::unique_ptr<archive::Archiver> archiver_;  // Null: this member does not archive.
   RecentReads recent_reads_;

@@ -139,7 +139,7 @@ void Sealer::Publish() {
 bool Sealer::IsAnnounced() {
   if (is_announced_) return true;
   for (const storage::MemberRecord& member : parts_.store->members()) {
-    is_announced_ = is_announced_ || member.directory.id == options_.directory_id;
+    is_announced_ = is_announced_ || (member.directory.id == options_.directory_id && member.directory.starts > 0);
   }
   return is_announced_;
 }

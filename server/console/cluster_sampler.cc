@@ -78,6 +78,7 @@ ClusterFacts ClusterSampler::Gather(const std::vector<storage::MemberRecord>& me
   });
   console::SampleRequest request;
   request.set_cluster_id(member_.cluster_id);
+  request.set_founding_id(member_.store->beginning());
   TimedSample* own = nullptr;
   for (size_t i = 0; i < members.size(); ++i) {
     if (members[i].id == member_.member_id) own = &samples[i];

@@ -32,7 +32,7 @@ void SampleService::AddTo(RpcMethods* methods) {
       [this](const SampleRequest& request, absl::Time deadline, const PeerAnswer<SampleResponse>& answer) {
         const Member* const member = member_.load(std::memory_order_acquire);
         if (member == nullptr) return answer(absl::UnavailableError("the member is starting"));
-        const absl::Status status = CheckCluster(request.cluster_id(), member->cluster_id);
+        const absl::Status status = CheckCaller(request, member->cluster_id, member->store->beginning());
         if (!status.ok()) return answer(status);
         worker_.Run([member, deadline, answer] {
           if (Clock::Real().Now() >= deadline) return answer(absl::DeadlineExceededError("the member is busy"));

@@ -36,7 +36,7 @@ class IntegrityPeers {
 };
 
 // Over gRPC on the peer port. `tls` is for URLs that ask for it; may be null.
-std::unique_ptr<IntegrityPeers> DialIntegrityPeers(uint64_t cluster_id, std::shared_ptr<TlsSource> tls,
+std::unique_ptr<IntegrityPeers> DialIntegrityPeers(const storage::StateStore* store, std::shared_ptr<TlsSource> tls,
                                                    absl::Duration election_timeout);
 
 // Thread-safe.

@@ -21,13 +21,14 @@ constexpr absl::Duration kHistoryTimeout = absl::Seconds(30);  // A peer reads i
 
 class DialledPeers final : public IntegrityPeers {
  public:
-  DialledPeers(uint64_t cluster_id, std::shared_ptr<TlsSource> tls, absl::Duration election_timeout)
-      : cluster_id_(cluster_id), tls_(std::move(tls)), election_timeout_(election_timeout) {}
+  DialledPeers(const storage::StateStore* store, std::shared_ptr<TlsSource> tls, absl::Duration election_timeout)
+      : store_(*store), tls_(std::move(tls)), election_timeout_(election_timeout) {}
 
   absl::StatusOr<std::vector<storage::HashSample>> StateHashes(const storage::MemberRecord& peer) override {
     KEEL_ASSIGN_OR_RETURN(RpcChannel * channel, ChannelTo(peer));
     integrity::StateHashesRequest request;
-    request.set_cluster_id(cluster_id_);
+    request.set_cluster_id(store_.cluster_id());
+    request.set_founding_id(store_.beginning());
     KEEL_ASSIGN_OR_RETURN(const auto response,
                           calls_.AskAndWait<integrity::StateHashesResponse>(
                               channel, "/keel.integrity.Integrity/StateHashes", request,
@@ -40,7 +41,8 @@ class DialledPeers final : public IntegrityPeers {
   absl::StatusOr<History> HistoryHash(const storage::MemberRecord& peer, int64_t revision) override {
     KEEL_ASSIGN_OR_RETURN(RpcChannel * channel, ChannelTo(peer));
     integrity::HistoryHashRequest request;
-    request.set_cluster_id(cluster_id_);
+    request.set_cluster_id(store_.cluster_id());
+    request.set_founding_id(store_.beginning());
     request.set_revision(revision);
     KEEL_ASSIGN_OR_RETURN(const auto response,
                           calls_.AskAndWait<integrity::HistoryHashResponse>(
@@ -75,7 +77,7 @@ class DialledPeers final : public IntegrityPeers {
     return dialled.channel.get();
   }
 
-  const uint64_t cluster_id_;
+  const storage::StateStore& store_;
   const std::shared_ptr<TlsSource> tls_;
   const absl::Duration election_timeout_;
   ClientIo io_{"hash-io"};
@@ -85,9 +87,9 @@ class DialledPeers final : public IntegrityPeers {
 
 }  // namespace
 
-std::unique_ptr<IntegrityPeers> DialIntegrityPeers(uint64_t cluster_id, std::shared_ptr<TlsSource> tls,
+std::unique_ptr<IntegrityPeers> DialIntegrityPeers(const storage::StateStore* store, std::shared_ptr<TlsSource> tls,
                                                    absl::Duration election_timeout) {
-  return std::make_unique<DialledPeers>(cluster_id, std::move(tls), election_timeout);
+  return std::make_unique<DialledPeers>(store, std::move(tls), election_timeout);
 }
 
 }  // namespace keel::server

@@ -46,12 +46,13 @@ void TimeToLive(storage::LeaseId id, absl::Time deadline, Delivery* delivery,
 }
 
 template <typename Request, typename Response, typename Serve>
-void AddRenewalsMethod(RpcMethods* methods, const char* name, uint64_t cluster_id, Delivery* delivery, Serve serve) {
+void AddRenewalsMethod(RpcMethods* methods, const char* name, const PeerIdentity* identity, Delivery* delivery,
+                       Serve serve) {
   AddPeerMethod<Request, Response>(
       methods, "keel.peer.Renewals", name,
       [=](const Request& request, absl::Time /*deadline*/, const PeerAnswer<Response>& answer) {
-        if (const absl::Status status = CheckCluster(request.cluster_id(), cluster_id); !status.ok())
-          return answer(status);
+        const absl::Status status = identity->CheckCall(request.cluster_id(), request.founding_id());
+        if (!status.ok()) return answer(status);
         const bool asked = delivery->WithLeases([&](LeaseKeeper& leases) {
           RenewalMemory* const memory = leases.renewal_memory();
           if (memory == nullptr) return answer(absl::UnimplementedError("renewals are not recorded"));
@@ -63,29 +64,29 @@ void AddRenewalsMethod(RpcMethods* methods, const char* name, uint64_t cluster_i
 
 }  // namespace
 
-void AddLeaseForwardMethods(RpcMethods* methods, uint64_t cluster_id, Delivery* delivery) {
+void AddLeaseForwardMethods(RpcMethods* methods, const PeerIdentity* identity, Delivery* delivery) {
   AddRenewalsMethod<peer::RecordRenewalsRequest, peer::RecordRenewalsResponse>(
-      methods, "Record", cluster_id, delivery,
+      methods, "Record", identity, delivery,
       [](RenewalMemory& memory, const auto& request) -> absl::StatusOr<peer::RecordRenewalsResponse> {
         KEEL_RETURN_IF_ERROR(memory.Record(request));
         return peer::RecordRenewalsResponse();
       });
   AddRenewalsMethod<peer::RecallRenewalsRequest, peer::RecallRenewalsResponse>(
-      methods, "Recall", cluster_id, delivery,
+      methods, "Recall", identity, delivery,
       [](RenewalMemory& memory, const auto& request) { return memory.Recall(request); });
   AddPeerMethod<peer::RenewRequest, peer::RenewResponse>(
       methods, kLeaseForward, "Renew",
-      [cluster_id, delivery](const peer::RenewRequest& request, absl::Time deadline,
-                             const PeerAnswer<peer::RenewResponse>& answer) {
-        const absl::Status status = CheckCluster(request.cluster_id(), cluster_id);
+      [identity, delivery](const peer::RenewRequest& request, absl::Time deadline,
+                           const PeerAnswer<peer::RenewResponse>& answer) {
+        const absl::Status status = identity->CheckCall(request.cluster_id(), request.founding_id());
         if (!status.ok()) return answer(status);
         Renew(request, deadline, delivery, answer);
       });
   AddPeerMethod<peer::TimeToLiveRequest, peer::TimeToLiveResponse>(
       methods, kLeaseForward, "TimeToLive",
-      [cluster_id, delivery](const peer::TimeToLiveRequest& request, absl::Time deadline,
-                             const PeerAnswer<peer::TimeToLiveResponse>& answer) {
-        const absl::Status status = CheckCluster(request.cluster_id(), cluster_id);
+      [identity, delivery](const peer::TimeToLiveRequest& request, absl::Time deadline,
+                           const PeerAnswer<peer::TimeToLiveResponse>& answer) {
+        const absl::Status status = identity->CheckCall(request.cluster_id(), request.founding_id());
         if (!status.ok()) return answer(status);
         TimeToLive(storage::LeaseId(request.lease_id()), deadline, delivery, answer);
       });
@@ -94,7 +95,8 @@ void AddLeaseForwardMethods(RpcMethods* methods, uint64_t cluster_id, Delivery* 
 void LeaseForwardClient::Renew(RpcChannel* channel, const std::vector<storage::LeaseId>& ids, absl::Time deadline,
                                absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done) {
   peer::RenewRequest request;
-  request.set_cluster_id(cluster_id_);
+  request.set_cluster_id(identity_.cluster_id());
+  request.set_founding_id(identity_.founding_id());
   for (const storage::LeaseId id : ids) request.add_lease_ids(id.value());
   calls_.Ask<peer::RenewResponse>(
       channel, "/keel.peer.LeaseForward/Renew", request, deadline,
@@ -110,7 +112,8 @@ void LeaseForwardClient::Renew(RpcChannel* channel, const std::vector<storage::L
 void LeaseForwardClient::TimeToLive(RpcChannel* channel, storage::LeaseId id, absl::Time deadline,
                                     absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) {
   peer::TimeToLiveRequest request;
-  request.set_cluster_id(cluster_id_);
+  request.set_cluster_id(identity_.cluster_id());
+  request.set_founding_id(identity_.founding_id());
   request.set_lease_id(id.value());
   calls_.Ask<peer::TimeToLiveResponse>(
       channel, "/keel.peer.LeaseForward/TimeToLive", request, deadline,
@@ -120,15 +123,17 @@ void LeaseForwardClient::TimeToLive(RpcChannel* channel, storage::LeaseId id, ab
       });
 }
 
-void LeaseForwardClient::RecordRenewals(RpcChannel* channel, const peer::RecordRenewalsRequest& request,
+void LeaseForwardClient::RecordRenewals(RpcChannel* channel, peer::RecordRenewalsRequest request,
                                         absl::Time deadline, LeaseForwarder::Recorded done) {
+  request.set_founding_id(identity_.founding_id());
   calls_.Ask(
       channel, "/keel.peer.Renewals/Record", request.SerializeAsString(), deadline,
       [done = std::move(done)](const absl::StatusOr<std::string>& response) mutable { done(response.status()); });
 }
 
-void LeaseForwardClient::RecallRenewals(RpcChannel* channel, const peer::RecallRenewalsRequest& request,
+void LeaseForwardClient::RecallRenewals(RpcChannel* channel, peer::RecallRenewalsRequest request,
                                         absl::Time deadline, LeaseForwarder::Recalled done) {
+  request.set_founding_id(identity_.founding_id());
   calls_.Ask<peer::RecallRenewalsResponse>(channel, "/keel.peer.Renewals/Recall", request, deadline, std::move(done));
 }
 

@@ -13,32 +13,33 @@
 #include "server/lease/lease_keeper.h"
 #include "server/peer/delivery.h"
 #include "server/peer/peer_calls.h"
+#include "server/peer/peer_identity.h"
 #include "server/rpc/rpc_methods.h"
 
 namespace keel::server {
 
 // The answering half. Both outlive the methods.
-void AddLeaseForwardMethods(RpcMethods* methods, uint64_t cluster_id, Delivery* delivery);
+void AddLeaseForwardMethods(RpcMethods* methods, const PeerIdentity* identity, Delivery* delivery);
 
 // The asking half. Deadlines are of Clock::Real(). Thread-safe.
 class LeaseForwardClient {
  public:
-  explicit LeaseForwardClient(uint64_t cluster_id) : cluster_id_(cluster_id) {}
+  explicit LeaseForwardClient(const PeerIdentity* identity) : identity_(*identity) {}
 
   void Renew(RpcChannel* channel, const std::vector<storage::LeaseId>& ids, absl::Time deadline,
              absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done);
   void TimeToLive(RpcChannel* channel, storage::LeaseId id, absl::Time deadline,
                   absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done);
-  void RecordRenewals(RpcChannel* channel, const peer::RecordRenewalsRequest& request, absl::Time deadline,
+  void RecordRenewals(RpcChannel* channel, peer::RecordRenewalsRequest request, absl::Time deadline,
                       LeaseForwarder::Recorded done);
-  void RecallRenewals(RpcChannel* channel, const peer::RecallRenewalsRequest& request, absl::Time deadline,
+  void RecallRenewals(RpcChannel* channel, peer::RecallRenewalsRequest request, absl::Time deadline,
                       LeaseForwarder::Recalled done);
 
   // Cancels what is under way, whose `done` is then called with an error, and waits for it. Idempotent.
   void Stop() { calls_.Stop(); }
 
  private:
-  const uint64_t cluster_id_;
+  const PeerIdentity& identity_;
   PeerCalls calls_;
 };
 

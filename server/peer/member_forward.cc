@@ -89,6 +89,7 @@ peer::ListResponse MemberService::List() const {
 
 raftpb::PeerAck MemberService::Introduce(const raftpb::PeerHello& hello) const {
   const PeerIdentity::Verdict verdict = identity_.Judge(hello);
+  if (verdict.refusal == raftpb::PeerAck::OTHER_HISTORY) refused_(hello, verdict);
   raftpb::PeerAck ack;
   ack.set_format(kPeerFormat);
   ack.set_refusal(verdict.refusal);
@@ -98,9 +99,8 @@ raftpb::PeerAck MemberService::Introduce(const raftpb::PeerHello& hello) const {
 
 void MemberService::Change(const peer::ChangeRequest& request, absl::Time deadline,
                            const PeerAnswer<peer::ChangeResponse>& answer) {
-  if (request.cluster_id() != identity_.cluster_id()) {
-    return answer(absl::FailedPreconditionError("cluster ID mismatch"));
-  }
+  const absl::Status status = identity_.CheckCall(request.cluster_id(), request.founding_id());
+  if (!status.ok()) return answer(status);
   const absl::ReaderMutexLock lock(&mu_);
   if (target_ == nullptr) return answer(NotLeaderError());
   target_->ChangeAsLeader(request, deadline, answer);

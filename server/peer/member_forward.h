@@ -4,6 +4,7 @@
 // leader.
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -33,8 +34,11 @@ peer::ListResponse ListMembers(const storage::StateStore& store);
 // The callee's half. Thread-safe.
 class MemberService {
  public:
-  // `store` may be null: there is nothing to list.
-  MemberService(const PeerIdentity* identity, const storage::StateStore* store) : identity_(*identity), store_(store) {}
+  using Refused = std::function<void(const raftpb::PeerHello&, const PeerIdentity::Verdict&)>;
+
+  // `store` may be null: there is nothing to list. `refused` is told of callers that belong to another founding.
+  MemberService(const PeerIdentity* identity, const storage::StateStore* store, Refused refused)
+      : identity_(*identity), store_(store), refused_(std::move(refused)) {}
 
   // Outlives them.
   void AddTo(RpcMethods* methods);
@@ -48,6 +52,7 @@ class MemberService {
 
   const PeerIdentity& identity_;
   const storage::StateStore* const store_;
+  const Refused refused_;
   absl::Mutex mu_;
   MemberChangeTarget* target_ ABSL_GUARDED_BY(mu_) = nullptr;
 };

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "absl/strings/str_format.h"
+#include "raft/mutant.h"
 
 namespace keel::server {
 namespace {
@@ -15,7 +16,7 @@ PeerIdentity::Verdict Refuse(PeerAck::Refusal refusal, std::string reason) {
   return {.refusal = refusal, .reason = std::move(reason), .newcomer = std::nullopt, .moved_to = {}};
 }
 
-constexpr char kRejoin[] = "remove the member and add it again with an empty directory";
+constexpr char kRejoin[] = "use `keelctl member replace` and start the new member with an empty data directory";
 
 }  // namespace
 
@@ -27,6 +28,12 @@ absl::Status CheckCluster(uint64_t theirs, uint64_t ours) {
       absl::StrFormat("cluster ID mismatch: caller is of cluster %x, this member of %x", theirs, ours));
 }
 
+absl::Status CheckFounding(uint64_t theirs, uint64_t ours) {
+  if (theirs == ours || theirs == 0 || ours == 0) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrFormat("founding mismatch: the caller belongs to founding %016x, this member to %016x", theirs, ours));
+}
+
 std::vector<Url> UsableUrls(const std::vector<std::string>& texts) {
   std::vector<Url> urls;
   for (const std::string& text : texts) {
@@ -36,8 +43,34 @@ std::vector<Url> UsableUrls(const std::vector<std::string>& texts) {
   return urls;
 }
 
+PeerBook BookOf(const storage::StateStore& store) {
+  return {.applied = store.applied().index,
+          .membership_index = store.membership().index,
+          .members = store.members(),
+          .removed = store.removed_members(),
+          .beginning = store.beginning()};
+}
+
 absl::Status PeerIdentity::Verdict::status() const {
   return accepted() ? absl::OkStatus() : absl::FailedPreconditionError(reason);
+}
+
+void PeerIdentity::Admit(uint64_t id) {
+  absl::MutexLock lock(&mu_);
+  beginning_ = id;
+  is_admitted_.store(true, std::memory_order_release);
+}
+
+uint64_t PeerIdentity::founding_id() const {
+  absl::ReaderMutexLock lock(&mu_);
+  return beginning_;
+}
+
+absl::Status PeerIdentity::CheckCall(uint64_t cluster_id, uint64_t founding_id) const {
+  if (absl::Status same = CheckCluster(cluster_id, self_.cluster_id); !same.ok()) return same;
+  if (!is_admitted()) return absl::UnavailableError("the member is new and takes no part in the cluster yet");
+  const absl::Status same = CheckFounding(founding_id, this->founding_id());
+  return same.ok() ? same : absl::UnavailableError(same.message());
 }
 
 void PeerIdentity::SetJoining() {
@@ -49,7 +82,7 @@ void PeerIdentity::SetBook(PeerBook book) {
   absl::MutexLock lock(&mu_);
   joining_ = false;
   membership_index_ = book.membership_index;
-  beginning_ = book.beginning;
+  if (beginning_ == 0) beginning_ = book.beginning;
   known_.clear();
   for (const storage::MemberRecord& member : book.members) {
     known_[raft::MemberId(member.id)] = member.directory;
@@ -103,7 +136,9 @@ raftpb::PeerHello PeerIdentity::HelloTo(raft::MemberId peer) const {
   // A loss that the member knows of is no reason to refuse it. Peers of every version accept the highest index.
   hello.mutable_recovered()->set_index(self_.abstains ? raft::kIndexMax : self_.recovered.index.value());
   absl::ReaderMutexLock lock(&mu_);
+  hello.set_beginning(beginning_);
   if (!moved_to_.empty()) {
+    if (KEEL_MUTANT(kMovedHelloOmitsBeginning)) hello.clear_beginning();
     for (const std::string& url : moved_to_) hello.add_peer_urls(url);
     hello.set_moved(true);
     hello.set_membership_index(std::max(membership_index_, self_.recovered.index.value()) + 1);
@@ -112,7 +147,6 @@ raftpb::PeerHello PeerIdentity::HelloTo(raft::MemberId peer) const {
   // A member that was moved may have been started with the flags of before, or none.
   for (const std::string& url : peer_urls_.empty() ? self_.peer_urls : peer_urls_) hello.add_peer_urls(url);
   hello.set_membership_index(membership_index_);
-  hello.set_beginning(beginning_);
   return hello;
 }
 
@@ -151,11 +185,19 @@ PeerIdentity::Verdict PeerIdentity::JudgeLocked(const raftpb::PeerHello& hello) 
                                   self_.id.value()));
   }
   const raft::MemberId from(hello.from());
-  if (beginning_ != 0 && hello.beginning() != 0 && hello.beginning() != beginning_) {
-    return Refuse(has_leader_.load(std::memory_order_acquire) ? PeerAck::OTHER_HISTORY : PeerAck::STRANGER,
-                  absl::StrFormat("the data of member %x began with another state than that of member %x: restore all "
-                                  "members from the same backup with the same flags, or %s",
-                                  hello.from(), self_.id.value(), kRejoin));
+  if (!is_admitted()) {
+    return Refuse(PeerAck::STRANGER,
+                  absl::StrFormat("member %x is new and takes no part in the cluster yet", self_.id.value()));
+  }
+  const bool was_forced_out = hello.beginning() == self_.former_beginning && removed_.contains(from);
+  if (!was_forced_out && !CheckFounding(hello.beginning(), beginning_).ok()) {
+    return Refuse(
+        has_leader() ? PeerAck::OTHER_HISTORY : PeerAck::STRANGER,
+        absl::StrFormat("member %x belongs to founding %016x and member %x to founding %016x: these are two clusters "
+                        "with one cluster ID, and each may hold writes that the other lacks. Keep the data of both "
+                        "until you have chosen one, then use `keelctl member replace` on the members of the other, or "
+                        "restore all members from the same backup (docs/operations.md, \"Founding\")",
+                        hello.from(), hello.beginning(), self_.id.value(), beginning_));
   }
   if (removed_.contains(from)) {
     return Refuse(PeerAck::REMOVED, absl::StrFormat("member %x has been permanently removed from cluster %x",

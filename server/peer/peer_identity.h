@@ -36,6 +36,14 @@ inline std::string HexId(raft::MemberId id) { return HexId(id.value()); }
 
 // Whether the cluster that a caller names is this member's.
 absl::Status CheckCluster(uint64_t theirs, uint64_t ours);
+// The same for foundings. Zero stands for an unknown founding and matches any.
+absl::Status CheckFounding(uint64_t theirs, uint64_t ours);
+// Checks both for a call on the peer port.
+template <typename Request>
+absl::Status CheckCaller(const Request& request, uint64_t cluster_id, uint64_t founding_id) {
+  const absl::Status status = CheckCluster(request.cluster_id(), cluster_id);
+  return status.ok() ? CheckFounding(request.founding_id(), founding_id) : status;
+}
 
 // The URLs of `texts` that can be dialled.
 std::vector<Url> UsableUrls(const std::vector<std::string>& texts);
@@ -48,7 +56,9 @@ struct PeerSelf {
   uint64_t process = 0;                     // Chosen at random by every process.
   raft::EntryId recovered;                  // Term and last index that this process found on its disk.
   std::vector<std::string> peer_urls = {};  // Where it can be reached.
-  uint64_t beginning = 0;                   // StateStore::beginning(); a book replaces it.
+  uint64_t beginning = 0;                   // The founding's identity. If it is zero, a book supplies it.
+  uint64_t former_beginning = 0;            // The identity before --force-new-cluster.
+  bool is_admitted = true;                  // If false, the member neither calls nor accepts anybody until Admit().
   bool abstains = false;                    // The member knows that its log is shorter than it was.
 };
 
@@ -70,14 +80,24 @@ struct PeerBook {
   uint64_t beginning = 0;  // StateStore::beginning()
 };
 
+PeerBook BookOf(const storage::StateStore& store);
+
 // Thread-safe. Nothing here blocks.
 class PeerIdentity {
  public:
-  explicit PeerIdentity(PeerSelf self) : self_(std::move(self)), beginning_(self_.beginning) {}
+  explicit PeerIdentity(PeerSelf self)
+      : self_(std::move(self)), is_admitted_(self_.is_admitted), beginning_(self_.beginning) {}
 
   uint64_t cluster_id() const { return self_.cluster_id; }
   raft::MemberId self() const { return self_.id; }
   const PeerSelf& own() const { return self_; }
+
+  // This member's data directory has been admitted to founding `id` (server/founding).
+  void Admit(uint64_t id);
+  bool is_admitted() const { return is_admitted_.load(std::memory_order_acquire); }
+  uint64_t founding_id() const;
+  // Decides about a call that names this cluster and founding. kUnavailable: the caller should try another member.
+  absl::Status CheckCall(uint64_t cluster_id, uint64_t founding_id) const;
 
   // From now on these are the members. Until the first call, when `joining`, everybody of the cluster is welcome: who
   // belongs to it is what this member is waiting to be told.
@@ -86,6 +106,7 @@ class PeerIdentity {
   // Whether this member follows a leader or is one: then its history is that of a majority, and a caller with another one
   // is told that it is wrong. Before, either may be.
   void SetHasLeader(bool has_leader) { has_leader_.store(has_leader, std::memory_order_release); }
+  bool has_leader() const { return has_leader_.load(std::memory_order_acquire); }
   // Log entry `index`, which is not applied yet, makes it a member; forgotten by a book from there or later.
   void Expect(raft::MemberId id, uint64_t index);
   bool Knows(raft::MemberId id) const;
@@ -141,6 +162,7 @@ class PeerIdentity {
   const PeerSelf self_;
   mutable absl::Mutex mu_;
   std::atomic<bool> has_leader_{false};
+  std::atomic<bool> is_admitted_;
   uint64_t beginning_ ABSL_GUARDED_BY(mu_);
   std::vector<std::string> peer_urls_ ABSL_GUARDED_BY(mu_);  // This member's, as its state has them.
   std::vector<std::string> moved_to_ ABSL_GUARDED_BY(mu_);   // See SetMoved().

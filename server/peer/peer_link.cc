@@ -143,6 +143,10 @@ void PeerLink::Dial() {
     absl::MutexLock lock(&mu_);
     if (state_ == State::kStopped) return;
     KEEL_CHECK(stream_ == nullptr);
+    if (!identity_.is_admitted()) {
+      state_ = State::kUnreachable;
+      return DialLater(options_.redial_max);
+    }
     stream_ = std::make_unique<Stream>(this, urls_[attempt_ % urls_.size()]);
     stream = stream_.get();
     writer_ = Writer::kBusy;  // With the hello.

@@ -42,6 +42,9 @@ PeerSelf SelfOf(const PeerNetworkOptions& options) {
           .process = options.process,
           .recovered = options.recovered,
           .peer_urls = options.peer_urls,
+          .beginning = options.beginning,
+          .former_beginning = options.former_beginning,
+          .is_admitted = options.is_admitted,
           .abstains = options.abstains};
 }
 
@@ -96,15 +99,16 @@ class PeerNetworkImpl final : public PeerNetwork {
                .checks_addresses = options.tls.checks_addresses,
                .election_timeout = options.election_timeout},
               &methods_),
-        lease_client_(options.cluster_id),
-        member_service_(&identity_, store),
+        lease_client_(&identity_),
+        member_service_(&identity_, store,
+                        [this](const auto& hello, const auto& verdict) { raft_service_.NoteRefusal(hello, verdict); }),
         snapshots_({.scratch_dir = options.scratch_dir,
                     .chunk_bytes = options.snapshot_chunk_bytes,
                     .observer = options.snapshots},
                    &identity_, store, &delivery_),
         heartbeats_(options.heartbeat_late) {
     raft_service_.AddTo(&methods_);
-    AddLeaseForwardMethods(&methods_, options.cluster_id, &delivery_);
+    AddLeaseForwardMethods(&methods_, &identity_, &delivery_);
     member_service_.AddTo(&methods_);
     AddHealthMethod(&methods_);
     if (options.add_methods) options.add_methods(&methods_);
@@ -233,6 +237,13 @@ class PeerNetworkImpl final : public PeerNetwork {
     refused_ = std::move(refused);
   }
 
+  void Admit(uint64_t founding_id) override {
+    identity_.Admit(founding_id);
+    absl::ReaderMutexLock lock(&mu_);
+    for (const auto& [id, peer] : peers_) peer.link->DialNow();
+  }
+
+  bool is_admitted() const override { return identity_.is_admitted(); }
   std::vector<PeerStart> SeenStarts() const override { return identity_.SeenStarts(); }
   void SetHasLeader(bool has_leader) override { identity_.SetHasLeader(has_leader); }
 
@@ -319,6 +330,7 @@ class PeerNetworkImpl final : public PeerNetwork {
                                                      absl::Time deadline) override {
     const std::shared_ptr<RpcChannel> channel = ChannelTo(leader);
     if (channel == nullptr) return NotLeaderError();
+    request.set_founding_id(identity_.founding_id());
     return member_client_.Change(channel.get(), request, deadline);
   }
 
@@ -549,6 +561,8 @@ class PeerNetworkImpl final : public PeerNetwork {
   }
 
   void Refused(raftpb::PeerAck::Refusal refusal, const std::string& reason) {
+    // If both foundings have a leader, neither may end the members of the other.
+    if (refusal == raftpb::PeerAck::OTHER_HISTORY && identity_.has_leader()) return;
     std::function<void(raftpb::PeerAck::Refusal, const std::string&)> refused;
     {
       absl::ReaderMutexLock lock(&mu_);

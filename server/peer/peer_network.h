@@ -46,6 +46,10 @@ struct PeerNetworkOptions {
   raft::EntryId recovered = {};        // Term and last index that this process found on its disk.
   std::vector<std::string> peer_urls;  // This member's, for those who have not heard of it.
   bool joining = false;                // Until SetBook, everybody of the cluster is welcome.
+  // As in PeerSelf.
+  uint64_t beginning = 0;
+  uint64_t former_beginning = 0;
+  bool is_admitted = true;
 
   std::vector<std::string> moved_to;  // See SetMoved().
 
@@ -118,6 +122,8 @@ class PeerNetwork : public raft::Transport, public LeaseForwarder {
   // These are the members from now on: links come, go and change their address. A removed member's connections end.
   virtual void SetBook(const PeerBook& book) = 0;
   // See PeerIdentity.
+  virtual void Admit(uint64_t founding_id) = 0;
+  virtual bool is_admitted() const = 0;
   virtual void SetHasLeader(bool has_leader) = 0;
   virtual std::vector<PeerStart> SeenStarts() const = 0;
   // Log entry `index`, not applied yet, makes it a member or gives it this address: dialled there and welcome at once;

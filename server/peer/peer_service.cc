@@ -202,6 +202,7 @@ PeerIdentity::Verdict PeerService::Greet(const raftpb::PeerHello& hello) {
 }
 
 void PeerService::NoteRefusal(const raftpb::PeerHello& hello, const PeerIdentity::Verdict& verdict) {
+  if (verdict.refusal == raftpb::PeerAck::STRANGER && !identity_.is_admitted()) return;  // The caller is only early.
   refused_callers_.fetch_add(1, std::memory_order_relaxed);
   constexpr size_t kLoggedMax = 64;
   {

@@ -52,6 +52,8 @@ class PeerService {
 
   // Who is a member may have changed: callers that are not welcome any more are told so, also those that say nothing.
   void JudgeAgain();
+  // Counts a refusal, and logs it unless the caller was refused for the same reason before.
+  void NoteRefusal(const raftpb::PeerHello& hello, const PeerIdentity::Verdict& verdict);
   // No more waiting for decisions about snapshots; returns when none is being received any more. Idempotent.
   void Stop();
 
@@ -82,7 +84,6 @@ class PeerService {
   StreamAnswer Refusal(const raftpb::PeerHello& hello, const PeerIdentity::Verdict& verdict);
 
   PeerIdentity::Verdict Greet(const raftpb::PeerHello& hello);
-  void NoteRefusal(const raftpb::PeerHello& hello, const PeerIdentity::Verdict& verdict);
   // Adds what is well-formed to `messages`, and says what was wrong with the first that was not.
   absl::Status ReadFrame(const raftpb::PeerHello& hello, Traffic* traffic, raftpb::PeerFrame* frame,
                          std::vector<raft::Message>* messages);

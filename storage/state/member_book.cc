@@ -153,6 +153,18 @@ void MemberBook::Put(const MemberRecord& member, std::vector<MetaWrite>* writes)
   members_[member.id] = member;
 }
 
+void MemberBook::RecordFounding(uint64_t id, const std::map<uint64_t, uint64_t>& directories,
+                                std::vector<MetaWrite>* writes) {
+  beginning_ = id;
+  writes->push_back({.key = std::string(kBeginningKey), .value = EncodeNumber(id)});
+  for (auto& [member_id, member] : members_) {
+    const auto directory = directories.find(member_id);
+    if (directory == directories.end() || directory->second == 0 || member.directory.id != 0) continue;
+    member.directory = {.id = directory->second, .starts = 0};
+    writes->push_back({.key = DirectoryKey(member_id), .value = EncodeDirectory(member.directory)});
+  }
+}
+
 void MemberBook::SetMembership(const StoredMembership& membership, const std::vector<MemberRecord>& upserts,
                                std::vector<MetaWrite>* writes) {
   membership_ = membership;

@@ -46,6 +46,8 @@ class MemberBook {
   int64_t bytes() const;
   std::optional<MemberRecord> Find(uint64_t id) const;
 
+  // See StateStore::RecordFounding().
+  void RecordFounding(uint64_t id, const std::map<uint64_t, uint64_t>& directories, std::vector<MetaWrite>* writes);
   // A new membership. Of `upserts`, which the membership must hold, the peer URLs count, and `learner`: one that is not
   // but has no vote in the membership awaits it. Members that it does not hold any more are removed, for ever.
   void SetMembership(const StoredMembership& membership, const std::vector<MemberRecord>& upserts,

@@ -39,6 +39,7 @@ class StateStoreImpl final : public StateStore {
 
   absl::Status Bootstrap(const Founding& founding) override;
   absl::Status Refound(const Founding& founding) override;
+  absl::Status RecordFounding(uint64_t id, const std::map<uint64_t, uint64_t>& directories) override;
   bool bootstrapped() const override;
 
   uint64_t cluster_id() const override;
@@ -185,6 +186,26 @@ absl::Status StateStoreImpl::Found(const Founding& founding, const StatePoint& p
   generation->published.members = members;
   generation->published.alarms.clear();
   for (const LeaseRecord& lease : leases) generation->published.leases.Put(lease);
+  return absl::OkStatus();
+}
+
+absl::Status StateStoreImpl::RecordFounding(uint64_t id, const std::map<uint64_t, uint64_t>& directories) {
+  KEEL_CHECK(bootstrapped() && !batch_open_);
+  const std::shared_ptr<Generation> generation = Current();
+  MemberBook members;
+  {
+    absl::ReaderMutexLock lock(&generation->mu);
+    members = generation->published.members;
+  }
+  std::vector<MetaWrite> writes;
+  members.RecordFounding(id, directories, &writes);
+  Engine& engine = generation->engine();
+  const std::unique_ptr<EngineBatch> batch = engine.NewBatch();
+  AddWrites(writes, batch.get());
+  KEEL_RETURN_IF_ERROR(engine.Write(batch.get()));
+  KEEL_RETURN_IF_ERROR(engine.Flush());
+  absl::MutexLock lock(&generation->mu);
+  generation->published.members = std::move(members);
   return absl::OkStatus();
 }
 

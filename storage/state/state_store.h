@@ -18,6 +18,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -176,11 +177,17 @@ class StateStore {
   // `founding`'s, nobody counts as removed, alarms end. Durable when it returns. Offline: while no batch is open.
   // REQUIRES: bootstrapped().
   virtual absl::Status Refound(const Founding& founding) = 0;
+  // Makes `id` the beginning(), and records the ids of data directories, by member id, for the members that have none.
+  // Durable when it returns.
+  // REQUIRES: bootstrapped(), and no batch is open.
+  virtual absl::Status RecordFounding(uint64_t /*id*/, const std::map<uint64_t, uint64_t>& /*directories*/) {
+    return absl::UnimplementedError("this store keeps no members");
+  }
 
   // --- Facts.
   virtual uint64_t cluster_id() const = 0;
-  // Fingerprint of the state that the cluster began with: nothing, or a backup. Equal for all its members, or their logs
-  // lead from different states to different states. 0: the cluster is older than such fingerprints.
+  // The identity of the cluster's founding, equal for all its members. Until RecordFounding(), and in a cluster that
+  // version 0.2 founded, it is a fingerprint of the initial state. It is zero if version 0.1 founded the cluster.
   virtual uint64_t beginning() const { return 0; }
   virtual AppliedPosition applied() const = 0;
   // What a crash now would come back to. Never ahead of the disk.

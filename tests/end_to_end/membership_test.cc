@@ -299,7 +299,7 @@ TEST_F(MembershipTest, ARestoredDirectoryIsNotTheMember) {
   ASSERT_TRUE(cluster_->Start(member).ok());
   EXPECT_EQ(ExitOf(member), 1);
   EXPECT_THAT(LogOf(member), HasSubstr("older"));
-  EXPECT_THAT(LogOf(member), HasSubstr("remove the member and add it again"));
+  EXPECT_THAT(LogOf(member), HasSubstr("keelctl member replace"));
   EXPECT_EQ(ReadFile(dir + "/MEMBER"), identity) << "the refused directory was written to";
   EXPECT_TRUE(client->kv().Put("k", "x").ok());
 }

@@ -123,6 +123,24 @@ TEST_F(PeerIdentityTest, WhoeverWaitsToJoinWelcomesItsCluster) {
 }
 
 // Members that were restored from different backups have the same ids, but not the same history.
+TEST_F(PeerIdentityTest, AMovedMemberNamesItsFounding) {
+  me_.Admit(6);
+  me_.SetMoved({"http://127.0.0.1:10"});
+  EXPECT_EQ(me_.HelloTo(kPeer).beginning(), 6u);
+}
+
+TEST_F(PeerIdentityTest, AMemberWithoutAStateAcceptsOnlyTheFoundingThatAdmittedIt) {
+  PeerIdentity joiner({.cluster_id = 7, .id = kMe, .is_admitted = false});
+  joiner.SetJoining();
+  raftpb::PeerHello hello = Hello(2, 0, 0, 0);
+  hello.set_beginning(5);
+  EXPECT_FALSE(joiner.Judge(hello).accepted());
+  joiner.Admit(5);
+  EXPECT_TRUE(joiner.Judge(hello).accepted());
+  hello.set_beginning(6);
+  EXPECT_THAT(joiner.Judge(hello).reason, HasSubstr("two clusters"));
+}
+
 TEST_F(PeerIdentityTest, AnotherBeginningIsRefusedAndWrongOnceAMajorityHasALeader) {
   raftpb::PeerHello hello = Hello(2, 0, 0, 0);
   hello.set_beginning(5);
@@ -151,7 +169,7 @@ TEST_F(PeerIdentityTest, TheStateRemembersWhenThisProcessDoesNot) {
   SetDirectory({.id = 0xd1, .starts = 4});
   const PeerIdentity::Verdict other = me_.Judge(Hello(2, 0xd2, 9, 100));
   EXPECT_EQ(other.refusal, PeerAck::FORGETFUL);
-  EXPECT_THAT(other.reason, HasSubstr("remove the member and add it again"));
+  EXPECT_THAT(other.reason, HasSubstr("keelctl member replace"));
   EXPECT_EQ(Greet(Hello(2, 0xd1, 3, 100)), PeerAck::FORGETFUL);
   EXPECT_EQ(Greet(Hello(2, 0xd1, 5, 100)), PeerAck::NONE);
 }

@@ -646,6 +646,23 @@ TEST_F(PeerNetworkTest, AnEndedProcessIsToldFromASilentOne) {
   close(listener);
 }
 
+TEST_F(PeerNetworkTest, AnotherFoundingTakesNoForwardedCall) {
+  auto a = StartMember(1);
+  auto b = StartMember(2);
+  a->network->Admit(5);
+  b->network->Admit(6);
+  const absl::Time deadline = Clock::Real().Now() + kGenerous;
+  const absl::Status mismatch = absl::UnavailableError(CheckFounding(5, 6).message());
+  peer::ChangeRequest change;
+  change.set_cluster_id(kCluster);
+  EXPECT_EQ(a->network->ForwardChange(b_, change, deadline).status(), mismatch);
+  std::atomic<int> refused = 0;
+  const auto count = [&](const auto& answer) { refused += !answer.ok() && answer.status() == mismatch; };
+  a->network->Renew(b_, {storage::LeaseId(3)}, deadline, count);
+  a->network->TimeToLive(b_, storage::LeaseId(3), deadline, count);
+  EXPECT_TRUE(AwaitTrue([&] { return refused == 2; }));
+}
+
 TEST_F(PeerNetworkTest, LeasesAreForwardedToTheLeader) {
   auto a = StartMember(1);
   auto b = StartMember(2);

@@ -527,6 +527,12 @@ constexpr Flag kFlags[] = {
      .default_text = "etcd-cluster",
      .help = "Mixed into the ids of a new cluster.",
      .set = SetText<&Config::initial_cluster_token>},
+    {.name = "initial-cluster-wait-for-all",
+     .kind = kBool,
+     .default_text = "false",
+     .help = "Found a cluster only when every member of --initial-cluster has answered that it is empty. Otherwise a "
+             "majority is enough.",
+     .set = SetBool<&Config::initial_cluster_wait_for_all>},
     {.name = "strict-reconfig-check",
      .kind = kBool,
      .default_text = "true",

@@ -1,0 +1,113 @@
+#pragma once
+
+// The rules by which a new data directory is admitted to a cluster (README.md). They use no thread, clock, socket or
+// file. The owner repeats one round until the directory is admitted or refused:
+//
+//   Round round = founder.Begin(now);   // Save record(), then send round.request to round.to.
+//   founder.End(responses, now);        // Save record(), then wait for pause().
+//
+// Answer() may be called at any time. record() must be saved before its response is sent.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/time/time.h"
+#include "base/random.h"
+#include "proto/founding.pb.h"
+
+namespace keel::server {
+
+struct FounderOptions {
+  uint64_t cluster_id = 0;
+  uint64_t member_id = 0;
+  uint64_t directory_id = 0;
+  std::set<uint64_t> listed;  // The initial members, this one included. Empty for a member without a state.
+  bool is_restored = false;   // The initial state came from a backup.
+  bool has_entries = false;   // The log holds entries of a founding that this member has forgotten.
+  bool waits_for_all = false;
+  absl::Duration grace = absl::Seconds(2);    // How long a majority waits for the silent members.
+  absl::Duration backoff = absl::Seconds(1);  // How long, at most, another proposer is left undisturbed.
+  uint64_t seed = 0;
+};
+
+// Not thread-safe.
+class Founder {
+ public:
+  struct Round {
+    founding::Request request;
+    std::set<uint64_t> to;  // Empty for a survey, which goes to every known address.
+  };
+  struct Refusal {
+    bool is_removed = false;
+    std::string reason;
+  };
+  enum class Admission { kFounded, kRecorded, kBesideReleased };
+
+  // REQUIRES: !record.admitted().
+  Founder(FounderOptions options, founding::Record record);
+
+  // REQUIRES for these three: !record().admitted().
+  Round Begin(absl::Time now);
+  void End(const std::vector<founding::Response>& responses, absl::Time now);
+  founding::Response Answer(const founding::Request& request, absl::Time now);
+
+  const founding::Record& record() const { return record_; }
+  // Set when this directory can never take part.
+  const std::optional<Refusal>& refusal() const { return refusal_; }
+  // REQUIRES: record().admitted().
+  Admission admission() const { return admission_; }
+  absl::Duration pause() const;
+  // Says what the last survey found missing.
+  const std::string& waits_for() const { return waits_for_; }
+
+ private:
+  using Responses = std::map<uint64_t, founding::Response>;  // By member id.
+
+  founding::Response Standing() const;
+  bool MayFound() const { return members_seen_.empty() && !options_.has_entries && !refusal_.has_value(); }
+  bool IsFellow(const founding::Response& response) const;
+  bool CanBelongTo(uint64_t founding_id) const;
+  size_t Quorum(const Responses& fellows) const;
+
+  // These return true if the responses have decided the next step.
+  bool HeedMembers(const Responses& responses);
+  bool HeedReleased(const Responses& responses);
+  bool Enrol(const Responses& responses);
+
+  void EndSurvey(const Responses& fellows, absl::Time now);
+  void EndPrepare(const Responses& fellows);
+  void Plan(founding::Request::Kind kind, const Responses& to);
+  void BackOff(absl::Time now);
+  void Admit(const founding::Charter& charter, Admission admission);
+  void RefuseDirectory();
+
+  const FounderOptions options_;
+  Random random_;
+  founding::Record record_;
+  std::optional<Refusal> refusal_;
+  Admission admission_ = Admission::kFounded;
+  Round round_;                      // The round in progress, or else the next one.
+  std::set<uint64_t> members_seen_;  // The peers whose last response showed that a cluster exists.
+  absl::Time began_;                 // When the round in progress began.
+  absl::Time majority_since_ = absl::InfiniteFuture();
+  absl::Time backoff_until_ = absl::InfinitePast();
+  int64_t surveys_ = 0;  // Counts the surveys since the last proposal.
+  std::string waits_for_;
+};
+
+// Returns the directory that `charter` records for the member, which may be zero, or nullopt if it has no seat.
+std::optional<uint64_t> DirectoryOf(const founding::Charter& charter, uint64_t member_id);
+void AddSeat(uint64_t member_id, uint64_t directory_id, founding::Charter* charter);
+
+// Draws a founding's identity, which is neither zero nor `origin`. Its lower half is that of `origin`, so that a member
+// that starts late can tell whether the cluster began with the same state as it does.
+uint64_t DrawFoundingId(uint64_t origin, Random* random);
+
+// The error for an empty directory whose member id has been used with another directory.
+std::string LostDirectoryText(uint64_t member_id, uint64_t cluster_id);
+
+}  // namespace keel::server
