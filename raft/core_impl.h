@@ -118,6 +118,8 @@ class Core::Impl {
   absl::Status ValidateFeed(const Message& message, const Feed& feed) const;
   absl::Status ValidateEntries(const Message& message, EntryId prev, const std::vector<Entry>& entries) const;
   bool ContradictsCommitted(EntryId id) const;
+  absl::Status RefuseContradiction(const Message& message) const;
+  bool IsOfOwnLeader(const Message& message) const { return message.from == leader() && message.term == term_; }
   // A leader counts on entries that this log does not hold.
   bool ShowsDataLoss(const Message& message) const;
 

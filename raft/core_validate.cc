@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "raft/core_impl.h"
+#include "raft/divergence.h"
 
 namespace keel::raft {
 namespace {
@@ -37,6 +38,11 @@ absl::Status Core::Impl::Validate(const Message& message) const {
       return Refuse(message, "an index that cannot be");
     }
     if (request->epoch == 0 && request->kind != FeedRequest::Kind::kProbe) return Refuse(message, "no epoch");
+  }
+  // A read index names an entry of the leader's own term.
+  if (const auto* read = std::get_if<ReadIndexResponse>(&message.body); read != nullptr && IsOfOwnLeader(message)) {
+    const bool is_committed = read->index > Index(0) && read->index <= log_.commit();
+    if (is_committed && log_.TermAt(log_.commit()) < term_) return DivergedError();
   }
   if (const auto* feed = std::get_if<Feed>(&message.body)) return ValidateFeed(message, *feed);
   if (IsFromLeader(message) && message.term >= term_) return ValidateFromLeader(message);
@@ -91,7 +97,7 @@ bool Core::Impl::ShowsDataLoss(const Message& message) const {
 absl::Status Core::Impl::ValidateAppend(const Message& message, const AppendRequest& request) const {
   if ((request.prev.index == Index(0)) != (request.prev.term == Term(0))) return Refuse(message, "bad prev");
   if (request.prev.index > Index(kIndexMax)) return Refuse(message, "an index that cannot be");
-  if (ContradictsCommitted(request.prev)) return Refuse(message, "it contradicts committed entries");
+  if (ContradictsCommitted(request.prev)) return RefuseContradiction(message);
   return ValidateEntries(message, request.prev, request.entries);
 }
 
@@ -128,9 +134,13 @@ absl::Status Core::Impl::ValidateEntries(const Message& message, EntryId prev,
   if (prev.term > message.term) return Refuse(message, "entries of a later term than the message");
   for (const Entry& entry : entries) {
     if (entry.id.index > log_.commit()) break;
-    if (ContradictsCommitted(entry.id)) return Refuse(message, "it contradicts committed entries");
+    if (ContradictsCommitted(entry.id)) return RefuseContradiction(message);
   }
   return absl::OkStatus();
+}
+
+absl::Status Core::Impl::RefuseContradiction(const Message& message) const {
+  return IsOfOwnLeader(message) ? DivergedError() : Refuse(message, "it contradicts committed entries");
 }
 
 // What is committed here is in the log of every later leader (Leader Completeness).

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
+#include "raft/divergence.h"
 
 namespace keel::raft {
 namespace {
@@ -193,7 +194,7 @@ void NodeBase::OnRefused(const absl::Status& why) {
     KEEL_LOG_WARN("refused to take part in an election",
                   {{"member", absl::StrCat(absl::Hex(options_.core.id.value()))}, {"error", why}});
   }
-  if (absl::IsDataLoss(why)) failure_.Report(why);
+  if (absl::IsDataLoss(why) || why == DivergedError()) failure_.Report(why);
 }
 
 size_t NodeBase::ApplyAndReport(std::span<ApplyJob> jobs) {

@@ -56,7 +56,7 @@ archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrap
           .base_interval = config.archive_base_interval,
           .retention = config.archive_retention,
           // Another member may have archived entries that this one never got; the newest base must be of this branch.
-          .base_at_start = config.force_new_cluster,
+          .base_at_start = config.force_new_cluster || data.damage.is_accepted,
           .backlog_bytes = config.archive_backlog_bytes,
           .cluster_id = data.identity.cluster_id,
           .directory_id = data.identity.directory_id,

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/log.h"
+#include "raft/divergence.h"
 #include "server/lifecycle.h"
 #include "server/metrics.h"
 #include "server/repair/peers_file.h"
@@ -70,6 +71,7 @@ void Repairer::AddMetrics() {
 
 void Repairer::OnFailure(const absl::Status& why) {
   if (why == raft::ForgottenEntriesError()) return OnForgotten(why);
+  if (why == raft::DivergedError()) data_.store->NoteIfDamage(absl::DataLossError(why.message())).IgnoreError();
   if (Damage().ok()) return options_.end(why);
   has_failed_ = true;
 }

@@ -254,6 +254,28 @@ TEST_F(RepairTest, TooManyAbstainersStandStillUntilTheOverride) {
   EXPECT_EQ(Count(2, "last"), 1);
 }
 
+TEST_F(RepairTest, AMemberThatReturnsAfterTheOverrideServesNoSecondHistory) {
+  StartWithData(3);
+  MakeLeader(*Connect(), 0);
+  Stop(2);
+  const auto client = Connect(cluster_->endpoint(0));
+  for (int write = 0; write < 20; ++write) ASSERT_TRUE(client->kv().Put("last", "lost").ok());
+  cluster_->Kill(1);
+  Stop(0);
+  Lose(1, "/log");
+  Start(1);
+  AcceptLoss(1);
+  Stop(1);
+  Start(1);
+  Start(2);
+  ASSERT_TRUE(Healthy(2, absl::Minutes(1)));
+  ASSERT_EQ(Count(2, "last"), 0);
+  Start(0);
+  ASSERT_TRUE(Healthy(0, absl::Minutes(1)));
+  EXPECT_EQ(Count(0, "last"), 0);
+  ExpectRepaired(0);
+}
+
 TEST_F(RepairTest, ASingleMemberChangesNothingUntilTheOverrideWhichCountsOnce) {
   StartWithData(1);
   cluster_->Kill(0);

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "raft/core.h"
+#include "raft/divergence.h"
 #include "tests/raft/rig.h"
 
 namespace keel::raft {
@@ -108,6 +109,21 @@ TEST_F(RaftAbstainTest, TheLeaderSendsAgainWhatWasAcknowledged) {
     ASSERT_TRUE(leader.Receive(2, 1, AppendResponse{.rejected = true, .index = Index(2)}).ok());
   }
   EXPECT_EQ(leader.Sent<AppendRequest>(2).back().entries.size(), 2U);
+}
+
+TEST_F(RaftAbstainTest, AMemberThatHasCommittedWhatItsLeaderLacksServesNoRead) {
+  for (const bool by_read : {true, false}) {
+    InitialState initial = RigState(3, {3, 3, 4});
+    initial.hard_state.commit = Index(3);
+    Rig rig(RigOptions(), initial);
+    ASSERT_TRUE(rig.Receive(2, 5, Heartbeat{}).ok());
+    rig.core.ReadIndex(ReadId(1));
+    rig.Sync();
+    const MessageBody read = ReadIndexResponse{.id = rig.Sent<ReadIndexRequest>(2).at(0).id, .index = Index(2)};
+    const MessageBody append = AppendRequest{.prev = {Term(3), Index(1)}, .entries = Entries(2, {5})};
+    EXPECT_EQ(rig.Receive(2, 5, by_read ? read : append), DivergedError());
+    EXPECT_TRUE(rig.reads.empty());
+  }
 }
 
 }  // namespace
