@@ -33,16 +33,20 @@ func powerLoss(who target) func(*injection) error {
 	return func(in *injection) error { return in.hold(in.random.seconds(0, 3), in.cutPower(who(in))) }
 }
 
+// letMinorityLag cuts a minority off while the others commit. It returns those others, without the follower.
+func (in *injection) letMinorityLag() (current []*member, heal func()) {
+	others := in.otherVoters()
+	lagging := others[:in.options.Members/2]
+	heal = in.isolate(lagging, bothWays)
+	time.Sleep(in.random.seconds(0.5, 1.5))
+	return append(leader(in), others[len(lagging):]...), heal
+}
+
 // powerLossOfLastCopy makes the newest writes depend on one follower's disk; otherwise the leader would hide a loss by
 // replicating them again. A minority lags while the others commit. Then the follower loses power and forms the next
 // quorum with that minority.
 func powerLossOfLastCopy(in *injection) error {
-	others := in.otherVoters()
-	lagging := others[:in.options.Members/2]
-	current := append(leader(in), others[len(lagging):]...)
-	healLagging := in.isolate(lagging, bothWays)
-	time.Sleep(in.random.seconds(0.5, 1.5))
-
+	current, healLagging := in.letMinorityLag()
 	restore := in.cutPower(follower(in))
 	in.markInjected()
 	defer in.isolate(current, bothWays)()
