@@ -79,7 +79,7 @@ TEST(ReconcileTest, ATermSeenOnlyByTheStateIsTakenOverWithoutItsVote) {
 TEST(ReconcileTest, AHoleBetweenStateAndLogIsRefused) {
   const auto result = Reconcile(SomeLog(), {.index = 9, .term = 2}, kThree);
   EXPECT_EQ(result.status().code(), absl::StatusCode::kDataLoss);
-  EXPECT_THAT(std::string(result.status().message()), HasSubstr("remove the data directory"));
+  EXPECT_THAT(std::string(result.status().message()), HasSubstr("entries between them are missing"));
 }
 
 TEST(ReconcileTest, ACommitBeyondTheLogIsCutToIt) {

@@ -393,6 +393,7 @@ TEST_F(BootstrapRefusalTest, ADirectoryThatLostItsIdentityKeepsItsData) {
   server_->Stop();
   server_.reset();
   fs::rename(config.data_dir + "/MEMBER", config.data_dir + "/saved");
+  fs::remove(config.data_dir + "/MEMBER.copy");
   EXPECT_EQ(Refusal(config).code(), absl::StatusCode::kDataLoss);
   fs::rename(config.data_dir + "/saved", config.data_dir + "/MEMBER");
   ASSERT_NO_FATAL_FAILURE(StartAndWait(config));
@@ -405,7 +406,7 @@ TEST_F(BootstrapRefusalTest, AnInterruptedFirstStartBeginsAnew) {
   ASSERT_NO_FATAL_FAILURE(Start(config));  // No quorum, so nothing is written to the log.
   server_->Stop();
   server_.reset();
-  fs::remove(config.data_dir + "/MEMBER");
+  for (const char* name : {"/MEMBER", "/MEMBER.copy", "/VOTE"}) fs::remove(config.data_dir + name);
   // What an attempt to begin anew had put there before it was killed.
   fs::create_directories(config.data_dir + "/incoming/state/gen-1");
   // With other flags, too: the operator may have corrected them.
@@ -437,7 +438,7 @@ TEST_F(BootstrapRefusalTest, OnlyALogThatWasThereIsMissed) {
   EXPECT_THAT(first, HasSubstr("bootstrapped a new cluster"));
   EXPECT_THAT(first, Not(HasSubstr("the state is ahead of the log")));
   fs::remove_all(config.data_dir + "/log");
-  EXPECT_THAT(log_of_start(), HasSubstr("the state is ahead of the log"));
+  EXPECT_THAT(Bootstrap(config, nullptr).status().ToString(), HasSubstr(config.data_dir + "/log is missing"));
 }
 
 }  // namespace
