@@ -31,8 +31,7 @@ absl::Status TryStateFormat(const std::string& state_dir) {
 absl::Status CheckFormat(const std::string& dir, const std::string& stored) {
   const std::optional<uint32_t> number = DecodeFormat(stored);
   if (!number.has_value()) {
-    return absl::DataLossError(absl::StrCat("state: ", dir,
-                                            ": its format number is damaged"));
+    return absl::DataLossError(absl::StrCat("state: ", dir, ": its format number is damaged"));
   }
   if (*number >= kFormatWithoutRuns && *number <= kFormatWithAuth) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat("state: ", dir, " has format ", *number,
