@@ -2,7 +2,8 @@
 set(root ${CMAKE_SOURCE_DIR})
 file(GLOB sources CONFIGURE_DEPENDS ${root}/raft/*.cc ${root}/storage/log/*.cc ${root}/tests/scenarios/*.cc
      ${root}/tests/explorer/*.cc ${root}/tests/sim/*.cc ${root}/server/reconcile.cc ${root}/tests/raft/*_test.cc *.cc
-     ${root}/server/lifecycle.cc ${root}/server/lease/renewal_quorum.cc)
+     ${root}/server/lifecycle.cc ${root}/server/lease/renewal_quorum.cc ${root}/server/founding/founder.cc
+     ${root}/server/peer/peer_identity.cc)
 list(FILTER sources EXCLUDE REGEX "scenario_test\\.cc$|topology_test\\.cc$")
 
 add_executable(keel-mutants ${sources})
@@ -10,6 +11,7 @@ target_include_directories(keel-mutants PRIVATE ${root})
 keel_compile_together(keel-mutants)
 set_source_files_properties(${root}/tests/raft/fast_election_test.cc ${root}/tests/scenarios/interpreter.cc
   ${root}/tests/scenarios/oracle.cc ${root}/tests/scenarios/text.cc ${root}/tests/sim/isolation.cc
+  ${root}/server/founding/founder.cc ${root}/server/peer/peer_identity.cc
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_compile_definitions(keel-mutants PRIVATE KEEL_MUTANTS=1)
 # Unoptimised, the seeds would take too long; fully optimised, the build would.

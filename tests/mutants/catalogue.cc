@@ -64,6 +64,9 @@ const std::vector<Planted>& Catalogue() {
       PLANTED(WaitingReadLost, "-", "the reads of a failed attempt are never answered"),
       PLANTED(ServeBeforeReplay, "-", "a restarted member serves before it has replayed its log"),
       PLANTED(RenewWithoutQuorum, "-", "a renewal is acknowledged when only the leader knows it"),
+      PLANTED(FoundingsShareIdentity, "-", "a founding's identity follows from the flags and the initial state"),
+      PLANTED(FoundsWithoutAll, "-", "a majority founds a cluster in spite of --initial-cluster-wait-for-all"),
+      PLANTED(MovedHelloOmitsBeginning, "-", "the hello of a member with a new address does not name its founding"),
   };
 #undef PLANTED
   return catalogue;

@@ -60,8 +60,12 @@ SimTime Client::Delay() {
 }
 
 Replica& Client::PickReplica() {
-  return *shared_.replicas[forced_node_ != 0 ? static_cast<size_t>(forced_node_ - 1)
-                                             : random_.Below(shared_.replicas.size())];
+  if (forced_node_ != 0) return *shared_.replicas[static_cast<size_t>(forced_node_ - 1)];
+  const auto draw = [this] { return shared_.replicas[random_.Below(shared_.replicas.size())].get(); };
+  Replica* replica = draw();
+  // Spare machines would otherwise swallow many of the calls.
+  for (int i = 0; i < shared_.options.sim.spares && !replica->is_up(); ++i) replica = draw();
+  return *replica;
 }
 
 void Client::OnMemberStarted(int node) {

@@ -32,7 +32,7 @@ void Client::Call(Request request,
                   std::function<void(Replica&, const server::Call&, Op<Request, Response>&, server::Done)> invoke,
                   std::function<void(Op<Request, Response>&, const absl::Status&)> check) {
   Replica& replica = PickReplica();
-  if (!replica.is_up()) return Finish();
+  if (!replica.serves_clients()) return Finish();
   auto op = std::make_shared<Op<Request, Response>>();
   op->begun = Begin(replica);
   op->request = std::move(request);

@@ -22,7 +22,7 @@ void Client::TendWatches() {
 void Client::OpenWatch(size_t i) {
   Replica& replica = PickReplica();
   // The watch service holds a new stream back until the start gate is open.
-  if (!replica.is_up() || replica.is_paused() || !replica.has_caught_up()) return;
+  if (!replica.serves_clients() || replica.is_paused() || !replica.has_caught_up()) return;
   Watch& watch = *watches_[i];
   watch.node = replica.node();
   const uint64_t stream = ++watch.stream;
@@ -89,7 +89,7 @@ void Client::ForgetStreams() {
 
 void Client::Observe() {
   Replica& replica = PickReplica();
-  if (!replica.is_up() || replica.is_paused()) return;
+  if (!replica.serves_clients() || replica.is_paused()) return;
   v3electionpb::LeaderRequest request;
   request.set_name("vote");
   observation_node_ = replica.node();

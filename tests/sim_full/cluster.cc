@@ -11,27 +11,40 @@ namespace {
 constexpr SimTime kCatchUpMax = 120 * kSecond;
 constexpr SimTime kLeaseTtlMax = 8 * kSecond;
 
+FaultSchedule DrawFullSchedule(const FullOptions& options, const Random& random) {
+  FaultSchedule schedule = DrawSchedule(options.sim.faults, options.nodes(), options.sim.safety, random);
+  if (const SimTime at = options.volumes_lost_at; at != 0) {
+    schedule.push_back({.at = at, .kind = FaultKind::kIsolate, .target = 1, .duration = 8 * kSecond});
+    for (int node = 2; node <= options.sim.members; ++node) {
+      schedule.push_back({.at = at, .kind = FaultKind::kWipe, .target = node, .duration = kSecond});
+    }
+    std::ranges::stable_sort(schedule, {}, &FaultEvent::at);
+  }
+  return schedule;
+}
+
 }  // namespace
 
 FullCluster::FullCluster(const FullOptions& options, const RunOptions& run, Ledger* ledger)
     : options_(options),
       ledger_(*ledger),
       world_({.seed = options.sim.seed, .until = run.until, .trace = run.trace}),
-      oracle_(&world_, ledger),
+      foundings_(&world_, ledger, options.waits_for_all),
+      oracle_(foundings_.OracleOf(0)),
       random_(world_.Stream("cluster")),
-      network_(&world_, ledger, run.message_faults ? options.sim.network : NetworkOptions(), options.sim.members + 1,
+      network_(&world_, ledger, run.message_faults ? options.sim.network : NetworkOptions(), options.nodes() + 1,
                [this](int from, int to, const std::string& bytes) {
                  if (replica(to).is_up()) replica(to).Deliver(from, bytes);
                }),
-      cuts_(&world_, &network_, &random_, options.sim.members),
+      cuts_(&world_, &network_, &random_, options.nodes()),
       shared_{.world = world_, .ledger = ledger_, .oracle = oracle_, .options = options_, .replicas = replicas_},
       live_(ledger, "live-after-faults"),
       converged_(ledger, "converged-after-faults"),
       leases_end_(ledger, "leases-end-in-time"),
       lease_keeps_time_(ledger, "lease-keeps-its-time"),
-      watches_catch_up_(ledger, "watches-catch-up") {
-  schedule_ = run.schedule ? *run.schedule
-                           : DrawSchedule(options_.sim.faults, nodes(), options_.sim.safety, world_.Stream("faults"));
+      watches_catch_up_(ledger, "watches-catch-up"),
+      lost_member_replaced_(ledger, "lost-member-replaced") {
+  schedule_ = run.schedule ? *run.schedule : DrawFullSchedule(options_, world_.Stream("faults"));
   if (run.client_operations_max) shared_.operations_max = *run.client_operations_max;
   for (int node = 1; node <= nodes(); ++node) {
     Replica::Host host{
@@ -44,8 +57,11 @@ FullCluster::FullCluster(const FullOptions& options, const RunOptions& run, Ledg
             [this, node] {
               for (const auto& client : clients_) client->OnMemberStopping(node);
             },
+        .restart = [this, node] { RestartAfter(node, random_.Between(kMillisecond, kSecond)); },
+        .listed_peers = [this, node] { return ListedPeers(node); },
     };
-    replicas_.push_back(std::make_unique<Replica>(&world_, ledger, &oracle_, &options_, node, std::move(host)));
+    replicas_.push_back(
+        std::make_unique<Replica>(&world_, ledger, &foundings_, &streams_, &options_, node, std::move(host)));
   }
   for (int id = 1; id <= options_.sim.clients; ++id) clients_.push_back(std::make_unique<Client>(&shared_, id));
 }
@@ -58,9 +74,14 @@ FullCluster::~FullCluster() {
 
 void FullCluster::Run() {
   for (int node = 1; node <= nodes(); ++node) {
-    replica(node).Start();
     world_.At(random_.Between(0, kSecond), [this, node] { Maintain(node); });
+    if (node > options_.sim.members) continue;
+    world_.At(node == options_.sim.members ? options_.late_start : 0, [this, node] {
+      deployed_.insert(node);
+      replica(node).Start();
+    });
   }
+  if (options_.sim.spares > 0) Operate();
   for (const auto& client : clients_) client->Start();
   for (const FaultEvent& event : schedule_) {
     world_.At(event.at, [this, event] {
@@ -83,6 +104,8 @@ void FullCluster::Maintain(int node) {
   if (!member.is_up() || member.is_paused()) return;
   if (random_.Chance(options_.sim.flush)) member.FlushState();
   if (random_.Chance(0.5)) member.CompactSome();
+  if (options_.sim.spares > 0 && faults_ && random_.Chance(0.05)) member.CopyDirectory();
+  if (!member.store().bootstrapped()) return;
   if (random_.Chance(options_.equivalence)) member.CheckRestartEquivalence();
   if (random_.Chance(options_.equivalence)) member.CheckSnapshotEquivalence();
 }
@@ -106,7 +129,7 @@ int FullCluster::Leader() {
   int leader = 0;
   raft::Term newest;
   for (int node = 1; node <= nodes(); ++node) {
-    if (!replica(node).is_up()) continue;
+    if (!replica(node).serves_clients()) continue;
     const raft::CoreStatus status = replica(node).raft().core_status();
     if (status.role == raft::Role::kLeader && status.term > newest) {
       newest = status.term;
@@ -121,6 +144,7 @@ int FullCluster::Leader() {
 void FullCluster::Apply(const FaultEvent& event) {
   int target = event.target == kLeader ? Leader() : event.target;
   if (target < 1 || target > nodes()) target = 1 + static_cast<int>(event.param % static_cast<uint64_t>(nodes()));
+  if (!deployed_.contains(target)) target = 1 + (target - 1) % options_.sim.members;
   Replica& victim = replica(target);
   world_.Trace("fault ", event.ToString());
   ++ledger_.faults[FaultName(event.kind)];
@@ -166,6 +190,22 @@ void FullCluster::Apply(const FaultEvent& event) {
     case FaultKind::kDiskLow:
       SetRoom(target, event.param % 2 == 0 ? raft::Room::kLow : raft::Room::kNone);
       return world_.At(event.duration, [this, target] { SetRoom(target, raft::Room::kEnough); });
+    case FaultKind::kAddLearner:
+    case FaultKind::kAddVoter:
+    case FaultKind::kRemove:
+    case FaultKind::kReplace:
+      return ChangeMembers(event.kind, target);
+    case FaultKind::kBitRot:
+    case FaultKind::kTailRot:
+    case FaultKind::kZeroes:
+    case FaultKind::kLostFile:
+    case FaultKind::kLostLog:
+    case FaultKind::kLostState:
+    case FaultKind::kOlderLog:
+    case FaultKind::kOlderState:
+    case FaultKind::kRollback:
+    case FaultKind::kWipe:
+      return DamageDisk(event.kind, target, down);
     default:
       return cuts_.Apply(event, target);
   }
@@ -177,7 +217,7 @@ void FullCluster::SetRoom(int node, raft::Room room) {
 
 void FullCluster::RestartAfter(int node, SimTime delay) {
   world_.At(delay, [this, node] {
-    if (replica(node).is_up()) return;
+    if (replica(node).is_up() || !deployed_.contains(node)) return;
     replica(node).Start();
     for (const auto& client : clients_) client->OnMemberStarted(node);
   });
@@ -190,8 +230,9 @@ void FullCluster::CheckLeaseKeepsItsTime() {
   static constexpr int64_t kTtl = 7;
   static constexpr int64_t kId = 77;
   const int leader = Leader();
+  if (leader == 0 || !HasSoundMajority(leader)) return;
   // Old heartbeats that are replayed delay elections without bound.
-  if (nodes() < 3 || leader == 0 || options_.released_members > 0 || options_.sim.network.replay > 0) return;
+  if (options_.released_members > 0 || options_.sim.network.replay > 0) return;
   Replica& member = replica(leader);
   const raft::Term term = member.raft().term();
   struct Calls {
@@ -256,10 +297,11 @@ void FullCluster::CheckLiveness() {
   for (int node = 1; node <= nodes(); ++node) {
     replica(node).EndFaults();
     SetRoom(node, raft::Room::kEnough);
-    replica(node).Start();
+    if (deployed_.contains(node)) replica(node).Start();
   }
   // Clients go on for a while: what they begin now must be answered.
   world_.RunFor(5 * kSecond);
+  if (!MustRecover()) return;
   live_.Require(world_.RunUntil([this] { return Leader() != 0; }, kCatchUpMax),
                 [] { return std::string("no leader"); });
   const int64_t before = oracle_.model().revision();
@@ -273,16 +315,23 @@ void FullCluster::CheckLiveness() {
                       [this] { return absl::StrCat(oracle_.model().leases().size(), " leases do not end"); });
   if (random_.Chance(0.25)) CheckLeaseKeepsItsTime();
   const auto all_there = [this] {
-    for (int node = 1; node <= nodes(); ++node) {
-      if (replica(node).raft().applied().value() != oracle_.last() || !replica(node).raft().is_idle()) return false;
-    }
-    return true;
+    return std::ranges::all_of(Survivors(), [this](Replica* member) {
+      return member->is_up() && member->is_sound() && member->raft().applied().value() == oracle_.last() &&
+             member->raft().is_idle();
+    });
   };
   converged_.Require(world_.RunUntil(all_there, kCatchUpMax), [this] {
     std::string text = absl::StrCat("not all have applied ", oracle_.last(), ":");
-    for (int node = 1; node <= nodes(); ++node) absl::StrAppend(&text, " ", replica(node).raft().applied().value());
+    for (Replica* member : Survivors()) {
+      absl::StrAppend(&text, " ", member->node(), " at ", member->is_up() ? member->raft().applied().value() : 0,
+                      member->is_sound() ? "" : " (not sound)");
+    }
     return text;
   });
+  // A removed member whose peers have all been replaced since is never told so.
+  for (int node = 1; node <= nodes(); ++node) {
+    if (!IsMember(node) && replica(node).is_up()) replica(node).Retire("the operator stops it");
+  }
   const int64_t last = oracle_.model().revision();
   const bool caught_up = world_.RunUntil(
       [this, last] {
@@ -299,10 +348,11 @@ void FullCluster::CheckLiveness() {
     for (const auto& client : clients_) absl::StrAppend(&text, client->WatchesText());
     return text;
   });
-  for (int node = 1; node <= nodes(); ++node) {
-    oracle_.CheckState(node, replica(node).store());
-    replica(node).CheckRestartEquivalence();
-    replica(node).CheckSnapshotEquivalence();
+  for (Replica* member : Survivors()) {
+    if (!member->is_up() || !member->store().bootstrapped()) continue;  // It has been added in this moment.
+    oracle_.CheckState(member->node(), member->store());
+    member->CheckRestartEquivalence();
+    member->CheckSnapshotEquivalence();
   }
 }
 

@@ -5,10 +5,13 @@
 //
 // Owned by one thread.
 
+#include <deque>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "server/member_rules.h"
 #include "tests/sim/fault_schedule.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/link_cuts.h"
@@ -36,7 +39,8 @@ class FullCluster {
 
  private:
   Replica& replica(int node) { return *replicas_[static_cast<size_t>(node - 1)]; }
-  int nodes() const { return options_.sim.members; }
+  int nodes() const { return options_.nodes(); }
+  // Returns the leader of the first founding, or zero.
   int Leader();
   void Apply(const FaultEvent& event);
   void SetRoom(int node, raft::Room room);
@@ -46,15 +50,34 @@ class FullCluster {
   void CheckLiveness();
   void CheckLeaseKeepsItsTime();
 
+  // cluster_members.cc
+  std::set<uint64_t> ListedPeers(int node);
+  bool IsMember(int node) const;
+  server::MemberView ViewOf(Replica& leader);
+  void ChangeMembers(FaultKind kind, int target);
+  // Starts added members, promotes learners, and replaces members that have ended for good.
+  void Operate();
+  bool HasSoundMajority(int without);
+  void DamageDisk(FaultKind kind, int node, SimTime down);
+  // Stops the members that no leader can repair, and returns true if the others have to serve again.
+  bool MustRecover();
+  std::vector<Replica*> Survivors();
+
   const FullOptions options_;
   Ledger& ledger_;
   World world_;
-  Oracle oracle_;
+  Foundings foundings_;
+  Oracle& oracle_;  // The first founding's.
   Random random_;
   FaultSchedule schedule_;
   Network network_;
   LinkCuts cuts_;
   bool faults_ = true;
+  bool has_damage_ = false;
+  std::set<int> deployed_;  // The nodes that may run.
+  int next_spare_ = options_.sim.members + 1;
+  std::weak_ptr<int> change_in_progress_;
+  std::deque<PeerStream> streams_;
   std::vector<std::unique_ptr<Replica>> replicas_;
   Clientele shared_;
   std::vector<std::unique_ptr<Client>> clients_;
@@ -64,6 +87,7 @@ class FullCluster {
   Invariant leases_end_;
   Invariant lease_keeps_time_;
   Invariant watches_catch_up_;
+  Mark lost_member_replaced_;
 };
 
 // The profile "full" of the runner.

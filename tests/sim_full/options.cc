@@ -5,6 +5,39 @@
 #include "tests/sim/ledger.h"
 
 namespace keel::sim {
+namespace {
+
+void DrawRates(Random& random, double exists, std::initializer_list<FaultKind> kinds, SimOptions* options) {
+  for (const FaultKind kind : kinds) options->faults[kind] = random.Chance(exists) ? LogUniform(random, 0.05, 0.5) : 0;
+}
+
+void DrawMembersAndDisks(Random random, FullOptions* o) {
+  using enum FaultKind;
+  SimOptions& s = o->sim;
+  o->waits_for_all = random.Chance(0.3);
+  o->members_move = random.Chance(0.3);
+  if (random.Chance(0.2)) o->founding_crashes = 0.2;
+  if (random.Chance(0.15)) o->late_start = random.Between(0, 8 * kSecond);
+  s.safety += o->late_start;
+  if (random.Chance(0.3)) {
+    s.spares = 3;
+    DrawRates(random, 0.6, {kAddLearner, kAddVoter, kRemove, kReplace}, &s);
+  }
+  if (random.Chance(0.4)) {
+    s.spares = 3;
+    s.damages_majority = random.Chance(0.25);
+    DrawRates(random, 0.25,
+              {kBitRot, kTailRot, kZeroes, kLostFile, kLostLog, kLostState, kOlderLog, kOlderState, kRollback, kWipe}, &s);
+  }
+  if (s.members >= 3 && random.Chance(0.08)) {
+    o->volumes_lost_at = random.Between(5 * kSecond, 8 * kSecond);
+    if (random.Chance(0.5)) o->late_start = o->volumes_lost_at;
+    s.damages_majority = true;
+    s.safety = 20 * kSecond;
+  }
+}
+
+}  // namespace
 
 FullOptions DrawFullOptions(uint64_t seed) {
   FullOptions o;
@@ -21,12 +54,8 @@ FullOptions DrawFullOptions(uint64_t seed) {
   s.log_entries_kept = random.Chance(0.5) ? random.Below(20) + 2 : 1000;
   s.apply_max = random.Chance(0.2) ? kSecond : random.Between(1, 30) * kMillisecond;
   if (s.core.append_bytes_max < 100) s.core.append_bytes_max = 2000;
-  // Damage of disks, and changes of membership, are the business of other profiles.
-  for (const FaultKind kind : {FaultKind::kDiskError, FaultKind::kDiskFull, FaultKind::kBitRot, FaultKind::kRollback,
-                               FaultKind::kWipe, FaultKind::kCampaign, FaultKind::kAddLearner, FaultKind::kPromote,
-                               FaultKind::kAddVoter, FaultKind::kRemove, FaultKind::kReplace}) {
-    s.faults[kind] = 0;
-  }
+  // Disk operations that fail, and campaigns out of turn, are the business of other profiles.
+  for (const FaultKind kind : {FaultKind::kDiskError, FaultKind::kDiskFull, FaultKind::kCampaign}) s.faults[kind] = 0;
   const auto tiny = [&] { return random.Chance(0.3); };
   if (tiny()) o.hub.ring_bytes_max = random.Chance(0.5) ? 1 : 500;
   if (tiny()) o.hub.stream_buffer_bytes_max = random.Chance(0.5) ? 1 : 1000;
@@ -53,6 +82,7 @@ FullOptions DrawFullOptions(uint64_t seed) {
   if (later.Chance(0.3)) o.lease_calls = 0.5;
   s.defers_idle_followers = seed % 4 == 0;  // No seed in tests/sim/seeds has this remainder.
   o.poll_max = tiny() ? 200 * kMillisecond : kMillisecond;
+  DrawMembersAndDisks(Random(Mix(HashOf("members and disks"), seed)), &o);
   return o;
 }
 
@@ -65,7 +95,8 @@ std::string FullOptions::ToString() const {
                       " expiries=", leases.expiries_per_entry_max, " cache=", value_cache_bytes,
                       " compact_step=", compact_step, " log_kept_max=", sim.log_bytes_kept_max,
                       " released=", released_members, " producer_takes_turn=", sim.producer_takes_turn,
-                      " poll=", poll_max);
+                      " poll=", poll_max, " wait_for_all=", waits_for_all, " founding_crashes=", founding_crashes,
+                      " late_start=", late_start, " volumes_lost_at=", volumes_lost_at, " move=", members_move);
 }
 
 }  // namespace keel::sim

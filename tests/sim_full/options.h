@@ -24,7 +24,13 @@ struct FullOptions {
   int watches = 2;                  // Per client.
   double equivalence = 0.02;        // Chance per second and member of a check of restart or snapshot.
   absl::Duration request_timeout = absl::Seconds(3);
+  bool waits_for_all = false;    // --initial-cluster-wait-for-all
+  double founding_crashes = 0;   // The chance of a power cut at each write of the file FOUNDING.
+  SimTime late_start = 0;        // The last initial member does not start before this time.
+  SimTime volumes_lost_at = 0;   // If not zero, member 1 is cut off at this time and the others lose their directories.
+  bool members_move = false;     // Members say in their hellos that they have new addresses.
 
+  int nodes() const { return sim.members + sim.spares; }
   double max_clock_rate() const { return 1 + sim.clock_skew; }
   std::string ToString() const;
 };

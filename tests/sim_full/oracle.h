@@ -37,6 +37,13 @@ class Oracle {
   // The state as a whole: every pair, every lease with its keys, the hash. Dear.
   void CheckState(int node, const storage::StateStore& store);
 
+  // A member's state holds this membership.
+  void OnMembership(const storage::StoredMembership& membership) {
+    if (membership.index > membership_.index) membership_ = membership;
+  }
+  // The newest membership that any member has applied.
+  const storage::StoredMembership& membership() const { return membership_; }
+
   // A lease was granted or renewed for `ttl` seconds by a call sent at `sent`; no clock runs faster than `rate`.
   void OnLeaseHeld(int64_t id, int64_t ttl, SimTime sent, double rate);
   // The end of a lease by which it must be known to be gone; 0: it lives.
@@ -63,6 +70,7 @@ class Oracle {
 
   World& world_;
   Model model_;
+  storage::StoredMembership membership_;
   std::vector<Executed> log_;  // By index; nothing is executed at 0 and 1.
   std::map<uint64_t, Model::Outcome> outcomes_;
   uint64_t last_proposed_ = 0;

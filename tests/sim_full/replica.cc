@@ -7,6 +7,7 @@
 #include "base/status_macros.h"
 #include "server/reconcile.h"
 #include "storage/log/raft_log.h"
+#include "tests/sim/log_damage.h"
 #include "tests/sim_full/replica_parts.h"
 
 namespace keel::sim {
@@ -14,7 +15,6 @@ namespace keel::sim {
 namespace {
 
 constexpr char kStateDir[] = "/state";
-constexpr char kLogDir[] = "/log";
 constexpr SimTime kPollInterval = 25 * kMillisecond;
 constexpr uint64_t kOperationsOfOneWrite = 8;
 
@@ -22,10 +22,12 @@ constexpr uint64_t kOperationsOfOneWrite = 8;
 
 // --- Its life.
 
-Replica::Replica(World* world, Ledger* ledger, Oracle* oracle, const FullOptions* options, int node, Host host)
+Replica::Replica(World* world, Ledger* ledger, Foundings* foundings, std::deque<PeerStream>* streams,
+                 const FullOptions* options, int node, Host host)
     : world_(*world),
       ledger_(*ledger),
-      oracle_(*oracle),
+      foundings_(*foundings),
+      streams_(*streams),
       options_(*options),
       node_(node),
       host_(std::move(host)),
@@ -33,6 +35,9 @@ Replica::Replica(World* world, Ledger* ledger, Oracle* oracle, const FullOptions
       disk_(random_.Next(), ledger),
       restart_equal_(ledger, "restart-equals-live"),
       snapshot_equal_(ledger, "snapshot-equals-live"),
+      only_damaged_(ledger, "only-damaged-members-find-damage"),
+      only_forgetful_(ledger, "only-lost-directories-are-refused"),
+      enrolled_(ledger, "directory-enrolled"),
       snapshot_installed_(ledger, "snapshot-installed") {
   const double skew = options_.sim.clock_skew;
   clock_rate_ = 1 + skew * static_cast<double>(random_.Between(-1000, 1000)) / 1000;
@@ -56,37 +61,47 @@ storage::StateOptions Replica::StateOptionsOn(std::shared_ptr<storage::MemoryMed
 }
 
 void Replica::Start() {
-  if (is_up()) return;
+  if (is_up() || is_retired_) return;
   ++life_;
   auto parts = std::make_unique<Parts>();
   if (const absl::Status status = Open(parts.get()); !status.ok()) {
+    if (absl::IsDataLoss(status) && was_damaged_) return Retire(status.ToString());
     throw Violation{"restart-works", absl::StrCat("member ", node_, ": ", std::string(status.ToString()))};
   }
   parts_ = std::move(parts);
   world_.Trace(node_, " starts at ", store().applied().index);
+  OnMembersApplied();
   parts_->node->Start();
+  if (founding_id_ == 0) After(0, [this] { BeginFoundingRound(); });
+  TendStreams();
+  Announce();
   PollNowAndThen();
 }
 
 absl::Status Replica::Open(Parts* parts) {
   Parts& p = *parts;
   KEEL_ASSIGN_OR_RETURN(p.store, storage::StateStore::Open(StateOptionsOn(medium_)));
-  if (!p.store->bootstrapped()) {
+  if (directory_.id == 0 && node_ <= options_.sim.members) {
     std::vector<storage::MemberRecord> members;
     for (int id = 1; id <= options_.sim.members; ++id) {
-      members.push_back({.id = static_cast<uint64_t>(id), .name = absl::StrCat("m", id)});
+      members.push_back({.id = static_cast<uint64_t>(id), .peer_urls = PeerUrlsOf(id)});
     }
     KEEL_RETURN_IF_ERROR(p.store->Bootstrap({.cluster_id = kClusterId, .members = members}));
+    foundings_.OnInitialState(p.store->beginning());
   }
-  if (p.store->applied().index > 0) oracle_.CheckState(node_, *p.store);
-  KEEL_ASSIGN_OR_RETURN(p.log, storage::RaftLog::Open({.dir = kLogDir,
-                                                       .segment_bytes = options_.sim.segment_bytes,
-                                                       .hasty_segment_bytes = options_.sim.segment_bytes,
-                                                       .spare_segments = options_.sim.spare_segments,
-                                                       .spare_work = storage::SpareWork::kByCaller,
-                                                       .disk = &disk_}));
+  if (directory_.id == 0) directory_.id = random_.Next() | 1;
+  const raft::EntryId applied{raft::Term(p.store->applied().term), raft::Index(p.store->applied().index)};
+  KEEL_ASSIGN_OR_RETURN(p.log,
+                        storage::RaftLog::Open(RepairingLogOptions(options_.sim, &disk_, directory_.starts, applied)));
+  disk_.Lose(absl::StrCat(kLogFiles, storage::kSetAsidePrefix));  // As an operator would.
   KEEL_ASSIGN_OR_RETURN(server::Reconciled reconciled,
-                        server::RecoverLog(p.log.get(), p.store->applied(), MembershipOf(*p.store)));
+                        server::RecoverLog(p.log.get(), p.store->applied(), server::FromStored(p.store->membership())));
+  has_unread_damage_ = false;
+  abstains_ = reconciled.initial.hard_state.abstains;
+  if (abstains_) OnDamageFound("it abstains");
+  KEEL_RETURN_IF_ERROR(OpenFounding(reconciled.initial, parts));
+  if (p.store->bootstrapped()) oracle().CheckState(node_, *p.store);
+  ++directory_.starts;
 
   server::Proposer::Options proposer;
   proposer.drive = Drive::kOwner;
@@ -103,6 +118,7 @@ absl::Status Replica::Open(Parts* parts) {
   p.leases = server::LeaseKeeper::Create(leases, self, lease_clock_.get(), p.store.get());
   p.applier = server::Applier::Create({.incoming_dir = "/incoming"}, p.store.get(), p.proposer.get(), p.hub.get(),
                                       p.leases.get());
+  OpenIdentity(reconciled.initial, parts);
   p.machine = std::make_unique<Machine>(this, p.applier.get());
   p.wire = std::make_unique<Wire>(this);
   p.node = std::make_unique<SimNode>(&options_.sim, self, random_.Next(), std::move(reconciled.initial), p.log.get(),
@@ -199,6 +215,7 @@ void Replica::EndFaults() {
   faults_ = false;
   paused_until_ = stalled_until_ = 0;
   disk_.Disarm();
+  if (has_unread_damage_) Kill();
 }
 
 void Replica::After(SimTime delay, std::function<void()> action) {
@@ -223,7 +240,7 @@ bool Replica::has_caught_up() const { return parts_->member.HasCaughtUp(); }
 absl::Duration Replica::request_timeout() const { return options_.request_timeout; }
 
 void Replica::PollSoon() {
-  if (std::exchange(poll_due_, true)) return;
+  if (!is_up() || std::exchange(poll_due_, true)) return;
   After(random_.Between(0, faults_ ? options_.poll_max : kMillisecond), [this] { Poll(); });
 }
 

@@ -6,6 +6,7 @@
 //
 // Owned by one thread.
 
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -16,6 +17,7 @@
 
 #include "base/random.h"
 #include "proto/etcdserver_kv.pb.h"
+#include "proto/founding.pb.h"
 #include "server/api/admission.h"
 #include "server/api/api_base.h"
 #include "server/api/kv_handlers.h"
@@ -26,6 +28,7 @@
 #include "server/lock/election_api.h"
 #include "server/lock/lock_api.h"
 #include "server/member.h"
+#include "server/peer/peer_identity.h"
 #include "server/proposer.h"
 #include "server/watch/watch_hub.h"
 #include "storage/state/memory_medium.h"
@@ -35,6 +38,7 @@
 #include "tests/sim/options.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/world.h"
+#include "tests/sim_full/foundings.h"
 #include "tests/sim_full/options.h"
 #include "tests/sim_full/oracle.h"
 
@@ -56,8 +60,19 @@ class TransferReport {
   std::function<void(absl::Status)> tell_;
 };
 
+// A stream from one member to another. Its frames name it by its position in the world's list.
+struct PeerStream {
+  raftpb::PeerHello hello;
+  // Only the checks read these two facts about the caller.
+  uint64_t founding_id = 0;
+  raft::Term forgotten_term;
+};
+
+inline std::vector<std::string> PeerUrlsOf(int node) { return {absl::StrCat("http://m", node, ":2380")}; }
+
 // A snapshot on its way.
 struct SnapshotInFlight {
+  uint64_t stream = 0;
   raft::Term term;
   raft::SnapshotMeta meta;
   std::shared_ptr<storage::MemoryMedium> medium;  // Holds it.
@@ -72,9 +87,14 @@ class Replica final : public SimNode::Process {
     std::function<void(int to, SnapshotInFlight snapshot, std::shared_ptr<TransferReport> report)> send_snapshot;
     // Its connections break: whoever holds streams or calls of it lets go of them now.
     std::function<void()> on_stopping;
+    // The process has ended by itself, and its service manager starts it again.
+    std::function<void()> restart;
+    // Returns the members that its --initial-cluster names.
+    std::function<std::set<uint64_t>()> listed_peers;
   };
 
-  Replica(World* world, Ledger* ledger, Oracle* oracle, const FullOptions* options, int node, Host host);
+  Replica(World* world, Ledger* ledger, Foundings* foundings, std::deque<PeerStream>* streams, const FullOptions* options,
+          int node, Host host);
   ~Replica() override;
 
   // --- Its life.
@@ -86,12 +106,33 @@ class Replica final : public SimNode::Process {
   void Terminate(const std::function<void()>& stopped);
   void PauseUntil(SimTime time) { paused_until_ = std::max(paused_until_, time); }
   void StallDiskUntil(SimTime time) { stalled_until_ = std::max(stalled_until_, time); }
+  // Also restarts a member that has not read its damaged files yet, as its scrubber would.
   void EndFaults();
+  // The process ends and is never started again.
+  void Retire(const std::string& why);
+
+  // --- Its data directory.
+  // Keeps the copy that a rollback goes back to.
+  void CopyDirectory();
+  // Returns false if there is nothing to damage. The member may be down afterwards.
+  bool Damage(FaultKind kind);
+  // Zero while the directory is not admitted.
+  uint64_t founding_id() const { return founding_id_; }
+  // The member belongs to the first founding and has all that it has acknowledged.
+  bool is_sound() const;
+  // The member cannot know that it has lost promises (tests/sim/damage_checker.h).
+  bool is_forgetful() const { return forgotten_term_.value() != 0; }
 
   bool is_up() const { return parts_ != nullptr; }
+  bool is_retired() const { return is_retired_; }
+  // Clients stay away from a member that belongs to a second founding, or may come to.
+  bool serves_clients() const {
+    return is_up() && (founding_id_ == 0 ? !options_.sim.damages_majority : founding_id_ == foundings_.first());
+  }
   bool is_paused() const { return paused_until_ > world_.now(); }
   uint64_t life() const { return life_; }
   int node() const { return node_; }
+  raft::MemberId id() const { return raft::MemberId(static_cast<uint64_t>(node_)); }
 
   // --- Inputs. REQUIRES: is_up().
   void Deliver(int from, const std::string& bytes);
@@ -127,6 +168,12 @@ class Replica final : public SimNode::Process {
   class Machine;
   class Hub;
   class Wire;
+  struct DirectoryCopy {
+    std::shared_ptr<const SimDisk::Image> files;
+    std::shared_ptr<const storage::MemoryMedium> state;
+    storage::DirectoryRecord directory;
+    std::vector<server::PeerStart> seen_starts;
+  };
 
   // SimNode::Process
   void AfterDisk(SimTime delay, std::function<void()> action) override {
@@ -134,10 +181,10 @@ class Replica final : public SimNode::Process {
   }
   bool has_faults() const override { return faults_; }
   double clock_rate() const override { return clock_rate_; }
-  void OnFatal(const absl::Status& why) override { Fail(why); }
-  void OnRefused(const absl::Status& why) override { throw Violation{"messages-accepted", std::string(why.message())}; }
-  void OnTurn() override { PollSoon(); }
-  void OnPropose(const raft::Payload& payload) override { oracle_.OnPropose(payload.view()); }
+  void OnFatal(const absl::Status& why) override;
+  void OnRefused(const absl::Status& why) override;
+  void OnTurn() override;
+  void OnPropose(const raft::Payload& payload) override { oracle().OnPropose(payload.view()); }
 
   // The member runs the released version, which neither records nor shares renewals.
   bool is_released_version() const { return node_ <= options_.released_members; }
@@ -149,10 +196,40 @@ class Replica final : public SimNode::Process {
   void PollNowAndThen();
   void Fail(const absl::Status& status);
   storage::StateOptions StateOptionsOn(std::shared_ptr<storage::MemoryMedium> medium) const;
+  Oracle& oracle() { return foundings_.OracleOf(founding_id_); }
+
+  // replica_founding.cc
+  absl::Status OpenFounding(const raft::InitialState& log, Parts* parts);
+  // Returns false if the member has lost power during the write.
+  bool SaveFounding();
+  void BeginFoundingRound();
+  void EndFoundingRound(const std::vector<founding::Response>& responses);
+  void AnswerFounding(const founding::Request& request, const std::function<void(founding::Response)>& answer);
+  void Announce();
+
+  // replica_peers.cc
+  void OpenIdentity(const raft::InitialState& log, Parts* parts);
+  void OnMembersApplied();
+  void TendStreams();
+  // Returns nullopt if this member would not dial `node`.
+  std::optional<uint64_t> StreamTo(int node);
+  bool Accepts(int from, uint64_t number);
+  void OnStreamRefused(int by, uint64_t number, raftpb::PeerAck::Refusal refusal, const std::string& reason);
+
+  // replica_damage.cc
+  void Forget();
+  // Ends the run if this member has accepted a message by which a forgetful one may break a promise.
+  void CheckPromises(const PeerStream& stream, const raft::Message& message);
+  [[noreturn]] void EndRunByRollback();
+  void OnDamageFound(const std::string& what);
+  void Exit();
+  // The cluster has refused this member's directory.
+  void GiveUp(const std::string& why);
 
   World& world_;
   Ledger& ledger_;
-  Oracle& oracle_;
+  Foundings& foundings_;
+  std::deque<PeerStream>& streams_;
   const FullOptions& options_;
   const int node_;
   const Host host_;
@@ -163,6 +240,17 @@ class Replica final : public SimNode::Process {
   std::unique_ptr<SimClock> lease_clock_;  // The same, unless a rule is to be broken.
   std::shared_ptr<storage::MemoryMedium> medium_ = std::make_shared<storage::MemoryMedium>();
   SimDisk disk_;
+  storage::DirectoryRecord directory_;          // Stands for the file MEMBER.
+  std::vector<server::PeerStart> seen_starts_;  // Stands for the file PEERS.
+  DirectoryCopy copy_;
+  uint64_t founding_id_ = 0;
+  raft::Term highest_term_;    // The highest term that the member has had with this directory.
+  raft::Term forgotten_term_;  // The same at the time of a rollback, until the member has a later entry.
+  bool was_damaged_ = false;
+  bool has_unread_damage_ = false;
+  bool may_be_refused_ = false;  // The directory was lost or rolled back.
+  bool abstains_ = false;
+  bool is_retired_ = false;
   uint64_t life_ = 0;
   SimTime paused_until_ = 0;
   SimTime stalled_until_ = 0;
@@ -178,6 +266,9 @@ class Replica final : public SimNode::Process {
 
   Invariant restart_equal_;
   Invariant snapshot_equal_;
+  Invariant only_damaged_;
+  Invariant only_forgetful_;
+  Mark enrolled_;
   Mark snapshot_installed_;
 };
 

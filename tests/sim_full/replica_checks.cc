@@ -39,7 +39,7 @@ void Replica::CheckRestartEquivalence() {
   std::vector<raft::Entry> entries;
   world_.Trace(node_, " durable at ", (*twin)->applied().index, " of ", store().applied().index);
   for (uint64_t i = (*twin)->applied().index + 1; i <= store().applied().index; ++i) {
-    entries.push_back(oracle_.EntryAt(i));
+    entries.push_back(oracle().EntryAt(i));
   }
   const absl::Status replayed = applier->Apply(entries);
   const auto mine = store().HashKv(storage::Revision(0));
@@ -78,7 +78,7 @@ void Replica::CheckSnapshotEquivalence() {
                               (*restored)->cluster_id() == kClusterId &&
                               (*restored)->members().size() == store().members().size(),
                           [&] { return absl::StrCat("member ", node_, "'s snapshot holds another state"); });
-  oracle_.CheckState(node_, **restored);
+  oracle().CheckState(node_, **restored);
 }
 
 }  // namespace keel::sim

@@ -9,13 +9,23 @@
 
 namespace keel::sim {
 
-void Replica::Wire::Serve(int from, Frame frame, uint64_t call, const std::string& body) {
+void Replica::Wire::Serve(int from, Frame frame, uint64_t call, std::string_view packed) {
+  const uint64_t founding_id = Unpack(&packed).second;
+  const std::string body(packed);
   const absl::Time deadline = replica_.clock_->Now() + replica_.request_timeout();
   const uint64_t life = replica_.life_;
   const auto answer = [&replica = replica_, life, from, call](const absl::Status& status, const std::string& bytes) {
     if (replica.life_ != life) return;
     replica.host_.send(from, Pack(Frame::kAnswer, call, static_cast<char>(status.code()) + bytes));
   };
+  if (frame == Frame::kFounding) {
+    return replica_.AnswerFounding(Parsed<founding::Request>(body), [answer](const founding::Response& response) {
+      answer(absl::OkStatus(), response.SerializeAsString());
+    });
+  }
+  if (const absl::Status met = replica_.parts_->identity->CheckCall(kClusterId, founding_id); !met.ok()) {
+    return answer(met, "");
+  }
   if (frame == Frame::kRecord || frame == Frame::kRecall) {
     if (replica_.is_released_version()) return answer(absl::UnimplementedError(""), "");
     server::RenewalMemory& memory = *replica_.parts_->leases->renewal_memory();
@@ -55,35 +65,34 @@ void Replica::Deliver(int from, const std::string& bytes) {
   if (is_paused()) {
     return After(paused_until_ - world_.now(), [this, from, bytes] { Deliver(from, bytes); });
   }
-  const auto frame = static_cast<Frame>(bytes.at(0));
-  if (frame == Frame::kRaft || frame == Frame::kOnce) {
-    size_t head = 1;
-    if (frame == Frame::kOnce) {
-      uint64_t number = 0;
-      head += sizeof(number);
-      std::copy_n(bytes.data() + 1, sizeof(number), reinterpret_cast<char*>(&number));
-      if (!once_seen_.emplace(from, number).second) return;
-    }
+  std::string_view body = bytes;
+  const auto [frame, number] = Wire::Unpack(&body);
+  if (frame == Frame::kOnce) {
+    if (once_seen_.emplace(from, number).second) Deliver(from, std::string(body));
+    return;
+  }
+  if (frame == Frame::kRaft || frame == Frame::kHello) {
+    if (!Accepts(from, number) || frame == Frame::kHello) return;
     raftpb::Message pb;
-    const bool parsed = pb.ParseFromArray(bytes.data() + head, static_cast<int>(bytes.size() - head));
+    const bool parsed = pb.ParseFromArray(body.data(), static_cast<int>(body.size()));
     absl::StatusOr<raft::Message> message = raft::DecodeMessage(std::move(pb));
     if (!parsed || !message.ok()) throw Violation{"messages-accepted", "a message does not decode"};
-    std::vector<raft::Message> messages;
-    messages.push_back(*std::move(message));
-    return raft().Deliver(std::move(messages));
+    CheckPromises(streams_[number], *message);
+    parts_->identity->NotePromise(streams_[number].hello.process(), *message);
+    return raft().DeliverOne(*std::move(message));
   }
-  uint64_t call = 0;
-  std::copy_n(bytes.data() + 1, sizeof(call), reinterpret_cast<char*>(&call));
-  const std::string body = bytes.substr(1 + sizeof(call));
-  if (frame == Frame::kAnswer) {
-    parts_->wire->OnAnswer(call, static_cast<absl::StatusCode>(body.at(0)), body.substr(1));
+  if (frame == Frame::kRefusal) {
+    OnStreamRefused(from, number, static_cast<raftpb::PeerAck::Refusal>(body.at(0)), std::string(body.substr(1)));
+  } else if (frame == Frame::kAnswer) {
+    parts_->wire->OnAnswer(number, static_cast<absl::StatusCode>(body.at(0)), std::string(body.substr(1)));
   } else {
-    parts_->wire->Serve(from, frame, call, body);
+    parts_->wire->Serve(from, frame, number, body);
   }
   PollSoon();
 }
 
 void Replica::DeliverSnapshot(int from, SnapshotInFlight snapshot, std::shared_ptr<TransferReport> report) {
+  if (!Accepts(from, snapshot.stream)) return report->Tell(absl::FailedPreconditionError("refused"));
   const raft::SnapshotMeta meta = snapshot.meta;
   const std::string path = parts_->applier->IncomingSnapshotDir(meta);
   if (medium_->Exists(path)) return report->Tell(absl::UnavailableError("another one is arriving"));

@@ -18,7 +18,9 @@
 #include "proto/renewals.pb.h"
 #include "raft/wire.h"
 #include "server/apply/applier.h"
+#include "server/founding/founding_file.h"
 #include "server/lifecycle.h"
+#include "server/stored_membership.h"
 #include "storage/log/raft_log.h"
 #include "tests/sim_full/replica.h"
 
@@ -26,10 +28,13 @@ namespace keel::sim {
 
 inline constexpr uint64_t kClusterId = 0xc1;
 
-// The first byte of what travels between members.
+// The first byte of what travels between members. The number of a stream or of a call follows it.
 enum class Frame : char {
+  kHello = 'h',
+  kRefusal = 'x',
   kRaft = 'r',
   kOnce = 'o',
+  kFounding = 'f',
   kRenew = 'n',
   kTimeToLive = 't',
   kRecord = 'd',
@@ -37,21 +42,15 @@ enum class Frame : char {
   kAnswer = 'a'
 };
 
-inline raft::Membership MembershipOf(const storage::StateStore& store) {
-  raft::Membership membership;
-  for (const uint64_t id : store.membership().voters) membership.voters.emplace_back(id);
-  return membership;
-}
-
 // What is compared on the way to the applier.
 class Replica::Machine final : public raft::StateMachine {
  public:
   Machine(Replica* replica, server::Applier* applier) : replica_(*replica), applier_(*applier) {}
 
   absl::Status Apply(std::span<const raft::Entry> entries) override {
-    for (const raft::Entry& entry : entries) replica_.oracle_.OnApply(replica_.node_, entry);
+    for (const raft::Entry& entry : entries) replica_.oracle().OnApply(replica_.node_, entry);
     KEEL_RETURN_IF_ERROR(applier_.Apply(entries));
-    replica_.oracle_.OnApplied(replica_.node_, replica_.store());
+    replica_.oracle().OnApplied(replica_.node_, replica_.store());
     replica_.PollSoon();
     return absl::OkStatus();
   }
@@ -61,7 +60,7 @@ class Replica::Machine final : public raft::StateMachine {
     KEEL_RETURN_IF_ERROR(applier_.Install(meta));
     replica_.snapshot_installed_.Reached();
     replica_.world_.Trace(replica_.node_, " installs ", meta.last.index.value());
-    replica_.oracle_.CheckState(replica_.node_, replica_.store());
+    replica_.oracle().CheckState(replica_.node_, replica_.store());
     return absl::OkStatus();
   }
   raft::Index DurableApplied() const override {
@@ -75,6 +74,7 @@ class Replica::Machine final : public raft::StateMachine {
     }
     applier_.OnLeadership(role, term, leader);
   }
+  void OnMembershipAppended(const raft::Entry& entry) override { applier_.OnMembershipAppended(entry); }
 
  private:
   Replica& replica_;
@@ -93,7 +93,7 @@ class Replica::Hub final : public server::WatchHub {
     return hub_->OpenStream(std::move(ready));
   }
   void Publish(const std::vector<storage::RevisionEventsPtr>& revisions) override {
-    replica_.oracle_.OnPublish(replica_.node_, revisions);
+    replica_.oracle().OnPublish(replica_.node_, revisions);
     hub_->Publish(replica_.breaks(BrokenRule::kLoseWatchEvent) ? WithoutLastEvents(revisions) : revisions);
   }
   void OnStateReplaced() override { hub_->OnStateReplaced(); }
@@ -121,14 +121,16 @@ class Replica::Wire final : public raft::Transport, public server::LeaseForwarde
 
   void Send(std::vector<raft::Message> messages) override {
     for (const raft::Message& message : messages) {
+      const int to = static_cast<int>(message.to.value());
+      const std::optional<uint64_t> stream = replica_.is_up() ? replica_.StreamTo(to) : std::nullopt;
+      if (!stream.has_value()) continue;
       raftpb::Message pb;
       raft::EncodeMessage(message, &pb);
-      std::string bytes(1, static_cast<char>(Frame::kRaft));
+      std::string bytes = Pack(Frame::kRaft, *stream, {});
       if (std::holds_alternative<raft::ForwardProposal>(message.body)) {
-        bytes = Pack(Frame::kOnce, replica_.next_once_++, {});
+        bytes = Pack(Frame::kOnce, replica_.next_once_++, bytes);
       }
       pb.AppendToString(&bytes);
-      const int to = static_cast<int>(message.to.value());
       if (replica_.host_.send(to, std::move(bytes)) || !replica_.random_.Chance(replica_.options_.sim.report_lost)) {
         continue;
       }
@@ -137,14 +139,21 @@ class Replica::Wire final : public raft::Transport, public server::LeaseForwarde
   }
 
   void SendSnapshot(raft::MemberId follower, raft::Term term) override {
+    const std::optional<uint64_t> stream = replica_.StreamTo(static_cast<int>(follower.value()));
+    if (!stream.has_value()) {
+      return replica_.After(kMillisecond, [this, follower] {
+        replica_.raft().ReportSnapshotSent(follower, absl::NotFoundError("no such peer"), {});
+      });
+    }
     const std::string path = absl::StrCat("/scratch/", ++replica_.snapshots_);
     const auto position = replica_.store().Checkpoint(path);
     if (!position.ok()) return replica_.Fail(position.status());
     const raft::EntryId last{raft::Term(position->term), raft::Index(position->index)};
     replica_.world_.Trace(replica_.node_, " sends snapshot ", position->index, " to ", follower.value());
     ++replica_.ledger_.totals["snapshots sent"];
-    SnapshotInFlight snapshot{.term = term,
-                              .meta = {.last = last, .membership = MembershipOf(replica_.store())},
+    SnapshotInFlight snapshot{.stream = *stream,
+                              .term = term,
+                              .meta = {.last = last, .membership = server::FromStored(replica_.store().membership())},
                               .medium = replica_.medium_,
                               .path = path};
     auto report = std::make_shared<TransferReport>([self = std::weak_ptr<Replica*>(replica_.self_),
@@ -204,7 +213,7 @@ class Replica::Wire final : public raft::Transport, public server::LeaseForwarde
         });
   }
 
-  void Serve(int from, Frame frame, uint64_t call, const std::string& body);
+  void Serve(int from, Frame frame, uint64_t call, std::string_view packed);
   void OnAnswer(uint64_t call, absl::StatusCode code, std::string body) {
     auto node = calls_.extract(call);
     if (node.empty()) return;
@@ -218,7 +227,7 @@ class Replica::Wire final : public raft::Transport, public server::LeaseForwarde
   template <typename Message>
   static Message Parsed(const std::string& bytes) {
     Message message;
-    if (!message.ParseFromString(bytes)) throw Violation{"messages-accepted", "a lease message does not parse"};
+    if (!message.ParseFromString(bytes)) throw Violation{"messages-accepted", "a message does not parse"};
     return message;
   }
 
@@ -229,13 +238,20 @@ class Replica::Wire final : public raft::Transport, public server::LeaseForwarde
     return bytes;
   }
 
- private:
+  // Takes the first byte and the number off `bytes`.
+  static std::pair<Frame, uint64_t> Unpack(std::string_view* bytes) {
+    std::pair<Frame, uint64_t> head(static_cast<Frame>(bytes->at(0)), 0);
+    bytes->copy(reinterpret_cast<char*>(&head.second), sizeof(head.second), 1);
+    bytes->remove_prefix(1 + sizeof(head.second));
+    return head;
+  }
+
   using Answer = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
 
   void Ask(raft::MemberId leader, Frame frame, const std::string& body, absl::Time deadline, Answer answer) {
     const uint64_t call = (replica_.life_ << 32) | ++last_call_;
     calls_.emplace(call, std::move(answer));
-    replica_.host_.send(static_cast<int>(leader.value()), Pack(frame, call, body));
+    replica_.host_.send(static_cast<int>(leader.value()), Pack(frame, call, Pack(frame, replica_.founding_id_, body)));
     const SimTime wait = absl::ToInt64Microseconds(deadline - replica_.clock_->Now());
     replica_.After(std::max<SimTime>(wait, 0), [this, call] {
       auto node = calls_.extract(call);
@@ -244,6 +260,7 @@ class Replica::Wire final : public raft::Transport, public server::LeaseForwarde
     });
   }
 
+ private:
   Replica& replica_;
   uint64_t last_call_ = 0;
   std::map<uint64_t, Answer> calls_;
@@ -253,6 +270,11 @@ class Replica::Wire final : public raft::Transport, public server::LeaseForwarde
 struct Replica::Parts {
   std::unique_ptr<storage::StateStore> store;
   std::unique_ptr<storage::RaftLog> log;
+  std::unique_ptr<server::FoundingFile> founding;
+  std::unique_ptr<server::Founder> founder;  // Null if an earlier start was admitted.
+  std::unique_ptr<server::PeerIdentity> identity;
+  std::map<int, uint64_t> streams_out;      // By node.
+  std::map<uint64_t, uint64_t> streams_in;  // The identity's epoch in which each stream was last judged.
   std::unique_ptr<server::Proposer> proposer;
   std::unique_ptr<server::WatchHub> hub;
   std::unique_ptr<server::LeaseKeeper> leases;
