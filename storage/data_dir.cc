@@ -225,6 +225,12 @@ absl::StatusOr<std::optional<MemberIdentity>> DataDir::ReadIdentity(const std::s
   const absl::StatusOr<MemberIdentity> read = ReadIdentityFile(absl::StrCat(path, "/", kIdentityName));
   if (read.ok()) return *read;
   const absl::StatusOr<MemberIdentity> copy = ReadIdentityFile(absl::StrCat(path, "/", kIdentityCopyName));
+  if (copy.ok() && absl::IsFailedPrecondition(read.status())) {
+    // A newer version may not keep the copy. The file is this version's only if nothing but the format's digit differs.
+    KEEL_ASSIGN_OR_RETURN(std::string text, ReadWhole(Disk::Real(), absl::StrCat(path, "/", kIdentityName)));
+    text.replace(text.find(' ') + 1, 1, absl::StrCat(kMemberFileFormat));
+    if (text != EncodeIdentity(*copy)) return read.status();
+  }
   if (copy.ok()) return *copy;
   const absl::Status& why = absl::IsNotFound(read.status()) ? copy.status() : read.status();
   if (!absl::IsDataLoss(why)) return why;
