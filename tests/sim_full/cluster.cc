@@ -364,7 +364,6 @@ Profile FullProfile() {
   profile.description = "whole members: keyspace, transactions, compaction, leases, watches, locks, elections";
   profile.breakable = {BrokenRule::kSyncDoesNothing, BrokenRule::kReadWithoutQuorum, BrokenRule::kDropApplied,
                        BrokenRule::kLoseWatchEvent, BrokenRule::kHurryLeases};
-  profile.enough_seeds = 300;
   profile.run = [](uint64_t seed, const RunOptions& run) {
     RunResult result;
     FullOptions options = DrawFullOptions(seed);

@@ -48,9 +48,9 @@ TEST_F(FullSimTest, EveryBrokenRuleIsCaught) {
     BrokenRule rule;
     std::vector<std::string> caught_by;
   } cases[] = {
-      {BrokenRule::kSyncDoesNothing, {"restart-works", "messages-accepted"}},
+      {BrokenRule::kSyncDoesNothing, {"only-damaged-members-find-damage", "restart-works", "messages-accepted"}},
       {BrokenRule::kReadWithoutQuorum, {"real-time-order"}},
-      {BrokenRule::kDropApplied, {"restart-works"}},
+      {BrokenRule::kDropApplied, {"only-damaged-members-find-damage"}},
       {BrokenRule::kLoseWatchEvent, {"watch-delivers-exactly", "watch-progress-is-true"}},
       {BrokenRule::kHurryLeases, {"lease-lives-as-promised"}},
   };

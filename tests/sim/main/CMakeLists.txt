@@ -21,7 +21,7 @@ endfunction()
 keel_sim_profile(core 1000)
 keel_sim_profile(member 1000)
 keel_sim_profile(disk 1000)
-keel_sim_profile(full 300)
+keel_sim_profile(full 1000)
 
 # Every seed that has ever failed, and what was left of it.
 file(GLOB scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/../seeds/*.txt)
