@@ -72,8 +72,10 @@ void Repairer::AddMetrics() {
 void Repairer::OnFailure(const absl::Status& why) {
   if (why == raft::ForgottenEntriesError()) return OnForgotten(why);
   if (why == raft::DivergedError()) data_.store->NoteIfDamage(absl::DataLossError(why.message())).IgnoreError();
-  if (Damage().ok()) return options_.end(why);
-  has_failed_ = true;
+  if (!Damage().ok()) return has_failed_.store(true);
+  if (!absl::IsDataLoss(why)) return options_.end(why);
+  // The checksums hold, so every member may have the same bad data, and none sets its copy aside.
+  options_.end(absl::DataLossError(absl::StrCat(why.message(), ". ", storage::kLostMemberAdvice)));
 }
 
 void Repairer::OnForgotten(const absl::Status& why) const {
