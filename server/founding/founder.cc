@@ -42,6 +42,8 @@ uint64_t DrawFoundingId(uint64_t origin, Random* random) {
   return id;
 }
 
+bool HaveSameOrigin(uint64_t a, uint64_t b) { return ((a ^ b) & kOriginBits) == 0; }
+
 std::string LostDirectoryText(uint64_t member_id, uint64_t cluster_id) {
   return absl::StrFormat(
       "member %x has already been bootstrapped: it has been started before with another data directory in cluster %x, "
@@ -131,7 +133,7 @@ bool Founder::IsFellow(const Response& response) const {
 }
 
 bool Founder::CanBelongTo(uint64_t founding_id) const {
-  return founding_id == 0 || record_.origin() == 0 || ((founding_id ^ record_.origin()) & kOriginBits) == 0;
+  return founding_id == 0 || record_.origin() == 0 || HaveSameOrigin(founding_id, record_.origin());
 }
 
 size_t Founder::Quorum(const Responses& fellows) const {

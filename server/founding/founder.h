@@ -107,6 +107,9 @@ void AddSeat(uint64_t member_id, uint64_t directory_id, founding::Charter* chart
 // that starts late can tell whether the cluster began with the same state as it does.
 uint64_t DrawFoundingId(uint64_t origin, Random* random);
 
+// Returns true if the two values, each an identity or a fingerprint, stem from the same initial state.
+bool HaveSameOrigin(uint64_t a, uint64_t b);
+
 // The error for an empty directory whose member id has been used with another directory.
 std::string LostDirectoryText(uint64_t member_id, uint64_t cluster_id);
 

@@ -19,12 +19,15 @@ std::string FoundingPath(const std::string& data_dir) { return data_dir + "/FOUN
 
 std::string WithChecksum(const std::string& bytes) { return absl::StrFormat("%08x%s", Crc32c(bytes), bytes); }
 
+bool RecordsDirectories(const storage::StateStore& store) {
+  return std::ranges::any_of(store.members(), [](const auto& member) { return member.directory.id != 0; });
+}
+
 // Returns false for an initial state, empty or restored, whose member has never voted or taken an entry.
 bool ShowsAdmission(const storage::StateStore& store, const raft::InitialState& log) {
   if (!store.bootstrapped()) return false;
   return store.beginning() == 0 || log.last.value() > store.membership().index ||
-         log.hard_state.term.value() > store.applied().term ||
-         std::ranges::any_of(store.members(), [](const auto& member) { return member.directory.id != 0; });
+         log.hard_state.term.value() > store.applied().term || RecordsDirectories(store);
 }
 
 }  // namespace
@@ -45,6 +48,7 @@ absl::StatusOr<FoundingFile> FoundingFile::Open(storage::Disk* disk, std::string
     founding::Record record;
     record.set_admitted(true);
     record.mutable_charter()->set_id(store->beginning());
+    for (const auto& member : store->members()) AddSeat(member.id, member.directory.id, record.mutable_charter());
     KEEL_RETURN_IF_ERROR(file.Save(record));
   }
   if (!file.record_.admitted()) {
@@ -96,9 +100,12 @@ absl::Status FoundingFile::Read() {
 }
 
 absl::Status FoundingFile::UpdateState() {
-  if (id() == 0 || id() == record_.origin() || !store_->bootstrapped() || store_->beginning() != record_.origin()) {
-    return absl::OkStatus();
-  }
+  if (id() == 0 || !store_->bootstrapped() || store_->beginning() == id()) return absl::OkStatus();
+  // A record that was rebuilt after its loss does not know the whole fingerprint of the initial state.
+  const bool precedes_founding =
+      store_->beginning() == record_.origin() ||
+      (record_.origin() == 0 && HaveSameOrigin(store_->beginning(), id()) && !RecordsDirectories(*store_));
+  if (!precedes_founding) return absl::OkStatus();
   std::map<uint64_t, uint64_t> directories;
   for (const auto& seat : record_.charter().seats()) directories[seat.member_id()] = seat.directory_id();
   return store_->RecordFounding(id(), directories);
