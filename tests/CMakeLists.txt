@@ -14,7 +14,7 @@ keel_test_folders(storage log crash state import export)
 keel_test_folders(server rpc apply watch peer integrity api http gateway tls server member_crash console auth archive
                   namespaces services monitoring)
 keel_test_folders(client client)
-keel_test_folders(tools tools scripts)
+keel_test_folders(tools tools document scripts)
 keel_test_folders(benchmarks bench)
 keel_test_folders(sim sim sim_full sim/main)
 keel_test_folders(cluster end_to_end observers upgrade wall_clock faults)

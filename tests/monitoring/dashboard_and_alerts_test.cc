@@ -2,7 +2,6 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <yaml-cpp/yaml.h>
 
 #include <fstream>
 #include <nlohmann/json.hpp>
@@ -17,6 +16,7 @@
 #include "tests/monitoring/fake_collector.h"
 #include "tests/monitoring/query_check.h"
 #include "tests/support/paths.h"
+#include "tools/document/json.h"
 
 namespace keel::test {
 namespace {
@@ -33,9 +33,11 @@ struct NamedQuery {
 
 std::vector<NamedQuery> AlertQueries() {
   std::vector<NamedQuery> queries;
-  for (const auto& group : YAML::LoadFile(kAlertsFile)["groups"]) {
+  const nlohmann::json alerts = document::ReadYaml(ReadFile(kAlertsFile)).value().front();
+  for (const auto& group : alerts["groups"]) {
     for (const auto& rule : group["rules"]) {
-      queries.push_back({rule["alert"].Scalar(), rule["expr"].Scalar(), rule["annotations"]["summary"].Scalar()});
+      queries.push_back({rule["alert"].get<std::string>(), rule["expr"].get<std::string>(),
+                         rule["annotations"]["summary"].get<std::string>()});
     }
   }
   return queries;
@@ -81,7 +83,8 @@ TEST(AlertRulesTest, EachAlertFiresAndStaysQuietInPromtool) {
               testing::HasSubstr(absl::StrCat(alerts.size(), " rules found")));
   OutputOf({"promtool", "test", "rules", kAlertTestsFile});
   std::set<std::string> tested;
-  for (const auto& test : YAML::LoadFile(kAlertTestsFile)["tests"]) tested.insert(test["name"].Scalar());
+  const nlohmann::json cases = document::ReadYaml(ReadFile(kAlertTestsFile)).value().front();
+  for (const auto& test : cases["tests"]) tested.insert(test["name"].get<std::string>());
   for (const NamedQuery& alert : alerts) EXPECT_TRUE(tested.contains(alert.owner)) << alert.owner << " has no test";
 }
 

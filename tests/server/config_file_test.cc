@@ -62,8 +62,16 @@ TEST(ConfigFileTest, KeysMayBeInCapitalsAndBlocksNested) {
 
 TEST(ConfigFileTest, ASettingThatIsWrittenWronglyIsNotLost) {
   EXPECT_THAT(ParseConfigFile("name:\u00a0n1\n")->settings, ElementsAre(Pair("name", "n1")));
-  EXPECT_THAT(ParseConfigFile("data-dir: /d\nname:n1\n")->unknown_keys, ElementsAre("name:n1"));
-  EXPECT_THAT(ParseConfigFile("data-dir: /d\nname=n1\n")->unknown_keys, ElementsAre("name=n1"));
+  for (const char* slip : {"name:n1\n", "name=n1\n", "name: \"n1\nmax-txn-ops: 1\n", "---\nname: n1\n",
+                           "client-transport-security:\n  cert-file: a\n  trusted-ca-file:ca.crt\n",
+                           "client-transport-security: {trusted-ca-file:ca.crt}\n",
+                           "client-transport-security: {trusted_ca_file: ca.crt}\n",
+                           "peer-transport-security: {peer-trusted-ca-file: ca.crt}\n", "allowed-cn: n1\n"}) {
+    EXPECT_THAT(ParseConfigFile(absl::StrCat("data-dir: /d\n", slip)).status().ToString(), HasSubstr("line ")) << slip;
+  }
+  EXPECT_THAT(ParseConfigFile("# K\xf6ln\nname: n1 # \xe4\n").value().settings, ElementsAre(Pair("name", "n1")));
+  EXPECT_THAT(ParseConfigFile("x: &tls {trusted-ca-file: c}\npeer-transport-security: {<<: *tls}").value().settings,
+              ElementsAre(Pair("peer-trusted-ca-file", "c")));
 }
 
 TEST(ConfigFileTest, AFileWithoutASettingIsWarnedOf) {
@@ -108,7 +116,7 @@ TEST(ConfigFileTest, ReplacesFlagsAndEnvironment) {
     EXPECT_EQ(line->config.name, "filed");
     EXPECT_EQ(line->config.election_ms, 2000);
   }
-  std::ofstream(path) << "wal-dir: /x\n";
+  std::ofstream(path) << "unsafe-no-fsync: true\n";
   EXPECT_EQ(ParseCommandLine({"--config-file", path}, {}).status().code(), absl::StatusCode::kFailedPrecondition);
   std::remove(path.c_str());
 }

@@ -2,7 +2,6 @@
 #include "keel/config_watcher.h"
 #include "tests/services/keelctl_fixture.h"
 #include "tools/keelctl/config_release.h"
-#include "tools/keelctl/schema_check.h"
 
 namespace keel::test {
 namespace {
@@ -10,49 +9,6 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
-
-TEST(SchemaCheckTest, JudgesDocumentsAndSchemas) {
-  constexpr auto kJson = ctl::DocumentSyntax::kJson;
-  constexpr auto kYaml = ctl::DocumentSyntax::kYaml;
-  const char* port =
-      R"({"required":["port"],"properties":{"port":{"$ref":"#/$defs/port"}},"$defs":{"port":{"type":"integer","maximum":65535}}})";
-  const struct {
-    ctl::DocumentSyntax syntax;
-    const char* document;
-    const char* schema;
-    const char* finding;  // Null: valid.
-  } cases[] = {
-      {kJson, "{\"port\": 80}\r\n", port, nullptr},
-      {kJson, R"({"port": 70000})", port, "[port]"},
-      {kJson, "{}", port, "'port'"},
-      {kJson, "{\n\"port\": 80,}", port, "doc: parse error at line 2"},
-      {kJson, R"({"port": 1, "port": 2})", port, "twice"},
-      {kYaml, "# comment\r\nport: 0x50\r\n---\r\n", port, nullptr},
-      {kYaml, "port: '80'", port, "[port]"},
-      {kYaml, "port: 1.2.3", port, "[port]"},
-      {kYaml, "base: &b {port: 80}\n<<: *b", port, nullptr},
-      {kYaml, "port: 80\n---\nport: yes", port, "[port]"},
-      {kYaml, "port: 1\nport: 2", port, "line 2"},
-      {kYaml, "port: [", port, "doc: "},
-      {kYaml, "&a [*a]", "{}", "too deep"},
-      {kYaml, "", R"({"type":"object"})", "does not match"},
-      {kJson, "{}", "{", "schema: parse error"},
-      {kJson, "{}", R"({"type":"intger"})", "schema: "},
-      {kJson, "{}", R"({"$ref":"other.json"})", "is not fetched"},
-      {kJson, "{}", R"({"allOf":[{"unevaluatedProperties":false}]})", "not supported"},
-      {kJson, "{}", R"({"properties":{"prefixItems":{}}})", nullptr},
-      {kJson, "{}", R"({"allOf":[{"$ref":"#/definitions/a"}],"definitions":{"a":{"$ref":"#/definitions/a"}}})", "$ref"},
-      {kJson, "1", R"({"$schema":"http://json-schema.org/draft-04/schema#","minimum":1,"exclusiveMinimum":true})",
-       "does not match"},
-  };
-  for (const auto& c : cases) {
-    SCOPED_TRACE(absl::StrCat(c.document, " against ", c.schema));
-    const ctl::NamedText schema{.name = "schema", .text = c.schema};
-    const absl::Status status = ctl::CheckDocument({.name = "doc", .text = c.document}, c.syntax, &schema);
-    EXPECT_EQ(status.ok(), c.finding == nullptr) << status;
-    EXPECT_THAT(std::string(status.message()), HasSubstr(c.finding == nullptr ? "" : c.finding));
-  }
-}
 
 TEST(StageSelectorTest, SelectsItsShareAndKeepsItWhenTheShareGrows) {
   int tenth = 0;
@@ -144,6 +100,44 @@ TEST_F(ConfigTest, ReadsFilesAsPeopleSaveThem) {
   EXPECT_THAT(refusal_of("loop"), HasSubstr("leads back"));
   std::filesystem::create_symlink("nowhere", Path("conf/dangling"));
   EXPECT_THAT(refusal_of("dangling"), HasSubstr("No such file"));
+}
+
+TEST_F(ConfigTest, UsesASchemaWrittenInYamlAndSaysWhatItLeavesUnchecked) {
+  WriteFile("conf/app.schema.yml", "properties: {workers: {type: integer, maximun: 3}}");
+  WriteFile("conf/app.yaml", "workers: many");
+  EXPECT_THAT(Fails(Apply()), HasSubstr("does not match app.schema.yml"));
+  WriteFile("conf/app.yaml", "workers: 4");
+  EXPECT_THAT(Ctl(Apply()).err, HasSubstr("not checked: app.schema.yml: \"maximun\""));
+  EXPECT_THAT(Keys(), ElementsAre("/c/app.yaml"));
+}
+
+TEST_F(ConfigTest, PromotionAndRollbackKeepLaterEdits) {
+  for (const bool compacts : {false, true}) {
+    const auto edit = [&](const char* key, const char* value) {
+      Succeeds({"put", key, value});
+      if (compacts) Succeeds({"compaction", absl::StrCat(Revision())});
+    };
+    WriteFile("conf/a", "1");
+    Succeeds(Apply());
+    WriteFile("conf/a", "2");
+    Succeeds(Apply({"--percent=10"}));
+    edit("/c/a", "hotfix");
+    EXPECT_THAT(Fails({"config", "promote", "/c/"}), HasSubstr("has edited /c/a since"));
+    Succeeds({"config", "promote", "/c/", "--force"});
+    edit("/c/by-hand", "x");
+    Succeeds({"config", "rollback", "/c/"});
+    EXPECT_EQ(Value("/c/a"), "hotfix");
+    edit("/c/a", "second hotfix");
+    EXPECT_THAT(Fails({"config", "rollback", "/c/"}), HasSubstr("has edited /c/a since"));
+    Succeeds({"config", "rollback", "/c/", "--force"});
+    EXPECT_EQ(Value("/c/a"), "2");
+    EXPECT_EQ(Value("/c/by-hand"), "x");
+  }
+  Succeeds(Apply({"--percent=10"}));
+  WriteFile("conf/a", "3");
+  Succeeds(Apply({"--percent=10"}));
+  Succeeds({"del", "/c/a"});
+  EXPECT_THAT(Fails({"config", "promote", "/c/"}), HasSubstr("has edited /c/a since"));
 }
 
 TEST_F(ConfigTest, RefusesWhatWouldDeleteTooMuch) {

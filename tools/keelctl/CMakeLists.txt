@@ -1,7 +1,7 @@
 # The files that declare commands and flags are a unit of their own: CLI11 is then compiled once.
 file(GLOB parsers CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_command.cc *_commands.cc *_flags.cc)
 list(APPEND parsers cli.cc command_line.cc completion.cc help_page.cc suggestion.cc txn_script.cc)
-set(rooms keel_proto keel_certificate keel_server_restore keel_storage_export CURL::libcurl yaml-cpp)
+set(rooms keel_proto keel_certificate keel_server_restore keel_storage_export CURL::libcurl keel_document)
 keel_room(keel_ctl UNITY EXCEPT ${parsers} PUBLIC keel_base keel_client keel_checkup PRIVATE ${rooms})
 keel_optimize_less(-Og keel_ctl)
 add_library(keel_ctl_parsers OBJECT ${parsers})
@@ -10,10 +10,6 @@ keel_compile_together(keel_ctl_parsers)
 set_target_properties(keel_ctl_parsers PROPERTIES UNITY_BUILD_BATCH_SIZE 80)
 keel_optimize_less(-Og keel_ctl_parsers)
 target_sources(keel_ctl PRIVATE $<TARGET_OBJECTS:keel_ctl_parsers>)
-# The schema validator is a large template library that runs for milliseconds.
-set_source_files_properties(schema_check.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS $<$<BOOL:${KEEL_QUICK_BUILD}>:-O0>
-                            COMPILE_DEFINITIONS VALIJSON_USE_EXCEPTIONS=1)
-target_include_directories(keel_ctl SYSTEM PRIVATE ${KEEL_VALIJSON_INCLUDE})
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main/keelctl_main.cc)
   add_executable(keelctl main/keelctl_main.cc)
   target_link_libraries(keelctl PRIVATE keel_ctl keel_warnings)

@@ -22,6 +22,7 @@ struct ConfigFlags {
   std::string dir;
   std::string prefix;
   bool dry_run = false;
+  bool force = false;
   // Options, not empty strings: `--percent "$UNSET"` must not release to all.
   CLI::Option* percent_option = nullptr;
   std::string percent;
@@ -50,6 +51,7 @@ class ConfigCommand {
     KEEL_ASSIGN_OR_RETURN(std::optional<client::StageSelector> selector, Selector());
     KEEL_ASSIGN_OR_RETURN(const ConfigDirectory directory, ReadConfigDirectory(flags_.dir));
     for (const std::string& name : directory.skipped) context_.err << "skipped " << name << "\n";
+    for (const std::string& sentence : directory.unchecked) context_.err << "not checked: " << sentence << "\n";
     context_.out << "read " << CountText(directory.files.size(), "file") << ", " << directory.validated
                  << " checked against a schema\n";
     KEEL_RETURN_IF_ERROR(Read());
@@ -72,8 +74,8 @@ class ConfigCommand {
 
   absl::Status Promote() {
     KEEL_RETURN_IF_ERROR(Read());
-    KEEL_ASSIGN_OR_RETURN(const ConfigStage stage, StageOf(stored_));
-    return Release(stage.changes);
+    KEEL_ASSIGN_OR_RETURN(const ConfigPlan plan, PlanPromotion(*kv_, stored_));
+    return Follow(plan, "the release was staged");
   }
 
   absl::Status Abort() {
@@ -87,9 +89,11 @@ class ConfigCommand {
       return absl::FailedPreconditionError(
           absl::StrCat("a release is staged; 'keelctl config abort ", stored_.prefix, "' takes it back"));
     }
-    KEEL_ASSIGN_OR_RETURN(const ConfigValues wanted, flags_.to_revision_option->count() > 0
-                                                         ? ReadAt("--to-revision", flags_.to_revision)
-                                                         : ReadPreviousConfig(*kv_, stored_));
+    if (flags_.to_revision_option->count() == 0) {
+      KEEL_ASSIGN_OR_RETURN(const ConfigPlan plan, PlanRollback(*kv_, stored_));
+      return Follow(plan, "the last release");
+    }
+    KEEL_ASSIGN_OR_RETURN(const ConfigValues wanted, ReadAt("--to-revision", flags_.to_revision));
     if (wanted.empty()) return absl::NotFoundError(absl::StrCat(stored_.prefix, " had no keys then; nothing was done"));
     return Release(ChangesTo(stored_, wanted));
   }
@@ -136,6 +140,14 @@ class ConfigCommand {
   absl::StatusOr<ConfigValues> ReadAt(const char* flag, int64_t revision) const {
     if (revision <= 0) return absl::InvalidArgumentError(absl::StrCat(flag, " must be positive"));
     return ReadConfigAt(*kv_, stored_.prefix, revision);
+  }
+
+  absl::Status Follow(const ConfigPlan& plan, const char* since) {
+    if (plan.overwritten.empty() || flags_.force) return Release(plan.changes);
+    return absl::AbortedError(absl::StrCat("somebody has edited ", absl::StrJoin(plan.overwritten, ", "), " since ",
+                                           since,
+                                           "; nothing was done. Apply files that include the edit, or overwrite it "
+                                           "with --force (--force --dry-run shows the difference)"));
   }
 
   absl::Status Release(const ConfigChanges& changes) {
@@ -208,6 +220,8 @@ void AddConfigCommands(CLI::App& app, Context& context, Outcome& outcome) {
     command->add_option("prefix", flags->prefix, "prefix of the configuration's keys")->required();
     if (body != &ConfigCommand::Status)
       command->add_flag("--dry-run", flags->dry_run, "show the difference and change nothing");
+    if (body == &ConfigCommand::Promote || body == &ConfigCommand::Rollback)
+      command->add_flag("--force", flags->force, "overwrite keys that were edited after the stage or the release");
     return command;
   };
   CLI::App* apply =

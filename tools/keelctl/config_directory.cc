@@ -13,7 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "base/utf8.h"
-#include "tools/keelctl/schema_check.h"
+#include "tools/document/check.h"
 
 namespace keel::ctl {
 namespace {
@@ -31,15 +31,11 @@ bool IsLeftover(const std::string& name) {
          std::ranges::any_of(endings, [&](const char* ending) { return lower.ends_with(ending); });
 }
 
+// A bare schema.yaml is an ordinary file, because many programs keep their own settings under that name.
 bool IsSchemaFile(const std::string& path) {
-  return ("/" + path).ends_with("/schema.json") || path.ends_with(".schema.json");
-}
-
-std::optional<DocumentSyntax> SyntaxOf(const std::string& path) {
-  const std::string lower = absl::AsciiStrToLower(path);
-  if (lower.ends_with(".json")) return DocumentSyntax::kJson;
-  if (lower.ends_with(".yaml") || lower.ends_with(".yml")) return DocumentSyntax::kYaml;
-  return std::nullopt;
+  const std::string lower = absl::AsciiStrToLower("/" + path);
+  return lower.ends_with("/schema.json") ||
+         (document::IsDocumentName(path) && lower.substr(0, lower.rfind('.')).ends_with(".schema"));
 }
 
 // Follows symbolic links. Owned by one thread.
@@ -61,7 +57,7 @@ class ConfigWalk {
       return Unreadable(path, strerror(errno));
     }
     if (text.starts_with("\xef\xbb\xbf") && IsUtf8(text)) text.erase(0, 3);
-    if (SyntaxOf(name).has_value() && (!IsUtf8(text) || text.find('\0') != std::string::npos)) {
+    if (document::IsDocumentName(name) && (!IsUtf8(text) || text.find('\0') != std::string::npos)) {
       return Unreadable(path, "not UTF-8 text; save the file as UTF-8");
     }
     return absl::OkStatus();
@@ -97,11 +93,15 @@ class ConfigWalk {
   uintmax_t bytes_ = 0;
 };
 
-// For a/app.yaml: a/app.yaml.schema.json, else a/app.schema.json, else a/schema.json.
-std::optional<NamedText> SchemaFor(const std::string& path, const std::map<std::string, std::string>& schemas) {
-  for (const std::string& name : {path + ".schema.json", path.substr(0, path.rfind('.')) + ".schema.json",
-                                  path.substr(0, path.rfind('/') + 1) + "schema.json"}) {
-    if (const auto it = schemas.find(name); it != schemas.end()) return NamedText{.name = name, .text = it->second};
+// The schema of a/app.yaml is a/app.yaml.schema.*, else a/app.schema.*, else a/schema.json.
+std::optional<document::NamedText> SchemaFor(const std::string& path,
+                                             const std::map<std::string, std::string>& schemas) {
+  for (const std::string& stem :
+       {path + ".", path.substr(0, path.rfind('.') + 1), path.substr(0, path.rfind('/') + 1)}) {
+    for (const char* const ending : {"schema.json", "schema.yaml", "schema.yml"}) {
+      const auto found = schemas.find(stem + ending);
+      if (found != schemas.end()) return document::NamedText{.name = found->first, .text = found->second};
+    }
   }
   return std::nullopt;
 }
@@ -123,15 +123,18 @@ absl::StatusOr<ConfigDirectory> ReadConfigDirectory(const std::string& dir) {
   std::vector<std::string> findings;
   std::set<std::string> used;
   for (const auto& [path, text] : found.files) {
-    const std::optional<DocumentSyntax> syntax = SyntaxOf(path);
-    if (!syntax.has_value()) continue;
-    const std::optional<NamedText> schema = SchemaFor(path, schemas);
+    if (!document::IsDocumentName(path)) continue;
+    if (std::filesystem::path(path).stem() == "schema") {
+      found.unchecked.insert(path +
+                             " is released as a file; to use it as the schema of NAME.yaml, call it NAME.schema.yaml");
+    }
+    const std::optional<document::NamedText> schema = SchemaFor(path, schemas);
     if (schema.has_value()) {
       used.insert(schema->name);
       ++found.validated;
     }
-    const absl::Status checked =
-        CheckDocument({.name = path, .text = text}, *syntax, schema.has_value() ? &*schema : nullptr);
+    const absl::Status checked = document::CheckDocument({.name = path, .text = text},
+                                                         schema.has_value() ? &*schema : nullptr, &found.unchecked);
     if (!checked.ok()) findings.emplace_back(checked.message());
   }
   // Otherwise a misspelt name would switch the check off unnoticed.

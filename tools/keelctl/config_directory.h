@@ -3,6 +3,7 @@
 // Reads and checks a directory of configuration files (docs/configuration.md, "Files").
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -14,9 +15,10 @@ struct ConfigDirectory {
   std::map<std::string, std::string> files;  // By path below the directory; without the schemas.
   std::vector<std::string> skipped;          // Hidden files and editors' backups.
   int validated = 0;                         // Files that have a schema.
+  std::set<std::string> unchecked;           // Each sentence names a part of a schema that had no effect.
 };
 
-// kInvalidArgument lists every file that is malformed or does not match its schema. Forks; see CheckDocument().
+// kInvalidArgument lists every file that is malformed or does not match its schema.
 absl::StatusOr<ConfigDirectory> ReadConfigDirectory(const std::string& dir);
 
 }  // namespace keel::ctl

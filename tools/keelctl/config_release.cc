@@ -1,6 +1,9 @@
 #include "tools/keelctl/config_release.h"
 
 #include <algorithm>
+#include <set>
+
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/numbers.h"
@@ -85,6 +88,29 @@ ConfigValues ValuesByKey(const std::vector<KeyValue>& kvs) {
   return values;
 }
 
+std::optional<std::string> ValueOf(const ConfigValues& values, const std::string& key) {
+  const auto found = values.find(key);
+  return found == values.end() ? std::nullopt : std::optional(found->second);
+}
+
+// Returns what each key that has been edited since `revision` was then. Where the history is compacted, a deleted key
+// cannot be seen, a key that was created later counts as absent, and `unknown` gets the other edited keys.
+absl::StatusOr<ConfigChanges> ValuesBeforeEdits(Kv& kv, const StoredConfig& stored, int64_t revision,
+                                                std::set<std::string>* unknown) {
+  const absl::StatusOr<ConfigValues> then = ReadConfigAt(kv, stored.prefix, revision);
+  if (then.ok()) return ChangesTo(stored, *then);
+  if (!absl::IsOutOfRange(then.status())) return then.status();
+  ConfigChanges before;
+  for (const KeyValue& each : stored.released) {
+    if (each.create_revision > revision) {
+      before[each.key] = std::nullopt;
+    } else if (each.mod_revision > revision) {
+      unknown->insert(each.key);
+    }
+  }
+  return before;
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> ConfigPrefix(std::string prefix) {
@@ -156,6 +182,34 @@ ConfigChanges ChangesTo(const StoredConfig& stored, const ConfigValues& wanted) 
     if (!is_deleted && change->second == kv.value) changes.erase(change);
   }
   return changes;
+}
+
+absl::StatusOr<ConfigPlan> PlanPromotion(Kv& kv, const StoredConfig& stored) {
+  KEEL_ASSIGN_OR_RETURN(ConfigStage stage, StageOf(stored));
+  const int64_t staged_at = std::ranges::min_element(stored.staged, {}, &KeyValue::mod_revision)->mod_revision;
+  std::set<std::string> unknown;
+  KEEL_ASSIGN_OR_RETURN(const ConfigChanges edited, ValuesBeforeEdits(kv, stored, staged_at, &unknown));
+  const ConfigValues now = ReleasedValues(stored);
+  ConfigPlan plan{.changes = std::move(stage.changes), .overwritten = {}};
+  for (const auto& [key, value] : plan.changes) {
+    if ((edited.contains(key) || unknown.contains(key)) && ValueOf(now, key) != value) plan.overwritten.push_back(key);
+  }
+  return plan;
+}
+
+absl::StatusOr<ConfigPlan> PlanRollback(Kv& kv, const StoredConfig& stored) {
+  KEEL_ASSIGN_OR_RETURN(const ConfigValues previous, ReadPreviousConfig(kv, stored));
+  const int64_t released_at = stored.previous.value_or(KeyValue()).mod_revision;
+  std::set<std::string> unknown;
+  KEEL_ASSIGN_OR_RETURN(const ConfigChanges edited, ValuesBeforeEdits(kv, stored, released_at, &unknown));
+  ConfigPlan plan;
+  for (const auto& [key, value] : ChangesTo(stored, previous)) {
+    const auto as_released = edited.find(key);
+    if (as_released != edited.end() && as_released->second == value) continue;
+    plan.changes[key] = value;
+    if (as_released != edited.end() || unknown.contains(key)) plan.overwritten.push_back(key);
+  }
+  return plan;
 }
 
 absl::StatusOr<ConfigStage> StageOf(const StoredConfig& stored) {

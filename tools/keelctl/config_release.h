@@ -38,6 +38,16 @@ absl::StatusOr<ConfigValues> ReadPreviousConfig(Kv& kv, const StoredConfig& stor
 ConfigValues ReleasedValues(const StoredConfig& stored);
 ConfigChanges ChangesTo(const StoredConfig& stored, const ConfigValues& wanted);
 
+// What a promotion or a rollback would change.
+struct ConfigPlan {
+  ConfigChanges changes;
+  std::vector<std::string> overwritten;  // These keys were edited after the stage or release, and would lose that edit.
+};
+// Both functions read the history, and judge by the keys' revisions alone where it is compacted.
+absl::StatusOr<ConfigPlan> PlanPromotion(Kv& kv, const StoredConfig& stored);
+// The plan leaves alone the keys that the last release did not change. The errors are those of ReadPreviousConfig().
+absl::StatusOr<ConfigPlan> PlanRollback(Kv& kv, const StoredConfig& stored);
+
 struct ConfigStage {
   client::StageSelector selector;
   ConfigChanges changes;

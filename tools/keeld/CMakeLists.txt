@@ -1,6 +1,6 @@
 add_library(keeld_flags STATIC config_file.cc flags.cc flag_table.cc setting_text.cc)
 keel_compile_together(keeld_flags)
-target_link_libraries(keeld_flags PUBLIC keel_server PRIVATE keel_storage_files yaml-cpp Boost::headers keel_warnings)
+target_link_libraries(keeld_flags PUBLIC keel_server PRIVATE keel_storage_files keel_yaml Boost::headers keel_warnings)
 
 add_executable(keeld allocator_settings.cc keeld_main.cc readiness.cc)
 keel_compile_together(keeld)

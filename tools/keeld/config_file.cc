@@ -1,7 +1,5 @@
 #include "tools/keeld/config_file.h"
 
-#include <yaml-cpp/yaml.h>
-
 #include <algorithm>
 #include <fstream>
 #include <iterator>
@@ -10,13 +8,19 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+#include "base/did_you_mean.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
+#include "tools/document/yaml.h"
 #include "tools/keeld/flag_table.h"
 #include "tools/keeld/setting_text.h"
 
 namespace keel::keeld {
 namespace {
+
+using document::ErrorAtLine;
+using document::YamlNode;
 
 // Keys of the TLS blocks that are not spelled like the flag they stand for.
 struct Renamed {
@@ -25,7 +29,8 @@ struct Renamed {
   std::string_view peer_flag;
 };
 constexpr Renamed kRenamed[] = {
-    {"allowed-cn", "", "peer-cert-allowed-cn"},
+    {"allowed-cn", "client-cert-allowed-cn", "peer-cert-allowed-cn"},
+    {"crl-file", "client-crl-file", "peer-crl-file"},
     {"allowed-hostname", "client-cert-allowed-hostname", "peer-cert-allowed-hostname"},
 };
 
@@ -51,17 +56,17 @@ std::string FlagName(const std::string& block, const std::string& key) {
   return "discovery-" + (key == "username" ? "user" : key);
 }
 
-absl::StatusOr<std::string> Text(const std::string& key, const YAML::Node& node) {
-  if (node.IsSequence()) {
+absl::StatusOr<std::string> Text(const std::string& key, const YamlNode& node) {
+  if (node.kind == YamlNode::Kind::kSequence) {
     std::vector<std::string> items;
-    for (const YAML::Node& item : node) {
-      if (!item.IsScalar()) return absl::InvalidArgumentError(absl::StrCat(key, ": is not a list of words"));
-      items.push_back(item.Scalar());
+    for (const YamlNode::Ptr& item : node.items) {
+      if (!item->is_scalar()) return absl::InvalidArgumentError(absl::StrCat(key, ": is not a list of words"));
+      items.push_back(item->text);
     }
     return absl::StrJoin(items, ",");
   }
-  if (!node.IsScalar()) return absl::InvalidArgumentError(absl::StrCat(key, ": is not a single value"));
-  return node.Scalar();
+  if (!node.is_scalar()) return absl::InvalidArgumentError(absl::StrCat(key, ": is not a single value"));
+  return node.text;
 }
 
 // In files durations are whole nanoseconds.
@@ -74,32 +79,45 @@ absl::StatusOr<std::string> DurationText(const std::string& key, const std::stri
                    meant.has_value() ? absl::StrCat("; write ", absl::ToInt64Nanoseconds(*meant)) : ""));
 }
 
-absl::Status ReadMap(const std::string& block, const YAML::Node& map, ConfigFile* file) {
-  if (map.IsNull()) return absl::OkStatus();
-  if (!map.IsMap()) {
+// An unknown key is only a warning, as in etcd, unless it is a slip in a setting that keeps callers out.
+absl::Status RefuseMistypedRestriction(const YamlNode& key) {
+  const std::vector<std::string> meant =
+      NearestWords(absl::StrReplaceAll(absl::AsciiStrToLower(key.text), {{"_", "-"}}),
+                   {"trusted-ca-file", "client-cert-auth", "allowed-cn", "allowed-hostname", "host-whitelist",
+                    "peer-trusted-ca-file", "peer-client-cert-auth", "peer-cert-allowed-cn", "client-crl-file"});
+  if (meant.empty()) return absl::OkStatus();
+  return ErrorAtLine(key.line, absl::StrCat("'", key.text, "' is no setting in this place, but resembles '", meant[0],
+                                            "', which restricts access; correct, move or remove it"));
+}
+
+absl::Status ReadMap(const std::string& block, const YamlNode& map, ConfigFile* file) {
+  if (map.is_null()) return absl::OkStatus();
+  if (map.kind != YamlNode::Kind::kMapping) {
     return absl::InvalidArgumentError(absl::StrCat(block.empty() ? "the file" : block, " is not a map of settings"));
   }
-  for (const auto& pair : map) {
-    if (!pair.first.IsScalar()) continue;
-    const std::string& written = pair.first.Scalar();
-    if (pair.second.IsNull()) {
-      // A setting with something else than a colon and a space after its name.
-      if (written.find_first_of(" :=") != std::string::npos) file->unknown_keys.push_back(written);
-      continue;
+  for (const auto& pair : map.entries) {
+    const std::string& written = pair.first->text;
+    if (!pair.first->is_scalar() || written.find_first_of(":=") != std::string::npos) {
+      return ErrorAtLine(pair.first->line, "write a setting as its name, a colon, a space and its value");
+    }
+    if (pair.second->is_null()) {
+      if (written.find(' ') == std::string::npos) continue;
+      return ErrorAtLine(pair.first->line, "the colon after the setting's name is missing");
     }
     const std::string key = absl::AsciiStrToLower(written);
     const std::string path = block.empty() ? key : absl::StrCat(block, ".", key);
     if (std::find(std::begin(kBlocks), std::end(kBlocks), path) != std::end(kBlocks)) {
-      KEEL_RETURN_IF_ERROR(ReadMap(path, pair.second, file));
+      KEEL_RETURN_IF_ERROR(ReadMap(path, *pair.second, file));
       continue;
     }
     const std::string name = FlagName(block, key);
     const Flag* const flag = FindFlag(name);
     if (flag == nullptr || flag->name == "config-file") {
+      KEEL_RETURN_IF_ERROR(RefuseMistypedRestriction(*pair.first));
       file->unknown_keys.push_back(block.empty() ? written : absl::StrCat(block, ".", written));
       continue;
     }
-    KEEL_ASSIGN_OR_RETURN(std::string text, Text(path, pair.second));
+    KEEL_ASSIGN_OR_RETURN(std::string text, Text(path, *pair.second));
     if (Unwrap(text).empty()) continue;
     if (flag->kind == FlagKind::kDuration) {
       KEEL_ASSIGN_OR_RETURN(text, DurationText(path, text));
@@ -114,11 +132,12 @@ absl::Status ReadMap(const std::string& block, const YAML::Node& map, ConfigFile
 absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text) {
   ConfigFile file;
   KEEL_ASSIGN_OR_RETURN(const std::string decoded, DecodeTextFile(std::string(text)));
-  try {  // yaml-cpp reports what it cannot parse by throwing; the exception stops here.
-    KEEL_RETURN_IF_ERROR(ReadMap("", YAML::Load(decoded), &file));
-  } catch (const YAML::Exception& e) {
-    return absl::InvalidArgumentError(e.what());
+  KEEL_ASSIGN_OR_RETURN(std::vector<YamlNode::Ptr> documents, document::ParseYaml(decoded));
+  std::erase_if(documents, [](const YamlNode::Ptr& each) { return each->is_null(); });
+  if (documents.size() > 1) {
+    return ErrorAtLine(documents[1]->line, "a second document begins, whose settings would be lost; remove the '---'");
   }
+  if (!documents.empty()) KEEL_RETURN_IF_ERROR(ReadMap("", *documents[0], &file));
   return file;
 }
 

@@ -8,9 +8,11 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "base/string_view.h"
+#include "base/utf8.h"
 
 namespace keel::keeld {
 namespace {
@@ -129,7 +131,13 @@ absl::StatusOr<std::string> DecodeTextFile(std::string bytes) {
     }
   }
   if (absl::StartsWith(bytes, "\xef\xbb\xbf")) bytes.erase(0, 3);
-  return absl::StrReplaceAll(bytes, {{"\r\n", "\n"}, {"\r", "\n"}, {"\u00a0", " "}});
+  bytes = absl::StrReplaceAll(bytes, {{"\r\n", "\n"}, {"\r", "\n"}, {"\u00a0", " "}});
+  // A comment in another encoding does no harm, but the YAML parser would refuse it.
+  std::vector<std::string> lines = absl::StrSplit(bytes, '\n');
+  for (std::string& line : lines) {
+    if (!IsUtf8(line)) line = line.substr(0, line.starts_with('#') ? 0 : line.find(" #"));
+  }
+  return absl::StrJoin(lines, "\n");
 }
 
 }  // namespace keel::keeld

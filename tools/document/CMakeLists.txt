@@ -1,0 +1,5 @@
+# keeld reads YAML alone. keelctl also checks documents against schemas.
+add_library(keel_yaml STATIC yaml.cc)
+target_link_libraries(keel_yaml PUBLIC keel_base PRIVATE PkgConfig::FYAML keel_warnings)
+keel_room(keel_document UNITY EXCEPT yaml.cc PUBLIC keel_yaml PRIVATE PkgConfig::PCRE2)
+keel_optimize_less(-Og keel_yaml keel_document)

@@ -1,0 +1,160 @@
+#include "tools/document/json.h"
+
+#include <charconv>
+#include <cmath>
+#include <limits>
+#include <optional>
+#include <set>
+#include <stdexcept>
+
+#include "absl/numeric/int128.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "base/status_macros.h"
+#include "tools/document/yaml.h"
+
+namespace keel::document {
+namespace {
+
+std::optional<Json> CoreNumber(const std::string& text) {
+  if (text == ".nan" || text == ".NaN" || text == ".NAN") return Json(std::numeric_limits<double>::quiet_NaN());
+  const std::string magnitude = text.substr(text.starts_with('-') || text.starts_with('+') ? 1 : 0);
+  if (magnitude == ".inf" || magnitude == ".Inf" || magnitude == ".INF") {
+    return Json(std::numeric_limits<double>::infinity() * (text[0] == '-' ? -1 : 1));
+  }
+  if (text.starts_with("0x") || text.starts_with("0o")) {
+    uint64_t number = 0;
+    const char* const end = text.data() + text.size();
+    const auto parsed = std::from_chars(text.data() + 2, end, number, text[1] == 'x' ? 16 : 8);
+    if (parsed.ec == std::errc() && parsed.ptr == end) return Json(number);
+  }
+  if (text.find_first_not_of("+-.0123456789eE") != std::string::npos) return std::nullopt;
+  if (int64_t integer = 0; absl::SimpleAtoi(text, &integer)) return Json(integer);
+  if (uint64_t large = 0; absl::SimpleAtoi(text, &large)) return Json(large);
+  if (double real = 0; absl::SimpleAtod(text, &real)) return Json(real);
+  return std::nullopt;
+}
+
+absl::Status ConvertScalar(const YamlNode& node, Json* json) {
+  const std::string& text = node.text;
+  const bool is_untyped = node.type.empty();
+  const bool is_true = text == "true" || text == "True" || text == "TRUE";
+  const bool is_false = text == "false" || text == "False" || text == "FALSE";
+  const bool wants_number = node.type == "int" || node.type == "float";
+  const std::optional<Json> number = is_untyped || wants_number ? CoreNumber(text) : std::nullopt;
+  if (node.is_null()) {
+    *json = nullptr;
+  } else if ((is_untyped || node.type == "bool") && (is_true || is_false)) {
+    *json = is_true;
+  } else if (number.has_value() && (node.type != "int" || number->is_number_integer())) {
+    *json = *number;
+  } else if (wants_number || node.type == "bool" || node.type == "null") {
+    return ErrorAtLine(node.line, absl::StrCat(Excerpt(text), " is not of the type !!", node.type));
+  } else {
+    *json = text;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Convert(const YamlNode& node, Json* json) {
+  if (node.is_scalar()) return ConvertScalar(node, json);
+  *json = node.kind == YamlNode::Kind::kSequence ? Json::array() : Json::object();
+  for (const YamlNode::Ptr& item : node.items) KEEL_RETURN_IF_ERROR(Convert(*item, &json->emplace_back()));
+  for (const auto& [key, value] : node.entries) {
+    if (!key->is_scalar()) return ErrorAtLine(key->line, "a key must be a scalar");
+    const std::string name = key->is_null() && key->type.empty() ? "null" : key->text;
+    if (json->contains(name)) {
+      return ErrorAtLine(key->line, absl::StrCat("the key ", Excerpt(name), " appears twice in one mapping"));
+    }
+    KEEL_RETURN_IF_ERROR(Convert(*value, &(*json)[name]));
+  }
+  return absl::OkStatus();
+}
+
+// A magnitude of `digits` times ten to the power of `exponent`. The digits do not end with a zero.
+struct Decimal {
+  uint64_t digits = 0;
+  int exponent = 0;
+};
+
+Decimal DecimalOf(const Json& number) {
+  Decimal decimal;
+  if (number.is_number_float()) {
+    char text[32] = {};  // It gets the shortest form that reads back as the same double, such as 1.999e+01.
+    std::to_chars(text, text + sizeof text - 1, std::fabs(number.get<double>()), std::chars_format::scientific);
+    const char* c = text;
+    for (; *c != 'e'; ++c) {
+      if (*c == '.') continue;
+      decimal.digits = decimal.digits * 10 + static_cast<uint64_t>(*c - '0');
+      --decimal.exponent;
+    }
+    decimal.exponent += 1 + std::atoi(c + 1);
+  } else {
+    decimal.digits = static_cast<uint64_t>(std::fabs(NumberOf(number)));
+  }
+  for (; decimal.digits != 0 && decimal.digits % 10 == 0; decimal.digits /= 10) ++decimal.exponent;
+  return decimal;
+}
+
+}  // namespace
+
+absl::StatusOr<Json> ReadJson(const std::string& text) {
+  std::vector<std::set<std::string>> keys;  // Each open object has an element.
+  const auto check = [&](int depth, Json::parse_event_t event, Json& parsed) {
+    if (depth > kNestingMax) throw std::runtime_error(absl::StrCat("nested deeper than ", kNestingMax, " levels"));
+    if (event == Json::parse_event_t::object_start) keys.emplace_back();
+    if (event == Json::parse_event_t::object_end) keys.pop_back();
+    if (event == Json::parse_event_t::key && !keys.back().insert(parsed.get<std::string>()).second) {
+      throw std::runtime_error(absl::StrCat("the key ", Excerpt(parsed), " appears twice in one object"));
+    }
+    return true;
+  };
+  try {
+    return absl::StatusOr<Json>(absl::in_place, Json::parse(text, check));
+  } catch (const std::exception& error) {
+    std::string what = error.what();
+    if (what.starts_with("[json.exception")) what.erase(0, what.find(']') + 2);
+    return absl::InvalidArgumentError(what);
+  }
+}
+
+absl::StatusOr<std::vector<Json>> ReadYaml(const std::string& text) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<YamlNode::Ptr> nodes, ParseYaml(text));
+  std::vector<Json> documents;
+  for (const YamlNode::Ptr& node : nodes) KEEL_RETURN_IF_ERROR(Convert(*node, &documents.emplace_back()));
+  return documents;
+}
+
+long double NumberOf(const Json& number) { return number.get<long double>(); }
+
+bool IsMultiple(const Json& number, const Json& divisor) {
+  if (!std::isfinite(NumberOf(number))) return false;
+  const Decimal a = DecimalOf(number);
+  const Decimal b = DecimalOf(divisor);
+  if (a.digits == 0) return true;
+  absl::uint128 remainder = absl::uint128(a.digits) % b.digits;
+  for (int exponent = b.exponent; exponent < a.exponent; ++exponent) remainder = remainder * 10 % b.digits;
+  return a.exponent >= b.exponent && remainder == 0;
+}
+
+std::string CanonicalText(const Json& value) {
+  if (value.is_number()) return NumberOf(value) == 0 ? "0" : absl::StrFormat("%a", NumberOf(value));
+  if (!value.is_structured()) return value.dump();
+  std::string text = value.is_array() ? "[" : "{";
+  for (const auto& item : value.items()) {
+    absl::StrAppend(&text, item.key().size(), ":", item.key(), CanonicalText(item.value()), ",");
+  }
+  return text + ")";
+}
+
+std::string Excerpt(const Json& value) {
+  if (value.is_number() && !std::isfinite(NumberOf(value))) return absl::StrCat(value.get<double>());
+  std::string text = value.dump(-1, ' ', false, Json::error_handler_t::replace);
+  size_t size = 100;
+  if (text.size() <= size) return text;
+  while ((text[size] & 0xc0) == 0x80) --size;  // The cut does not split a character.
+  return text.substr(0, size) + "...";
+}
+
+}  // namespace keel::document
