@@ -24,13 +24,13 @@ include(KeelInstall)
 # The arrows between the rooms, as docs/ARCHITECTURE.md draws them:
 #   base <- proto <- raft <- storage <- server <- tools/keeld
 #   base <- proto <- client <- tools/keelctl, benchmarks/keel-bench
-#   base <- certificate <- server/net, server/auth, tools/keelctl, tools/demo
+#   base <- certificate <- client, server/net, server/auth, tools/keelctl, tools/demo
 add_subdirectory(base)
 add_subdirectory(proto)
+add_subdirectory(certificate)
 add_subdirectory(client)
 if(NOT KEEL_CLIENT_ONLY)
   add_subdirectory(tools)  # Ninja goes in this order; with keelctl's large units last, one processor would end idle.
-  add_subdirectory(certificate)
   add_subdirectory(raft)
   add_subdirectory(storage)
   add_subdirectory(server)

@@ -12,6 +12,9 @@ FROM debian:13-slim
 COPY --from=build /opt/keel /opt/keel
 COPY --from=build --chown=10001:10001 /data /var/lib/keel
 ENV PATH=/opt/keel/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+# Flags and ETCD_ variables overrule these.
+ENV KEEL_DEFAULT_LISTEN_CLIENT_URLS=http://0.0.0.0:2379
+ENV KEEL_DEFAULT_ADVERTISE_CLIENT_URLS=http://localhost:2379
 USER 10001:10001
 # A member keeps its data in ./NAME.keel.
 WORKDIR /var/lib/keel
@@ -19,6 +22,5 @@ VOLUME /var/lib/keel
 EXPOSE 2379 2380
 # Upon which a leader hands its office over.
 STOPSIGNAL SIGTERM
-HEALTHCHECK CMD ["keelctl", "endpoint", "health"]
+HEALTHCHECK CMD ["keelctl", "endpoint", "health", "--http"]
 ENTRYPOINT ["keeld"]
-CMD ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://localhost:2379"]

@@ -1,12 +1,15 @@
 #include "base/log.h"
 
 #include <spdlog/sinks/basic_file_sink.h>
+#include <spdlog/sinks/rotating_file_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <cstring>
+#include <filesystem>
 #include <memory>
 #include <optional>
 
@@ -34,6 +37,24 @@ std::shared_ptr<spdlog::logger> MakeLogger(std::vector<spdlog::sink_ptr> sinks) 
   logger->set_level(spdlog::level::trace);
   logger->flush_on(spdlog::level::trace);
   return logger;
+}
+
+spdlog::sink_ptr FileSink(const std::string& path, const LogRotation& rotation) {
+  using Rotating = spdlog::sinks::rotating_file_sink_mt;
+  std::error_code ignored;
+  if (!rotation.enabled || std::filesystem::is_other(path, ignored)) {  // A device or pipe must not be renamed.
+    return std::make_shared<spdlog::sinks::basic_file_sink_mt>(path);
+  }
+  spdlog::file_event_handlers events;
+  events.before_open = [path, rotation](const std::string&) {
+    for (size_t number = 1; rotation.days_kept > 0 && number <= rotation.files_kept; ++number) {
+      const std::string name = Rotating::calc_filename(path, number);
+      struct stat file {};
+      if (stat(name.c_str(), &file) != 0) continue;
+      if (absl::Now() - absl::FromTimeT(file.st_mtime) > rotation.days_kept * absl::Hours(24)) unlink(name.c_str());
+    }
+  };
+  return std::make_shared<Rotating>(path, rotation.file_bytes, rotation.files_kept, /*rotate_on_open=*/false, events);
 }
 
 std::atomic<LogLevel> g_level{LogLevel::kInfo};
@@ -136,7 +157,7 @@ absl::Status ConfigureLog(const LogOptions& options) {
       sinks.push_back(std::make_shared<spdlog::sinks::stdout_sink_mt>());
     } else {
       try {  // spdlog reports an unwritable file by throwing; the exception stops here.
-        sinks.push_back(std::make_shared<spdlog::sinks::basic_file_sink_mt>(output));
+        sinks.push_back(FileSink(output, options.rotation));
       } catch (const spdlog::spdlog_ex& e) {
         return absl::NotFoundError(absl::StrCat("cannot write the log to '", output, "': ", e.what()));
       }

@@ -46,11 +46,19 @@ class LogField {
   bool quoted_;
 };
 
+struct LogRotation {
+  bool enabled = false;
+  size_t file_bytes = size_t{100} << 20;
+  size_t files_kept = 1000;  // The current file does not count.
+  int days_kept = 0;         // Zero keeps files of any age.
+};
+
 struct LogOptions {
   LogLevel level = LogLevel::kInfo;
   LogFormat format = LogFormat::kJson;
   // "stderr" (also "default"), "stdout", or file paths; every line goes to each of them.
   std::vector<std::string> outputs = {"stderr"};
+  LogRotation rotation = {};
 };
 
 // Replaces where and how lines are written. Before the first call, lines of info and above go to stderr as JSON.

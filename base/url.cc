@@ -104,10 +104,16 @@ absl::StatusOr<std::vector<Url>> ParseUrlList(std::string_view text) {
 }
 
 absl::StatusOr<Url> ParseEndpoint(std::string_view text) {
-  if (text.find("://") == std::string_view::npos && text.substr(0, 5) != "unix:") {
-    return ParseUrl(absl::StrCat("http://", ToAbsl(text)));
+  for (const absl::string_view scheme : {"unix:", "unixs:"}) {
+    absl::string_view path = ToAbsl(text);
+    if (absl::ConsumePrefix(&path, scheme)) return ParseUrl(absl::StrCat(scheme, "//", absl::StripPrefix(path, "//")));
   }
-  return ParseUrl(text);
+  std::string url = absl::StrCat(text.find("://") == std::string_view::npos ? "http://" : "", ToAbsl(text));
+  // As for etcd's clients, a port alone means this machine, and a path is ignored.
+  const size_t host = url.find("://") + 3;
+  if (!absl::StartsWithIgnoreCase(url, "http")) return ParseUrl(url);
+  if (url[host] == ':' && url.rfind(':') == host) url.insert(host, "localhost");
+  return ParseUrl(url.substr(0, url.find('/', host)));
 }
 
 }  // namespace keel

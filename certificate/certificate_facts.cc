@@ -5,6 +5,7 @@
 
 #include "base/status_macros.h"
 #include "certificate/openssl.h"
+#include "certificate/trust.h"
 
 namespace keel {
 namespace {
@@ -16,9 +17,8 @@ std::string Printable(const ASN1_STRING* text) {
 }
 
 std::string NameOf(const X509_NAME* name) {
-  const int at = X509_NAME_get_index_by_NID(name, NID_commonName, -1);
-  if (at >= 0) return Printable(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)));
-  return TextOf(name);
+  const ASN1_STRING* const common = LastCommonName(name);
+  return common != nullptr ? Printable(common) : TextOf(name);
 }
 
 std::vector<std::string> HostsOf(const X509* certificate) {
@@ -35,15 +35,14 @@ std::vector<std::string> HostsOf(const X509* certificate) {
 }
 
 CertificateFacts FactsOf(X509* certificate) {
-  const uint32_t uses = X509_get_extended_key_usage(certificate);  // All of them, if it does not say.
   CertificateFacts facts{.name = NameOf(X509_get_subject_name(certificate)),
                          .issuer = NameOf(X509_get_issuer_name(certificate)),
                          .hosts = HostsOf(certificate),
                          .not_before = TimeOf(X509_get0_notBefore(certificate)),
                          .not_after = TimeOf(X509_get0_notAfter(certificate)),
                          .is_authority = X509_check_ca(certificate) != 0,
-                         .is_server = (uses & XKU_SSL_SERVER) != 0,
-                         .is_client = (uses & XKU_SSL_CLIENT) != 0};
+                         .is_server = MayBeUsedAs(certificate, TlsSide::kServer),
+                         .is_client = MayBeUsedAs(certificate, TlsSide::kClient)};
   TakeOpenSslErrors();  // Of extensions that it has not.
   return facts;
 }

@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "certificate/openssl.h"
+#include "certificate/trust.h"
 
 namespace keel {
 namespace {
@@ -71,6 +72,7 @@ bool AddExtensions(const CertificateRequest& request, X509* made, X509* issuer) 
     added = added && AddExtension(made, issuer, NID_authority_key_identifier, "keyid");
   }
   if (!added || request.is_authority) return added;
+  if (request.is_client_only && !AddExtension(made, issuer, NID_netscape_comment, kClientMark)) return false;
   return AddExtension(made, issuer, NID_ext_key_usage,
                       request.is_client_only ? "clientAuth" : "serverAuth,clientAuth") &&
          (request.hosts.empty() || AddExtension(made, issuer, NID_subject_alt_name, AlternativeNames(request.hosts)));
@@ -109,10 +111,7 @@ absl::StatusOr<KeyPair> MakeCertificate(const CertificateRequest& request, const
   if (!AddExtensions(request, made, by)) return Failed("extensions");
   EVP_PKEY* const signing = issuer == nullptr ? key.get() : signer.key.get();
   if (X509_sign(made, signing, DigestFor(signing)) == 0) return Failed("signature");
-  return KeyPair{.certificate = WrittenBy([&](BIO* bio) { PEM_write_bio_X509(bio, made); }),
-                 .key = WrittenBy([&](BIO* bio) {
-                   PEM_write_bio_PrivateKey(bio, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
-                 })};
+  return KeyPair{.certificate = PemOf(made), .key = PemOf(key.get())};
 }
 
 absl::StatusOr<std::string> MakeRevocationList(const KeyPair& issuer, const std::vector<std::string>& certificates,

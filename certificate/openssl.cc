@@ -6,8 +6,11 @@
 
 #include <ctime>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 
 namespace keel {
 
@@ -26,9 +29,29 @@ OpenSslPtr<BIO> OpenBytes(const std::string& bytes) {
 
 int RefusePassphrase(char*, int, int, void*) { return -1; }
 
+std::string TidyPem(const std::string& pem) {
+  std::string tidy;
+  bool follows_header = false;  // An empty line separates headers such as "Proc-Type: 4" from the data.
+  for (absl::string_view line : absl::StrSplit(pem, '\n')) {
+    line = absl::StripAsciiWhitespace(absl::StripPrefix(line, "\xef\xbb\xbf"));
+    if (!line.empty() || follows_header) absl::StrAppend(&tidy, line, "\n");
+    follows_header = absl::StrContains(line, ':');
+  }
+  return tidy;
+}
+
+std::string PemOf(const X509* certificate) {
+  return WrittenBy([&](BIO* bio) { PEM_write_bio_X509(bio, certificate); });
+}
+
+std::string PemOf(const EVP_PKEY* key) {
+  return WrittenBy([&](BIO* bio) { PEM_write_bio_PrivateKey(bio, key, nullptr, nullptr, 0, nullptr, nullptr); });
+}
+
 absl::StatusOr<std::vector<OpenSslPtr<X509>>> FindCertificates(const std::string& pem) {
   ERR_clear_error();
-  const OpenSslPtr<BIO> bio = OpenBytes(pem);
+  const std::string tidy = TidyPem(pem);
+  const OpenSslPtr<BIO> bio = OpenBytes(tidy);
   std::vector<OpenSslPtr<X509>> certificates;
   while (X509* const certificate = PEM_read_bio_X509(bio.get(), nullptr, &RefusePassphrase, nullptr)) {
     certificates.emplace_back(certificate);
@@ -49,7 +72,21 @@ absl::StatusOr<std::vector<OpenSslPtr<X509>>> ParseCertificates(const std::strin
 }
 
 OpenSslPtr<EVP_PKEY> FindPrivateKey(const std::string& pem) {
-  OpenSslPtr<EVP_PKEY> key(PEM_read_bio_PrivateKey(OpenBytes(pem).get(), nullptr, &RefusePassphrase, nullptr));
+  const std::string tidy = TidyPem(pem);
+  const OpenSslPtr<BIO> bio = OpenBytes(tidy);
+  OpenSslPtr<EVP_PKEY> key;
+  char* label = nullptr;
+  char* headers = nullptr;
+  unsigned char* der = nullptr;
+  for (long size = 0; key == nullptr && PEM_read_bio(bio.get(), &label, &headers, &der, &size) == 1;) {
+    const unsigned char* rest = der;
+    const bool is_plain_key =
+        absl::EndsWith(label, "PRIVATE KEY") && !absl::StrContains(absl::StrCat(label, headers), "ENCRYPTED");
+    if (is_plain_key) key.reset(d2i_AutoPrivateKey(nullptr, &rest, size));
+    OPENSSL_free(label);
+    OPENSSL_free(headers);
+    OPENSSL_clear_free(der, static_cast<size_t>(size));
+  }
   ERR_clear_error();
   return key;
 }
@@ -75,6 +112,15 @@ std::string AddressOf(const ASN1_OCTET_STRING* bytes) {
   char text[INET6_ADDRSTRLEN] = "";
   inet_ntop(size == kIpv4Bytes ? AF_INET : AF_INET6, ASN1_STRING_get0_data(bytes), text, sizeof text);
   return text;
+}
+
+const ASN1_STRING* LastCommonName(const X509_NAME* name) {
+  const ASN1_STRING* last = nullptr;
+  for (int at = X509_NAME_get_index_by_NID(name, NID_commonName, -1); at >= 0;
+       at = X509_NAME_get_index_by_NID(name, NID_commonName, at)) {
+    last = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at));
+  }
+  return last;
 }
 
 std::string TextOf(const X509_NAME* name) {

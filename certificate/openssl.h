@@ -21,6 +21,9 @@ struct OpenSslFree {
   void operator()(BIGNUM* number) const { BN_free(number); }
   void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
   void operator()(X509* certificate) const { X509_free(certificate); }
+  void operator()(X509_STORE* store) const { X509_STORE_free(store); }
+  void operator()(X509_STORE_CTX* context) const { X509_STORE_CTX_free(context); }
+  void operator()(STACK_OF(X509) * stack) const { sk_X509_pop_free(stack, X509_free); }
   void operator()(X509_CRL* list) const { X509_CRL_free(list); }
   void operator()(X509_EXTENSION* extension) const { X509_EXTENSION_free(extension); }
   void operator()(ASN1_STRING* text) const { ASN1_STRING_free(text); }  // Times and addresses are such, too.
@@ -48,11 +51,16 @@ OpenSslPtr<BIO> OpenBytes(const std::string& bytes);
 // terminal.
 int RefusePassphrase(char* out, int size, int for_writing, void* user);
 
+// Removes the indentation, empty lines and byte order marks that OpenSSL's PEM parser stumbles over.
+std::string TidyPem(const std::string& pem);
+std::string PemOf(const X509* certificate);
+std::string PemOf(const EVP_PKEY* key);
+
 // All certificates of a text in PEM format, perhaps none. The error goes on from the name of the file.
 absl::StatusOr<std::vector<OpenSslPtr<X509>>> FindCertificates(const std::string& pem);
 // The same, at least one: else the error says what the text holds instead.
 absl::StatusOr<std::vector<OpenSslPtr<X509>>> ParseCertificates(const std::string& pem);
-// The first private key; null: there is none, or it has a passphrase.
+// The first private key, in any encoding whatever its label says; null: there is none, or it has a passphrase.
 OpenSslPtr<EVP_PKEY> FindPrivateKey(const std::string& pem);
 // The same; the error, as above, says which.
 absl::StatusOr<OpenSslPtr<EVP_PKEY>> ParsePrivateKey(const std::string& pem);
@@ -61,6 +69,8 @@ absl::StatusOr<OpenSslPtr<EVP_PKEY>> ParsePrivateKey(const std::string& pem);
 absl::Time TimeOf(const ASN1_TIME* time);
 // "10.0.0.1", "::1"; empty: these are neither four bytes nor sixteen.
 std::string AddressOf(const ASN1_OCTET_STRING* bytes);
+// Returns the last common name, which is the most specific one, or null.
+const ASN1_STRING* LastCommonName(const X509_NAME* name);
 // "CN=name" and the like.
 std::string TextOf(const X509_NAME* name);
 

@@ -8,6 +8,7 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
+#include "base/log.h"
 #include "base/status_macros.h"
 
 namespace keel {
@@ -95,6 +96,12 @@ absl::StatusOr<std::string> ReadPemFile(const std::string& path) {
   if (count == 0) return bytes;
   const std::string text = absl::StrCat("cannot read ", path, ": ", std::strerror(error));
   return error == ENOENT ? absl::NotFoundError(text) : absl::UnavailableError(text);
+}
+
+void WarnIfWorldReadable(const std::string& path, const std::string& secret) {
+  struct stat facts {};
+  if (stat(path.c_str(), &facts) != 0 || !S_ISREG(facts.st_mode) || (facts.st_mode & S_IROTH) == 0) return;
+  KEEL_LOG_WARN(absl::StrCat("everybody on this machine can read ", secret, "; chmod 600 it"), {{"file", path}});
 }
 
 }  // namespace keel

@@ -26,4 +26,7 @@ absl::Status WritePair(const KeyPair& pair, const PairFiles& files, ExistingFile
 // kNotFound: there is no such file; kUnavailable: it cannot be read; kInvalidArgument: it is too large. Each names it.
 absl::StatusOr<std::string> ReadPemFile(const std::string& path);
 
+// Logs a warning if everybody may read the file. `secret` says what it holds, as in "the private key".
+void WarnIfWorldReadable(const std::string& path, const std::string& secret);
+
 }  // namespace keel

@@ -3,7 +3,7 @@ include(GNUInstallDirs)
 keel_room(keel_client UNITY
   DIRS . src
   PUBLIC keel_base
-  PRIVATE keel_proto keel_proto_grpc gRPC::grpc++ OpenSSL::Crypto absl::flat_hash_map absl::btree absl::inlined_vector)
+  PRIVATE keel_certificate keel_proto keel_proto_grpc gRPC::grpc++ OpenSSL::Crypto absl::flat_hash_map absl::btree absl::inlined_vector)
 keel_optimize_less(-O1 keel_client)  # Nearly all of a call's time is spent in the gRPC library.
 if(TARGET keel_client)
   get_target_property(keel_client_type keel_client TYPE)

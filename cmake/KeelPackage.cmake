@@ -6,6 +6,9 @@ set(packaging "${PROJECT_SOURCE_DIR}/packaging")
 install(FILES "${packaging}/keeld.yaml" DESTINATION ../etc/keel COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES "${packaging}/keeld.service" DESTINATION lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
 install(DIRECTORY "${packaging}/monitoring" DESTINATION share/keel COMPONENT service EXCLUDE_FROM_ALL)
+install(FILES LICENSE DESTINATION share/doc/keel-server RENAME copyright COMPONENT keeld)
+install(FILES LICENSE DESTINATION share/doc/keelctl RENAME copyright COMPONENT keelctl)
+install(FILES LICENSE DESTINATION share/doc/libkeel-dev RENAME copyright COMPONENT library)
 
 # Libraries that the tar brings along: all but the system's own, which every Linux has.
 install(TARGETS keeld keelctl RUNTIME_DEPENDENCY_SET keel_libraries COMPONENT libraries EXCLUDE_FROM_ALL)

@@ -14,7 +14,7 @@ keel_room(keel_server_lock UNITY
 keel_room(keel_server_net UNITY
   DIRS net
   PUBLIC keel_base Boost::headers Threads::Threads
-  PRIVATE keel_certificate OpenSSL::SSL ZLIB::ZLIB absl::cleanup absl::flat_hash_map)
+  PRIVATE keel_certificate OpenSSL::SSL ZLIB::ZLIB resolv absl::cleanup absl::flat_hash_map)
 keel_room(keel_server_rpc UNITY
   DIRS rpc
   PUBLIC keel_base keel_server_net
@@ -68,7 +68,7 @@ keel_room(keel_server UNITY
   PUBLIC keel_server_integrity keel_server_api keel_server_gateway keel_server_http keel_server_peer keel_server_apply
          keel_server_watch keel_storage_log
          keel_storage_state keel_server_archive keel_server_founding
-  PRIVATE keel_server_console keel_server_net prometheus-cpp::core OpenSSL::Crypto absl::flat_hash_map)
+  PRIVATE keel_certificate keel_server_console keel_server_net prometheus-cpp::core OpenSSL::Crypto absl::flat_hash_map)
 # Offline: data directories out of backups.
 keel_room(keel_server_restore UNITY
   DIRS restore

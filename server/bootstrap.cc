@@ -238,7 +238,7 @@ absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObs
   Bootstrapped out;
   out.process = Random::EntropySeed();
   if (is_restart) {
-    KEEL_ASSIGN_OR_RETURN(out.data_dir, storage::DataDir::Open(config.data_dir));
+    KEEL_ASSIGN_OR_RETURN(out.data_dir, storage::DataDir::Open(config.data_dir, config.wal_dir));
     if (!out.data_dir->identity().has_value()) return Refused(config.data_dir, "was emptied during the start");
   } else {
     KEEL_RETURN_IF_ERROR(StartFirstTime(config, observer, &out));

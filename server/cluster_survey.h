@@ -32,8 +32,8 @@ auto AskAll(const std::vector<Question>& questions, Ask ask) {
 }
 
 // What the other members of --initial-cluster say of their cluster, the one that knows most first; those that know
-// nothing are left out.
-std::vector<peer::ListResponse> AskMembers(const Config& config);
+// nothing are left out. `errors`, unless null, gets the reason for each failed call.
+std::vector<peer::ListResponse> AskMembers(const Config& config, std::vector<std::string>* errors = nullptr);
 
 // How their URLs are called that ask for TLS; null when the flags say nothing of it, or name files that cannot be read,
 // which the start of a member finds out before.

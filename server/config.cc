@@ -143,6 +143,7 @@ std::vector<Url> LocalUrl(uint16_t port) { return {Url{.host = "localhost", .por
 void FillZeros(Config* config) {
   const Config usual;
   if (config->max_concurrent_streams == 0) config->max_concurrent_streams = usual.max_concurrent_streams;
+  if (config->auto_compaction_retention.empty()) config->auto_compaction_retention = usual.auto_compaction_retention;
   if (config->snapshot_count == 0) config->snapshot_count = usual.snapshot_count;
   if (config->snapshot_catchup_entries == 0) config->snapshot_catchup_entries = usual.snapshot_catchup_entries;
   if (config->compaction_batch_limit == 0) config->compaction_batch_limit = usual.compaction_batch_limit;
@@ -171,6 +172,8 @@ absl::Status Config::Validate() {
         "--advertise-client-urls is required when --listen-client-urls is set explicitly");
   }
   if (listen_client_urls.empty()) listen_client_urls = LocalUrl(2379);
+  KEEL_RETURN_IF_ERROR(CheckListen("listen-client-http-urls", listen_client_http_urls));
+  for (const Url& url : std::exchange(listen_client_http_urls, {})) listen_client_urls.push_back(url);
   if (advertise_client_urls.empty()) advertise_client_urls = LocalUrl(2379);
   if (listen_peer_urls.empty()) listen_peer_urls = LocalUrl(2380);
   advertise_peer_urls_given = advertise_peer_urls_given || !initial_advertise_peer_urls.empty();
@@ -183,6 +186,11 @@ absl::Status Config::Validate() {
   KEEL_RETURN_IF_ERROR(CheckListen("listen-peer-urls", listen_peer_urls));
   KEEL_RETURN_IF_ERROR(CheckTls(peer_tls, "peer-", "listen-peer-urls", listen_peer_urls));
   KEEL_RETURN_IF_ERROR(CheckTls(peer_tls, "peer-", "initial-advertise-peer-urls", initial_advertise_peer_urls));
+  for (const Url& url : listen_peer_urls) {
+    if (url.port == 0 || std::ranges::count(listen_peer_urls, url.Target(), &Url::Target) == 1) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat("--listen-peer-urls names ", url.Target(), " twice; a peer port has either TLS or none"));
+  }
   if (!peer_tls.files.allowed_common_names.empty() && !peer_tls.files.allowed_hostnames.empty()) {
     return absl::InvalidArgumentError(
         "--peer-cert-allowed-cn and --peer-cert-allowed-hostname are mutually exclusive; set one of them");

@@ -12,6 +12,7 @@
 #include "absl/time/time.h"
 #include "base/log.h"
 #include "base/url.h"
+#include "server/api/client_limits.h"
 #include "server/metrics.h"
 #include "server/tls_config.h"
 #include "server/trace/trace_options.h"
@@ -29,12 +30,15 @@ enum class AutoCompactionMode { kPeriodic, kRevision };
 struct Config {
   std::string name = "default";
   std::string data_dir;  // Empty: "<name>.keel".
+  std::string wal_dir;   // Empty: the Raft log is in the data directory.
   std::vector<Url> listen_client_urls;
+  std::vector<Url> listen_client_http_urls;  // Validate() moves them to the client URLs.
   std::vector<Url> advertise_client_urls;
   std::vector<Url> listen_metrics_urls;  // Beside the client URLs; for probes and scrapers.
   // See HttpAccess.
-  std::vector<std::string> cors = {"*"};
-  std::vector<std::string> host_whitelist = {"*"};
+  std::vector<std::string> cors;
+  std::vector<std::string> host_whitelist;
+  bool gateway = true;  // Serve /v3/, which the console needs too.
   bool console = true;  // Serve /ui/ on the client URLs.
   std::vector<Url> listen_peer_urls;
   std::vector<Url> initial_advertise_peer_urls;
@@ -58,6 +62,7 @@ struct Config {
   size_t max_request_bytes = 1572864;
   size_t max_txn_ops = 128;
   uint32_t max_concurrent_streams = 4294967295u;
+  ClientLimits client_limits;
   size_t max_reply_bytes = 128u << 20;     // Of one request.
   size_t reply_memory_bytes = 256u << 20;  // Of all replies to reads that are being made and sent.
   int64_t quota_backend_bytes = 0;
@@ -80,6 +85,7 @@ struct Config {
   TlsConfig client_tls;  // Of client and metrics URLs that ask for it.
   TlsConfig peer_tls;    // Of peer URLs, this member's and the others'.
   bool peer_skip_client_san_verification = false;
+  bool peer_accept_client_certificates = false;
   TlsLimits tls_limits;
 
   std::string auth_token = "simple";
@@ -103,6 +109,7 @@ struct Config {
   LogLevel log_level = LogLevel::kInfo;
   LogFormat log_format = LogFormat::kJson;
   std::vector<std::string> log_outputs = {"default"};
+  LogRotation log_rotation;
 
   // kInvalidArgument says which flag, which value and what to do. Fills what was left empty: data_dir, the URLs
   // (localhost:2379 and 2380) and initial_cluster (this member alone). Call it once; nothing on disk or network is

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/log.h"
@@ -111,11 +112,20 @@ absl::StatusOr<Joined> FindInCluster(const Config& config, const peer::ListRespo
 }
 
 absl::StatusOr<Joined> FindCluster(const Config& config) {
-  const std::vector<peer::ListResponse> lists = AskMembers(config);
+  std::vector<std::string> errors;
+  const std::vector<peer::ListResponse> lists = AskMembers(config, &errors);
   if (lists.empty()) {
-    return absl::UnavailableError(
-        absl::StrCat("could not retrieve cluster information from the given URLs: no member of --initial-cluster ",
-                     FormatInitialCluster(config.initial_cluster), " answers; start this one when they run"));
+    const bool may_be_refused =
+        config.peer_tls.any_certificate() && std::ranges::any_of(errors, [](const std::string& error) {
+          return absl::AsciiStrToLower(error).find("connection refused") == std::string::npos;
+        });
+    return absl::UnavailableError(absl::StrCat(
+        "could not retrieve cluster information from the given URLs: no member of --initial-cluster ",
+        FormatInitialCluster(config.initial_cluster), may_be_refused ? " accepts this one's call" : " answers",
+        errors.empty() ? "" : absl::StrCat(" (", absl::StrJoin(errors, "; "), ")"),
+        may_be_refused ? "; a member that refuses a certificate logs why, for example that its --peer-cert-allowed-cn "
+                         "lacks the name"
+                       : "; start this one when they run"));
   }
   return FindInCluster(config, lists.front());
 }
@@ -155,7 +165,7 @@ absl::Status StartFirstTime(const Config& config, storage::RaftLogObserver* obse
   } else {
     KEEL_RETURN_IF_ERROR(CheckNotBootstrapped(config, ComputeIds(config)));
   }
-  KEEL_ASSIGN_OR_RETURN(out->data_dir, storage::DataDir::Open(config.data_dir));
+  KEEL_ASSIGN_OR_RETURN(out->data_dir, storage::DataDir::Open(config.data_dir, config.wal_dir));
   if (out->data_dir->identity().has_value()) {
     return absl::FailedPreconditionError(
         absl::StrCat("another process has just made a member of data directory ", config.data_dir, "; start again"));

@@ -28,6 +28,11 @@ class MemberTls {
   const std::shared_ptr<TlsSource>& client_port() const { return client_port_; }
   const PeerTls& peers() const { return peers_; }
 
+  // Says how somebody who is no member could be admitted at a peer port with TLS. Empty if nobody could.
+  std::string WhyPeerPortIsOpen() const;
+  // Returns an error if members with these settings would refuse this member's certificates.
+  absl::Status CheckPeerCertificates() const;
+
   // Handshakes that came to nothing, by port.
   struct Refused {
     uint64_t client = 0;

@@ -17,10 +17,12 @@
 #include "base/log.h"
 #include "base/random.h"
 #include "base/status_macros.h"
+#include "base/string_view.h"
 #include "base/timed_wait.h"
 #include "base/version.h"
 #include "server/address_keeper.h"
 #include "server/api/api_services.h"
+#include "server/api/client_shares.h"
 #include "server/apply/applier.h"
 #include "server/attribute_publisher.h"
 #include "server/auth/audit_log.h"
@@ -33,6 +35,7 @@
 #include "server/gateway/gateway.h"
 #include "server/http/client_listener.h"
 #include "server/http/http_handler.h"
+#include "server/http/starting_handler.h"
 #include "server/integrity/initial_check.h"
 #include "server/integrity/integrity_checker.h"
 #include "server/integrity/integrity_service.h"
@@ -43,6 +46,7 @@
 #include "server/member_archive.h"
 #include "server/member_auth.h"
 #include "server/member_changer.h"
+#include "server/member_ports.h"
 #include "server/member_tls.h"
 #include "server/member_versions.h"
 #include "server/metrics.h"
@@ -173,14 +177,7 @@ class ServerImpl final : public Server {
   absl::Status Start() {
     KEEL_RETURN_IF_ERROR(config_.Validate());
     LogStart(config_);
-    KEEL_ASSIGN_OR_RETURN(listener_,
-                          ClientListener::Bind({.listen = config_.listen_client_urls,
-                                                .http_body_bytes_max = HttpBodyBytesMax(config_),
-                                                .handshakes = {.endpoint = "client", .threads = HandshakeThreads()}}));
-    KEEL_ASSIGN_OR_RETURN(metrics_listener_, ClientListener::Bind({.listen = config_.listen_metrics_urls,
-                                                                   .descriptors_kept_for_else = 100,
-                                                                   .handshakes = {.endpoint = "metrics"}}));
-    KEEL_RETURN_IF_ERROR(tls_.ReadFiles());
+    KEEL_RETURN_IF_ERROR(OpenClientPorts());
     KEEL_ASSIGN_OR_RETURN(auth_, ReadAuthOptions(config_));
     auth_.check_members = [this] { return versions_->Require(kUsersAndRoles); };
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_peer_urls));
@@ -193,6 +190,7 @@ class ServerImpl final : public Server {
     }
     CheckOwnAddress();
     KEEL_RETURN_IF_ERROR(tls_.MakeCertificates());
+    ReportPeerTls();
     if (!config_.audit_log.empty()) {
       KEEL_ASSIGN_OR_RETURN(audit_, AuditLog::Open({.path = config_.audit_log, .reads = config_.audit_reads}));
     }
@@ -255,6 +253,39 @@ class ServerImpl final : public Server {
   }
 
  private:
+  absl::Status OpenClientPorts() {
+    KEEL_ASSIGN_OR_RETURN(listener_,
+                          ClientListener::Bind({.listen = config_.listen_client_urls,
+                                                .http_body_bytes_max = HttpBodyBytesMax(config_),
+                                                .connections_max = SIZE_MAX,
+                                                .share = &connections_,
+                                                .handshakes = {.endpoint = "client", .threads = HandshakeThreads()}}));
+    KEEL_ASSIGN_OR_RETURN(metrics_listener_, ClientListener::Bind({.listen = config_.listen_metrics_urls,
+                                                                   .descriptors_kept_for_else = 100,
+                                                                   .handshakes = {.endpoint = "metrics"}}));
+    AddShareSeries(&connections_, metrics_.get());
+    KEEL_RETURN_IF_ERROR(tls_.ReadFiles());
+    client_front_.emplace(listener_.get(), /*takes_http2=*/true);
+    metrics_front_.emplace(metrics_listener_.get(), /*takes_http2=*/false);
+    // The certificate of --auto-tls is in the data directory, so its ports open later.
+    const auto can_listen = [this](const std::vector<Url>& urls) {
+      return tls_.client_port() != nullptr || std::ranges::none_of(urls, &Url::is_tls);
+    };
+    if (can_listen(config_.listen_client_urls)) client_front_->Listen(tls_.client_port());
+    if (can_listen(config_.listen_metrics_urls)) metrics_front_->Listen(tls_.client_port());
+    return absl::OkStatus();
+  }
+
+  void ReportPeerTls() {
+    if (const absl::Status usable = tls_.CheckPeerCertificates(); !usable.ok()) KEEL_LOG_WARN(ToStd(usable.message()));
+    if (const std::string why = tls_.WhyPeerPortIsOpen(); !why.empty()) {
+      KEEL_LOG_WARN("the peer port may take orders from callers that are no members", {{"reason", why}});
+    }
+    metrics_->AddSeries({.name = "keel_peer_port_open",
+                         .help = "1 if the peer port has TLS, but may admit callers that are no members.",
+                         .value = [this] { return tls_.WhyPeerPortIsOpen().empty() ? 0.0 : 1.0; }});
+  }
+
   std::vector<Metrics::Tls> TlsFacts() const {
     return tls_.Facts({.client = listener_->refused_handshakes() + metrics_listener_->refused_handshakes(),
                        .peer = peers_->refused_handshakes()});
@@ -445,6 +476,9 @@ class ServerImpl final : public Server {
       sample_service_.AddTo(methods);
     };
     peer_options.tls = tls_.peers();
+    peer_options.on_member_change = [this](const RpcHeaders& headers, const absl::Status& outcome) {
+      if (audit_ != nullptr) AuditPeerChange(headers, outcome, audit_.get());
+    };
     peer_options.scratch_dir = data_.data_dir->incoming_dir();
     peer_options.answered = [this](raft::MemberId peer, absl::Duration took) {
       metrics_->PeerAnswered(peer.value(), took);
@@ -588,7 +622,8 @@ class ServerImpl final : public Server {
         &member_, {.election_timeout = ElectionTimeout(),
                    .replies = {.total_bytes = config_.reply_memory_bytes, .request_bytes = config_.max_reply_bytes},
                    .auth = auth_,
-                   .trace = config_.trace});
+                   .trace = config_.trace,
+                   .limits = config_.client_limits});
     metrics_->SetReplies([this] { return services_->reply_stats(); });
     metrics_->SetNamespaces([this] { return services_->namespaces(); });
     const size_t message_bytes_max = config_.max_request_bytes + kGrpcOverheadBytes;
@@ -604,20 +639,17 @@ class ServerImpl final : public Server {
          .serve_http = [this](HttpRequest request,
                               HttpDone done) { listener_->Serve(std::move(request), std::move(done)); }},
         services_->methods());
-    listener_->HandOverHttp2(
-        [this](Connection connection, std::string_view read) { rpc_->TakeOver(std::move(connection), read); });
-    gateway_ = Gateway::Create({.methods = services_->methods(), .message_bytes_max = message_bytes_max});
-    if (config_.console) console_ = Console::Start(&member_, gateway_.get(), tls_.peers().client);
-    http_ = HttpHandler::Create(&member_, HttpScope::kClient, gateway_.get(),
-                                {.origins = config_.cors, .hosts = config_.host_whitelist}, console_.get());
-    if (tls_.client_port() != nullptr) {
-      listener_->UseTls(tls_.client_port());
-      metrics_listener_->UseTls(tls_.client_port());
+    if (config_.gateway) {
+      gateway_ = Gateway::Create({.methods = services_->methods(), .message_bytes_max = message_bytes_max});
+      if (config_.console) console_ = Console::Start(&member_, gateway_.get(), tls_.peers().client);
     }
-    metrics_->SetTls([this] { return TlsFacts(); });
-    listener_->Start(http_.get());
+    http_ = HttpHandler::Create(&member_, HttpScope::kClient, gateway_.get(), HttpAccessOf(config_), console_.get());
     metrics_http_ = HttpHandler::Create(&member_, HttpScope::kMetrics);
-    metrics_listener_->Start(metrics_http_.get());
+    client_front_->Listen(tls_.client_port());
+    metrics_front_->Listen(tls_.client_port());
+    metrics_->SetTls([this] { return TlsFacts(); });
+    client_front_->Open(http_.get(), std::bind_front(&RpcServer::TakeOver, rpc_.get()));
+    metrics_front_->Open(metrics_http_.get());
     for (const Url& url : listener_->addresses()) {
       KEEL_LOG_INFO(url.is_tls() ? "serving client traffic securely"
                                  : "serving client traffic insecurely; this is strongly discouraged!",
@@ -774,8 +806,11 @@ class ServerImpl final : public Server {
   std::unique_ptr<HttpHandler> http_;
   std::unique_ptr<HttpHandler> metrics_http_;
   MemberTls tls_{&config_};
+  FairShare connections_{"connections", config_.client_limits.connections};
   std::unique_ptr<ClientListener> listener_;
   std::unique_ptr<ClientListener> metrics_listener_;
+  std::optional<StartingHandler> client_front_;
+  std::optional<StartingHandler> metrics_front_;
   std::unique_ptr<Maintenance> maintenance_;
   std::unique_ptr<IntegrityChecker> integrity_;
   std::unique_ptr<AttributePublisher> publisher_;

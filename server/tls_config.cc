@@ -24,6 +24,7 @@ TlsOptions Limited(TlsOptions options, const TlsLimits& limits) {
   options.cipher_suites = limits.cipher_suites;
   options.min_version = limits.min_version;
   options.max_version = limits.max_version;
+  options.keeps_connections = limits.keeps_connections;
   return options;
 }
 

@@ -29,6 +29,7 @@ struct TlsLimits {
   TlsVersion min_version = TlsVersion::k12;
   TlsVersion max_version = TlsVersion::kDefault;
   int self_signed_years = 1;
+  bool keeps_connections = false;  // See TlsOptions.
 };
 
 // Whether `urls`, the value of `url_flag`, can be served: kInvalidArgument names the flags that are missing or do not

@@ -25,6 +25,7 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "storage/disk.h"
+#include "storage/log_link.h"
 #include "storage/member_disk.h"
 
 namespace keel::storage {
@@ -196,18 +197,28 @@ absl::StatusOr<int> Lock(const std::string& dir) {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const std::string& given) {
+absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const std::string& given, const std::string& wal_dir) {
   if (given.empty()) return absl::InvalidArgumentError("the data directory has no name");
   std::string path = given;
   while (path.size() > 1 && path.back() == '/') path.pop_back();
   KEEL_RETURN_IF_ERROR(CreateDirs(path));
   KEEL_ASSIGN_OR_RETURN(const int lock, Lock(path));
   absl::StatusOr<std::optional<MemberIdentity>> found = ReadIdentity(path);
-  if (!found.ok()) {
+  const absl::Status status =
+      found.ok() ? LinkLogDir(path, wal_dir, found->has_value() && (*found)->starts > 0) : found.status();
+  if (!status.ok()) {
     ::close(lock);
-    return found.status();
+    return status;
   }
   return std::make_unique<DataDirImpl>(std::move(path), lock, *std::move(found));
+}
+
+bool DataDir::IsInUse(const std::string& path) {
+  const int fd = ::open(absl::StrCat(path, "/", kDirLockName).c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return false;
+  const bool is_locked = ::flock(fd, LOCK_SH | LOCK_NB) != 0;
+  ::close(fd);
+  return is_locked;
 }
 
 absl::StatusOr<bool> DataDir::HasIdentity(const std::string& path) {

@@ -54,7 +54,9 @@ class DataDir {
   // Creates the directory when missing (and nothing else in it but LOCK). kFailedPrecondition: another process holds
   // it, or it is of a newer format; kPermissionDenied, kResourceExhausted (disk full), kDataLoss (unreadable identity):
   // the message says which path and what to do.
-  static absl::StatusOr<std::unique_ptr<DataDir>> Open(const std::string& path);
+  static absl::StatusOr<std::unique_ptr<DataDir>> Open(const std::string& path, const std::string& wal_dir = "");
+  // Returns true if a process holds the lock of the directory.
+  static bool IsInUse(const std::string& path);
   // Whether a member's identity lies in the directory `path`, which need not exist. Creates nothing. An error, as of
   // Open(), is no "no": who took it for one would take a member for a new one.
   static absl::StatusOr<bool> HasIdentity(const std::string& path);

@@ -140,7 +140,7 @@ class PosixDisk final : public Disk {
   }
   uint64_t FreeBytes(const std::string& dir) const override {
     struct statvfs disk;
-    if (::statvfs(dir.c_str(), &disk) != 0) return Disk::FreeBytes(dir);
+    if (::statvfs(dir.c_str(), &disk) != 0 || disk.f_blocks == 0) return Disk::FreeBytes(dir);
     return uint64_t{disk.f_bavail} * disk.f_frsize;  // For who has no privileges.
   }
 

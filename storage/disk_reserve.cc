@@ -74,6 +74,7 @@ bool DiskReserve::Look(Room* room) const {
     if (errno != ENOENT || !dir.has_relative_path()) return false;
     dir = dir.parent_path();
   }
+  if (disk.f_blocks == 0) return false;  // The file system reports no size, as ramfs does.
   room->free = uint64_t{disk.f_bavail} * disk.f_frsize;
   const uint64_t share = uint64_t{disk.f_blocks} * disk.f_frsize / kDisksShare;
   room->reserve = std::min(kReserveBytes, share / kDiskBlockBytes * kDiskBlockBytes);

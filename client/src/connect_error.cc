@@ -47,6 +47,9 @@ bool IsTls(std::string_view endpoint) {
 }  // namespace
 
 std::string ConnectCause(std::string_view endpoint, std::string_view text) {
+  // The verifier of servers has said it in plain words already.
+  if (const size_t at = text.find("TLS: the server's certificate "); at != text.npos)
+    return std::string(text.substr(at));
   for (const Known& known : kKnown) {
     if (text.find(known.in_text) != std::string_view::npos) return known.cause;
   }

@@ -1,6 +1,7 @@
 #include "client/src/connection.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <iterator>
 
 #include "absl/strings/match.h"
@@ -45,6 +46,14 @@ grpc::ChannelArguments ArgumentsFor(const Url& url, const ClientOptions& options
   return arguments;
 }
 
+// A relative path starts at the working directory. Keel 0.2 started it at the root, which stays so if the file is
+// there.
+std::string AbsoluteSocketPath(const std::string& path) {
+  std::error_code error;
+  const std::filesystem::path from_root = "/" / std::filesystem::path(path);
+  return std::filesystem::is_socket(from_root, error) ? from_root : std::filesystem::absolute(path, error);
+}
+
 // How the status of a call begins that found no connection (client_channel and pick_first of gRPC).
 constexpr absl::string_view kNoConnectionTexts[] = {"failed to connect to all addresses", "DNS resolution failed",
                                                     "empty address list"};
@@ -66,7 +75,7 @@ std::shared_ptr<Connection> MakeConnection(const std::string& endpoint, const Ur
   connection->endpoint = endpoint;
   connection->tls = tls;
   // For a socket file gRPC shows "unix:/path" as the peer of an answered call; the target must not look like that.
-  connection->target = url.is_unix() ? absl::StrCat("unix://", url.path[0] == '/' ? "" : "/", url.path) : url.Target();
+  connection->target = url.is_unix() ? "unix://" + AbsoluteSocketPath(url.path) : url.Target();
   grpc::ChannelArguments arguments = ArgumentsFor(url, options);
   if (!url.is_unix()) connection->socket = ChannelSocket::Track(&arguments);
   connection->channel =

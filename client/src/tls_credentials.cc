@@ -14,14 +14,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "client/src/freer.h"
+#include "client/src/server_verifier.h"
 
 namespace keel::client {
 namespace {
-
-using Bio = std::unique_ptr<BIO, Freer<BIO_free_all>>;
-using Certificate = std::unique_ptr<X509, Freer<X509_free>>;
-using Key = std::unique_ptr<EVP_PKEY, Freer<EVP_PKEY_free>>;
 
 // What goes wrong here must not stay in OpenSSL's queue of this thread, where the next connection would find it.
 struct ErrorsStayHere {
@@ -36,21 +32,19 @@ absl::StatusOr<std::string> ReadFile(const std::string& path) {
   return text.str();
 }
 
-Bio Reader(const std::string& pem) { return Bio(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size()))); }
-
 // The first one in a file.
-absl::StatusOr<Certificate> ReadCertificate(const std::string& pem, const std::string& path) {
-  Certificate certificate(PEM_read_bio_X509(Reader(pem).get(), nullptr, nullptr, nullptr));
-  if (certificate == nullptr) {
+absl::StatusOr<OpenSslPtr<X509>> ReadCertificate(const std::string& pem, const std::string& path) {
+  auto certificates = FindCertificates(pem);
+  if (!certificates.ok())
+    return absl::InvalidArgumentError(absl::StrCat("file ", path, " ", certificates.status().message()));
+  if (certificates->empty()) {
     return absl::InvalidArgumentError(absl::StrCat("file ", path, " holds no certificate in PEM form"));
   }
-  return certificate;
+  return std::move(certificates->front());
 }
 
-absl::StatusOr<Key> ReadKey(const std::string& pem, const std::string& path) {
-  // Nobody is asked for a password.
-  const auto no_password = [](char*, int, int, void*) { return -1; };
-  Key key(PEM_read_bio_PrivateKey(Reader(pem).get(), nullptr, no_password, nullptr));
+absl::StatusOr<OpenSslPtr<EVP_PKEY>> ReadKey(const std::string& pem, const std::string& path) {
+  OpenSslPtr<EVP_PKEY> key = FindPrivateKey(pem);
   if (key == nullptr) {
     return absl::InvalidArgumentError(
         absl::StrCat("file ", path, " holds no private key in PEM form without a password"));
@@ -58,10 +52,12 @@ absl::StatusOr<Key> ReadKey(const std::string& pem, const std::string& path) {
   return key;
 }
 
+// Parses the file only if it differs from what `pem` holds, because a bundle may be large.
 absl::Status ReadAuthorities(const TlsOptions& options, grpc::SslCredentialsOptions* pem) {
   if (options.ca_file.empty()) return absl::OkStatus();
   const ErrorsStayHere errors_stay_here;
-  KEEL_ASSIGN_OR_RETURN(pem->pem_root_certs, ReadFile(options.ca_file));
+  KEEL_ASSIGN_OR_RETURN(const std::string text, ReadFile(options.ca_file));
+  if (std::exchange(pem->pem_root_certs, text) == text) return absl::OkStatus();
   return ReadCertificate(pem->pem_root_certs, options.ca_file).status();
 }
 
@@ -78,8 +74,8 @@ absl::Status ReadKeyPair(const TlsOptions& options, grpc::SslCredentialsOptions*
 absl::Status CheckKeyPair(const TlsOptions& options, const grpc::SslCredentialsOptions& pem) {
   if (options.cert_file.empty()) return absl::OkStatus();
   const ErrorsStayHere errors_stay_here;
-  KEEL_ASSIGN_OR_RETURN(const Certificate certificate, ReadCertificate(pem.pem_cert_chain, options.cert_file));
-  KEEL_ASSIGN_OR_RETURN(const Key key, ReadKey(pem.pem_private_key, options.key_file));
+  KEEL_ASSIGN_OR_RETURN(const auto certificate, ReadCertificate(pem.pem_cert_chain, options.cert_file));
+  KEEL_ASSIGN_OR_RETURN(const auto key, ReadKey(pem.pem_private_key, options.key_file));
   if (X509_check_private_key(certificate.get(), key.get()) != 1) {
     return absl::InvalidArgumentError(absl::StrCat("the private key in file ", options.key_file,
                                                    " does not belong to the certificate in file ", options.cert_file));
@@ -87,26 +83,42 @@ absl::Status CheckKeyPair(const TlsOptions& options, const grpc::SslCredentialsO
   return absl::OkStatus();
 }
 
-std::shared_ptr<grpc::ChannelCredentials> MakeCredentials(const grpc::SslCredentialsOptions& pem, bool skip_verify) {
-  if (!skip_verify) return grpc::SslCredentials(pem);
-
-  grpc::experimental::TlsChannelCredentialsOptions lax;
-  lax.set_verify_server_certs(false);
-  lax.set_check_call_host(false);
-  // Unless it is told otherwise, gRPC looks at the name all the same.
-  lax.set_certificate_verifier(std::make_shared<grpc::experimental::NoOpCertificateVerifier>());
+// REQUIRES: the texts have passed the checks above.
+std::shared_ptr<grpc::ChannelCredentials> MakeCredentials(grpc::SslCredentialsOptions pem, bool skip_verify) {
+  std::vector<grpc::experimental::IdentityKeyCertPair> identity;
   if (!pem.pem_cert_chain.empty()) {
-    std::vector<grpc::experimental::IdentityKeyCertPair> identity = {{pem.pem_private_key, pem.pem_cert_chain}};
-    lax.set_certificate_provider(
-        std::make_shared<grpc::experimental::StaticDataCertificateProvider>(std::move(identity)));
-    lax.watch_identity_key_cert_pairs();
+    pem.pem_cert_chain = TidyPem(pem.pem_cert_chain);
+    pem.pem_private_key = PemOf(FindPrivateKey(pem.pem_private_key).get());
+    identity.push_back({pem.pem_private_key, pem.pem_cert_chain});
   }
-  return grpc::experimental::TlsCredentials(lax);
+  if (!skip_verify && pem.pem_root_certs.empty()) return grpc::SslCredentials(pem);  // gRPC finds the system's.
+
+  grpc::experimental::TlsChannelCredentialsOptions options;
+  options.set_verify_server_certs(false);  // The verifier below decides alone.
+  options.set_check_call_host(false);
+  std::string root;
+  if (skip_verify) {
+    // Unless it is told otherwise, gRPC looks at the name all the same.
+    options.set_certificate_verifier(std::make_shared<grpc::experimental::NoOpCertificateVerifier>());
+  } else {
+    std::vector<OpenSslPtr<X509>> authorities = FindCertificates(pem.pem_root_certs).value();
+    root = PemOf(authorities.front().get());  // Without any root, gRPC would insist on loading the system's.
+    options.watch_root_certs();
+    options.set_certificate_verifier(NewServerVerifier(std::move(authorities)));
+  }
+  if (!identity.empty()) options.watch_identity_key_cert_pairs();
+  if (!identity.empty() || !root.empty()) {
+    options.set_certificate_provider(
+        std::make_shared<grpc::experimental::StaticDataCertificateProvider>(root, identity));
+  }
+  return grpc::experimental::TlsCredentials(options);
 }
 
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<TlsCredentials>> TlsCredentials::Create(const TlsOptions& options) {
+  // OpenSSL must not free its tables at exit, because gRPC's threads may still be connecting then.
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
   grpc::SslCredentialsOptions pem;
   KEEL_RETURN_IF_ERROR(ReadAuthorities(options, &pem));
   KEEL_RETURN_IF_ERROR(ReadKeyPair(options, &pem));
@@ -119,6 +131,10 @@ TlsCredentials::TlsCredentials(const TlsOptions& options, const grpc::SslCredent
 
 std::shared_ptr<grpc::ChannelCredentials> TlsCredentials::Current() {
   grpc::SslCredentialsOptions now;
+  {
+    absl::MutexLock lock(&mu_);
+    now.pem_root_certs = pem_.pem_root_certs;
+  }
   const bool has_authorities = ReadAuthorities(options_, &now).ok();
   // While only one of its files has been replaced the pair does not fit.
   const bool has_pair = ReadKeyPair(options_, &now).ok() && CheckKeyPair(options_, now).ok();

@@ -211,6 +211,13 @@ groups:
         annotations:
           summary: The {{ $labels.endpoint }} TLS files of {{ $labels.instance }} of {{ $labels.job }} cannot be used.
           description: The member goes on with the previous files, but would not start again. Its log says what is wrong.
+      - alert: KeelNamespaceRefusesWrites
+        expr: max by (job, prefix, limit) (keel_namespace_refusing{job=~".*keel.*"}) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Namespace {{ $labels.prefix }} of {{ $labels.job }} refuses writes because of its {{ $labels.limit }}.
+          description: Delete keys, shorten the history or raise the limit. `keelctl doctor` names the command.
       - alert: KeelAuditRecordsDropped
         expr: increase(keel_audit_dropped_total{job=~".*keel.*"}[15m]) > 0
         labels: {severity: warning}

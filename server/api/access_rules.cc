@@ -15,6 +15,7 @@ Needs NeedsToSeeQueue(const std::string& name) {
 Needs NeedsToQueue(const std::string& name, int64_t lease) {
   Needs needs = NeedsToSeeQueue(name);
   needs.kind = Needs::Kind::kChange;
+  needs.stores = true;
   const Needs::Keys queue = needs.keys.front();
   if (lease == 0) {
     needs.keys.push_back({Access::kWrite, queue.key, queue.range_end});  // The key is yet to be chosen.
@@ -66,6 +67,7 @@ Needs NeedsOf(const v3lockpb::UnlockRequest& request) {
 
 Needs NeedsOf(const v3electionpb::ProclaimRequest& request) {
   Needs needs = NeedsToCompareAndWrite(request.leader().key());
+  needs.stores = true;
   if (request.leader().lease() != 0) needs.leases.push_back({Access::kWrite, request.leader().lease()});
   return needs;
 }

@@ -18,7 +18,9 @@
 
 namespace keel::server {
 
+class ClientShares;
 class DelayedRefusals;
+class HistoryShares;
 class NamespaceRates;
 class RequestObserver;
 class Tokens;
@@ -37,6 +39,8 @@ struct ApiBase {
   RequestObserver* observer = nullptr;  // Null: no slow log and no traces.
   NamespaceRates* rates = nullptr;
   DelayedRefusals* refusals = nullptr;  // For those of `rates`.
+  ClientShares* shares = nullptr;
+  HistoryShares* histories = nullptr;
 };
 
 // Records that a stage of a request ends now. `timeline` is Call::timeline.

@@ -6,10 +6,12 @@
 #include "server/api/admission.h"
 #include "server/api/api_base.h"
 #include "server/api/auth_service.h"
+#include "server/api/client_shares.h"
 #include "server/api/cluster_service.h"
 #include "server/api/delayed_refusals.h"
 #include "server/api/election_service.h"
 #include "server/api/health_service.h"
+#include "server/api/history_shares.h"
 #include "server/api/kv_service.h"
 #include "server/api/lease_service.h"
 #include "server/api/lock_service.h"
@@ -32,6 +34,7 @@ class ApiServicesImpl final : public ApiServices {
       : observer_(options.trace, member->name, member->metrics),
         admission_(member, options.election_timeout),
         tokens_(options.auth.tokens, member->cluster_id),
+        shares_(options.limits, member),
         readers_(std::max(1, options.read_threads)),
         hashes_(1),
         senders_(1),
@@ -41,6 +44,9 @@ class ApiServicesImpl final : public ApiServices {
                  [this, member] {
                    admission_.Refresh();
                    replies_->Expire(member->clock->Now());
+                   const storage::StateSizes sizes = member->store->sizes();
+                   shares_.Refresh(sizes.leases);
+                   histories_.Refresh(*member->store, sizes.in_use_bytes, member->SizeLimit(sizes.in_use_bytes));
                  }),
         refusals_({}, member->clock),
         queue_(OwnershipQueue::Create(member)),
@@ -55,7 +61,9 @@ class ApiServicesImpl final : public ApiServices {
               .tokens = &tokens_,
               .observer = &observer_,
               .rates = &rates_,
-              .refusals = &refusals_},
+              .refusals = &refusals_,
+              .shares = &shares_,
+              .histories = &histories_},
         kv_(&base_),
         watch_(&base_, &senders_),
         lease_(&base_),
@@ -112,6 +120,8 @@ class ApiServicesImpl final : public ApiServices {
   RequestObserver observer_;
   Admission admission_;
   Tokens tokens_;
+  ClientShares shares_;
+  HistoryShares histories_;
   PointReads points_;
   WorkerPool readers_;
   WorkerPool hashes_;

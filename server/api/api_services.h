@@ -9,6 +9,7 @@
 #include "absl/time/time.h"
 #include "proto/keel_namespace.pb.h"
 #include "server/api/auth_options.h"
+#include "server/api/client_limits.h"
 #include "server/api/reply_budget.h"
 #include "server/member.h"
 #include "server/rpc/rpc_methods.h"
@@ -26,6 +27,7 @@ class ApiServices {
     ReplyBudget::Options replies;
     AuthOptions auth;
     TraceOptions trace;
+    ClientLimits limits;
   };
 
   // `member` is complete and outlives it.

@@ -135,7 +135,14 @@ void LeaseService::AddTo(RpcMethods* methods) {
   AddUnary<LeaseGrantRequest, LeaseGrantResponse>(
       methods, base_, LeaseRpc("LeaseGrant"),
       [this](const Call& call, const LeaseGrantRequest& request, LeaseGrantResponse* response, Done done) {
-        handlers_.LeaseGrant(call, request, response, std::move(done));
+        ClientShares& shares = *base_->shares;
+        const auto ticket = shares.leases().Take(shares.HolderOf(call.identity.get(), call.origin));
+        if (!ticket.ok()) return done(ticket.status());
+        auto granted = [&shares, ticket = *ticket, response, done = std::move(done)](absl::Status status) mutable {
+          if (status.ok()) shares.KeepForLease(storage::LeaseId(response->id()), std::move(ticket));
+          done(std::move(status));
+        };
+        handlers_.LeaseGrant(call, request, response, std::move(granted));
       });
   AddUnary(methods, base_, LeaseRpc("LeaseRevoke"), &handlers_, &LeaseHandlers::LeaseRevoke);
   AddUnary(methods, base_, LeaseRpc("LeaseTimeToLive"), &handlers_, &LeaseHandlers::LeaseTimeToLive);

@@ -82,7 +82,7 @@ void LoginHandler::IssueToken(Login login) {
   if (!book->enabled() || user == nullptr || user->password_revision() != login.password_revision) {
     return CheckPassword(std::move(login));  // Changed during the check.
   }
-  absl::StatusOr<std::string> token = base_.tokens->Issue(user->name(), book->revision());
+  absl::StatusOr<std::string> token = base_.tokens->Issue(user->name(), book->revision(), member.store->beginning());
   if (!token.ok()) return login.done(token.status());
   login.response->set_token(*std::move(token));
   member.FillHeader(member.store->current_revision().value(), login.response->mutable_header());

@@ -89,14 +89,19 @@ NamespaceRates::Meter& NamespaceRates::MeterOf(const storage::NamespaceBook& boo
   return meters_[prefix];
 }
 
-void NamespaceRates::CountAnswer(const absl::Status& answer) {
+void NamespaceRates::CountAnswer(const absl::Status& answer, absl::Time now) {
   const std::optional<storage::ExceededLimit> exceeded = storage::ExceededLimitOf(answer);
   if (!exceeded.has_value()) return;
   absl::MutexLock lock(&mu_);
   const auto found = meters_.find(exceeded->prefix);
   if (found == meters_.end()) return;  // The namespace is newer than the request.
-  if (exceeded->limit == storage::NamespaceLimit::kBytes) ++found->second.refused_for_bytes;
-  if (exceeded->limit == storage::NamespaceLimit::kKeys) ++found->second.refused_for_keys;
+  Meter& meter = found->second;
+  if (exceeded->limit == storage::NamespaceLimit::kHistory) ++meter.refused_for_history;
+  const bool is_for_bytes = exceeded->limit == storage::NamespaceLimit::kBytes;
+  if (!is_for_bytes && exceeded->limit != storage::NamespaceLimit::kKeys) return;
+  ++(is_for_bytes ? meter.refused_for_bytes : meter.refused_for_keys);
+  meter.refused_for = is_for_bytes ? "bytes" : "keys";
+  meter.refused_at = now;
 }
 
 api::NamespaceTraffic NamespaceRates::TrafficOf(const std::string& prefix, absl::Time now) const {
@@ -111,6 +116,8 @@ api::NamespaceTraffic NamespaceRates::TrafficOf(const std::string& prefix, absl:
   traffic.set_watches_last_second(meter.watches.LastSecond(now));
   traffic.set_refused_for_bytes(meter.refused_for_bytes);
   traffic.set_refused_for_keys(meter.refused_for_keys);
+  traffic.set_refused_for_history(meter.refused_for_history);
+  if (now - meter.refused_at < absl::Minutes(1)) traffic.set_refusing(meter.refused_for);
   traffic.set_refused_requests(meter.requests.refused());
   traffic.set_refused_watches(meter.watches.refused());
   return traffic;

@@ -33,8 +33,8 @@ class NamespaceRates {
 
   // Takes one token from each namespace that contains a key or range of `needs`, or none if one of them has none.
   std::optional<Refusal> Admit(const storage::NamespaceBook& book, const Needs& needs, absl::Time now);
-  // Counts `answer` if apply has refused a write for a limit of bytes or keys.
-  void CountAnswer(const absl::Status& answer);
+  // Counts `answer` if it refuses a write for bytes, keys or history.
+  void CountAnswer(const absl::Status& answer, absl::Time now);
 
   api::NamespaceTraffic TrafficOf(const std::string& prefix, absl::Time now) const;
 
@@ -69,6 +69,10 @@ class NamespaceRates {
     Rate watches;
     int64_t refused_for_bytes = 0;
     int64_t refused_for_keys = 0;
+    int64_t refused_for_history = 0;
+    // These describe the last refusal for bytes or keys.
+    const char* refused_for = "";
+    absl::Time refused_at = absl::InfinitePast();
   };
 
   Meter& MeterOf(const storage::NamespaceBook& book, const std::string& prefix) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);

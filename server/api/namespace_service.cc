@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "server/api/history_shares.h"
 #include "server/api/namespace_rates.h"
 #include "server/api/rpc_call.h"
 #include "server/apply/namespace_commands.h"
@@ -138,6 +139,14 @@ bool NamespaceService::Describe(const storage::Namespace& space, api::NamespaceS
   status->set_counting(use->is_counting());
   status->set_compact_revision(std::max<int64_t>(member.store->compact_revisions().Of(space.keys()).value(), 0));
   *status->mutable_traffic() = base_->rates->TrafficOf(space.prefix(), member.clock->Now());
+  const api::Namespace& limits = space.definition();
+  std::string& refusing = *status->mutable_traffic()->mutable_refusing();
+  // A recent refusal no longer counts once the limit has been removed, or is twice the use.
+  if (refusing == "keys" && (limits.max_keys() == 0 || use->keys <= limits.max_keys() / 2)) refusing.clear();
+  if (refusing == "bytes" && (limits.max_bytes() == 0 || use->bytes <= limits.max_bytes() / 2)) refusing.clear();
+  if (limits.max_keys() != 0 && use->keys >= limits.max_keys()) refusing = "keys";
+  if (limits.max_bytes() != 0 && use->bytes >= limits.max_bytes()) refusing = "bytes";
+  if (base_->histories->Refuses(*member.store, space.prefix())) refusing = "history";
   return true;
 }
 

@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "base/status_macros.h"
+#include "server/api/client_shares.h"
 #include "server/api/delayed_refusals.h"
+#include "server/api/history_shares.h"
 #include "server/auth/audit_log.h"
 #include "server/auth/tokens.h"
 #include "server/lock/ownership_queue.h"
@@ -26,7 +28,8 @@ absl::StatusOr<std::shared_ptr<const auth::Identity>> Identify(const ApiBase& ba
                                                                const storage::AuthBook& book) {
   if (const std::string_view token = TokenOf(headers); !token.empty()) {
     if (!book.enabled()) return nullptr;
-    std::shared_ptr<const auth::Identity> identity = base.tokens->Identify(token, book);
+    std::shared_ptr<const auth::Identity> identity =
+        base.tokens->Identify(token, book, [&] { return base.member->store->beginning(); });
     if (identity == nullptr) return InvalidToken();
     return identity;
   }
@@ -43,6 +46,11 @@ const auth::Identity& OrNobody(const auth::Identity* identity) {
 }
 
 }  // namespace
+
+std::string HolderOfCall(const ApiBase& base, const RpcHeaders& headers) {
+  return base.shares->HolderOf(Identify(base, headers, *base.member->store->auth()).value_or(nullptr).get(),
+                               headers.origin.get());
+}
 
 absl::Status AuthorizeRunning(const ApiBase& base, const RpcHeaders& headers, const auth::Identity* identity,
                               const Needs& needs) {
@@ -83,12 +91,22 @@ void RequestGuard::ConfirmRefusal(const Call& call, absl::Status refusal, Done d
   });
 }
 
-std::optional<NamespaceRates::Refusal> RequestGuard::TakeToken() const {
+std::optional<NamespaceRates::Refusal> RequestGuard::TakeToken() {
   // Others name keys only for the audit log.
   if (needs_.who != Needs::Who::kKeyUser || !base_.member->store->may_have_rules()) return std::nullopt;
   const std::shared_ptr<const storage::NamespaceBook> namespaces = base_.member->store->namespaces();
   if (namespaces->empty()) return std::nullopt;
-  return base_.rates->Admit(*namespaces, needs_, base_.member->clock->Now());
+  const absl::Time now = base_.member->clock->Now();
+  if (auto refusal = base_.rates->Admit(*namespaces, needs_, now); refusal.has_value() || !needs_.stores)
+    return refusal;
+  auto admitted =
+      base_.histories->Admit(*base_.member->store, *namespaces, needs_, static_cast<int64_t>(request_bytes_));
+  if (!admitted.ok()) {
+    base_.rates->CountAnswer(admitted.status(), now);
+    return NamespaceRates::Refusal{.status = admitted.status(), .due = now + NamespaceRates::kRefusalSpacing};
+  }
+  write_in_flight_ = *std::move(admitted);
+  return std::nullopt;
 }
 
 void RequestGuard::RefuseLater(absl::Time client_deadline, NamespaceRates::Refusal refusal, Done done) const {

@@ -48,7 +48,7 @@ class RequestGuard {
  private:
   absl::Status Decide();
   void ConfirmRefusal(const Call& call, absl::Status refusal, Done done);
-  std::optional<NamespaceRates::Refusal> TakeToken() const;
+  std::optional<NamespaceRates::Refusal> TakeToken();
   void RefuseLater(absl::Time client_deadline, NamespaceRates::Refusal refusal, Done done) const;
   // In the form that the service has for errors.
   absl::Status Phrase(absl::Status status) const;
@@ -60,7 +60,11 @@ class RequestGuard {
   size_t request_bytes_ = 0;
   std::shared_ptr<const storage::AuthBook> book_;  // Of the last decision; null: none was needed.
   std::shared_ptr<const auth::Identity> identity_;
+  std::shared_ptr<void> write_in_flight_;  // See HistoryShares.
 };
+
+// Returns whose share a call with these headers uses (ClientShares).
+std::string HolderOfCall(const ApiBase& base, const RpcHeaders& headers);
 
 // Whether the client of a stream, known as `identity` (null: not yet), has these rights now.
 absl::Status AuthorizeRunning(const ApiBase& base, const RpcHeaders& headers, const auth::Identity* identity,

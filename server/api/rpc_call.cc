@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "server/api/client_shares.h"
 #include "server/trace/request_observer.h"
 #include "storage/state/namespace_errors.h"
 
@@ -102,7 +103,7 @@ void ExchangeBase::End(absl::Status status) {
   if (absl::Status allowed = guard_->CheckAgain(); !allowed.ok()) status = std::move(allowed);
   guard_->Audit(status, revision);
   if (!status.ok()) {
-    base_.rates->CountAnswer(status);
+    base_.rates->CountAnswer(status, base_.member->clock->Now());
     return Fail(std::move(status));
   }
   Payload payload = Answer();
@@ -114,6 +115,11 @@ void ExchangeBase::End(absl::Status status) {
 }
 
 void ExchangeBase::Fail(absl::Status status) {
+  // etcd's Go client logs in whenever it opens a watch stream, and gives the watch up if the login fails with a text
+  // that it knows. With any other text it goes by the code, and tries again.
+  if (absl::IsUnavailable(status) && std::string_view(name_.method) == "Authenticate") {
+    status = absl::UnavailableError(absl::StrCat(status.message(), "; try to log in again"));
+  }
   Record(status);
   call_->Finish(std::move(status));
 }
@@ -133,6 +139,18 @@ void ExchangeBase::Record(const absl::Status& status, size_t response_bytes, int
                            .request_bytes = request_bytes_,
                            .response_bytes = response_bytes,
                            .revision = revision});
+}
+
+bool AdmitWaiter(const ApiBase& base, const Call& call, size_t request_bytes, bool makes_lease, Done* done) {
+  const std::string holder = base.shares->HolderOf(call.identity.get(), call.origin);
+  absl::StatusOr<FairShare::Ticket> ticket = makes_lease ? base.shares->leases().Take(holder) : FairShare::Ticket();
+  if (ticket.ok()) ticket = base.shares->waiters().Take(holder, UnitsFor(request_bytes));
+  if (!ticket.ok()) {
+    (*done)(ticket.status());
+    return false;
+  }
+  *done = [ticket = *ticket, done = std::move(*done)](absl::Status status) mutable { done(std::move(status)); };
+  return true;
 }
 
 void Patience::SetPending(std::shared_ptr<PendingCall> pending) {

@@ -204,6 +204,10 @@ class Patience final : public CallHandler {
   std::shared_ptr<PendingCall> pending_ ABSL_GUARDED_BY(mu_);
 };
 
+// Counts a call against its caller's share of waiters until `done` is destroyed. `makes_lease`: the call also needs a
+// lease of its own. Returns false if the call is refused, and has then called `done`.
+bool AdmitWaiter(const ApiBase& base, const Call& call, size_t request_bytes, bool makes_lease, Done* done);
+
 // The same of a method that may last as long as its caller waits, and whose handler looks at Call::cancelled, or
 // returns a PendingCall to be cancelled.
 template <typename Request, typename Response, typename Handle>
@@ -211,7 +215,11 @@ void AddPatient(RpcMethods* methods, const ApiBase* base, RpcName name, Handle h
   auto serve = [base, name, answers = NewAnswerBudget(), handle](std::shared_ptr<ServerCall> call, std::string bytes) {
     const auto patience = std::make_shared<Patience>();
     call->Listen(patience);
-    auto wait = [patience, handle](Call read, const Request& request, Response* response, Done done) {
+    auto wait = [base, patience, handle, size = bytes.size()](Call read, const Request& request, Response* response,
+                                                              Done done) {
+      bool makes_lease = false;
+      if constexpr (requires { request.lease(); }) makes_lease = request.lease() == 0;
+      if (!AdmitWaiter(*base, read, size, makes_lease, &done)) return;
       read.cancelled = patience->cancelled();
       if constexpr (std::is_void_v<decltype(handle(read, request, response, std::move(done)))>) {
         handle(read, request, response, std::move(done));

@@ -5,12 +5,15 @@
 
 namespace keel::server {
 
-bool StreamHandler::Open(CallClass call_class) {
+bool StreamHandler::Open(CallClass call_class, size_t request_bytes) {
   call_->Listen(shared_from_this());
   monitor_id_ = base_.monitor->Add(std::static_pointer_cast<OpenStream>(shared_from_this()), read_.requires_leader);
   const absl::Status admitted = base_.admission->Admit(read_, call_class);
-  if (!admitted.ok()) End(admitted);
-  return admitted.ok();
+  const absl::StatusOr<FairShare::Ticket> ticket =
+      admitted.ok() ? base_.shares->streams().Take(HolderOfCall(base_, headers()), UnitsFor(request_bytes)) : admitted;
+  ticket_ = ticket.value_or(nullptr);
+  if (!ticket.ok()) End(ticket.status());
+  return ticket.ok();
 }
 
 void StreamHandler::Guard(std::shared_ptr<const void> request, size_t request_bytes, Needs needs,

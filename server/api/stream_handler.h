@@ -8,6 +8,7 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/synchronization/mutex.h"
+#include "server/api/client_shares.h"
 #include "server/api/rpc_call.h"
 #include "server/api/stream_monitor.h"
 
@@ -30,7 +31,7 @@ class StreamHandler : public CallHandler, public OpenStream, public std::enable_
         record_(base.member, name, kind) {}
 
   // From RpcMethod::serve, before anything else can happen to it. False: not admitted, and ended.
-  bool Open(CallClass call_class);
+  bool Open(CallClass call_class, size_t request_bytes = 0);
   // Of a stream with one request, which `needs` refer to: calls `serve` if the caller has the rights, and checks them
   // again before each message.
   void Guard(std::shared_ptr<const void> request, size_t request_bytes, Needs needs,
@@ -67,6 +68,7 @@ class StreamHandler : public CallHandler, public OpenStream, public std::enable_
   const Call read_;
   RpcRecord record_;
   StreamMonitor::Id monitor_id_ = 0;
+  FairShare::Ticket ticket_;
   std::shared_ptr<const void> request_;
   std::optional<RequestGuard> guard_;  // Of `request_`.
 
@@ -120,7 +122,7 @@ template <typename Request, typename Handler, typename Serve>
 void AddServerStream(RpcMethods* methods, const ApiBase* base, RpcName name, CallClass call_class, Serve serve) {
   auto begin = [=](std::shared_ptr<ServerCall> call, const std::string& bytes) {
     const auto handler = std::make_shared<Handler>(*base, std::move(call), name);
-    if (!handler->Open(call_class)) return;
+    if (!handler->Open(call_class, bytes.size())) return;
     const auto request = std::make_shared<Request>();
     if (absl::Status status = ParseMessage(bytes, request.get()); !status.ok()) return handler->End(std::move(status));
     handler->Guard(request, bytes.size(), NeedsOf(*request),

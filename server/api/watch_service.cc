@@ -77,7 +77,7 @@ class WatchHandler final : public BidiHandler<WatchRequest> {
     if (identity != nullptr && !is_identified_) GuardAs(identity);
     switch (request.request_union_case()) {
       case WatchRequest::kCreateRequest:
-        stream_->Create(request.create_request());
+        Create(request.create_request(), identity.get());
         break;
       case WatchRequest::kCancelRequest:
         stream_->Cancel(request.cancel_request().watch_id());
@@ -90,6 +90,12 @@ class WatchHandler final : public BidiHandler<WatchRequest> {
     }
     read_paused_.store(true, std::memory_order_release);
     ReadOn();
+  }
+
+  void Create(const etcdserverpb::WatchCreateRequest& request, const auth::Identity* identity) {
+    const auto ticket = base_.shares->watchers().Take(base_.shares->HolderOf(identity, headers().origin.get()),
+                                                      UnitsFor(request.key().size() + request.range_end().size()));
+    ticket.ok() ? stream_->Create(request, *ticket) : stream_->Refuse(CancelReason(ticket.status()));
   }
 
   // Reads the next request, unless the client reads too little of what it asked for before; then whoever delivers calls

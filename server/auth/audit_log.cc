@@ -26,6 +26,8 @@ namespace {
 
 // Of names and keys in the line of a refusal, which anybody can cause.
 constexpr size_t kDeniedBytesMax = 4096;
+// A longer key, name or error is cut off.
+constexpr size_t kTextBytesMax = 1024;
 constexpr size_t kFieldOverheadBytes = 64;
 // Entries gather for so long, so that the thread is not woken for each request.
 constexpr absl::Duration kWriteInterval = absl::Milliseconds(20);
@@ -72,8 +74,9 @@ bool AuditLog::Wants(const Needs& needs, const absl::Status& status) const {
 }
 
 void AuditLog::Record(Decision decision, const Needs& needs) {
-  // Validation comes before authorization, so a stranger's request may fail either way.
-  const bool refused = IsDenial(decision.status) || (!decision.status.ok() && decision.caller.user().empty());
+  // A user's request that has timed out may have been carried out, so its line names every key.
+  const bool may_have_happened = absl::IsUnavailable(decision.status) || absl::IsDeadlineExceeded(decision.status);
+  const bool refused = !decision.status.ok() && (!may_have_happened || decision.caller.user().empty());
   const size_t bytes_max = refused ? kDeniedBytesMax : SIZE_MAX;
   Entry entry{.time = absl::Now(), .decision = std::move(decision)};
   const auto fits = [&](size_t bytes) {
@@ -81,16 +84,25 @@ void AuditLog::Record(Decision decision, const Needs& needs) {
     if (!entry.truncated) entry.bytes += bytes + kFieldOverheadBytes;
     return !entry.truncated;
   };
-  const auto keep = [&](std::string_view text) { return text.empty() ? "" : entry.needs.Keep(std::string(text)); };
-  if (fits(needs.user.size())) entry.needs.user = keep(needs.user);
-  if (fits(needs.role.size())) entry.needs.role = keep(needs.role);
+  bool has_cut_text = false;
+  const auto cut = [&](std::string_view text) {
+    has_cut_text = has_cut_text || text.size() > kTextBytesMax;
+    return text.substr(0, kTextBytesMax);
+  };
+  const auto keep = [&](std::string_view text) { return text.empty() ? "" : entry.needs.Keep(std::string(cut(text))); };
+  if (fits(cut(needs.user).size())) entry.needs.user = keep(needs.user);
+  if (fits(cut(needs.role).size())) entry.needs.role = keep(needs.role);
   for (const Needs::Keys& keys : needs.keys) {
-    if (!fits(keys.key.size() + keys.range_end.size())) break;
+    if (!fits(cut(keys.key).size() + cut(keys.range_end).size())) break;
     entry.needs.keys.push_back({keys.access, keep(keys.key), keep(keys.range_end)});
   }
+  absl::Status& status = entry.decision.status;
+  if (status.message().size() > kTextBytesMax)
+    status = absl::Status(status.code(), ToAbsl(cut(ToStd(status.message()))));
   for (const Needs::Lease& lease : needs.leases) {
     if (fits(sizeof lease)) entry.needs.leases.push_back(lease);
   }
+  entry.truncated = entry.truncated || has_cut_text;
   const size_t bytes = entry.bytes += sizeof entry + entry.decision.caller.user().size();
   if (queued_bytes_.fetch_add(bytes) + bytes <= options_.queue_bytes_max && queue_.TryPush(std::move(entry))) return;
   queued_bytes_ -= bytes;

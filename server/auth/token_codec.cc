@@ -70,9 +70,10 @@ std::optional<Claims> DecodeSimpleToken(std::string_view token, uint64_t cluster
 }
 
 std::string EncodeJwt(const Claims& claims, const SigningKey& key) {
+  nlohmann::ordered_json body = {{"exp", claims.expires}, {"revision", claims.revision}, {"username", claims.user}};
+  if (claims.founding != 0) body["keel_founding"] = claims.founding;
   const std::string text =
-      absl::StrCat(EncodeJwtPart({{"alg", key.method()}, {"typ", "JWT"}}), ".",
-                   EncodeJwtPart({{"exp", claims.expires}, {"revision", claims.revision}, {"username", claims.user}}));
+      absl::StrCat(EncodeJwtPart({{"alg", key.method()}, {"typ", "JWT"}}), ".", EncodeJwtPart(body));
   return absl::StrCat(text, ".", absl::WebSafeBase64Escape(key.Sign(text)));
 }
 
@@ -92,7 +93,8 @@ std::optional<Claims> DecodeJwt(std::string_view token, const SigningKey& key) {
   return Claims{.user = claims["username"].get<std::string>(),
                 .revision = static_cast<uint64_t>(*revision),
                 .expires = *expires,
-                .not_before = *not_before};
+                .not_before = *not_before,
+                .founding = claims["keel_founding"].is_number_unsigned() ? claims["keel_founding"].get<uint64_t>() : 0};
 }
 
 }  // namespace keel::server

@@ -20,6 +20,7 @@ struct Claims {
   uint64_t revision = 0;   // The auth revision at the login.
   int64_t expires = 0;     // Unix seconds.
   int64_t not_before = 0;  // Only other issuers of JWTs set it.
+  uint64_t founding = 0;   // The founding in which a member issued the JWT. Other issuers leave it out.
 };
 
 // A simple token is signed by a key that exists in one process's memory only, and verified by the public half in

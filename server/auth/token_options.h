@@ -12,6 +12,7 @@ namespace keel::server {
 struct TokenOptions {
   std::optional<SigningKey> jwt_key;  // nullopt: simple tokens.
   absl::Duration ttl = absl::Minutes(5);
+  bool accepts_foreign = false;  // A JWT may be of a future auth revision, or of another founding.
 };
 
 // Of --auth-token and --auth-token-ttl; reads the key files. kInvalidArgument says what is wrong.

@@ -15,6 +15,7 @@ constexpr size_t kVerifiedTokensMax = 65536;
 
 Tokens::Tokens(const TokenOptions& options, uint64_t cluster_id, std::function<absl::Time()> now)
     : is_jwt_(options.jwt_key.has_value()),
+      accepts_foreign_(options.accepts_foreign),
       key_(is_jwt_ ? *options.jwt_key : SigningKey::Generate()),
       public_key_(is_jwt_ ? "" : key_.RawPublicKey()),
       ttl_(options.ttl),
@@ -27,11 +28,13 @@ std::optional<std::string> Tokens::MissingKey(const storage::AuthBook& book) con
   return public_key_;
 }
 
-absl::StatusOr<std::string> Tokens::Issue(const std::string& user, uint64_t revision) {
+absl::StatusOr<std::string> Tokens::Issue(const std::string& user, uint64_t revision, uint64_t founding) {
   if (!key_.can_sign()) return absl::UnknownError("auth: token signing attempted with verify-only key");
   absl::MutexLock lock(&issued_mu_);
-  const Claims claims{
-      .user = user, .revision = revision, .expires = absl::ToUnixSeconds(now_() + ttl_ + absl::Seconds(1))};
+  const Claims claims{.user = user,
+                      .revision = revision,
+                      .expires = absl::ToUnixSeconds(now_() + ttl_ + absl::Seconds(1)),
+                      .founding = founding};
   if (std::exchange(issued_expiry_, claims.expires) != claims.expires) issued_.clear();
   Issued& issued = issued_[user];
   if (issued.revision != revision) {
@@ -40,7 +43,8 @@ absl::StatusOr<std::string> Tokens::Issue(const std::string& user, uint64_t revi
   return issued.token;
 }
 
-std::shared_ptr<const auth::Identity> Tokens::Identify(std::string_view token, const storage::AuthBook& book) {
+std::shared_ptr<const auth::Identity> Tokens::Identify(std::string_view token, const storage::AuthBook& book,
+                                                       absl::FunctionRef<uint64_t()> founding) {
   const absl::Time now = now_();
   const auto use = [&](Verified& verified) {
     if (!is_jwt_) verified.expires = std::max(verified.expires, now + ttl_);
@@ -56,7 +60,9 @@ std::shared_ptr<const auth::Identity> Tokens::Identify(std::string_view token, c
   const int64_t seconds = absl::ToUnixSeconds(now);
   if (!claims || seconds >= claims->expires || seconds < claims->not_before) return nullptr;
   // This member lags, or the cluster was restored to a state from before the login.
-  if (!is_jwt_ && claims->revision > book.revision()) return nullptr;
+  const bool is_foreign =
+      claims->revision > book.revision() || (claims->founding != 0 && claims->founding != founding());
+  if (is_foreign && !accepts_foreign_) return nullptr;
   auto identity = std::make_shared<auth::Identity>();
   identity->set_user(claims->user);
   identity->set_proof(is_jwt_ ? auth::Identity::JWT : auth::Identity::TOKEN);

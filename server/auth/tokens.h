@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
@@ -26,11 +27,14 @@ class Tokens {
   // The public key that has to be added to `book` before this member's tokens are valid; nullopt: none.
   std::optional<std::string> MissingKey(const storage::AuthBook& book) const;
 
-  absl::StatusOr<std::string> Issue(const std::string& user, uint64_t revision);
+  // `founding` is the cluster's StateStore::beginning(), which changes with each restore.
+  absl::StatusOr<std::string> Issue(const std::string& user, uint64_t revision, uint64_t founding = 0);
 
   // Null: invalid or expired. Use extends the life of a simple token on this member. Whether user and password are
   // still the same is for Authorize() to say.
-  std::shared_ptr<const auth::Identity> Identify(std::string_view token, const storage::AuthBook& book);
+  std::shared_ptr<const auth::Identity> Identify(
+      std::string_view token, const storage::AuthBook& book,
+      absl::FunctionRef<uint64_t()> founding = [] { return uint64_t{0}; });
 
  private:
   struct Verified {
@@ -43,6 +47,7 @@ class Tokens {
   };
 
   const bool is_jwt_;
+  const bool accepts_foreign_;
   const SigningKey key_;
   const std::string public_key_;  // Of simple tokens.
   const absl::Duration ttl_;

@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "base/human_size.h"
+#include "server/checkup/namespace_checkup.h"
 #include "server/checkup/tls_checkup.h"
 
 namespace keel {
@@ -77,6 +78,7 @@ class Examination {
     Versions();
     Alarms();
     Space();
+    for (Finding& finding : ExamineNamespaces(facts_)) findings_.push_back(std::move(finding));
     Disk();
     Lag();
     Integrity();

@@ -70,6 +70,12 @@ class TlsExamination {
                        " port cannot be used, so those before them are still in force"),
           "its log names the file and what is wrong with it; with such files it will not start again");
     }
+    if (page.Sum("keel_peer_port_open") > 0) {
+      Say(Severity::kWarning,
+          absl::StrCat(Named(member), ": its peer port may take orders from callers that are no members"),
+          "set --peer-trusted-ca-file, and name the members in --peer-cert-allowed-cn or give them an authority of "
+          "their own");
+    }
     for (const MetricsPage::Sample& sample : page.samples("keel_plain_text_urls")) {
       if (sample.value > 0) plain_[port(sample)].push_back(member.name);
     }

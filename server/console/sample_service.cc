@@ -18,7 +18,8 @@ console::SampleResponse SampleOf(const Member& member) {
   FillStatus(member, sample.mutable_status());
   const std::string page = member.metrics->Render(member);
   for (const absl::string_view line : absl::StrSplit(page, '\n', absl::SkipEmpty())) {
-    if (line[0] == '#' || absl::StartsWith(line, "grpc_") || absl::StartsWith(line, "keel_namespace_")) continue;
+    if (line[0] == '#' || absl::StartsWith(line, "grpc_")) continue;
+    if (absl::StartsWith(line, "keel_namespace_") && !absl::StartsWith(line, "keel_namespace_refusing")) continue;
     absl::StrAppend(sample.mutable_metrics(), line, "\n");
   }
   sample.set_unix_micros(absl::ToUnixMicros(absl::Now()));

@@ -9,8 +9,11 @@
 #include "base/status_macros.h"
 #include "server/http/http_connection.h"
 #include "server/net/acceptor.h"
+#include "server/net/certificate_names.h"
 #include "server/net/io_loop.h"
 #include "server/net/listen_socket.h"
+#include "server/net/peer_address.h"
+#include "server/net/refusal_log.h"
 
 namespace keel::server {
 namespace {
@@ -30,7 +33,9 @@ class ClientListenerImpl final : public ClientListener {
           loop_->context(), socket,
           Acceptor::Options{.endpoint = options.handshakes.endpoint,
                             .descriptors_kept_for_else = options.descriptors_kept_for_else},
-          [this, tls = socket.url.is_tls()](int fd) { tls ? handshakes_->Begin(fd) : Admit(Connection(fd)); }));
+          [this, socket](int fd) {
+            socket.url.is_tls() ? handshakes_->Begin(fd, socket.allows_plain_text) : Admit(Connection(fd));
+          }));
     }
   }
 
@@ -95,6 +100,13 @@ class ClientListenerImpl final : public ClientListener {
 
   void Admit(Connection accepted) {
     if (connections_.size() >= context_.options.connections_max) return;  // Which closes it.
+    if (FairShare* const share = context_.options.share) {
+      const X509* const certificate = accepted.peer_certificate();
+      const std::string name = certificate == nullptr ? "" : CommonNameOf(certificate);
+      const auto ticket = share->Take(name.empty() ? HolderAt(RemoteAddress(accepted.fd())) : "certificate " + name);
+      if (!ticket.ok()) return refusals_.Write(accepted.fd(), std::string(ticket.status().message()));
+      accepted.ticket() = *ticket;
+    }
     auto connection = std::make_shared<HttpConnection>(std::move(accepted), &context_);
     connections_.emplace(connection.get(), connection);
     connection->Start();
@@ -122,6 +134,7 @@ class ClientListenerImpl final : public ClientListener {
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;
 
   // The I/O thread's. Destroyed before the loop, connections first.
+  RefusalLog refusals_{"client"};
   std::vector<std::unique_ptr<Acceptor>> acceptors_;
   std::unordered_map<HttpConnection*, std::shared_ptr<HttpConnection>> connections_;
 };

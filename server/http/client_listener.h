@@ -14,6 +14,7 @@
 #include "base/url.h"
 #include "server/http/http_handler.h"
 #include "server/net/connection.h"
+#include "server/net/fair_share.h"
 #include "server/net/tls_handshakes.h"
 #include "server/net/tls_source.h"
 
@@ -39,6 +40,7 @@ class ClientListener {
     absl::Duration http_idle_timeout = absl::Minutes(5);  // Between two requests.
     // Undecided and HTTP connections at once.
     size_t connections_max = 10000;
+    FairShare* share = nullptr;  // Bounds all connections, also those that were handed over. It outlives the listener.
     TlsHandshakes::Options handshakes = {.endpoint = "client"};
   };
 

@@ -7,6 +7,7 @@
 #include <fstream>
 #include <iterator>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "raft/node.h"
@@ -20,9 +21,20 @@ Json CommandLine() {
   std::ifstream file("/proc/self/cmdline", std::ios::binary);
   const std::string text{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
   Json words = Json::array();
+  bool follows_secret_flag = false;
   for (size_t at = 0; at < text.size();) {
     const size_t end = std::min(text.find('\0', at), text.size());
-    words.push_back(text.substr(at, end - at));
+    std::string word = text.substr(at, end - at);
+    // This page needs no login, and a command may hold credentials.
+    const std::string flag = word.substr(0, word.find('='));
+    const bool is_secret = flag.starts_with('-') && (flag.ends_with("-command") || flag.ends_with("-password") ||
+                                                     flag.ends_with("discovery-proxy"));
+    if (std::exchange(follows_secret_flag, is_secret && flag == word)) {
+      word = "[hidden]";
+    } else if (is_secret && flag != word) {
+      word = flag + "=[hidden]";
+    }
+    words.push_back(word);
     at = end + 1;
   }
   return words;

@@ -17,38 +17,12 @@
 namespace keel::server {
 namespace {
 
-// The member's name as a client writes it, without the port.
-absl::string_view HostNameOf(absl::string_view host) {
-  if (absl::StartsWith(host, "[")) return host.substr(0, host.find(']') + 1);
-  return host.substr(0, host.find(':'));
-}
-
-class AccessRules {
- public:
-  explicit AccessRules(HttpAccess access) : access_(std::move(access)) {}
-
-  bool AdmitsHost(absl::string_view host) const { return Admits(access_.hosts, HostNameOf(host)); }
-  // What browsers are told whose pages may read the answer; empty: they are told nothing, and so let nobody.
-  std::string AllowedOrigin(const HttpRequest& request) const {
-    if (Admits(access_.origins, "*")) return "*";
-    const std::string origin = HeaderOf(request, "Origin");
-    return Admits(access_.origins, origin) ? origin : "";
-  }
-
- private:
-  static bool Admits(const std::vector<std::string>& list, absl::string_view who) {
-    if (list.empty()) return true;
-    return std::any_of(list.begin(), list.end(), [&](const std::string& each) { return each == "*" || each == who; });
-  }
-
-  const HttpAccess access_;
-};
-
 HttpResponse WithCors(HttpResponse response, const std::string& origin) {
   if (origin.empty()) return response;
   response.headers.emplace_back("Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE");
   response.headers.emplace_back("Access-Control-Allow-Origin", origin);
   response.headers.emplace_back("Access-Control-Allow-Headers", "accept, content-type, authorization");
+  response.headers.emplace_back("Vary", "Origin");
   return response;
 }
 
@@ -66,16 +40,8 @@ class HttpHandlerImpl final : public HttpHandler {
 
   void Handle(HttpRequest request, Done done) override {
     if (scope_ == HttpScope::kClient) {
-      if (const std::string host = HeaderOf(request, "Host"); !request.is_tls && !access_.AdmitsHost(host)) {
-        return done(ErrorText(421, absl::StrCat("this member is not known as '", host,
-                                                "'; name it in --host-whitelist, or ask under a name that is there")));
-      }
+      if (std::optional<HttpResponse> refusal = access_.Refusal(request)) return done(*std::move(refusal));
       std::string origin = access_.AllowedOrigin(request);
-      // Browsers ask for leave before a script may read any other answer, but not for this.
-      if (request.input != nullptr && origin.empty() && !HeaderOf(request, "Origin").empty() &&
-          !IsFromConsole(request)) {
-        return done(ErrorText(403, absl::StrCat("pages of ", HeaderOf(request, "Origin"), " are not in --cors")));
-      }
       HandleForClients(std::move(request),
                        [done = std::move(done), origin = std::move(origin)](HttpResponse response) mutable {
                          done(WithCors(std::move(response), origin));
@@ -90,15 +56,14 @@ class HttpHandlerImpl final : public HttpHandler {
   }
 
  private:
-  // The console's page has the origin of the port that it asks, and needs no entry in --cors.
-  bool IsFromConsole(const HttpRequest& request) const {
-    return console_ != nullptr && HeaderOf(request, "Origin") ==
-                                      absl::StrCat(request.is_tls ? "https://" : "http://", HeaderOf(request, "Host"));
-  }
-
+  // A certificate names no user here, because it may be a proxy's. A caller that relies on it is told so.
   bool RefusedCertificateUser(const HttpRequest& request, Done* done) const {
     if (!member_.certificate_users || request.origin == nullptr || request.origin->common_name.empty() ||
         !member_.store->auth()->enabled()) {
+      return false;
+    }
+    if (request.path.ends_with("/auth/authenticate") || !HeaderOf(request, "Authorization").empty() ||
+        !HeaderOf(request, "Grpc-Metadata-Token").empty()) {
       return false;
     }
     (*done)(ErrorText(
@@ -203,7 +168,7 @@ class HttpHandlerImpl final : public HttpHandler {
   const HttpScope scope_;
   HttpHandler* const gateway_;
   HttpHandler* const console_;
-  const AccessRules access_;
+  const HttpAccess access_;
   HealthChecks health_;
 };
 

@@ -9,17 +9,11 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "server/http/http_access.h"
 #include "server/member.h"
 #include "server/net/http_message.h"
 
 namespace keel::server {
-
-// Whom the client port's plain HTTP side lets in; "*" among them, or none at all: everybody.
-struct HttpAccess {
-  std::vector<std::string> origins = {"*"};  // Of pages whose scripts may read answers: "https://host:port".
-  // Names in the Host header: a page that makes its own name resolve to this member gets nowhere (DNS rebinding).
-  std::vector<std::string> hosts = {"*"};
-};
 
 enum class HttpScope {
   kClient,   // Everything, with the headers that let browsers in.

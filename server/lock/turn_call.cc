@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/apply/request_check.h"
+#include "server/rights/authorize.h"
 
 namespace keel::server {
 namespace {
@@ -194,8 +195,15 @@ void TurnCall::Confirm() {
 
 void TurnCall::OnConfirmed(const absl::Status& status) {
   if (!done_) return;
-  if (!status.ok()) {
-    Finish(AsUnknown(status));
+  // The caller may have lost its rights while it waited.
+  const storage::StateStore& store = *core_->member().store;
+  const std::string end = PrefixEnd(request_.prefix);
+  const Needs needs{.who = Needs::Who::kKeyUser,
+                    .keys = {{Access::kRead, request_.prefix, end}, {Access::kWrite, turn_.key}}};
+  absl::Status allowed = status;
+  allowed.Update(Authorize(*store.auth(), store, request_.caller, needs, CallStage::kRunning));
+  if (!allowed.ok()) {
+    Finish(AsUnknown(allowed));
     Withdraw();
     return;
   }

@@ -19,6 +19,8 @@ std::vector<prometheus::MetricFamily> NamespaceMetrics(const std::vector<api::Na
   auto& requests = registry.Counters("keel_namespace_requests_total", "Requests of a namespace admitted here.");
   auto& watches = registry.Counters("keel_namespace_watches_total", "New watches of a namespace admitted here.");
   auto& refused = registry.Counters("keel_namespace_refused_total", "Requests and watches refused here for a limit.");
+  auto& refusing =
+      registry.Gauges("keel_namespace_refusing", "1 while a namespace is too full for writes; absent otherwise.");
   for (const api::NamespaceStatus& status : namespaces) {
     const api::Namespace& definition = status.definition();
     const api::NamespaceTraffic& traffic = status.traffic();
@@ -35,8 +37,11 @@ std::vector<prometheus::MetricFamily> NamespaceMetrics(const std::vector<api::Na
     };
     add_limit("bytes", definition.max_bytes(), traffic.refused_for_bytes());
     add_limit("keys", definition.max_keys(), traffic.refused_for_keys());
+    add_limit("history", 0, traffic.refused_for_history());
     add_limit("requests", definition.requests_per_second(), traffic.refused_requests());
     add_limit("watches", definition.watches_per_second(), traffic.refused_watches());
+    if (!traffic.refusing().empty())
+      refusing.Add({{"prefix", definition.prefix()}, {"limit", traffic.refusing()}}).Set(1);
   }
   return registry.Collect();
 }

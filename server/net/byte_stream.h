@@ -22,7 +22,7 @@ namespace keel::server {
 class ByteStream {
  public:
   ByteStream(boost::asio::io_context& context, Connection connection)
-      : tls_(connection.ReleaseTls()), descriptor_(context) {
+      : tls_(connection.ReleaseTls()), descriptor_(context), ticket_(std::move(connection.ticket())) {
     const int fd = connection.ReleaseSocket();
     boost::system::error_code error;
     descriptor_.assign(fd, error);
@@ -81,13 +81,19 @@ class ByteStream {
   void Close() {
     boost::system::error_code ignored;
     descriptor_.close(ignored);
+    ticket_ = nullptr;
   }
   // For another owner, on another thread. This one is closed then.
-  Connection Release() { return Connection(descriptor_.release(), std::move(tls_)); }
+  Connection Release() {
+    Connection connection(descriptor_.release(), std::move(tls_));
+    connection.ticket() = std::move(ticket_);
+    return connection;
+  }
 
  private:
   std::unique_ptr<TlsSession> tls_;  // Null: plain.
   boost::asio::posix::stream_descriptor descriptor_;
+  std::shared_ptr<void> ticket_;
   std::shared_ptr<const ClientOrigin> origin_;
 };
 

@@ -42,10 +42,12 @@ bool IsFor(const X509* certificate, const std::string& host) {
 }
 
 std::string CommonNameOf(const X509* certificate) {
-  const X509_NAME* const subject = X509_get_subject_name(certificate);
-  const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-  if (at < 0) return "";
-  return BytesOf(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+  const ASN1_STRING* const name = LastCommonName(X509_get_subject_name(certificate));
+  unsigned char* utf8 = nullptr;
+  const int size = name == nullptr ? 0 : ASN1_STRING_to_UTF8(&utf8, name);
+  std::string text = size > 0 ? std::string(utf8, utf8 + size) : "";
+  OPENSSL_free(utf8);
+  return text;
 }
 
 }  // namespace keel::server

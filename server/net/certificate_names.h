@@ -24,7 +24,7 @@ struct CertificateNames {
 CertificateNames NamesOf(const X509* certificate);
 // Whether it is for `host`, a name or an address.
 bool IsFor(const X509* certificate, const std::string& host);
-// Empty: it has none.
+// Returns the subject's last common name in UTF-8, or an empty text.
 std::string CommonNameOf(const X509* certificate);
 
 }  // namespace keel::server

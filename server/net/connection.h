@@ -13,7 +13,8 @@ namespace keel::server {
 class Connection {
  public:
   explicit Connection(int fd, std::unique_ptr<TlsSession> tls = nullptr) : fd_(fd), tls_(std::move(tls)) {}
-  Connection(Connection&& other) noexcept : fd_(std::exchange(other.fd_, -1)), tls_(std::move(other.tls_)) {}
+  Connection(Connection&& other) noexcept
+      : fd_(std::exchange(other.fd_, -1)), tls_(std::move(other.tls_)), ticket_(std::move(other.ticket_)) {}
   Connection& operator=(Connection&&) = delete;
   ~Connection() {
     if (fd_ >= 0) close(fd_);
@@ -27,10 +28,13 @@ class Connection {
   // The caller's from now on.
   int ReleaseSocket() { return std::exchange(fd_, -1); }
   std::unique_ptr<TlsSession> ReleaseTls() { return std::move(tls_); }
+  // The ticket counts the connection against a FairShare, and stays with it until it closes.
+  std::shared_ptr<void>& ticket() { return ticket_; }
 
  private:
   int fd_;
   std::unique_ptr<TlsSession> tls_;
+  std::shared_ptr<void> ticket_;
 };
 
 }  // namespace keel::server

@@ -6,6 +6,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <string>
@@ -67,7 +68,7 @@ bool HasIpv6() {
   return works;
 }
 
-absl::StatusOr<ListenSocket> OpenTcp(const Url& url) {
+absl::StatusOr<ListenSocket> OpenTcp(const Url& url, bool listens = true) {
   // All addresses are those of IPv6, too: so etcd listens, and its clients may come that way.
   Url at = url;
   if (url.host == "0.0.0.0" && HasIpv6()) at.host = "::";
@@ -80,7 +81,7 @@ absl::StatusOr<ListenSocket> OpenTcp(const Url& url) {
   const int off = 0;
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);  // A restart must not wait for old connections to fade.
   if (at.host == "::") setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-  if (bind(fd, reinterpret_cast<const sockaddr*>(&storage), size) != 0 || listen(fd, kBacklog) != 0) {
+  if (bind(fd, reinterpret_cast<const sockaddr*>(&storage), size) != 0 || (listens && listen(fd, kBacklog) != 0)) {
     const int error = errno;
     close(fd);
     return Failed(url, "bind", error);
@@ -115,18 +116,39 @@ absl::StatusOr<ListenSocket> OpenUnix(const Url& url) {
   return ListenSocket{.fd = fd, .url = url};
 }
 
+bool IsPlainTwin(const Url& plain, const Url& tls) {
+  return !plain.is_tls() && tls.is_tls() && plain.Target() == tls.Target() && (plain.is_unix() || plain.port != 0);
+}
+
 }  // namespace
+
+std::vector<Url> OnePerPort(std::vector<Url> urls) {
+  std::erase_if(urls, [all = urls](const Url& url) {
+    return std::ranges::any_of(all, [&](const Url& other) { return IsPlainTwin(url, other); });
+  });
+  return urls;
+}
+
+absl::Status CheckListenAddress(const Url& url) {
+  if (url.is_unix())
+    return url.path.size() < sizeof sockaddr_un::sun_path ? absl::OkStatus() : Failed(url, "bind", ENAMETOOLONG);
+  const absl::StatusOr<ListenSocket> bound = OpenTcp(url, /*listens=*/false);
+  if (bound.ok()) close(bound->fd);
+  return bound.status() == Failed(url, "bind", EADDRINUSE) ? absl::AlreadyExistsError(bound.status().message())
+                                                           : bound.status();
+}
 
 absl::StatusOr<ListenSocket> OpenListenSocket(const Url& url) { return url.is_unix() ? OpenUnix(url) : OpenTcp(url); }
 
 absl::StatusOr<std::vector<ListenSocket>> OpenListenSockets(const std::vector<Url>& urls) {
   std::vector<ListenSocket> sockets;
-  for (const Url& url : urls) {
+  for (const Url& url : OnePerPort(urls)) {
     absl::StatusOr<ListenSocket> socket = OpenListenSocket(url);
     if (!socket.ok()) {
       CloseListenSockets(sockets);
       return socket.status();
     }
+    socket->allows_plain_text = std::ranges::any_of(urls, [&](const Url& other) { return IsPlainTwin(other, url); });
     sockets.push_back(*std::move(socket));
   }
   return sockets;

@@ -4,7 +4,6 @@
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
-#include <sys/stat.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -22,7 +21,9 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "certificate/openssl.h"
+#include "certificate/pair_files.h"
 #include "server/net/certificate_names.h"
+#include "server/net/revocations.h"
 #include "server/net/tls_session.h"
 #include "server/net/verified_chains.h"
 
@@ -38,7 +39,6 @@ constexpr long kCachedSessionsMax = 2048;  // Of some 8 KB each.
 constexpr unsigned char kSessionContext[] = "keel";
 
 using Certificate = OpenSslPtr<X509>;
-using RevocationList = OpenSslPtr<X509_CRL>;
 
 absl::Status Refused(absl::string_view file, absl::string_view why) {
   return absl::InvalidArgumentError(absl::StrCat(file, ": ", why));
@@ -54,12 +54,6 @@ absl::StatusOr<std::vector<Certificate>> CertificatesOf(const std::string& path,
 
 std::string Day(absl::Time time) { return absl::FormatTime("%Y-%m-%d %H:%M UTC", time, absl::UTCTimeZone()); }
 
-void WarnOfOpenKey(const std::string& path) {
-  struct stat facts {};
-  if (stat(path.c_str(), &facts) != 0 || (facts.st_mode & S_IROTH) == 0) return;
-  KEEL_LOG_WARN("everybody on this machine can read the private key; chmod 600 it", {{"file", path}});
-}
-
 // To seal a session into a ticket, OpenSSL parses the client's certificate once more, which is a quarter of the
 // handshake. A ticket of TLS 1.3 can name a cached session instead; some clients of TLS 1.2 resume sealed ones only.
 int CacheTls13Sessions(SSL* ssl, int*, void*) {
@@ -72,8 +66,9 @@ int CacheTls13Sessions(SSL* ssl, int*, void*) {
   return SSL_CLIENT_HELLO_SUCCESS;
 }
 
-int VerifyClientChain(X509_STORE_CTX* store, void* verified) {
-  return static_cast<VerifiedChains*>(verified)->Verify(store, absl::Now()) ? 1 : 0;
+int VerifyChain(X509_STORE_CTX* store, void* cache) {
+  if (cache == nullptr) return TlsSession::VerifyPeer(store);
+  return static_cast<VerifiedChains*>(cache)->Verify(store, absl::Now(), &TlsSession::VerifyPeer) ? 1 : 0;
 }
 
 int ProtocolOf(TlsVersion version) {
@@ -110,18 +105,10 @@ const SSL_CIPHER* FindCipher(const std::string& name) {
 
 }  // namespace
 
-struct TlsContext::Revocations {
-  struct List {
-    RevocationList list;
-    // Whether its issuer is one of the trusted authorities. Of another one the serial number alone has to do.
-    bool issuer_known = false;
-  };
-  std::vector<List> lists;
-  std::vector<Certificate> authorities;
-};
-
-absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Create(const TlsOptions& options) {
+absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Create(const TlsOptions& options,
+                                                                     const TlsContext* previous) {
   std::shared_ptr<TlsContext> context(new TlsContext(options));
+  if (previous != nullptr) context->revocations_ = previous->revocations_;
   ERR_clear_error();
   KEEL_RETURN_IF_ERROR(context->Load());
   return context;
@@ -130,7 +117,7 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Create(const TlsOp
 TlsContext::TlsContext(const TlsOptions& options)
     : options_(options),
       context_(SSL_CTX_new(options.role == TlsRole::kServer ? TLS_server_method() : TLS_client_method())),
-      revocations_(std::make_unique<Revocations>()) {
+      revocations_(std::make_shared<CurrentRevocations>()) {
   KEEL_CHECK(context_ != nullptr) << TakeOpenSslErrors();
   SSL_CTX_set_default_passwd_cb(context_, &RefusePassphrase);
   SSL_CTX_set_options(context_, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE |
@@ -148,10 +135,8 @@ TlsContext::TlsContext(const TlsOptions& options)
     SSL_CTX_set_client_hello_cb(context_, &CacheTls13Sessions, nullptr);
   }
   // Not for clients: the verification of a server also depends on the host that was dialled.
-  if (options.role == TlsRole::kServer) {
-    verified_ = std::make_unique<VerifiedChains>();
-    SSL_CTX_set_cert_verify_callback(context_, &VerifyClientChain, verified_.get());
-  }
+  if (options.role == TlsRole::kServer) verified_ = std::make_unique<VerifiedChains>();
+  if (options.asks_for_certificate()) SSL_CTX_set_cert_verify_callback(context_, &VerifyChain, verified_.get());
   SSL_CTX_set_session_id_context(context_, kSessionContext, sizeof kSessionContext - 1);
   SSL_CTX_set_timeout(context_, kSessionSeconds);
   SSL_CTX_set_num_tickets(context_, 1);
@@ -162,8 +147,8 @@ TlsContext::~TlsContext() { SSL_CTX_free(context_); }
 absl::Status TlsContext::Load() {
   KEEL_RETURN_IF_ERROR(LoadCertificate());
   KEEL_RETURN_IF_ERROR(LoadAuthorities());
-  KEEL_RETURN_IF_ERROR(LoadRevocations());
-  return LimitVersionsAndCiphers();
+  KEEL_RETURN_IF_ERROR(LimitVersionsAndCiphers());
+  return LoadRevocations();  // This comes last, because it takes effect at once.
 }
 
 absl::StatusOr<std::string> TlsContext::ReadFile(const std::string& path) {
@@ -198,7 +183,7 @@ absl::Status TlsContext::LoadCertificate() {
                    absl::StrCat("the private key does not belong to the certificate in ", options_.cert_file));
   }
   if (SSL_CTX_use_PrivateKey(context_, key.get()) != 1) return Refused(options_.key_file, TakeOpenSslErrors());
-  WarnOfOpenKey(options_.key_file);
+  WarnIfWorldReadable(options_.key_file, "the private key");
   if (expires_ < absl::Now()) {
     KEEL_LOG_WARN("the certificate has expired, and will be refused",
                   {{"file", options_.cert_file}, {"expired", Day(expires_)}});
@@ -207,47 +192,24 @@ absl::Status TlsContext::LoadCertificate() {
 }
 
 absl::Status TlsContext::LoadAuthorities() {
-  if (!options_.asks_for_certificate()) return absl::OkStatus();
-  if (options_.trusted_ca_file.empty()) {
-    SSL_CTX_set_default_verify_paths(context_);
-    return absl::OkStatus();
+  if (!options_.asks_for_certificate() && options_.crl_file.empty()) return absl::OkStatus();
+  std::vector<Certificate> authorities;
+  if (!options_.trusted_ca_file.empty()) {
+    KEEL_ASSIGN_OR_RETURN(const std::string bytes, ReadFile(options_.trusted_ca_file));
+    KEEL_ASSIGN_OR_RETURN(authorities, CertificatesOf(options_.trusted_ca_file, bytes));
   }
-  KEEL_ASSIGN_OR_RETURN(const std::string bytes, ReadFile(options_.trusted_ca_file));
-  KEEL_ASSIGN_OR_RETURN(revocations_->authorities, CertificatesOf(options_.trusted_ca_file, bytes));
-  X509_STORE* const store = SSL_CTX_get_cert_store(context_);
-  // An intermediate authority that is trusted by itself is enough, as it is for other programs.
-  X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
-  for (const Certificate& authority : revocations_->authorities) {
-    if (X509_STORE_add_cert(store, authority.get()) != 1) return Refused(options_.trusted_ca_file, TakeOpenSslErrors());
-    // By their names the client finds the certificate that it is asked for.
-    SSL_CTX_add_client_CA(context_, authority.get());
-  }
+  // By their names the client finds the certificate that it is asked for.
+  for (const Certificate& authority : authorities) SSL_CTX_add_client_CA(context_, authority.get());
+  trust_ = std::make_unique<TrustStore>(std::move(authorities));
   return absl::OkStatus();
 }
 
 absl::Status TlsContext::LoadRevocations() {
   if (options_.crl_file.empty()) return absl::OkStatus();
   KEEL_ASSIGN_OR_RETURN(const std::string bytes, ReadFile(options_.crl_file));
-  const OpenSslPtr<BIO> bio = OpenBytes(bytes);
-  std::vector<RevocationList> lists;
-  if (!absl::StrContains(bytes, "-----BEGIN")) {
-    if (X509_CRL* const list = d2i_X509_CRL_bio(bio.get(), nullptr)) lists.emplace_back(list);
-  } else {
-    while (X509_CRL* const list = PEM_read_bio_X509_CRL(bio.get(), nullptr, &RefusePassphrase, nullptr)) {
-      lists.emplace_back(list);
-    }
-    const unsigned long error = ERR_peek_last_error();
-    if (ERR_GET_REASON(error) != PEM_R_NO_START_LINE) lists.clear();
-  }
-  const std::string why = TakeOpenSslErrors();
-  if (lists.empty()) return Refused(options_.crl_file, absl::StrCat("holds no list of revoked certificates: ", why));
-  for (RevocationList& list : lists) {
-    const X509_NAME* const issuer = X509_CRL_get_issuer(list.get());
-    const bool known = std::any_of(
-        revocations_->authorities.begin(), revocations_->authorities.end(),
-        [&](const Certificate& each) { return X509_NAME_cmp(X509_get_subject_name(each.get()), issuer) == 0; });
-    revocations_->lists.push_back({.list = std::move(list), .issuer_known = known});
-  }
+  const auto parsed = Revocations::Parse(bytes, *trust_);
+  if (!parsed.ok()) return Refused(options_.crl_file, parsed.status().message());
+  revocations_->Set(*parsed);
   return absl::OkStatus();
 }
 
@@ -262,6 +224,13 @@ absl::Status TlsContext::LimitVersionsAndCiphers() {
     if (absl::string_view(SSL_CIPHER_get_version(cipher)) != "TLSv1.3")
       ciphers.emplace_back(SSL_CIPHER_get_name(cipher));
   }
+  if (ciphers.empty() && !options_.cipher_suites.empty()) {
+    if (options_.max_version == TlsVersion::k12) {
+      return absl::InvalidArgumentError(
+          "--cipher-suites names only suites of TLS 1.3, which --tls-max-version rules out");
+    }
+    SSL_CTX_set_min_proto_version(context_, TLS1_3_VERSION);
+  }
   const std::string list = ciphers.empty() ? kCiphers : absl::StrJoin(ciphers, ":");
   if (SSL_CTX_set_cipher_list(context_, list.c_str()) != 1) {
     return absl::InvalidArgumentError(absl::StrCat("--cipher-suites: none of them can be used: ", TakeOpenSslErrors()));
@@ -270,14 +239,16 @@ absl::Status TlsContext::LimitVersionsAndCiphers() {
 }
 
 absl::Status TlsContext::CheckPeer(X509* certificate, int depth) const {
-  for (const Revocations::List& each : revocations_->lists) {
-    X509_REVOKED* entry = nullptr;
-    const int found = each.issuer_known
-                          ? X509_CRL_get0_by_cert(each.list.get(), &entry, certificate)
-                          : X509_CRL_get0_by_serial(each.list.get(), &entry, X509_get0_serialNumber(certificate));
-    if (found == 1) return absl::PermissionDeniedError("the certificate is revoked");
-  }
+  if (revocations_->Contains(certificate)) return absl::PermissionDeniedError("the certificate is revoked");
   if (depth > 0) return absl::OkStatus();
+  const RefusedClients refused = options_.refused_clients;
+  if ((refused != RefusedClients::kNone && HasClientMark(certificate)) ||
+      (refused == RefusedClients::kLikely && !MayBeUsedAs(certificate, TlsSide::kServer) &&
+       NamesOf(certificate).empty())) {
+    return absl::NotFoundError(
+        "the certificate is a client's, not a member's; make one with `keelctl cert member`, or set "
+        "--peer-accept-client-certificates");
+  }
   const std::vector<std::string>& hosts = options_.allowed_hostnames;
   if (!hosts.empty() &&
       std::none_of(hosts.begin(), hosts.end(), [&](const std::string& name) { return IsFor(certificate, name); })) {

@@ -16,10 +16,21 @@ using SSL = struct ssl_st;
 using SSL_CTX = struct ssl_ctx_st;
 using X509 = struct x509_st;
 
+namespace keel {
+class TrustStore;
+}
+
 namespace keel::server {
 
 enum class TlsVersion { kDefault, k12, k13 };
 enum class TlsRole { kServer, kClient };
+
+// Which certificates a peer port refuses because they belong to clients of the store.
+enum class RefusedClients {
+  kNone,
+  kMarked,  // `keelctl cert client` has made them.
+  kLikely,  // These also include certificates that name no host and cannot serve.
+};
 
 struct TlsOptions {
   TlsRole role = TlsRole::kServer;
@@ -38,6 +49,10 @@ struct TlsOptions {
   std::vector<std::string> allowed_hostnames;
   std::vector<std::string> allowed_common_names;
 
+  RefusedClients refused_clients = RefusedClients::kNone;
+  bool keeps_connections =
+      false;  // A connection outlives the expiry and the revocation of the other side's certificate.
+
   TlsVersion min_version = TlsVersion::k12;
   TlsVersion max_version = TlsVersion::kDefault;
   std::vector<std::string> cipher_suites;  // By their IANA names; those of TLS 1.2. Empty: a good choice.
@@ -47,13 +62,16 @@ struct TlsOptions {
   }
 };
 
+class CurrentRevocations;
 class VerifiedChains;
 
 // Immutable; sessions keep the one they began with. Thread-safe.
 class TlsContext {
  public:
   // Reads the files. The error names the one that is at fault.
-  static absl::StatusOr<std::shared_ptr<const TlsContext>> Create(const TlsOptions& options);
+  // The new revocations also apply to the connections of `previous`.
+  static absl::StatusOr<std::shared_ptr<const TlsContext>> Create(const TlsOptions& options,
+                                                                  const TlsContext* previous = nullptr);
   ~TlsContext();
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
@@ -64,17 +82,20 @@ class TlsContext {
   // Differs when the files have.
   uint64_t fingerprint() const { return fingerprint_; }
 
+  // REQUIRES: asks_for_certificate().
+  const TrustStore& trust() const { return *trust_; }
+  const CurrentRevocations& revocations() const { return *revocations_; }
+  bool keeps_connections() const { return options_.keeps_connections; }
   TlsRole role() const { return options_.role; }
   bool asks_for_certificate() const { return options_.asks_for_certificate(); }
   // Whether the other side is refused although a trusted authority has signed its certificate. `depth` is 0 for its own
   // certificate, and greater for those of the authorities.
   //   kPermissionDenied  revoked
-  //   kNotFound          for none of the allowed names, or with none of the allowed common names
+  //   kNotFound          for none of the allowed names, or with none of the allowed common names, or a client's at a
+  //   peer port
   absl::Status CheckPeer(X509* certificate, int depth) const;
 
  private:
-  struct Revocations;
-
   explicit TlsContext(const TlsOptions& options);
   absl::Status Load();
   absl::StatusOr<std::string> ReadFile(const std::string& path);
@@ -85,7 +106,8 @@ class TlsContext {
 
   const TlsOptions options_;
   SSL_CTX* const context_;
-  const std::unique_ptr<Revocations> revocations_;
+  std::unique_ptr<const TrustStore> trust_;
+  std::shared_ptr<CurrentRevocations> revocations_;
   std::unique_ptr<VerifiedChains> verified_;  // A server's.
   absl::Time expires_ = absl::InfiniteFuture();
   uint64_t fingerprint_ = 0;

@@ -27,7 +27,7 @@ using Descriptor = asio::posix::stream_descriptor;
 
 // For the client to read why it was refused: closing over what it still sends would take that from it.
 constexpr auto kLinger = std::chrono::milliseconds(500);
-constexpr auto kBetweenLooks = std::chrono::seconds(10);
+constexpr auto kBetweenLooks = std::chrono::seconds(1);
 
 constexpr absl::string_view kPlainText = "this port speaks TLS; use https:// and the certificate of its authority";
 
@@ -65,11 +65,11 @@ class TlsHandshakes::Thread : public std::enable_shared_from_this<Thread> {
     loop_.Start("tls-handshake");
   }
 
-  void Begin(int fd) {
+  void Begin(int fd, bool allows_plain_text) {
     // Owned by what is posted: one that comes too late is closed.
     auto connection = std::make_shared<Connection>(fd);
-    loop_.Post([self = shared_from_this(), connection] {
-      if (!self->stopping_) self->Add(std::move(*connection));
+    loop_.Post([self = shared_from_this(), connection, allows_plain_text] {
+      if (!self->stopping_) self->Add(std::move(*connection), allows_plain_text);
     });
   }
 
@@ -79,7 +79,7 @@ class TlsHandshakes::Thread : public std::enable_shared_from_this<Thread> {
   class Handshake;
   using Handshakes = std::list<std::shared_ptr<Handshake>>;
 
-  void Add(Connection connection);
+  void Add(Connection connection, bool allows_plain_text);
   void Refused(int fd, absl::string_view why);
 
   void LookAtFiles() {
@@ -115,13 +115,13 @@ class TlsHandshakes::Thread::Handshake : public std::enable_shared_from_this<Han
     if (!error) connection.ReleaseSocket();
   }
 
-  void Start(Handshakes::iterator place) {
+  void Start(Handshakes::iterator place, bool allows_plain_text) {
     place_ = place;
     timer_.expires_after(absl::ToChronoNanoseconds(thread_.options_.timeout));
     timer_.async_wait([self = shared_from_this()](boost::system::error_code error) {
       if (!error) self->GiveUp("the handshake took too long");
     });
-    Step();
+    allows_plain_text ? PeekAtFirstByte() : Step();
   }
 
   void GiveUp(absl::string_view why) {
@@ -140,6 +140,17 @@ class TlsHandshakes::Thread::Handshake : public std::enable_shared_from_this<Han
   }
 
  private:
+  void PeekAtFirstByte() {
+    if (closed_) return;
+    char first = 0;
+    const ssize_t size = recv(socket_.native_handle(), &first, 1, MSG_PEEK | MSG_DONTWAIT);
+    if (size < 0 && (errno == EAGAIN || errno == EINTR))
+      return Await(Descriptor::wait_read, &Handshake::PeekAtFirstByte);
+    if (size <= 0 || first == kTlsHandshakeRecord) return Step();
+    tls_ = nullptr;
+    Finish();
+  }
+
   void Step() {
     if (closed_) return;
     switch (tls_->Handshake()) {
@@ -211,11 +222,11 @@ void TlsHandshakes::Thread::Stop() {
   loop_.Join();
 }
 
-void TlsHandshakes::Thread::Add(Connection connection) {
+void TlsHandshakes::Thread::Add(Connection connection, bool allows_plain_text) {
   if (handshakes_.size() >= options_.handshakes_max) handshakes_.front()->GiveUp("too many handshakes at once");
   const auto handshake = std::make_shared<Handshake>(this, std::move(connection));
   handshakes_.push_back(handshake);
-  handshake->Start(std::prev(handshakes_.end()));
+  handshake->Start(std::prev(handshakes_.end()), allows_plain_text);
 }
 
 void TlsHandshakes::Thread::Refused(int fd, absl::string_view why) {
@@ -233,8 +244,8 @@ TlsHandshakes::TlsHandshakes(const Options& options, const std::shared_ptr<TlsSo
 
 TlsHandshakes::~TlsHandshakes() { Stop(); }
 
-void TlsHandshakes::Begin(int fd) {
-  threads_[next_.fetch_add(1, std::memory_order_relaxed) % threads_.size()]->Begin(fd);
+void TlsHandshakes::Begin(int fd, bool allows_plain_text) {
+  threads_[next_.fetch_add(1, std::memory_order_relaxed) % threads_.size()]->Begin(fd, allows_plain_text);
 }
 
 void TlsHandshakes::Stop() {

@@ -33,8 +33,9 @@ class TlsHandshakes {
                 const std::function<void(Connection)>& done);
   ~TlsHandshakes();
 
-  // Takes over a connected socket that does not block.
-  void Begin(int fd);
+  // Takes over a connected socket that does not block. If `allows_plain_text`, a client whose first byte is not TLS
+  // gets a plain connection.
+  void Begin(int fd, bool allows_plain_text = false);
   // Ends those that are under way. Idempotent, blocks.
   void Stop();
 

@@ -9,13 +9,17 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <ctime>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/check.h"
+#include "base/log.h"
 #include "certificate/openssl.h"
 #include "server/net/certificate_names.h"
+#include "server/net/peer_address.h"
+#include "server/net/revocations.h"
 
 namespace keel::server {
 namespace {
@@ -96,31 +100,33 @@ struct TlsSession::Hooks {
     BIO_set_init(bio, 1);
     return bio;
   }
-
-  // For each certificate of the other side's chain, from the authority's down to its own.
-  static int Verify(int valid, X509_STORE_CTX* store) {
-    const auto* const ssl =
-        static_cast<const SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
-    auto& self = *static_cast<TlsSession*>(SSL_get_app_data(ssl));
-    X509* const certificate = X509_STORE_CTX_get_current_cert(store);
-    const std::string who =
-        absl::StrCat(self.context_->role() == TlsRole::kServer ? "client" : "server", " certificate ",
-                     certificate == nullptr ? "" : TextOf(X509_get_subject_name(certificate)), ": ");
-    if (valid != 1) {
-      const int error = X509_STORE_CTX_get_error(store);
-      const bool other_host = error == X509_V_ERR_HOSTNAME_MISMATCH || error == X509_V_ERR_IP_ADDRESS_MISMATCH;
-      self.error_ = other_host ? absl::StrCat(who, "is for ", NamesOf(certificate).ToString(), ", not for ", self.host_)
-                               : absl::StrCat(who, X509_verify_cert_error_string(error));
-      return 0;
-    }
-    const int depth = X509_STORE_CTX_get_error_depth(store);
-    const absl::Status allowed = self.context_->CheckPeer(certificate, depth);
-    if (allowed.ok()) return 1;
-    self.error_ = absl::StrCat(who, allowed.message());
-    X509_STORE_CTX_set_error(store, absl::IsNotFound(allowed) ? X509_V_ERR_HOSTNAME_MISMATCH : X509_V_ERR_CERT_REVOKED);
-    return 0;
-  }
 };
+
+int TlsSession::VerifyPeer(X509_STORE_CTX* store) {
+  const auto* const ssl =
+      static_cast<const SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  auto& self = *static_cast<TlsSession*>(SSL_get_app_data(ssl));
+  const TlsSide side = self.context_->role() == TlsRole::kServer ? TlsSide::kClient : TlsSide::kServer;
+  const auto refuse = [&](int error, const std::string& reason) {
+    self.error_ = absl::StrCat(side == TlsSide::kClient ? "client" : "server", " certificate ", reason);
+    X509_STORE_CTX_set_error(store, error);  // This selects the alert that the other side gets.
+    return 0;
+  };
+  TrustStore::Verdict verdict = self.context_->trust().Verify(PresentedIn(store), side);
+  if (!verdict.ok()) return refuse(verdict.error, verdict.reason);
+  for (int depth = 0; depth < sk_X509_num(verdict.chain.get()); ++depth) {
+    X509* const certificate = sk_X509_value(verdict.chain.get(), depth);
+    absl::Status allowed = self.context_->CheckPeer(certificate, depth);
+    if (depth == 0 && !self.host_.empty() && !IsFor(certificate, self.host_)) {
+      allowed = absl::NotFoundError(absl::StrCat("is for ", NamesOf(certificate).ToString(), ", not for ", self.host_));
+    }
+    if (allowed.ok()) continue;
+    return refuse(absl::IsNotFound(allowed) ? X509_V_ERR_HOSTNAME_MISMATCH : X509_V_ERR_CERT_REVOKED,
+                  absl::StrCat(TextOf(X509_get_subject_name(certificate)), ": ", allowed.message()));
+  }
+  X509_STORE_CTX_set0_verified_chain(store, verdict.chain.release());
+  return 1;
+}
 
 TlsSession::TlsSession(std::shared_ptr<const TlsContext> context, int fd, bool http2)
     : context_(std::move(context)), fd_(fd), http2_(http2), ssl_(SSL_new(context_->ssl_context())) {
@@ -130,7 +136,7 @@ TlsSession::TlsSession(std::shared_ptr<const TlsContext> context, int fd, bool h
   SSL_set_bio(ssl_, bio, bio);
   SSL_set_accept_state(ssl_);
   if (context_->asks_for_certificate()) {
-    SSL_set_verify(ssl_, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, &Hooks::Verify);
+    SSL_set_verify(ssl_, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   }
 }
 
@@ -143,11 +149,8 @@ std::unique_ptr<TlsSession> TlsSession::ForClient(std::shared_ptr<const TlsConte
   KEEL_CHECK_EQ(SSL_set_alpn_protos(ssl, kHttp2Only, sizeof kHttp2Only - 1), 0);
   if (host.empty()) return session;
   session->host_ = host;
-  X509_VERIFY_PARAM* const expected = SSL_get0_param(ssl);
-  if (X509_VERIFY_PARAM_set1_ip_asc(expected, host.c_str()) == 1) return session;
-  SSL_set_tlsext_host_name(ssl, host.c_str());
-  X509_VERIFY_PARAM_set_hostflags(expected, kHostFlags);
-  X509_VERIFY_PARAM_set1_host(expected, host.data(), host.size());
+  if (OpenSslPtr<ASN1_OCTET_STRING>(a2i_IPADDRESS(host.c_str())) == nullptr)
+    SSL_set_tlsext_host_name(ssl, host.c_str());
   return session;
 }
 
@@ -174,19 +177,41 @@ int TlsSession::ChooseProtocol(SSL* ssl, const unsigned char** chosen, unsigned 
   return result == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
-bool TlsSession::speaks_tls() const {
-  constexpr char kHandshakeRecord = 0x16;
-  return first_size_ == 0 || first_bytes_[0] == kHandshakeRecord;
+bool TlsSession::speaks_tls() const { return first_size_ == 0 || first_bytes_[0] == kTlsHandshakeRecord; }
+
+bool TlsSession::IsStillValid() {
+  if (!context_->asks_for_certificate()) return true;
+  revocations_seen_ = context_->revocations().version();
+  X509* const own = SSL_get0_peer_certificate(ssl_);
+  if (own == nullptr) return false;
+  const int64_t now = std::time(nullptr);
+  bool is_revoked = false;
+  const auto examine = [&](X509* certificate) {
+    is_revoked = is_revoked || context_->revocations().Contains(certificate);
+    // An issuer that had expired before the handshake was no part of the verified chain.
+    const int64_t expires = absl::ToUnixSeconds(TimeOf(X509_get0_notAfter(certificate)));
+    if (certificate == own || expires > now) valid_until_ = std::min(valid_until_, expires);
+  };
+  examine(own);
+  const STACK_OF(X509)* const issuers = SSL_get_peer_cert_chain(ssl_);
+  for (int i = 0; i < sk_X509_num(issuers); ++i) examine(sk_X509_value(issuers, i));
+  if (!is_revoked && now < valid_until_) return true;
+  error_ = absl::StrCat(context_->role() == TlsRole::kServer ? "client" : "server", " certificate ",
+                        TextOf(X509_get_subject_name(own)), is_revoked ? ": is revoked" : ": has expired");
+  return false;
 }
 
-// A session that is taken up again brings the client's certificate from the first time, and nobody has looked at it
-// since. Authorities and revocations have not changed: else there would be no such session (TlsContext).
-bool TlsSession::IsStillValid() {
-  if (SSL_session_reused(ssl_) == 0 || !context_->asks_for_certificate()) return true;
-  const X509* const certificate = SSL_get0_peer_certificate(ssl_);
-  if (certificate != nullptr && X509_cmp_current_time(X509_get0_notAfter(certificate)) > 0) return true;
-  error_ = absl::StrCat("client certificate ", certificate == nullptr ? "" : TextOf(X509_get_subject_name(certificate)),
-                        ": has expired");
+bool TlsSession::MayGoOn() {
+  if (!is_cut_off_) {
+    const bool is_unchanged =
+        std::time(nullptr) < valid_until_ && revocations_seen_ == context_->revocations().version();
+    if (is_unchanged || context_->keeps_connections() || IsStillValid()) return true;
+    is_cut_off_ = true;
+    KEEL_LOG_WARN("closing a connection whose certificate is no longer valid",
+                  {{"remote-addr", RemoteAddress(fd_)}, {"error", error_}});
+    shutdown(fd_, SHUT_RDWR);
+  }
+  errno = ECONNABORTED;
   return false;
 }
 
@@ -197,6 +222,7 @@ TlsSession::Progress TlsSession::Handshake() {
   ERR_clear_error();
   const int result = SSL_do_handshake(ssl_);
   const int error = result == 1 ? SSL_ERROR_NONE : SSL_get_error(ssl_, result);
+  // A resumed session brings the certificate of its first handshake, which nobody has examined since.
   if (result == 1 && !IsStillValid()) return Progress::kFailed;
   if (error != SSL_ERROR_NONE && error != SSL_ERROR_WANT_READ) {
     const std::string why = TakeOpenSslErrors();
@@ -210,6 +236,7 @@ TlsSession::Progress TlsSession::Handshake() {
 
 ssize_t TlsSession::Read(char* out, size_t size) {
   absl::MutexLock lock(&mu_);
+  if (!MayGoOn()) return -1;
   out_ = Out();
   drained_ = false;
   ClearStaleErrors();
@@ -237,6 +264,7 @@ ssize_t TlsSession::Read(char* out, size_t size) {
 
 ssize_t TlsSession::Write(std::span<const iovec> parts) {
   absl::MutexLock lock(&mu_);
+  if (!MayGoOn()) return -1;
   out_ = Out();
   if (accepted_ == 0) {
     ClearStaleErrors();

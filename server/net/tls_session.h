@@ -19,6 +19,9 @@ using X509_STORE_CTX = struct x509_store_ctx_st;
 
 namespace keel::server {
 
+// A TLS client's first byte.
+inline constexpr char kTlsHandshakeRecord = 0x16;
+
 // TLS on a connected socket that does not block, as its server or its client speaks it. The socket belongs to somebody
 // else, who waits for it and closes it. What is encrypted leaves with one system call, however many records it makes.
 //
@@ -53,6 +56,8 @@ class TlsSession {
   // Tells the client that nothing more will come, if the socket takes it.
   void SayGoodbye();
 
+  // Judges the certificates of the other side during a handshake. Returns 1 if they are accepted.
+  static int VerifyPeer(X509_STORE_CTX* store);
   // OpenSSL's question which protocol a connection speaks (ALPN).
   static int ChooseProtocol(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size,
                             const unsigned char* offered, unsigned int offered_size, void*);
@@ -60,7 +65,10 @@ class TlsSession {
  private:
   struct Hooks;
 
+  // Returns false once the other side's certificate has expired or has been revoked.
   bool IsStillValid() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // The same for an open connection, which it shuts down if the answer is false.
+  bool MayGoOn() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Sends what is encrypted. False, with errno: not all of it has left.
   bool Flush() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
@@ -75,6 +83,10 @@ class TlsSession {
   SSL* ssl_ ABSL_GUARDED_BY(mu_);
   std::string unsent_ ABSL_GUARDED_BY(mu_);   // Encrypted.
   size_t accepted_ ABSL_GUARDED_BY(mu_) = 0;  // Of the bytes that Write() was last given, in unsent_.
+  // The last answer of IsStillValid() holds until this Unix time, and for this version of the revocations.
+  int64_t valid_until_ ABSL_GUARDED_BY(mu_) = INT64_MAX;
+  uint64_t revocations_seen_ ABSL_GUARDED_BY(mu_) = 0;
+  bool is_cut_off_ ABSL_GUARDED_BY(mu_) = false;
 
   // What OpenSSL's hooks need to know of the call that is under way.
   std::string* out_ = nullptr;

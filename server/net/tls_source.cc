@@ -34,6 +34,7 @@ absl::StatusOr<std::shared_ptr<TlsSource>> TlsSource::Create(std::string endpoin
 }
 
 std::shared_ptr<const TlsContext> TlsSource::Current() {
+  if (companion_ != nullptr) companion_->Current();
   absl::MutexLock lock(&mu_);
   if (const FileStates now = Look(); now != files_) {
     files_ = now;
@@ -66,7 +67,7 @@ TlsSource::FileStates TlsSource::Look() const {
 }
 
 void TlsSource::Reload() {
-  absl::StatusOr<std::shared_ptr<const TlsContext>> context = TlsContext::Create(options_);
+  absl::StatusOr<std::shared_ptr<const TlsContext>> context = TlsContext::Create(options_, context_.get());
   if (!context.ok()) {
     const std::string error(context.status().message());
     // The files of a pair are never replaced at the same time, so this may last for a moment only.

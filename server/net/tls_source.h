@@ -23,6 +23,10 @@ class TlsSource {
   // Looks at the files, which takes some microseconds.
   std::shared_ptr<const TlsContext> Current();
 
+  // Makes Current() look at the files of `other` too, which has no port that would. Call it before the source is
+  // shared.
+  void SetCompanion(std::shared_ptr<TlsSource> other) { companion_ = std::move(other); }
+
   struct Facts {
     absl::Time expires;      // Of the certificate in force.
     uint64_t reloads = 0;    // Since the start.
@@ -47,6 +51,7 @@ class TlsSource {
 
   const std::string endpoint_;
   const TlsOptions options_;
+  std::shared_ptr<TlsSource> companion_;
   mutable absl::Mutex mu_;
   std::shared_ptr<const TlsContext> context_ ABSL_GUARDED_BY(mu_);
   FileStates files_ ABSL_GUARDED_BY(mu_);  // As they were when they were read last.

@@ -5,6 +5,7 @@
 
 #include "base/sha256.h"
 #include "certificate/openssl.h"
+#include "certificate/trust.h"
 
 namespace keel::server {
 namespace {
@@ -18,26 +19,20 @@ std::optional<std::string> DigestOfPresented(X509_STORE_CTX* store) {
     OPENSSL_free(der);
     return size > 0;
   };
-  const X509* const leaf = X509_STORE_CTX_get0_cert(store);
-  if (!add(leaf)) return std::nullopt;
-  const STACK_OF(X509)* const others = X509_STORE_CTX_get0_untrusted(store);
-  for (int i = 0; i < sk_X509_num(others); ++i) {
-    const X509* const other = sk_X509_value(others, i);
-    if (other != leaf && !add(other)) return std::nullopt;
-  }
+  if (!std::ranges::all_of(PresentedIn(store), add)) return std::nullopt;
   return digest.Finish();
 }
 
 }  // namespace
 
-bool VerifiedChains::Verify(X509_STORE_CTX* store, absl::Time now) {
+bool VerifiedChains::Verify(X509_STORE_CTX* store, absl::Time now, int (*verify)(X509_STORE_CTX*)) {
   const std::optional<std::string> key = DigestOfPresented(store);
   if (key.has_value()) {
     absl::MutexLock lock(&mu_);
     const auto known = chains_.find(*key);
     if (known != chains_.end() && known->second.from <= now && now < known->second.until) return true;
   }
-  if (X509_verify_cert(store) != 1) return false;
+  if (verify(store) != 1) return false;
   if (!key.has_value()) return true;
   Validity validity;
   const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(store);

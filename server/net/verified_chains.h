@@ -20,8 +20,8 @@ class VerifiedChains {
  public:
   static constexpr size_t kChainsMax = 16384;  // Of about 130 bytes each. A full cache is emptied.
 
-  // X509_verify_cert(), unless the same certificates have passed it before and are valid at `now`.
-  bool Verify(X509_STORE_CTX* store, absl::Time now);
+  // Calls `verify`, unless the same certificates have passed it before and are valid at `now`.
+  bool Verify(X509_STORE_CTX* store, absl::Time now, int (*verify)(X509_STORE_CTX*) = X509_verify_cert);
 
  private:
   struct Validity {

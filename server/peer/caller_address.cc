@@ -11,6 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "server/net/address_names.h"
 
 namespace keel::server {
 namespace {
@@ -47,13 +48,12 @@ bool IsFoundAt(const std::string& host, const std::string& address) {
 bool IsOneOfThemAt(const std::string& pattern, const std::string& address) {
   const Addresses given = LookUp(address, AI_NUMERICHOST);
   if (given == nullptr) return false;
-  const std::string name = absl::AsciiStrToLower(TextOf(*given, NI_NAMEREQD));
-  const size_t first_dot = name.find('.');
-  if (first_dot == std::string::npos) return false;
-  const std::string wanted = absl::AsciiStrToLower(pattern.substr(1));
-  const absl::string_view rest = absl::string_view(name).substr(first_dot);
-  // Names inside a cluster are often told with its domain behind them.
-  return rest == wanted || absl::StartsWith(rest, absl::StrCat(wanted, "."));
+  const auto matches = [wanted = absl::AsciiStrToLower(pattern.substr(1))](const std::string& name) {
+    const std::string rest = absl::AsciiStrToLower(name.substr(std::min(name.find('.'), name.size())));
+    // Names inside a cluster are often told with its domain behind them.
+    return rest == wanted || rest.starts_with(wanted + ".");
+  };
+  return matches(TextOf(*given, NI_NAMEREQD)) || AnyNameOf(address, matches);
 }
 
 }  // namespace

@@ -60,7 +60,7 @@ void MemberService::SetTarget(MemberChangeTarget* target) {
   target_ = target;
 }
 
-void MemberService::AddTo(RpcMethods* methods) {
+void MemberService::AddTo(RpcMethods* methods, const PeerCallObserver& on_change) {
   AddPeerMethod<peer::ListRequest, peer::ListResponse>(
       methods, kMembers, "List",
       [this](const peer::ListRequest&, absl::Time, const PeerAnswer<peer::ListResponse>& answer) { answer(List()); });
@@ -73,7 +73,8 @@ void MemberService::AddTo(RpcMethods* methods) {
       methods, kMembers, "Change",
       [this](const peer::ChangeRequest& request, absl::Time deadline, const PeerAnswer<peer::ChangeResponse>& answer) {
         Change(request, deadline, answer);
-      });
+      },
+      on_change);
 }
 
 peer::ListResponse MemberService::List() const {

@@ -41,7 +41,7 @@ class MemberService {
       : identity_(*identity), store_(store), refused_(std::move(refused)) {}
 
   // Outlives them.
-  void AddTo(RpcMethods* methods);
+  void AddTo(RpcMethods* methods, const PeerCallObserver& on_change);
   // Null: there is none (any more); returns when nobody is in it.
   void SetTarget(MemberChangeTarget* target);
 

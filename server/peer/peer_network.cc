@@ -109,7 +109,7 @@ class PeerNetworkImpl final : public PeerNetwork {
         heartbeats_(options.heartbeat_late) {
     raft_service_.AddTo(&methods_);
     AddLeaseForwardMethods(&methods_, &identity_, &delivery_);
-    member_service_.AddTo(&methods_);
+    member_service_.AddTo(&methods_, options.on_member_change);
     AddHealthMethod(&methods_);
     if (options.add_methods) options.add_methods(&methods_);
     if (options.joining) identity_.SetJoining();

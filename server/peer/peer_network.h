@@ -69,6 +69,8 @@ struct PeerNetworkOptions {
   std::function<void(RpcMethods*)>
       add_methods;  // Further ones that peers may call; what they need outlives the network.
   PeerTls tls;
+  // Hears of each change of membership that was asked for at the peer port.
+  std::function<void(const RpcHeaders& headers, const absl::Status& outcome)> on_member_change;
   // Where checkpoints are made for sending: created when missing, emptied of leftovers, best on the state's own file
   // system. Empty: SendSnapshot always fails.
   std::string scratch_dir;

@@ -36,7 +36,6 @@ constexpr int kReservedDescriptors = 20;
 constexpr uint32_t kPeerWindowBytes = 16u << 20;
 
 constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-constexpr char kTlsHandshake = 0x16;
 constexpr std::string_view kNotForClients =
     "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\r\n"
     "this port is for the members of the cluster; clients use that of --listen-client-urls\n";
@@ -216,7 +215,7 @@ void PeerPort::OnFirstBytes(Arrival* arrival) {
     arrivals_.erase(kept);
     return (kept->is_message_stream() ? streams_ : calls_)->TakeOver(kept->Leave(), kept->read());
   }
-  const bool speaks_tls = kept->read().starts_with(kTlsHandshake);
+  const bool speaks_tls = kept->read().starts_with(kTlsHandshakeRecord);
   Refuse(kept->stream().fd(), speaks_tls ? "the caller speaks TLS to a plain-text port; use http://, or https:// in "
                                            "--listen-peer-urls here"
                                          : "the caller is no member: it does not speak HTTP/2");

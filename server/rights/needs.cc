@@ -9,6 +9,7 @@ void AddNeeds(const etcdserverpb::RangeRequest& request, Needs* needs) {
 
 void AddNeeds(const etcdserverpb::PutRequest& request, Needs* needs) {
   needs->kind = Needs::Kind::kChange;
+  needs->stores = true;
   needs->keys.push_back({Access::kWrite, request.key()});
   if (request.prev_kv()) needs->keys.push_back({Access::kRead, request.key()});
   if (request.lease() != 0) needs->leases.push_back({Access::kWrite, request.lease()});

@@ -50,6 +50,7 @@ struct Needs {
   absl::InlinedVector<Keys, 2> keys = {};
   absl::InlinedVector<Lease, 1> leases = {};
   bool reads_all_leases = false;
+  bool stores = false;         // The request may put a key, as opposed to only deleting.
   bool creates_watch = false;  // Of `keys`: namespaces count it as a watch, not as a request.
   std::string_view user = {};  // Whom the request is about.
   std::string_view role = {};

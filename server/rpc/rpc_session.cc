@@ -40,6 +40,8 @@ constexpr absl::Duration kResetInterval = absl::Milliseconds(1);
 // What a call takes besides its headers, and a refusal that is not sent yet besides its text.
 constexpr size_t kCallBytes = 512;
 constexpr size_t kRefusalBytes = 512;
+// Sessions report what their calls take in these steps, so that a few calls cost no access to a shared counter.
+constexpr size_t kCallBytesStep = 32u << 10;
 
 constexpr std::string_view kContentType = "application/grpc";
 constexpr std::string_view kGzip = "gzip";
@@ -156,6 +158,7 @@ struct RpcSession::Callbacks {
     Stream& stream = *closed->second;
     if (stream.called && stream.method->lasts) self.Tell(Event::Kind::kClosed, stream);
     self.loose_bytes_ -= stream.outgoing.loose_bytes() + stream.own_bytes;
+    self.SetCallBytes(self.call_bytes_ - stream.own_bytes);
     self.unread_bytes_ -= stream.outgoing.size();
     self.DropPart(&stream);
     if (stream.turned_down) --self.turned_down_;
@@ -250,6 +253,7 @@ RpcSession::RpcSession(const Options& options, const RpcMethods* methods, std::a
 RpcSession::~RpcSession() {
   nghttp2_session_del(session_);
   all_part_bytes_ -= part_bytes_;
+  SetCallBytes(0);
 }
 
 absl::Status RpcSession::Receive(std::string_view bytes, absl::Time now) {
@@ -289,6 +293,17 @@ void RpcSession::TellCall(Stream* stream, std::string message) {
 void RpcSession::Charge(Stream* stream, size_t bytes) {
   stream->own_bytes += bytes;
   loose_bytes_ += bytes;
+  SetCallBytes(call_bytes_ + bytes);
+}
+
+void RpcSession::SetCallBytes(size_t bytes) {
+  const size_t steps =
+      bytes / kCallBytesStep - std::exchange(call_bytes_, bytes) / kCallBytesStep;  // It may wrap around.
+  if (steps != 0) *options_.all_call_bytes += steps * kCallBytesStep;
+}
+
+bool RpcSession::ExceedsCallShare() const {
+  return call_bytes_ >= kCallBytesStep && call_bytes_ + *options_.all_call_bytes > options_.call_bytes_max;
 }
 
 void RpcSession::OnPath(Stream* stream, std::string_view path) {
@@ -303,7 +318,7 @@ void RpcSession::OnRequest(Stream* stream) {
   static const RpcMethod http_request{.lasts = true};
   if (stream->is_http()) stream->method = &http_request;
   Charge(stream, kCallBytes + std::min<size_t>(stream->header_bytes, kHeaderBytesMax));
-  if (loose_bytes_ >= kUnreadBytesMax) {
+  if (loose_bytes_ >= kUnreadBytesMax || ExceedsCallShare()) {
     stream->turned_down = true;
     if (++turned_down_ > kTurnedDownMax) SendAway(NGHTTP2_ENHANCE_YOUR_CALM, "unread_answers");
     return Refuse(stream, stream->is_http() ? 503 : 200, absl::ResourceExhaustedError("etcdserver: too many requests"));

@@ -46,6 +46,10 @@ class RpcSession {
     // has been received, because what is kept of it is bounded by the former.
     uint32_t call_window_bytes = 256u << 10;
     int32_t connection_window_bytes = 4 << 20;
+    // Bounds the headers and bookkeeping of the open calls of all sessions that have copies of these options. A session
+    // gets no new call while it holds more than remains free.
+    size_t call_bytes_max = 160u << 20;
+    std::shared_ptr<std::atomic<size_t>> all_call_bytes = std::make_shared<std::atomic<size_t>>(0);
   };
 
   struct Event {
@@ -146,6 +150,9 @@ class RpcSession {
   bool ReleasePingAck();
   // For what the client may leave open or unread.
   void Charge(Stream* stream, size_t bytes);
+  // Counts `bytes` as what this session's open calls take.
+  void SetCallBytes(size_t bytes);
+  bool ExceedsCallShare() const;
   // Answers with nothing but this.
   void Refuse(Stream* stream, int http_status, const absl::Status& status);
   void RefuseHttp(Stream* stream, int http_status, absl::string_view why);
@@ -181,6 +188,7 @@ class RpcSession {
   bool refuses_calls_ = false;
   bool leaving_ = false;
   size_t loose_bytes_ = 0;         // Of all streams, and what they take themselves.
+  size_t call_bytes_ = 0;          // The part of that which the streams take themselves.
   size_t unread_bytes_ = 0;        // Of all streams.
   size_t part_bytes_ = 0;          // Of all streams, counted in all_part_bytes_.
   int turned_down_ = 0;            // Streams that were refused for them.

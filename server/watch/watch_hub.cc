@@ -115,7 +115,8 @@ void WatchHubImpl::Refuse(WatchStreamImpl* stream, const char* reason) {
   stream->queue().Push(std::move(refusal));
 }
 
-void WatchHubImpl::CreateWatcher(WatchStreamImpl* stream, const WatchCreateRequest& request) {
+void WatchHubImpl::CreateWatcher(WatchStreamImpl* stream, const WatchCreateRequest& request,
+                                 std::shared_ptr<void> ticket) {
   auto spec = std::make_shared<WatchSpec>();
   const bool range_ok = ParseRange(request, &spec->keys);
   spec->id = request.watch_id();
@@ -152,6 +153,7 @@ void WatchHubImpl::CreateWatcher(WatchStreamImpl* stream, const WatchCreateReque
   const Revision current = std::max(store_.current_revision(), published_);
   auto watcher = std::make_shared<Watcher>();
   watcher->spec = spec;
+  watcher->ticket = std::move(ticket);
   watcher->stream = stream;
   watcher->serial = next_serial_++;
   watcher->next = spec->start.value() == 0 ? current + 1 : spec->start;

@@ -30,8 +30,8 @@ class WatchStream {
  public:
   virtual ~WatchStream() = default;
 
-  // Requests as the client sent them; answers come out of Next(). Never block.
-  virtual void Create(const etcdserverpb::WatchCreateRequest& request) = 0;
+  // Requests as the client sent them; answers come out of Next(). Never block. The watcher keeps `ticket`.
+  virtual void Create(const etcdserverpb::WatchCreateRequest& request, std::shared_ptr<void> ticket = nullptr) = 0;
   virtual void Cancel(int64_t watch_id) = 0;
   virtual void RequestProgress() = 0;
 

@@ -48,7 +48,8 @@ class WatchHubImpl final : public WatchHub {
   bool has_watchers() const override { return has_watchers_.load(std::memory_order_relaxed); }
 
   // --- From streams.
-  void CreateWatcher(WatchStreamImpl* stream, const etcdserverpb::WatchCreateRequest& request);
+  void CreateWatcher(WatchStreamImpl* stream, const etcdserverpb::WatchCreateRequest& request,
+                     std::shared_ptr<void> ticket);
   void RefuseWatcher(WatchStreamImpl* stream, const std::string& reason);
   void SetGuard(WatchStreamImpl* stream, WatchStream::Guard guard);
   void SetDirectSender(WatchStreamImpl* stream, std::function<void()> send);

@@ -26,7 +26,9 @@ WatchStreamImpl::~WatchStreamImpl() {
   queue_.Close();
 }
 
-void WatchStreamImpl::Create(const etcdserverpb::WatchCreateRequest& request) { hub_.CreateWatcher(this, request); }
+void WatchStreamImpl::Create(const etcdserverpb::WatchCreateRequest& request, std::shared_ptr<void> ticket) {
+  hub_.CreateWatcher(this, request, std::move(ticket));
+}
 
 void WatchStreamImpl::Cancel(int64_t watch_id) { hub_.CancelWatcher(this, watch_id); }
 

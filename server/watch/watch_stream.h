@@ -42,7 +42,7 @@ class WatchStreamImpl final : public WatchStream {
   WatchStreamImpl(WatchHubImpl* hub, std::function<void()> ready);
   ~WatchStreamImpl() override;
 
-  void Create(const etcdserverpb::WatchCreateRequest& request) override;
+  void Create(const etcdserverpb::WatchCreateRequest& request, std::shared_ptr<void> ticket) override;
   void Cancel(int64_t watch_id) override;
   void RequestProgress() override;
   void SetGuard(Guard guard) override;

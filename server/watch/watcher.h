@@ -86,6 +86,7 @@ struct Watcher {
   };
 
   std::shared_ptr<const WatchSpec> spec;
+  std::shared_ptr<void> ticket;       // Counts the watcher against its client's share.
   WatchStreamImpl* stream = nullptr;  // Not to be touched once gone.
   uint64_t serial = 0;                // Order of creation in the hub.
   State state = State::kGone;

@@ -135,6 +135,7 @@ void ApplyBatch::Impl::Account(std::string_view key, const KeyIndex::Latest* bef
     unreadable_.Update(bytes.status());
     use.bytes -= bytes.value_or(0);
     --use.keys;
+    use.superseded_bytes += before->entry.stored_bytes + (record.tombstone ? StoredBytes(record) : 0);
   }
   if (!record.tombstone) {
     use.bytes += PairBytes(key, DecodeKeyValue(*record.kv).value_or(KeyValueFields()).value.size());

@@ -73,6 +73,12 @@ void AuthBook::Retire() {
   unwritten_[std::string(kAuthKey)] = settings_.SerializeAsString();
 }
 
+void AuthBook::ForgetTokenKeys() {
+  if (settings_.token_keys().empty()) return;
+  settings_.clear_token_keys();
+  unwritten_[std::string(kAuthKey)] = settings_.SerializeAsString();
+}
+
 void AuthBook::PutUser(authpb::User user) {
   std::sort(user.mutable_roles()->begin(), user.mutable_roles()->end());
   const std::string name = user.name();

@@ -61,6 +61,8 @@ class AuthBook {
   // Returns the state to the format that version 0.1 opens. The revision is kept, so that no old token becomes valid
   // for a later user of the same name. The next SetSettings() undoes it. REQUIRES: empty().
   void Retire();
+  // Makes every simple token invalid.
+  void ForgetTokenKeys();
   // What to store for the changes since the last call, so that Load() comes back to this book; by key.
   std::vector<MetaWrite> TakeWrites();
 

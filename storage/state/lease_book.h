@@ -24,6 +24,7 @@ class LeaseBook {
   // Nullptr when unknown; valid until the next change.
   const LeaseRecord* Find(LeaseId id) const;
   std::vector<LeaseRecord> All() const;  // By id, ascending.
+  size_t size() const { return leases_.size(); }
 
   void Put(const LeaseRecord& lease);
   // Returns the keys that were attached, all in one piece: to let go of many takes its time.

@@ -68,6 +68,8 @@ struct NamespaceUse {
   // Local to this member: the index does not tell the size of every value, so records have to be read
   // (ValueBytesOf() in record.h).
   bool sizes_from_records = false;
+  // The bytes that changes have turned into history since the state was opened. They are neither stored nor hashed.
+  int64_t superseded_bytes = 0;
 
   bool is_counting() const { return !uncounted_from.empty(); }
   bool Covers(std::string_view key) const { return !is_counting() || key < uncounted_from; }

@@ -18,6 +18,11 @@ std::string DescribeExcess(const api::Namespace& limits, NamespaceLimit limit, i
     return absl::StrCat("would exceed its limit of ", bytes ? limits.max_bytes() : limits.max_keys(),
                         bytes ? " bytes" : " keys", " by ", excess, "; delete keys");
   }
+  if (limit == NamespaceLimit::kHistory) {
+    return absl::StrCat(
+        "has ", excess,
+        " bytes more history than the store has free under its size limit; shorten its --history, compact,");
+  }
   const bool requests = limit == NamespaceLimit::kRequests;
   return absl::StrCat("exceeds its limit of ", requests ? limits.requests_per_second() : limits.watches_per_second(),
                       requests ? " requests" : " watches", " per second at this member by ", excess, "; slow down");

@@ -12,7 +12,7 @@ namespace keel::storage {
 
 class Namespace;
 
-enum class NamespaceLimit : char { kBytes, kKeys, kRequests, kWatches };
+enum class NamespaceLimit : char { kBytes, kKeys, kRequests, kWatches, kHistory };
 
 // kResourceExhausted, with a text that names the namespace, its owner, the limit and `excess`.
 absl::Status OverLimitError(const Namespace& space, NamespaceLimit limit, int64_t excess);

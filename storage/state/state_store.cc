@@ -178,6 +178,11 @@ absl::Status StateStoreImpl::Found(const Founding& founding, const StatePoint& p
     lease.remaining_ttl = 0;
     batch->PutMeta(LeaseKey(lease.id), EncodeLease(lease));
   }
+  // Auth revisions will be used again, so a token from after the backup could pass for that of a new user.
+  auto auth = std::make_shared<AuthBook>(*generation->auth());
+  auth->ForgetTokenKeys();
+  AddWrites(auth->TakeWrites(), batch.get());
+  generation->PublishAuth(std::move(auth));
   batch->PutMeta(kPointKey, EncodePoint(point));
   KEEL_RETURN_IF_ERROR(engine.Write(batch.get()));
   KEEL_RETURN_IF_ERROR(engine.Flush());
@@ -236,6 +241,7 @@ StateSizes StateStoreImpl::sizes() const {
   absl::ReaderMutexLock lock(&generation->mu);
   sizes.in_use_bytes = generation->published.stored_bytes + generation->published.members.bytes();
   sizes.live_keys = static_cast<int64_t>(generation->published.index.live_keys());
+  sizes.leases = static_cast<int64_t>(generation->published.leases.size());
   sizes.index_bytes = static_cast<int64_t>(generation->published.index.memory_bytes());
   return sizes;
 }

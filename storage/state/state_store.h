@@ -144,6 +144,7 @@ struct StateSizes {
   int64_t allocated_bytes = 0;  // On disk, and in memory on the way there.
   int64_t in_use_bytes = 0;     // Estimate of what is live.
   int64_t live_keys = 0;
+  int64_t leases = 0;
   int64_t index_bytes = 0;   // In memory.
   int64_t cached_bytes = 0;  // Of records, in memory.
   int64_t open_views = 0;
@@ -174,8 +175,8 @@ class StateStore {
   // False: this member has joined a running cluster and knows nothing of it yet.
   virtual bool bootstrapped() const = 0;
   // Makes the state another cluster's, keys, leases and position staying what they are: the members become
-  // `founding`'s, nobody counts as removed, alarms end. Durable when it returns. Offline: while no batch is open.
-  // REQUIRES: bootstrapped().
+  // `founding`'s, nobody counts as removed, alarms and login tokens end. Durable when it returns. Offline: while no
+  // batch is open. REQUIRES: bootstrapped().
   virtual absl::Status Refound(const Founding& founding) = 0;
   // Makes `id` the beginning(), and records the ids of data directories, by member id, for the members that have none.
   // Durable when it returns.

@@ -11,17 +11,16 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "client/src/freer.h"
+#include "certificate/openssl.h"
 
 namespace keel::testing {
 namespace {
 
-using client::Freer;
-using Key = std::unique_ptr<EVP_PKEY, Freer<EVP_PKEY_free>>;
-using X509Ptr = std::unique_ptr<X509, Freer<X509_free>>;
+using Key = OpenSslPtr<EVP_PKEY>;
+using X509Ptr = OpenSslPtr<X509>;
 
 absl::StatusOr<std::string> ToPem(const std::function<int(BIO*)>& write) {
-  const std::unique_ptr<BIO, Freer<BIO_free_all>> out(BIO_new(BIO_s_mem()));
+  const OpenSslPtr<BIO> out(BIO_new(BIO_s_mem()));
   if (out == nullptr || write(out.get()) != 1) return absl::InternalError("cannot write PEM");
   char* data = nullptr;
   const auto bytes = static_cast<size_t>(BIO_get_mem_data(out.get(), &data));
@@ -31,7 +30,7 @@ absl::StatusOr<std::string> ToPem(const std::function<int(BIO*)>& write) {
 absl::Status Extend(X509* certificate, X509* issuer, int kind, const std::string& value) {
   X509V3_CTX context;
   X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
-  const std::unique_ptr<X509_EXTENSION, Freer<X509_EXTENSION_free>> extension(
+  const OpenSslPtr<X509_EXTENSION> extension(
       X509V3_EXT_conf_nid(nullptr, &context, kind, value.c_str()));
   if (extension == nullptr || X509_add_ext(certificate, extension.get(), -1) != 1) {
     return absl::InternalError(absl::StrCat("cannot make the extension ", value));

@@ -13,7 +13,7 @@ if(KEEL_LIBFUZZER)
     server/http/http_connection.cc server/http/query.cc server/http/request_parser.cc server/http/web_socket.cc
     server/net/certificate_names.cc server/net/client_origin.cc server/net/gzip.cc server/net/peer_address.cc
     server/net/refusal_log.cc server/net/request_target.cc server/net/tls_context.cc server/net/tls_session.cc
-    server/net/verified_chains.cc
+    server/net/revocations.cc server/net/verified_chains.cc
     server/rpc/client_session.cc server/rpc/grpc_framing.cc server/rpc/long_headers.cc server/rpc/outgoing_bytes.cc
     server/rpc/ping_guard.cc server/rpc/rpc_headers.cc server/rpc/rpc_methods.cc server/rpc/rpc_session.cc
     server/rpc/rpc_session_http.cc

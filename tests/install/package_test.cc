@@ -228,5 +228,27 @@ TEST_F(PackageTest, AMistakeInTheConfigurationIsSaidAndNothingChanges) {
   EXPECT_THAT(installed.err, HasSubstr("/etc/keel/keeld.yaml: heartbeat-interval: parse error"));
 }
 
+TEST_F(PackageTest, TheServiceStaysEnabledThroughARemovalButNotAPurge) {
+  const std::string link = root_ + "/etc/systemd/system/multi-user.target.wants/keeld.service";
+  if (!fs::exists(root_ + "/usr/bin/systemctl")) GTEST_SKIP() << "systemd is not installed";
+  Purge();
+  fs::create_directories(root_ + "/run/systemd/system");  // In a chroot, systemctl only makes and removes links.
+  ASSERT_EQ(Install(Package()).exit_code, 0);
+  ExecuteOk({"chroot", root_, "dpkg", "--remove", "keel-server"});
+  ASSERT_EQ(Install(Package()).exit_code, 0);
+  EXPECT_TRUE(fs::is_symlink(link));
+  EXPECT_EQ(Read(root_ + "/usr/share/doc/keel-server/copyright"), Read(SourcePath("LICENSE")));
+
+  // systemd prints the units of a boot with their dependencies.
+  const std::string boot = ExecuteOk({"chroot", "--userspec=keel:keel", root_, "/lib/systemd/systemd", "--test",
+                                      "--system", "--unit=multi-user.target", "--no-pager"});
+  EXPECT_THAT(boot, HasSubstr("Wants: keeld.service"));
+  const size_t target = boot.find("-> Unit multi-user.target:");
+  EXPECT_THAT(boot.substr(target, boot.find("-> Unit", target + 1) - target),
+              ::testing::Not(HasSubstr("After: keeld.service")));
+  Purge();
+  EXPECT_FALSE(fs::is_symlink(link));
+}
+
 }  // namespace
 }  // namespace keel

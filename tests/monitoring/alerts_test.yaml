@@ -279,6 +279,15 @@ tests:
       - {expr: *firing, eval_time: 1m, exp_samples: []}
       - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="KeelAuditRecordsDropped",job="keel-bad"}', value: 1}]}
 
+  - name: KeelNamespaceRefusesWrites
+    interval: 1m
+    input_series:
+      - {series: 'keel_namespace_refusing{job="keel-bad",instance="a",prefix="/a/",limit="keys"}', values: '1x9'}
+      - {series: 'keel_namespace_refusing{job="keel-good",instance="a",prefix="/a/",limit="keys"}', values: '1 stale'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="KeelNamespaceRefusesWrites",job="keel-bad"}', value: 1}]}
+
   - name: other jobs are left alone, and annotations are filled in
     interval: 1m
     input_series:

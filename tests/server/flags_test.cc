@@ -99,8 +99,6 @@ TEST(FlagsTest, WhatCannotBeDoneIsRefusedRatherThanIgnored) {
   };
   const Case kCases[] = {
       {{"--discovery-srv=example.com"}, "discovery"},
-      {{"--unsafe-no-fsync"}, "never acknowledges"},
-      {{"--enable-grpc-gateway=false"}, "Keel always does this"},
       {{"--config-file=/no/such/file"}, "configuration file /no/such/file: cannot be read"},
       {{"serve"}, "'serve' is not a valid flag"},
       {{"gateway", "start"}, "'gateway' is not available"},

@@ -75,7 +75,7 @@ Outcome RunArchiveRestore(Context& context, const ArchiveRestoreFlags& flags) {
   if (!context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
   absl::StatusOr<server::RestoredFromArchive> restored;
   {
-    ProgressBar bar(context.err, "replaying");
+    ProgressBar bar(context.err.raw(), "replaying");
     options.progress = [&bar](uint64_t done, uint64_t entries) {
       bar.Show(static_cast<double>(done), static_cast<double>(entries),
                absl::StrCat(done, " of ", entries, " entries"));

@@ -53,6 +53,10 @@ struct AuthCommands {
       password = *typed;
     }
     if (user.empty()) return Outcome::BadArguments("empty user name is not allowed");
+    if (password.empty() && !allows_empty_password) {
+      return Outcome::BadArguments(
+          "the password after the colon is empty; give one, or --no-password for a user who has a certificate");
+    }
     return Say(auth.AddUser(user, password), "User " + user + " created");
   }
   Outcome DeleteUser(Auth& auth) { return Say(auth.DeleteUser(user), "User " + user + " deleted"); }
@@ -133,6 +137,7 @@ struct AuthCommands {
   std::string data_dir = {};
   KeyArguments keys = {};
   bool no_password = false;
+  bool allows_empty_password = false;
   bool interactive = true;
   bool detail = false;
 };
@@ -174,6 +179,8 @@ void AddAuthCommands(CLI::App& app, Context& context, Outcome& outcome) {
   CLI::App* const add_user =
       prompting(of_user(add(user, "add", "make a user: NAME, or NAME:PASSWORD", &AuthCommands::AddUser)));
   add_user->add_option("--new-user-password", commands->password, "the password, instead of being asked for it");
+  add_user->add_flag("--allow-empty-password", commands->allows_empty_password,
+                     "accept NAME: although anybody can then log in");
   add_user->add_flag("--no-password", commands->no_password, "the user is identified by a client certificate only");
   of_user(add(user, "delete", "delete a user and end the user's tokens", &AuthCommands::DeleteUser));
   of_user(add(user, "get", "show a user's roles", &AuthCommands::GetUser))

@@ -92,7 +92,7 @@ Outcome RunPerf(Context& context, const CheckFlags& flags) {
   return OnEmptyPrefix(context, flags, "check perf", [&](Client& client, const Workload& workload) {
     LoadResult result;
     {
-      ProgressBar bar(context.err, "writing");
+      ProgressBar bar(context.err.raw(), "writing");
       const absl::Time start = absl::Now();
       result = RunLoad(client.kv(),
                        {.prefix = flags.prefix,
@@ -127,7 +127,7 @@ Outcome RunDatascale(Context& context, const CheckFlags& flags) {
     context.out.flush();
     LoadResult result;
     {
-      ProgressBar bar(context.err, "writing");
+      ProgressBar bar(context.err.raw(), "writing");
       result = RunLoad(client.kv(),
                        {.prefix = flags.prefix,
                         .puts = workload.pairs,

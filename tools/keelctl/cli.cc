@@ -1,5 +1,9 @@
 #include "tools/keelctl/cli.h"
 
+#include <unistd.h>
+
+#include <iostream>
+
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
@@ -77,7 +81,9 @@ Outcome ParseFailure(const CLI::ParseError& error, const CLI::App& app, const CL
 }  // namespace
 
 Context::Context(std::istream& in_stream, std::ostream& out_stream, std::ostream& err_stream)
-    : in(in_stream), out(out_stream), err(err_stream) {}
+    : in(in_stream),
+      out(out_stream, &out_stream == &std::cout && isatty(STDOUT_FILENO) == 1),
+      err(err_stream, &err_stream == &std::cerr && isatty(STDERR_FILENO) == 1) {}
 
 Context::~Context() = default;
 
@@ -85,6 +91,12 @@ absl::StatusOr<Client*> Context::client() {
   if (client_ == nullptr) {
     KEEL_RETURN_IF_ERROR(CompleteLogin(&flags.user, &flags.password, in, err));
     KEEL_ASSIGN_OR_RETURN(client_, Client::Create(flags.client_options()));
+    if (flags.unwrapped_login.has_value() &&
+        absl::StrContains(client_->auth().Status().status().message(), "authentication failed")) {
+      std::tie(flags.user, flags.password) = *std::exchange(flags.unwrapped_login, std::nullopt);
+      client_ = nullptr;
+      return client();
+    }
   }
   return client_.get();
 }
@@ -191,7 +203,7 @@ int Run(const Invocation& invocation, std::istream& in, std::ostream& out, std::
   out.flush();
   if (!out.good() && outcome.code == kExitOk) outcome = {kExitIo, "the output cannot be written"};
   if (!outcome.message.empty()) {
-    err << "Error: " << outcome.message << EndpointsAdvice(context.flags, outcome.message) << "\n";
+    context.err << "Error: " << outcome.message << EndpointsAdvice(context.flags, outcome.message) << "\n";
     if (outcome.message.ends_with("user name is empty") && context.flags.user.empty()) {
       err << "Where authentication is enabled, log in with --user NAME.\n";
     }

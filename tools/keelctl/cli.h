@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "tools/keelctl/global_flags.h"
 #include "tools/keelctl/outcome.h"
+#include "tools/keelctl/terminal_filter.h"
 
 namespace keel {
 class Client;
@@ -27,8 +28,8 @@ class Context {
 
   GlobalFlags flags;
   std::istream& in;
-  std::ostream& out;
-  std::ostream& err;
+  mutable TerminalFilter out;
+  mutable TerminalFilter err;
 
   // For watch: what stood after "--" on the command line, which is somebody else's command.
   std::vector<std::string> after_dashes;

@@ -175,9 +175,10 @@ class ConfigCommand {
                                .after = value.has_value() ? key : "/dev/null"};
       const std::string lines =
           is_text(before) && is_text(after) ? UnifiedDiff(before, after, names, isatty(STDOUT_FILENO) == 1) : "";
-      context_.out << (!lines.empty() ? lines
-                                      : absl::StrCat("--- ", names.before, "\n+++ ", names.after, "\n", before.size(),
-                                                     " bytes before, ", after.size(), " bytes after\n"));
+      context_.out.raw() << lines;
+      if (!lines.empty()) continue;
+      context_.out << "--- " << names.before << "\n+++ " << names.after << "\n"
+                   << before.size() << " bytes before, " << after.size() << " bytes after\n";
     }
   }
 

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/endpoint_set.h"
+#include "tools/keelctl/http_get.h"
 #include "tools/keelctl/printer.h"
 
 namespace keel::ctl {
@@ -38,11 +39,23 @@ EndpointHealth CheckHealth(Client& client, const std::string& endpoint) {
   return health;
 }
 
+// The member runs the same checks for /health, which needs no login.
+EndpointHealth CheckHealthPage(const GlobalFlags& flags, const std::string& endpoint) {
+  EndpointHealth health{.endpoint = endpoint};
+  const absl::Time start = absl::Now();
+  const absl::StatusOr<HttpPage> page = HttpGet(endpoint, "/health", flags.tls, flags.command_timeout);
+  health.took = absl::Now() - start;
+  health.healthy = page.ok() && page->body.starts_with(R"({"health":"true")");
+  if (!health.healthy) health.error = page.ok() ? "/health does not say that it is" : ErrorText(page.status());
+  return health;
+}
+
 // At once, so that a dead endpoint does not hold back the rest.
-std::vector<EndpointHealth> CheckAll(Client& client, const std::vector<std::string>& endpoints) {
+std::vector<EndpointHealth> CheckAll(const std::function<EndpointHealth(const std::string&)>& check_one,
+                                     const std::vector<std::string>& endpoints) {
   std::vector<std::future<EndpointHealth>> checks;
   for (const std::string& endpoint : endpoints) {
-    checks.push_back(std::async(std::launch::async, [&client, endpoint] { return CheckHealth(client, endpoint); }));
+    checks.push_back(std::async(std::launch::async, check_one, endpoint));
   }
   std::vector<EndpointHealth> rows;
   for (auto& check : checks) rows.push_back(check.get());
@@ -59,7 +72,7 @@ std::string WhoHasNotStarted(Client& client) {
   return "";
 }
 
-Outcome RunHealth(Context& context, bool whole_cluster, const std::string& wait) {
+Outcome RunHealth(Context& context, bool whole_cluster, const std::string& wait, bool over_http) {
   absl::Duration patience;
   if (!absl::ParseDuration(wait, &patience) || patience < absl::ZeroDuration()) {
     return Outcome::BadArguments(absl::StrCat("--wait: '", wait, "' is not a duration, such as 30s"));
@@ -68,11 +81,14 @@ Outcome RunHealth(Context& context, bool whole_cluster, const std::string& wait)
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
   const absl::Time give_up = Clock::Real().Now() + patience;
   const bool waits = patience > absl::ZeroDuration();
+  const auto check_one = [&](const std::string& endpoint) {
+    return over_http ? CheckHealthPage(context.flags, endpoint) : CheckHealth(**client, endpoint);
+  };
   while (true) {
     const std::string missing = waits && whole_cluster ? WhoHasNotStarted(**client) : "";
     auto endpoints = EndpointSet(context, whole_cluster);
     std::vector<EndpointHealth> rows;
-    if (endpoints.ok()) rows = CheckAll(**client, *endpoints);
+    if (endpoints.ok()) rows = CheckAll(check_one, *endpoints);
     const bool healthy =
         endpoints.ok() && std::all_of(rows.begin(), rows.end(), [](const EndpointHealth& row) { return row.healthy; });
     if (waits && (!healthy || !missing.empty()) && Clock::Real().Now() < give_up) {
@@ -136,9 +152,12 @@ void AddEndpointCommands(CLI::App& app, Context& context, Outcome& outcome) {
   auto revision = std::make_shared<int64_t>(0);
   endpoint->add_flag("--cluster", *whole_cluster, "every member of the cluster");
   auto wait = std::make_shared<std::string>("0s");
-  AddCommand(*endpoint, "health", "whether each endpoint commits", Formats::kNoProtobuf, context, outcome,
-             [&context, whole_cluster, wait] { return RunHealth(context, *whole_cluster, *wait); })
-      ->add_option("--wait", *wait, "ask again until all are healthy, for so long (such as 30s)")
+  auto http = std::make_shared<bool>(false);
+  CLI::App* health =
+      AddCommand(*endpoint, "health", "whether each endpoint commits", Formats::kNoProtobuf, context, outcome,
+                 [&context, whole_cluster, wait, http] { return RunHealth(context, *whole_cluster, *wait, *http); });
+  health->add_flag("--http", *http, "ask the page /health, which needs no login");
+  health->add_option("--wait", *wait, "ask again until all are healthy, for so long (such as 30s)")
       ->type_name("DURATION");
   AddCommand(*endpoint, "status", "where each endpoint stands", Formats::kNoProtobuf, context, outcome,
              [&context, whole_cluster] { return RunStatus(context, *whole_cluster); });

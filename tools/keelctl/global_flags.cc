@@ -19,6 +19,14 @@ std::string VariableName(const std::string& flag) {
   return absl::AsciiStrToUpper(absl::StrReplaceAll(flag, {{"-", "_"}}));
 }
 
+std::string AsTyped(const std::string& flag) {
+  for (const char* prefix : {"KEELCTL_", "ETCDCTL_"}) {
+    const char* const set = std::getenv(absl::StrCat(prefix, VariableName(flag)).c_str());
+    if (set != nullptr && *set != '\0') return set;
+  }
+  return "";
+}
+
 Outcome ReadDuration(const std::string& flag, const std::string& text, absl::Duration* out) {
   if (!absl::ParseDuration(text, out) || *out <= absl::ZeroDuration()) {
     return {kExitError,
@@ -175,6 +183,10 @@ Outcome RawFlags::Resolve(GlobalFlags* flags) const {
   // --user NAME:PASSWORD overrules a password in the environment.
   const bool is_complete = app_->count("--user") > 0 && absl::StrContains(user_, ":") && app_->count("--password") == 0;
   flags->password = is_complete ? "" : password_;
+  const std::pair unwrapped(flags->user, flags->password);
+  if (app_->count("--user") == 0 && absl::StrContains(user_, ":")) flags->user = AsTyped("user");
+  if (app_->count("--password") == 0 && !flags->password.empty()) flags->password = AsTyped("password");
+  if (std::pair(flags->user, flags->password) != unwrapped) flags->unwrapped_login = unwrapped;
   flags->token = token_;
   flags->hex = hex_;
   flags->base64 = base64_;

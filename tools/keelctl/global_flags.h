@@ -30,6 +30,9 @@ struct GlobalFlags {
   std::optional<TlsOptions> tls = std::nullopt;
   std::string user;  // Perhaps "name:password"; see CompleteLogin().
   std::string password;
+  // The user and password without the quotes or blanks that the environment has around them, if it has any. They are
+  // tried second, because `docker --env-file` leaves quotes that are not meant.
+  std::optional<std::pair<std::string, std::string>> unwrapped_login;
   std::string token;
   ReadFrom read_from = ReadFrom::kAny;
   int64_t min_revision = 0;

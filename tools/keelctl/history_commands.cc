@@ -30,7 +30,7 @@ Outcome RunHistory(Context& context, const std::string& key, int64_t limit) {
     return Outcome::Ok();
   }
   const bool colour = isatty(STDOUT_FILENO) == 1;
-  for (const Event& event : history->changes) context.out << EventLine(event, colour) << "\n";
+  for (const Event& event : history->changes) context.out.raw() << EventLine(event, colour) << "\n";
   if (history->compact_revision > 0) {
     context.err << "what was before revision " << history->compact_revision << " has been compacted\n";
   }
@@ -62,8 +62,8 @@ Outcome RunDiff(Context& context, const std::string& before_text, const std::str
   const auto name = [](const KeyValue& kv) {
     return absl::StrCat(kv.key, "@", kv.mod_revision, "\tversion ", kv.version);
   };
-  context.out << UnifiedDiff(before->value, after->value, {.before = name(*before), .after = name(*after)},
-                             isatty(STDOUT_FILENO) == 1);
+  context.out.raw() << UnifiedDiff(before->value, after->value, {.before = name(*before), .after = name(*after)},
+                                   isatty(STDOUT_FILENO) == 1);
   return {before->value == after->value ? kExitOk : kDifferent};
 }
 

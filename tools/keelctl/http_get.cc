@@ -10,6 +10,7 @@
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "base/url.h"
+#include "tools/keelctl/tls_setup.h"
 
 namespace keel::ctl {
 namespace {
@@ -31,16 +32,6 @@ size_t ReadDate(char* data, size_t size, size_t count, void* date) {
     if (seconds >= 0) *static_cast<std::optional<absl::Time>*>(date) = absl::FromTimeT(seconds);
   }
   return size * count;
-}
-
-void UseTls(CURL* curl, const TlsOptions& tls) {
-  if (!tls.ca_file.empty()) curl_easy_setopt(curl, CURLOPT_CAINFO, tls.ca_file.c_str());
-  if (!tls.cert_file.empty()) curl_easy_setopt(curl, CURLOPT_SSLCERT, tls.cert_file.c_str());
-  if (!tls.key_file.empty()) curl_easy_setopt(curl, CURLOPT_SSLKEY, tls.key_file.c_str());
-  if (tls.skip_verify) {
-    curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
-    curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
-  }
 }
 
 std::vector<Certificate> CertificatesOf(CURL* curl) {
@@ -85,7 +76,7 @@ absl::StatusOr<HttpPage> HttpGet(const std::string& endpoint, const std::string&
   curl_easy_setopt(curl.get(), CURLOPT_CERTINFO, 1L);
   char reason[CURL_ERROR_SIZE] = "";
   curl_easy_setopt(curl.get(), CURLOPT_ERRORBUFFER, reason);
-  UseTls(curl.get(), tls.value_or(TlsOptions{}));
+  KEEL_ASSIGN_OR_RETURN(const std::shared_ptr<void> trust, UseTls(curl.get(), tls.value_or(TlsOptions{})));
 
   page.asked = absl::Now();
   const CURLcode code = curl_easy_perform(curl.get());

@@ -9,6 +9,9 @@
 namespace keel::ctl {
 namespace {
 
+// The rest of a key with more slashes is one part, because the tree is printed and destroyed by recursion.
+constexpr int kTreeDepthMax = 100;
+
 struct Node {
   std::map<std::string, Node> children;  // By the part of the key, with its slash if more follows or it ends in one.
   const KeyValue* kv = nullptr;
@@ -43,8 +46,8 @@ std::string KeyTree(const std::vector<KeyValue>& kvs, const TreeStyle& style) {
   for (const KeyValue& kv : kvs) {
     Node* node = &root;
     size_t begin = 0;
-    while (begin < kv.key.size()) {
-      const size_t slash = kv.key.find('/', begin);
+    for (int depth = 0; begin < kv.key.size(); ++depth) {
+      const size_t slash = depth < kTreeDepthMax ? kv.key.find('/', begin) : std::string::npos;
       const size_t end = slash == std::string::npos ? kv.key.size() : slash + 1;
       node = &node->children[kv.key.substr(begin, end - begin)];
       begin = end;

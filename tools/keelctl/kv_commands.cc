@@ -84,6 +84,7 @@ Outcome RunGet(Context& context, const GetFlags& flags, bool stream, bool tree) 
     }
     return TreeGet(context, (*client)->kv(), *op, {.values = !flags.style.keys_only});
   }
+  context.out.Disable();  // Whoever asks for a value gets its bytes.
   // Another order than that of the keys has to be made of the whole.
   const bool in_pieces = stream && op->options.sort_target == SortTarget::kKey;
   if (in_pieces) return StreamGet(context, (*client)->kv(), *op, flags.style);

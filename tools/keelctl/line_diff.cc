@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "base/string_view.h"
+#include "tools/keelctl/text.h"
 
 namespace keel::ctl {
 namespace {
@@ -120,7 +121,7 @@ std::string UnifiedDiff(std::string_view before, std::string_view after, const D
   std::vector<Edit> edits = Script(Split(before), Split(after));
   MarkCuts(before, after, &edits);
   const auto painted = [&](const char* escape, const std::string& text) {
-    return colour ? absl::StrCat(escape, text, "\x1b[0m") : text;
+    return colour ? absl::StrCat(escape, Printable(text), "\x1b[0m") : text;
   };
   std::string out =
       absl::StrCat(painted("\x1b[1m", "--- " + names.before), "\n", painted("\x1b[1m", "+++ " + names.after), "\n");
@@ -151,7 +152,9 @@ std::string UnifiedDiff(std::string_view before, std::string_view after, const D
       a_count += edit.kind != '+';
       b_count += edit.kind != '-';
       const std::string line = absl::StrCat(std::string(1, edit.kind), edit.line);
-      absl::StrAppend(&body, edit.kind == ' ' ? line : painted(edit.kind == '-' ? "\x1b[31m" : "\x1b[32m", line), "\n");
+      const std::string unchanged = colour ? Printable(line) : line;
+      absl::StrAppend(&body, edit.kind == ' ' ? unchanged : painted(edit.kind == '-' ? "\x1b[31m" : "\x1b[32m", line),
+                      "\n");
       if (edit.cut) body += "\\ No newline at end of file\n";
     }
     absl::StrAppend(

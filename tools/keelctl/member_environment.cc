@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "base/url.h"
 
 namespace keel::ctl {
@@ -90,7 +91,9 @@ std::string MemberEnvironment(std::string name, const MembersResponse& response)
   }
   std::string text;
   const auto line = [&text](std::string_view variable, const std::string& value) {
-    if (!value.empty()) absl::StrAppend(&text, "ETCD_", std::string(variable), "=\"", value, "\"\n");
+    // A shell reads these lines, and the other members have chosen their own names.
+    const std::string quoted = absl::StrReplaceAll(value, {{"\\", "\\\\"}, {"\"", "\\\""}, {"$", "\\$"}, {"`", "\\`"}});
+    if (!value.empty()) absl::StrAppend(&text, "ETCD_", std::string(variable), "=\"", quoted, "\"\n");
   };
   line("NAME", name);
   line("INITIAL_CLUSTER", InitialCluster(name, response));

@@ -47,7 +47,7 @@ Outcome RunMirror(Context& context, const MirrorFlags& flags) {
   if (!destination.ok()) return Outcome::Of(destination.status(), kExitBadConnection);
 
   Interrupt::Install();
-  ProgressBar bar(context.err, "mirroring");
+  ProgressBar bar(context.err.raw(), "mirroring");
   int64_t keys = 0;
   int64_t of_first_copy = 0;
   absl::Time reported = absl::Now();

@@ -60,6 +60,22 @@ void WarnOfEtcdQuota(Context& context, uint64_t file_bytes) {
               << " bytes; etcd refuses writes unless its --quota-backend-bytes is above that\n";
 }
 
+// Returns the first endpoint that answers a linearizable read. Without a quorum, the member's data may be old, so the
+// choice is left to the user.
+absl::StatusOr<std::string> ChooseSource(Context& context, Client& client) {
+  if (context.flags.endpoints.size() == 1) return context.flags.endpoints.front();
+  for (const std::string& endpoint : context.flags.endpoints) {
+    const absl::Status read = client.kv().Get("health", {.count_only = true}, {.endpoint = endpoint}).status();
+    if (read.ok()) {
+      context.err << "saving from " << endpoint << "\n";
+      return endpoint;
+    }
+    if (absl::IsPermissionDenied(read) || absl::IsInvalidArgument(read)) return read;  // All members would say so.
+    context.err << "skipping " << endpoint << ": " << ErrorText(read) << "\n";
+  }
+  return absl::UnavailableError("no endpoint is healthy; to save what one member has, name it alone with --endpoints");
+}
+
 // `format` is empty when no flag names one.
 Outcome RunSave(Context& context, const std::string& name, const std::string& format) {
   if (!format.empty() && format != "keel" && format != "etcd") {
@@ -68,20 +84,17 @@ Outcome RunSave(Context& context, const std::string& name, const std::string& fo
   // Scripts that call etcdctl give the file to etcd's tools next.
   const bool wants_etcd = format.empty() ? context.is_named_etcdctl : format == "etcd";
   if (Outcome refused = CheckOutput(name); refused.code != kExitOk) return refused;
-  if (context.flags.endpoints.size() != 1) {
-    return {kExitInterrupted,
-            absl::StrCat("snapshot must be requested to one selected node, not multiple [",
-                         absl::StrJoin(context.flags.endpoints, " "), "]; name one with --endpoints")};
-  }
   auto client = context.client();
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
+  const absl::StatusOr<std::string> source = ChooseSource(context, **client);
+  if (!source.ok()) return Outcome::Of(source.status(), kExitInterrupted);
   CallOptions call;
   if (context.flags.command_timeout_given) call.timeout = context.flags.command_timeout;
   absl::StatusOr<SavedSnapshot> saved;
   {
-    ProgressBar bar(context.err, "saving");
+    ProgressBar bar(context.err.raw(), "saving");
     const auto save = wants_etcd ? &Maintenance::SaveEtcdSnapshot : &Maintenance::SaveSnapshot;
-    saved = ((*client)->maintenance().*save)(context.flags.endpoints.front(), OutputPath(name), ShownOn(bar), call);
+    saved = ((*client)->maintenance().*save)(*source, OutputPath(name), ShownOn(bar), call);
   }
   if (!saved.ok()) return Outcome::Of(saved.status(), kExitInterrupted);
   std::ostream& report = ReportSaved(context, name);
@@ -103,7 +116,7 @@ Outcome RunExport(Context& context, EtcdExportOptions options) {
   if (Outcome refused = CheckOutput(name); refused.code != kExitOk) return refused;
   absl::StatusOr<uint64_t> bytes;
   {
-    ProgressBar bar(context.err, "exporting");
+    ProgressBar bar(context.err.raw(), "exporting");
     bytes = ExportToEtcd(options, ShownOn(bar));
   }
   if (!bytes.ok()) return Outcome::Of(bytes.status());
@@ -130,7 +143,7 @@ Outcome RunRestore(Context& context, const RestoreFlags& flags,
   if (Outcome refused = flags.cluster.Resolve(&options); refused.code != kExitOk) return refused;
   absl::StatusOr<server::Restored> restored;
   {
-    ProgressBar bar(context.err, "restoring");
+    ProgressBar bar(context.err.raw(), "restoring");
     std::error_code unknown;
     const auto bytes = std::filesystem::file_size(options.file, unknown);
     GrowthWatch watch(bar, server::RestoreWorkDir(options.data_dir), unknown ? 0 : static_cast<int64_t>(bytes));

@@ -116,13 +116,31 @@ bool Unescape(std::string_view s, size_t* i, std::string* out) {
 
 }  // namespace
 
+std::string Printable(std::string_view bytes) {
+  std::string out;
+  while (!bytes.empty()) {
+    const size_t length = Utf8Length(bytes);
+    const std::string_view character = bytes.substr(0, std::max<size_t>(length, 1));
+    const auto last = static_cast<unsigned char>(character.back());
+    if (character == "\x7f" || (length == 2 && character[0] == '\xc2' && last < 0xa0)) {
+      absl::StrAppendFormat(&out, "\\u%04x", last);  // JSON leaves these as they are, and stays valid in this way.
+    } else if (length == 0 || (last < ' ' && last != '\n' && last != '\t')) {
+      absl::StrAppendFormat(&out, "\\x%02x", last);
+    } else {
+      out.append(character);
+    }
+    bytes.remove_prefix(character.size());
+  }
+  return out;
+}
+
 std::string GoQuote(std::string_view bytes) {
   std::string out = "\"";
   while (!bytes.empty()) {
     const char c = bytes.front();
     const size_t length = Utf8Length(bytes);
     if (length > 1) {
-      out.append(bytes.substr(0, length));
+      out.append(Printable(bytes.substr(0, length)));
       bytes.remove_prefix(length);
       continue;
     }

@@ -15,6 +15,8 @@ namespace keel::ctl {
 
 // In double quotes, with the escapes of a Go string literal: "a\nb", "\x00".
 std::string GoQuote(std::string_view bytes);
+// Returns the bytes with escapes in place of control characters and invalid UTF-8. Line feeds and tabs stay.
+std::string Printable(std::string_view bytes);
 // The reverse, for txn scripts: a double-quoted literal with escapes, or a raw one in back quotes.
 absl::StatusOr<std::string> GoUnquote(std::string_view literal);
 // The literal that `text` begins with: up to the quote that closes its first character. Empty: none does.

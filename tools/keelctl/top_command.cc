@@ -102,7 +102,7 @@ Outcome RunTop(Context& context, const TopFlags& flags) {
                        .namespaces = NamespaceRows(before, now, flags.sort)};
     if (live) {
       // From the top corner; what is left of the last picture goes.
-      context.out << "\x1b[H\x1b[2Jkeelctl top  every " << absl::FormatDuration(interval) << ", q ends it\n\n";
+      context.out.raw() << "\x1b[H\x1b[2Jkeelctl top  every " << absl::FormatDuration(interval) << ", q ends it\n\n";
     }
     context.out << (context.flags.format == Format::kJson ? TopJson(view) : TopText(view));
     context.out.flush();

@@ -12,6 +12,7 @@
 #include "tools/keelctl/child_command.h"
 #include "tools/keelctl/command_line.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/event_handler.h"
 #include "tools/keelctl/event_line.h"
 #include "tools/keelctl/printer.h"
 #include "tools/keelctl/text.h"
@@ -86,21 +87,9 @@ absl::StatusOr<WatchPlan> PlanOf(const WatchFlags& flags, std::vector<std::strin
                    .human = flags.human};
 }
 
-// The same names and quoting as etcdctl, so that handlers written for it work; and the bytes as they are.
-Outcome RunHandler(const std::vector<std::string>& command, const ResponseHeader& header, const Event& event) {
-  const std::string type = event.type == Event::Type::kPut ? "PUT" : "DELETE";
-  std::vector<std::string> environment = {absl::StrCat("ETCD_WATCH_REVISION=", header.revision),
-                                          absl::StrCat("ETCD_WATCH_EVENT_TYPE=", GoQuote(type)),
-                                          absl::StrCat("ETCD_WATCH_KEY=", GoQuote(event.kv.key)),
-                                          absl::StrCat("ETCD_WATCH_VALUE=", GoQuote(event.kv.value)),
-                                          absl::StrCat("KEEL_WATCH_REVISION=", event.kv.mod_revision),
-                                          absl::StrCat("KEEL_WATCH_TYPE=", type)};
-  // The environment cannot hold a zero byte.
-  for (const auto& [name, bytes] :
-       {std::pair("KEEL_WATCH_KEY=", &event.kv.key), {"KEEL_WATCH_VALUE=", &event.kv.value}}) {
-    if (bytes->find('\0') == std::string::npos) environment.push_back(absl::StrCat(name, *bytes));
-  }
-  const auto result = RunChildCommand(command, environment);
+Outcome RunHandler(const std::vector<std::string>& command, const ResponseHeader& header, const Event& event,
+                   std::ostream& err) {
+  const auto result = RunEventCommand(command, header, event, err);
   if (!result.ok()) return Outcome::Of(result.status());
   if (result->exit_code != 0) {
     std::vector<std::string> quoted;
@@ -135,7 +124,7 @@ Outcome Follow(Context& context, const WatchPlan& plan, Watcher& watcher, absl::
     }
     if (is_idle || response->canceled) continue;  // After a cancellation the next call says why.
     if (plan.human) {
-      for (const Event& event : response->events) context.out << EventLine(event, colour) << "\n";
+      for (const Event& event : response->events) context.out.raw() << EventLine(event, colour) << "\n";
       if (response->is_progress()) context.out << "rev " << response->header.revision << "  nothing new\n";
       context.out.flush();
     } else {
@@ -148,7 +137,9 @@ Outcome Follow(Context& context, const WatchPlan& plan, Watcher& watcher, absl::
     if (!context.out.good()) return {kExitIo, "the output cannot be written"};
     if (plan.handler.empty()) continue;
     for (const Event& event : response->events) {
-      if (Outcome outcome = RunHandler(plan.handler, response->header, event); outcome.code != kExitOk) return outcome;
+      if (Outcome outcome = RunHandler(plan.handler, response->header, event, context.err); outcome.code != kExitOk) {
+        return outcome;
+      }
     }
   }
 }
@@ -252,8 +243,9 @@ void AddWatchCommand(CLI::App& app, Context& context, Outcome& outcome) {
                                  [&context, flags] { return RunWatch(context, *flags); });
   flags->AddTo(*command);
   command->add_flag("--human", flags->human, "one line per change, with what was there before");
-  command->add_option("--exec", flags->exec,
-                      "run this with sh for every change; it finds KEEL_WATCH_TYPE, _KEY, _VALUE and _REVISION");
+  command->add_option(
+      "--exec", flags->exec,
+      "run this with sh for every change; it finds KEEL_WATCH_TYPE, _KEY, _VALUE, _VALUE_FILE and _REVISION");
   command->add_flag("-i,--interactive", flags->interactive, "read watches and progress requests from standard input");
 }
 

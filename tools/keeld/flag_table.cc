@@ -12,6 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
+#include "tools/document/yaml.h"
 #include "tools/keeld/setting_text.h"
 
 namespace keel::keeld {
@@ -41,6 +42,14 @@ absl::Status SetNumber(std::string_view text, Config* config) {
   if (!fits && number.magnitude > 0) return Bad(absl::StrCat("value out of range; the largest is ", kMax));
   const auto magnitude = static_cast<Number>(number.magnitude);
   config->*field = number.negative ? static_cast<Number>(0 - magnitude) : magnitude;
+  return absl::OkStatus();
+}
+
+template <uint32_t server::ClientLimits::*field>
+absl::Status SetClientLimit(std::string_view text, Config* config) {
+  KEEL_ASSIGN_OR_RETURN(const WholeNumber number, ReadWholeNumber(text));
+  if (number.negative || number.magnitude > UINT32_MAX) return Bad(absl::StrCat("must be within 0 to ", UINT32_MAX));
+  config->client_limits.*field = static_cast<uint32_t>(number.magnitude);
   return absl::OkStatus();
 }
 
@@ -215,14 +224,50 @@ absl::Status SetLogFormat(std::string_view text, Config* config) {
 }
 
 absl::Status SetLogOutputs(std::string_view text, Config* config) {
-  const std::vector<std::string> outputs = SplitList(text);
+  std::vector<std::string> outputs = SplitList(text);
   if (outputs.empty()) return Bad("names no output");
-  for (const std::string& output : outputs) {
-    if (output == "systemd/journal") return Bad("systemd/journal is not supported; use stderr, which a unit captures");
+  for (std::string& output : outputs) {
+    if (output == "systemd/journal") output = "stderr";  // A unit sends that to the journal.
     if (output == "default" && outputs.size() > 1) return Bad("default cannot be combined with other outputs");
   }
   config->log_outputs = outputs;
   return absl::OkStatus();
+}
+
+absl::Status SetLogRotation(std::string_view text, Config* config) {
+  return ReadSwitch(text, &config->log_rotation.enabled);
+}
+
+absl::Status SetLogRotationLimits(std::string_view text, Config* config) {
+  KEEL_ASSIGN_OR_RETURN(const auto documents, document::ParseYaml(text));  // JSON is YAML too.
+  if (documents.empty()) return absl::OkStatus();
+  if (documents[0]->kind != document::YamlNode::Kind::kMapping)
+    return Bad(R"(write an object such as {"maxsize": 100})");
+  absl::Status ignored;
+  for (const auto& [key, value] : documents[0]->entries) {
+    const std::string name = absl::AsciiStrToLower(key->text);
+    if (name != "maxsize" && name != "maxbackups" && name != "maxage") {
+      if (value->text != "false") ignored = absl::UnimplementedError(absl::StrCat(key->text, " has no effect in Keel"));
+      continue;
+    }
+    KEEL_ASSIGN_OR_RETURN(const WholeNumber number, ReadWholeNumber(value->text));
+    if (number.negative || number.magnitude > 100000) return Bad(absl::StrCat(name, " must be within 0 to 100000"));
+    if (number.magnitude == 0) continue;
+    if (name == "maxsize") config->log_rotation.file_bytes = number.magnitude << 20;
+    if (name == "maxbackups") config->log_rotation.files_kept = number.magnitude;
+    if (name == "maxage") config->log_rotation.days_kept = static_cast<int>(number.magnitude);
+  }
+  return ignored;
+}
+
+absl::Status SetKeepConnections(std::string_view text, Config* config) {
+  return ReadSwitch(text, &config->tls_limits.keeps_connections);
+}
+
+// For a list of URLs whose default is empty.
+template <std::vector<Url> Config::*field>
+absl::Status SetOptionalUrls(std::string_view text, Config* config) {
+  return text.empty() ? absl::OkStatus() : SetUrls<field>(text, config);
 }
 
 absl::Status SetLogger(std::string_view text, Config*) {
@@ -279,9 +324,6 @@ absl::Status SetTlsVersion(std::string_view text, Config* config) {
 }
 
 constexpr std::string_view kNoDiscovery = "discovery is not available in Keel; list the members in --initial-cluster";
-constexpr std::string_view kNoSplit = "Keel serves HTTP beside gRPC on the client URLs";
-constexpr std::string_view kNotYet = "not available in this version of Keel";
-constexpr std::string_view kAlwaysOn = "Keel always does this";
 constexpr FlagKind kBool = FlagKind::kBool;
 constexpr FlagKind kDuration = FlagKind::kDuration;
 
@@ -294,6 +336,9 @@ constexpr Flag kFlags[] = {
      .help = "Human-readable name of this member.",
      .set = SetText<&Config::name>},
     {.name = "data-dir", .help = "Directory of all data (default: <name>.keel).", .set = SetText<&Config::data_dir>},
+    {.name = "wal-dir",
+     .help = "Directory of the Raft log (default: <data-dir>/log).",
+     .set = SetText<&Config::wal_dir>},
     {.name = "heartbeat-interval",
      .default_text = "100",
      .help = "Milliseconds between heartbeats.",
@@ -326,6 +371,26 @@ constexpr Flag kFlags[] = {
      .default_text = "4294967295",
      .help = "Concurrent streams of one client connection.",
      .set = SetNumber<&Config::max_concurrent_streams>},
+    {.name = "max-connections",
+     .default_text = "50000",
+     .help = "Client connections to this member; nobody may hold more than remain free. 0: no limit.",
+     .set = SetClientLimit<&server::ClientLimits::connections>},
+    {.name = "max-streams",
+     .default_text = "80000",
+     .help = "Watch, keep-alive and other streams at this member; nobody may hold more than remain free. 0: no limit.",
+     .set = SetClientLimit<&server::ClientLimits::streams>},
+    {.name = "max-watchers",
+     .default_text = "1000000",
+     .help = "Watchers at this member; nobody may hold more than remain free. 0: no limit.",
+     .set = SetClientLimit<&server::ClientLimits::watchers>},
+    {.name = "max-waiters",
+     .default_text = "100000",
+     .help = "Calls that wait at this member, as for a lock; nobody may hold more than remain free. 0: no limit.",
+     .set = SetClientLimit<&server::ClientLimits::waiters>},
+    {.name = "max-leases",
+     .default_text = "2000000",
+     .help = "Leases in the cluster; nobody may hold more than remain free. 0: no limit.",
+     .set = SetClientLimit<&server::ClientLimits::leases>},
     {.name = "max-reply-bytes",
      .default_text = "134217728",
      .help = "Memory for one reply; a larger range is sent in parts if it is in key order, and refused otherwise.",
@@ -345,14 +410,22 @@ constexpr Flag kFlags[] = {
      .set = SetUrls<&Config::advertise_client_urls>},
     {.name = "listen-metrics-urls",
      .help = "Further URLs that serve only /metrics and the health checks.",
-     .set = SetUrls<&Config::listen_metrics_urls>},
+     .set = SetOptionalUrls<&Config::listen_metrics_urls>},
+    {.name = "listen-client-http-urls",
+     .help = "Further URLs to listen on for clients. Keel serves HTTP and gRPC on all of them.",
+     .set = SetOptionalUrls<&Config::listen_client_http_urls>},
+    {.name = "enable-grpc-gateway",
+     .kind = kBool,
+     .default_text = "true",
+     .help = "Serve the JSON gateway at /v3/, which the console needs too.",
+     .set = SetBool<&Config::gateway>},
     {.name = "cors",
-     .default_text = "*",
-     .help = "Comma-separated origins whose pages may read answers of the HTTP side; *: all.",
+     .help = "Comma-separated origins whose web pages may use this member; *: all (default: only its own).",
      .set = SetOrigins},
     {.name = "host-whitelist",
-     .default_text = "*",
-     .help = "Comma-separated names under which HTTP requests may ask for this member; *: all.",
+     .help =
+         "Comma-separated names under which plain HTTP requests may ask for this member; *: all (default: local and "
+         "advertised names if it listens only on loopback, otherwise all).",
      .set = SetNames<&Config::host_whitelist>},
     {.name = "console",
      .kind = kBool,
@@ -456,6 +529,17 @@ constexpr Flag kFlags[] = {
      .default_text = "false",
      .help = "Members may call from addresses that their certificates are not for.",
      .set = SetBool<&Config::peer_skip_client_san_verification>},
+    {.name = "peer-accept-client-certificates",
+     .kind = kBool,
+     .default_text = "false",
+     .help = "Admit at the peer port even certificates that were made for clients. Their holders can take over the "
+             "cluster.",
+     .set = SetBool<&Config::peer_accept_client_certificates>},
+    {.name = "tls-keep-connections",
+     .kind = kBool,
+     .default_text = "false",
+     .help = "Keep a connection open when the other side's certificate expires or is revoked.",
+     .set = SetKeepConnections},
     {.name = "cipher-suites",
      .help = "Comma-separated names of those for TLS 1.2 (default: a good choice).",
      .set = SetCipherSuites},
@@ -610,6 +694,15 @@ constexpr Flag kFlags[] = {
      .default_text = "default",
      .help = "Comma-separated: default (stderr), stderr, stdout, or file paths.",
      .set = SetLogOutputs},
+    {.name = "enable-log-rotation",
+     .kind = kBool,
+     .default_text = "false",
+     .help = "Rotate the files of --log-outputs: keel.log becomes keel.1.log, and so on.",
+     .set = SetLogRotation},
+    {.name = "log-rotation-config-json",
+     .default_text = R"({"maxsize": 100, "maxbackups": 1000, "maxage": 0})",
+     .help = "MiB of one log file, the number of old files, and the days for which they are kept.",
+     .set = SetLogRotationLimits},
     {.name = "metrics",
      .default_text = "basic",
      .help = "'basic' has grpc_server_handling_seconds of unary calls; 'extensive' also of streams, Lock and Campaign.",
@@ -680,7 +773,10 @@ constexpr Flag kFlags[] = {
     {.name = "experimental-enable-lease-checkpoint-persist", .kind = kBool, .default_text = "true"},
     {.name = "experimental-txn-mode-write-with-shared-buffer", .kind = kBool, .default_text = "true"},
     {.name = "experimental-stop-grpc-service-on-defrag", .kind = kBool, .default_text = "false"},
-    {.name = "log-rotation-config-json"},
+    {.name = "socket-reuse-port", .kind = kBool, .default_text = "false"},
+    {.name = "enable-v2", .kind = kBool, .default_text = "false"},
+    {.name = "pre-vote", .kind = kBool, .default_text = "true"},
+    {.name = "unsafe-no-fsync", .kind = kBool, .default_text = "false"},
 
     // Settings that had lost their meaning before Keel began.
     {.name = "cluster-active-size", .silent = true},
@@ -717,24 +813,13 @@ constexpr Flag kFlags[] = {
     {.name = "proxy-read-timeout", .silent = true},
 
     // Refused unless they are at their default: ignoring them would be less safe or less than what was asked for.
-    {.name = "wal-dir", .refusal = kNotYet},
-    {.name = "pre-vote", .kind = kBool, .default_text = "true", .refusal = kAlwaysOn},
-    {.name = "enable-grpc-gateway", .kind = kBool, .default_text = "true", .refusal = kAlwaysOn},
-    {.name = "unsafe-no-fsync",
-     .kind = kBool,
-     .default_text = "false",
-     .refusal = "Keel never acknowledges what is not on disk"},
-    {.name = "listen-client-http-urls", .refusal = kNoSplit},
-    {.name = "socket-reuse-port", .kind = kBool, .default_text = "false", .refusal = kNotYet},
     {.name = "discovery-srv", .refusal = kNoDiscovery},
     {.name = "discovery-token", .refusal = kNoDiscovery},
     {.name = "discovery-endpoints", .refusal = kNoDiscovery},
     {.name = "discovery-user", .refusal = kNoDiscovery},
     {.name = "discovery-password", .refusal = kNoDiscovery},
     {.name = "discovery", .refusal = kNoDiscovery},
-    {.name = "enable-v2", .kind = kBool, .default_text = "false", .refusal = "Keel serves the v3 protocol only"},
     {.name = "proxy", .default_text = "off", .refusal = "Keel is no proxy"},
-    {.name = "enable-log-rotation", .kind = kBool, .default_text = "false", .refusal = kNotYet},
 };
 
 }  // namespace

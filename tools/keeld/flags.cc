@@ -130,6 +130,10 @@ absl::Status Apply(const Given& given, const std::string& source, absl::StatusCo
     const absl::Status status = flag.set(value, &line->config);
     if (status.ok() && value != given.value) KeepQuotedDirectory(given, line);
     if (status.ok()) return status;
+    if (absl::IsUnimplemented(status)) {
+      line->warnings.push_back(absl::StrCat(source, ": ", status.message()));
+      return absl::OkStatus();
+    }
     if (absl::EndsWith(ToAbsl(flag.name), "urls") || flag.name == "initial-cluster") {
       bad_value = absl::StatusCode::kFailedPrecondition;  // The flags are well-formed, the addresses are not.
     }
@@ -146,6 +150,23 @@ absl::Status Apply(const Given& given, const std::string& source, absl::StatusCo
   return absl::OkStatus();
 }
 
+absl::Status ApplyDefaults(const Environment& environment, CommandLine* line) {
+  for (const Flag& flag : FlagTable()) {
+    const auto found = environment.find("KEEL_DEFAULT_" + EnvironmentName(flag.name).substr(kEnvironmentPrefix.size()));
+    if (found == environment.end() || Unwrap(found->second).empty()) continue;
+    KEEL_RETURN_IF_ERROR(
+        Apply({&flag, found->first, found->second}, found->first, absl::StatusCode::kFailedPrecondition, line));
+  }
+  return absl::OkStatus();
+}
+
+// `keelctl member add` prints three variables that etcdctl and Keel 0.1 leave to the script that starts the member.
+bool IsSuggestionOfMemberAdd(const Flag& flag, const Environment& environment) {
+  const auto state = environment.find("ETCD_INITIAL_CLUSTER_STATE");
+  return state != environment.end() && Unwrap(state->second) == "existing" &&
+         (flag.name == "listen-peer-urls" || flag.name == "listen-client-urls" || flag.name == "advertise-client-urls");
+}
+
 absl::Status ApplyEnvironment(const Environment& environment, const std::vector<Given>& given, CommandLine* line) {
   std::set<std::string> known = {"ETCD_UNSUPPORTED_ARCH", "ETCD_CLIENT_DEBUG", "ETCD_VERIFY"};
   for (const Flag& flag : FlagTable()) {
@@ -156,6 +177,10 @@ absl::Status ApplyEnvironment(const Environment& environment, const std::vector<
       const auto found = environment.find(variable);
       if (found == environment.end() || Unwrap(found->second).empty()) continue;
       if (std::any_of(given.begin(), given.end(), [&](const Given& g) { return g.flag == &flag; })) {
+        if (IsSuggestionOfMemberAdd(flag, environment)) {
+          line->warnings.push_back(absl::StrCat(variable, " is overruled by --", ToAbsl(flag.name)));
+          continue;
+        }
         return absl::FailedPreconditionError(
             absl::StrCat("conflicting environment variable is shadowed by corresponding command-line flag (either "
                          "unset environment variable or disable flag): ",
@@ -222,9 +247,11 @@ absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arg
   KEEL_ASSIGN_OR_RETURN(const std::vector<Given> given, SplitFlags(args, &line.action));
   if (line.action == CommandLine::Action::kHelp || line.action == CommandLine::Action::kVersion) return line;
   if (const std::string path = ConfigFilePath(given, environment); !path.empty()) {
+    line.file = path;
     KEEL_RETURN_IF_ERROR(ApplyFile(path, &line));
     return line;
   }
+  KEEL_RETURN_IF_ERROR(ApplyDefaults(environment, &line));
   for (const Given& setting : given) {
     KEEL_RETURN_IF_ERROR(Apply(setting, absl::StrCat("-", setting.written), absl::StatusCode::kInvalidArgument, &line));
   }

@@ -4,6 +4,7 @@
 //
 //   -name n1, --name n1, -name=n1, --name=n1 are the same; booleans take their value only as --flag=false.
 //   ETCD_<FLAG> in the environment stands for a flag that is not given.
+//   KEEL_DEFAULT_<FLAG> replaces the default, and yields to both. The container image uses it.
 //   --config-file, or ETCD_CONFIG_FILE, replaces all other flags and variables by a file.
 
 #include <map>
@@ -20,6 +21,7 @@ struct CommandLine {
 
   Action action = Action::kRun;
   server::Config config;  // Not validated as a whole yet.
+  std::string file;       // The configuration file, if there is one.
   // To be logged once the log is configured: settings without effect, variables that are not understood.
   std::vector<std::string> warnings;
 };

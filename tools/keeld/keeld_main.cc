@@ -16,6 +16,7 @@
 #include "absl/synchronization/mutex.h"
 #include "base/descriptor_limit.h"
 #include "base/log.h"
+#include "certificate/pair_files.h"
 #include "server/bootstrap.h"
 #include "server/server.h"
 #include "server/start_check.h"
@@ -135,10 +136,14 @@ std::optional<int> RunMember(const server::Config& config, StopSignal* stop) {
 }
 
 int Run(CommandLine line) {
-  const absl::Status log = ConfigureLog(
-      {.level = line.config.log_level, .format = line.config.log_format, .outputs = line.config.log_outputs});
+  const absl::Status log = ConfigureLog({.level = line.config.log_level,
+                                         .format = line.config.log_format,
+                                         .outputs = line.config.log_outputs,
+                                         .rotation = line.config.log_rotation});
   if (!log.ok()) return Fail("cannot open the log output", log);
   for (const std::string& warning : line.warnings) KEEL_LOG_WARN(warning);
+  if (!line.config.archive_command.empty())
+    WarnIfWorldReadable(line.file, "archive-command, and any credentials in it");
   // Before any thread starts, so that all inherit it and the signals come to who waits for them.
   const sigset_t signals = StopSignals();
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);

@@ -23,7 +23,7 @@ class Gate;
 }  // namespace client
 
 // The gate is closed while the key `name` exists. It belongs to no session: it stays closed until somebody releases it,
-// whatever becomes of who closed it. Other languages' clients that have the recipe use the same key. A release wakes
+// whatever becomes of who closed it. The recipe of etcd's Go client uses the same key. A release wakes
 // all that wait, which is its purpose. Hold writes a helper key as Queue does. Thread-safe; `client` must outlive it.
 class Barrier {
  public:

@@ -24,7 +24,7 @@ class Meeting;
 }  // namespace client
 
 // Who enters creates name + "/waiters/" + a number of its own, attached to its session; the last to come creates
-// name + "/ready", the last to leave deletes it. Other languages' clients that have the recipe use the same keys. One
+// name + "/ready", the last to leave deletes it. The recipe of etcd's Go client uses the same keys. One
 // that dies inside counts as having left, once its lease has expired; if it dies while the others still come together,
 // another may take its place. Nobody is counted who has given up before the round begins; with more than 127
 // participants this holds for the first 126, which is what one transaction has room for. Who has left may enter the

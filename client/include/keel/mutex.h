@@ -29,8 +29,9 @@ class Turn;
 }  // namespace client
 
 // The key is name + "/" + the session's lease in lowercase hex, attached to the lease; whoever has the lowest
-// create_revision below name + "/" holds the lock. Other languages' clients use the same keys, so they exclude each
-// other. A waiter watches only the one before it. A helper key "__" + name + "/" + number goes with the object, or with
+// create_revision below name + "/" holds the lock. The Lock service and etcd's Go client use the same keys, so they
+// exclude each other. The locks of Python's and Node's etcd3 packages use other keys and do NOT exclude this one.
+// A waiter watches only the one before it. A helper key "__" + name + "/" + number goes with the object, or with
 // the session: it keeps a request that was sent again, or comes late, from locking twice.
 //
 // Each object holds the lock for itself, whichever threads use it: two objects of one session exclude each other. A

@@ -25,7 +25,7 @@ namespace keel {
 
 // An item is the key name + "/" + priority, five digits + "/" + a sequence number, sixteen digits; the first in byte
 // order comes first, so that 0 is the most urgent and equals come in the order of arrival. The key "__" + name + "/" +
-// priority is written with each item and stays. Other languages' clients that have the recipe use the same keys. All
+// priority is written with each item and stays. The recipe of etcd's Go client uses the same keys. All
 // else is as for Queue.
 class PriorityQueue {
  public:

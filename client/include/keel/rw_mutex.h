@@ -32,7 +32,7 @@ class RwTurn;
 
 // The key is name + "/read/" or name + "/write/" + a number of its own, attached to the session's lease. A writer waits
 // for every key below name + "/" that was created before its own, a reader only for those of writers: all take turns in
-// order of arrival, so that neither readers nor writers are starved. Other languages' clients that have the recipe use
+// order of arrival, so that neither readers nor writers are starved. The recipe of etcd's Go client uses
 // the same keys. A waiter watches only the last of those it waits for: the end of a writer wakes the readers behind it,
 // who all go on, or one writer.
 //

@@ -5,7 +5,7 @@ import {session} from './session.js';
 
 // Longer than the member's own limit, whose error says more.
 const TIMEOUT_MS = 12000;
-const NEEDS_SIGN_IN = /user name is empty|invalid auth token|revision of auth store is old/;
+const NEEDS_SIGN_IN = /user name is empty|invalid auth token|revision of auth store is old|CommonName of client/;
 const [CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, PERMISSION_DENIED, UNAVAILABLE] = [1, 2, 4, 7, 14];
 
 export class ApiError extends Error {

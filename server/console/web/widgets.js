@@ -17,10 +17,6 @@ const EXPLANATIONS = [
   [/database space exceeded/, 'The cluster is out of space and refuses writes.'],
   [/too large|larger than max/, 'This is larger than the store accepts.'],
   [/authentication failed/, 'The user name or the password is wrong.'],
-  [
-    /CommonName of client/,
-    'The console signs in by password, and cannot be used with a certificate that names a user.',
-  ],
 ];
 
 // `tone` is 'ok', 'warning', 'problem', 'accent' or 'plain'.

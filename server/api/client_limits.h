@@ -1,0 +1,16 @@
+#pragma once
+
+#include <cstdint>
+
+namespace keel::server {
+
+// How many things the clients of one member may hold together. Zero means no limit.
+struct ClientLimits {
+  uint32_t connections = 50'000;
+  uint32_t streams = 80'000;
+  uint32_t watchers = 1'000'000;
+  uint32_t waiters = 100'000;
+  uint32_t leases = 2'000'000;
+};
+
+}  // namespace keel::server

@@ -1,0 +1,42 @@
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <string>
+#include <vector>
+#include "absl/synchronization/mutex.h"
+#include "certificate/trust.h"
+
+namespace keel::server {
+
+// The contents of a file of certificate revocation lists. Immutable.
+class Revocations {
+ public:
+  // `bytes` are PEM or DER. The error continues a sentence that begins with the file's name.
+  static absl::StatusOr<std::shared_ptr<const Revocations>> Parse(const std::string& bytes, const TrustStore& trust);
+
+  bool Contains(X509* certificate) const;
+
+ private:
+  struct List {
+    OpenSslPtr<X509_CRL> list;
+    bool is_issuer_trusted = false;  // Any other issuer's list is matched by the serial number alone.
+  };
+  std::vector<List> lists_;
+};
+
+// The revocations that are in force on one port. All its contexts share this, so that open connections see a change.
+class CurrentRevocations {
+ public:
+  void Set(std::shared_ptr<const Revocations> revocations);
+  bool Contains(X509* certificate) const;
+  // The value grows with each Set().
+  uint64_t version() const { return version_.load(std::memory_order_acquire); }
+
+ private:
+  mutable absl::Mutex mu_;
+  std::shared_ptr<const Revocations> revocations_ ABSL_GUARDED_BY(mu_);
+  std::atomic<uint64_t> version_{0};
+};
+
+}  // namespace keel::server

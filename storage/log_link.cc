@@ -1,0 +1,64 @@
+#include "storage/log_link.h"
+
+#include <filesystem>
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "storage/disk.h"
+
+namespace keel::storage {
+namespace {
+
+bool HoldsFiles(const std::string& dir) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(dir, error), end; !error && it != end; it.increment(error)) {
+    if (it->path().filename() != "lost+found") return true;
+  }
+  return error && error != std::errc::no_such_file_or_directory;
+}
+
+std::filesystem::path ResolvedDir(const std::string& path) {
+  std::error_code error;
+  const std::filesystem::path absolute = std::filesystem::absolute(path, error);
+  const std::filesystem::path resolved = std::filesystem::weakly_canonical(absolute, error);
+  return (error ? absolute : resolved) / "";
+}
+
+bool NeedsLogLink(const std::string& data_dir, const std::string& wal_dir) {
+  return !wal_dir.empty() && ResolvedDir(wal_dir) != ResolvedDir(data_dir + "/log");
+}
+
+}  // namespace
+
+absl::Status CheckLogLink(const std::string& data_dir, const std::string& wal_dir, bool has_run) {
+  if (!NeedsLogLink(data_dir, wal_dir)) return absl::OkStatus();
+  const auto refused = [&](const std::string& why) {
+    return absl::FailedPreconditionError(absl::StrCat("--wal-dir=", wal_dir, " ", why));
+  };
+  if (ResolvedDir(data_dir).string().starts_with(ResolvedDir(wal_dir).string())) {
+    return refused("contains the data directory; give the log a directory of its own");
+  }
+  if (HoldsFiles(data_dir + "/log")) {
+    return refused(
+        absl::StrCat("is not where the log is; stop the member, and move all files of ", data_dir, "/log/ there"));
+  }
+  if (!has_run && HoldsFiles(wal_dir)) {
+    return refused(
+        "is not an empty directory, but the member is new; mount the data directory that it belongs to, or name an "
+        "empty one");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status LinkLogDir(const std::string& data_dir, const std::string& wal_dir, bool has_run) {
+  if (!NeedsLogLink(data_dir, wal_dir)) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(CheckLogLink(data_dir, wal_dir, has_run));
+  KEEL_RETURN_IF_ERROR(CreateDirs(wal_dir));
+  const std::string link = data_dir + "/log";
+  std::error_code error;
+  std::filesystem::remove(link, error);  // It is an empty directory, or a link to one.
+  if (!error) std::filesystem::create_directory_symlink(ResolvedDir(wal_dir), link, error);
+  if (error) return ErrnoStatus(error.value(), absl::StrCat("link ", link, " to --wal-dir"));
+  return Disk::Real().SyncDir(data_dir);
+}
+
+}  // namespace keel::storage

@@ -1,0 +1,37 @@
+"""Members in mount namespaces of their own."""
+
+import os
+
+from harness import AUTHORITY, LOOPBACK, Case, Server, certify, run, serving, write
+
+UNSHARE = ["unshare", "--map-root-user", "--mount"]
+
+
+def after_mounting(what):
+    return [*UNSHARE, "sh", "-c", f'mount {what} && exec "$0" "$@"']
+
+
+class Mounts(Case):
+    def setUp(self):
+        super().setUp()
+        if (tried := run(*UNSHARE, "true")).returncode != 0:
+            self.skipTest("Skipped: no mount namespaces here: " + tried.text)
+
+    def test_a_file_system_without_a_size(self):
+        server = Server(self)
+        os.mkdir(server.name)
+        self.assertTrue(server.start(*after_mounting(f"-t ramfs none {server.name}")), server.log())
+        server.do("put", "a", "1")
+
+    def test_a_wildcard_peer_whose_address_has_several_names(self):
+        write("hosts", "127.0.0.1 localhost\n127.0.0.1 a.clients.test a.members.test\n")
+        certify("ca", AUTHORITY, by="ca")
+        certify("port", LOOPBACK)
+        certify("caller", "subjectAltName=DNS:*.members.test")
+        flags = [*serving("port", "peer-"), "--peer-client-cert-file=caller.crt", "--peer-client-key-file=caller.key"]
+        servers = [Server(self, *flags, peer_scheme="https") for _ in range(2)]
+        cluster = ",".join(each.settings["initial-cluster"] for each in servers)
+        for each in servers:
+            each.set("--initial-cluster=" + cluster)
+        servers[0].launch(*after_mounting("--bind hosts /etc/hosts"))
+        self.assertTrue(servers[1].start(*after_mounting("--bind hosts /etc/hosts")))
