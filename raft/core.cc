@@ -46,8 +46,6 @@ absl::Status Core::TransferLeadership(MemberId target) { return impl_->TransferL
 void Core::ReadIndex(ReadId id) { impl_->ReadIndex(id); }
 void Core::Campaign() { impl_->Campaign(); }
 void Core::SetRoom(Room room) { impl_->SetRoom(room); }
-void Core::SetIdle(bool is_idle) { impl_->SetIdle(is_idle); }
-void Core::DeferIdleFollowers(bool defers) { impl_->DeferIdleFollowers(defers); }
 void Core::SetFeederHints(std::vector<FeederHint> hints) { impl_->SetFeederHints(std::move(hints)); }
 void Core::OnAppended(const AppendTicket& ticket) { impl_->OnAppended(ticket); }
 void Core::OnApplied(Index index) { impl_->OnApplied(index); }
@@ -78,8 +76,6 @@ std::vector<FollowerStatus> Core::followers() const {
 void Core::CopyFollowers(std::vector<FollowerStatus>* out) const { impl_->CopyFollowers(out); }
 std::vector<FollowerStatus> Core::fed_observers() const { return impl_->fed_observers(); }
 Index Core::ReplicatedEverywhere() const { return impl_->ReplicatedEverywhere(); }
-bool Core::AwaitsFollowers() const { return impl_->AwaitsFollowers(); }
-Index Core::CommittedEverywhere() const { return impl_->CommittedEverywhere(); }
 
 // --- What every role shares.
 

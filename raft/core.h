@@ -150,12 +150,6 @@ class Core {
   // How much room this member's disk has from now on (core_room.cc). Without a word, enough.
   void SetRoom(Room room);
 
-  // Whether no client reads or watches at this member. A follower tells its leader. False at first.
-  void SetIdle(bool is_idle);
-  // While true, a leader defers what idle followers can do without (core_deferral.cc). False sends what was deferred,
-  // so the caller decides how far these followers may lag. False at the start of each leadership.
-  void DeferIdleFollowers(bool defers);
-
   // What an observer chooses its feeder by, in place of the hints before (feeder_choice.h).
   void SetFeederHints(std::vector<FeederHint> hints);
 
@@ -202,11 +196,6 @@ class Core {
   // The highest index every active follower is known to have; the leader's own last index when it is alone. The caller
   // may use it to keep log for those who need it. kNobody leader or follower role: status().applied.
   Index ReplicatedEverywhere() const;
-  // This member leads, and an active follower has yet to acknowledge entries that are not deferred.
-  bool AwaitsFollowers() const;
-  // The highest index that this leader and all its followers have stored, and whose commit each follower has been sent.
-  // Nothing up to there is deferred. 0 unless this member leads.
-  Index CommittedEverywhere() const;
 
  private:
   class Impl;

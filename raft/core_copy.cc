@@ -30,7 +30,7 @@ void Core::Impl::AppendFingerprint(std::string* out) const {
   sink(term_, vote_, written_, durable_term_, data_loss_, abstention_, memberships_, log_);
   // Of time, only what has come true: how long a timer has to run decides nothing before it ends.
   sink(IsSticky(), DiskIsSlow(), DiskIsStalled(), ticks_ < hurry_until_);
-  sink(room_, OwnNeed(), LeavesElectionToOthers(), is_idle_);
+  sink(room_, OwnNeed(), LeavesElectionToOthers());
   sink(resigned_term_ == term_ && corrected_at_ != ticks_, resigned_term_ == term_);
   sink(role_.index());
   if (const auto* follower = std::get_if<FollowerRole>(&role_)) {
@@ -46,10 +46,10 @@ void Core::Impl::AppendFingerprint(std::string* out) const {
   } else {
     const LeaderRole& leader = std::get<LeaderRole>(role_);
     sink(leader.tracker, leader.reads, leader.term_start, leader.uncommitted_bytes, leader.transfer.has_value());
-    sink(leader.deferral, ticks_ < leader.suspect_until, leader.conditional_candidate, leader.conditional);
+    sink(leader.conditional_candidate, leader.conditional);
     if (leader.transfer) sink(leader.transfer->target, leader.transfer->asked);
     for (const auto& [id, progress] : leader.tracker.followers()) {
-      sink(!IsRecentlyActive(progress), ticks_ < progress.suspect_until);
+      sink(!IsRecentlyActive(progress));
     }
   }
   sink(forwarded_, install_.has_value());

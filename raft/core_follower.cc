@@ -71,8 +71,7 @@ void Core::Impl::HandleAppend(MemberId from, AppendRequest request) {
   SendAppendResponse(from, {.rejected = false,
                             .index = KEEL_MUTANT(kAckWholeLog) ? log_.last().index : verified,
                             .hint = {},
-                            .read_round = request.read_round,
-                            .idle = is_idle_ && feeding_.windows.empty()});
+                            .read_round = request.read_round});
 }
 
 void Core::Impl::MergeEntries(std::vector<Entry> entries) {
@@ -108,7 +107,6 @@ void Core::Impl::SendAppendResponse(MemberId to, const AppendResponse& response)
     if (waiting != nullptr && previous.to == to && previous.term == term_ && !waiting->rejected) {
       waiting->index = std::max(waiting->index, response.index);
       waiting->read_round = std::max(waiting->read_round, response.read_round);
-      waiting->idle = response.idle;
       return;
     }
   }

@@ -4,8 +4,8 @@
 // what a role does lies in core_follower.cc, core_candidate.cc and core_leader.cc (core_transfer.cc,
 // core_membership.cc, core_room.cc: handing over, changing the membership, members without room), and its data in one
 // alternative of `role_`, so that none outlives its role. An observer is a follower that takes committed entries from a
-// feeder (core_observer.cc), which may be a member in any role (core_feeder.cc). What a leader sends to idle
-// followers late is decided in core_deferral.cc, and when a follower commits first in core_conditional_commit.cc.
+// feeder (core_observer.cc), which may be a member in any role (core_feeder.cc). When a follower commits
+// first is decided in core_conditional_commit.cc.
 
 #include <cstdint>
 #include <deque>
@@ -43,8 +43,6 @@ class Core::Impl {
   void ReadIndex(ReadId id);
   void Campaign();
   void SetRoom(Room room);
-  void SetIdle(bool is_idle) { is_idle_ = is_idle; }
-  void DeferIdleFollowers(bool defers);
   void SetFeederHints(std::vector<FeederHint> hints);
   void OnAppended(const AppendTicket& ticket);
   void OnApplied(Index index);
@@ -63,8 +61,6 @@ class Core::Impl {
   void CopyFollowers(std::vector<FollowerStatus>* out) const;
   std::vector<FollowerStatus> fed_observers() const;
   Index ReplicatedEverywhere() const;
-  bool AwaitsFollowers() const;
-  Index CommittedEverywhere() const;
 
  private:
   enum class SendWhen { kTermDurable, kAppendDurable };
@@ -232,22 +228,6 @@ class Core::Impl {
   void HandleVoteResponse(const Message& message, const VoteResponse& response);
   void ConcludeElection();
 
-  // --- core_deferral.cc
-
-  // At the end of a period.
-  void NoteStalls(LeaderRole& leader);
-  // Clients at `follower` wait until the entries from `first` to `last` are applied there.
-  static void NoteAwaited(LeaderRole& leader, MemberId follower, Index first, Index last);
-  // The entries from `first` to the end of the log came in one ForwardProposal.
-  void NoteForwarded(LeaderRole& leader, MemberId from, Index first);
-  // REQUIRES: the commit index has not moved to `new_commit` yet.
-  void NoteFastestQuorum(LeaderRole& leader, Index new_commit);
-  bool MayDefer(const LeaderRole& leader, MemberId to, const Progress& progress) const;
-  bool DefersCommit(const LeaderRole& leader, MemberId to, const Progress& progress) const;
-  bool DefersEntries(const LeaderRole& leader, MemberId to, const Progress& progress) const;
-  bool CommitsWithout(const LeaderRole& leader, const Progress& progress) const;
-  bool HasSmallBacklog(const Progress& progress) const;
-
   // --- core_conditional_commit.cc
 
   void MaybeCommitConditionally(LeaderRole& leader);
@@ -268,7 +248,6 @@ class Core::Impl {
   void NoteEcho(LeaderRole& leader, Progress& progress, uint64_t round);
   void MaybeCommit(LeaderRole& leader);
   void ConfirmReads(LeaderRole& leader);
-  void SendReadIndex(LeaderRole& leader, MemberId to, ReadId id, Index index);
   bool KnowsCommitIndex(const LeaderRole& leader) const;
   void HandleReadIndexRequest(LeaderRole& leader, MemberId from, const ReadIndexRequest& request);
   void StartReads(LeaderRole& leader);
@@ -303,8 +282,6 @@ class Core::Impl {
   uint64_t corrected_at_ = 0;          // Tick at which it last told the followers of that term so.
   bool data_loss_ = false;
   std::optional<Abstention> abstention_;
-
-  bool is_idle_ = false;
 
   Room room_ = Room::kEnough;
   uint64_t lacks_room_since_ = 0;

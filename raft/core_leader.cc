@@ -67,7 +67,6 @@ absl::Status Core::Impl::HandleAppendResponse(LeaderRole& leader, MemberId from,
   }
   Progress& progress = *leader.tracker.Find(from);
   NoteEcho(leader, progress, response.read_round);
-  progress.is_idle = response.idle;
   leader.flush = true;
   if (response.rejected) {
     progress.OnRejected(response.index, log_.FloorByTerm(response.hint.index, response.hint.term));
@@ -113,7 +112,6 @@ void Core::Impl::MaybeCommit(LeaderRole& leader) {
   if (index <= log_.commit() || (log_.TermAt(index) != term_ && !KEEL_MUTANT(kCommitOldTermByCounting))) return;
   if (KEEL_MUTANT(kCommitStopsAtOldTerm) && log_.TermAt(log_.commit() + 1) != term_) return;
   leader.uncommitted_bytes -= log_.CachedBytes(std::max(log_.commit() + 1, leader.term_start), index);
-  NoteFastestQuorum(leader, index);
   const bool held_reads = HasPendingConditionalCommit(leader) && leader.reads.is_under_way();
   log_.CommitTo(index);
   if (held_reads) ConfirmReads(leader);
@@ -132,15 +130,10 @@ void Core::Impl::ConfirmReads(LeaderRole& leader) {
     if (read.from == kNobody) {
       AnswerRead(read.id, batch->index);
     } else {
-      SendReadIndex(leader, read.from, read.id, batch->index);
+      Send(read.from, ReadIndexResponse{.id = read.id, .index = batch->index});
     }
   }
   leader.flush = true;  // The next round may start.
-}
-
-void Core::Impl::SendReadIndex(LeaderRole& leader, MemberId to, ReadId id, Index index) {
-  NoteAwaited(leader, to, index, index);
-  Send(to, ReadIndexResponse{.id = id, .index = index});
 }
 
 // Before the first commit of its own term a leader may not know what earlier leaders committed (Thesis §6.4).
@@ -153,7 +146,7 @@ bool Core::Impl::KnowsCommitIndex(const LeaderRole& leader) const {
 void Core::Impl::HandleReadIndexRequest(LeaderRole& leader, MemberId from, const ReadIndexRequest& request) {
   if (KnowsCommitIndex(leader) && !HasPendingConditionalCommit(leader) &&
       (leader.tracker.FormsQuorumWith(from) || KEEL_MUTANT(kAnySenderConfirmsRead))) {
-    return SendReadIndex(leader, from, request.id, log_.commit());
+    return Send(from, ReadIndexResponse{.id = request.id, .index = log_.commit()});
   }
   // No answer when too many reads wait: the sender times out and asks again.
   leader.reads.Add({.from = from, .id = request.id});
@@ -216,11 +209,11 @@ void Core::Impl::SendAppends(LeaderRole& leader, MemberId to, Progress& progress
   const bool gets_entries = GetsEntries(leader, to, progress);
   while (progress.can_send()) {
     if (progress.next() <= log_.base().index) return StartSnapshot(to, progress);
-    if (progress.next() > log_.last().index || !gets_entries || DefersEntries(leader, to, progress)) {
+    if (progress.next() > log_.last().index || !gets_entries) {
       const bool is_probe = progress.state() == Progress::State::kProbe;
       if (is_probe || progress.want_empty) {
         SendAppend(leader, to, progress, {});
-      } else if (!DefersCommit(leader, to, progress)) {
+      } else {
         SendCommit(leader, to, progress);
       }
       return;
@@ -252,8 +245,7 @@ void Core::Impl::SendAppend(LeaderRole& leader, MemberId to, Progress& progress,
   const Index last = prev.index + entries.size();
   const size_t bytes = BytesOf(entries);
   progress.want_empty = false;
-  // An idle follower applies one larger batch later, which costs less than several small ones.
-  const Index commit = DefersCommit(leader, to, progress) ? progress.commit_sent : log_.commit();
+  const Index commit = log_.commit();
   progress.commit_sent = std::min(commit, last);
   progress.OnSent(last, bytes);
   Send(to, AppendRequest{

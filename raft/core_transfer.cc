@@ -78,7 +78,6 @@ void Core::Impl::HandleForwardProposal(MemberId from, ForwardProposal proposal) 
     const Index first = log_.last().index + 1;
     // Refused for want of room: lost on the way, as ever with forwarded proposals.
     if (!Propose(std::move(proposal.payloads)).ok() || leading == nullptr || log_.last().index < first) return;
-    NoteForwarded(*leading, from, first);
     if (proposal.accepts_conditional_commit) {
       leading->conditional_candidate = {.from = from, .first = first, .last = log_.last().index};
     }

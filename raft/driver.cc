@@ -14,9 +14,6 @@ namespace {
 // Proposals given to the core in one call; what has gathered beyond it follows at once.
 constexpr size_t kProposeBytesMax = 4u << 20;
 
-// So many bytes of proposals are a batch already, and pass a closed gate.
-constexpr size_t kGatedBytesMax = 256u << 10;
-
 // Between two looks at how far the log may be truncated, when applying is quick.
 constexpr uint64_t kTruncationCheckEntries = 1000;
 
@@ -56,13 +53,6 @@ Driver::Driver(const Driver& other, const Environment& environment)
       reads_(other.reads_.next_id(), other.reads_.attempt_timeout(), env_.waiters),
       proposals_(other.proposals_),
       proposal_bytes_(other.proposal_bytes_),
-      gates_proposals_(other.gates_proposals_),
-      gate_(other.gate_),
-      commit_delay_(other.commit_delay_),
-      gate_closed_until_(other.gate_closed_until_),
-      forwarded_(other.forwarded_),
-      forwarded_proposals_(other.forwarded_proposals_),
-      forwarded_bytes_(other.forwarded_bytes_),
       outstanding_appends_(other.outstanding_appends_),
       truncating_(other.truncating_),
       truncation_checked_(other.truncation_checked_) {
@@ -101,8 +91,6 @@ void Driver::TurnAfterFailure(Inbox* inbox, absl::Time now, bool tick) {
   for (TransferRequest& transfer : std::exchange(transfers_, {})) transfer.done(Stopping());
   reads_.Add(&inbox->reads);
   inbox->Clear();
-  gate_closed_until_.reset();
-  commit_delay_.reset();
   if (tick) Expire(now);
 }
 
@@ -120,16 +108,7 @@ void Driver::TakeInbox(Inbox* inbox, absl::Time now) {
     if (inbox->applied >= truncation_checked_ + kTruncationCheckEntries) MaybeTruncate();
   }
   for (Event& event : inbox->events) TakeEvent(event, now);
-  for (Message& message : inbox->messages) {
-    const auto* const forward = std::get_if<ForwardProposal>(&message.body);
-    if (forward != nullptr && (gates_proposals_ || delays_commits())) {
-      forwarded_proposals_ += forward->payloads.size();
-      forwarded_bytes_ += MessageBytes(message);
-      forwarded_.push_back(std::move(message));
-    } else {
-      Step(std::move(message));
-    }
-  }
+  for (Message& message : inbox->messages) Step(std::move(message));
   for (PendingProposal& proposal : inbox->proposals) {
     if (proposal.deadline <= now) continue;
     proposal_bytes_ += proposal.payload.size();
@@ -204,15 +183,8 @@ void Driver::Settle(absl::Time now) {
     NoteLeadership();
     if (status_.observes) NoteFeeder();
     if (!transfers_.empty()) FinishTransfers();
-    ObserveRound(now);
-    const bool gate_is_open = !gate_closed_until_.has_value();
-    if (gate_is_open && !forwarded_.empty()) {
-      for (Message& message : forwarded_) Step(std::move(message));
-      forwarded_.clear();
-      forwarded_proposals_ = forwarded_bytes_ = 0;
-    }
     if ((!proposals_.empty() || reads_.is_waiting()) && ReachesLeader()) {
-      if (gate_is_open) ProposeWaiting();
+      ProposeWaiting();
       while (const std::optional<ReadId> id = reads_.StartAttempt(now)) core_->ReadIndex(*id);
     }
     if (!core_->HasReady()) return;
@@ -255,27 +227,6 @@ void Driver::Execute(Ready ready) {
 // wait until its deadline.
 bool Driver::ReachesLeader() const {
   return status_.leader == status_.id || (status_.leader != kNobody && env_.transport->Reaches(status_.leader));
-}
-
-void Driver::ObserveRound(absl::Time now) {
-  gate_closed_until_.reset();
-  if (status_.role != Role::kLeader || status_.transfer_target != kNobody) return commit_delay_.reset();
-  using Stage = ProposalGate::Stage;
-  const Index last = status_.last.index;
-  Stage stage = status_.commit < last ? Stage::kAppended : Stage::kCommitted;
-  if (stage == Stage::kCommitted && !is_appending() && !core_->AwaitsFollowers()) {
-    stage = Stage::kStoredEverywhere;
-  }
-  gate_.Observe(last, stage, now);  // Also while the gate is off, so that it starts from the current stage.
-  if (!commit_delay_) commit_delay_.emplace(last, now);
-  commit_delay_->Observe({.last = last,
-                          .commit = status_.commit,
-                          .waiting = proposals_.size() + forwarded_proposals_,
-                          .may_start = gates_proposals_},
-                         now);
-  absl::Time until = commit_delay_->closed_until();
-  if (gates_proposals_) until = std::max(until, gate_.closed_until());
-  if (now < until && proposal_bytes_ + forwarded_bytes_ < kGatedBytesMax) gate_closed_until_ = until;
 }
 
 void Driver::ProposeWaiting() {

@@ -16,11 +16,9 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "raft/commit_delay.h"
 #include "raft/core.h"
 #include "raft/inbox.h"
 #include "raft/jobs.h"
-#include "raft/proposal_gate.h"
 #include "raft/read_batcher.h"
 #include "raft/transport.h"
 #include "raft/truncation_policy.h"
@@ -69,19 +67,6 @@ class Driver {
   // The last turn: every request and every read without a read index gets Stopping().
   void Stop(Inbox* inbox);
 
-  // While true, a leader holds proposals at a ProposalGate, and may start a trial of the CommitDelay. From the next
-  // turn on; off at first.
-  void GateProposals(bool gates) { gates_proposals_ = gates; }
-  // Set while the gate is closed: a turn is due by then, even without an input.
-  std::optional<absl::Time> gate_closed_until() const { return gate_closed_until_; }
-  bool delays_commits() const { return commit_delay_ && commit_delay_->is_on(); }
-  // Unless 0, a turn is also due when so many more proposals have arrived.
-  size_t missing_proposals() const { return commit_delay_ ? commit_delay_->missing() : 0; }
-
-  // As in Core; from the next turn on.
-  void SetIdle(bool is_idle) { core_->SetIdle(is_idle); }
-  void DeferIdleFollowers(bool defers) { core_->DeferIdleFollowers(defers); }
-
   const Core& core() const { return *core_; }
   // As of the end of the last turn.
   const CoreStatus& status() const { return status_; }
@@ -106,8 +91,6 @@ class Driver {
   void Settle(absl::Time now);
   void Execute(Ready ready);
   bool ReachesLeader() const;
-  // Updates gate_closed_until_.
-  void ObserveRound(absl::Time now);
   void ProposeWaiting();
   void FinishTransfers();
   void NoteLeadership();
@@ -126,13 +109,6 @@ class Driver {
   std::deque<PendingProposal> proposals_;  // Waiting for a leader or for room.
   std::vector<TransferRequest> transfers_;
   size_t proposal_bytes_ = 0;
-  bool gates_proposals_ = false;
-  ProposalGate gate_;
-  std::optional<CommitDelay> commit_delay_;  // Of a leader.
-  std::optional<absl::Time> gate_closed_until_;
-  std::vector<Message> forwarded_;  // Proposals of other members that wait at the gate.
-  size_t forwarded_proposals_ = 0;
-  size_t forwarded_bytes_ = 0;
   size_t outstanding_appends_ = 0;  // LogAppend jobs that have not completed.
   bool truncating_ = false;
   Index truncation_checked_;

@@ -20,13 +20,8 @@ size_t WriteAndReport(std::span<LogJob> jobs, StableStore* store, Transport* tra
   return result->jobs;
 }
 
-LogWriter::LogWriter(StableStore* store, Transport* transport, Mailbox* mailbox, Failure* failure, const Pace* pace,
-                     const Clock* clock)
-    : Worker("log-writer", pace, [=, this](std::span<LogJob> jobs) {
-        const absl::Time begin = clock->Now();
-        const size_t done = WriteAndReport(jobs, store, transport, mailbox, failure);
-        last_step_ns_.store(absl::ToInt64Nanoseconds(clock->Now() - begin), std::memory_order_relaxed);
-        return done;
-      }) {}
+LogWriter::LogWriter(StableStore* store, Transport* transport, Mailbox* mailbox, Failure* failure)
+    : Worker("log-writer",
+             [=](std::span<LogJob> jobs) { return WriteAndReport(jobs, store, transport, mailbox, failure); }) {}
 
 }  // namespace keel::raft

@@ -10,7 +10,6 @@
 #include "raft/failure.h"
 #include "raft/jobs.h"
 #include "raft/mailbox.h"
-#include "raft/pace.h"
 #include "raft/ready.h"
 #include "raft/stable_store.h"
 #include "raft/transport.h"
@@ -18,7 +17,7 @@
 
 namespace keel::raft {
 
-// The thread that writes the log, except for inline writes (Help()). It takes every append that has queued
+// The thread that writes the log. It takes every append that has queued
 // since its last sync as one write and one sync, then sends the messages that waited for them, then tells the raft
 // thread.
 //
@@ -29,21 +28,13 @@ class LogWriter : public Worker<LogJob> {
   using Append = LogAppend;
 
   // All outlive this.
-  LogWriter(StableStore* store, Transport* transport, Mailbox* mailbox, Failure* failure, const Pace* pace,
-            const Clock* clock = &Clock::Real());
-  ~LogWriter() { Stop(); }  // The thread uses `last_step_ns_`.
+  LogWriter(StableStore* store, Transport* transport, Mailbox* mailbox, Failure* failure);
 
   // All are carried out in the order of the calls, and end with an input to the mailbox: PostAppended, LogTruncated,
   // Installed.
   void Write(Append append) { Push(std::move(append)); }
   void Truncate(Index through) { Push(LogTruncate{through}); }
   void Reset(SnapshotMeta meta) { Push(LogReset{std::move(meta)}); }
-
-  // How long the last write or truncation took.
-  absl::Duration last_step() const { return absl::Nanoseconds(last_step_ns_.load(std::memory_order_relaxed)); }
-
- private:
-  std::atomic<int64_t> last_step_ns_ = 0;
 };
 
 // One step of the log writer: RunLogJobs, then the messages that waited, then the completion into `mailbox`. Returns

@@ -24,7 +24,7 @@ Mailbox::PushResult Mailbox::PushProposal(PendingProposal proposal) {
     if (full) return PushResult::kFull;
     proposal_bytes_ += bytes;
     inbox_.proposals.push_back(std::move(proposal));
-    if (Defers()) {
+    if (defers_) {
       has_deferred_ = true;
       return PushResult::kOk;
     }
@@ -52,17 +52,15 @@ void Mailbox::MoveMessages(std::span<Message> messages) {
     if (closed_ || messages.empty()) return;
     bool only_proposals = true;
     for (Message& message : messages) {
-      const auto* const forward = std::get_if<ForwardProposal>(&message.body);
-      only_proposals = only_proposals && forward != nullptr;
+      only_proposals = only_proposals && std::holds_alternative<ForwardProposal>(message.body);
       const size_t bytes = MessageBytes(message);
       const bool full = inbox_.messages.size() >= limits_.items_max ||
                         (!inbox_.messages.empty() && message_bytes_ + bytes > limits_.bytes_max);
       if (full) continue;
-      if (forward != nullptr) forwarded_ += forward->payloads.size();
       message_bytes_ += bytes;
       inbox_.messages.push_back(std::move(message));
     }
-    if (only_proposals && Defers()) {
+    if (only_proposals && defers_) {
       has_deferred_ = true;
       return;
     }
@@ -98,11 +96,10 @@ void Mailbox::PostApplied(Index index) {
   if (!closed_) inbox_.applied = std::max(inbox_.applied, index);
 }
 
-void Mailbox::DeferProposals(bool defer, size_t enough) {
+void Mailbox::DeferProposals(bool defer) {
   std::lock_guard<std::mutex> lock(mu_);
   defers_ = defer;
-  enough_ = enough;
-  if (has_deferred_ && !Defers()) pending_ = true;
+  if (has_deferred_ && !defers_) pending_ = true;
 }
 
 bool Mailbox::Wait(std::chrono::nanoseconds timeout) {
@@ -131,7 +128,7 @@ void Mailbox::Wake() {
 void Mailbox::Take(Inbox* inbox) {
   std::lock_guard<std::mutex> lock(mu_);
   inbox->Swap(inbox_);
-  message_bytes_ = proposal_bytes_ = forwarded_ = 0;
+  message_bytes_ = proposal_bytes_ = 0;
   pending_ = has_deferred_ = false;
 }
 

@@ -50,9 +50,8 @@ class Mailbox {
   void PostApplied(Index index);
 
   // While true, proposals, forwarded ones too, are queued without being announced: they are taken with the next other
-  // input. For a consumer that expects such an input soon, or whose Wait() is about to time out (ProposalGate).
-  // `enough`, unless 0: so many queued proposals are announced nevertheless (CommitDelay).
-  void DeferProposals(bool defer, size_t enough = 0);
+  // input. For a consumer that expects such an input soon.
+  void DeferProposals(bool defer);
 
   // Waits until something has arrived, `timeout` has passed, or the mailbox is closed. False when closed: nothing more
   // will come, but something may be left.
@@ -69,8 +68,6 @@ class Mailbox {
  private:
   // REQUIRES: mu_ not held.
   void Announce(ProducerThread producer);
-  // REQUIRES: mu_.
-  bool Defers() const { return defers_ && (enough_ == 0 || inbox_.proposals.size() + forwarded_ < enough_); }
 
   const Limits limits_;
   const std::function<void(ProducerThread)> on_arrival_;
@@ -79,8 +76,6 @@ class Mailbox {
   Inbox inbox_;                // Guarded by mu_, like all below.
   size_t message_bytes_ = 0;   // Of inbox_.messages.
   size_t proposal_bytes_ = 0;  // Of inbox_.proposals.
-  size_t forwarded_ = 0;       // Proposals in inbox_.messages.
-  size_t enough_ = 0;          // As given to DeferProposals().
   bool pending_ = false;       // Something is in inbox_.
   bool defers_ = false;
   bool has_deferred_ = false;

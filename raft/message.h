@@ -37,7 +37,6 @@ struct AppendResponse {
   Index index;   // Accepted: last index known to match the leader, and durable. Rejected: the `prev` that was refused.
   EntryId hint;  // Rejected: at or below here the logs may agree (Raft §5.3, the optimisation).
   uint64_t read_round = 0;
-  bool idle = false;  // Accepted: no client reads or watches at the follower (Core::SetIdle).
 
   friend bool operator==(const AppendResponse&, const AppendResponse&) = default;
 };

@@ -15,12 +15,7 @@
 // take.
 //
 // In the same way who brings peers' messages, or has written the log, may apply quick entries when the thread for it is
-// asleep (work_queue.h). The reader of peers' messages may write the log too (inline_write_policy.h), but only through
-// EventLoop::RunBlocking(): if heartbeats waited for a stalled disk, followers and reads would give up.
-//
-// While the processors are contended a hand-over gains no parallelism, so the readers of peers' messages and the log
-// writer take turns and apply short jobs under load too. A thread with an event loop takes one turn after all its ready
-// handlers (posted_turns.h).
+// asleep (work_queue.h).
 //
 // Thread-safe. Holds no policy: the driver (driver.h) decides what happens in a turn.
 
@@ -56,11 +51,6 @@ struct NodeOptions {
   // ... but no more than about this much of it, whoever needs it: more spares slow followers a snapshot, and costs
   // disk.
   uint64_t log_bytes_kept_max = uint64_t{2} << 30;
-  // Whether threads queue for processors; called in a tick under load. Empty: ask the kernel (cpu_pressure.h).
-  std::function<bool()> is_cpu_contended;
-  // Whether no client reads or watches at this member, so that the state may lag (deferral_schedule.h).
-  // Called in every turn; must not block. Empty: never.
-  std::function<bool(absl::Time now)> is_idle;
 
   absl::Duration election_timeout() const { return tick * core.election_ticks; }
 };

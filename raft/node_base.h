@@ -59,7 +59,6 @@ class NodeBase : public Node, protected Driver::Host {
   void FirstTurn(absl::Time now);
   // Empties the mailbox for the next Turn(). Returns the number of messages, proposals and reads.
   size_t CollectInputs();
-  const Inbox& inputs() const { return inbox_; }
   void Turn(absl::Time now, bool tick);
   // REQUIRES: the mailbox is closed.
   void LastTurn();

@@ -67,27 +67,15 @@ class Progress {
     sink(state_, match_, next_, awaiting_, pause_ticks_ > 0, moved_, want_empty, commit_sent, round_sent, round_echoed);
     sink(window_);
     for (const Flight& flight : flights_) sink(flight.last);
-    sink(leaves_at != 0, said_room, is_idle, is_fast, abstains);
-    sink(is_waiting());
-    if (is_waiting()) sink(awaited_first, awaited_last);
+    sink(leaves_at != 0, said_room, abstains);
   }
 
   // Send an empty append although there is nothing new, to find out whether something was lost.
   bool want_empty = false;
   // The highest commit index sent along.
   Index commit_sent;
-  // No client reads or watches at the follower, as of the follower's last acknowledgement.
-  bool is_idle = false;
   // The follower may have lost entries up to `match`, as of its last answer to a heartbeat.
   bool abstains = false;
-  // In the quorum that stored Deferral::trial first.
-  bool is_fast = false;
-  // The follower has stalled lately, and does not count as fast before this tick.
-  uint64_t suspect_until = 0;
-  // Proposals or reads at the follower wait for the commit of entries between awaited_first and awaited_last.
-  bool is_waiting() const { return awaited_last > commit_sent; }
-  Index awaited_first;
-  Index awaited_last;
   // ReadIndex rounds: sent to it, and echoed by it.
   uint64_t round_sent = 0;
   uint64_t round_echoed = 0;

@@ -87,20 +87,6 @@ struct ConditionalCommit {
   }
 };
 
-// One period in which a leader defers messages to idle followers (core_deferral.cc).
-struct Deferral {
-  Index first_commit;  // The commit index when the period began.
-  // The period's first entry goes to every follower. The members that have stored it at its commit count as fast.
-  Index trial;
-  bool leader_is_fast = false;
-  ForwardedEntries forwarded;  // The newest of this period.
-
-  template <typename Sink>
-  void DescribeTo(Sink& sink) const {
-    sink(first_commit, trial, leader_is_fast, forwarded);
-  }
-};
-
 struct LeaderRole {
   // `options` and `memberships` outlive it; `last` is the log's, `round` the newest read round of earlier leaderships.
   LeaderRole(const CoreOptions& options, const MembershipHistory& memberships, Index last, uint64_t now, uint64_t round)
@@ -115,9 +101,7 @@ struct LeaderRole {
   int heartbeat_elapsed = 0;
   bool flush = true;  // There may be something to send; TakeReady looks.
   std::optional<Transfer> transfer;
-  uint64_t yield_at = 0;  // Not before this tick does it hand over, again, for want of room.
-  std::optional<Deferral> deferral;
-  uint64_t suspect_until = 0;  // As in Progress, for the leader's own disk.
+  uint64_t yield_at = 0;                   // Not before this tick does it hand over, again, for want of room.
   ForwardedEntries conditional_candidate;  // The newest whose sender accepts a conditional commit.
   ConditionalCommit conditional;           // The last one sent.
 };

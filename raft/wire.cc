@@ -71,7 +71,6 @@ struct BodyEncoder {
     pb->set_index(body.index.value());
     if (body.rejected) EncodeId(body.hint, pb->mutable_hint());
     pb->set_read_round(body.read_round);
-    pb->set_idle(body.idle);
   }
   void operator()(const Heartbeat& body) const {
     auto* pb = out->mutable_heartbeat();
@@ -178,8 +177,7 @@ absl::StatusOr<MessageBody> DecodeBody(raftpb::Message&& in) {
       return AppendResponse{.rejected = pb.rejected(),
                             .index = Index(pb.index()),
                             .hint = DecodeId(pb.hint()),
-                            .read_round = pb.read_round(),
-                            .idle = pb.idle()};
+                            .read_round = pb.read_round()};
     }
     case raftpb::Message::kHeartbeat:
       return Heartbeat{.commit = DecodeId(in.heartbeat().commit()),

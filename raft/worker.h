@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/thread_name.h"
-#include "raft/pace.h"
 #include "raft/work_queue.h"
 
 namespace keel::raft {
@@ -21,15 +20,11 @@ class Worker {
   // Works on the front of the jobs and returns how many of them are done.
   using Step = std::function<size_t(std::span<Job>)>;
 
-  // `pace` outlives the worker.
-  Worker(const char* name, const Pace* pace, Step step) : step_(std::move(step)) {
-    thread_ = std::thread([this, name, pace] {
+  Worker(const char* name, Step step) : step_(std::move(step)) {
+    thread_ = std::thread([this, name] {
       NameThread(name);
       std::vector<Job> jobs;
-      while (queue_.PopAll(&jobs)) {
-        pace->Follow();
-        Run(&jobs);
-      }
+      while (queue_.PopAll(&jobs)) Run(&jobs);
     });
   }
   ~Worker() { Stop(); }

@@ -15,7 +15,6 @@
 #include "raft/node.h"
 #include "server/lease/lease_keeper.h"
 #include "server/proposer.h"
-#include "server/recent_reads.h"
 #include "server/start_gate.h"
 #include "server/watch/watch_hub.h"
 #include "storage/state/state_store.h"
@@ -73,11 +72,6 @@ struct Member {
   std::function<absl::Status()> data_health = [] { return absl::OkStatus(); };
   // Starts a scrub (repair/scrubber.h).
   std::function<void(ScrubDone)> scrub = [](ScrubDone done) { done(absl::UnimplementedError("no scrubber")); };
-
-  RecentReads* recent_reads = nullptr;  // Null: reads are not tracked.
-  void NoteRead() const {
-    if (recent_reads != nullptr) recent_reads->Note();
-  }
 
   // How many bytes may be stored, `in_use_bytes` included, as clients and dashboards are told: the quota, or as much as
   // the disk has room for. Negative: no limit, by configuration; 0: not known.

@@ -497,7 +497,6 @@ class ServerImpl final : public Server {
     node_options.core.seed = Random::EntropySeed();
     node_options.tick = absl::Milliseconds(config_.heartbeat_ms);
     node_options.log_entries_kept = config_.snapshot_catchup_entries;
-    node_options.is_idle = [this](absl::Time now) { return !recent_reads_.Any(now) && !watch_->has_watchers(); };
     if (IsArchiving(config_)) CreateArchiver();  // Only now: the peer network has emptied the scratch directory.
     raft::StateMachine* state_machine = applier_.get();
     if (archiver_ != nullptr) state_machine = archiver_.get();
@@ -551,7 +550,6 @@ class ServerImpl final : public Server {
     member_.clock = &Clock::Real();
     member_.node = node_.get();
     member_.start_gate = &start_gate_;
-    member_.recent_reads = &recent_reads_;
     member_.store = data_.store.get();
     member_.proposer = proposer_.get();
     member_.watch = watch_.get();
@@ -791,7 +789,6 @@ class ServerImpl final : public Server {
   std::unique_ptr<FoundingService> founding_;
   std::unique_ptr<PeerNetwork> peers_;
   std::unique_ptr<archive::Archiver> archiver_;  // Null: this member does not archive.
-  RecentReads recent_reads_;
   std::unique_ptr<raft::Node> node_;
   std::optional<DiskWatch> disk_watch_;  // The maintenance thread's, once that runs.
   std::unique_ptr<MemberChanger> changer_;

@@ -18,12 +18,12 @@ import conditions
 import newest_etcd
 import processes
 import report
-from cluster import NULL_SERVER, System
+from cluster import System
 from measure import Bench, Failed
 from scenarios import ETCD_BENCHMARK, H2LOAD, all_scenarios
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PROGRAMS = ("keeld", "keel-bench", "keel-measure", "keel-null-server")
+PROGRAMS = ("keeld", "keel-bench", "keel-measure")
 SLOW_ROUNDS_MAX = 3  # Of what takes most of a minute and hardly varies.
 
 
@@ -38,7 +38,7 @@ def _arguments():
     parser.add_argument("--list", action="store_true", help="name the scenarios and end")
     parser.add_argument("--rounds", type=int, default=None, help="of each scenario and system; 5, quick: 1")
     parser.add_argument("--passes", type=int, default=1,
-                        help="how often the loads with a target run their rounds, each time on new clusters")
+                        help="how often the loads run their rounds, each time on new clusters")
     parser.add_argument("--duration", type=float, default=None, help="of a round under load, seconds; 4, quick: 1.5")
     parser.add_argument("--keys", type=int, default=None,
                         help="that every cluster holds; 100000, quick: 10000. Memory is taken after three times as "
@@ -166,20 +166,18 @@ def _measure(bench, scenarios, systems, rounds, recorder):
         _say(scenario, system, round_number, run)
         recorder.add(scenario.kind, scenario=scenario.key, system=system.name, round=round_number, **run)
 
-    null_server = System(NULL_SERVER, bench.programs["keel-null-server"])
     generators = {s.group: s.generator for s in scenarios if s.kind == "load"}
     for group, generator in generators.items():
         loads = [s for s in scenarios if s.kind == "load" and s.group == group]
         clusters = []
         try:
-            for system in [*systems, null_server] if any(s.runs_on_null_server for s in loads) else systems:
+            for system in systems:
                 clusters.append(bench.start(system, generator=generator))
             for together in _compared(loads):
                 for n in rounds:
                     for scenario in together:
                         for cluster in _in_turns(clusters, n):
-                            if cluster.system.name != NULL_SERVER or scenario.runs_on_null_server:
-                                keep(scenario, cluster.system, n, bench.load(scenario, cluster, clusters))
+                            keep(scenario, cluster.system, n, bench.load(scenario, cluster, clusters))
         finally:
             for cluster in clusters:
                 cluster.stop()
@@ -248,7 +246,7 @@ def main():
                          keys=keys, **conditions.of(ROOT, folder, systems))
             begin = time.monotonic()
             bench = Bench(programs, folder, keys=keys, duration=duration)
-            repeated = [s for s in wanted if s.is_load_with_target]
+            repeated = [s for s in wanted if s.kind == "load"]
             for n in range(args.passes):
                 _measure(bench, repeated if n else wanted, systems, range(n * rounds, (n + 1) * rounds), recorder)
             print(f"measured in {(time.monotonic() - begin) / 60:.1f} minutes")

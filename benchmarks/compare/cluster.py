@@ -13,7 +13,6 @@ from dataclasses import dataclass
 import processes
 
 MEMBERS = 3
-NULL_SERVER = "null server"  # The name of the system that runs keel-null-server.
 # Both refuse writes beyond it; what is measured is not how they refuse.
 QUOTA_BYTES = 8 << 30
 

@@ -2,16 +2,9 @@
 
 import statistics
 
-from bars import Bar, Comparison
-from cluster import NULL_SERVER
 from leader_cpu import leader_tables
 
 _LATENCIES = (("p50_us", "p50"), ("p99_us", "p99"), ("p999_us", "p99.9"))
-_BAR_TITLES = {
-    "per_second": "requests/s", "p99_us": "p99", "server_cpu_us_per_op": "server CPU per request",
-    "server_rss_bytes_mean": "resident memory", "gap_ms": "time without writes",
-    "p50_us": "p50",
-}
 
 
 class Figures:
@@ -34,9 +27,6 @@ class Figures:
 
     def values(self, key, system, figure):
         return [run[figure] for run in self.runs(key, system) if figure in run]
-
-    def by_round(self, key, system, figure):
-        return {run["round"]: run[figure] for run in self.runs(key, system) if figure in run}
 
     def median(self, key, system, figure):
         """None if it was not measured."""
@@ -79,7 +69,7 @@ def _conditions(figures):
             f"({c['cpu']}), which members and load share, {c['memory_gib']} GiB, kernel {c['kernel']}, "
             f"{c['filesystem']} on which a synced write of 4 KiB takes {c['sync_ms']:g} ms, gRPC {c['grpc']}.")
     if c.get("passes", 1) > 1:
-        text += (f" The loads with a target have {c['passes'] * c['rounds']} rounds, on {c['passes']} "
+        text += (f" The loads have {c['passes'] * c['rounds']} rounds, on {c['passes']} "
                  "new clusters of each system.")
     if figures.others_share() >= 0.05:
         text += (f" Programs that have nothing to do with this took {figures.others_share():.0%} of the machine "
@@ -130,54 +120,6 @@ def summary(figures):
     if rows:
         parts.append(_table(["", etcd, "Keel", "ratio"], rows))
     return "\n".join(parts)
-
-
-def _comparisons(figures, scenario, subject):
-    """Of the system `subject`: one for each bar of `scenario` and each baseline of the same rounds."""
-    baselines = [(bar, etcd, scenario.key, etcd) for bar in scenario.bars for etcd in figures.etcds]
-    baselines += [(Bar("per_second", at_least=scenario.share), f"Keel: {other.title}", other.key, figures.keel)
-                  for other in figures.scenarios if other.key == scenario.compared_with]
-    for bar, name, key, system in baselines:
-        values = figures.by_round(scenario.key, subject, bar.figure)
-        baseline = figures.by_round(key, system, bar.figure)
-        pairs = [(value, baseline[n]) for n, value in values.items() if baseline.get(n)]
-        if pairs:
-            yield Comparison(bar, name, pairs)
-
-
-def _ratio_beside(bar, value):
-    """Has more digits where a rounded miss would seem to meet the bar."""
-    return _ratio(value) if bar.is_met(round(value, 2)) == bar.is_met(value) else f"{value:.4f}x"
-
-
-def _measured(figures, comparison):
-    text = _ratio_beside(comparison.bar, comparison.ratio)
-    if interval := comparison.interval(figures.conditions["rounds"]):
-        text += f" (95 %: {interval[0]:#.3g} to {interval[1]:#.3g})"
-    return text
-
-
-def bar_rows(figures):
-    for scenario in figures.scenarios:
-        for comparison in _comparisons(figures, scenario, figures.keel):
-            bar = comparison.bar
-            yield [f"{scenario.title}: {_BAR_TITLES[bar.figure]}", comparison.baseline_name, str(bar),
-                   _measured(figures, comparison), "met" if bar.is_met(comparison.ratio) else "**missed**",
-                   f"{comparison.rounds_met} of {len(comparison.pairs)}"]
-
-
-def limit_rows(figures):
-    """For each bar on a rate that the null server was measured for: Keel's row and the null server's."""
-    for scenario in figures.of_kind("load"):
-        if not figures.runs(scenario.key, NULL_SERVER):
-            continue
-        for system in (figures.keel, NULL_SERVER):
-            medians = [_number(figures.median(scenario.key, system, figure))
-                       for figure in ("per_second", "load_cpu_us_per_op", "server_cpu_us_per_op")]
-            for comparison in _comparisons(figures, scenario, system):
-                if comparison.bar.figure == "per_second":
-                    yield [scenario.title, system, comparison.baseline_name, *medians, str(comparison.bar),
-                           _measured(figures, comparison)]
 
 
 def _spread(figures, key, system, figure):
@@ -239,19 +181,6 @@ def full(figures, pictures):
     """`pictures`: names of files beside it."""
     parts = ["# Keel beside etcd\n", "Written by `scripts/bench`; [benchmarks/README.md](../README.md) says what each "
              "line means and how it is measured.\n", _conditions(figures)]
-    bars = list(bar_rows(figures))
-    if bars:
-        parts += ["## What is wanted, and what there is\n",
-                  "The ratio of the medians decides. The last column counts the rounds that meet the bar by "
-                  "themselves: with a count near half, another run may decide otherwise.\n",
-                  _table(["", "beside", "wanted", "measured", "result", "rounds that meet the bar"], bars, names=2)]
-    limits = list(limit_rows(figures))
-    if limits:
-        parts += ["## What the load generator allows\n",
-                  "The generator shares the cores with the members. The null server answers every call at once with "
-                  "fixed bytes, without replication or a disk, so its rate is about the most that any server gets.\n",
-                  _table(["", "", "beside", "per second", "CPU, µs each: generator", "servers", "wanted", "measured"],
-                         limits, names=3)]
     parts += [f"![{name.partition('.')[0]}]({name})\n" for name in pictures]
     parts += ["## Everything\n", _table(
         ["", "", "per second (lowest to highest round)", "p50, ms", "p99, ms", "p99.9, ms", "server CPU, µs each",

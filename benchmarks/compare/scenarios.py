@@ -1,8 +1,6 @@
 """What is measured. A scenario is one row of the tables: a kind of request under one load."""
 
-from dataclasses import dataclass, field, replace
-
-from bars import Bar
+from dataclasses import dataclass, replace
 
 CLIENTS = (1, 10, 100, 1000, 4000)
 OPEN_LOOP_RATES = (500, 2000, 5000)
@@ -15,12 +13,6 @@ GOGC_DEFAULT = 100
 GOGC_RELAXED = 800
 KEY_BYTES = 16  # keel-bench's default.
 FIRST_KEY = "0" * KEY_BYTES
-
-# By the number of clients.
-_PUT_BARS = {
-    count: (Bar("per_second", at_least=rate), Bar("p99_us", at_most=0.4), Bar("server_cpu_us_per_op", at_most=cpu))
-    for count, rate, cpu in ((1, 2.3, 0.3), (10, 3, 0.25), (100, 3, 0.2), (1000, 3, 0.18))
-}
 
 
 @dataclass(frozen=True)
@@ -35,11 +27,9 @@ class Scenario:
     program: str = ""  # A subcommand of keel-measure.
     clients: int = 0
     rate: int = 0
-    bars: tuple = field(default=())
     connections: int = 0  # 0: the usual six.
-    # Another scenario, and the share of Keel's requests per second there that is wanted here. Their rounds take turns.
+    # Another scenario, with whose rounds those of this one take turns.
     compared_with: str = ""
-    share: float = 0
     generator: str = KEEL_BENCH  # Of a load.
     gogc: int = GOGC_DEFAULT  # Of etcd's benchmark, never of a server.
 
@@ -47,15 +37,6 @@ class Scenario:
     def is_latency(self):
         """Each put waits for the events of the one before, so the rate says nothing."""
         return "--in-step" in self.arguments
-
-    @property
-    def is_load_with_target(self):
-        return self.kind == "load" and bool(self.bars or self.share)
-
-    @property
-    def runs_on_null_server(self):
-        """Whether the load has a wanted rate that the generator itself may prevent."""
-        return self.is_load_with_target and (self.clients >= 1000 or self.arguments[0] == "range")
 
     def has_overloaded(self, codes, is_etcd):
         """Whether the load explains errors with these status codes. While more than 5,000 committed entries wait to be
@@ -76,20 +57,19 @@ def _clients(count):
 
 
 def _puts():
-    return [_load(f"put-{count}", f"put, {_clients(count)}", "put", "put", clients=count, bars=bars)
-            for count, bars in _PUT_BARS.items()]
+    return [_load(f"put-{count}", f"put, {_clients(count)}", "put", "put", clients=count) for count in (1, 10, 100, 1000)]
 
 
 def _puts_on_many_connections():
     return [_load(f"connections-{count}", f"put, {_clients(count)} on {count:,} connections", "put", "put",
-                  clients=count, connections=count, compared_with=other, share=share)
-            for count, other, share in ((1000, "put-1000", 0.75), (8000, "connections-1000", 0.9))]
+                  clients=count, connections=count, compared_with=other)
+            for count, other in ((1000, "put-1000"), (8000, "connections-1000"))]
 
 
-def _by_etcd_benchmark(read_bars):
-    """The rows with bars, under etcd's own load generator. All its reads are of the same key."""
+def _by_etcd_benchmark():
+    """Puts and reads under etcd's own load generator. All its reads are of the same key."""
     reads = [_load(f"range-{kind}-{count}", f"{kind} read of a key, {_clients(count)}", "go", "range", FIRST_KEY,
-                   "--consistency", kind[0], clients=count, bars=read_bars)
+                   "--consistency", kind[0], clients=count)
              for count in (100, 1000) for kind in ("linearizable", "serializable")]
     # The generator's garbage collector takes more CPU than Keel's three members need for these reads.
     reads += [replace(row, key=f"{row.key}-gogc", title=f"{row.title}, GOGC={GOGC_RELAXED}", gogc=GOGC_RELAXED)
@@ -101,18 +81,17 @@ def _by_etcd_benchmark(read_bars):
 
 def all_scenarios(quick):
     """In the order in which they are run and listed."""
-    read_bars = (Bar("per_second", at_least=2.5), Bar("server_cpu_us_per_op", at_most=0.6))
     scenarios = [
         *_puts(),
-        _load("put-4000", "put, 4,000 clients", "put", "put", clients=4000, compared_with="put-1000", share=0.9),
+        _load("put-4000", "put, 4,000 clients", "put", "put", clients=4000, compared_with="put-1000"),
         *_puts_on_many_connections(),
     ]
     scenarios.append(_load("range-linearizable-1", "linearizable read of a key, 1 client", "mixed", "range", clients=1))
     for count in (100, 1000):
         scenarios.append(_load(f"range-linearizable-{count}", f"linearizable read of a key, {_clients(count)}", "mixed",
-                               "range", clients=count, bars=read_bars))
+                               "range", clients=count))
         scenarios.append(_load(f"range-serializable-{count}", f"serializable read of a key, {_clients(count)}", "mixed",
-                               "range", "--serializable", clients=count, bars=read_bars))
+                               "range", "--serializable", clients=count))
     scenarios += [
         _load("range-of-100", "linearizable read of 100 keys, 100 clients", "mixed", "range", "--limit", "100",
               clients=100),
@@ -131,18 +110,18 @@ def all_scenarios(quick):
                                       ("linearizable", "linearizable read of a key", ("range",)),
                                       ("serializable", "serializable read of a key", ("range", "--serializable")))
     ]
-    scenarios += _by_etcd_benchmark(read_bars)
+    scenarios += _by_etcd_benchmark()
     watchers, leases, seconds = ("2000", "1000", "2s") if quick else ("10000", "1000", "4s")
     scenarios += [
         Scenario("watch-fan-out", f"events to {int(watchers):,} watchers of one prefix", "program",
                  ("fanout", "--members", "3", "--conns", "12", "--watchers", watchers, "--json"),
-                 program="streams", bars=(Bar("per_second", at_least=2),)),
+                 program="streams"),
         Scenario("watch-last", "put until 1,000 watchers have heard of it", "program",
                  ("fanout", "--members", "3", "--conns", "12", "--watchers", "1000", "--in-step", "--json"),
                  program="streams"),
         Scenario("watch-first", "put until one watcher has heard of it", "program",
                  ("fanout", "--members", "3", "--conns", "1", "--watchers", "1", "--puts", "1000", "--in-step",
-                  "--json"), program="streams", bars=(Bar("p50_us", at_most=1),)),
+                  "--json"), program="streams"),
         Scenario("lease-renewal", f"renewals of {int(leases):,} leases", "program",
                  ("renew", "--members", "3", "--conns", "6", "--leases", leases, "--duration", seconds, "--json"),
                  program="streams"),
@@ -150,9 +129,8 @@ def all_scenarios(quick):
                  ("handover", "--rounds", "100" if quick else "200", "--json"), program="locks"),
         Scenario("leader-kill", "kill -9 of the leader until a write is taken", "program",
                  ("--rounds", "2" if quick else "4", "--silences", "0", "--restarts", "0", "--json"),
-                 program="failover", bars=(Bar("gap_ms", at_most=1 / 3),)),
-        Scenario("memory", "resident memory of a member after the same puts", "memory", clients=1000,
-                 bars=(Bar("server_rss_bytes_mean", at_most=0.7),)),
+                 program="failover"),
+        Scenario("memory", "resident memory of a member after the same puts", "memory", clients=1000),
         Scenario("batches", "entries per sync of the log", "batches", clients=1000),
         Scenario("leader-put", "put, 1,000 clients", "leader", ("put",), clients=1000),
         Scenario("leader-range", "linearizable read of a key, 100 clients", "leader", ("range",), clients=100),

@@ -7,7 +7,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/clock.h"
-#include "base/slow_ping_acks.h"
 
 namespace keel::client {
 namespace {
@@ -30,9 +29,6 @@ grpc::ChannelArguments ArgumentsFor(const Url& url, const ClientOptions& options
     arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS,
                      static_cast<int>(absl::ToInt64Milliseconds(options.keepalive_timeout)));
     arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
-  }
-  if (options.keepalive_timeout >= kSlowPingAcksTimeoutMin) {
-    arguments.SetString(GRPC_ARG_SECONDARY_USER_AGENT_STRING, std::string(kSlowPingAcksToken));
   }
   // Both take CPU from every call: no request is ever compressed, and nothing here reads gRPC's channel statistics.
   arguments.SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0);
@@ -77,7 +73,6 @@ std::shared_ptr<Connection> MakeConnection(const std::string& endpoint, const Ur
   // For a socket file gRPC shows "unix:/path" as the peer of an answered call; the target must not look like that.
   connection->target = url.is_unix() ? "unix://" + AbsoluteSocketPath(url.path) : url.Target();
   grpc::ChannelArguments arguments = ArgumentsFor(url, options);
-  if (!url.is_unix()) connection->socket = ChannelSocket::Track(&arguments);
   connection->channel =
       grpc::CreateCustomChannel(connection->target, url.is_tls() ? tls : grpc::InsecureChannelCredentials(), arguments);
   connection->queue = queue;

@@ -10,7 +10,6 @@
 
 #include "absl/time/time.h"
 #include "base/url.h"
-#include "client/src/channel_socket.h"
 #include "keel/options.h"
 #include "proto/etcdserver_auth.grpc.pb.h"
 #include "proto/etcdserver_cluster.grpc.pb.h"
@@ -37,8 +36,7 @@ struct Connection {
   std::unique_ptr<etcdserverpb::Maintenance::Stub> maintenance;
   std::unique_ptr<etcdserverpb::Auth::Stub> auth;
   std::unique_ptr<api::Namespaces::Stub> namespaces;
-  absl::Time made_at;                     // By Clock::Real().
-  std::shared_ptr<ChannelSocket> socket;  // Null: not TCP, or not known.
+  absl::Time made_at;  // By Clock::Real().
 
   // True if `status` can only have been made on this side, because no transport was there to take the call: it is one
   // of gRPC's own texts, and no server has answered `context` (its peer would be an address, not the target).

@@ -119,13 +119,8 @@ Route Core::Pick(std::span<const size_t> avoid, Purpose purpose) {
 }
 
 Route Core::PickKnown(std::span<const size_t> avoid, Purpose purpose) {
-  const bool joins_batch = SharesBatchRoute();
   absl::MutexLock lock(&mu_);
-  if (joins_batch) {
-    picker_->RepeatTurn();
-  } else {
-    ++connection_turn_;
-  }
+  ++connection_turn_;
   // Only calls that have somewhere else to go look at the clock.
   const absl::Time now = picker_->size() > 1 ? Clock::Real().Now() : absl::InfiniteFuture();
   const size_t index = picker_->Pick(now, avoid, purpose);
@@ -183,24 +178,6 @@ absl::StatusOr<Route> Core::PickExactly(std::string_view endpoint) {
     named_[text] = known;
   }
   return Route{.connection = std::move(known), .endpoints = nullptr, .endpoint = std::nullopt};
-}
-
-int64_t Core::BatchCapacity() const {
-  const int64_t connections = static_cast<int64_t>(endpoint_count()) * options_.connections_per_endpoint;
-  return SendBatch::Capacity(in_flight(), connections, spreads_batches());
-}
-
-bool Core::SharesBatchRoute() const {
-  if (spreads_batches()) return false;
-  const SendBatch* const batch = IoThread::BatchFor(io_threads_.front()->queue());
-  return batch != nullptr && batch->IsOpen(BatchCapacity(), Clock::Real().Now());
-}
-
-void Core::BatchIfBusy(const Connection& connection) const {
-  SendBatch* const batch = IoThread::BatchFor(connection.queue);
-  if (batch == nullptr || connection.socket == nullptr) return;
-  const int64_t capacity = BatchCapacity();
-  if (capacity > 0) batch->Add(connection.socket, capacity, Clock::Real().Now());
 }
 
 void Core::Succeeded(const Route& route) {

@@ -111,12 +111,10 @@ class Core : public std::enable_shared_from_this<Core> {
     return true;
   }
 
-  // The next endpoint to try, none of `avoid` if possible. See Tour. The calls of one SendBatch share a turn.
+  // The next endpoint to try, none of `avoid` if possible. See Tour.
   Route Pick(std::span<const size_t> avoid = {}, Purpose purpose = Purpose::kOther);
   // A route to exactly this endpoint. kInvalidArgument if it cannot be read.
   absl::StatusOr<Route> PickExactly(std::string_view endpoint);
-  // To be called before a request is sent. Under load, the request of a callback joins its I/O thread's SendBatch.
-  void BatchIfBusy(const Connection& connection) const;
   void Succeeded(const Route& route);
   void Failed(const Route& route);
   // Who leads, for Balance::kLeader; empty: not known.
@@ -173,12 +171,6 @@ class Core : public std::enable_shared_from_this<Core> {
   bool HasEndpoints(const std::vector<std::string>& texts) const;
   absl::StatusOr<Endpoint> MakeEndpoint(const std::string& text, int connections);
   Route PickKnown(std::span<const size_t> avoid, Purpose purpose);
-  // Each I/O thread serves its own connections. If a batch kept to one connection, the busiest thread, whose batches
-  // are the longest, would attract all calls.
-  bool spreads_batches() const { return io_threads_.size() > 1; }
-  int64_t BatchCapacity() const;
-  // True on the only I/O thread while its batch takes more requests.
-  bool SharesBatchRoute() const;
   void ApplyReadOrder() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // True if a handshake is due, for which our key pair has been replaced since the channel was made.
   bool IsOutdated(const Connection& connection);

@@ -28,7 +28,7 @@ size_t EndpointPicker::Pick(absl::Time now, std::span<const size_t> avoid, Purpo
     }
   }
   if (balance_ == Balance::kLeader && leader_ && endpoints_[*leader_].rest_until <= now && !is_avoided(*leader_)) {
-    return previous_ = next_ = *leader_;
+    return next_ = *leader_;
   }
   std::optional<size_t> rested;   // First healthy one in order.
   std::optional<size_t> soonest;  // Else the one whose rest ends first.
@@ -43,7 +43,7 @@ size_t EndpointPicker::Pick(absl::Time now, std::span<const size_t> avoid, Purpo
   }
   const size_t choice = rested ? *rested : *soonest;
   next_ = balance_ == Balance::kRoundRobin ? (choice + 1) % n : choice;
-  return previous_ = choice;
+  return choice;
 }
 
 void EndpointPicker::Succeeded(size_t endpoint) { endpoints_[endpoint] = Endpoint{}; }

@@ -28,8 +28,6 @@ class EndpointPicker {
 
   // None of `avoid`, unless it names all of them.
   size_t Pick(absl::Time now, std::span<const size_t> avoid = {}, Purpose purpose = Purpose::kOther);
-  // Makes the last choice of Balance::kRoundRobin the first choice of the next Pick().
-  void RepeatTurn() { next_ = previous_; }
 
   void Succeeded(size_t endpoint);
   void Failed(size_t endpoint, absl::Time now);
@@ -51,7 +49,6 @@ class EndpointPicker {
   std::vector<Endpoint> endpoints_;
   const Balance balance_;
   size_t next_;  // First choice; kSticky moves it only on failure.
-  size_t previous_ = next_;
   std::optional<size_t> leader_;
   std::vector<size_t> read_order_;
 };

@@ -4,8 +4,6 @@
 
 #include <thread>
 
-#include "client/src/send_batch.h"
-
 namespace keel::client {
 
 // What a completion queue gives back. Done() runs on the I/O thread of that queue.
@@ -15,7 +13,7 @@ class QueueTag {
   virtual void Done(bool ok) = 0;
 };
 
-// A completion queue and the thread that runs its completions. The thread flushes its SendBatch before it waits.
+// A completion queue and the thread that runs its completions.
 class IoThread {
  public:
   IoThread();
@@ -23,19 +21,11 @@ class IoThread {
 
   grpc::CompletionQueue* queue() { return &queue_; }
 
-  // The batch of the calling thread, if that thread serves `queue`; otherwise null.
-  static SendBatch* BatchFor(const grpc::CompletionQueue* queue);
-
   // Runs the remaining completions and joins the thread. Idempotent. REQUIRES: no further use of the queue.
   void Stop();
 
  private:
-  // False when the queue has been shut down and drained.
-  bool Next(void** tag, bool* ok);
-
-  static thread_local IoThread* current_;
   grpc::CompletionQueue queue_;
-  SendBatch batch_;
   std::thread thread_;
 };
 

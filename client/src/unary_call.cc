@@ -121,7 +121,6 @@ void CallBase::ConnectOrSend() {
   // A channel that has just failed refuses at once, and says why.
   if (state == GRPC_CHANNEL_READY || state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_SHUTDOWN) {
     connecting_ = false;
-    core_->BatchIfBusy(*route_.connection);
     return Send(*route_.connection, &*context_);
   }
   connecting_ = true;

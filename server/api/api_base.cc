@@ -15,7 +15,6 @@ absl::Status ReadError(const absl::Status& status, const Call& call) {
 }
 
 void AwaitReadable(const Member& member, const Call& call, Done done) {
-  member.NoteRead();
   const absl::Time asked = member.metrics == nullptr ? absl::Time() : member.clock->Now();
   // Not the whole call: another thread reads and frees what is captured here, for every linearizable read.
   auto on_index = [&member, asked, client_deadline = call.client_deadline, deadline = call.deadline,

@@ -64,7 +64,6 @@ void AwaitCaughtUp(const Member& member, const Call& call, Done done);
 // The same for any callable, which becomes a `Done`, and so is allocated, only when the call has to wait.
 template <typename Callback>
 void AwaitCaughtUp(const Member& member, const Call& call, Callback done) {
-  member.NoteRead();
   if (member.HasCaughtUp()) return done(absl::OkStatus());
   AwaitReadable(member, call, std::move(done));
 }

@@ -25,8 +25,6 @@ namespace {
 
 namespace asio = boost::asio;
 
-// How long Raft messages may wait while their reader writes the log.
-constexpr auto kInlineWriteWaitMax = std::chrono::milliseconds(5);
 // A connection that says nothing, or not enough to tell what it is, is closed.
 constexpr auto kFirstBytesTimeout = std::chrono::seconds(10);
 constexpr size_t kArrivalsMax = 1024;
@@ -133,9 +131,7 @@ RpcServer::Options PeerPort::ServerOptions() const {
 }
 
 void PeerPort::Start() {
-  RpcServer::Options for_streams = ServerOptions();
-  for_streams.blocking_max = kInlineWriteWaitMax;
-  streams_ = RpcServer::Start(for_streams, &methods_);
+  streams_ = RpcServer::Start(ServerOptions(), &methods_);
   calls_ = RpcServer::Start(ServerOptions(), &methods_);
   const bool any_tls =
       std::any_of(bound_.begin(), bound_.end(), [](const auto& socket) { return socket.url.is_tls(); });

@@ -31,8 +31,6 @@ constexpr auto kLinger = std::chrono::milliseconds(300);
 // For it to take some of what is there for it; and so many times that for all.
 constexpr auto kDrainingMoment = std::chrono::seconds(1);
 constexpr int kDrainingMoments = 5;
-// Overdue ping acks leave at multiples of this interval, so that many connections share one wake-up.
-constexpr absl::Duration kPingAckInterval = absl::Milliseconds(250);
 // A deadline farther away is none: clocks would overflow.
 constexpr absl::Duration kTimeoutMax = absl::Hours(24 * 365);
 
@@ -47,7 +45,6 @@ RpcConnection::RpcConnection(std::shared_ptr<RpcIo> io, Connection connection)
     : io_(std::move(io)),
       timer_(io_->loop.context()),
       client_timer_(io_->loop.context()),
-      ping_ack_timer_(io_->loop.context()),
       stream_(io_->loop.context(), std::move(connection)),
       session_(io_->options.session, &io_->methods, io_->part_bytes.get()) {}
 
@@ -259,25 +256,6 @@ void RpcConnection::DropLate() {
   Turn();
 }
 
-void RpcConnection::SchedulePingAck(absl::Time due) {
-  if (due >= ping_ack_scheduled_) return;
-  ping_ack_scheduled_ = due;
-  const absl::Time rounded = absl::UnixEpoch() + absl::Ceil(due - absl::UnixEpoch(), kPingAckInterval);
-  ping_ack_timer_.expires_after(absl::ToChronoNanoseconds(rounded - Clock::Real().Now()));
-  ping_ack_timer_.async_wait([self = shared_from_this()](boost::system::error_code error) {
-    if (!error) self->ReleaseOverduePingAck();
-  });
-}
-
-void RpcConnection::ReleaseOverduePingAck() {
-  ping_ack_scheduled_ = absl::InfiniteFuture();
-  {
-    absl::MutexLock lock(&mu_);
-    session_.ReleaseOverduePingAck(Clock::Real().Now());
-  }
-  Turn();  // Schedules the ack of a later ping.
-}
-
 void RpcConnection::Turn(std::string_view bytes) {
   if (ended_ || lingering_) return;
   in_turn_ = true;
@@ -289,7 +267,6 @@ void RpcConnection::Turn(std::string_view bytes) {
   bool over = false;
   bool broken = false;
   bool waits = false;
-  absl::Time ping_ack_due;
   do {
     std::vector<RpcSession::Event> events = std::exchange(events_, {});
     for (RpcSession::Event& event : events) Handle(std::move(event));
@@ -304,13 +281,11 @@ void RpcConnection::Turn(std::string_view bytes) {
     over = leaving_ || session_.sends_away() ||
            (output_.empty() && (session_.is_over() || (draining_ && !session_.has_unsent())));
     waits = waits || (session_.awaits_client() && !std::exchange(awaits_client_, true));
-    ping_ack_due = session_.ping_ack_due();
   } while (!events_.empty() || !deliverable_.empty());
   in_turn_ = false;
   if (broken) return End();
   if (over) return LingerThenEnd();
   if (waits) AwaitClient();
-  SchedulePingAck(ping_ack_due);
 }
 
 void RpcConnection::Handle(RpcSession::Event&& event) {
@@ -458,7 +433,6 @@ void RpcConnection::End() {
   }
   timer_.cancel();
   client_timer_.cancel();
-  ping_ack_timer_.cancel();
   {
     absl::MutexLock lock(&wishes_mu_);
     wishes_.clear();

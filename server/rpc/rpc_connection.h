@@ -102,9 +102,6 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
   void AwaitClient();
   // Has the session end the calls that its client keeps waiting too long, for as long as any wait.
   void DropLate();
-  // Has the session's delayed ping ack sent shortly after `due`, unless the ack has left by then.
-  void SchedulePingAck(absl::Time due);
-  void ReleaseOverduePingAck();
 
   // Does everything there is to do, beginning with `bytes` that have come.
   void Turn(std::string_view bytes = {});
@@ -137,8 +134,6 @@ class RpcConnection : public std::enable_shared_from_this<RpcConnection> {
   std::vector<std::shared_ptr<ConnectionCall>> deliverable_;
   boost::asio::steady_timer timer_;  // Of silence, then of the farewell.
   boost::asio::steady_timer client_timer_;
-  boost::asio::steady_timer ping_ack_timer_;
-  absl::Time ping_ack_scheduled_ = absl::InfiniteFuture();
   bool in_turn_ = false;
   bool heard_ = false;      // Since the timer was set.
   bool asked_ = false;      // For a sign of life.

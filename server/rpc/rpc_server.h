@@ -32,8 +32,6 @@ class RpcServer {
     // Answers requests of plain HTTP that come over HTTP/2, called on the thread of their connection. Null: they are
     // refused. REQUIRES: session.http_body_bytes_max is then set, too.
     HttpServe serve_http;
-    // Set: methods may use EventLoop::RunBlocking(), which holds up their thread's connections for so long at most.
-    std::optional<std::chrono::nanoseconds> blocking_max;
   };
 
   // `methods` is complete and outlives it.

@@ -8,7 +8,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
-#include "base/slow_ping_acks.h"
 #include "base/string_view.h"
 #include "server/rpc/grpc_framing.h"
 #include "server/rpc/http2_fields.h"
@@ -108,7 +107,6 @@ struct RpcSession::Callbacks {
     } else if (name == "grpc-encoding") {
       stream->encoding = value;
     } else {
-      if (name == "user-agent" && value.ends_with(kSlowPingAcksToken)) self.pings_.OnSlowAcksAllowed(self.now_);
       stream->headers.AddMetadata(name, value);
     }
     return 0;
@@ -122,9 +120,7 @@ struct RpcSession::Callbacks {
 
   static int OnFrameReceived(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
     RpcSession& self = Of(user);
-    if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) {
-      return self.OnPing(std::to_array(frame->ping.opaque_data)) ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
-    }
+    if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) self.OnPing();
     if (frame->hd.type == NGHTTP2_RST_STREAM) self.OnReset(Find(session, frame->hd.stream_id));
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
     Stream* const stream = Find(session, frame->hd.stream_id);
@@ -227,7 +223,6 @@ RpcSession::RpcSession(const Options& options, const RpcMethods* methods, std::a
     nghttp2_option* made = nullptr;
     KEEL_CHECK_EQ(nghttp2_option_new(&made), 0);
     nghttp2_option_set_no_auto_window_update(made, 1);
-    nghttp2_option_set_no_auto_ping_ack(made, 1);
     // Else it keeps as many of those that have ended as there may be open: without a limit, all of them.
     nghttp2_option_set_no_closed_streams(made, 1);
     // It would refuse requests whose :authority is none, and real clients send such: the path of a Unix socket, or
@@ -419,29 +414,9 @@ void RpcSession::OnReset(const Stream* stream) {
   if (resets_paid_at_ - now_ > kResetBurst * kResetInterval) SendAway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_resets");
 }
 
-bool RpcSession::OnPing(const PingData& data) {
-  if (!ReleasePingAck()) return false;  // Acks keep the order of their pings.
-  const std::optional<DelayedPingAck::Delays> delays = pings_.ProbeDelays(data, now_);
-  delayed_ack_.emplace(data, delays.value_or(DelayedPingAck::Delays{}), now_);
-  if (speaks_http_) return ReleasePingAck();  // Clients of HTTP know nothing of gRPC's rules.
-  if (!delays.has_value() && !ReleasePingAck()) return false;
+void RpcSession::OnPing() {
+  if (speaks_http_) return;  // Clients of HTTP know nothing of gRPC's rules.
   if (!pings_.OnPing(now_, !streams_.empty())) SendAway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
-  return true;
-}
-
-bool RpcSession::ReleasePingAck() {
-  const std::optional<DelayedPingAck> ack = std::exchange(delayed_ack_, std::nullopt);
-  return !ack.has_value() || nghttp2_submit_ping(session_, NGHTTP2_FLAG_ACK, ack->data().data()) == 0;
-}
-
-bool RpcSession::SendsPingAckAfter(size_t bytes) const {
-  return delayed_ack_.has_value() && (unread_bytes_ > 0 || delayed_ack_->FollowsOutput(bytes, now_));
-}
-
-void RpcSession::ReleaseOverduePingAck(absl::Time now) {
-  if (now >= ping_ack_due() && !ReleasePingAck()) {
-    SendAway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
-  }
 }
 
 void RpcSession::SendAway(uint32_t error, std::string_view why) {
@@ -593,16 +568,9 @@ absl::Status RpcSession::TakeOutput(std::string* out) {
     const uint8_t* bytes = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &bytes);
     if (size < 0) return Broken("what is sent", static_cast<int>(size));
-    if (size > 0) {
-      out->append(Text(bytes, static_cast<size_t>(size)));
-      continue;
-    }
-    // A delayed ack follows the answers: an answer that follows the ack would make the client ping again.
-    if (!SendsPingAckAfter(out->size())) break;
-    if (!ReleasePingAck()) return Broken("what is sent", NGHTTP2_ERR_FLOODED);
+    if (size == 0) break;
+    out->append(Text(bytes, static_cast<size_t>(size)));
   }
-  if (delayed_ack_.has_value()) delayed_ack_->CountOutput(out->size());
-  pings_.OnOutput(out->size());
   return absl::OkStatus();
 }
 

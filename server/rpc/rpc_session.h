@@ -13,7 +13,6 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "server/net/http_message.h"
-#include "server/rpc/delayed_ping_ack.h"
 #include "server/rpc/long_headers.h"
 #include "server/rpc/payload.h"
 #include "server/rpc/ping_guard.h"
@@ -106,12 +105,6 @@ class RpcSession {
   bool has_unsent() const;
   bool refuses_calls() const { return refuses_calls_; }
 
-  // When the DelayedPingAck of a bandwidth probe must leave; InfiniteFuture: there is none. No ack is delayed while an
-  // answer waits for the client's window, which the probe enlarges.
-  absl::Time ping_ack_due() const { return delayed_ack_.has_value() ? delayed_ack_->due() : absl::InfiniteFuture(); }
-  // Adds an ack that is due to the output.
-  void ReleaseOverduePingAck(absl::Time now);
-
   // Asks a silent client for a sign of life.
   void Ping();
   // No call is accepted any more, and the client is told so; those that it has begun go on.
@@ -129,8 +122,6 @@ class RpcSession {
   struct Stream;
   struct Callbacks;
 
-  // Whether the delayed ack is to follow an output of so many bytes.
-  bool SendsPingAckAfter(size_t bytes) const;
   Stream* Find(int32_t call) const;
   void OnPath(Stream* stream, std::string_view path);
   void OnRequest(Stream* stream);
@@ -145,9 +136,7 @@ class RpcSession {
   void DropPart(Stream* stream);
   void OnHalfClose(Stream* stream);
   void OnReset(const Stream* stream);
-  // False, for both: the client leaves too many acks unread.
-  bool OnPing(const PingData& data);
-  bool ReleasePingAck();
+  void OnPing();
   // For what the client may leave open or unread.
   void Charge(Stream* stream, size_t bytes);
   // Counts `bytes` as what this session's open calls take.
@@ -178,7 +167,6 @@ class RpcSession {
   nghttp2_session* session_ = nullptr;
   LongHeaders long_headers_;
   PingGuard pings_;
-  std::optional<DelayedPingAck> delayed_ack_;
   absl::Time resets_paid_at_ = absl::InfinitePast();  // When the allowance of resets is whole again.
   bool speaks_http_ = false;  // The last request was none of gRPC's.
   absl::Time now_;            // Of what is being received.

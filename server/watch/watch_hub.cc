@@ -158,7 +158,7 @@ void WatchHubImpl::CreateWatcher(WatchStreamImpl* stream, const WatchCreateReque
   watcher->serial = next_serial_++;
   watcher->next = spec->start.value() == 0 ? current + 1 : spec->start;
   state.watchers.emplace(spec->id, watcher);
-  if (stats_.watchers++ == 0) has_watchers_ = true;
+  ++stats_.watchers;
   if (spec->progress_notify && state.progress_watchers++ == 0) ScheduleTick(stream);
 
   WatchResponse created = Answer(current, spec->id);
@@ -245,7 +245,7 @@ void WatchHubImpl::Remove(const std::shared_ptr<Watcher>& watcher) {
   if (watcher->spec->progress_notify && --state.progress_watchers == 0) ticking_.erase(state.serial);
   SetState(watcher.get(), Watcher::State::kGone);
   watcher->stream = nullptr;
-  if (--stats_.watchers == 0) has_watchers_ = false;
+  --stats_.watchers;
   state.watchers.erase(watcher->spec->id);
 }
 

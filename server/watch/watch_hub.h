@@ -110,8 +110,6 @@ class WatchHub {
     int64_t pending_events = 0;  // Of these, not taken by their streams yet.
   };
   virtual Stats stats() const = 0;
-  // The hub of Create() answers without a lock.
-  virtual bool has_watchers() const { return stats().watchers > 0; }
 };
 
 }  // namespace keel::server

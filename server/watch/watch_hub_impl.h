@@ -45,7 +45,6 @@ class WatchHubImpl final : public WatchHub {
   void OnStateReplaced() override;
   void ReviewRights() override;
   Stats stats() const override;
-  bool has_watchers() const override { return has_watchers_.load(std::memory_order_relaxed); }
 
   // --- From streams.
   void CreateWatcher(WatchStreamImpl* stream, const etcdserverpb::WatchCreateRequest& request,
@@ -137,7 +136,6 @@ class WatchHubImpl final : public WatchHub {
   uint64_t next_serial_ ABSL_GUARDED_BY(mu_) = 0;
   Random jitter_ ABSL_GUARDED_BY(mu_);
   Stats stats_ ABSL_GUARDED_BY(mu_);
-  std::atomic<bool> has_watchers_ = false;  // Written under mu_.
 };
 
 }  // namespace keel::server

@@ -18,7 +18,6 @@
 #include "base/string_view.h"
 #include "rocksdb/env.h"
 #include "storage/state/medium.h"
-#include "storage/state/coalescing_engine.h"
 #include "storage/state/rocks_engine.h"
 
 namespace keel::storage {
@@ -204,8 +203,7 @@ class FileMediumImpl final : public StateMedium {
   }
   absl::StatusOr<std::unique_ptr<Engine>> OpenEngine(const std::string& dir, const StateOptions& options,
                                                      std::shared_ptr<FlushSignal> signal) override {
-    KEEL_ASSIGN_OR_RETURN(std::unique_ptr<Engine> engine, OpenRocksEngine(dir, options, std::move(signal), &disk_));
-    return CoalesceWrites(std::move(engine));
+    return OpenRocksEngine(dir, options, std::move(signal), &disk_);
   }
   absl::StatusOr<StatePoint> ReadPoint(const std::string& dir) override { return ReadRocksPoint(dir); }
 

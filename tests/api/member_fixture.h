@@ -91,7 +91,6 @@ struct MemberOptions {
   bool learner = false;
   bool starting = false;  // It has yet to hear from a quorum how far its state has to go.
   ReplyBudget::Options replies = {};
-  RecentReads* recent_reads = nullptr;
 };
 
 // Answers every change with what the test says.
@@ -176,8 +175,7 @@ class TestMember {
                .changer = &changer_,
                .space_alarm = space_alarm_.get(),
                .metrics = &metrics_,
-               .disk_room = [] { return kDiskRoom; },
-               .recent_reads = options.recent_reads};
+               .disk_room = [] { return kDiskRoom; }};
     if (!options.starting) start_gate_.Open();
     const auto nobody_answers = [](const auto& others) { return VersionKeeper::Answers(others.size()); };
     member_.versions = &versions_.emplace(VersionKeeper::Options{.ask = nobody_answers}, &member_);

@@ -8,9 +8,9 @@ add_test(NAME Bench.Compare COMMAND ${KEEL_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DI
 set_tests_properties(Bench.Compare PROPERTIES TIMEOUT 120 ENVIRONMENT PYTHONPATH=${PROJECT_SOURCE_DIR}/benchmarks/compare)
 
 if(TARGET keel-bench)
-  keel_tests_need(keeld keel-bench keel-measure keel-null-server)
+  keel_tests_need(keeld keel-bench keel-measure)
   add_test(NAME Bench.KeelBench COMMAND ${KEEL_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/keel_bench_test.py
-                                        $<TARGET_FILE:keeld> $<TARGET_FILE:keel-bench> $<TARGET_FILE:keel-null-server>
+                                        $<TARGET_FILE:keeld> $<TARGET_FILE:keel-bench>
                                         $<TARGET_FILE:keel-measure>)
   # Serial, because the load takes every core and the members' ports are not claimed against other tests.
   set_tests_properties(Bench.KeelBench PROPERTIES TIMEOUT 120 RUN_SERIAL TRUE

@@ -1,6 +1,6 @@
 """The keel-bench program, whose libraries are linked unlike those of any other client, works against real members.
 
-Usage: keel_bench_test.py KEELD KEEL_BENCH KEEL_NULL_SERVER KEEL_MEASURE
+Usage: keel_bench_test.py KEELD KEEL_BENCH KEEL_MEASURE
 """
 
 import base64
@@ -20,11 +20,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import processes
-from cluster import NULL_SERVER, System
+from cluster import System
 from measure import Bench
 from scenarios import all_scenarios
 
-KEELD, KEEL_BENCH, KEEL_NULL_SERVER, KEEL_MEASURE = sys.argv[1:]
+KEELD, KEEL_BENCH, KEEL_MEASURE = sys.argv[1:]
 
 
 class KeelBenchTest(unittest.TestCase):
@@ -45,14 +45,11 @@ class KeelBenchTest(unittest.TestCase):
     def test_a_round_reports_requests_that_the_members_answered(self):
         self.check_round(System("Keel", KEELD))
 
-    def test_the_null_server_answers_puts_and_reads_and_counts_them(self):
-        self.check_round(System(NULL_SERVER, KEEL_NULL_SERVER))
-
     def test_connections_may_exceed_the_soft_limit_of_open_files(self):
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, (soft, hard))
         resource.setrlimit(resource.RLIMIT_NOFILE, (64, hard))
-        self.check_round(System(NULL_SERVER, KEEL_NULL_SERVER), connections=800)
+        self.check_round(System("Keel", KEELD), connections=800)
 
     def test_no_shared_library_brings_a_second_copy_of_a_static_one(self):
         defined = subprocess.check_output(["nm", "--defined-only", KEEL_BENCH], text=True).split()

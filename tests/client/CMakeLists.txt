@@ -8,7 +8,7 @@ keel_test(client_test PROGRAM client
   DEPENDS keeld recipe_worker
   TOGETHER ExamplesTest
   TIMEOUT 180
-  QUICK BatchRoute BufferedStream CancelReason EndpointPicker Instance KvTree ListWatcher MalformedResponse PrefixEnd
+  QUICK BufferedStream CancelReason EndpointPicker Instance KvTree ListWatcher MalformedResponse PrefixEnd
     RetryPolicy SessionClock TimerThread)
 target_sources(client_test_cases PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/examples_test.cc")
 set_source_files_properties("${CMAKE_CURRENT_BINARY_DIR}/examples_test.cc" cached_prefix_test.cc config_watcher_test.cc endpoints_test.cc

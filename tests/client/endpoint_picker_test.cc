@@ -27,17 +27,6 @@ TEST(EndpointPickerTest, RoundRobinSkipsTheOneThatRests) {
   EXPECT_EQ(picker.Pick(kNow + absl::Seconds(1)), 2u);
 }
 
-TEST(EndpointPickerTest, ARepeatedTurnStaysWithItsEndpointUnlessThatFails) {
-  EndpointPicker picker(3, Balance::kRoundRobin, 1);
-  EXPECT_EQ(picker.Pick(kNow), 1u);
-  picker.RepeatTurn();
-  EXPECT_EQ(picker.Pick(kNow), 1u);
-  picker.Failed(1, kNow);
-  picker.RepeatTurn();
-  EXPECT_EQ(picker.Pick(kNow), 2u);
-  EXPECT_EQ(picker.Pick(kNow), 0u);
-}
-
 TEST(EndpointPickerTest, RestsGrowWithEachFailureAndEndWithSuccess) {
   EndpointPicker picker(2, Balance::kSticky, 0);
   for (int i = 0; i < 5; ++i) picker.Failed(0, kNow);

@@ -206,8 +206,7 @@ class LogWriterTest : public ::testing::Test {
   Mailbox mailbox_{{.items_max = 100, .bytes_max = 1 << 20}};
   std::vector<absl::Status> fatal_;
   Failure failure_{[this](absl::Status status) { fatal_.push_back(std::move(status)); }};
-  Pace pace_;
-  LogWriter writer_{&store_, &transport_, &mailbox_, &failure_, &pace_};
+  LogWriter writer_{&store_, &transport_, &mailbox_, &failure_};
 };
 
 TEST_F(LogWriterTest, WhatQueuesBehindASyncSharesTheNext) {

@@ -13,7 +13,6 @@
 
 #include "absl/synchronization/notification.h"
 #include "base/clock.h"
-#include "base/event_loop.h"
 #include "base/log.h"
 #include "proto/raft.grpc.pb.h"
 #include "raft/wire.h"
@@ -52,29 +51,6 @@ TEST_F(PeerNetworkTest, ThreeMembersHearEachOther) {
   auto at_c = c->node.AwaitMessages(2);
   ASSERT_EQ(at_c.size(), 2u);
   EXPECT_EQ(RoundOf(at_c[0]) + RoundOf(at_c[1]), 5u);
-}
-
-TEST_F(PeerNetworkTest, HeartbeatsArriveWhileAnInlineWriteStalls) {
-  absl::Notification stalled;
-  absl::Notification resumed;
-  auto a = StartMember(1);
-  auto b = StartMember(2);
-  ASSERT_TRUE(AwaitConnected(*a->network, 1));
-  b->node.WhenDelivered([&] {
-    EventLoop* const loop = EventLoop::OfThisThread();
-    ASSERT_NE(loop, nullptr);
-    EXPECT_TRUE(loop->RunBlocking([&] {
-      stalled.Notify();
-      resumed.WaitForNotification();
-    }));
-  });
-  a->network->Send({HeartbeatTo(a_, b_, 1)});
-  EXPECT_TRUE(stalled.WaitForNotificationWithTimeout(kGenerous));
-
-  a->network->Send({HeartbeatTo(a_, b_, 2)});
-
-  EXPECT_EQ(b->node.AwaitMessages(2).size(), 2u);
-  resumed.Notify();
 }
 
 TEST_F(PeerNetworkTest, MessagesToOnePeerKeepTheirOrderAndTheirBytes) {

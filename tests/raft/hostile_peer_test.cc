@@ -121,8 +121,7 @@ class Hostile {
         return AppendResponse{.rejected = random_.Chance(0.4),
                               .index = Index(Number(status.last.index.value())),
                               .hint = Id(),
-                              .read_round = Number(1),
-                              .idle = random_.Chance(0.7)};
+                              .read_round = Number(1)};
       case 4:
         // One of an entry that is not there proves a loss of data, after which nothing more would happen.
         return Heartbeat{.commit = random_.Chance(0.5) ? status.last : EntryId(),
@@ -152,7 +151,6 @@ class Hostile {
 
   void Step() {
     const CoreStatus status = rig_.core.status();
-    rig_.core.DeferIdleFollowers(random_.Chance(0.95));
     switch (random_.Below(24)) {
       case 0:
         return rig_.Tick();

@@ -34,7 +34,6 @@ std::vector<Message> EveryKind() {
       With(append),
       With(AppendRequest{}),
       With(AppendResponse{.rejected = false, .index = Index(44), .hint = {}, .read_round = 3}),
-      With(AppendResponse{.index = Index(44), .idle = true}),
       With(AppendResponse{.rejected = true, .index = Index(44), .hint = {Term(5), Index(30)}, .read_round = 0}),
       With(Heartbeat{.commit = {Term(3), Index(44)}, .read_round = 9}),
       With(Heartbeat{.need = Need::kSpared}),

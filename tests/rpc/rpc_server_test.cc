@@ -30,7 +30,6 @@
 #include "absl/synchronization/notification.h"
 #include "base/batch_scope.h"
 #include "base/random.h"
-#include "server/rpc/delayed_ping_ack.h"
 #include "server/rpc/grpc_framing.h"
 
 namespace keel::server {
@@ -781,50 +780,6 @@ TEST_F(RpcServerTest, BytesThatWereReadBeforeAreTheFirst) {
   Start();
   Raw raw(Connect(Raw::Hello() + Raw::PingFrame()));
   EXPECT_TRUE(raw.ReadUntil("12345678"));
-}
-
-TEST_F(RpcServerTest, DelayedPingAcksLeaveWhenNoAnswerFollows) {
-  Start({.threads = 1});
-  const auto probe = [](Raw* raw) {
-    raw->Send(Raw::Hello() + Raw::PingFrame() + Raw::Headers("Echo") + Raw::Message("the answer"));
-    ASSERT_TRUE(raw->ReadUntil("the answer"));
-    raw->Send(Raw::Frame(NGHTTP2_PING, 0, 0, "a probe!"));
-  };
-  Raw first(Connect());
-  Raw second(Connect());
-  probe(&first);
-  {
-    Raw closed(Connect());
-    probe(&closed);
-  }
-  probe(&second);
-  EXPECT_TRUE(first.ReadUntil("a probe!"));
-  EXPECT_TRUE(second.ReadUntil("a probe!"));
-}
-
-TEST_F(RpcServerTest, TheLongDelayOfAGoProbeHoldsUpNeitherLaterAcksNorTheStop) {
-  Start();
-  const absl::Time go_probe_due = absl::Now() + DelayedPingAck::kGoDelays.alone;
-  {
-    Raw raw(Connect());
-    raw.Send(Raw::Hello());
-    uint8_t stream = 1;
-    const auto ping_and_call = [&](const std::string& ping) {
-      const std::string text = absl::StrCat("answer ", stream);
-      raw.Send(Raw::Frame(NGHTTP2_PING, 0, 0, ping) + Raw::Headers("Echo", stream) + Raw::Message(text, stream));
-      ASSERT_TRUE(raw.ReadUntil(text));
-      stream += 2;
-    };
-    const std::string go_probe(DelayedPingAck::kGoProbe.begin(), DelayedPingAck::kGoProbe.end());
-    ping_and_call(go_probe);
-    for (const char* probe : {"probe #1", "probe #2"}) {
-      ping_and_call(probe);
-      EXPECT_TRUE(raw.ReadUntil(probe));
-    }
-    ping_and_call(go_probe);
-  }
-  server_->Stop();
-  EXPECT_LT(absl::Now(), go_probe_due);
 }
 
 TEST_F(RpcServerTest, WhoPingsTooOftenIsSentAway) {

@@ -236,175 +236,21 @@ TEST_F(RpcSessionTest, CancelledCallsEndNobodysConnection) {
   EXPECT_EQ(events_.size(), 1u);
 }
 
-// A client that pings after every answer, as gRPC's do. Its first ping has been acknowledged.
-class PingAckTest : public RpcSessionTest {
- protected:
-  PingAckTest() {
-    CallAndAnswer();
-    Ping('0');
-    EXPECT_EQ(std::exchange(ping_acks_, ""), "0");
-  }
-
-  void CallAndAnswer(const std::string& answer = "answer") {
+TEST_F(RpcSessionTest, EveryPingIsAcknowledgedAtOnce) {
+  user_agent_ = "grpc-c++/1.51.1 keel-slow-ping-acks";  // The library of 0.2 sends this.
+  constexpr uint8_t kGoProbe[] = {2, 4, 16, 16, 9, 14, 7, 7};
+  for (size_t pings = 1; pings <= 3; ++pings) {
     const int32_t call = Submit("request");
     Exchange();
-    session_->Finish(call, absl::OkStatus(), Payload(answer));
+    session_->Finish(call, absl::OkStatus(), Payload("answer"));
     Exchange();
-  }
-  void Ping(uint8_t mark) { Ping(PingData{mark}); }
-  void Ping(const PingData& data) {
-    nghttp2_submit_ping(client_, NGHTTP2_FLAG_NONE, data.data());
+    nghttp2_submit_ping(client_, NGHTTP2_FLAG_NONE, pings == 2 ? kGoProbe : nullptr);
     Exchange();
-  }
-};
-
-TEST_F(PingAckTest, TheAckOfAProbeIsHeldOnlyForABoundedAmountOfOutput) {
-  const std::string half(DelayedPingAck::kOutputBytesMax / 2, 'x');
-  CallAndAnswer();
-  Ping('a');
-  CallAndAnswer(half);
-  EXPECT_EQ(ping_acks_, "");
-  CallAndAnswer(half);
-  EXPECT_EQ(ping_acks_, "a");
-}
-
-TEST_F(PingAckTest, TheAckOfAProbeFollowsTheFirstAnswerAfterTheHoldInOneOutput) {
-  CallAndAnswer();
-  Ping('a');
-  now_ += DelayedPingAck::kUsualDelays.with_output - absl::Nanoseconds(1);
-  CallAndAnswer();
-  now_ += absl::Nanoseconds(1);
-  const int32_t call = Submit("request");
-  Exchange();
-  EXPECT_EQ(ping_acks_, "");
-  session_->Finish(call, absl::OkStatus(), Payload("answer"));
-  std::string output;
-  ASSERT_TRUE(session_->TakeOutput(&output).ok());
-  EXPECT_NE(output.find("answer"), std::string::npos);
-  EXPECT_TRUE(output.ends_with(std::string("\0\0\x08\x06\x01\0\0\0\0a\0\0\0\0\0\0\0", 17)));
-  EXPECT_EQ(session_->ping_ack_due(), absl::InfiniteFuture());
-}
-
-TEST_F(PingAckTest, WithoutAnAnswerTheAckLeavesWhenItIsDue) {
-  CallAndAnswer();
-  Ping('a');
-  session_->ReleaseOverduePingAck(now_ + DelayedPingAck::kUsualDelays.alone - absl::Nanoseconds(1));
-  Exchange();
-  EXPECT_EQ(ping_acks_, "");
-  session_->ReleaseOverduePingAck(now_ + DelayedPingAck::kUsualDelays.alone);
-  Exchange();
-  EXPECT_EQ(ping_acks_, "a");
-}
-
-TEST_F(PingAckTest, AKeepaliveIsAcknowledgedAtOnce) {
-  Ping('a');  // No answer before it.
-  EXPECT_EQ(ping_acks_, "a");
-  now_ += absl::Seconds(1);
-  CallAndAnswer();
-  Ping('b');  // No recent ping before it.
-  EXPECT_EQ(ping_acks_, "ab");
-}
-
-TEST_F(PingAckTest, AGoProbeIsRecognizedAfterAPauseAndHeldForSeconds) {
-  now_ += absl::Minutes(1);
-  CallAndAnswer();
-  Ping(DelayedPingAck::kGoProbe);
-  EXPECT_EQ(session_->ping_ack_due(), now_ + absl::Seconds(60));
-  now_ += absl::Seconds(29);
-  CallAndAnswer();
-  EXPECT_EQ(ping_acks_, "");
-  now_ += absl::Seconds(1);
-  CallAndAnswer();
-  EXPECT_EQ(ping_acks_, "\2");
-}
-
-// After a pause, so that the usual delays do not apply.
-class SlowPingAckTest : public PingAckTest {
- protected:
-  static constexpr PingData kSecondPing = {0, 0, 0, 0, 0, 0, 0, 1};
-
-  SlowPingAckTest() {
-    user_agent_ = "grpc-c++/1.51.1 keel-slow-ping-acks";
-    now_ += absl::Minutes(1);
-  }
-  bool IsAcknowledged() const { return !ping_acks_.empty(); }
-};
-
-TEST_F(SlowPingAckTest, AProbeIsHeldForSeconds) {
-  CallAndAnswer();
-  Ping(kSecondPing);
-  EXPECT_EQ(session_->ping_ack_due(), now_ + absl::Milliseconds(2250));
-  for (const bool is_due : {false, true}) {
-    now_ += absl::Seconds(1);
-    CallAndAnswer();
-    EXPECT_EQ(IsAcknowledged(), is_due);
+    EXPECT_EQ(ping_acks_.size(), pings);
   }
 }
 
-TEST_F(SlowPingAckTest, NotForAnotherUserAgent) {
-  user_agent_ = "grpc-c++/1.51.1";
-  CallAndAnswer();
-  Ping(kSecondPing);
-  EXPECT_TRUE(IsAcknowledged());
-}
-
-TEST_F(SlowPingAckTest, NotForThePingOfAProxy) {
-  CallAndAnswer();
-  Ping('p');
-  EXPECT_TRUE(IsAcknowledged());
-}
-
-TEST_F(SlowPingAckTest, NotForAKeepalive) {
-  CallAndAnswer();
-  now_ += absl::Seconds(5);
-  Ping(kSecondPing);
-  EXPECT_TRUE(IsAcknowledged());
-}
-
-TEST_F(PingAckTest, AKeepaliveDoesNotWaitForAGoProbe) {
-  CallAndAnswer();
-  Ping(DelayedPingAck::kGoProbe);
-  now_ += absl::Seconds(2);
-  CallAndAnswer();
-  Ping('k');
-  EXPECT_EQ(ping_acks_, "\2k");
-}
-
-TEST_F(PingAckTest, ALargeAnswerReleasesTheAckOfAGoProbe) {
-  CallAndAnswer();
-  Ping(DelayedPingAck::kGoProbe);
-  CallAndAnswer(std::string(DelayedPingAck::kOutputBytesMax, 'x'));
-  EXPECT_EQ(ping_acks_, "\2");
-}
-
-TEST_F(PingAckTest, ALargeAnswerShortensTheDelayOfLaterGoProbes) {
-  const auto delay_after = [&](size_t answer_bytes) {
-    CallAndAnswer(std::string(answer_bytes, 'x'));
-    Ping(DelayedPingAck::kGoProbe);
-    return session_->ping_ack_due() - now_;
-  };
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(delay_after(DelayedPingAck::kOutputBytesMax / 2), absl::Seconds(60));
-  EXPECT_EQ(delay_after(DelayedPingAck::kOutputBytesMax), absl::Seconds(10));
-  EXPECT_EQ(delay_after(1), absl::Seconds(10));
-}
-
-TEST_F(PingAckTest, ASecondPingReleasesBothAcksInOrder) {
-  CallAndAnswer();
-  Ping('a');
-  Ping('b');
-  EXPECT_EQ(ping_acks_, "ab");
-}
-
-TEST_F(PingAckTest, NoAckIsDelayedWhileAnAnswerWaitsForTheClientsWindow) {
-  const nghttp2_settings_entry closed_window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 0};
-  nghttp2_submit_settings(client_, NGHTTP2_FLAG_NONE, &closed_window, 1);
-  CallAndAnswer();
-  ASSERT_TRUE(session_->awaits_client());
-  Ping('a');
-  EXPECT_EQ(ping_acks_, "a");
-}
-
-TEST_F(PingAckTest, AClientThatPingsWithoutReadingIsCutOff) {
+TEST_F(RpcSessionTest, AClientThatPingsWithoutReadingIsCutOff) {
   for (int i = 0; i < 2000; ++i) nghttp2_submit_ping(client_, NGHTTP2_FLAG_NONE, nullptr);
   EXPECT_FALSE(session_->Receive(TakeRequests(), now_).ok());
 }

@@ -161,8 +161,6 @@ SimOptions DrawOptions(std::string_view profile, uint64_t seed) {
     }
     o.damages_majority = random.Chance(0.25);
   }
-  o.gates_proposals = profile == "member" && seed % 4 == 3;  // No recorded seed has this remainder either.
-  o.defers_idle_followers = profile == "member" && (seed % 8 == 0 || seed % 8 == 3);  // Nor these.
   return o;
 }
 

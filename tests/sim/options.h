@@ -56,9 +56,6 @@ struct SimOptions {
   // so there the producer always takes the turn.
   double producer_takes_turn = 1;
   double producer_applies = 0.3;
-  bool gates_proposals = false;  // As a member does under load on contended processors (raft/proposal_gate.h).
-  // In periods of random length; followers are idle at random.
-  bool defers_idle_followers = false;
   double flush = 0.2;          // Chance per tick that the state becomes durable.
   double clock_skew = 0;       // Members' clocks run up to this much faster or slower.
   double report_lost = 0.5;    // Chance that a lost message is reported unreachable.

@@ -35,7 +35,6 @@ SimNode::SimNode(const SimOptions* options, raft::MemberId id, uint64_t seed, ra
 
 void SimNode::Start() {
   running_ = true;
-  driver_.GateProposals(sim_.gates_proposals);
   process_.After(random_.Between(0, sim_.tick), [this] { Tick(); });
   InTurn([this] { FirstTurn(clock_.Now()); });
   TakeTurn(/*tick=*/false);
@@ -110,10 +109,6 @@ void SimNode::Tick() {
 
 void SimNode::TakeTurn(bool tick) {
   InTurn([&] {
-    if (sim_.defers_idle_followers) {
-      driver_.SetIdle(random_.Chance(0.9));
-      driver_.DeferIdleFollowers(!tick && random_.Chance(0.98));
-    }
     CollectInputs();
     Turn(clock_.Now(), tick);
   });
@@ -125,16 +120,6 @@ void SimNode::InTurn(absl::FunctionRef<void()> turn) {
   in_turn_ = false;
   if (!failure_.failed()) process_.OnTurn();
   if (std::exchange(arrived_in_turn_, false)) WakeRaftThread();
-  if (const std::optional<absl::Time> due = driver_.gate_closed_until()) TakeTurnAt(*due);
-}
-
-void SimNode::TakeTurnAt(absl::Time due) {
-  if (std::exchange(turn_due_, due) == due) return;
-  process_.After(absl::ToInt64Microseconds(due - clock_.Now()) + 1, [this, due] {
-    if (turn_due_ != due) return;
-    turn_due_.reset();
-    if (driver_.gate_closed_until().has_value()) TakeTurn(/*tick=*/false);
-  });
 }
 
 // --- Workers.

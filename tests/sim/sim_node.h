@@ -72,7 +72,6 @@ class SimNode final : public raft::NodeBase {
 
   void Tick();
   void TakeTurn(bool tick);
-  void TakeTurnAt(absl::Time due);
   void InTurn(absl::FunctionRef<void()> turn);
   void WakeRaftThread();
   void WakeLogWriter();
@@ -91,8 +90,7 @@ class SimNode final : public raft::NodeBase {
   bool raft_thread_awake_ = false;
   bool log_writer_awake_ = false;
   bool apply_thread_awake_ = false;
-  bool producer_applies_ = false;       // In this turn.
-  std::optional<absl::Time> turn_due_;  // Of the latest TakeTurnAt().
+  bool producer_applies_ = false;  // In this turn.
   std::vector<raft::LogJob> log_jobs_;
   std::vector<raft::LogJob> writing_;  // Taken by the log writer.
   std::vector<raft::ApplyJob> apply_jobs_;

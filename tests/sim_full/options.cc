@@ -77,10 +77,8 @@ FullOptions DrawFullOptions(uint64_t seed) {
   }
   if (later.Chance(0.5)) o.hub.stream_backlog_bytes = later.Below(300);
   s.producer_takes_turn = static_cast<double>(later.Below(3)) / 2;
-  s.gates_proposals = s.producer_takes_turn == 0;  // Both are what a member does under load.
   if (later.Chance(0.15)) o.released_members = static_cast<int>(later.Between(1, s.members));
   if (later.Chance(0.3)) o.lease_calls = 0.5;
-  s.defers_idle_followers = seed % 4 == 0;  // No seed in tests/sim/seeds has this remainder.
   o.poll_max = tiny() ? 200 * kMillisecond : kMillisecond;
   DrawMembersAndDisks(Random(Mix(HashOf("members and disks"), seed)), &o);
   return o;

@@ -358,9 +358,7 @@ TEST_F(WatchHubTest, ManyWatchersAreReleased) {
       for (int j = 0; j < 20; ++j) (*readers[i])->Cancel(j);
     }
     EXPECT_EQ(hub_->stats().watchers, 500);
-    EXPECT_TRUE(hub_->has_watchers());
   }
-  EXPECT_FALSE(hub_->has_watchers());
   EXPECT_EQ(hub_->stats().streams, 0);
   EXPECT_EQ(hub_->stats().watchers, 0);
   EXPECT_EQ(hub_->stats().lagging_watchers, 0);

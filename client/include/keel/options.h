@@ -34,7 +34,7 @@ struct TlsOptions {
 // How calls choose among several healthy endpoints.
 enum class Balance {
   kSticky,      // Stay with one, chosen at random, until it fails: serializable reads do not jump between members.
-  kRoundRobin,  // Spread calls over all; under load, batches of calls.
+  kRoundRobin,  // Spread calls over all.
   kLeader,      // As kSticky, but go to the leader where it is known and healthy, which saves writes a hop.
 };
 
