@@ -1,6 +1,6 @@
 #pragma once
 
-// What the log drives. server/apply implements it; simulation has its own.
+// What the log drives. server/store/apply implements it; simulation has its own.
 
 #include <span>
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// The network, as the shell needs it. server/peer implements it; simulation has its own.
+// The network, as the shell needs it. server/cluster/peer implements it; simulation has its own.
 
 #include <vector>
 

@@ -8,7 +8,7 @@
 //     MEMBER.copy          the same, in case MEMBER is damaged
 //     VOTE                 see log/vote_file.h
 //     OUTGROWN             an empty file: the flags for a first start do not describe the member any more
-//     ADVERTISED           the server's; see server/own_address.h
+//     ADVERTISED           the server's; see server/cluster/membership/own_address.h
 //     LOCK                 held while a process uses the directory
 //     log/                 the Raft log
 //     state/               the state machine

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "server/metrics/handling_durations.h"
-#include "server/rights/needs.h"
-#include "server/trace/otlp_encoding.h"
-#include "server/trace/request_observer.h"
+#include "server/frontend/etcd/trace/otlp_encoding.h"
+#include "server/frontend/etcd/trace/request_observer.h"
+#include "server/frontend/ops/metrics/handling_durations.h"
+#include "server/store/rights/needs.h"
 
 namespace keel::server::request_timing {
 namespace {

@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/random.h"
 #include "benchmarks/micro/scale.h"
-#include "server/apply/txn_evaluator.h"
+#include "server/store/apply/txn_evaluator.h"
 #include "storage/state/apply_batch.h"
 #include "storage/state/memory_medium.h"
 #include "storage/state/state_store.h"

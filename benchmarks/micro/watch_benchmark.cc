@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/random.h"
 #include "benchmarks/micro/scale.h"
-#include "server/watch/watcher_index.h"
+#include "server/store/watch/watcher_index.h"
 
 namespace keel::server::watch {
 namespace {

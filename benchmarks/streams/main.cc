@@ -31,7 +31,7 @@
 #include "benchmarks/measure/commands.h"
 #include "benchmarks/streams/streams.h"
 #include "keel/client.h"
-#include "server/checkup/metrics_page.h"
+#include "server/frontend/ops/checkup/metrics_page.h"
 #include "tools/keelctl/http_get.h"
 #include "tools/local_cluster/local_cluster.h"
 

@@ -1,5 +1,5 @@
 /*
- * Founding (server/founding): empty members choose a charter by single-decree Paxos. The charter holds a random identity
+ * Founding (server/cluster/founding): empty members choose a charter by single-decree Paxos. The charter holds a random identity
  * and seats the founders' data directories. Any other directory is seated by a commit of the cluster.
  *
  * Properties

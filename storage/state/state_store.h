@@ -85,7 +85,7 @@ struct DirectoryRecord {
   friend bool operator==(const DirectoryRecord&, const DirectoryRecord&) = default;
 };
 
-// Versions of Keel, numbered as in server/upgrade/cluster_version.h. Version 0.1 drops both whenever it rewrites a
+// Versions of Keel, numbered as in server/cluster/versions/cluster_version.h. Version 0.1 drops both whenever it rewrites a
 // member's record, so members may differ in these for a while, and no other part of the state may depend on them.
 struct VersionRecord {
   uint32_t running = 0;           // 0: version 0.1, or not recorded.

@@ -1,4 +1,4 @@
-#include "server/api/admission.h"
+#include "server/store/guard/admission.h"
 
 #include <grpcpp/impl/client_unary_call.h>
 

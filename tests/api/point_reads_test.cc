@@ -1,4 +1,4 @@
-#include "server/api/point_reads.h"
+#include "server/store/read/point_reads.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/api/range_pager.h"
+#include "server/store/read/range_pager.h"
 
 #include "absl/synchronization/notification.h"
 #include "tests/api/member_fixture.h"

@@ -1,6 +1,6 @@
 // Who gets memory for a reply, when, and in which order.
 
-#include "server/api/reply_budget.h"
+#include "server/store/read/reply_budget.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,10 +1,10 @@
-#include "server/api/wire_reply.h"
+#include "server/store/read/wire_reply.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_cat.h"
-#include "server/rpc/outgoing_bytes.h"
+#include "server/transport/rpc/outgoing_bytes.h"
 
 namespace keel::server {
 namespace {

@@ -1,5 +1,5 @@
-#include "server/apply/applier.h"
-#include "server/stored_membership.h"
+#include "server/cluster/membership/stored_membership.h"
+#include "server/store/apply/applier.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -13,8 +13,8 @@
 #include "base/random.h"
 #include "proto/command.pb.h"
 #include "raft/membership.h"
-#include "server/apply/parse_command.h"
-#include "server/apply/request_check.h"
+#include "server/store/apply/parse_command.h"
+#include "server/store/apply/request_check.h"
 #include "storage/state/apply_batch.h"
 #include "tests/apply/one_member.h"
 #include "tests/apply/recording_proposer.h"

@@ -1,4 +1,4 @@
-#include "server/disk_watch.h"
+#include "server/upkeep/disk_watch.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/lease/lease_keeper.h"
+#include "server/store/lease/lease_keeper.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/lease/lease_table.h"
+#include "server/store/lease/lease_table.h"
 
 #include <gtest/gtest.h>
 

@@ -4,9 +4,9 @@
 #include <thread>
 #include <vector>
 
-#include "server/lock/election_api.h"
-#include "server/lock/lock_api.h"
-#include "server/lock/ownership_queue.h"
+#include "server/recipes/lock/election_api.h"
+#include "server/recipes/lock/lock_api.h"
+#include "server/recipes/lock/ownership_queue.h"
 #include "tests/apply/one_member.h"
 
 namespace keel::server {

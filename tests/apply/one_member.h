@@ -15,11 +15,11 @@
 #include <vector>
 
 #include "base/check.h"
-#include "server/apply/applier.h"
-#include "server/lease/lease_keeper.h"
-#include "server/member.h"
-#include "server/proposer.h"
-#include "server/watch/watch_hub.h"
+#include "server/cluster/proposer.h"
+#include "server/store/apply/applier.h"
+#include "server/store/lease/lease_keeper.h"
+#include "server/store/member.h"
+#include "server/store/watch/watch_hub.h"
 #include "storage/state/state_store.h"
 #include "tests/apply/fake_clock.h"
 #include "tests/apply/fake_node.h"

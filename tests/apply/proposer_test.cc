@@ -1,4 +1,4 @@
-#include "server/proposer.h"
+#include "server/cluster/proposer.h"
 
 #include <gtest/gtest.h>
 

@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "server/proposer.h"
+#include "server/cluster/proposer.h"
 
 namespace keel::server {
 

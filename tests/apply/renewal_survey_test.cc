@@ -1,11 +1,11 @@
-#include "server/lease/renewal_survey.h"
+#include "server/store/lease/renewal_survey.h"
 
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "server/lease/lease_table.h"
+#include "server/store/lease/lease_table.h"
 
 namespace keel::server {
 namespace {

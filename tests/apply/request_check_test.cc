@@ -1,4 +1,4 @@
-#include "server/apply/request_check.h"
+#include "server/store/apply/request_check.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/space_alarm.h"
+#include "server/store/space_alarm.h"
 
 #include <gtest/gtest.h>
 

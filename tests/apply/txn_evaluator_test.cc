@@ -1,4 +1,4 @@
-#include "server/apply/txn_evaluator.h"
+#include "server/store/apply/txn_evaluator.h"
 
 #include <gtest/gtest.h>
 

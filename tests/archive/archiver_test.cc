@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "server/archive/files.h"
-#include "server/archive/retention.h"
+#include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/retention.h"
 #include "tests/archive/rig.h"
 
 namespace keel::server::archive {

@@ -1,13 +1,13 @@
-#include "server/archive/format.h"
+#include "server/upkeep/archive/format.h"
 
 #include <atomic>
 #include <fstream>
 
 #include "absl/strings/escaping.h"
 #include "base/random.h"
-#include "server/archive/files.h"
-#include "server/archive/shell_command.h"
-#include "server/archive/timeline.h"
+#include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/shell_command.h"
+#include "server/upkeep/archive/timeline.h"
 #include "tests/archive/rig.h"
 
 namespace keel::server::archive {

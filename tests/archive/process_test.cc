@@ -8,7 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/random.h"
-#include "server/archive/format.h"
+#include "server/upkeep/archive/format.h"
 #include "tests/end_to_end/fixture.h"
 #include "tests/end_to_end/writers.h"
 #include "tests/log/mounted_image.h"

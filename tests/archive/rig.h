@@ -14,10 +14,10 @@
 #include <vector>
 
 #include "proto/command.pb.h"
-#include "server/apply/applier.h"
-#include "server/archive/archiver.h"
-#include "server/archive/catalog.h"
-#include "server/restore/archive_restore.h"
+#include "server/member/restore/archive_restore.h"
+#include "server/store/apply/applier.h"
+#include "server/upkeep/archive/archiver.h"
+#include "server/upkeep/archive/catalog.h"
 #include "tests/support/temp_dir.h"
 
 namespace keel::server::archive {

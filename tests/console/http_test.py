@@ -32,7 +32,7 @@ class ConsoleTest(unittest.TestCase):
             self.assertRegex(headers["Content-Security-Policy"], "default-src 'none'.*frame-ancestors 'none'")
             self.assertNotIn("unsafe", headers["Content-Security-Policy"])
         _, headers, body = fetch(f"{url}/ui/app.js")
-        with open(os.path.join(os.path.dirname(__file__), "../../server/console/web/app.js"), "rb") as source:
+        with open(os.path.join(os.path.dirname(__file__), "../../server/frontend/console/web/app.js"), "rb") as source:
             self.assertEqual(body, source.read())
         self.assertEqual(fetch(f"{url}/ui/app.js", headers={"If-None-Match": headers["ETag"]})[::2], (304, b""))
         self.assertEqual(fetch(f"{url}/ui/api.js", headers={"If-None-Match": headers["ETag"]})[0], 200)

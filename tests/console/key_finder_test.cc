@@ -1,4 +1,4 @@
-#include "server/console/key_finder.h"
+#include "server/frontend/console/key_finder.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/console/overview.h"
+#include "server/frontend/console/overview.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/console/revision_times.h"
+#include "server/frontend/console/revision_times.h"
 
 #include <gtest/gtest.h>
 

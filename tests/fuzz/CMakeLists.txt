@@ -7,16 +7,16 @@ if(KEEL_LIBFUZZER)
   # Instrumented code is slow to compile, and the rooms of these files need the whole server. So only the files are
   # compiled, and the linker drops their functions that no target reaches.
   set(parsers
-    server/auto_compactor.cc server/config.cc server/member_archive.cc server/reconcile.cc server/tls_config.cc
-    server/archive/shell_command.cc
-    server/gateway/call_headers.cc server/gateway/json_codec.cc
-    server/http/http_connection.cc server/http/query.cc server/http/request_parser.cc server/http/web_socket.cc
-    server/net/certificate_names.cc server/net/client_origin.cc server/net/gzip.cc server/net/peer_address.cc
-    server/net/refusal_log.cc server/net/request_target.cc server/net/tls_context.cc server/net/tls_session.cc
-    server/net/revocations.cc server/net/verified_chains.cc
-    server/rpc/client_session.cc server/rpc/grpc_framing.cc server/rpc/long_headers.cc server/rpc/outgoing_bytes.cc
-    server/rpc/ping_guard.cc server/rpc/rpc_headers.cc server/rpc/rpc_methods.cc server/rpc/rpc_session.cc
-    server/rpc/rpc_session_http.cc
+    server/upkeep/auto_compactor.cc server/member/config.cc server/member/member_archive.cc server/member/reconcile.cc server/member/tls_config.cc
+    server/upkeep/archive/shell_command.cc
+    server/frontend/etcd/gateway/call_headers.cc server/frontend/etcd/gateway/json_codec.cc
+    server/transport/http/http_connection.cc server/transport/http/query.cc server/transport/http/request_parser.cc server/transport/http/web_socket.cc
+    server/transport/net/certificate_names.cc server/transport/net/client_origin.cc server/transport/net/gzip.cc server/transport/net/peer_address.cc
+    server/transport/net/refusal_log.cc server/transport/net/request_target.cc server/transport/net/tls_context.cc server/transport/net/tls_session.cc
+    server/transport/net/revocations.cc server/transport/net/verified_chains.cc
+    server/transport/rpc/client_session.cc server/transport/rpc/grpc_framing.cc server/transport/rpc/long_headers.cc server/transport/rpc/outgoing_bytes.cc
+    server/transport/rpc/ping_guard.cc server/transport/rpc/rpc_headers.cc server/transport/rpc/rpc_methods.cc server/transport/rpc/rpc_session.cc
+    server/transport/rpc/rpc_session_http.cc
     tools/keelctl/command_line.cc tools/keelctl/kv_flags.cc tools/keelctl/text.cc tools/keelctl/txn_script.cc
     tools/keelctl/typed_lines.cc
     tools/keeld/config_file.cc tools/keeld/flag_table.cc tools/keeld/setting_text.cc)

@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/net/connection.h"
+#include "server/transport/net/connection.h"
 
 namespace keel::fuzz {
 

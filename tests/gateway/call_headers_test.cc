@@ -1,4 +1,4 @@
-#include "server/gateway/call_headers.h"
+#include "server/frontend/etcd/gateway/call_headers.h"
 
 #include <gmock/gmock.h>
 #include <grpc/grpc.h>

@@ -10,7 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/synchronization/notification.h"
-#include "server/server.h"
+#include "server/member/server.h"
 #include "tests/gateway/http_client.h"
 #include "tests/server/member_fixture.h"
 #include "tools/local_cluster/child_process.h"

@@ -13,7 +13,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
-#include "server/server.h"
+#include "server/member/server.h"
 #include "tests/gateway/http_client.h"
 #include "tests/server/member_fixture.h"
 

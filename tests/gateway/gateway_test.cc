@@ -1,6 +1,6 @@
 // The gateway of a whole member: every path, its errors, and beside gRPC on the same data.
 
-#include "server/gateway/gateway.h"
+#include "server/frontend/etcd/gateway/gateway.h"
 
 #include <gmock/gmock.h>
 #include <grpcpp/grpcpp.h>
@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
 #include "proto/etcdserver_kv.grpc.pb.h"
-#include "server/server.h"
+#include "server/member/server.h"
 #include "tests/gateway/gateway_fixture.h"
 
 namespace keel::server {

@@ -1,6 +1,6 @@
 // JSON to messages and back: the rules for input and output of docs/protocol.md, "JSON gateway".
 
-#include "server/gateway/json_codec.h"
+#include "server/frontend/etcd/gateway/json_codec.h"
 
 #include <gmock/gmock.h>
 #include <google/protobuf/util/message_differencer.h>

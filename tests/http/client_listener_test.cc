@@ -1,4 +1,4 @@
-#include "server/http/client_listener.h"
+#include "server/transport/http/client_listener.h"
 
 #include <arpa/inet.h>
 #include <gmock/gmock.h>
@@ -22,8 +22,8 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "base/random.h"
-#include "server/http/request_parser.h"
-#include "server/rpc/rpc_server.h"
+#include "server/transport/http/request_parser.h"
+#include "server/transport/rpc/rpc_server.h"
 
 namespace keel::server {
 namespace {

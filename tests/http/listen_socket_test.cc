@@ -1,4 +1,4 @@
-#include "server/net/listen_socket.h"
+#include "server/transport/net/listen_socket.h"
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/http/query.h"
+#include "server/transport/http/query.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

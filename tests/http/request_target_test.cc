@@ -1,4 +1,4 @@
-#include "server/net/request_target.h"
+#include "server/transport/net/request_target.h"
 
 #include <gtest/gtest.h>
 

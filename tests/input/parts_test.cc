@@ -1,10 +1,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "server/api/history_shares.h"
-#include "server/net/address_names.h"
-#include "server/net/fair_share.h"
-#include "server/rpc/rpc_session.h"
+#include "server/store/guard/history_shares.h"
+#include "server/transport/net/address_names.h"
+#include "server/transport/net/fair_share.h"
+#include "server/transport/rpc/rpc_session.h"
 
 namespace keel::server {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/integrity/integrity_checker.h"
+#include "server/cluster/integrity/integrity_checker.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/integrity/compare.h"
+#include "server/cluster/integrity/compare.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/integrity/initial_check.h"
+#include "server/cluster/integrity/initial_check.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

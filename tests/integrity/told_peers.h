@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
-#include "server/integrity/integrity_checker.h"
+#include "server/cluster/integrity/integrity_checker.h"
 
 namespace keel::server {
 

@@ -1,4 +1,4 @@
-#include "server/metrics/handling_durations.h"
+#include "server/frontend/ops/metrics/handling_durations.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/trace/request_report.h"
+#include "server/frontend/etcd/trace/request_report.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -7,8 +7,8 @@
 #include <memory>
 #include <string>
 
-#include "server/rights/needs.h"
-#include "server/rpc/rpc_headers.h"
+#include "server/store/rights/needs.h"
+#include "server/transport/rpc/rpc_headers.h"
 
 namespace keel::server {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/trace/slow_log.h"
+#include "server/frontend/etcd/trace/slow_log.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/trace/trace_context.h"
+#include "server/frontend/etcd/trace/trace_context.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/trace/trace_exporter.h"
+#include "server/frontend/etcd/trace/trace_exporter.h"
 
 #include <gmock/gmock.h>
 #include <google/protobuf/text_format.h>

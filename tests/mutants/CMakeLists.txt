@@ -1,9 +1,9 @@
 # Raft and the log once more, with every planted bug in it and none switched on, and the nets over that.
 set(root ${CMAKE_SOURCE_DIR})
 file(GLOB sources CONFIGURE_DEPENDS ${root}/raft/*.cc ${root}/storage/log/*.cc ${root}/tests/scenarios/*.cc
-     ${root}/tests/explorer/*.cc ${root}/tests/sim/*.cc ${root}/server/reconcile.cc ${root}/tests/raft/*_test.cc *.cc
-     ${root}/server/lifecycle.cc ${root}/server/lease/renewal_quorum.cc ${root}/server/founding/founder.cc
-     ${root}/server/peer/peer_identity.cc)
+     ${root}/tests/explorer/*.cc ${root}/tests/sim/*.cc ${root}/server/member/reconcile.cc ${root}/tests/raft/*_test.cc *.cc
+     ${root}/server/member/lifecycle.cc ${root}/server/store/lease/renewal_quorum.cc ${root}/server/cluster/founding/founder.cc
+     ${root}/server/cluster/peer/peer_identity.cc)
 list(FILTER sources EXCLUDE REGEX "scenario_test\\.cc$|topology_test\\.cc$")
 
 add_executable(keel-mutants ${sources})
@@ -11,7 +11,7 @@ target_include_directories(keel-mutants PRIVATE ${root})
 keel_compile_together(keel-mutants)
 set_source_files_properties(${root}/tests/raft/fast_election_test.cc ${root}/tests/scenarios/interpreter.cc
   ${root}/tests/scenarios/oracle.cc ${root}/tests/scenarios/text.cc ${root}/tests/sim/isolation.cc
-  ${root}/server/founding/founder.cc ${root}/server/peer/peer_identity.cc
+  ${root}/server/cluster/founding/founder.cc ${root}/server/cluster/peer/peer_identity.cc
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_compile_definitions(keel-mutants PRIVATE KEEL_MUTANTS=1)
 # Unoptimised, the seeds would take too long; fully optimised, the build would.

@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "base/timed_wait.h"
-#include "server/api/delayed_refusals.h"
-#include "server/api/namespace_rates.h"
+#include "server/store/guard/delayed_refusals.h"
+#include "server/store/guard/namespace_rates.h"
 
 namespace keel::server {
 namespace {

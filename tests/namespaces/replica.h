@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "google/protobuf/text_format.h"
-#include "server/apply/command_executor.h"
+#include "server/store/apply/command_executor.h"
 #include "storage/state/memory_medium.h"
 #include "storage/state/namespace_book.h"
 

@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/clock.h"
-#include "server/namespace_upkeep.h"
-#include "server/watch/watch_hub.h"
+#include "server/store/watch/watch_hub.h"
+#include "server/upkeep/namespace_upkeep.h"
 #include "storage/state/engine.h"
 #include "storage/state/meta_codec.h"
 #include "tests/namespaces/replica.h"

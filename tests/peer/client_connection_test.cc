@@ -1,4 +1,4 @@
-#include "server/rpc/client_connection.h"
+#include "server/transport/rpc/client_connection.h"
 
 #include <arpa/inet.h>
 #include <grpcpp/security/server_credentials.h>
@@ -16,8 +16,8 @@
 #include "absl/synchronization/mutex.h"
 #include "base/clock.h"
 #include "proto/raft.grpc.pb.h"
-#include "server/rpc/rpc_channel.h"
-#include "server/rpc/rpc_server.h"
+#include "server/transport/rpc/rpc_channel.h"
+#include "server/transport/rpc/rpc_server.h"
 #include "tests/peer/fake_names.h"
 #include "tests/peer/fakes.h"
 

@@ -18,7 +18,7 @@
 #include "base/check.h"
 #include "base/url.h"
 #include "raft/node.h"
-#include "server/lease/lease_keeper.h"
+#include "server/store/lease/lease_keeper.h"
 #include "tests/server/free_port.h"
 #include "tests/server/null_lease_keeper.h"
 #include "tests/support/temp_dir.h"

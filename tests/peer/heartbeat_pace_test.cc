@@ -1,4 +1,4 @@
-#include "server/peer/heartbeat_pace.h"
+#include "server/cluster/peer/heartbeat_pace.h"
 
 #include <gtest/gtest.h>
 

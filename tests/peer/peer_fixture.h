@@ -9,7 +9,7 @@
 #include <string>
 #include <thread>
 
-#include "server/peer/peer_network.h"
+#include "server/cluster/peer/peer_network.h"
 #include "tests/peer/fakes.h"
 #include "tests/support/eventually.h"
 

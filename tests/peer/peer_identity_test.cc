@@ -1,4 +1,4 @@
-#include "server/peer/peer_identity.h"
+#include "server/cluster/peer/peer_identity.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

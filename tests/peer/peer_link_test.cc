@@ -1,4 +1,4 @@
-#include "server/peer/peer_link.h"
+#include "server/cluster/peer/peer_link.h"
 
 #include <gtest/gtest.h>
 #include <malloc.h>

@@ -1,4 +1,4 @@
-#include "server/peer/peer_network.h"
+#include "server/cluster/peer/peer_network.h"
 
 #include <arpa/inet.h>
 #include <grpcpp/client_context.h>
@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "proto/raft.grpc.pb.h"
 #include "raft/wire.h"
-#include "server/peer/peer_probe.h"
+#include "server/cluster/peer/peer_probe.h"
 #include "tests/peer/fake_names.h"
 #include "tests/peer/peer_fixture.h"
 

@@ -14,7 +14,7 @@
 #include "absl/synchronization/notification.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "server/peer/caller_address.h"
+#include "server/cluster/peer/caller_address.h"
 #include "tests/peer/fake_names.h"
 #include "tests/peer/peer_fixture.h"
 #include "tests/tls/test_authority.h"

@@ -1,6 +1,6 @@
 // The client's half of the protocol, with the server's half at the other end.
 
-#include "server/rpc/client_session.h"
+#include "server/transport/rpc/client_session.h"
 
 #include <gtest/gtest.h>
 
@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/rpc/rpc_session.h"
+#include "server/transport/rpc/rpc_session.h"
 
 namespace keel::server {
 namespace {

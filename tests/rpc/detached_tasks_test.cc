@@ -1,4 +1,4 @@
-#include "server/net/detached_tasks.h"
+#include "server/transport/net/detached_tasks.h"
 
 #include <gtest/gtest.h>
 

@@ -7,13 +7,13 @@
 #include <utility>
 #include <vector>
 
-#include "server/net/gzip.h"
-#include "server/rpc/grpc_framing.h"
-#include "server/rpc/outgoing_bytes.h"
-#include "server/rpc/ping_guard.h"
-#include "server/rpc/rpc_headers.h"
-#include "server/rpc/rpc_methods.h"
-#include "server/rpc/send_room.h"
+#include "server/transport/net/gzip.h"
+#include "server/transport/rpc/grpc_framing.h"
+#include "server/transport/rpc/outgoing_bytes.h"
+#include "server/transport/rpc/ping_guard.h"
+#include "server/transport/rpc/rpc_headers.h"
+#include "server/transport/rpc/rpc_methods.h"
+#include "server/transport/rpc/send_room.h"
 
 namespace keel::server {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/rpc/long_headers.h"
+#include "server/transport/rpc/long_headers.h"
 
 #include <gtest/gtest.h>
 #include <nghttp2/nghttp2.h>

@@ -1,6 +1,6 @@
 // The server as clients of gRPC see it: the library's own, and ones that send bytes of their own making.
 
-#include "server/rpc/rpc_server.h"
+#include "server/transport/rpc/rpc_server.h"
 
 #include <gmock/gmock.h>
 #include <grpcpp/create_channel_posix.h>
@@ -30,7 +30,7 @@
 #include "absl/synchronization/notification.h"
 #include "base/batch_scope.h"
 #include "base/random.h"
-#include "server/rpc/grpc_framing.h"
+#include "server/transport/rpc/grpc_framing.h"
 
 namespace keel::server {
 namespace {

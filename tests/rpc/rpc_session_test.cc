@@ -1,4 +1,4 @@
-#include "server/rpc/rpc_session.h"
+#include "server/transport/rpc/rpc_session.h"
 
 #include <gtest/gtest.h>
 #include <malloc.h>
@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/check.h"
-#include "server/rpc/grpc_framing.h"
+#include "server/transport/rpc/grpc_framing.h"
 
 namespace keel::server {
 namespace {

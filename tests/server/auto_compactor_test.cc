@@ -1,4 +1,4 @@
-#include "server/auto_compactor.h"
+#include "server/upkeep/auto_compactor.h"
 
 #include <gtest/gtest.h>
 

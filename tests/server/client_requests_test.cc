@@ -1,4 +1,4 @@
-#include "server/metrics/client_requests.h"
+#include "server/frontend/ops/metrics/client_requests.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/config.h"
+#include "server/member/config.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

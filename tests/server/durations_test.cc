@@ -1,4 +1,4 @@
-#include "server/metrics/durations.h"
+#include "server/cluster/durations.h"
 
 #include <gtest/gtest.h>
 #include <prometheus/histogram.h>

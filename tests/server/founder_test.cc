@@ -8,7 +8,7 @@
 #include <set>
 #include <vector>
 
-#include "server/founding/founder.h"
+#include "server/cluster/founding/founder.h"
 
 namespace keel::server {
 namespace {

@@ -1,9 +1,9 @@
-#include "server/member_changer.h"
+#include "server/cluster/membership/member_changer.h"
 
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_cat.h"
-#include "server/peer/member_forward.h"
+#include "server/cluster/peer/member_forward.h"
 #include "tests/apply/one_member.h"
 #include "tests/server/free_port.h"
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/server.h"
+#include "server/member/server.h"
 #include "tests/server/free_port.h"
 #include "tests/support/eventually.h"
 #include "tests/support/temp_dir.h"

@@ -1,4 +1,4 @@
-#include "server/member_rules.h"
+#include "server/cluster/membership/member_rules.h"
 
 #include <gtest/gtest.h>
 

@@ -8,7 +8,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "server/lease/lease_keeper.h"
+#include "server/store/lease/lease_keeper.h"
 
 namespace keel::server {
 

@@ -1,4 +1,4 @@
-#include "server/own_address.h"
+#include "server/cluster/membership/own_address.h"
 
 #include <gtest/gtest.h>
 

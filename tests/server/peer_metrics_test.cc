@@ -1,4 +1,4 @@
-#include "server/metrics/peer_metrics.h"
+#include "server/frontend/ops/metrics/peer_metrics.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/plain_text.h"
+#include "server/member/plain_text.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/reachability.h"
+#include "server/cluster/membership/reachability.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/reconcile.h"
+#include "server/member/reconcile.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/repair/repair_rules.h"
+#include "server/member/repair/repair_rules.h"
 
 #include <gtest/gtest.h>
 

@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_replace.h"
 #include "absl/synchronization/notification.h"
-#include "server/server.h"
+#include "server/member/server.h"
 #include "tests/server/member_fixture.h"
 #include "tools/keeld/flags.h"
 

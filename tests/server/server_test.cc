@@ -1,6 +1,6 @@
 // A whole member inside this process: starts, serves gRPC and HTTP on one port, keeps its data, stops.
 
-#include "server/server.h"
+#include "server/member/server.h"
 
 #include <gmock/gmock.h>
 #include <grpcpp/grpcpp.h>
@@ -19,7 +19,7 @@
 #include "proto/etcdserver_kv.grpc.pb.h"
 #include "proto/etcdserver_maintenance.grpc.pb.h"
 #include "proto/etcdserver_watch.grpc.pb.h"
-#include "server/bootstrap.h"
+#include "server/member/bootstrap.h"
 #include "tests/server/member_fixture.h"
 
 namespace keel::server {

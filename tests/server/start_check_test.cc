@@ -1,4 +1,4 @@
-#include "server/start_check.h"
+#include "server/member/start_check.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -8,7 +8,7 @@
 #include <map>
 
 #include "absl/synchronization/notification.h"
-#include "server/server.h"
+#include "server/member/server.h"
 #include "tests/server/member_fixture.h"
 
 namespace keel::server {

@@ -1,4 +1,4 @@
-#include "server/lease/service_guard.h"
+#include "server/recipes/services/service_guard.h"
 
 #include <gtest/gtest.h>
 

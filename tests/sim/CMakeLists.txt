@@ -3,7 +3,7 @@
 # The linker then takes nothing from keel_raft.
 keel_room(keel_sim UNITY
   DIRS . ../../raft
-  FILES ../../server/reconcile.cc
+  FILES ../../server/member/reconcile.cc
   PUBLIC keel_raft keel_storage_log
   PRIVATE absl::btree absl::flat_hash_map)
 set(inline_more -O3 --param=inline-unit-growth=200 --param=max-inline-insns-auto=60)

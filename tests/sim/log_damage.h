@@ -16,7 +16,7 @@ namespace keel::sim {
 inline constexpr char kLogFiles[] = "log/";
 inline constexpr char kVotePath[] = "./VOTE";
 
-// Treats damage as a member with peers does (server/repair/data_opener.h): the log is set aside and the member
+// Treats damage as a member with peers does (server/member/repair/data_opener.h): the log is set aside and the member
 // abstains, unless its vote is lost too. Then RaftLog::Open returns kDataLoss. `starts` counts the earlier starts, and
 // `applied` is the position of the state.
 storage::RaftLogOptions RepairingLogOptions(const SimOptions& options, SimDisk* disk, uint64_t starts,

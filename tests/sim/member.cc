@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "server/reconcile.h"
+#include "server/member/reconcile.h"
 #include "tests/sim/log_damage.h"
 
 namespace keel::sim {

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "server/api/call.h"
+#include "server/store/caller.h"
 #include "tests/sim_full/oracle.h"
 #include "tests/sim_full/replica.h"
 #include "tests/sim_full/watch_checker.h"

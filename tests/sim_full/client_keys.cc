@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "server/api/wire_reply.h"
+#include "server/store/read/wire_reply.h"
 #include "tests/sim_full/client_call.h"
 
 namespace keel::sim {

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "server/member_rules.h"
+#include "server/cluster/membership/member_rules.h"
 #include "tests/sim/fault_schedule.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/link_cuts.h"

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "raft/quorum.h"
-#include "server/member_rules.h"
-#include "server/stored_membership.h"
+#include "server/cluster/membership/member_rules.h"
+#include "server/cluster/membership/stored_membership.h"
 #include "tests/sim_full/cluster.h"
 
 namespace keel::sim {

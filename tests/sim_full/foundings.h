@@ -21,7 +21,7 @@ class Foundings {
   Oracle& OracleOf(uint64_t id);
 
   // A member that has lost both copies of its founding's identity may take this fingerprint for it, and is then refused
-  // like a member of a second founding (server/founding/README.md).
+  // like a member of a second founding (server/cluster/founding/README.md).
   void OnInitialState(uint64_t fingerprint) { fingerprint_ = fingerprint; }
   // These two throw Violation.
   void OnAdmitted(int node, uint64_t directory_id, uint64_t id);

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "absl/time/time.h"
-#include "server/lease/lease_keeper.h"
-#include "server/watch/watch_hub.h"
+#include "server/store/lease/lease_keeper.h"
+#include "server/store/watch/watch_hub.h"
 #include "tests/sim/options.h"
 
 namespace keel::sim {

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/string_view.h"
 #include "proto/kv.pb.h"
-#include "server/apply/parse_command.h"
+#include "server/store/apply/parse_command.h"
 
 namespace keel::sim {
 namespace {

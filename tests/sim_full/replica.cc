@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "server/reconcile.h"
+#include "server/member/reconcile.h"
 #include "storage/log/raft_log.h"
 #include "tests/sim/log_damage.h"
 #include "tests/sim_full/replica_parts.h"

@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "server/founding/sponsor.h"
+#include "server/cluster/founding/sponsor.h"
 #include "tests/sim_full/replica_parts.h"
 
 namespace keel::sim {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "server/lease/renewal_memory.h"
+#include "server/store/lease/renewal_memory.h"
 #include "tests/sim_full/replica_parts.h"
 
 namespace keel::sim {

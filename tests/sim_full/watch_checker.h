@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "proto/etcdserver_watch.pb.h"
-#include "server/watch/watch_hub.h"
+#include "server/store/watch/watch_hub.h"
 #include "tests/sim_full/oracle.h"
 
 namespace keel::sim {

@@ -11,8 +11,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "server/http/client_listener.h"
-#include "server/net/tls_source.h"
+#include "server/transport/http/client_listener.h"
+#include "server/transport/net/tls_source.h"
 #include "tests/server/member_fixture.h"
 #include "tests/tls/test_authority.h"
 #include "tests/tls/tls_client.h"

@@ -16,7 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
 #include "proto/etcdserver_kv.grpc.pb.h"
-#include "server/server.h"
+#include "server/member/server.h"
 #include "tests/gateway/curl_client.h"
 #include "tests/server/member_fixture.h"
 #include "tests/support/paths.h"

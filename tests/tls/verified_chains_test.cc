@@ -1,4 +1,4 @@
-#include "server/net/verified_chains.h"
+#include "server/transport/net/verified_chains.h"
 
 #include <gtest/gtest.h>
 

@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "certificate/certificate_maker.h"
-#include "server/checkup/expiry.h"
+#include "server/frontend/ops/checkup/expiry.h"
 #include "tests/support/temp_dir.h"
 #include "tools/keelctl/certificate_report.h"
 #include "tools/keelctl/cli.h"

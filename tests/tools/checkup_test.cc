@@ -1,4 +1,4 @@
-#include "server/checkup/checkup.h"
+#include "server/frontend/ops/checkup/checkup.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

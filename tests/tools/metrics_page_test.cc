@@ -1,8 +1,8 @@
-#include "server/checkup/metrics_page.h"
+#include "server/frontend/ops/checkup/metrics_page.h"
 
 #include <gtest/gtest.h>
 
-#include "server/checkup/member_rates.h"
+#include "server/frontend/ops/checkup/member_rates.h"
 #include "tools/keelctl/top_view.h"
 
 namespace keel::ctl {

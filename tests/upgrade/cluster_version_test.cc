@@ -1,4 +1,4 @@
-#include "server/upgrade/cluster_version.h"
+#include "server/cluster/versions/cluster_version.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

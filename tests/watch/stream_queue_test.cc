@@ -1,4 +1,4 @@
-#include "server/watch/stream_queue.h"
+#include "server/store/watch/stream_queue.h"
 
 #include <gtest/gtest.h>
 

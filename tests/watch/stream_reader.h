@@ -14,7 +14,7 @@
 #include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "server/watch/watch_hub.h"
+#include "server/store/watch/watch_hub.h"
 
 namespace keel::server {
 

@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/clock.h"
-#include "server/watch/watch_hub.h"
+#include "server/store/watch/watch_hub.h"
 #include "tests/watch/memory_store.h"
 #include "tests/watch/stream_reader.h"
 

@@ -1,6 +1,6 @@
 // The tables of the watch contract, line by line, over a store in memory.
 
-#include "server/watch/watch_hub.h"
+#include "server/store/watch/watch_hub.h"
 
 #include <gtest/gtest.h>
 

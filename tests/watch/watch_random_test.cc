@@ -11,7 +11,7 @@
 #include <set>
 
 #include "base/random.h"
-#include "server/watch/watcher.h"
+#include "server/store/watch/watcher.h"
 #include "tests/support/temp_dir.h"
 #include "tests/watch/watch_fixture.h"
 

@@ -1,4 +1,4 @@
-#include "server/watch/watcher_index.h"
+#include "server/store/watch/watcher_index.h"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "server/archive/catalog.h"
+#include "server/upkeep/archive/catalog.h"
 
 namespace keel::ctl {
 

@@ -6,7 +6,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "keel/client.h"
-#include "server/auth/root_reset.h"
+#include "server/store/auth/root_reset.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/password_prompt.h"
 #include "tools/keelctl/permission_text.h"

@@ -5,7 +5,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "certificate/authority.h"
-#include "server/checkup/expiry.h"
+#include "server/frontend/ops/checkup/expiry.h"
 #include "tools/keelctl/certificate_report.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/json_line.h"

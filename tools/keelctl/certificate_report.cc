@@ -10,7 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "certificate/pair_files.h"
-#include "server/checkup/expiry.h"
+#include "server/frontend/ops/checkup/expiry.h"
 
 namespace keel::ctl {
 namespace {

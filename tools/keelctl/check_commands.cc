@@ -6,7 +6,7 @@
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "keel/client.h"
-#include "server/checkup/metrics_page.h"
+#include "server/frontend/ops/checkup/metrics_page.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/http_get.h"
 #include "tools/keelctl/load_run.h"

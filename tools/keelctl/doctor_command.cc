@@ -10,7 +10,7 @@
 #include "certificate/pair_files.h"
 #include "keel/client.h"
 #include "keel/cluster.h"
-#include "server/checkup/checkup.h"
+#include "server/frontend/ops/checkup/checkup.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/http_get.h"
 #include "tools/keelctl/json_line.h"

@@ -12,7 +12,7 @@
 #include "base/sha256.h"
 #include "base/status_macros.h"
 #include "client/src/snapshot_file.h"
-#include "server/restore/backup_input.h"
+#include "server/member/restore/backup_input.h"
 #include "storage/disk.h"
 #include "storage/export/etcd_database.h"
 #include "storage/snapshot/backup_file.h"

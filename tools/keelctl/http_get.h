@@ -9,7 +9,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "keel/options.h"
-#include "server/checkup/expiry.h"
+#include "server/frontend/ops/checkup/expiry.h"
 
 namespace keel::ctl {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "server/checkup/member_rates.h"
+#include "server/frontend/ops/checkup/member_rates.h"
 #include "tools/keelctl/cli.h"
 
 namespace keel::ctl {

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "server/restore/restore.h"
+#include "server/member/restore/restore.h"
 #include "tools/keelctl/cli.h"
 
 namespace keel::ctl {

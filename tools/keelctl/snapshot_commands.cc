@@ -8,7 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "keel/client.h"
-#include "server/restore/restore.h"
+#include "server/member/restore/restore.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/etcd_export.h"
 #include "tools/keelctl/growth_watch.h"

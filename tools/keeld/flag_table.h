@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "server/config.h"
+#include "server/member/config.h"
 
 namespace keel::keeld {
 

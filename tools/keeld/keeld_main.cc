@@ -17,9 +17,9 @@
 #include "base/descriptor_limit.h"
 #include "base/log.h"
 #include "certificate/pair_files.h"
-#include "server/bootstrap.h"
-#include "server/server.h"
-#include "server/start_check.h"
+#include "server/member/bootstrap.h"
+#include "server/member/server.h"
+#include "server/member/start_check.h"
 #include "tools/keeld/flags.h"
 #include "tools/keeld/readiness.h"
 

@@ -1,11 +1,11 @@
-#include "server/auth/audit_log.h"
+#include "server/store/auth/audit_log.h"
 
 #include <gmock/gmock.h>
 #include <unistd.h>
 
 #include "absl/strings/str_cat.h"
 #include "certificate/pair_files.h"
-#include "server/rights/auth_errors.h"
+#include "server/store/rights/auth_errors.h"
 
 namespace keel::server {
 namespace {

@@ -1,9 +1,9 @@
-#include "server/auth/password_checker.h"
+#include "server/store/auth/password_checker.h"
 
 #include <gtest/gtest.h>
 #include <sys/prctl.h>
 
-#include "server/auth/password.h"
+#include "server/store/auth/password.h"
 
 namespace keel::server {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/auth/tokens.h"
+#include "server/store/auth/tokens.h"
 
 #include <gmock/gmock.h>
 #include <openssl/pem.h>
@@ -6,7 +6,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "certificate/openssl.h"
-#include "server/auth/token_codec.h"
+#include "server/store/auth/token_codec.h"
 
 namespace keel::server {
 namespace {

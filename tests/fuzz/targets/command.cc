@@ -4,10 +4,10 @@
 #include <google/protobuf/text_format.h>
 
 #include "base/check.h"
-#include "server/apply/applier.h"
-#include "server/apply/command_executor.h"
-#include "server/apply/parse_command.h"
-#include "server/apply/request_check.h"
+#include "server/store/apply/applier.h"
+#include "server/store/apply/command_executor.h"
+#include "server/store/apply/parse_command.h"
+#include "server/store/apply/request_check.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/memory_state.h"
 #include "tests/fuzz/mutation.h"

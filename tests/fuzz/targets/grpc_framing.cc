@@ -1,11 +1,11 @@
 // Input: one byte that allows gzip and chooses the pieces, then the DATA of one stream.
 
-#include "server/rpc/grpc_framing.h"
+#include "server/transport/rpc/grpc_framing.h"
 
 #include <algorithm>
 
 #include "base/check.h"
-#include "server/net/gzip.h"
+#include "server/transport/net/gzip.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/target.h"
 

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "raft/core.h"
-#include "server/reconcile.h"
+#include "server/member/reconcile.h"
 #include "storage/log/raft_log.h"
 #include "storage/log/record.h"
 #include "storage/log/segment.h"

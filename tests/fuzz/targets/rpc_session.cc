@@ -1,7 +1,7 @@
 // Input: records, each one step of a connection, told by its first byte (see Step). Two sessions get the same steps,
 // one with the client's bytes whole and one with them in pieces.
 
-#include "server/rpc/rpc_session.h"
+#include "server/transport/rpc/rpc_session.h"
 
 #include <atomic>
 #include <map>
@@ -12,9 +12,9 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/string_view.h"
-#include "server/net/gzip.h"
-#include "server/rpc/client_session.h"
-#include "server/rpc/grpc_framing.h"
+#include "server/transport/net/gzip.h"
+#include "server/transport/rpc/client_session.h"
+#include "server/transport/rpc/grpc_framing.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/target.h"
 

@@ -8,9 +8,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_format.h"
 #include "base/check.h"
-#include "server/config.h"
-#include "server/http/query.h"
-#include "server/net/request_target.h"
+#include "server/member/config.h"
+#include "server/transport/http/query.h"
+#include "server/transport/net/request_target.h"
 #include "tests/fuzz/target.h"
 
 namespace keel::fuzz {

@@ -6,7 +6,7 @@
 #include "absl/strings/str_replace.h"
 #include "base/check.h"
 #include "base/string_view.h"
-#include "server/config.h"
+#include "server/member/config.h"
 #include "tests/fuzz/target.h"
 #include "tools/keeld/config_file.h"
 #include "tools/keeld/flag_table.h"

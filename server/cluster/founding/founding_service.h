@@ -1,0 +1,56 @@
+#pragma once
+
+// The shell around Founder and Sponsor. It serves the founding call on the peer port, and runs a thread until this
+// member's data directory is admitted.
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "raft/node.h"
+#include "server/cluster/founding/founding_file.h"
+#include "server/cluster/peer/peer_identity.h"
+#include "server/cluster/proposer.h"
+#include "server/transport/net/tls_source.h"
+#include "server/transport/rpc/rpc_methods.h"
+
+namespace keel::server {
+
+// Thread-safe.
+class FoundingService {
+ public:
+  struct Options {
+    FounderOptions founder;
+    std::vector<PeerAddress> peers;         // Where the other members may be.
+    std::map<uint64_t, std::string> names;  // The initial members' names by id, for the log.
+    std::vector<std::string> peer_urls;     // This member's.
+    uint32_t version = 0;                   // This member's.
+    std::shared_ptr<TlsSource> tls;
+    absl::Duration call_timeout = absl::Seconds(1);
+  };
+  // At most one of these is called, and none if the directory was admitted before. They must not block.
+  struct Events {
+    std::function<void(uint64_t founding_id)> admitted;
+    std::function<void()> removed;
+    std::function<void(absl::Status)> failed;
+  };
+
+  // The three parts outlive the service.
+  static std::unique_ptr<FoundingService> Create(Options options, FoundingFile* file, const storage::StateStore* store,
+                                                 Proposer* proposer);
+  virtual ~FoundingService() = default;
+
+  // The service outlives `methods`.
+  virtual void AddTo(RpcMethods* methods) = 0;
+  // REQUIRES: the proposer is attached to `node`, which lives until Stop().
+  virtual void Start(const raft::Node* node, Events events) = 0;
+  // Idempotent; blocks until the thread has ended.
+  virtual void Stop() = 0;
+};
+
+}  // namespace keel::server

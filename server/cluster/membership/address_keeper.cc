@@ -1,0 +1,190 @@
+#include "server/cluster/membership/address_keeper.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/str_join.h"
+#include "absl/synchronization/mutex.h"
+#include "base/log.h"
+#include "base/timed_wait.h"
+#include "server/cluster/membership/reachability.h"
+
+namespace keel::server {
+namespace {
+
+class AddressKeeperImpl final : public AddressKeeper {
+ public:
+  AddressKeeperImpl(const Options& options, const Clock* clock, const raft::Node* node,
+                    const storage::StateStore* store, PeerNetwork* peers, MemberChanger* changer,
+                    std::function<void()> settled)
+      : options_(options),
+        clock_(*clock),
+        node_(*node),
+        store_(*store),
+        peers_(*peers),
+        changer_(*changer),
+        settled_(std::move(settled)),
+        thread_([this] { Run(); }) {}
+  ~AddressKeeperImpl() override { Stop(); }
+
+  void Stop() override {
+    {
+      absl::MutexLock lock(&attempt_->mu);
+      attempt_->stopping = true;
+    }
+    absl::MutexLock lock(&join_mu_);
+    if (thread_.joinable()) thread_.join();
+  }
+
+ private:
+  // Shared with the answer, which may come after the end.
+  struct Attempt {
+    bool Decided() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu) { return stopping || result.has_value(); }
+
+    absl::Mutex mu;
+    bool stopping ABSL_GUARDED_BY(mu) = false;
+    std::optional<absl::Status> result ABSL_GUARDED_BY(mu);
+  };
+
+  void Run() {
+    AddressMove move(options_.has_moved, options_.patience);
+    absl::Duration pause = options_.patience;
+    absl::Time report_at = clock_.Now() + pause;
+    bool is_settled = options_.urls.empty();
+    do {
+      const absl::Time now = clock_.Now();
+      const bool has_leader = node_.leader() != raft::kNobody;
+      if (!has_leader && now >= report_at) {
+        if (peers_.is_admitted()) Report();  // Until then, the founding service says what is missing.
+        pause = std::min(2 * pause, absl::Minutes(1));
+        report_at = now + pause;
+      }
+      if (!is_settled) is_settled = Advance(&move, now, has_leader);
+      if (is_settled && has_leader) return;
+    } while (!Sleep(options_.poll));
+  }
+
+  // True once there is nothing more to do about the address.
+  bool Advance(AddressMove* move, absl::Time now, bool has_leader) {
+    const Contacts contacts = Look();
+    const size_t own_vote = store_.membership().IsObserver(options_.member_id) ? 0 : 1;
+    const bool can_elect = contacts.reached + own_vote > contacts.voters / 2;
+    switch (move->Next(now, {.has_leader = has_leader, .can_elect = can_elect, .published = published_})) {
+      case AddressMove::Step::kWait:
+        return false;
+      case AddressMove::Step::kAnnounce:
+        KEEL_LOG_WARN("no leader finds this member; telling the others where it is",
+                      {{"peer-urls", absl::StrJoin(options_.urls, ",")}});
+        peers_.SetMoved(options_.urls);
+        return false;
+      case AddressMove::Step::kPublish:
+        published_ = Publish();
+        return false;
+      case AddressMove::Step::kSettled:
+        break;
+    }
+    if (const PeerUrls listed = Listed(); !listed.empty() && listed != options_.urls) {
+      KEEL_LOG_INFO("the others find this member where the list of members has it; its flags say otherwise",
+                    {{"listed", absl::StrJoin(listed, ",")}, {"flags", absl::StrJoin(options_.urls, ",")}});
+    }
+    peers_.SetMoved({});
+    settled_();
+    return true;
+  }
+
+  bool Publish() {
+    peer::ChangeRequest request;
+    request.mutable_update()->set_id(options_.member_id);
+    for (const std::string& url : options_.urls) request.mutable_update()->add_peerurls(url);
+    Call call;
+    call.client_deadline = call.deadline = clock_.Now() + options_.request_timeout;
+    changer_.Change(std::move(request), call, [attempt = attempt_](const absl::StatusOr<peer::ChangeResponse>& answer) {
+      absl::MutexLock lock(&attempt->mu);
+      attempt->result = answer.status();
+    });
+    absl::Status result;
+    {
+      absl::MutexLock lock(&attempt_->mu);
+      attempt_->mu.Await(absl::Condition(attempt_.get(), &Attempt::Decided));
+      if (attempt_->stopping) return false;
+      result = *std::exchange(attempt_->result, std::nullopt);
+    }
+    if (result.ok()) {
+      KEEL_LOG_INFO("published the new peer URLs of this member", {{"peer-urls", absl::StrJoin(options_.urls, ",")}});
+      return true;
+    }
+    if (const std::string error(result.message()); std::exchange(last_error_, error) != error) {
+      KEEL_LOG_WARN("cannot publish the new peer URLs of this member yet; trying again",
+                    {{"peer-urls", absl::StrJoin(options_.urls, ",")}, {"error", error}});
+    }
+    Sleep(options_.retry);
+    return false;
+  }
+
+  void Report() const {
+    Contacts contacts = Look();
+    const PeerUrls listed = peers_.moved_to(raft::MemberId(options_.member_id));
+    contacts.address = absl::StrJoin(!listed.empty() ? listed : !Listed().empty() ? Listed() : options_.urls, ",");
+    KEEL_LOG_WARN("no leader yet", {{"reason", WhyNoLeader(contacts)},
+                                    {"voters", contacts.voters},
+                                    {"reached", contacts.reached},
+                                    {"callers", contacts.callers}});
+  }
+
+  Contacts Look() const {
+    Contacts contacts;
+    const std::vector<PeerCounters> counters = peers_.counters();
+    const storage::StoredMembership membership = store_.membership();
+    for (const PeerCounters& peer : counters) {
+      contacts.reached += peer.connected && !membership.IsObserver(peer.peer.value()) ? 1 : 0;
+      contacts.callers += peer.received_bytes > 0 ? 1 : 0;
+    }
+    for (const storage::MemberRecord& member : store_.members()) {
+      contacts.voters += member.votes() ? 1 : 0;
+    }
+    // One that joins knows only whom it has asked.
+    if (contacts.voters == 0) contacts.voters = counters.size();
+    return contacts;
+  }
+
+  PeerUrls Listed() const {
+    for (const storage::MemberRecord& member : store_.members()) {
+      if (member.id == options_.member_id) return member.peer_urls;
+    }
+    return {};
+  }
+
+  // True: stopping.
+  bool Sleep(absl::Duration time) {
+    absl::MutexLock lock(&attempt_->mu);
+    return AwaitFor(&attempt_->mu, absl::Condition(&attempt_->stopping), time);
+  }
+
+  const Options options_;
+  const Clock& clock_;
+  const raft::Node& node_;
+  const storage::StateStore& store_;
+  PeerNetwork& peers_;
+  MemberChanger& changer_;
+  const std::function<void()> settled_;
+  // The thread's.
+  bool published_ = false;
+  std::string last_error_;
+
+  const std::shared_ptr<Attempt> attempt_ = std::make_shared<Attempt>();
+  absl::Mutex join_mu_;  // Never held by the thread.
+  std::thread thread_ ABSL_GUARDED_BY(join_mu_);
+};
+
+}  // namespace
+
+std::unique_ptr<AddressKeeper> AddressKeeper::Start(const Options& options, const Clock* clock, const raft::Node* node,
+                                                    const storage::StateStore* store, PeerNetwork* peers,
+                                                    MemberChanger* changer, std::function<void()> settled) {
+  return std::make_unique<AddressKeeperImpl>(options, clock, node, store, peers, changer, std::move(settled));
+}
+
+}  // namespace keel::server

@@ -1,0 +1,69 @@
+#pragma once
+
+// Unary calls to peers.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/functional/any_invocable.h"
+#include "absl/status/statusor.h"
+#include "absl/synchronization/mutex.h"
+#include "absl/synchronization/notification.h"
+#include "absl/time/time.h"
+#include "server/transport/rpc/rpc_channel.h"
+
+namespace keel::server {
+
+// Calls under way, which end when this is stopped. Deadlines are of Clock::Real(). Thread-safe.
+class PeerCalls {
+ public:
+  PeerCalls() = default;
+  ~PeerCalls() { Stop(); }
+  PeerCalls(const PeerCalls&) = delete;
+  PeerCalls& operator=(const PeerCalls&) = delete;
+
+  // `done` gets the answer on the channel's I/O thread; at once, and kUnavailable, after Stop().
+  using Done = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
+  void Ask(RpcChannel* channel, const std::string& method, std::string request, absl::Time deadline, Done done);
+
+  template <typename Response, typename Request>
+  void Ask(RpcChannel* channel, const std::string& method, const Request& request, absl::Time deadline,
+           absl::AnyInvocable<void(absl::StatusOr<Response>)> done) {
+    Ask(channel, method, request.SerializeAsString(), deadline,
+        [done = std::move(done)](const absl::StatusOr<std::string>& bytes) mutable {
+          if (!bytes.ok()) return done(bytes.status());
+          Response response;
+          if (!response.ParseFromString(*bytes)) return done(absl::InternalError("the answer is damaged"));
+          done(std::move(response));
+        });
+  }
+
+  // Blocks until the answer is there. Not from an I/O thread.
+  template <typename Response, typename Request>
+  absl::StatusOr<Response> AskAndWait(RpcChannel* channel, const std::string& method, const Request& request,
+                                      absl::Time deadline) {
+    absl::StatusOr<Response> answer = absl::UnknownError("");
+    absl::Notification answered;
+    Ask<Response>(channel, method, request, deadline, [&](absl::StatusOr<Response> response) {
+      answer = std::move(response);
+      answered.Notify();
+    });
+    answered.WaitForNotification();
+    return answer;
+  }
+
+  // Cancels them all and blocks until each has called its `done`. Idempotent; not from an I/O thread.
+  void Stop();
+
+ private:
+  absl::Mutex mu_;
+  bool stopped_ ABSL_GUARDED_BY(mu_) = false;
+  uint64_t last_ ABSL_GUARDED_BY(mu_) = 0;
+  std::map<uint64_t, std::shared_ptr<ClientCall>> calls_ ABSL_GUARDED_BY(mu_);  // Null: about to begin.
+};
+
+}  // namespace keel::server

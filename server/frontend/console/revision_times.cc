@@ -1,0 +1,44 @@
+#include "server/frontend/console/revision_times.h"
+
+#include <algorithm>
+
+namespace keel::server {
+
+void RevisionTimes::Sample(int64_t revision, absl::Time now) {
+  if (entries_.empty() || revision > entries_.back().revision) {
+    if (entries_.size() >= entries_max_) MergeOldEntries();
+    entries_.push_back({.revision = revision, .applied = {.earliest = last_sample_, .latest = now}});
+  }
+  last_sample_ = now;
+}
+
+std::optional<RevisionTimes::Interval> RevisionTimes::Find(int64_t revision) const {
+  if (entries_.empty()) return std::nullopt;
+  const auto found = std::partition_point(entries_.begin(), entries_.end(),
+                                          [revision](const Entry& entry) { return entry.revision < revision; });
+  if (found == entries_.end()) return Interval{.earliest = last_sample_, .latest = absl::InfiniteFuture()};
+  return found->applied;
+}
+
+// Neighbours are merged while their interval stays a small share of its age, so that the relative error is about the
+// same at every age. The share doubles until a quarter of the table is free. The first entry has no beginning, and
+// stays.
+void RevisionTimes::MergeOldEntries() {
+  for (double share = 1.0 / 4096; entries_.size() > entries_max_ / 4 * 3; share *= 2) {
+    size_t kept = 1;
+    for (size_t i = 2; i < entries_.size(); ++i) {
+      Entry& merged = entries_[kept];
+      const Entry next = entries_[i];
+      const absl::Duration age = last_sample_ - next.applied.latest + absl::Seconds(1);
+      if (next.applied.latest - merged.applied.earliest <= age * share) {
+        merged.revision = next.revision;
+        merged.applied.latest = next.applied.latest;
+      } else {
+        entries_[++kept] = next;
+      }
+    }
+    entries_.resize(kept + 1);
+  }
+}
+
+}  // namespace keel::server

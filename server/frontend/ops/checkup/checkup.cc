@@ -1,0 +1,528 @@
+#include "server/frontend/ops/checkup/checkup.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "base/human_size.h"
+#include "server/frontend/ops/checkup/namespace_checkup.h"
+#include "server/frontend/ops/checkup/tls_checkup.h"
+
+namespace keel {
+namespace {
+
+constexpr double kSlowSyncSeconds = 0.05;
+constexpr double kStuckSyncSeconds = 0.5;
+constexpr double kSyncsToJudge = 100;
+constexpr double kFullWarning = 0.80;
+constexpr double kFullProblem = 0.95;
+constexpr uint64_t kLagWarning = 1'000;
+constexpr uint64_t kLagProblem = 10'000;
+constexpr absl::Duration kClocksApart = absl::Milliseconds(500);
+constexpr absl::Duration kSlowRead = absl::Seconds(1);
+constexpr double kElectionsPerHour = 6;
+constexpr double kFilesWarning = 0.8;
+constexpr double kArchiveLagProblemFactor = 10;  // Of the lag at which the member logs an error.
+
+// Of what may be stored; 0 where there is no limit.
+double QuotaShare(const StatusResponse& status) {
+  if (status.db_size_quota <= 0) return 0;
+  return static_cast<double>(status.db_size_in_use) / static_cast<double>(status.db_size_quota);
+}
+
+// What the disk of a member takes before it refuses writes; nullopt: the member does not say.
+std::optional<double> DiskRoom(const MemberFacts& member) {
+  constexpr char kName[] = "keel_disk_room_bytes";
+  if (!member.metrics.ok() || !member.metrics->has(kName)) return std::nullopt;
+  return member.metrics->Sum(kName);
+}
+
+// The random identity of the member's founding. Empty if the member does not tell, as older versions do not.
+std::string FoundingOf(const MemberFacts& member) {
+  if (!member.metrics.ok()) return "";
+  for (const MetricsPage::Sample& sample : member.metrics->samples("keel_cluster_founding_info")) {
+    if (const auto id = sample.labels.find("id"); id != sample.labels.end()) return id->second;
+  }
+  return "";
+}
+
+class Examination {
+ public:
+  explicit Examination(const ClusterFacts& facts) : facts_(facts) {}
+
+  std::vector<Finding> Run() {
+    // Every other check would compare members that have nothing to do with each other.
+    Clusters();
+    if (!findings_.empty()) return std::move(findings_);
+    Members();
+    Damage();
+    // Advice about a quorum is dangerous where the voters are not known.
+    const bool is_seen = std::any_of(facts_.members.begin(), facts_.members.end(), [](const MemberFacts& member) {
+      return member.id != 0 && !member.endpoint.empty();
+    });
+    if (!is_seen) return std::move(findings_);
+    Quorum();
+    Leader();
+    Read();
+    // Of members that say nothing there is nothing else to tell.
+    const bool somebody_answers = std::any_of(facts_.members.begin(), facts_.members.end(),
+                                              [](const MemberFacts& member) { return member.status.ok(); });
+    if (!somebody_answers) return std::move(findings_);
+    Versions();
+    Alarms();
+    Space();
+    for (Finding& finding : ExamineNamespaces(facts_)) findings_.push_back(std::move(finding));
+    Disk();
+    Lag();
+    Integrity();
+    Archive();
+    Elections();
+    Files();
+    Clocks();
+    for (Finding& finding : ExamineTls(facts_)) findings_.push_back(std::move(finding));
+    return std::move(findings_);
+  }
+
+ private:
+  void Say(Severity severity, const char* subject, std::string text, std::string advice = "") {
+    findings_.push_back({severity, subject, std::move(text), std::move(advice)});
+  }
+  // All is well with `subject`, unless something has been said of it.
+  void SayOkUnlessFound(const char* subject, std::string text) {
+    const bool found =
+        std::any_of(findings_.begin(), findings_.end(), [&](const Finding& f) { return f.subject == subject; });
+    if (!found) Say(Severity::kOk, subject, std::move(text));
+  }
+  template <typename Body>
+  void ForEachStatus(const Body& body) {
+    for (const MemberFacts& member : facts_.members) {
+      if (member.status.ok()) body(member, *member.status);
+    }
+  }
+  template <typename Body>
+  void ForEachMetrics(const Body& body) {
+    for (const MemberFacts& member : facts_.members) {
+      if (member.metrics.ok()) body(member, *member.metrics);
+    }
+  }
+
+  // It goes by metrics, because a member that has lost its state answers no requests.
+  void Damage() {
+    bool is_reported = false;
+    ForEachMetrics([&](const MemberFacts& member, const MetricsPage& page) {
+      is_reported |= page.has("keel_member_damaged");
+      const double set_aside = page.Sum("keel_repair_set_aside_bytes");
+      const absl::Time repaired = absl::UnixEpoch() + absl::Seconds(page.Sum("keel_repair_last_timestamp_seconds"));
+      if (page.Sum("keel_member_abstains") > 0) {
+        Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has lost data and abstains from elections"),
+            page.Sum("etcd_server_has_leader") > 0
+                ? "wait: the leader is repairing it"
+                : "start the other members; if no sound majority is left, its log names the token for "
+                  "--accept-data-loss (docs/damage.md)");
+      } else if (page.Sum("keel_member_damaged") > 0) {
+        Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
+            "it repairs itself once the other members form a quorum; a single member needs a restore");
+      } else if (set_aside > 0 || (repaired > absl::UnixEpoch() && facts_.now - repaired < absl::Hours(1))) {
+        Say(Severity::kWarning, "damage",
+            absl::StrCat(Named(member), " has recovered from damage, and keeps ", HumanSize(set_aside), " set aside"),
+            "check its disk, then remove what is named damaged-* in its data directory, log/ and state/");
+      }
+    });
+    if (is_reported) SayOkUnlessFound("damage", "no member has found damage in its data");
+  }
+
+  // Two foundings from the same flags share a cluster id, so both identities are compared.
+  void Clusters() {
+    using Groups = std::map<std::string, std::vector<std::string>>;
+    Groups by_id;
+    Groups by_founding;
+    for (const auto* list : {&facts_.members, &facts_.other_endpoints}) {
+      for (const MemberFacts& member : *list) {
+        if (member.status.ok()) {
+          by_id[absl::StrCat("cluster id ", absl::Hex(member.status->header.cluster_id))].push_back(Named(member));
+        }
+        if (const std::string founding = FoundingOf(member); !founding.empty()) {
+          by_founding["founding " + founding].push_back(Named(member));
+        }
+      }
+    }
+    const Groups& groups = by_founding.size() > by_id.size() ? by_founding : by_id;
+    if (groups.size() < 2) return;
+    std::vector<std::string> parts;
+    for (const auto& [identity, names] : groups) parts.push_back(identity + " at " + absl::StrJoin(names, ", "));
+    Say(Severity::kProblem, "clusters",
+        absl::StrCat("the endpoints belong to ", groups.size(), " different clusters: ", absl::StrJoin(parts, "; ")),
+        "if they are meant to be separate, correct --endpoints or --advertise-client-urls; otherwise each has its own "
+        "data: stop the clients, back each up, choose one to keep, and let the other members join it with empty data "
+        "directories (`member add`, or `member replace` for those that it lists)");
+  }
+
+  void Members() {
+    std::vector<std::string> peer_urls;
+    bool has_formed = false;  // Then at least one has told the others its client URLs.
+    for (const MemberFacts& member : facts_.members) {
+      peer_urls.insert(peer_urls.end(), member.peer_urls.begin(), member.peer_urls.end());
+      has_formed |= !member.endpoint.empty();
+    }
+    if (!has_formed) {
+      return Say(
+          Severity::kProblem, "members",
+          absl::StrCat("the cluster has not formed yet: no majority has met at ", absl::StrJoin(peer_urls, ", ")),
+          "if these peer URLs are wrong, correct --initial-cluster everywhere, and give whoever has started with "
+          "it a new --data-dir; if they are right, see whether the members reach each other there");
+    }
+    for (const MemberFacts& member : facts_.members) {
+      if (member.endpoint.empty()) {
+        Say(Severity::kWarning, "members", absl::StrCat("member ", member.name, " has been added but never started"),
+            absl::StrCat("start it with the environment that `member add` printed, or `member remove` it",
+                         Votes(member) ? ": it counts for the quorum" : "; it has no vote before it has caught up"));
+      } else if (absl::IsUnimplemented(member.status.status())) {
+        Say(Severity::kProblem, "members", absl::StrCat(Named(member), " is no client port"),
+            "name client URLs in --endpoints and in --advertise-client-urls; on port 2380 are usually the peers");
+      } else if (!member.status.ok()) {
+        Say(Severity::kProblem, "members",
+            absl::StrCat(Named(member), " does not answer: ", member.status.status().message()),
+            "look at its process, its log and the network in between; if it is lost for good, `member replace` it");
+      } else if (!member.metrics.ok()) {
+        Say(Severity::kWarning, "members",
+            absl::StrCat(Named(member), " serves requests but no metrics: ", member.metrics.status().message()),
+            "disk, lag and other things of it are not judged here");
+      }
+    }
+    const size_t count = facts_.members.size();
+    SayOkUnlessFound("members", count == 1 ? "the only one answers" : absl::StrCat("all ", count, " answer"));
+  }
+
+  // Whether a member counts for the quorum. To the outside a new one is a voter at once, but it has no vote before it
+  // has caught up; the members that answer know better.
+  bool Votes(const MemberFacts& member) const {
+    const MetricsPage* told = nullptr;
+    double newest = -1;
+    for (const MemberFacts& each : facts_.members) {
+      if (!each.metrics.ok() || !each.metrics->has("keel_member_votes")) continue;
+      const double applied = each.metrics->Sum("etcd_server_proposals_applied_total");
+      if (applied <= newest) continue;
+      newest = applied;
+      told = &*each.metrics;
+    }
+    if (told == nullptr) return !member.learner;
+    return told->Sum("keel_member_votes", {{"server_id", std::string(absl::StrCat(absl::Hex(member.id)))}}) > 0;
+  }
+
+  // Whether a member takes part: it has the leader of the newest term, and what that has committed.
+  bool Follows(const MemberFacts& member) const {
+    if (!member.status.ok()) return false;
+    uint64_t term = 0;
+    uint64_t leader = 0;
+    uint64_t committed = 0;
+    for (const MemberFacts& each : facts_.members) {
+      if (!each.status.ok()) continue;
+      committed = std::max(committed, each.status->raft_index);
+      if (each.status->leader == 0 || each.status->raft_term < term) continue;
+      term = each.status->raft_term;
+      leader = each.status->leader;
+    }
+    return leader != 0 && member.status->leader == leader && committed - member.status->raft_index < kLagProblem;
+  }
+
+  void Quorum() {
+    int voters = 0;
+    int answering = 0;
+    int following = 0;
+    for (const MemberFacts& member : facts_.members) {
+      if (!Votes(member)) continue;
+      ++voters;
+      answering += member.status.ok();
+      following += Follows(member);
+    }
+    const int quorum = voters / 2 + 1;
+    const std::string text =
+        absl::StrCat(answering, " of ", voters, " voters answer, ",
+                     following < answering ? absl::StrCat("but only ", following, " follow the leader, ") : "", quorum,
+                     " are needed");
+    if (answering < quorum && facts_.read.ok()) {
+      Say(Severity::kWarning, "quorum", absl::StrCat(text, ", yet a linearizable read succeeds"),
+          "the others serve, but not here: see whether the client URLs that they advertise can be reached");
+    } else if (following < quorum && facts_.read.ok()) {
+      Say(Severity::kWarning, "quorum", absl::StrCat(text, ", yet a linearizable read succeeds"),
+          "an election may just have ended: ask again, and see leader and lag if it stays so");
+    } else if (following < quorum) {
+      Say(Severity::kProblem, "quorum", absl::StrCat(text, ": nothing can be written"),
+          "bring members back; if a majority is lost for good, start a survivor once with --force-new-cluster");
+    } else if (voters > 1 && following == quorum) {
+      Say(Severity::kWarning, "quorum", absl::StrCat(text, ": one more failure stops the cluster"),
+          voters == 2 ? "add a third voter: two tolerate no failure" : "bring the others back, or replace them");
+    } else if (voters > 1 && voters % 2 == 0) {
+      Say(Severity::kWarning, "quorum", absl::StrCat(text, ": an even number"),
+          absl::StrCat(voters, " voters tolerate no more failures than ", voters - 1, "; add one or remove one"));
+    } else if (voters == 1) {
+      Say(Severity::kOk, "quorum", "a single voter: any failure of it stops the cluster");
+    } else {
+      Say(Severity::kOk, "quorum", absl::StrCat(text, "; ", following - quorum, " more may fail"));
+    }
+  }
+
+  void Leader() {
+    std::set<uint64_t> leaders;
+    std::set<uint64_t> terms;
+    ForEachStatus([&](const MemberFacts& member, const StatusResponse& status) {
+      if (status.leader == 0) {
+        Say(Severity::kProblem, "leader", absl::StrCat(Named(member), " knows no leader"),
+            "check whether it reaches the others on their peer URLs");
+      }
+      leaders.insert(status.leader);
+      terms.insert(status.raft_term);
+    });
+    if (leaders.size() > 1) {
+      Say(Severity::kWarning, "leader", absl::StrCat("the members disagree, at terms ", absl::StrJoin(terms, ", ")),
+          "an election may be under way; ask again, and look at the network between the members if it stays so");
+    }
+    if (leaders.empty()) return;
+    SayOkUnlessFound("leader", absl::StrCat("member ", absl::Hex(*leaders.begin()), " at term ", *terms.begin()));
+  }
+
+  void Read() {
+    if (!facts_.read.ok()) {
+      Say(Severity::kProblem, "reads", absl::StrCat("a linearizable read failed: ", facts_.read.status().message()),
+          "the cluster serves nothing but serializable reads; see quorum and leader");
+    } else if (*facts_.read > kSlowRead) {
+      Say(Severity::kWarning, "reads",
+          absl::StrCat("a linearizable read took ",
+                       absl::FormatDuration(absl::Trunc(*facts_.read, absl::Milliseconds(1)))),
+          "look for slow disks, a busy leader or a slow network");
+    } else {
+      Say(Severity::kOk, "reads",
+          absl::StrCat("a linearizable read took ",
+                       absl::FormatDuration(absl::Trunc(*facts_.read, absl::Microseconds(100)))));
+    }
+  }
+
+  void Versions() {
+    std::map<std::string, std::vector<std::string>> by_version;
+    ForEachStatus([&](const MemberFacts& member, const StatusResponse& status) {
+      by_version[status.version].push_back(member.name);
+    });
+    if (by_version.empty()) return;
+    if (by_version.size() == 1)
+      return Say(Severity::kOk, "versions", absl::StrCat("all serve ", by_version.begin()->first));
+    std::vector<std::string> parts;
+    for (const auto& [version, names] : by_version) {
+      parts.push_back(absl::StrCat(version, " on ", absl::StrJoin(names, ", ")));
+    }
+    Say(Severity::kWarning, "versions", absl::StrJoin(parts, "; "), "finish the rolling upgrade: one member at a time");
+  }
+
+  void Alarms() {
+    std::set<std::string> alarms;  // Every member tells all: "memberID:171 alarm:NOSPACE ".
+    ForEachStatus([&](const MemberFacts&, const StatusResponse& status) {
+      for (const std::string& error : status.errors) {
+        if (absl::StrContains(error, "alarm:")) alarms.insert(error);
+      }
+    });
+    for (const std::string& alarm : alarms) {
+      const std::vector<std::string> words = absl::StrSplit(alarm, absl::ByAnyChar(": "));
+      uint64_t id = 0;
+      (void)absl::SimpleAtoi(words[1], &id);
+      const auto member = std::find_if(facts_.members.begin(), facts_.members.end(),
+                                       [id](const MemberFacts& each) { return each.id == id; });
+      const bool is_listed = member != facts_.members.end();
+      const std::string who =
+          absl::StrCat("member ", absl::Hex(id), is_listed ? absl::StrCat(" (", member->name, ")") : "", " raised ");
+      // A quota of 0 is one that the server does not tell.
+      const bool has_quota_left = is_listed && member->status.ok() && member->status->db_size_quota != 0 &&
+                                  QuotaShare(*member->status) < kFullWarning;
+      const bool has_full_disk = is_listed && DiskRoom(*member) == 0;
+      if (absl::StrContains(alarm, "NOSPACE") && (has_quota_left || has_full_disk)) {
+        Say(Severity::kProblem, "alarms",
+            absl::StrCat(who, "NOSPACE ", has_full_disk ? "because" : "with quota left, so",
+                         " its disk is full: writes are refused"),
+            "make room on the disk of its data directory; if the alarm does not go by itself then, `alarm disarm`");
+      } else if (absl::StrContains(alarm, "NOSPACE")) {
+        Say(Severity::kProblem, "alarms", absl::StrCat(who, "NOSPACE: writes are refused"),
+            "compact and delete, or raise --quota-backend-bytes; if the alarm does not go by itself then, `alarm "
+            "disarm`");
+      } else {
+        Say(Severity::kProblem, "alarms", absl::StrCat(who, "CORRUPT: its state differs from the others'"),
+            "it repairs itself and ends the alarm; if the alarm stays, `member replace` it, then `alarm disarm`");
+      }
+    }
+    SayOkUnlessFound("alarms", "none");
+  }
+
+  void Space() {
+    double most = 0;
+    std::optional<double> room;  // Where there is the least.
+    ForEachStatus([&](const MemberFacts& member, const StatusResponse& status) {
+      const double used = QuotaShare(status);
+      most = std::max(most, used);
+      std::optional<double> left = DiskRoom(member);
+      if (status.db_size_quota > 0) {
+        const auto beside_data = static_cast<double>(status.db_size_quota - status.db_size_in_use);
+        left = std::max(0.0, std::min(left.value_or(beside_data), beside_data));
+      }
+      if (left.has_value()) room = std::min(room.value_or(*left), *left);
+      if (used < kFullWarning) return;
+      Say(used < kFullProblem ? Severity::kWarning : Severity::kProblem, "space",
+          absl::StrFormat("%s uses %s of the %s that it may (%.0f%%)", Named(member), HumanSize(status.db_size_in_use),
+                          HumanSize(status.db_size_quota), used * 100),
+          "compact old revisions (--auto-compaction-retention), delete what is not needed, make room on the disk, or "
+          "raise --quota-backend-bytes on every member that has one; beyond that writes are refused");
+    });
+    SayOkUnlessFound("space", absl::StrFormat("at most %.1f%% is used%s", most * 100,
+                                              room ? absl::StrCat("; there is room for ",
+                                                                  HumanSize(static_cast<int64_t>(*room)), " more")
+                                                   : ""));
+  }
+
+  void Disk() {
+    double slowest = 0;
+    ForEachMetrics([&](const MemberFacts& member, const MetricsPage& page) {
+      const HistogramDelta syncs(page, nullptr, "etcd_disk_wal_fsync_duration_seconds");
+      if (syncs.count() < kSyncsToJudge) return;
+      const double p99 = syncs.Quantile(0.99);
+      slowest = std::max(slowest, p99);
+      if (p99 < kSlowSyncSeconds) return;
+      Say(p99 < kStuckSyncSeconds ? Severity::kWarning : Severity::kProblem, "disk",
+          absl::StrFormat("%s: 1%% of the syncs of the log took more than %.0f ms", Named(member), p99 * 1e3),
+          "every write waits for a sync: give the data directory a disk of its own, a faster one, or fewer "
+          "neighbours");
+    });
+    SayOkUnlessFound("disk", slowest > 0 ? absl::StrFormat("99%% of the syncs take less than %.1f ms", slowest * 1e3)
+                                         : "too few syncs yet to judge");
+  }
+
+  void Lag() {
+    uint64_t committed = 0;
+    uint64_t most = 0;
+    ForEachStatus([&](const MemberFacts&, const StatusResponse& s) { committed = std::max(committed, s.raft_index); });
+    ForEachStatus([&](const MemberFacts& member, const StatusResponse& status) {
+      const uint64_t lag = committed - std::min(committed, status.raft_applied_index);
+      most = std::max(most, lag);
+      if (lag < kLagWarning) return;
+      Say(lag < kLagProblem ? Severity::kWarning : Severity::kProblem, "lag",
+          absl::StrCat(Named(member), " is ", lag, " entries behind"),
+          "it may be catching up after a restart; if it does not, look at its disk, CPU and network");
+    });
+    SayOkUnlessFound("lag", absl::StrCat("no member is more than ", most, " entries behind"));
+  }
+
+  void Integrity() {
+    bool checked = false;
+    ForEachMetrics([&](const MemberFacts& member, const MetricsPage& page) {
+      checked = checked || page.has("keel_state_hash_checks_total");
+      if (page.Sum("keel_state_hash_mismatches_total") == 0) return;
+      // The counter stays up after a repair.
+      const bool agree_now = page.has("keel_state_hash_differs") && page.Sum("keel_state_hash_differs") == 0;
+      Say(agree_now ? Severity::kWarning : Severity::kProblem, "integrity",
+          absl::StrCat(Named(member), " found members whose states differ", agree_now ? " earlier" : ""),
+          "compare `endpoint hashkv --cluster`; if one stays alone, `member replace` it");
+    });
+    if (checked) SayOkUnlessFound("integrity", "no comparison of states found a difference");
+  }
+
+  // Says nothing of a cluster that does not archive.
+  void Archive() {
+    std::optional<double> most;
+    ForEachMetrics([&](const MemberFacts& member, const MetricsPage& page) {
+      if (!page.has("keel_archive_lag_seconds")) return;
+      const double lag = page.Sum("keel_archive_lag_seconds");
+      const double limit = page.Sum("keel_archive_lag_limit_seconds");
+      most = std::max(most.value_or(0), lag);
+      if (lag <= limit) return;
+      Say(lag < kArchiveLagProblemFactor * limit ? Severity::kWarning : Severity::kProblem, "archive",
+          absl::StrFormat("%s has not archived the changes of the last %.0f s (%.0f failed attempts since its start)",
+                          Named(member), lag, page.Sum("keel_archive_failures_total")),
+          "the member's log says why; check the room in --archive-dir, or run --archive-command by hand");
+    });
+    if (most) SayOkUnlessFound("archive", absl::StrFormat("every change older than %.1f s is archived", *most));
+  }
+
+  void Elections() {
+    double most = 0;
+    ForEachMetrics([&](const MemberFacts& member, const MetricsPage& page) {
+      const double started = page.Sum("process_start_time_seconds");
+      if (started <= 0) return;
+      const double hours = std::max(1.0, (absl::ToDoubleSeconds(facts_.now - absl::UnixEpoch()) - started) / 3600);
+      const double changes = page.Sum("etcd_server_leader_changes_seen_total");
+      most = std::max(most, changes / hours);
+      if (changes / hours < kElectionsPerHour) return;
+      Say(Severity::kWarning, "elections",
+          absl::StrFormat("%s has seen %.0f changes of leader in %.1f hours", Named(member), changes, hours),
+          "look for slow disks, long pauses and a lossy network; over long distances raise --election-timeout");
+    });
+    SayOkUnlessFound("elections", absl::StrFormat("at most %.1f changes of leader an hour", most));
+  }
+
+  void Files() {
+    ForEachMetrics([&](const MemberFacts& member, const MetricsPage& page) {
+      const double limit = page.Sum("process_max_fds");
+      if (limit <= 0 || page.Sum("process_open_fds") < kFilesWarning * limit) return;
+      Say(Severity::kWarning, "files",
+          absl::StrFormat("%s has %.0f of %.0f file descriptors open", Named(member), page.Sum("process_open_fds"),
+                          limit),
+          "raise its limit (LimitNOFILE), or look for clients that leak connections");
+    });
+    SayOkUnlessFound("files", "file descriptors suffice");
+  }
+
+  void Clocks() {
+    const MemberFacts* slowest = nullptr;
+    const MemberFacts* fastest = nullptr;
+    for (const MemberFacts& member : facts_.members) {
+      if (!member.clock.known()) continue;
+      if (slowest == nullptr || member.clock.high < slowest->clock.high) slowest = &member;
+      if (fastest == nullptr || member.clock.low > fastest->clock.low) fastest = &member;
+    }
+    if (slowest == nullptr) return Say(Severity::kOk, "clocks", "not measured: the members do not tell their time");
+    // What surely lies between the two, whatever the truth within the bounds.
+    const absl::Duration apart = fastest->clock.low - slowest->clock.high;
+    if (apart > kClocksApart) {
+      Say(Severity::kWarning, "clocks",
+          absl::StrCat(Named(*fastest), " is ahead of ", Named(*slowest), " by ",
+                       absl::FormatDuration(absl::Trunc(apart, absl::Milliseconds(10))), " or more"),
+          "run chrony or ntpd on all: nothing stored depends on it, but logs and certificates do");
+    } else {
+      Say(Severity::kOk, "clocks",
+          absl::StrCat("no two are surely more than ", absl::FormatDuration(kClocksApart), " apart"));
+    }
+  }
+
+  const ClusterFacts& facts_;
+  std::vector<Finding> findings_;
+};
+
+}  // namespace
+
+std::string Named(const MemberFacts& member) {
+  return member.endpoint.empty() || member.endpoint == member.name
+             ? member.name
+             : absl::StrCat(member.name, " (", member.endpoint, ")");
+}
+
+void ClockBounds::Narrow(absl::Time asked, absl::Time answered, absl::Time server_time) {
+  low = std::max(low, server_time - answered);
+  high = std::min(high, server_time + absl::Seconds(1) - asked);
+}
+
+const char* SeverityName(Severity severity) {
+  switch (severity) {
+    case Severity::kOk:
+      return "ok";
+    case Severity::kWarning:
+      return "warning";
+    case Severity::kProblem:
+      return "problem";
+  }
+  return "";
+}
+
+std::vector<Finding> Examine(const ClusterFacts& facts) { return Examination(facts).Run(); }
+
+}  // namespace keel

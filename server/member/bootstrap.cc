@@ -1,0 +1,269 @@
+#include "server/member/bootstrap.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <optional>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "base/log.h"
+#include "base/random.h"
+#include "base/status_macros.h"
+#include "proto/command.pb.h"
+#include "raft/membership.h"
+#include "server/cluster/membership/stored_membership.h"
+#include "server/cluster/peer/member_forward.h"
+#include "server/member/cluster_survey.h"
+#include "server/member/first_start.h"
+#include "server/member/reconcile.h"
+#include "server/member/returning_member.h"
+#include "storage/member_disk.h"
+#include "storage/state/medium.h"
+
+namespace keel::server {
+
+InitialIds ComputeIds(const Config& config) {
+  InitialIds ids;
+  std::vector<uint64_t> member_ids;
+  for (const InitialMember& initial : config.initial_cluster) {
+    storage::MemberRecord member;
+    member.id = ComputeMemberId(initial.peer_urls, config.initial_cluster_token);
+    for (const Url& url : initial.peer_urls) member.peer_urls.push_back(url.ToString());
+    if (initial.name == config.name) ids.self = member.id;
+    member_ids.push_back(member.id);
+    ids.members.push_back(std::move(member));
+  }
+  std::sort(ids.members.begin(), ids.members.end(), [](const auto& a, const auto& b) { return a.id < b.id; });
+  ids.cluster_id = ComputeClusterId(std::move(member_ids));
+  return ids;
+}
+
+namespace {
+
+namespace fs = std::filesystem;
+
+absl::Status Refused(const std::string& path, const std::string& why) {
+  return absl::FailedPreconditionError(absl::StrCat("data directory ", path, " ", why));
+}
+
+absl::Status CheckState(const std::string& path, const storage::MemberIdentity& identity,
+                        const storage::StateStore& store) {
+  if (!store.bootstrapped()) return absl::OkStatus();  // A member that joins or is repaired waits for a snapshot.
+  if (store.cluster_id() != identity.cluster_id) {
+    return Refused(path, absl::StrCat("mixes two clusters: the member belongs to ", HexId(identity.cluster_id),
+                                      ", the state to ", HexId(store.cluster_id()), "; restore one of them whole"));
+  }
+  const std::vector<uint64_t> removed = store.removed_members();
+  if (std::binary_search(removed.begin(), removed.end(), identity.member_id)) return RemovedError(identity.member_id);
+  return absl::OkStatus();
+}
+
+absl::Status CheckLearners(const Config& config, const Bootstrapped& member) {
+  // The state says who the members were. Where the log has a later word, learners may have come or gone since.
+  const std::vector<raft::MembershipRecord>& later = member.initial.memberships;
+  if (!later.empty() && later.back().index > member.initial.applied) return absl::OkStatus();
+  const std::vector<storage::MemberRecord> members = member.store->members();
+  const auto learners =
+      std::count_if(members.begin(), members.end(), [](const auto& record) { return record.learner; });
+  if (learners <= config.max_learners) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat("the cluster has ", learners, " learners but --max-learners is ",
+                                                    config.max_learners, "; raise it"));
+}
+
+// Those of `members` that this member can dial, but for itself.
+template <typename Members>
+std::vector<PeerAddress> PeersAmong(const Members& members, uint64_t self) {
+  std::vector<PeerAddress> peers;
+  for (const etcdserverpb::Member& member : members) {
+    std::vector<Url> urls = UsableUrls({member.peerurls().begin(), member.peerurls().end()});
+    if (member.id() == self || urls.empty()) continue;
+    peers.push_back({.id = raft::MemberId(member.id()), .urls = std::move(urls)});
+  }
+  return peers;
+}
+
+// An unfinished join goes on. The members may have changed since; whoever leads makes itself known.
+void FindPeersAgain(const Config& config, Bootstrapped* out) {
+  const std::vector<peer::ListResponse> lists = AskMembers(config);
+  if (lists.empty() || lists.front().cluster_id() != out->identity.cluster_id) return;
+  out->peers = PeersAmong(lists.front().members(), out->identity.member_id);
+}
+
+absl::Status Restart(const Config& config, DataOpener* opener, Bootstrapped* out) {
+  KEEL_ASSIGN_OR_RETURN(out->store, opener->OpenState());
+  const ReturningMember returning{.identity = out->identity,
+                                  .data_dir = out->data_dir->path(),
+                                  .has_outgrown_flags = out->data_dir->has_outgrown_flags(),
+                                  .members = out->store->members()};
+  KEEL_RETURN_IF_ERROR(CheckFlags(config, returning));
+  KEEL_RETURN_IF_ERROR(CheckState(out->data_dir->path(), out->identity, *out->store));
+  if (!out->store->bootstrapped()) FindPeersAgain(config, out);
+  out->hints = HintsOf(config, returning);
+  out->has_moved = HasMoved(config, returning);
+  return absl::OkStatus();
+}
+
+// Log and state as one start.
+absl::Status Recover(DataOpener* opener, Bootstrapped* out) {
+  out->log.reset();
+  KEEL_ASSIGN_OR_RETURN(out->log, opener->OpenLog(*out->store));
+  out->damage = opener->damage();
+  const storage::RaftLog::Recovered& log = out->log->recovered();
+  KEEL_ASSIGN_OR_RETURN(Reconciled reconciled,
+                        RecoverLog(out->log.get(), out->store->applied(), FromStored(out->store->membership())));
+  // A directory that has never been started on has no log yet.
+  if (reconciled.reset_log && out->identity.starts > 0) {
+    KEEL_LOG_WARN("the state is ahead of the log; the log continues after it",
+                  {{"applied-index", out->store->applied().index}, {"log-last-index", log.last}});
+  }
+  if (log.torn_bytes > 0) KEEL_LOG_INFO("cut an unfinished write off the log", {{"bytes", log.torn_bytes}});
+  out->initial = std::move(reconciled.initial);
+  return absl::OkStatus();
+}
+
+// Ends the log with an entry that makes this member the only one. It is in force from the start, so what the log holds,
+// committed or not, is committed by this member alone: nothing that was acknowledged is lost.
+absl::Status MakeOnlyMember(DataOpener* opener, Bootstrapped* out) {
+  if (!out->store->bootstrapped()) return Refused(out->data_dir->path(), "holds no state yet to found a cluster on");
+  const raft::MemberId self(out->identity.member_id);
+  const raft::Term term = out->initial.hard_state.term + 1;
+  const raft::Membership alone{.voters = {self}};
+  raft::Entry entry{.id = {term, out->initial.last + 1},
+                    .type = raft::EntryType::kMembership,
+                    .payload = raft::EncodeMembershipEntry(alone, "")};
+  raft::HardState hard_state = out->initial.hard_state;
+  hard_state.term = term;
+  hard_state.vote = self;
+  KEEL_RETURN_IF_ERROR(out->log->Append({.hard_state = hard_state, .entries = {std::move(entry)}}));
+  KEEL_LOG_WARN("forced a new cluster of this member alone; remove --force-new-cluster before the next start",
+                {{"local-member-id", HexId(out->identity.member_id)}, {"cluster-id", HexId(out->identity.cluster_id)}});
+  return Recover(opener, out);
+}
+
+// Asks the others before anything is said or written as this member.
+absl::Status CheckWelcome(const Config& config, const Bootstrapped& member) {
+  const storage::MemberIdentity& identity = member.identity;
+  const PeerIdentity self({.cluster_id = identity.cluster_id,
+                           .id = raft::MemberId(identity.member_id),
+                           .directory = {.id = identity.directory_id, .starts = identity.starts + 1},
+                           .process = member.process,
+                           .recovered = {member.initial.hard_state.term, member.initial.last},
+                           .peer_urls = {},
+                           .beginning = member.founding->id(),
+                           .abstains = member.KnowsOfLoss()});
+  std::vector<std::pair<Url, raftpb::PeerHello>> questions;
+  for (const storage::MemberRecord& record : member.store->members()) {
+    if (record.id == identity.member_id) continue;
+    for (const Url& url : UsableUrls(record.peer_urls)) {
+      questions.emplace_back(url, self.HelloTo(raft::MemberId(record.id)));
+    }
+  }
+  for (const PeerAddress& hint : member.hints) {
+    for (const Url& url : hint.urls) questions.emplace_back(url, self.HelloTo(hint.id));
+  }
+  const std::shared_ptr<TlsSource> tls = CallerTls(config);
+  const auto answers = AskAll(questions, [&](const auto& question) {
+    return Introduce(question.first, tls, question.second, AskTimeout(config) / 2);
+  });
+  for (const auto& answer : answers) {
+    if (!answer.ok()) continue;
+    if (answer->refusal() == raftpb::PeerAck::REMOVED) return RemovedError(identity.member_id);
+    if (answer->refusal() == raftpb::PeerAck::FORGETFUL) NoteForgotten(*member.data_dir, answer->reason());
+    if (answer->refusal() == raftpb::PeerAck::FORGETFUL || answer->refusal() == raftpb::PeerAck::OTHER_HISTORY) {
+      return absl::FailedPreconditionError(answer->reason());
+    }
+  }
+  return absl::OkStatus();
+}
+
+void NoteExpected(Bootstrapped* out) {
+  for (const raft::MembershipRecord& record : out->initial.memberships) {
+    if (record.index <= out->initial.applied) continue;
+    command::MembershipContext context;
+    const std::string_view bytes = record.context.view();
+    if (!context.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) continue;
+    for (PeerAddress& peer : PeersAmong(context.members(), out->identity.member_id)) {
+      out->expected.emplace_back(std::move(peer), record.index);
+    }
+  }
+}
+
+constexpr char kRemovedUrl[] = "keel/removed";
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<storage::RaftLog>> OpenLog(const Config& config, storage::DataDir& dir,
+                                                          storage::RaftLogObserver* observer) {
+  return storage::RaftLog::Open(LogOptionsOf(config, dir, observer));
+}
+
+std::vector<NamedFeeder> NamedFeedersOf(const Config& config) {
+  std::vector<NamedFeeder> feeders;
+  for (const std::string& word : config.replicate_from) {
+    NamedFeeder& feeder = feeders.emplace_back(NamedFeeder{.word = word, .urls = UsableUrls({word})});
+    for (const InitialMember& member : config.initial_cluster) {
+      if (member.name == word) feeder.urls = member.peer_urls;
+    }
+  }
+  return feeders;
+}
+
+absl::Status RemovedError(uint64_t member_id) {
+  absl::Status status =
+      absl::FailedPreconditionError(absl::StrCat("member ", HexId(member_id),
+                                                 " has been permanently removed from its cluster; remove its data "
+                                                 "directory, and add a new member if it shall come back"));
+  status.SetPayload(kRemovedUrl, absl::Cord());
+  return status;
+}
+
+bool IsRemovedError(const absl::Status& status) { return status.GetPayload(kRemovedUrl).has_value(); }
+
+absl::Status CheckFirstStart(const Config& config) {
+  std::error_code ignored;
+  if (fs::exists(fs::path(config.data_dir) / "member" / "wal", ignored)) {
+    return Refused(config.data_dir,
+                   absl::StrCat("holds the data of an etcd member; once that has stopped, make another --data-dir out "
+                                "of it, for every member from the same file: keelctl snapshot import-etcd ",
+                                (fs::path(config.data_dir) / "member" / "snap" / "db").string(), " --skip-hash-check"));
+  }
+  if (config.force_new_cluster) {
+    return Refused(config.data_dir, "holds no member that --force-new-cluster could go on with");
+  }
+  return config.ValidateFirstStart();
+}
+
+absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObserver* observer) {
+  KEEL_ASSIGN_OR_RETURN(const bool is_restart, storage::DataDir::HasIdentity(config.data_dir));
+  Bootstrapped out;
+  out.process = Random::EntropySeed();
+  if (is_restart) {
+    KEEL_ASSIGN_OR_RETURN(out.data_dir, storage::DataDir::Open(config.data_dir, config.wal_dir));
+    if (!out.data_dir->identity().has_value()) return Refused(config.data_dir, "was emptied during the start");
+  } else {
+    KEEL_RETURN_IF_ERROR(StartFirstTime(config, observer, &out));
+  }
+  out.identity = *out.data_dir->identity();
+  DataOpener opener(&config, out.data_dir.get(), observer);
+  if (is_restart) KEEL_RETURN_IF_ERROR(Restart(config, &opener, &out));
+  KEEL_RETURN_IF_ERROR(Recover(&opener, &out));
+  if (is_restart) KEEL_RETURN_IF_ERROR(CheckLearners(config, out));
+  if (config.force_new_cluster) KEEL_RETURN_IF_ERROR(MakeOnlyMember(&opener, &out));
+  KEEL_RETURN_IF_ERROR(OpenFounding(config, &out));
+  if (is_restart && !config.force_new_cluster && out.founding->record().admitted()) {
+    KEEL_RETURN_IF_ERROR(CheckWelcome(config, out));
+  }
+  KEEL_RETURN_IF_ERROR(out.data_dir->CountStart());
+  out.identity = *out.data_dir->identity();
+  NoteExpected(&out);
+  KEEL_LOG_INFO("recovered", {{"cluster-id", HexId(out.identity.cluster_id)},
+                              {"local-member-id", HexId(out.identity.member_id)},
+                              {"start", out.identity.starts},
+                              {"term", out.initial.hard_state.term},
+                              {"applied-index", out.initial.applied},
+                              {"log-last-index", out.initial.last},
+                              {"revision", out.store->current_revision()}});
+  return out;
+}
+
+}  // namespace keel::server

@@ -1,0 +1,89 @@
+#include "server/member/member_archive.h"
+
+#include <filesystem>
+#include <system_error>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "server/upkeep/archive/shell_command.h"
+#include "storage/member_disk.h"
+
+namespace keel::server {
+namespace {
+
+absl::Status CheckAtLeast(const char* flag, absl::Duration value, absl::Duration least) {
+  if (value >= least) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("--", flag, " is ", absl::FormatDuration(value),
+                                                 "; it must be at least ", absl::FormatDuration(least)));
+}
+
+// With a slash at its end. By the text alone, since the archive's file system may hang.
+std::string NormalDir(const std::string& dir) {
+  std::error_code ignored;
+  return (std::filesystem::absolute(dir, ignored) / "").lexically_normal().string();
+}
+
+}  // namespace
+
+bool IsArchiving(const Config& config) { return !config.archive_dir.empty() || !config.archive_command.empty(); }
+
+absl::Status CheckArchiveFlags(const Config& config) {
+  if (!IsArchiving(config)) return absl::OkStatus();
+  if (!config.archive_dir.empty() && !config.archive_command.empty()) {
+    return absl::InvalidArgumentError("--archive-dir and --archive-command are mutually exclusive; set one of them");
+  }
+  if (!config.archive_dir.empty() && NormalDir(config.archive_dir).starts_with(NormalDir(config.data_dir))) {
+    return absl::InvalidArgumentError(absl::StrCat("--archive-dir ", config.archive_dir, " is within --data-dir ",
+                                                   config.data_dir,
+                                                   " and would be lost with it; name a directory on another disk"));
+  }
+  if (config.archive_dir.empty() && absl::StripAsciiWhitespace(config.archive_command).empty()) {
+    return absl::InvalidArgumentError("--archive-command is blank and would discard every file; write a command");
+  }
+  KEEL_RETURN_IF_ERROR(archive::ExpandCommand(config.archive_command, "", "").status());
+  KEEL_RETURN_IF_ERROR(CheckAtLeast("archive-interval", config.archive_interval, absl::Milliseconds(100)));
+  KEEL_RETURN_IF_ERROR(CheckAtLeast("archive-base-interval", config.archive_base_interval, absl::Seconds(1)));
+  KEEL_RETURN_IF_ERROR(CheckAtLeast("archive-retention", config.archive_retention, absl::ZeroDuration()));
+  return CheckAtLeast("archive-command-timeout", config.archive_command_timeout, absl::Milliseconds(100));
+}
+
+archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrapped& data) {
+  return {.dir = config.archive_dir.empty() ? "" : NormalDir(config.archive_dir),
+          .command = config.archive_command,
+          .command_timeout = config.archive_command_timeout,
+          .interval = config.archive_interval,
+          .base_interval = config.archive_base_interval,
+          .retention = config.archive_retention,
+          // Another member may have archived entries that this one never got; the newest base must be of this branch.
+          .base_at_start = config.force_new_cluster || data.damage.is_accepted,
+          .backlog_bytes = config.archive_backlog_bytes,
+          .cluster_id = data.identity.cluster_id,
+          .directory_id = data.identity.directory_id,
+          .member_name = config.name,
+          .data_dir = data.data_dir->path(),
+          .scratch_dir = data.data_dir->incoming_dir(),
+          .disk_room = [disk = &data.data_dir->disk()] { return disk->BytesUntilLow(); }};
+}
+
+void AddArchiveSeries(const archive::Archiver* archiver, Metrics* metrics) {
+  metrics->AddSeries({.name = "keel_archive_lag_seconds",
+                      .help = "Age of the oldest applied change that cannot be restored from the archive yet.",
+                      .value = [archiver] { return absl::ToDoubleSeconds(archiver->stats().lag); }});
+  metrics->AddSeries({.name = "keel_archive_lag_limit_seconds",
+                      .help = "The lag of the archive beyond which the member logs an error.",
+                      .value = [archiver] { return absl::ToDoubleSeconds(archiver->stats().lag_limit); }});
+  metrics->AddSeries({.name = "keel_archive_failures_total",
+                      .help = "Failed attempts to write, store or remove a file of the archive, and gaps in it.",
+                      .kind = Metrics::Series::Kind::kCounter,
+                      .value = [archiver] { return static_cast<double>(archiver->stats().failures); }});
+  metrics->AddSeries(
+      {.name = "keel_archive_last_base_timestamp_seconds",
+       .help = "When this member took the newest base snapshot that the archive has; 0: there is none yet.",
+       .value = [archiver] { return absl::ToDoubleSeconds(archiver->stats().last_base - absl::UnixEpoch()); }});
+  metrics->AddSeries({.name = "keel_archive_backlog_bytes",
+                      .help = "Bytes of pieces that wait on this member's disk for the archive.",
+                      .value = [archiver] { return static_cast<double>(archiver->stats().backlog_bytes); }});
+}
+
+}  // namespace keel::server

@@ -1,0 +1,86 @@
+#include "server/member/repair/damage_note.h"
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+#include <system_error>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+#include "base/crc32c.h"
+#include "base/log.h"
+#include "base/status_macros.h"
+#include "storage/member_disk.h"
+
+namespace keel::server {
+namespace {
+
+constexpr std::array<const char*, 4> kNoteKinds = {"abstaining", "replace-state", "halted", "forgotten"};
+
+std::string NotePath(const std::string& data_dir) { return data_dir + "/DAMAGE"; }
+
+}  // namespace
+
+std::string DamageNote::Token() const { return absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(start, " ", what))); }
+
+std::string DamageNote::OverrideAdvice() const {
+  return absl::StrCat(
+      "To go on with what is left, at the risk of losing acknowledged writes, start this member once with "
+      "--accept-data-loss=",
+      Token(), " (docs/damage.md)");
+}
+
+absl::StatusOr<std::optional<DamageNote>> ReadDamageNote(const std::string& data_dir) {
+  const absl::StatusOr<std::string> text = storage::ReadWhole(storage::Disk::Real(), NotePath(data_dir));
+  if (absl::IsNotFound(text.status()) || storage::IsDeviceError(text.status())) return std::nullopt;
+  KEEL_RETURN_IF_ERROR(text.status());
+  const std::vector<std::string> lines = absl::StrSplit(absl::StripSuffix(*text, "\n"), absl::MaxSplits('\n', 2));
+  const auto* const kind = std::find(kNoteKinds.begin(), kNoteKinds.end(), lines[0]);
+  uint64_t start = 0;
+  if (lines.size() != 3 || kind == kNoteKinds.end() || !absl::SimpleAtoi(lines[1], &start)) return std::nullopt;
+  return DamageNote{.kind = static_cast<DamageNote::Kind>(kind - kNoteKinds.begin()), .start = start, .what = lines[2]};
+}
+
+absl::Status WriteDamageNote(storage::DataDir& dir, const DamageNote& note) {
+  return storage::ReplaceFile(
+      dir.disk(), NotePath(dir.path()),
+      absl::StrCat(kNoteKinds.at(static_cast<size_t>(note.kind)), "\n", note.start, "\n", note.what, "\n"));
+}
+
+void NoteForgotten(storage::DataDir& dir, std::string what) {
+  const absl::Status noted = WriteDamageNote(dir, {.kind = DamageNote::Kind::kForgotten, .what = std::move(what)});
+  if (noted.ok()) return;
+  KEEL_LOG_ERROR("cannot mark the data directory as outdated; do not start this member again", {{"error", noted}});
+}
+
+absl::Status RemoveDamageNote(const std::string& data_dir) {
+  return storage::RemoveFile(storage::Disk::Real(), NotePath(data_dir));
+}
+
+uint64_t SetAsideBytes(const std::string& data_dir) {
+  uint64_t bytes = 0;
+  const auto add = [&bytes](const std::filesystem::path& path) {
+    std::error_code error;
+    const uint64_t size = std::filesystem::file_size(path, error);
+    if (!error) bytes += size;
+  };
+  for (const std::string& dir : {data_dir, data_dir + "/log", data_dir + "/state"}) {
+    for (const std::string& name : storage::Disk::Real().List(dir).value_or(std::vector<std::string>())) {
+      if (!name.starts_with(storage::kSetAsidePrefix)) continue;
+      const std::filesystem::path path = std::filesystem::path(dir) / name;
+      add(path);
+      std::error_code error;
+      for (std::filesystem::recursive_directory_iterator it(path, error), end; !error && it != end;
+           it.increment(error)) {
+        add(it->path());
+      }
+    }
+  }
+  return bytes;
+}
+
+}  // namespace keel::server

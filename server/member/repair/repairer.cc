@@ -1,0 +1,184 @@
+#include "server/member/repair/repairer.h"
+
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "base/log.h"
+#include "raft/divergence.h"
+#include "server/member/lifecycle.h"
+#include "server/member/repair/peers_file.h"
+#include "server/member/repair/repair_rules.h"
+#include "server/member/server.h"
+#include "server/store/metrics.h"
+
+namespace keel::server {
+namespace {
+
+constexpr absl::Duration kRepairPoll = absl::Milliseconds(100);
+// A member that abstains complains after so many election timeouts without a leader, and then at this interval.
+constexpr int kTimeoutsUntilComplaint = 3;
+constexpr absl::Duration kComplaintInterval = absl::Seconds(30);
+// An attempt to hand over may hold writes up for an election timeout, so attempts are so many timeouts apart.
+constexpr int kTimeoutsBetweenAttempts = 2;
+
+}  // namespace
+
+Repairer::Repairer(Options options, const Bootstrapped* data)
+    : options_(std::move(options)),
+      data_(*data),
+      awaits_repair_(data->damage.doubt.has_value()),
+      recorded_peers_(ReadPeersFile(data->data_dir->path())),
+      has_new_state_(!data->store->bootstrapped()) {
+  if (data->damage.is_repaired) repaired_at_ = absl::ToUnixSeconds(absl::Now());
+  if (!data->damage.doubt) return;
+  KEEL_LOG_ERROR("this member's data is damaged; it abstains from elections until a leader has repaired it",
+                 {{"damage", data->damage.doubt->what}});
+}
+
+void Repairer::Start(const Member* member, PeerNetwork* peers) {
+  member_ = member;
+  peers_ = peers;
+  next_complaint_ = member->clock->Now() + kTimeoutsUntilComplaint * options_.election_timeout;
+  AddMetrics();
+  thread_ = std::thread([this] {
+    while (!has_ended_ && !stopped_.WaitFor(kRepairPoll)) Poll();
+    RecordPeers();
+  });
+}
+
+void Repairer::Stop() {
+  stopped_.Notify();
+  if (thread_.joinable()) thread_.join();
+}
+
+void Repairer::AddMetrics() {
+  Metrics& metrics = *member_->metrics;
+  metrics.AddSeries({.name = "keel_member_damaged",
+                     .help = "1 from the moment this member finds damage in its data until it has been repaired.",
+                     .value = [this] { return Health().ok() ? 0.0 : 1.0; }});
+  metrics.AddSeries({.name = "keel_member_abstains",
+                     .help = "1 while this member neither votes nor campaigns, because it may have lost log entries.",
+                     .value = [this] { return member_->node->status().core.abstains ? 1.0 : 0.0; }});
+  metrics.AddSeries({.name = "keel_repair_last_timestamp_seconds",
+                     .help = "When this member completed a repair of its data; 0: not since its start.",
+                     .value = [this] { return static_cast<double>(repaired_at_); }});
+  metrics.AddSeries({.name = "keel_repair_set_aside_bytes",
+                     .help = "Bytes of damaged files that wait in the data directory for an operator to remove them.",
+                     .value = [this] { return static_cast<double>(SetAsideBytes(data_.data_dir->path())); }});
+}
+
+void Repairer::OnFailure(const absl::Status& why) {
+  if (why == raft::ForgottenEntriesError()) return OnForgotten(why);
+  if (why == raft::DivergedError()) data_.store->NoteIfDamage(absl::DataLossError(why.message())).IgnoreError();
+  if (!Damage().ok()) return has_failed_.store(true);
+  if (!absl::IsDataLoss(why)) return options_.end(why);
+  // The checksums hold, so every member may have the same bad data, and none sets its copy aside.
+  options_.end(absl::DataLossError(absl::StrCat(why.message(), ". ", storage::kLostMemberAdvice)));
+}
+
+void Repairer::OnForgotten(const absl::Status& why) const {
+  NoteForgotten(*data_.data_dir, std::string(why.message()));
+  options_.end(why);
+}
+
+absl::Status Repairer::Damage() const {
+  absl::Status damage = data_.store->damage();
+  damage.Update(data_.log->damage());
+  return damage;
+}
+
+// Anybody may ask for a member's health, so the answer names no files.
+absl::Status Repairer::Health() const {
+  if (awaits_repair_)
+    return absl::DataLossError("the member has lost data and abstains until a leader has repaired it; see its log");
+  return Damage().ok() ? absl::OkStatus() : absl::DataLossError("the member's data is damaged; see its log");
+}
+
+void Repairer::Poll() {
+  RecordPeers();
+  const raft::NodeStatus status = member_->node->status();
+  if (awaits_repair_) WatchAbstention(status.core);
+  if (!awaits_repair_ && member_->HasCaughtUp()) WatchOwnAlarm();
+  if (const absl::Status damage = Damage(); !damage.ok()) Repair(damage, status);
+}
+
+void Repairer::RecordPeers() {
+  std::vector<PeerStart> peers = peers_->SeenStarts();
+  // A write that fails, as on a full disk, is repeated at the next poll.
+  if (peers != recorded_peers_ && WritePeersFile(data_.data_dir->path(), peers).ok())
+    recorded_peers_ = std::move(peers);
+}
+
+void Repairer::WatchAbstention(const raft::CoreStatus& status) {
+  const DamageNote& doubt = *data_.damage.doubt;
+  const absl::Time now = member_->clock->Now();
+  if (!status.abstains && member_->HasCaughtUp()) {
+    RemoveDamageNote(data_.data_dir->path()).IgnoreError();  // The next start removes it too.
+    KEEL_LOG_WARN("this member has been repaired from its peers; check its disk, then remove the files named damaged-*",
+                  {{"damage", doubt.what}, {"set-aside-bytes", SetAsideBytes(data_.data_dir->path())}});
+    repaired_at_ = absl::ToUnixSeconds(absl::Now());
+    awaits_repair_ = false;
+  } else if (status.abstains && status.leader == raft::kNobody && now >= next_complaint_) {
+    next_complaint_ = now + kComplaintInterval;
+    KEEL_LOG_ERROR("this member abstains and finds no leader to repair it; start the other members",
+                   {{"damage", doubt.what},
+                    {"log-last-index", status.last.index},
+                    {"log-last-term", status.last.term},
+                    {"if-no-sound-majority-is-left", doubt.OverrideAdvice()}});
+  }
+}
+
+// The leader raises the alarm for a member whose state differs from the majority's (integrity_checker.h).
+void Repairer::WatchOwnAlarm() {
+  if (data_.store->AlarmRaisedBy(member_->member_id, etcdserverpb::CORRUPT) != storage::RaisedBy::kMember) {
+    has_new_state_ = false;
+    return;
+  }
+  if (!has_new_state_) {
+    return data_.store->NoteIfDamage(absl::DataLossError("the state of this member differs from the majority's"))
+        .IgnoreError();
+  }
+  const absl::Time now = member_->clock->Now();
+  if (now < next_attempt_) return;
+  next_attempt_ = now + member_->limits.request_timeout;
+  command::Command command;
+  command.set_internal(true);
+  command.mutable_alarm()->set_action(etcdserverpb::AlarmRequest::DEACTIVATE);
+  command.mutable_alarm()->set_memberid(member_->member_id);
+  command.mutable_alarm()->set_alarm(etcdserverpb::CORRUPT);
+  member_->proposer->Submit(std::move(command), next_attempt_, [](const absl::StatusOr<ApplyResult>&) {});
+}
+
+void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status) {
+  if (!std::exchange(has_logged_damage_, true)) {
+    KEEL_LOG_ERROR(
+        "found damage in this member's data; it is not ready, and is repaired once the others can do without it",
+        {{"damage", std::string(damage.message())}});
+  }
+  const auto is_connected = [this](raft::MemberId id) { return peers_->connected_since(id) != absl::InfiniteFuture(); };
+  const bool has_failed = has_failed_;
+  const RepairStep step = NextRepairStep(status.core, has_failed, is_connected);
+  const absl::Time now = member_->clock->Now();
+  // The pause after a hand-over also lets the new leader learn which of its followers abstain.
+  if (step == RepairStep::kWait || (now < next_attempt_ && !has_failed)) return;
+  if (step == RepairStep::kHandOver) {
+    const raft::MemberId successor = ChooseSuccessor(status, is_connected);
+    if (successor == raft::kNobody) return;
+    next_attempt_ = now + kTimeoutsBetweenAttempts * options_.election_timeout;
+    return member_->node->TransferLeadership(successor, next_attempt_, [](const absl::Status&) {});
+  }
+  // The operator who has accepted the damage gets to read whatever is still sound.
+  if (step == RepairStep::kHalt && data_.damage.is_accepted && !has_failed) return;
+  has_ended_ = true;
+  // A start reads the whole log, but not the whole state.
+  const absl::Status state_damage = data_.store->damage();
+  const DamageNote note{.kind = step == RepairStep::kHalt ? DamageNote::Kind::kHalted : DamageNote::Kind::kReplaceState,
+                        .start = data_.identity.starts,
+                        .what = std::string(state_damage.message())};
+  const absl::Status noted = state_damage.ok() ? absl::OkStatus() : WriteDamageNote(*data_.data_dir, note);
+  options_.end(noted.ok() ? RestartRequest() : noted);
+}
+
+}  // namespace keel::server

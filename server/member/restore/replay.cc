@@ -1,0 +1,207 @@
+#include "server/member/restore/replay.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <memory>
+#include <span>
+#include <system_error>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "server/store/apply/applier.h"
+#include "server/store/apply/command_executor.h"
+#include "server/store/apply/parse_command.h"
+#include "server/upkeep/archive/archiver.h"
+#include "server/upkeep/archive/files.h"
+#include "storage/snapshot/snapshot_stream.h"
+
+namespace keel::server {
+namespace {
+
+constexpr uint64_t kReplayGroupEntries = 1024;
+constexpr int64_t kReplayCompactionStep = 10000;
+constexpr size_t kReplayHistoryBytes = 4u << 20;
+
+absl::Status InArchiveFile(const archive::FileHeader& header, const absl::Status& status) {
+  if (status.ok()) return status;
+  return absl::Status(status.code(), absl::StrCat(archive::FileName::Of(header).ToString(), ": ", status.message()));
+}
+
+bool IsCompaction(const raft::Entry& entry) {
+  command::Command command;
+  return entry.type == raft::EntryType::kCommand && ParseCommand(entry.payload.view(), &command) &&
+         (command.has_compaction() || command.namespace_change().has_compaction());
+}
+
+// A state with the applier of a member that has no clients: nobody waits for an answer, watches or lets leases expire.
+class Replayer {
+ public:
+  Replayer(const archive::Plan& plan, const ReplayOptions& options, storage::StateStore* store)
+      : plan_(plan),
+        options_(options),
+        store_(*store),
+        proposer_(Proposer::Create({.drive = Drive::kOwner}, 0, &Clock::Real())),
+        watch_(WatchHub::Create({.drive = Drive::kOwner}, store, &Clock::Real())),
+        leases_(LeaseKeeper::Create({.drive = Drive::kOwner}, raft::kNobody, &Clock::Real(), store)),
+        applier_(Applier::Create({}, store, proposer_.get(), watch_.get(), leases_.get())) {}
+
+  absl::StatusOr<Replayed> Run() {
+    KEEL_RETURN_IF_ERROR(InArchiveFile(plan_.base, Verify(plan_.base.first.position)));
+    replayed_.reached.time = plan_.base.first.time;
+    const uint64_t first = applied();
+    for (const archive::FileHeader& header : plan_.pieces) {
+      if (has_ended_) break;
+      const absl::StatusOr<archive::Piece> piece = archive::ReadPiece(options_.archive_dir, header);
+      KEEL_RETURN_IF_ERROR(InArchiveFile(header, piece.ok() ? ReplayPiece(*piece) : piece.status()));
+      // Without it the state would grow by all the history that the cluster compacted.
+      while (store_.HasToCompact()) KEEL_RETURN_IF_ERROR(store_.CompactStep(kReplayCompactionStep).status());
+      if (options_.progress) options_.progress(applied() - first, plan_.last_index - first);
+    }
+    replayed_.reached.position = archive::PositionOf(store_);
+    return replayed_;
+  }
+
+ private:
+  uint64_t applied() const { return store_.applied().index; }
+
+  bool PassesRevision(const archive::Moment& moment) const {
+    return plan_.last_revision.has_value() && moment.position.revision > *plan_.last_revision;
+  }
+
+  absl::Status ReplayPiece(const archive::Piece& piece) {
+    const uint64_t before_first = piece.moments.front().position.index;
+    const auto entries_through = [&](uint64_t index) {
+      return std::span(piece.entries).subspan(applied() - before_first, std::min(index, plan_.last_index) - applied());
+    };
+    if (applied() > before_first &&
+        piece.entries[applied() - before_first - 1].id.term.value() != store_.applied().term) {
+      return Diverged(applied(), "the term of the entry differs");
+    }
+    for (auto moment = piece.moments.begin(); moment != piece.moments.end() && !has_ended_; ++moment) {
+      const uint64_t index = moment->position.index;
+      if (index <= applied()) continue;
+      // Only the last moment of a group is compared; the running hash covers the earlier ones.
+      const auto next = moment + 1;
+      if (next != piece.moments.end() && next->position.index > index && !PassesRevision(*next) &&
+          next->position.index <= std::min(applied() + kReplayGroupEntries, plan_.last_index)) {
+        continue;
+      }
+      const uint64_t before = applied();
+      KEEL_RETURN_IF_ERROR(PassesRevision(*moment) ? ApplyWithinRevision(entries_through(index))
+                                                   : ApplyAll(entries_through(index)));
+      if (applied() > before) replayed_.reached.time = moment->time;
+      if (applied() == index) KEEL_RETURN_IF_ERROR(Verify(moment->position));
+      has_ended_ = has_ended_ || applied() == plan_.last_index;
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status ApplyAll(std::span<const raft::Entry> entries) {
+    while (!entries.empty()) {
+      std::span<const raft::Entry> group = entries.first(std::min<size_t>(entries.size(), kReplayGroupEntries));
+      if (options_.watched_key.has_value()) {
+        // A compaction would remove the changes before it from the history that is searched.
+        group = {group.begin(), std::find_if(group.begin() + 1, group.end(), IsCompaction)};
+      }
+      const storage::Revision before = store_.current_revision();
+      KEEL_RETURN_IF_ERROR(applier_->Apply(group));
+      if (options_.watched_key.has_value()) KEEL_RETURN_IF_ERROR(NoteDeletes(*options_.watched_key, before + 1));
+      entries = entries.subspan(group.size());
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status ApplyWithinRevision(std::span<const raft::Entry> entries) {
+    for (size_t i = 0; i < entries.size(); ++i) {
+      if (store_.current_revision().value() == plan_.last_revision) {
+        KEEL_ASSIGN_OR_RETURN(has_ended_, WouldChangeKeys(entries[i]));
+        if (has_ended_) break;
+      }
+      KEEL_RETURN_IF_ERROR(applier_->Apply(entries.subspan(i, 1)));
+    }
+    return absl::OkStatus();
+  }
+
+  // Executes the entry in a batch that is never committed.
+  absl::StatusOr<bool> WouldChangeKeys(const raft::Entry& entry) {
+    command::Command command;
+    if (entry.type != raft::EntryType::kCommand || !ParseCommand(entry.payload.view(), &command)) return false;
+    CommandExecutor executor({}, &store_);
+    storage::ApplyBatch batch = store_.BeginBatch();
+    const storage::AppliedPosition position{.index = entry.id.index.value(), .term = entry.id.term.value()};
+    batch.BeginEntry(position);
+    ApplyResult result;
+    ApplyEffects effects;
+    KEEL_RETURN_IF_ERROR(
+        executor.Execute(command, position, CommandExecutor::Response::kUnread, &batch, &result, &effects));
+    return batch.revision() > store_.current_revision();
+  }
+
+  absl::Status NoteDeletes(const std::string& key, storage::Revision first) {
+    const storage::Revision last = store_.current_revision();
+    while (first <= last) {
+      KEEL_ASSIGN_OR_RETURN(const auto revisions, store_.History(first, last, kReplayHistoryBytes));
+      if (revisions.empty()) break;
+      for (const storage::RevisionEventsPtr& revision : revisions) {
+        for (const storage::Event& event : revision->events) {
+          if (event.type == storage::Event::Type::kDelete && event.key == key) {
+            replayed_.delete_revision = revision->revision.value();
+          }
+        }
+      }
+      first = revisions.back()->revision + 1;
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Verify(const archive::Position& expected) const {
+    const archive::Position actual = archive::PositionOf(store_);
+    if (actual == expected) return absl::OkStatus();
+    return Diverged(expected.index, absl::StrCat("the replay has revision ", actual.revision, " and hash ",
+                                                 archive::IdText(actual.hash), ", the cluster had revision ",
+                                                 expected.revision, " and hash ", archive::IdText(expected.hash)));
+  }
+
+  static absl::Status Diverged(uint64_t index, const std::string& how) {
+    return absl::DataLossError(absl::StrCat("the files do not fit together at entry ", index, ": ", how,
+                                            "; restore from the files of one member with --member"));
+  }
+
+  const archive::Plan& plan_;
+  const ReplayOptions& options_;
+  storage::StateStore& store_;
+  const std::unique_ptr<Proposer> proposer_;
+  const std::unique_ptr<WatchHub> watch_;
+  const std::unique_ptr<LeaseKeeper> leases_;
+  const std::unique_ptr<Applier> applier_;
+  Replayed replayed_;
+  bool has_ended_ = false;
+};
+
+absl::Status UnpackBase(const std::string& archive_dir, const archive::FileHeader& base, const std::string& dir) {
+  KEEL_ASSIGN_OR_RETURN(const auto writer, storage::SnapshotWriter::Create(dir));
+  KEEL_RETURN_IF_ERROR(
+      archive::ReadBody(archive_dir, base, [&writer](std::string_view chunk) { return writer->Append(chunk); }));
+  return writer->Finish();
+}
+
+}  // namespace
+
+absl::StatusOr<Replayed> ReplayArchive(const archive::Plan& plan, const ReplayOptions& options) {
+  const absl::Cleanup remove_work = [&options] {
+    std::error_code ignored;
+    std::filesystem::remove_all(options.work_dir, ignored);
+  };
+  KEEL_RETURN_IF_ERROR(storage::CreateDirs(options.work_dir));
+  const std::string unpacked = absl::StrCat(options.work_dir, "/base");
+  KEEL_RETURN_IF_ERROR(InArchiveFile(plan.base, UnpackBase(options.archive_dir, plan.base, unpacked)));
+  KEEL_ASSIGN_OR_RETURN(const auto store, storage::StateStore::Open({.dir = absl::StrCat(options.work_dir, "/state")}));
+  KEEL_RETURN_IF_ERROR(InArchiveFile(plan.base, store->Install(unpacked)));
+  KEEL_ASSIGN_OR_RETURN(Replayed replayed, Replayer(plan, options, store.get()).Run());
+  if (!options.checkpoint_dir.empty()) KEEL_RETURN_IF_ERROR(store->Checkpoint(options.checkpoint_dir).status());
+  return replayed;
+}
+
+}  // namespace keel::server

@@ -1,0 +1,34 @@
+#pragma once
+
+// Replays an archive plan through the member's own apply code, in a state store of its own.
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "server/upkeep/archive/plan.h"
+
+namespace keel::server {
+
+struct ReplayOptions {
+  std::string archive_dir;
+  std::string work_dir;        // Must not exist; it is removed afterwards.
+  std::string checkpoint_dir;  // Not empty: gets the resulting state, as StateStore::Checkpoint() makes it.
+  std::optional<std::string> watched_key;
+  std::function<void(uint64_t entries_done, uint64_t entries)> progress;  // May be null.
+};
+
+struct Replayed {
+  archive::Moment reached;  // The time is that of the last entry, or of the base.
+  // The last revision that deleted the watched key.
+  std::optional<int64_t> delete_revision;
+};
+
+// The revision and the running hash are compared with those that the archiving member had, after the base and after
+// each group of entries. kDataLoss: they differ, or a file is damaged.
+absl::StatusOr<Replayed> ReplayArchive(const archive::Plan& plan, const ReplayOptions& options);
+
+}  // namespace keel::server

@@ -1,0 +1,72 @@
+#pragma once
+
+// Makes the data directory of a member of a NEW cluster out of a backup, offline: a saved snapshot of Keel's, or one of
+// etcd's. Every member of the new cluster restores the same file with the same flags but its own name.
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/member/config.h"
+#include "storage/import/etcd_snapshot.h"
+
+namespace keel::server {
+
+struct RestoreOptions {
+  std::string file;      // "-": standard input. A pipe is copied next to the data directory first.
+  std::string data_dir;  // Must not exist, or be empty.
+  std::string name = "default";
+  std::vector<InitialMember> initial_cluster;
+  std::string initial_cluster_token = "etcd-cluster";
+  std::vector<Url> initial_advertise_peer_urls;
+  // Added to the revision in the file, and everything up to it compacted: whoever has seen a revision after the backup
+  // was made then sees no other state under the same number, and caches read anew.
+  int64_t bump_revision = 0;
+  bool skip_hash_check = false;
+  bool drop_auth = false;  // Import only.
+};
+
+struct Restored {
+  uint64_t cluster_id = 0;
+  uint64_t member_id = 0;
+  int64_t revision = 0;
+  int64_t keys = 0;  // Live.
+  int64_t leases = 0;
+};
+
+// Keys with their history, versions and leases are kept; leases begin anew with their whole time to live. Members,
+// alarms and the Raft log are the new cluster's. The directory is a member's when it is complete, and not before: it is
+// made in RestoreWorkDir(). One that is there already is locked until then, so no member starts in it.
+//   kInvalidArgument     flags that do not fit together, or a file that is no backup
+//   kFailedPrecondition  the directory, who uses it, or what an earlier attempt left, is in the way
+//   kDataLoss            the file is damaged; the message says where
+absl::StatusOr<Restored> RestoreSnapshot(const RestoreOptions& options);  // Takes either format.
+absl::StatusOr<Restored> RestoreEtcdSnapshot(const RestoreOptions& options);
+
+// Puts the database that is in the backup into a directory that does not exist yet. Directories beside that one may be
+// used meanwhile.
+using Unpack = std::function<absl::Status(const std::string& dir)>;
+// The same for a backup that is no single file; `options.file` is not used.
+absl::StatusOr<Restored> RestoreState(const RestoreOptions& options, const Unpack& unpack);
+// What a restore would say of the flags and the directory, before any long work. Changes nothing.
+absl::Status CheckRestore(const RestoreOptions& options);
+
+// Where a restore into `data_dir` that begins now works: beside it, or, when it is there and empty, in it, since a file
+// system of its own may be mounted there.
+std::string RestoreWorkDir(const std::string& data_dir);
+
+// What is in a backup of either kind.
+struct BackupFacts {
+  uint32_t hash = 0;  // As HashKV computes it.
+  int64_t revision = 0;
+  int64_t keys = 0;  // Live.
+  int64_t bytes = 0;
+  std::string version;  // Of its format.
+};
+// Unpacks it in the system's directory for temporary files, so that needs as much space as the file takes, and twice as
+// much when it comes through a pipe. A digest is checked if there is one.
+absl::StatusOr<BackupFacts> ExamineBackup(const std::string& file);
+
+}  // namespace keel::server

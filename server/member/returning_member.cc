@@ -1,0 +1,112 @@
+#include "server/member/returning_member.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "base/log.h"
+#include "server/member/bootstrap.h"
+#include "server/member/cluster_survey.h"
+
+namespace keel::server {
+namespace {
+
+// This member's URLs as the state has them.
+std::vector<Url> ListedUrls(const ReturningMember& member) {
+  for (const storage::MemberRecord& record : member.members) {
+    if (record.id == member.identity.member_id) return UsableUrls(record.peer_urls);
+  }
+  return {};
+}
+
+bool HasUrl(const storage::MemberRecord& member, const Url& url) {
+  return std::find(member.peer_urls.begin(), member.peer_urls.end(), url.ToString()) != member.peer_urls.end();
+}
+
+absl::Status Refused(const ReturningMember& member, const std::string& why) {
+  return absl::FailedPreconditionError(absl::StrCat(
+      "data directory ", member.data_dir, " ", why,
+      "; name another --data-dir, or start with --initial-cluster-state=existing to go on with this data"));
+}
+
+}  // namespace
+
+std::vector<std::string> UrlTexts(const std::vector<Url>& urls) {
+  std::vector<std::string> texts;
+  texts.reserve(urls.size());
+  for (const Url& url : urls) texts.push_back(url.ToString());
+  std::sort(texts.begin(), texts.end());
+  return texts;
+}
+
+absl::Status CheckFlags(const Config& config, const ReturningMember& member) {
+  if (!config.initial_cluster_given || config.initial_cluster_state != InitialClusterState::kNew) {
+    return absl::OkStatus();
+  }
+  const storage::MemberIdentity& identity = member.identity;
+  const InitialIds wanted = ComputeIds(config);
+  const bool has_same_id = wanted.self == identity.member_id;
+  if (has_same_id && wanted.cluster_id == identity.cluster_id) return absl::OkStatus();
+  const bool is_anothers = !has_same_id && identity.name != config.name &&
+                           std::any_of(config.initial_cluster.begin(), config.initial_cluster.end(),
+                                       [&identity](const InitialMember& m) { return m.name == identity.name; });
+  if (is_anothers) {
+    return Refused(member, absl::StrCat("belongs to member ", HexId(identity.member_id), " (", identity.name,
+                                        "), but the flags name this one ", config.name));
+  }
+  if (!has_same_id && !member.has_outgrown_flags && !config.force_new_cluster) {
+    // The others know best. When none answers, it is enough that the token is the same.
+    const std::vector<peer::ListResponse> lists = AskMembers(config);
+    const bool others_are_ours = std::any_of(
+        lists.begin(), lists.end(), [&identity](const auto& list) { return list.cluster_id() == identity.cluster_id; });
+    const bool has_same_token = ComputeMemberId(ListedUrls(member), config.initial_cluster_token) == identity.member_id;
+    if (!others_are_ours && (!lists.empty() || !has_same_token)) {
+      const uint64_t other = lists.empty() ? wanted.cluster_id : lists.front().cluster_id();
+      return Refused(member, absl::StrCat("belongs to cluster ", HexId(identity.cluster_id),
+                                          ", but the flags describe cluster ", HexId(other)));
+    }
+  }
+  KEEL_LOG_INFO("going on with the cluster that there is; the flags for a first start describe another one",
+                {{"data-dir", config.data_dir}, {"cluster-id", HexId(identity.cluster_id)}});
+  return absl::OkStatus();
+}
+
+std::vector<PeerAddress> HintsOf(const Config& config, const ReturningMember& member) {
+  std::vector<PeerAddress> hints;
+  const InitialIds first = ComputeIds(config);
+  const bool as_founded = first.cluster_id == member.identity.cluster_id && first.self == member.identity.member_id;
+  if (!config.initial_cluster_given || as_founded) return hints;
+  for (const storage::MemberRecord& record : member.members) {
+    if (record.id == member.identity.member_id) continue;
+    // By its name. A state that was saved before the members had said theirs has none: then it may be anywhere, and
+    // whoever is there says who it is.
+    const auto is_it = [&record](const InitialMember& initial) { return initial.name == record.name; };
+    const bool is_named = std::any_of(config.initial_cluster.begin(), config.initial_cluster.end(), is_it);
+    PeerAddress hint{.id = raft::MemberId(record.id), .urls = {}};
+    for (const InitialMember& initial : config.initial_cluster) {
+      if (initial.name == config.name || (is_named && !is_it(initial))) continue;
+      for (const Url& url : initial.peer_urls) {
+        if (!HasUrl(record, url)) hint.urls.push_back(url);
+      }
+    }
+    if (!hint.urls.empty()) hints.push_back(std::move(hint));
+  }
+  return hints;
+}
+
+bool HasMoved(const Config& config, const ReturningMember& member) {
+  const std::vector<Url> listed = ListedUrls(member);
+  if (!config.advertise_peer_urls_given || listed.empty()) return false;
+  const auto is_first = [&](const std::vector<Url>& urls) {
+    return ComputeMemberId(urls, config.initial_cluster_token) == member.identity.member_id;
+  };
+  const auto voters =
+      std::count_if(member.members.begin(), member.members.end(), [](const auto& record) { return record.votes(); });
+  return HasMoved(OwnAddress{.flags = UrlTexts(config.initial_advertise_peer_urls),
+                             .listed = UrlTexts(listed),
+                             .settled = ReadSettledUrls(member.data_dir),
+                             .flags_are_first = is_first(config.initial_advertise_peer_urls),
+                             .listed_are_first = is_first(listed),
+                             .alone = config.force_new_cluster || voters == 1});
+}
+
+}  // namespace keel::server

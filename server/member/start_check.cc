@@ -1,0 +1,99 @@
+#include "server/member/start_check.h"
+
+#include <unistd.h>
+
+#include <filesystem>
+#include <optional>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "base/links.h"
+#include "base/status_macros.h"
+#include "server/member/bootstrap.h"
+#include "server/member/member_auth.h"
+#include "server/member/member_tls.h"
+#include "server/transport/net/listen_socket.h"
+#include "storage/data_dir.h"
+#include "storage/log/log_format.h"
+#include "storage/log_link.h"
+#include "storage/state/state_format.h"
+
+namespace keel::server {
+namespace {
+
+// Checks that the member could write to `path`, or create it. `makes_parents` says whether it would create those too.
+absl::Status CheckWritable(const char* flag, const std::string& path, bool is_directory, bool makes_parents) {
+  if (path.empty() || FollowLinks(path).descriptor.has_value()) return absl::OkStatus();
+  std::error_code error;
+  std::filesystem::path existing = std::filesystem::absolute(path, error);
+  for (int level = 0; access(existing.c_str(), W_OK) != 0; ++level) {
+    if (errno != ENOENT || (level > 0 && !makes_parents) || !existing.has_relative_path()) {
+      return storage::ErrnoStatus(errno, absl::StrCat(flag, "=", path, ": write to ", existing.string()));
+    }
+    existing = existing.parent_path();
+    is_directory = true;
+  }
+  if (std::filesystem::is_directory(existing, error) == is_directory) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat(flag, "=", path, is_directory ? " is not a directory" : " is a directory; name a file"));
+}
+
+absl::Status CheckPaths(const Config& config) {
+  KEEL_RETURN_IF_ERROR(CheckWritable("--data-dir", config.data_dir, /*is_directory=*/true, /*makes_parents=*/true));
+  KEEL_RETURN_IF_ERROR(CheckWritable("--wal-dir", config.wal_dir, /*is_directory=*/true, /*makes_parents=*/true));
+  for (const std::string& output : config.log_outputs) {
+    if (output == "default" || output == "stderr" || output == "stdout") continue;
+    KEEL_RETURN_IF_ERROR(CheckWritable("--log-outputs", output, /*is_directory=*/false, /*makes_parents=*/true));
+  }
+  return CheckWritable("--audit-log", config.audit_log, /*is_directory=*/false,
+                       /*makes_parents=*/std::filesystem::path(config.audit_log).parent_path() / "" ==
+                           std::filesystem::path(config.data_dir) / "");
+}
+
+bool Collide(const Url& a, const Url& b) {
+  if (a.is_unix() || b.is_unix()) return a.path == b.path;
+  const auto host = [](const Url& url) {
+    return url.host == "localhost" ? "127.0.0.1" : url.host == "::" ? "0.0.0.0" : url.host;
+  };
+  return a.port != 0 && a.port == b.port && (host(a) == host(b) || host(a) == "0.0.0.0" || host(b) == "0.0.0.0");
+}
+
+absl::Status CheckPorts(const Config& config) {
+  std::vector<Url> earlier;
+  for (const auto* const urls : {&config.listen_client_urls, &config.listen_metrics_urls, &config.listen_peer_urls}) {
+    for (const Url& url : OnePerPort(*urls)) {
+      for (const Url& other : earlier) {
+        if (!Collide(url, other)) continue;
+        return absl::FailedPreconditionError(
+            absl::StrCat(other.ToString(), " and ", url.ToString(), " need the same port; change or remove one"));
+      }
+      earlier.push_back(url);
+      KEEL_RETURN_IF_ERROR(CheckWritable("socket", url.path, /*is_directory=*/false, /*makes_parents=*/false));
+      // A member that runs holds its own ports.
+      absl::Status bound = CheckListenAddress(url);
+      if (!bound.ok() && !(absl::IsAlreadyExists(bound) && storage::DataDir::IsInUse(config.data_dir))) return bound;
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status CheckStart(Config config) {
+  KEEL_RETURN_IF_ERROR(config.Validate());
+  MemberTls tls(&config);
+  KEEL_RETURN_IF_ERROR(tls.ReadFiles());
+  if (config.initial_cluster.size() > 1) KEEL_RETURN_IF_ERROR(tls.CheckPeerCertificates());
+  KEEL_RETURN_IF_ERROR(ReadAuthOptions(config).status());
+  KEEL_ASSIGN_OR_RETURN(const std::optional<storage::MemberIdentity> identity,
+                        storage::DataDir::ReadIdentity(config.data_dir));
+  KEEL_RETURN_IF_ERROR(CheckPaths(config));
+  KEEL_RETURN_IF_ERROR(
+      storage::CheckLogLink(config.data_dir, config.wal_dir, identity.has_value() && identity->starts > 0));
+  KEEL_RETURN_IF_ERROR(CheckPorts(config));
+  if (!identity.has_value()) return CheckFirstStart(config);
+  KEEL_RETURN_IF_ERROR(storage::CheckLogFormat(config.data_dir + "/log"));
+  return storage::CheckStateFormat(config.data_dir + "/state");
+}
+
+}  // namespace keel::server

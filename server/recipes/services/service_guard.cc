@@ -1,0 +1,187 @@
+#include "server/recipes/services/service_guard.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/log.h"
+
+namespace keel::server {
+namespace {
+
+// The upper half of a retention lease's id: "kept". A new leader finds these leases without reading any key.
+constexpr int64_t kRetentionTag = 0x6b657074;
+// One instance that dies is no mass expiry, even when it is the only instance of its service.
+constexpr size_t kMissingInstancesMin = 2;
+// Bounds the work of one decision, during which no renewal is served.
+constexpr size_t kRecordsPerDecisionMax = 2000;
+constexpr size_t kGuardTxnBytesMax = 65536;
+constexpr absl::Duration kGuardReviewInterval = absl::Seconds(1);
+constexpr absl::Duration kGuardWindowMax = absl::Hours(1);
+// Stands for the instances' TTL under a new leader, which does not know the TTL of leases that have ended.
+constexpr absl::Duration kInheritedGuardWindow = absl::Seconds(10);
+
+bool IsRetentionLease(storage::LeaseId id) { return id.value() >> 32 == kRetentionTag; }
+
+command::Command& AddGuardCommand(std::vector<command::Command>* commands) {
+  commands->emplace_back().set_internal(true);
+  return commands->back();
+}
+
+// Adds a transaction that takes effect only if no key of `record` has changed, and returns its empty success branch.
+auto* AddIfUnchanged(const ServiceRecord& record, std::vector<command::Command>* commands) {
+  if (commands->empty() || !commands->back().has_txn() || commands->back().ByteSizeLong() > kGuardTxnBytesMax) {
+    AddGuardCommand(commands);
+  }
+  etcdserverpb::TxnRequest* txn = commands->back().mutable_txn()->add_success()->mutable_request_txn();
+  for (const ServiceRecord::Key& key : record.keys) {
+    etcdserverpb::Compare* compare = txn->add_compare();
+    compare->set_key(key.key);
+    compare->set_target(etcdserverpb::Compare::MOD);
+    compare->set_result(etcdserverpb::Compare::EQUAL);
+    compare->set_mod_revision(key.mod_revision);
+  }
+  return txn->mutable_success();
+}
+
+void MoveToRetentionLease(ServiceRecord record, storage::LeaseId lease, std::vector<command::Command>* commands) {
+  auto* ops = AddIfUnchanged(record, commands);
+  for (ServiceRecord::Key& key : record.keys) {
+    etcdserverpb::PutRequest* put = ops->Add()->mutable_request_put();
+    key.value.replace(key.value.find(kNotRetainedMark), kNotRetainedMark.size(), kRetainedMark);
+    put->set_key(std::move(key.key));
+    put->set_value(std::move(key.value));
+    put->set_lease(lease.value());
+  }
+}
+
+// A transaction must not write a key twice, which records that name each other's keys would cause.
+bool ClaimKeys(const ServiceRecord& record, std::set<std::string>* claimed) {
+  return std::ranges::all_of(record.keys, [&](const auto& key) { return claimed->insert(key.key).second; });
+}
+
+}  // namespace
+
+void ServiceGuard::Inherit(const std::vector<storage::LeaseRecord>& leases, absl::Time now) {
+  services_.clear();
+  last_serial_ = static_cast<uint32_t>(store_.applied().index);
+  for (const storage::LeaseRecord& lease : leases) {
+    if (!IsRetentionLease(lease.id)) continue;
+    for (const ServiceRecord& record : ReadServiceRecords(store_, lease.id, kRetainedMark, 1)) {
+      Service& service = services_[record.service];
+      service.share = record.share;
+      service.ttl = kInheritedGuardWindow;
+      service.exceeded_at = now;
+      service.retention_leases.push_back(lease.id);
+    }
+  }
+}
+
+std::vector<command::Command> ServiceGuard::Retain(const std::vector<LeaseTable::Expired>& expired, absl::Time now) {
+  std::map<std::string, std::vector<ServiceRecord>> by_service;
+  std::set<std::string> claimed;
+  size_t room = kRecordsPerDecisionMax;
+  for (const LeaseTable::Expired& lease : expired) {
+    for (ServiceRecord& record : ReadServiceRecords(store_, lease.id, kNotRetainedMark, room)) {
+      --room;
+      const std::optional<storage::LeaseRecord> stored = store_.Lease(lease.id);
+      if (!stored.has_value() || stored->grant_index != lease.grant_index || !ClaimKeys(record, &claimed)) continue;
+      Service& service = services_[record.service];
+      service.share = record.share;
+      service.ttl = std::min(absl::Seconds(stored->granted_ttl), kGuardWindowMax);
+      by_service[record.service].push_back(std::move(record));
+    }
+  }
+  std::vector<command::Command> commands;
+  for (auto& [name, records] : by_service) {
+    Service& service = services_[name];
+    if (now - service.exceeded_at >= kGuardReviewInterval) {
+      if (!IsShareExceeded(name, &service, now)) {
+        for (const ServiceRecord& record : records) service.vanished[record.keys.front().key] = now;
+        continue;
+      }
+      service.exceeded_at = now;
+    }
+    if (service.retention_leases.empty()) {
+      KEEL_LOG_WARN("mass expiry of a service; its records are retained", {{"share", service.share}});
+      KEEL_LOG_DEBUG("retaining records", {{"service", name}});
+    }
+    std::map<int64_t, storage::LeaseId> lease_by_seconds;
+    for (ServiceRecord& record : records) {
+      const auto [lease, is_new] = lease_by_seconds.try_emplace(record.retain_seconds);
+      if (is_new) {
+        lease->second = service.retention_leases.emplace_back(NewRetentionLease());
+        etcdserverpb::LeaseGrantRequest* grant = AddGuardCommand(&commands).mutable_lease_grant();
+        grant->set_id(lease->second.value());
+        grant->set_ttl(record.retain_seconds);
+      }
+      MoveToRetentionLease(std::move(record), lease->second, &commands);
+    }
+  }
+  return commands;
+}
+
+std::vector<command::Command> ServiceGuard::Release(absl::Time now) {
+  next_review_ = now + kGuardReviewInterval;
+  std::vector<command::Command> commands;
+  for (auto it = services_.begin(); it != services_.end();) {
+    Service& service = it->second;
+    Review(it->first, &service, now, &commands);
+    it = service.retention_leases.empty() && service.vanished.empty() ? services_.erase(it) : std::next(it);
+  }
+  return commands;
+}
+
+void ServiceGuard::Review(const std::string& name, Service* service, absl::Time now,
+                          std::vector<command::Command>* commands) const {
+  std::erase_if(service->vanished, [&](const auto& entry) { return now - entry.second > service->ttl; });
+  std::erase_if(service->retention_leases, [&](storage::LeaseId id) { return !store_.Lease(id).has_value(); });
+  if (service->retention_leases.empty()) return;
+  if (IsShareExceeded(name, service, now)) service->exceeded_at = now;
+  // Instances come back one by one, so the rest stay until none has come back for one TTL.
+  if (now - std::max(service->exceeded_at, service->returned_at) <= service->ttl) return;
+  service->retained = 0;  // The deletions below are no returns.
+  size_t room = kRecordsPerDecisionMax;
+  for (const storage::LeaseId lease : service->retention_leases) {
+    if (store_.LeaseKeys(lease).empty()) AddGuardCommand(commands).mutable_lease_revoke()->set_id(lease.value());
+    for (const ServiceRecord& record : ReadServiceRecords(store_, lease, kRetainedMark, room)) {
+      --room;
+      auto* ops = AddIfUnchanged(record, commands);
+      for (const ServiceRecord::Key& key : record.keys) ops->Add()->mutable_request_delete_range()->set_key(key.key);
+    }
+  }
+}
+
+bool ServiceGuard::IsShareExceeded(const std::string& name, Service* service, absl::Time now) const {
+  std::string end = name;
+  ++end.back();  // The name ends with a slash.
+  std::vector<storage::LeaseId> leases;
+  const absl::Status read = store_.View().ForEach(name, end, [&](std::string_view key, const storage::KeyFacts& facts) {
+    if (!service->vanished.empty()) service->vanished.erase(std::string(key));
+    leases.push_back(facts.lease);
+    return true;
+  });
+  if (!read.ok()) return false;
+  const auto retained = static_cast<size_t>(std::ranges::count_if(leases, IsRetentionLease));
+  if (retained < std::exchange(service->retained, retained)) service->returned_at = now;
+  std::erase_if(service->vanished, [&](const auto& entry) { return now - entry.second > service->ttl; });
+  // Instances that are cut off together expire up to a third of their TTL apart. Counting those that have missed a
+  // renewal saves the first of them, too.
+  const auto is_missing = [this](storage::LeaseId id) {
+    if (IsRetentionLease(id)) return true;
+    const std::optional<LeaseTable::Facts> facts = find_lease_(id);
+    return facts.has_value() && facts->remaining < absl::Seconds(facts->granted_ttl) / 2;
+  };
+  const size_t missing = service->vanished.size() + static_cast<size_t>(std::ranges::count_if(leases, is_missing));
+  const size_t all = service->vanished.size() + leases.size();
+  return missing >= kMissingInstancesMin && static_cast<double>(missing) > service->share * static_cast<double>(all);
+}
+
+storage::LeaseId ServiceGuard::NewRetentionLease() {
+  while (true) {
+    const storage::LeaseId id(kRetentionTag << 32 | ++last_serial_);
+    if (!store_.Lease(id).has_value()) return id;
+  }
+}
+
+}  // namespace keel::server

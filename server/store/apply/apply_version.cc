@@ -1,0 +1,54 @@
+// The commands about versions: what members run, and downgrades.
+
+#include <optional>
+
+#include "base/log.h"
+#include "base/status_macros.h"
+#include "server/store/apply/command_executor.h"
+#include "server/store/apply/namespace_commands.h"
+#include "server/store/rights/auth_errors.h"
+#include "storage/state/auth_book.h"
+
+namespace keel::server {
+
+absl::Status CommandExecutor::VersionChange(const command::VersionChange& change, Step* step) {
+  if (change.has_observed()) {
+    const command::VersionChange::Observed& observed = change.observed();
+    std::optional<storage::MemberRecord> member = step->batch->Member(observed.member_id());
+    if (!member.has_value() || member->directory.starts != observed.starts()) return absl::OkStatus();
+    member->version.running = observed.version();
+    step->batch->SetMemberVersion(member->id, member->version);
+    return absl::OkStatus();
+  }
+  if (change.downgrade_target() != 0) {
+    // Added since the downgrade was checked. No member runs version 0.1 while there is an observer.
+    for (const storage::MemberRecord& member : step->batch->Members()) {
+      if (member.observer) return absl::FailedPreconditionError("the cluster has observers; remove or promote them");
+    }
+    // No member runs version 0.1 while users, roles or namespaces are in use, so all members decide alike.
+    KEEL_RETURN_IF_ERROR(CheckNamespacesAllowDowngrade(step->batch->namespaces(), step->batch->compact_revisions()));
+    if (step->batch->auth().in_use()) {
+      if (!step->batch->auth().empty()) return UsersPreventDowngradeError();
+      KEEL_RETURN_IF_ERROR(step->batch->EditAuth([](storage::AuthBook* book) {
+        book->Retire();
+        return absl::OkStatus();
+      }));
+    }
+    step->batch->UseReleasedFormat();
+    step->effects->flush = true;
+  }
+  SetDowngradeTarget(change.downgrade_target(), step);
+  return absl::OkStatus();
+}
+
+void CommandExecutor::SetDowngradeTarget(uint32_t target, Step* step) {
+  bool changed = false;
+  for (const storage::MemberRecord& member : step->batch->Members()) {
+    if (member.version.downgrade_target == target) continue;
+    step->batch->SetMemberVersion(member.id, {.running = member.version.running, .downgrade_target = target});
+    changed = true;
+  }
+  if (changed) KEEL_LOG_WARN(target == 0 ? "the downgrade has been cancelled" : "a downgrade has been enabled");
+}
+
+}  // namespace keel::server

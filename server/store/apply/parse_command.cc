@@ -1,0 +1,27 @@
+#include "server/store/apply/parse_command.h"
+
+#include <google/protobuf/io/coded_stream.h>
+
+namespace keel::server {
+
+bool ParseCommand(std::string_view bytes, command::Command* command) {
+  const int size = static_cast<int>(bytes.size());
+  if (command->ParseFromArray(bytes.data(), size)) return true;
+  // Not faster, but deeper.
+  google::protobuf::io::CodedInputStream input(reinterpret_cast<const uint8_t*>(bytes.data()), size);
+  input.SetRecursionLimit(2 * google::protobuf::io::CodedInputStream::GetDefaultRecursionLimit());
+  return command->ParseFromCodedStream(&input) && input.ConsumedEntireMessage();
+}
+
+bool IsBarePut(std::string_view bytes) {
+  constexpr uint32_t kRequestIdTag = command::Command::kRequestIdFieldNumber << 3;  // A varint.
+  constexpr uint32_t kPutTag = command::Command::kPutFieldNumber << 3 | 2;          // Length-delimited.
+  const int size = static_cast<int>(bytes.size());
+  google::protobuf::io::CodedInputStream input(reinterpret_cast<const uint8_t*>(bytes.data()), size);
+  uint64_t request_id = 0;
+  int put_bytes = 0;
+  return input.ExpectTag(kRequestIdTag) && input.ReadVarint64(&request_id) && input.ExpectTag(kPutTag) &&
+         input.ReadVarintSizeAsInt(&put_bytes) && put_bytes == size - input.CurrentPosition();
+}
+
+}  // namespace keel::server

@@ -1,0 +1,170 @@
+#include "server/store/auth/password_checker.h"
+
+#include <openssl/rand.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "base/sha256.h"
+#include "base/thread_name.h"
+#include "base/timed_wait.h"
+#include "server/cluster/stopped.h"
+#include "server/store/auth/password.h"
+#include "server/store/rights/auth_errors.h"
+
+namespace keel::server {
+namespace {
+
+constexpr int kFailuresWithoutPause = 3;
+constexpr absl::Duration kFirstPause = absl::Milliseconds(125);
+constexpr int kPauseDoublingsMax = 4;
+// How long a password is remembered after its last use, and failures after the last one. Each entry of either kind has
+// cost a bcrypt, which bounds their number.
+constexpr absl::Duration kRetention = absl::Minutes(10);
+constexpr absl::Duration kForgetInterval = absl::Minutes(1);
+constexpr size_t kWaitingPerSourceMax = 16384;
+constexpr size_t kWaitingBytesMax = 64u << 20;
+
+size_t WeightOf(const PasswordChecker::Attempt& attempt) {
+  return attempt.user.size() + attempt.password->size() + 1024;
+}
+absl::Status TooManyLogins() { return absl::ResourceExhaustedError("etcdserver: too many requests"); }
+
+std::string RandomKey() {
+  unsigned char key[kSha256Bytes];
+  KEEL_CHECK_EQ(RAND_bytes(key, sizeof key), 1);
+  return {std::begin(key), std::end(key)};
+}
+
+}  // namespace
+
+PasswordChecker::PasswordChecker(int cost, const Clock* clock, Drive drive)
+    : cost_(cost), clock_(*clock), key_(RandomKey()) {
+  if (drive == Drive::kThread) thread_ = std::thread([this] { Run(); });
+}
+
+std::string PasswordChecker::Fingerprint(const Attempt& attempt) const {
+  Sha256 digest;
+  digest.Update(absl::StrCat(key_, attempt.user.size(), ":", attempt.user, attempt.hash, ":"));
+  digest.Update(*attempt.password);
+  return digest.Finish();
+}
+
+bool PasswordChecker::Recall(const std::string& fingerprint) {
+  const auto found = verified_.find(fingerprint);
+  if (found == verified_.end()) return false;
+  found->second = clock_.Now();
+  return true;
+}
+
+void PasswordChecker::Check(Attempt attempt) {
+  const std::string fingerprint = Fingerprint(attempt);
+  const std::string name = absl::StrCat(attempt.address, " ", attempt.hash.empty() ? "" : attempt.user);
+  absl::Status answer;
+  {
+    absl::MutexLock lock(&mu_);
+    const auto known = sources_.find(name);
+    if (stopped_) {
+      answer = ServerStopped();
+    } else if (waiting_bytes_ >= kWaitingBytesMax ||
+               (known != sources_.end() && known->second.waiting.size() >= kWaitingPerSourceMax)) {
+      answer = TooManyLogins();
+    } else if (known != sources_.end() || !Recall(fingerprint)) {
+      Source& source = sources_[name];
+      waiting_bytes_ += WeightOf(attempt);
+      source.waiting.push_back(std::move(attempt));
+      if (!std::exchange(source.active, true)) turns_.push_back(name);
+      wake_ = true;
+      return;
+    }
+  }
+  attempt.done(std::move(answer));
+}
+
+bool PasswordChecker::Poll() {
+  absl::ReleasableMutexLock lock(&mu_);
+  ForgetOld();
+  const absl::Time now = stopped_ ? absl::InfiniteFuture() : clock_.Now();
+  const auto turn = std::find_if(turns_.begin(), turns_.end(), [&](const std::string& name) {
+    mu_.AssertHeld();
+    return sources_[name].not_before <= now;
+  });
+  if (turn == turns_.end()) return false;
+  const std::string name = std::move(*turn);
+  turns_.erase(turn);
+  Attempt attempt = std::move(sources_[name].waiting.front());
+  sources_[name].waiting.pop_front();
+  waiting_bytes_ -= WeightOf(attempt);
+  absl::Status answer = Decide(name, attempt);
+
+  Source& source = sources_[name];
+  source.active = !source.waiting.empty();
+  if (source.active) {
+    // Who has brought the same password meanwhile does not wait for a round of bcrypts.
+    const bool is_cheap = answer.ok() && verified_.contains(Fingerprint(source.waiting.front()));
+    turns_.insert(is_cheap ? turns_.begin() : turns_.end(), name);
+  } else if (source.failures == 0) {
+    sources_.erase(name);
+  }
+  lock.Release();
+  attempt.done(std::move(answer));
+  return true;
+}
+
+absl::Status PasswordChecker::Decide(const std::string& source, const Attempt& attempt) {
+  if (stopped_) return ServerStopped();
+  if (clock_.Now() >= attempt.deadline) return TooManyLogins();
+  const std::string fingerprint = Fingerprint(attempt);
+  if (fingerprint == sources_[source].last_wrong) return LoginFailed();
+  bool matches = Recall(fingerprint);
+  if (!matches) {
+    mu_.Unlock();
+    if (attempt.hash.empty()) HashPassword("", cost_).IgnoreError();
+    matches = MatchesHash(*attempt.password, attempt.hash);
+    mu_.Lock();
+  }
+  Source& state = sources_[source];
+  if (matches) {
+    verified_[fingerprint] = clock_.Now();
+    state.failures = 0;
+    return absl::OkStatus();
+  }
+  state.last_wrong = fingerprint;
+  const int doublings = std::min(state.failures++ - kFailuresWithoutPause, kPauseDoublingsMax);
+  state.not_before = clock_.Now() + (doublings < 0 ? absl::ZeroDuration() : kFirstPause * (1 << doublings));
+  return LoginFailed();
+}
+
+void PasswordChecker::ForgetOld() {
+  if (clock_.Now() - forgot_at_ < kForgetInterval) return;
+  forgot_at_ = clock_.Now();
+  const absl::Time old = forgot_at_ - kRetention;
+  absl::erase_if(verified_, [old](const auto& entry) { return entry.second < old; });
+  absl::erase_if(sources_, [old](const auto& entry) { return !entry.second.active && entry.second.not_before < old; });
+}
+
+void PasswordChecker::Run() {
+  NameThread("passwords");
+  while (true) {
+    while (Poll()) {
+    }
+    absl::MutexLock lock(&mu_);
+    if (stopped_) return;
+    AwaitFor(&mu_, absl::Condition(&wake_), turns_.empty() ? kForgetInterval : kFirstPause);
+    wake_ = false;
+  }
+}
+
+void PasswordChecker::Stop() {
+  {
+    absl::MutexLock lock(&mu_);
+    stopped_ = wake_ = true;
+  }
+  if (thread_.joinable()) thread_.join();
+  while (Poll()) {
+  }
+}
+
+}  // namespace keel::server

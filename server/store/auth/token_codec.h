@@ -1,0 +1,35 @@
+#pragma once
+
+// Tokens as text. Pure: whether a token has expired is the caller's question.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "proto/keel_auth.pb.h"
+#include "server/store/auth/signing_key.h"
+
+namespace keel::server {
+
+// A longer token is refused before anything is decoded.
+inline constexpr size_t kTokenBytesMax = 16384;
+
+struct Claims {
+  std::string user;
+  uint64_t revision = 0;   // The auth revision at the login.
+  int64_t expires = 0;     // Unix seconds.
+  int64_t not_before = 0;  // Only other issuers of JWTs set it.
+  uint64_t founding = 0;   // The founding in which a member issued the JWT. Other issuers leave it out.
+};
+
+// A simple token is signed by a key that exists in one process's memory only, and verified by the public half in
+// `settings`. So every member can verify it, and no log or backup is enough to forge one.
+std::string EncodeSimpleToken(const Claims& claims, uint64_t cluster_id, const SigningKey& key);
+std::optional<Claims> DecodeSimpleToken(std::string_view token, uint64_t cluster_id, const auth::Settings& settings);
+
+// Only the algorithm of `key` is accepted, whatever the token's header says.
+std::string EncodeJwt(const Claims& claims, const SigningKey& key);
+std::optional<Claims> DecodeJwt(std::string_view token, const SigningKey& key);
+
+}  // namespace keel::server

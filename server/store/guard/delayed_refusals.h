@@ -1,0 +1,54 @@
+#pragma once
+
+// Holds refusals back until they are due, so that clients which wait for each answer slow down.
+
+#include <cstddef>
+#include <map>
+#include <thread>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/status/status.h"
+#include "absl/synchronization/mutex.h"
+#include "absl/time/time.h"
+#include "base/clock.h"
+#include "server/store/caller.h"
+
+namespace keel::server {
+
+// Thread-safe. Its thread starts with the first refusal.
+class DelayedRefusals {
+ public:
+  struct Options {
+    size_t calls_max = 20000;
+    size_t request_bytes_max = 64u << 20;  // A call keeps its request in memory until it is answered.
+  };
+
+  // `clock` outlives it.
+  DelayedRefusals(const Options& options, const Clock* clock) : options_(options), clock_(*clock) {}
+  ~DelayedRefusals() { Stop(); }
+
+  // Calls done(refusal) at `due`; at once beyond the limits of Options, and after Stop().
+  void Add(absl::Time due, size_t request_bytes, absl::Status refusal, Done done);
+  // Answers all that wait. Idempotent; by one thread.
+  void Stop();
+
+ private:
+  struct Waiting {
+    size_t request_bytes = 0;
+    absl::Status refusal;
+    Done done;
+  };
+
+  void Run();
+
+  const Options options_;
+  const Clock& clock_;
+  absl::Mutex mu_;
+  std::multimap<absl::Time, Waiting> waiting_ ABSL_GUARDED_BY(mu_);
+  size_t request_bytes_ ABSL_GUARDED_BY(mu_) = 0;
+  bool look_again_ ABSL_GUARDED_BY(mu_) = false;  // The thread may be waiting for too late a time.
+  bool stopping_ ABSL_GUARDED_BY(mu_) = false;
+  std::thread thread_;  // Started under `mu_`, never after `stopping_` is set.
+};
+
+}  // namespace keel::server

@@ -1,0 +1,95 @@
+#include "server/store/handlers/upgrade_handlers.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/status_macros.h"
+#include "base/version.h"
+#include "server/cluster/versions/version_keeper.h"
+#include "server/store/apply/namespace_commands.h"
+#include "server/store/rights/auth_errors.h"
+#include "storage/state/auth_book.h"
+
+namespace keel::server {
+namespace {
+
+using etcdserverpb::DowngradeRequest;
+
+struct DowngradePlan {
+  uint32_t version = 0;            // For the response.
+  std::optional<uint32_t> target;  // What to propose; nullopt: nothing.
+};
+
+bool KnowsOfDowngrade(const MemberVersion& member) {
+  return member.record.version.downgrade_target != 0 ||
+         (member.answer.has_value() && member.answer->downgrade_target != 0);
+}
+
+absl::StatusOr<DowngradePlan> PlanDowngrade(const DowngradeRequest& request, std::span<const MemberVersion> members,
+                                            const storage::StateStore& store) {
+  const uint32_t protocol = ParseVersion(kProtocolClusterVersion).value_or(0);
+  if (request.action() == DowngradeRequest::CANCEL) {
+    if (std::ranges::none_of(members, KnowsOfDowngrade)) return DowngradePlan{.version = protocol};
+    KEEL_RETURN_IF_ERROR(CheckCancel(members));
+    return DowngradePlan{.version = OwnVersion(), .target = 0};
+  }
+  const std::optional<uint32_t> target = ParseVersion(request.version());
+  if (!target.has_value()) return absl::InvalidArgumentError("etcdserver: wrong downgrade target version format");
+  const bool enable = request.action() == DowngradeRequest::ENABLE;
+  if (*target + 1 == protocol) {
+    if (enable) return absl::UnimplementedError("etcdserver: downgrades are not supported by this release");
+    return DowngradePlan{.version = protocol};
+  }
+  KEEL_RETURN_IF_ERROR(CheckDowngrade(members, *target));
+  if (*target < kUsersAndRoles.since && !store.auth()->empty()) return UsersPreventDowngradeError();
+  if (*target < kNamespaces.since) {
+    KEEL_RETURN_IF_ERROR(CheckNamespacesAllowDowngrade(*store.namespaces(), store.compact_revisions()));
+  }
+  return DowngradePlan{.version = ClusterVersion(members), .target = enable ? target : std::nullopt};
+}
+
+void CarryOutDowngrade(const Member& member, absl::Time deadline, const DowngradePlan& plan,
+                       etcdserverpb::DowngradeResponse* response, Done done) {
+  response->set_version(FormatVersion(plan.version));
+  member.FillHeader(member.store->current_revision().value(), response->mutable_header());
+  if (!plan.target.has_value()) return done(absl::OkStatus());
+  command::VersionChange change;
+  change.set_downgrade_target(*plan.target);
+  member.proposer->Submit(VersionCommand(change), deadline,
+                          [done = std::move(done)](const absl::StatusOr<ApplyResult>& result) mutable {
+                            done(result.ok() ? result->status : result.status());
+                          });
+}
+
+}  // namespace
+
+void HandleDowngrade(const Member& member, const Call& call, const DowngradeRequest& request,
+                     etcdserverpb::DowngradeResponse* response, Done done) {
+  if (!DowngradeRequest::DowngradeAction_IsValid(request.action())) {
+    return done(absl::UnknownError("etcdserver: unknown method"));
+  }
+  VersionKeeper::SurveyDone decide = [&member, &request, response, deadline = call.deadline, done = std::move(done)](
+                                         const absl::StatusOr<std::vector<MemberVersion>>& members) mutable {
+    if (!members.ok()) return done(members.status());
+    const absl::StatusOr<DowngradePlan> plan = PlanDowngrade(request, *members, *member.store);
+    if (!plan.ok()) return done(plan.status());
+    CarryOutDowngrade(member, deadline, *plan, response, std::move(done));
+  };
+  AwaitReadable(member, call, [&member, decide = std::move(decide)](const absl::Status& readable) mutable {
+    if (!readable.ok()) return decide(readable);
+    member.versions->Survey(std::move(decide));
+  });
+}
+
+void HandleUpgradeStatus(const Member& member, api::UpgradeStatusResponse* response, Done done) {
+  member.versions->Survey(
+      [&member, response, done = std::move(done)](const absl::StatusOr<std::vector<MemberVersion>>& members) mutable {
+        if (!members.ok()) return done(members.status());
+        DescribeUpgrade(*members, response);
+        member.FillHeader(member.store->current_revision().value(), response->mutable_header());
+        done(absl::OkStatus());
+      });
+}
+
+}  // namespace keel::server

@@ -1,0 +1,144 @@
+#pragma once
+
+// The rights that each request of a client needs, beside those of server/store/rights/needs.h. A method is registered by the
+// type of its request, so one that has no NeedsOf() does not compile.
+
+#include "proto/election.pb.h"
+#include "proto/etcdserver_auth.pb.h"
+#include "proto/etcdserver_watch.pb.h"
+#include "proto/health.pb.h"
+#include "proto/keel_cluster.pb.h"
+#include "proto/keel_namespace.pb.h"
+#include "proto/lock.pb.h"
+#include "server/store/guard/admission.h"
+#include "server/store/rights/needs.h"
+
+namespace keel::server {
+
+// --- Watches and leases.
+
+Needs NeedsOf(const etcdserverpb::WatchRequest& request);
+Needs NeedsToRead(std::string_view key, std::string_view range_end);
+Needs NeedsOf(const etcdserverpb::LeaseTimeToLiveRequest& request);
+// Renewals change nothing that is stored, and are audited as reads.
+inline Needs NeedsOf(const etcdserverpb::LeaseKeepAliveRequest& request) {
+  return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead, .leases = {{Access::kWrite, request.id()}}};
+}
+inline Needs NeedsOf(const etcdserverpb::LeaseLeasesRequest&) {
+  return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead, .reads_all_leases = true};
+}
+
+// --- Locks and elections: the rights of the recipe that a client would run itself.
+
+Needs NeedsOf(const v3lockpb::LockRequest& request);
+Needs NeedsOf(const v3lockpb::UnlockRequest& request);
+Needs NeedsOf(const v3electionpb::CampaignRequest& request);
+Needs NeedsOf(const v3electionpb::ProclaimRequest& request);
+Needs NeedsOf(const v3electionpb::ResignRequest& request);
+Needs NeedsOf(const v3electionpb::LeaderRequest& request);
+
+// --- Cluster and maintenance.
+
+inline Needs NeedsOf(const etcdserverpb::MemberListRequest&) {
+  return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
+}
+inline Needs NeedsOf(const api::UpgradeStatusRequest&) {
+  return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
+}
+inline Needs NeedsOf(const etcdserverpb::StatusRequest&) {
+  return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
+}
+inline Needs NeedsOf(const etcdserverpb::MemberAddRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const etcdserverpb::MemberRemoveRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const etcdserverpb::MemberUpdateRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const etcdserverpb::MemberPromoteRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const etcdserverpb::DefragmentRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const etcdserverpb::MoveLeaderRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const api::MemberReplaceRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const api::ScrubRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const etcdserverpb::HashRequest&) {
+  return {.who = Needs::Who::kRoot, .kind = Needs::Kind::kRead};
+}
+inline Needs NeedsOf(const etcdserverpb::HashKVRequest&) {
+  return {.who = Needs::Who::kRoot, .kind = Needs::Kind::kRead};
+}
+inline Needs NeedsOf(const etcdserverpb::SnapshotRequest&) {
+  return {.who = Needs::Who::kRoot, .kind = Needs::Kind::kExport};
+}
+inline Needs NeedsOf(const etcdserverpb::DowngradeRequest&) {
+  return {.who = Needs::Who::kRoot, .kind = Needs::Kind::kExport};
+}
+inline Needs NeedsOf(const grpc::health::v1::HealthCheckRequest&) {
+  return {.who = Needs::Who::kAnybody, .kind = Needs::Kind::kRead};
+}
+inline Needs NeedsOf(const grpc::health::v1::HealthListRequest&) {
+  return {.who = Needs::Who::kAnybody, .kind = Needs::Kind::kRead};
+}
+
+// --- Namespaces. Changes name the prefix for the audit log.
+
+Needs NeedsOf(const api::NamespaceSetRequest& request);
+Needs NeedsOf(const api::NamespaceRemoveRequest& request);
+// The answer holds only what the caller may see.
+inline Needs NeedsOf(const api::NamespaceListRequest&) {
+  return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
+}
+
+// --- Users and roles.
+
+inline Needs NeedsOf(const etcdserverpb::AuthStatusRequest&) {
+  return {.who = Needs::Who::kAnybody, .kind = Needs::Kind::kRead};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthenticateRequest& request) {
+  return {.who = Needs::Who::kAnybody, .user = request.name()};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthUserGetRequest& request) {
+  return {.who = Needs::Who::kNamedUser, .kind = Needs::Kind::kRead, .user = request.name()};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthRoleGetRequest& request) {
+  return {.who = Needs::Who::kRoleHolder, .kind = Needs::Kind::kRead, .role = request.role()};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthUserListRequest&) {
+  return {.who = Needs::Who::kRoot, .kind = Needs::Kind::kRead};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthRoleListRequest&) {
+  return {.who = Needs::Who::kRoot, .kind = Needs::Kind::kRead};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthEnableRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const etcdserverpb::AuthDisableRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const etcdserverpb::AuthUserAddRequest& request) {
+  return {.who = Needs::Who::kRoot, .user = request.name()};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthUserDeleteRequest& request) {
+  return {.who = Needs::Who::kRoot, .user = request.name()};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthUserChangePasswordRequest& request) {
+  return {.who = Needs::Who::kRoot, .user = request.name()};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthUserGrantRoleRequest& request) {
+  return {.who = Needs::Who::kRoot, .user = request.user(), .role = request.role()};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthUserRevokeRoleRequest& request) {
+  return {.who = Needs::Who::kRoot, .user = request.name(), .role = request.role()};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthRoleAddRequest& request) {
+  return {.who = Needs::Who::kRoot, .role = request.name()};
+}
+inline Needs NeedsOf(const etcdserverpb::AuthRoleDeleteRequest& request) {
+  return {.who = Needs::Who::kRoot, .role = request.role()};
+}
+// These two name the keys for the audit log.
+Needs NeedsOf(const etcdserverpb::AuthRoleGrantPermissionRequest& request);
+Needs NeedsOf(const etcdserverpb::AuthRoleRevokePermissionRequest& request);
+
+// --- Which members answer a unary call with this request.
+
+inline CallClass ClassOf(const google::protobuf::MessageLite&) { return CallClass::kOrdinary; }
+inline CallClass ClassOf(const etcdserverpb::StatusRequest&) { return CallClass::kLearnersToo; }
+inline CallClass ClassOf(const api::UpgradeStatusRequest&) { return CallClass::kLearnersToo; }
+inline CallClass ClassOf(const api::ScrubRequest&) { return CallClass::kLearnersToo; }
+inline CallClass ClassOf(const etcdserverpb::RangeRequest& request) {
+  return request.serializable() ? CallClass::kLearnersToo : CallClass::kOrdinary;
+}
+
+}  // namespace keel::server

@@ -1,0 +1,75 @@
+#include "server/store/rights/authorize.h"
+
+#include "base/status_macros.h"
+#include "server/store/rights/auth_errors.h"
+
+namespace keel::server {
+namespace {
+
+// OK: the caller is an existing user, and the proof of that still holds.
+absl::Status CheckIdentity(const storage::AuthBook& book, const auth::Identity& caller, Needs::Who who,
+                           CallStage stage) {
+  if (caller.user().empty()) return UserNameEmpty();
+  if (caller.proof() == auth::Identity::JWT && who == Needs::Who::kKeyUser && stage == CallStage::kNew) {
+    if (caller.revision() == 0) return UserNameEmpty();
+    if (caller.revision() < book.revision()) return AuthRevisionOld();
+  }
+  const authpb::User* const user = book.FindUser(caller.user());
+  if (caller.proof() == auth::Identity::TOKEN &&
+      (user == nullptr || caller.revision() < book.settings().disabled_revision())) {
+    return InvalidToken();
+  }
+  if (user == nullptr) {
+    return who == Needs::Who::kAnyUser || who == Needs::Who::kKeyUser ? PermissionDenied() : UserNotFound();
+  }
+  const bool outdated = caller.proof() != auth::Identity::CERTIFICATE && caller.revision() < user->password_revision();
+  return outdated ? InvalidToken() : absl::OkStatus();
+}
+
+template <typename State>
+bool IsGranted(const storage::AuthBook& book, const State& state, const std::string& user, const Needs& needs) {
+  const storage::Grants& grants = *book.GrantsOf(user);
+  if (grants.root) return true;
+  if (needs.who == Needs::Who::kRoot) return false;
+  if (needs.who == Needs::Who::kNamedUser) return user == needs.user;
+  if (needs.who == Needs::Who::kRoleHolder) return storage::HasRole(*book.FindUser(user), needs.role);
+  const auto granted = [&](Access access) -> const storage::KeySet& {
+    return access == Access::kRead ? grants.read : grants.write;
+  };
+  for (const Needs::Keys& keys : needs.keys) {
+    if (!granted(keys.access).Covers(storage::IntervalOf(keys.key, keys.range_end))) return false;
+  }
+  for (const Needs::Lease& lease : needs.leases) {
+    if (!state.LeaseKeysWithin(storage::LeaseId(lease.id), granted(lease.access))) return false;
+  }
+  if (!needs.reads_all_leases) return true;
+  if constexpr (requires { state.Leases(); }) {
+    for (const storage::LeaseRecord& lease : state.Leases()) {
+      if (!state.LeaseKeysWithin(lease.id, grants.read)) return false;
+    }
+    return true;
+  }
+  return false;
+}
+
+template <typename State>
+absl::Status AuthorizeIn(const storage::AuthBook& book, const State& state, const auth::Identity& caller,
+                         const Needs& needs, CallStage stage) {
+  if (needs.who == Needs::Who::kAnybody) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(CheckIdentity(book, caller, needs.who, stage));
+  return IsGranted(book, state, caller.user(), needs) ? absl::OkStatus() : PermissionDenied();
+}
+
+}  // namespace
+
+absl::Status Authorize(const storage::AuthBook& book, const storage::StateStore& store, const auth::Identity& caller,
+                       const Needs& needs, CallStage stage) {
+  return book.enabled() ? AuthorizeIn(book, store, caller, needs, stage) : absl::OkStatus();
+}
+
+absl::Status Authorize(const storage::ApplyBatch& batch, const command::Command& command) {
+  if (!batch.auth().enabled()) return absl::OkStatus();
+  return AuthorizeIn(batch.auth(), batch, command.caller(), NeedsOf(command), CallStage::kNew);
+}
+
+}  // namespace keel::server

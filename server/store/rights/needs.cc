@@ -1,0 +1,106 @@
+#include "server/store/rights/needs.h"
+
+namespace keel::server {
+namespace {
+
+void AddNeeds(const etcdserverpb::RangeRequest& request, Needs* needs) {
+  needs->keys.push_back({Access::kRead, request.key(), request.range_end()});
+}
+
+void AddNeeds(const etcdserverpb::PutRequest& request, Needs* needs) {
+  needs->kind = Needs::Kind::kChange;
+  needs->stores = true;
+  needs->keys.push_back({Access::kWrite, request.key()});
+  if (request.prev_kv()) needs->keys.push_back({Access::kRead, request.key()});
+  if (request.lease() != 0) needs->leases.push_back({Access::kWrite, request.lease()});
+}
+
+void AddNeeds(const etcdserverpb::DeleteRangeRequest& request, Needs* needs) {
+  needs->kind = Needs::Kind::kChange;
+  needs->keys.push_back({Access::kWrite, request.key(), request.range_end()});
+  if (request.prev_kv()) needs->keys.push_back({Access::kRead, request.key(), request.range_end()});
+}
+
+void AddNeeds(const etcdserverpb::TxnRequest& request, Needs* needs) {
+  using etcdserverpb::RequestOp;
+  for (const etcdserverpb::Compare& compare : request.compare()) {
+    needs->keys.push_back({Access::kRead, compare.key(), compare.range_end()});
+  }
+  for (const auto* branch : {&request.success(), &request.failure()}) {
+    for (const RequestOp& op : *branch) {
+      switch (op.request_case()) {
+        case RequestOp::kRequestRange:
+          AddNeeds(op.request_range(), needs);
+          break;
+        case RequestOp::kRequestPut:
+          AddNeeds(op.request_put(), needs);
+          break;
+        case RequestOp::kRequestDeleteRange:
+          AddNeeds(op.request_delete_range(), needs);
+          break;
+        case RequestOp::kRequestTxn:
+          AddNeeds(op.request_txn(), needs);
+          break;
+        case RequestOp::REQUEST_NOT_SET:
+          break;
+      }
+    }
+  }
+}
+
+template <typename Request>
+Needs KeyNeeds(const Request& request) {
+  Needs needs{.who = Needs::Who::kKeyUser, .kind = Needs::Kind::kRead};
+  AddNeeds(request, &needs);
+  return needs;
+}
+
+}  // namespace
+
+Needs NeedsOf(const etcdserverpb::RangeRequest& request) { return KeyNeeds(request); }
+Needs NeedsOf(const etcdserverpb::PutRequest& request) { return KeyNeeds(request); }
+Needs NeedsOf(const etcdserverpb::DeleteRangeRequest& request) { return KeyNeeds(request); }
+Needs NeedsOf(const etcdserverpb::TxnRequest& request) { return KeyNeeds(request); }
+Needs NeedsOf(const etcdserverpb::CompactionRequest&) { return {.who = Needs::Who::kRoot}; }
+Needs NeedsOf(const etcdserverpb::LeaseGrantRequest&) { return {.who = Needs::Who::kAnyUser}; }
+
+Needs NeedsOf(const etcdserverpb::LeaseRevokeRequest& request) {
+  return {.who = Needs::Who::kAnyUser, .leases = {{Access::kWrite, request.id()}}};
+}
+
+Needs NeedsOf(const etcdserverpb::AlarmRequest& request) {
+  if (request.action() != etcdserverpb::AlarmRequest::GET) return {.who = Needs::Who::kRoot};
+  return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
+}
+
+Needs NeedsOf(const command::Command& command) {
+  using command::Command;
+  if (command.internal()) return {.who = Needs::Who::kAnybody};
+  switch (command.body_case()) {
+    case Command::kPut:
+      return NeedsOf(command.put());
+    case Command::kDeleteRange:
+      return NeedsOf(command.delete_range());
+    case Command::kTxn:
+      return NeedsOf(command.txn());
+    case Command::kCompaction:
+      return NeedsOf(command.compaction());
+    case Command::kLeaseGrant:
+      return NeedsOf(command.lease_grant());
+    case Command::kLeaseRevoke:
+      return NeedsOf(command.lease_revoke());
+    case Command::kAlarm:
+      return NeedsOf(command.alarm());
+    case Command::kLeaseExpire:
+    case Command::kLeaseCheckpoint:
+    case Command::kMemberAttributes:
+      return {.who = Needs::Who::kAnybody};  // No request of a client becomes one of these.
+    case Command::kAuth:
+    case Command::kNamespaceChange:
+    case Command::BODY_NOT_SET:
+      break;
+  }
+  return {.who = Needs::Who::kRoot};
+}
+
+}  // namespace keel::server

@@ -1,0 +1,38 @@
+#include "server/transport/http/request_parser.h"
+
+#include <boost/beast/http/error.hpp>
+#include <string_view>
+
+namespace keel::server {
+namespace {
+
+// Beast 1.74 asserts when it is given an incomplete last chunk a second time, and still has fewer bytes than the
+// shortest complete one. No valid request ends sooner, so the parser can wait for that many.
+bool MayBeIncompleteLastChunk(std::string_view bytes) {
+  constexpr std::string_view kShortest = "0\r\n\r\n";
+  return bytes.starts_with('0') && bytes.size() < kShortest.size();
+}
+
+}  // namespace
+
+boost::system::error_code RequestParser::PutChunks(boost::beast::flat_buffer* buffer) {
+  boost::system::error_code error;
+  while (!error && !is_done()) {
+    const std::string_view bytes(static_cast<const char*>(buffer->data().data()), buffer->size());
+    if (bytes.empty() || MayBeIncompleteLastChunk(bytes)) return boost::beast::http::error::need_more;
+    buffer->consume(put(buffer->data(), error));
+  }
+  return error;
+}
+
+void RequestParser::on_field_impl(boost::beast::http::field name, boost::beast::string_view name_text,
+                                  boost::beast::string_view value, boost::system::error_code& error) {
+  if (is_header_done()) return;
+  if (name_text.size() > kFieldBytesMax || value.size() > kFieldBytesMax) {
+    error = boost::beast::http::error::header_limit;
+    return;
+  }
+  get().insert(name, name_text, value);
+}
+
+}  // namespace keel::server

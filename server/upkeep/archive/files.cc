@@ -1,0 +1,136 @@
+#include "server/upkeep/archive/files.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <limits>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "base/crc32c.h"
+#include "base/status_macros.h"
+
+namespace keel::server::archive {
+namespace {
+
+constexpr uint64_t kChunkBytes = 1u << 20;
+constexpr uint64_t kUnsyncedBytesMax = 32u << 20;
+// Nearly every header fits.
+constexpr uint64_t kUsualHeaderBytes = 1024;
+
+// Reads at most `bytes_max` bytes; returns the size of the whole file.
+absl::StatusOr<uint64_t> ReadPart(const std::string& path, uint64_t offset, uint64_t bytes_max, ChunkSink sink) {
+  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  if (fd < 0) return storage::ErrnoStatus(errno, absl::StrCat("open ", path));
+  const absl::Cleanup close_file = [fd] { close(fd); };
+  struct stat found = {};
+  if (fstat(fd, &found) != 0) return storage::ErrnoStatus(errno, absl::StrCat("stat ", path));
+  if (!S_ISREG(found.st_mode)) return absl::DataLossError("not a regular file");
+  const auto size = static_cast<uint64_t>(found.st_size);
+  uint64_t left = std::min(bytes_max, size - std::min(size, offset));
+  std::string buffer(std::min(left, kChunkBytes), '\0');
+  while (left > 0) {
+    const ssize_t got = pread(fd, buffer.data(), std::min<uint64_t>(left, buffer.size()), static_cast<off_t>(offset));
+    if (got < 0 && errno == EINTR) continue;
+    if (got < 0 && errno == EIO) return absl::DataLossError(absl::StrCat("input/output error at offset ", offset));
+    if (got < 0) return storage::ErrnoStatus(errno, absl::StrCat("read ", path));
+    if (got == 0) break;
+    KEEL_RETURN_IF_ERROR(sink(std::string_view(buffer.data(), static_cast<size_t>(got))));
+    offset += static_cast<uint64_t>(got);
+    left -= static_cast<uint64_t>(got);
+  }
+  return size;
+}
+
+auto AppendTo(std::string* bytes) {
+  return [bytes](std::string_view chunk) {
+    bytes->append(chunk);
+    return absl::OkStatus();
+  };
+}
+
+absl::StatusOr<FileHeader> ReadHeaderWithin(const std::string& path, uint64_t bytes_max) {
+  std::string start;
+  KEEL_ASSIGN_OR_RETURN(const uint64_t size, ReadPart(path, 0, bytes_max, AppendTo(&start)));
+  std::string_view rest = start;
+  KEEL_ASSIGN_OR_RETURN(FileHeader header, TakeHeader(&rest));
+  const uint64_t expected = start.size() - rest.size() + header.body_bytes;
+  if (size != expected) return absl::DataLossError(absl::StrCat("the file has ", size, " bytes instead of ", expected));
+  return header;
+}
+
+}  // namespace
+
+absl::Status ReadChunks(const std::string& path, uint64_t offset, ChunkSink sink) {
+  return ReadPart(path, offset, std::numeric_limits<uint64_t>::max(), sink).status();
+}
+
+absl::StatusOr<std::string> ReadFileBytes(const std::string& path) {
+  std::string bytes;
+  KEEL_RETURN_IF_ERROR(ReadChunks(path, 0, AppendTo(&bytes)));
+  return bytes;
+}
+
+absl::StatusOr<FileHeader> ReadHeader(const std::string& dir, const FileName& name) {
+  const std::string path = absl::StrCat(dir, "/", name.ToString());
+  absl::StatusOr<FileHeader> header = ReadHeaderWithin(path, kUsualHeaderBytes);
+  if (absl::IsDataLoss(header.status())) header = ReadHeaderWithin(path, kHeaderBytesMax);
+  if (header.ok() && FileName::Of(*header) != name) {
+    return absl::DataLossError(absl::StrCat("the file holds ", FileName::Of(*header).ToString()));
+  }
+  return header;
+}
+
+absl::Status ReadBody(const std::string& dir, const FileHeader& header, ChunkSink sink) {
+  uint32_t checksum = 0;
+  KEEL_RETURN_IF_ERROR(ReadChunks(absl::StrCat(dir, "/", FileName::Of(header).ToString()), EncodeHeader(header).size(),
+                                  [&](std::string_view chunk) {
+                                    checksum = ExtendCrc32c(checksum, chunk);
+                                    return sink(chunk);
+                                  }));
+  if (checksum != header.body_checksum) return absl::DataLossError("the checksum of the contents does not match");
+  return absl::OkStatus();
+}
+
+absl::StatusOr<Piece> ReadPiece(const std::string& dir, const FileHeader& header) {
+  std::string body;
+  KEEL_RETURN_IF_ERROR(ReadBody(dir, header, AppendTo(&body)));
+  return DecodePiece(header, body);
+}
+
+PartialFile::PartialFile(storage::Disk* disk, std::string dir, std::string path,
+                         std::unique_ptr<storage::DiskFile> file)
+    : disk_(*disk), dir_(std::move(dir)), path_(std::move(path)), file_(std::move(file)) {}
+
+absl::StatusOr<std::unique_ptr<PartialFile>> PartialFile::Create(storage::Disk* disk, const std::string& dir,
+                                                                 const std::string& owner) {
+  std::string path = absl::StrCat(dir, "/.", owner, ".partial");
+  disk->Remove(path).IgnoreError();  // Create() reports a file that is still there.
+  KEEL_ASSIGN_OR_RETURN(std::unique_ptr<storage::DiskFile> file, disk->Create(path));
+  return std::unique_ptr<PartialFile>(new PartialFile(disk, dir, std::move(path), std::move(file)));
+}
+
+PartialFile::~PartialFile() {
+  if (!published_) disk_.Remove(path_).IgnoreError();
+}
+
+absl::Status PartialFile::Append(std::string_view bytes) {
+  KEEL_RETURN_IF_ERROR(file_->Write(bytes_, bytes));
+  bytes_ += bytes.size();
+  // One sync of gigabytes would hold up those of the Raft log, if the disk is the same.
+  const bool is_sync_due = bytes_ / kUnsyncedBytesMax != (bytes_ - bytes.size()) / kUnsyncedBytesMax;
+  return is_sync_due ? file_->Sync() : absl::OkStatus();
+}
+
+absl::Status PartialFile::Publish(const std::string& name) {
+  KEEL_RETURN_IF_ERROR(file_->Sync());
+  KEEL_RETURN_IF_ERROR(disk_.Rename(path_, absl::StrCat(dir_, "/", name)));
+  published_ = true;
+  return disk_.SyncDir(dir_);
+}
+
+}  // namespace keel::server::archive

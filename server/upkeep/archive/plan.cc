@@ -1,0 +1,269 @@
+#include "server/upkeep/archive/plan.h"
+
+#include <algorithm>
+#include <set>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "base/status_macros.h"
+#include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/time_search.h"
+
+namespace keel::server::archive {
+namespace {
+
+std::string HistoryText(const History& history) {
+  const Coverage coverage = CoverageOf(history);
+  return absl::StrCat(IdText(history.id), " (cluster ", IdText(history.cluster_id),
+                      coverage.windows.empty() ? ""
+                                               : absl::StrCat(", ", TimeText(coverage.windows.front().from.time),
+                                                              " to ", TimeText(coverage.windows.back().to.time)),
+                      ")");
+}
+
+absl::StatusOr<History> SelectHistory(Catalog catalog, const std::string& wanted) {
+  if (catalog.histories.empty()) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        catalog.dir, " holds no archive: no file in it is named like a base or a piece",
+        catalog.other_files > 0 ? "; files that were renamed or compressed must be given back their names" : ""));
+  }
+  uint64_t id = 0;
+  const bool is_id = absl::SimpleHexAtoi(wanted, &id);
+  std::vector<History*> fitting;
+  for (History& history : catalog.histories) {
+    // Any member's id will do, since the one that names the history changes as files expire.
+    const bool is_named =
+        is_id && std::any_of(history.files.begin(), history.files.end(), [id](const ArchiveFile& file) {
+          return file.name.directory_id == id || file.name.cluster_id == id;
+        });
+    if (wanted.empty() || is_named) fitting.push_back(&history);
+  }
+  if (fitting.size() == 1) return std::move(*fitting.front());
+  const std::string all =
+      absl::StrJoin(catalog.histories, ", ", [](std::string* out, const History& each) { *out += HistoryText(each); });
+  if (fitting.empty()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(catalog.dir, " is the archive of another cluster: it holds no history ", wanted, ", only ", all));
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat(catalog.dir, " holds the histories of more than one cluster; choose one with --history: ", all));
+}
+
+absl::Status KeepMember(const std::string& member, History* history) {
+  std::set<uint64_t> directories;
+  for (const ArchiveFile& file : history->files) {
+    if (file.is_usable() && file.header.origin.member_name == member) directories.insert(file.name.directory_id);
+  }
+  if (directories.empty()) {
+    return absl::FailedPreconditionError(absl::StrCat("the archive has no files of a member named '", member,
+                                                      "', only of ", absl::StrJoin(MemberNames(*history), ", ")));
+  }
+  std::erase_if(history->files, [&](const ArchiveFile& file) { return !directories.contains(file.name.directory_id); });
+  return absl::OkStatus();
+}
+
+// Chooses files by their headers alone, except that the times within pieces are read.
+class Router {
+ public:
+  Router(const std::string& dir, const History& history)
+      : dir_(dir),
+        history_(history),
+        coverage_(CoverageOf(history)),
+        bases_(UsableFiles(history, FileKind::kBase)),
+        pieces_(UsableFiles(history, FileKind::kPiece)) {}
+
+  absl::StatusOr<Plan> Route(const Target& target) const {
+    if (bases_.empty()) {
+      return absl::DataLossError(absl::StrCat("the archive has no intact base snapshot", DamageAfter(0)));
+    }
+    return std::visit([this](const auto& each) { return RouteTo(each); }, target);
+  }
+
+ private:
+  absl::StatusOr<Plan> RouteTo(ToEnd) const {
+    if (coverage_.has_unreachable_end) return GapAfter(coverage_.windows.size() - 1, "the end of the archive");
+    return RouteToIndex(coverage_.windows.back().to.position.index);
+  }
+
+  absl::StatusOr<Plan> RouteTo(ToEarlierStretch stretch) const {
+    for (const Window& window : coverage_.windows) {
+      if (window.from.position.index < stretch.index && stretch.index <= window.to.position.index) {
+        return Chain(NewestBase([&](const Position& base) { return base.index < stretch.index; }), stretch.index);
+      }
+    }
+    return absl::OutOfRangeError("the window begins there");
+  }
+
+  absl::StatusOr<Plan> RouteTo(ToRevision target) const {
+    const int64_t revision = target.revision;
+    const std::string what = absl::StrCat("revision ", revision);
+    const auto window = std::find_if(coverage_.windows.rbegin(), coverage_.windows.rend(),
+                                     [&](const Window& each) { return each.from.position.revision <= revision; });
+    if (window == coverage_.windows.rend()) return TooEarly(what);
+    if (revision > window->to.position.revision) return BeyondWindow(coverage_.windows.rend() - window - 1, what);
+    uint64_t last_index = window->to.position.index;
+    for (const ArchiveFile* piece : pieces_) {
+      const Position& last = piece->header.last.position;
+      if (last.revision > revision) last_index = std::min(last_index, last.index);
+    }
+    KEEL_ASSIGN_OR_RETURN(
+        Plan plan, Chain(NewestBase([&](const Position& base) { return base.revision <= revision; }), last_index));
+    plan.last_revision = revision;
+    return plan;
+  }
+
+  absl::StatusOr<Plan> RouteTo(ToTime target) const {
+    TimeSearch search(target.time);
+    for (const ArchiveFile& file : history_.files) {
+      if (!file.is_usable() || target.time < file.header.earliest || file.header.latest < target.time) continue;
+      if (file.is_base()) {
+        search.Add(file.header.origin, std::span(&file.header.first, 1));
+        continue;
+      }
+      const absl::StatusOr<Piece> piece = ReadPiece(dir_, file.header);
+      if (!piece.ok()) return absl::DataLossError(absl::StrCat(file.name.ToString(), ": ", piece.status().message()));
+      search.Add(file.header.origin, piece->moments);
+    }
+    KEEL_ASSIGN_OR_RETURN(const std::optional<TimeSearch::Found> found, search.Result());
+    const auto window = std::find_if(coverage_.windows.rbegin(), coverage_.windows.rend(), [&](const Window& each) {
+      return found.has_value() ? each.from.position.index <= found->index : each.from.time <= target.time;
+    });
+    const std::string what = TimeText(target.time);
+    if (window == coverage_.windows.rend()) return TooEarly(what);
+    if (!found.has_value() && target.time < window->to.time) {
+      return absl::DataLossError(absl::StrCat("the archive lacks the piece that covers ", what,
+                                              "; choose another time, or use --to-revision", DamageAfter(0)));
+    }
+    if (!found.has_value() || found->index > window->to.position.index) {
+      return BeyondWindow(coverage_.windows.rend() - window - 1, what);
+    }
+    KEEL_ASSIGN_OR_RETURN(Plan plan, RouteToIndex(found->index));
+    plan.warning = found->warning;
+    return plan;
+  }
+
+  absl::StatusOr<Plan> RouteToIndex(uint64_t index) const {
+    return Chain(NewestBase([index](const Position& base) { return base.index <= index; }), index);
+  }
+
+  // REQUIRES: the oldest base fits.
+  const ArchiveFile& NewestBase(absl::FunctionRef<bool(const Position&)> fits) const {
+    return **std::find_if(bases_.rbegin(), bases_.rend(),
+                          [&](const ArchiveFile* base) { return fits(base->header.first.position); });
+  }
+
+  // Stays with the pieces of one member as long as it has any, since those follow each other without overlap.
+  absl::StatusOr<Plan> Chain(const ArchiveFile& base, uint64_t last_index) const {
+    Plan plan{.base = base.header, .last_index = last_index};
+    uint64_t directory_id = base.name.directory_id;
+    std::vector<const ArchiveFile*> candidates;
+    auto next = pieces_.begin();
+    for (uint64_t reached = base.name.last_index; reached < last_index;) {
+      for (; next != pieces_.end() && (*next)->header.first.position.index <= reached; ++next) {
+        candidates.push_back(*next);
+      }
+      std::erase_if(candidates, [reached](const ArchiveFile* piece) { return piece->name.last_index <= reached; });
+      if (candidates.empty()) return absl::DataLossError(absl::StrCat("no piece holds entry ", reached + 1));
+      const auto rank = [directory_id](const ArchiveFile* piece) {
+        return std::pair(piece->name.directory_id == directory_id, piece->name.last_index);
+      };
+      const ArchiveFile* best = *std::max_element(candidates.begin(), candidates.end(),
+                                                  [&](const auto* a, const auto* b) { return rank(a) < rank(b); });
+      plan.pieces.push_back(best->header);
+      directory_id = best->name.directory_id;
+      reached = best->name.last_index;
+    }
+    return plan;
+  }
+
+  // "; FILE is damaged: why" of the first damaged file that reaches beyond `index`, or nothing.
+  std::string DamageAfter(uint64_t index) const {
+    for (const ArchiveFile& file : history_.files) {
+      if (file.problem.ok() || file.name.last_index <= index) continue;
+      return absl::StrCat("; ", file.name.ToString(), " is damaged: ", file.problem.message());
+    }
+    return "";
+  }
+
+  absl::Status TooEarly(const std::string& what) const {
+    const Moment& first = coverage_.windows.front().from;
+    const bool has_damage = std::any_of(history_.files.begin(), history_.files.end(), [&](const ArchiveFile& file) {
+      return !file.problem.ok() && file.name.last_index <= first.position.index;
+    });
+    return absl::OutOfRangeError(absl::StrCat(what, " is before the archive begins, with ", MomentText(first),
+                                              has_damage ? DamageAfter(0) : ""));
+  }
+
+  absl::Status BeyondWindow(std::ptrdiff_t window, const std::string& what) const {
+    const auto number = static_cast<size_t>(window);
+    if (number + 1 < coverage_.windows.size() || coverage_.has_unreachable_end) return GapAfter(number, what);
+    return absl::OutOfRangeError(absl::StrCat(what, " is after the archive ends, with ",
+                                              MomentText(coverage_.windows.back().to),
+                                              "; wait for the next piece, or name no target to restore to the end"));
+  }
+
+  absl::Status GapAfter(size_t window, const std::string& what) const {
+    const Moment& last = coverage_.windows[window].to;
+    const bool is_closed = window + 1 < coverage_.windows.size();
+    return absl::DataLossError(
+        absl::StrCat(what, " cannot be restored: the archive has a gap after ", MomentText(last),
+                     is_closed ? absl::StrCat(" until ", MomentText(coverage_.windows[window + 1].from)) : "",
+                     DamageAfter(last.position.index), "; --to-revision ", last.position.revision,
+                     " restores what is before the gap"));
+  }
+
+  const std::string& dir_;
+  const History& history_;
+  const Coverage coverage_;
+  const std::vector<const ArchiveFile*> bases_;
+  const std::vector<const ArchiveFile*> pieces_;
+};
+
+// Compares the checksums of the files that are `wanted`; true if all of them are intact.
+absl::StatusOr<bool> CheckContents(const std::string& dir, absl::FunctionRef<bool(const ArchiveFile&)> wanted,
+                                   History* history) {
+  bool are_intact = true;
+  for (ArchiveFile& file : history->files) {
+    if (!file.is_usable() || !wanted(file)) continue;
+    KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &file));
+    are_intact = are_intact && file.is_usable();
+  }
+  return are_intact;
+}
+
+}  // namespace
+
+absl::StatusOr<Planner> Planner::Open(const std::string& dir, const Selection& selection) {
+  KEEL_ASSIGN_OR_RETURN(Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
+  // Which history such a file belongs to cannot be read.
+  for (const History& history : catalog.histories) {
+    for (const ArchiveFile& file : history.files) {
+      if (!absl::IsUnimplemented(file.problem)) continue;
+      return absl::FailedPreconditionError(absl::StrCat(dir, "/", file.name.ToString(), ": ", file.problem.message(),
+                                                        "; restore with the newer version that wrote it"));
+    }
+  }
+  KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), selection.history));
+  if (!selection.member.empty()) KEEL_RETURN_IF_ERROR(KeepMember(selection.member, &history));
+  return Planner(dir, std::move(history));
+}
+
+absl::StatusOr<Plan> Planner::PlanFor(const Target& target) {
+  if (const auto* to = std::get_if<ToTime>(&target)) {
+    const auto covers = [to](const ArchiveFile& file) {
+      return file.header.earliest <= to->time && to->time <= file.header.latest;
+    };
+    KEEL_RETURN_IF_ERROR(CheckContents(dir_, covers, &history_).status());
+  }
+  while (true) {
+    KEEL_ASSIGN_OR_RETURN(Plan plan, Router(dir_, history_).Route(target));
+    std::set<std::string> names = {FileName::Of(plan.base).ToString()};
+    for (const FileHeader& piece : plan.pieces) names.insert(FileName::Of(piece).ToString());
+    const auto is_planned = [&names](const ArchiveFile& file) { return names.contains(file.name.ToString()); };
+    KEEL_ASSIGN_OR_RETURN(const bool are_intact, CheckContents(dir_, is_planned, &history_));
+    if (are_intact) return plan;
+  }
+}
+
+}  // namespace keel::server::archive

@@ -1,0 +1,90 @@
+#include "server/upkeep/archive/retention.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <tuple>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "storage/disk.h"
+
+namespace keel::server::archive {
+namespace {
+
+bool IsCurrentMember(const Origin& origin, uint64_t directory_id) {
+  const std::vector<uint64_t>& members = origin.member_directories;
+  return std::find(members.begin(), members.end(), directory_id) != members.end();
+}
+
+// Bases first: pieces without a base before them promise nothing, while a base without its pieces looks like a gap.
+std::vector<const ArchiveFile*> FilesBefore(const History& history, const FileName& base, const Origin& origin) {
+  std::vector<const ArchiveFile*> files;
+  for (const ArchiveFile& file : history.files) {
+    const FileName& name = file.name;
+    const bool is_before = name.directory_id == origin.directory_id
+                               ? std::tie(name.last_index, name.sequence) < std::tie(base.last_index, base.sequence)
+                               : name.last_index < base.last_index && !IsCurrentMember(origin, name.directory_id);
+    if (is_before && !absl::IsUnimplemented(file.problem)) files.push_back(&file);
+  }
+  std::stable_partition(files.begin(), files.end(), [](const ArchiveFile* file) { return file->is_base(); });
+  return files;
+}
+
+absl::Status PruneHistory(const std::string& dir, const RetentionRule& rule, History* history, Pruned* pruned) {
+  for (auto base = history->files.rbegin(); base != history->files.rend(); ++base) {
+    if (!base->is_base() || !base->is_usable() || base->name.directory_id != rule.origin.directory_id) continue;
+    pruned->has_base = true;
+    if (base->header.first.time > rule.taken_by || base->header.running > rule.running_by) continue;
+    const std::vector<const ArchiveFile*> expired = FilesBefore(*history, base->name, rule.origin);
+    if (expired.empty()) break;
+    // The whole window will depend on this base.
+    KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &*base));
+    if (!base->is_usable()) continue;
+    for (const ArchiveFile* file : expired) {
+      const absl::Status removed = storage::Disk::Real().Remove(absl::StrCat(dir, "/", file->name.ToString()));
+      if (absl::IsNotFound(removed)) continue;  // Another member was quicker.
+      KEEL_RETURN_IF_ERROR(removed);
+      ++pruned->files;
+    }
+    break;
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<Pruned> PruneMember(const std::string& dir, const RetentionRule& rule) {
+  absl::StatusOr<Catalog> catalog = ScanArchive(dir, [&](const FileName& name) {
+    // Most files are pieces of current members, whose names say enough.
+    const bool is_known = name.kind == FileKind::kPiece && IsCurrentMember(rule.origin, name.directory_id);
+    if (is_known || name.cluster_id != rule.origin.cluster_id) return Checked::kName;
+    // Members that run as different users cannot read each other's files.
+    const bool is_readable = name.directory_id == rule.origin.directory_id ||
+                             access(absl::StrCat(dir, "/", name.ToString()).c_str(), R_OK) == 0;
+    return is_readable ? Checked::kHeader : Checked::kName;
+  });
+  Pruned pruned;
+  if (absl::IsNotFound(catalog.status())) return pruned;
+  KEEL_RETURN_IF_ERROR(catalog.status());
+  for (History& history : catalog->histories) KEEL_RETURN_IF_ERROR(PruneHistory(dir, rule, &history, &pruned));
+  return pruned;
+}
+
+absl::StatusOr<uint64_t> PruneArchive(const std::string& dir, absl::Time taken_by) {
+  KEEL_ASSIGN_OR_RETURN(Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
+  Pruned pruned;
+  for (History& history : catalog.histories) {
+    const auto newest = std::find_if(history.files.rbegin(), history.files.rend(),
+                                     [](const ArchiveFile& file) { return file.is_usable(); });
+    if (newest == history.files.rend()) continue;
+    RetentionRule rule{.origin = newest->header.origin, .taken_by = taken_by};
+    for (const uint64_t member : newest->header.origin.member_directories) {
+      rule.origin.directory_id = member;
+      KEEL_RETURN_IF_ERROR(PruneHistory(dir, rule, &history, &pruned));
+    }
+  }
+  return pruned.files;
+}
+
+}  // namespace keel::server::archive

@@ -1,0 +1,400 @@
+#include "server/upkeep/archive/sealer.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <limits>
+#include <system_error>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "base/crc32c.h"
+#include "base/log.h"
+#include "base/status_macros.h"
+#include "server/upkeep/archive/catalog.h"
+#include "storage/state/medium.h"
+
+namespace keel::server::archive {
+namespace {
+
+constexpr uint64_t kNothingHeld = std::numeric_limits<uint64_t>::max();
+constexpr size_t kLogReadBytes = 1u << 20;
+// 10 MB of memory. Beyond it, which takes an archive that is down, neighbouring stamps are merged.
+constexpr size_t kPendingStampsMax = 1u << 17;
+
+uint32_t DestinationOf(const ArchiverOptions& options) {
+  return Crc32c(absl::StrCat(options.dir, "\n", options.command));
+}
+
+}  // namespace
+
+Sealer::Sealer(ArchiverOptions options, const Parts& parts)
+    : options_(std::move(options)),
+      parts_(parts),
+      spool_(options_.disk, options_.spool_dir()),
+      seal_retry_("seal a piece", absl::Seconds(5)),
+      base_retry_("write a base snapshot", absl::Minutes(1)),
+      retention_retry_("remove expired files", absl::Minutes(1)),
+      held_bytes_max_(options_.log_hold_bytes),
+      without_base_since_(options_.clock->Now()) {}
+
+raft::Index Sealer::truncatable() const {
+  const uint64_t held = held_after_;
+  const bool holds = held != kNothingHeld && parts_.log->BytesAfter(raft::Index(held)) <= held_bytes_max_;
+  return raft::Index(holds ? held : kNothingHeld);
+}
+
+absl::Time Sealer::without_base_since() const {
+  absl::MutexLock lock(&mu_);
+  return without_base_since_;
+}
+
+absl::Time Sealer::last_base_time() const {
+  absl::MutexLock lock(&mu_);
+  return last_base_time_;
+}
+
+uint64_t Sealer::failures() const {
+  return seal_retry_.failures() + base_retry_.failures() + retention_retry_.failures() + gaps_;
+}
+
+void Sealer::Prepare() {
+  seal_retry_.Record(Open(), options_.clock->Now());
+  if (!is_open_) return;
+  // On a full disk a checkpoint may wait for room.
+  if (progress_.needs_base && options_.disk_room() > 0) TakeCheckpointIfPossible();
+  Publish();
+}
+
+void Sealer::Poll() {
+  if (!is_open_ && seal_retry_.IsDue(options_.clock->Now())) seal_retry_.Record(Open(), options_.clock->Now());
+  if (!is_open_) return;
+  TakeStamps();
+  if (IsAnnounced()) {
+    if (CollectJob()) StartJob();
+    Seal(/*everything=*/false);
+  }
+  Publish();
+}
+
+void Sealer::Finish() {
+  if (!is_open_ || !IsAnnounced()) return;
+  if (CollectJob() && checkpoint_.has_value()) StartJob();
+  Seal(/*everything=*/true);
+  if (const absl::Status saved = spool_.Save(Current()); !saved.ok()) {
+    KEEL_LOG_WARN("cannot save the archiver's progress", {{"error", saved}});
+  }
+  Publish();
+}
+
+absl::Status Sealer::Open() {
+  KEEL_ASSIGN_OR_RETURN(const Spool::Recovered recovered, spool_.Recover(options_.directory_id));
+  const absl::Time now = options_.clock->Now();
+  const absl::Time time_of_day = options_.time_of_day();
+  const auto monotonic = [&](absl::Time time) { return now - std::max(time_of_day - time, absl::ZeroDuration()); };
+  progress_ = recovered.progress;
+  running_since_ = now - progress_.running;
+  if (progress_.destination != DestinationOf(options_) || options_.base_at_start) progress_.needs_base = true;
+  progress_.destination = DestinationOf(options_);
+  for (const FileHeader& file : recovered.files) {
+    const bool has_changes = file.kind == FileKind::kBase || file.last.position.index > file.first.position.index;
+    parts_.uploader->Add({.name = FileName::Of(file),
+                          .bytes = file.body_bytes,
+                          .oldest_change = has_changes ? monotonic(file.first.time) : absl::InfiniteFuture()});
+  }
+  if (progress_.sealed.has_value()) {
+    uint64_t known = progress_.sealed->position.index;
+    for (const Moment& moment : recovered.moments) {
+      if (moment.position.index <= known) continue;
+      known = moment.position.index;
+      pending_.push_back({.moment = moment, .at = monotonic(moment.time)});
+    }
+  }
+  spool_.ReplaceMoments(PendingMoments());
+  is_open_ = true;
+  return absl::OkStatus();
+}
+
+Progress Sealer::Current() const {
+  Progress progress = progress_;
+  progress.running = absl::Trunc(options_.clock->Now() - running_since_, absl::Milliseconds(1));
+  return progress;
+}
+
+void Sealer::Publish() {
+  held_after_ = progress_.sealed.has_value() ? progress_.sealed->position.index : kNothingHeld;
+  // On a disk that is nearly full the member needs the room more.
+  held_bytes_max_ = std::clamp(options_.disk_room(), options_.log_hold_bytes / 8, options_.log_hold_bytes);
+  if (!parts_.uploader->backlog().has_base) progress_.base_stored = progress_.base_taken;
+  {
+    absl::MutexLock lock(&mu_);
+    without_base_since_ =
+        progress_.needs_base ? std::min(without_base_since_, options_.clock->Now()) : absl::InfiniteFuture();
+    last_base_time_ = progress_.base_stored;
+  }
+  const auto change = std::find_if(pending_.begin(), pending_.end(), [](const Stamp& stamp) { return !stamp.is_idle; });
+  parts_.timeline->SetOldestTaken(change == pending_.end() ? absl::InfiniteFuture() : change->at);
+}
+
+bool Sealer::IsAnnounced() {
+  if (is_announced_) return true;
+  for (const storage::MemberRecord& member : parts_.store->members()) {
+    is_announced_ = is_announced_ || (member.directory.id == options_.directory_id && member.directory.starts > 0);
+  }
+  return is_announced_;
+}
+
+Origin Sealer::OwnOrigin() const {
+  Origin origin{.cluster_id = options_.cluster_id,
+                .directory_id = options_.directory_id,
+                .member_name = options_.member_name,
+                .member_directories = {options_.directory_id}};
+  for (const storage::MemberRecord& member : parts_.store->members()) {
+    const uint64_t id = member.directory.id;
+    if (id != 0 && id != options_.directory_id) origin.member_directories.push_back(id);
+  }
+  return origin;
+}
+
+void Sealer::TakeStamps() {
+  std::vector<Moment> added;
+  for (const Stamp& stamp : parts_.timeline->Take()) {
+    const uint64_t sealed = progress_.sealed.has_value() ? progress_.sealed->position.index : 0;
+    const uint64_t known = pending_.empty() ? sealed : pending_.back().moment.position.index;
+    // After a start the member applies entries again whose times are known from before.
+    const uint64_t index = stamp.moment.position.index;
+    if (stamp.is_idle ? index != known : index <= known) continue;
+    pending_.push_back(stamp);
+    added.push_back(stamp.moment);
+  }
+  if (pending_.size() <= kPendingStampsMax) return spool_.AppendMoments(added);
+  size_t kept = 0;
+  for (size_t i = 0; i < pending_.size(); i += 2) {
+    pending_[kept++] = i + 1 < pending_.size() ? MergeStamps(pending_[i], pending_[i + 1]) : pending_[i];
+  }
+  pending_.resize(kept);
+  spool_.ReplaceMoments(PendingMoments());
+}
+
+std::vector<Moment> Sealer::PendingMoments() const {
+  std::vector<Moment> moments;
+  moments.reserve(pending_.size());
+  for (const Stamp& stamp : pending_) moments.push_back(stamp.moment);
+  return moments;
+}
+
+bool Sealer::HasPendingChanges() const {
+  return std::any_of(pending_.begin(), pending_.end(), [](const Stamp& stamp) { return !stamp.is_idle; });
+}
+
+void Sealer::Seal(bool everything) {
+  const absl::Time now = options_.clock->Now();
+  if (!progress_.sealed.has_value() || (!everything && !seal_retry_.IsDue(now))) return;
+  // A tenth early, so that the piece is in the archive when the interval is over.
+  everything = everything || now - sealed_at_ >= options_.interval * 0.9;
+  // Pieces without entries only show that the archive is current; they need not queue up.
+  if (everything && HasRoomForPiece() && (HasPendingChanges() || parts_.uploader->backlog().files == 0)) {
+    parts_.timeline->MarkIdle();
+  }
+  TakeStamps();
+  while (progress_.sealed.has_value() && !pending_.empty()) {
+    const raft::Index sealed(progress_.sealed->position.index);
+    if (sealed + 1 < parts_.log->first_index()) return BreakChain(absl::NotFoundError("the log has been truncated"));
+    if (!HasRoomForPiece() || (!everything && parts_.log->BytesAfter(sealed) < options_.piece_bytes)) return;
+    const absl::Status status = SealPiece();
+    seal_retry_.Record(status, options_.clock->Now());
+    if (!status.ok()) return;
+    sealed_at_ = now;
+  }
+}
+
+// The spool takes at most half of what is free on the member's disk, but always one piece.
+bool Sealer::HasRoomForPiece() const {
+  const uint64_t waiting = parts_.uploader->backlog().piece_bytes;
+  return waiting == 0 || waiting < std::min(options_.backlog_bytes, options_.disk_room());
+}
+
+absl::Status Sealer::FillPiece(PieceBuilder* piece, size_t* stamps) const {
+  raft::EntryId reached{raft::Term(piece->last().position.term), raft::Index(piece->last().position.index)};
+  const raft::Index last(pending_.back().moment.position.index);
+  std::vector<raft::Entry> read;
+  size_t used = 0;
+  for (const Stamp& stamp : pending_) {
+    const Position& position = stamp.moment.position;
+    if (piece->bytes() >= options_.piece_bytes && !stamp.is_idle) break;
+    while (reached.index.value() < position.index) {
+      if (used == read.size()) {
+        if (piece->bytes() > options_.piece_bytes + options_.log_hold_bytes) {
+          return absl::ResourceExhaustedError("too much was applied while the member did not archive");
+        }
+        KEEL_ASSIGN_OR_RETURN(read, parts_.log->Read(reached.index + 1, last, kLogReadBytes));
+        used = 0;
+      }
+      piece->AddEntry(read[used]);
+      reached = read[used++].id;
+    }
+    // Until the log is reset after a snapshot, it may hold uncommitted entries at these indexes.
+    if (reached.term.value() != position.term) return absl::NotFoundError("a snapshot has replaced the log");
+    piece->AddMoment(stamp.moment);
+    ++*stamps;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Sealer::SealPiece() {
+  Progress next = Current();
+  if (!next.sealed.has_value()) return absl::OkStatus();
+  PieceBuilder piece(*next.sealed);
+  size_t stamps = 0;
+  const absl::Status filled = FillPiece(&piece, &stamps);
+  if (stamps == 0) {
+    BreakChain(filled);
+    return absl::OkStatus();
+  }
+  FileHeader header{.origin = OwnOrigin(), .sequence = next.next_sequence++, .running = next.running};
+  const std::string bytes = piece.Finish(&header);
+  next.sealed = header.last;
+  Uploader::File file{.name = FileName::Of(header), .bytes = bytes.size()};
+  KEEL_RETURN_IF_ERROR(spool_.SavePiece(file.name, bytes, next));
+  progress_ = next;
+  for (size_t i = 0; i < stamps; ++i) {
+    if (!pending_[i].is_idle) file.oldest_change = std::min(file.oldest_change, pending_[i].at);
+  }
+  parts_.uploader->Add(file);
+  pending_.erase(pending_.begin(), pending_.begin() + static_cast<std::ptrdiff_t>(stamps));
+  spool_.ReplaceMoments(PendingMoments());
+  Publish();
+  return absl::OkStatus();
+}
+
+void Sealer::BreakChain(const absl::Status& why) {
+  KEEL_LOG_ERROR("the archive has a gap: entries are no longer in the log; a new base snapshot closes the gap",
+                 {{"after", MomentText(progress_.sealed.value_or(Moment()))}, {"reason", std::string(why.message())}});
+  ++gaps_;
+  progress_.sealed.reset();
+  progress_.needs_base = true;
+  if (pending_.empty()) return;
+  absl::MutexLock lock(&mu_);
+  without_base_since_ = std::min(without_base_since_, pending_.front().at);
+}
+
+void Sealer::StartJob() {
+  if (parts_.uploader->TakeLoss()) {
+    ++gaps_;
+    progress_.needs_base = true;
+  }
+  const absl::Time now = options_.clock->Now();
+  const absl::Time time_of_day = options_.time_of_day();
+  const absl::Duration running = Current().running;
+  const absl::Duration base_age = std::max(running - progress_.running_at_base, time_of_day - progress_.base_taken);
+  if (progress_.needs_base || base_age >= options_.base_interval) TakeCheckpointIfPossible();
+  BaseWriter::Job job{.base = std::exchange(checkpoint_, std::nullopt)};
+  if (job.base.has_value()) {
+    job.base->header.origin = OwnOrigin();
+    Seal(/*everything=*/true);  // Without the pieces up to it, a base looks like the end of a gap.
+  }
+  // Also without a retention period, to notice a directory that has lost its bases.
+  const bool expires = options_.retention > absl::ZeroDuration();
+  const absl::Duration period = expires ? std::min(options_.retention / 10, absl::Minutes(10)) : absl::Minutes(10);
+  if (!options_.dir.empty() && now - pruned_at_ >= period && retention_retry_.IsDue(now)) {
+    pruned_at_ = now;
+    job.retention = {.origin = OwnOrigin(),
+                     .taken_by = expires ? time_of_day - options_.retention : absl::InfinitePast(),
+                     .running_by = running - options_.retention};
+  }
+  has_job_ = job.base.has_value() || job.retention.has_value();
+  if (has_job_) parts_.base_writer->Submit(std::move(job));
+}
+
+void Sealer::TakeCheckpointIfPossible() {
+  if (checkpoint_.has_value() || parts_.uploader->backlog().has_base) return;
+  if (!base_retry_.IsDue(options_.clock->Now())) return;
+  // After a crash the state may be older than the last piece, which this archive need not have.
+  const uint64_t least = progress_.sealed.has_value() ? progress_.sealed->position.index : 1;
+  if (parts_.store->applied().index < least) return;
+  absl::StatusOr<BaseWriter::Base> base = TakeCheckpoint();
+  if (!base.ok()) return base_retry_.Record(base.status(), options_.clock->Now());
+  if (!options_.command.empty()) parts_.uploader->PauseAfter(base->header.sequence);
+  checkpoint_ = *std::move(base);
+}
+
+absl::StatusOr<BaseWriter::Base> Sealer::TakeCheckpoint() {
+  const std::string dir = absl::StrCat(options_.scratch_dir, "/archive-base");
+  KEEL_RETURN_IF_ERROR(storage::CreateDirs(options_.scratch_dir));
+  std::error_code ignored;
+  std::filesystem::remove_all(dir, ignored);
+  absl::Cleanup remove_checkpoint = [&] { std::filesystem::remove_all(dir, ignored); };
+  if (!progress_.sealed.has_value()) held_after_ = parts_.store->applied().index;
+  Moment taken{.time = absl::FromUnixMicros(absl::ToUnixMicros(options_.time_of_day()))};
+  KEEL_RETURN_IF_ERROR(parts_.store->Checkpoint(dir).status());
+  KEEL_ASSIGN_OR_RETURN(const storage::StatePoint point, storage::FileMedium()->ReadPoint(dir));
+  taken.position = {point.applied.index, point.applied.term, point.current.value(), point.hash};
+  TakeStamps();
+  const auto later = std::find_if(pending_.begin(), pending_.end(), [&](const Stamp& stamp) {
+    return stamp.moment.position.index > taken.position.index;
+  });
+  // The checkpoint may hold entries that were applied after it was asked for.
+  if (later != pending_.begin()) taken.time = std::max(taken.time, (later - 1)->moment.time);
+  if (later != pending_.end()) taken.time = std::min(taken.time, later->moment.time);
+
+  Progress next = Current();
+  const FileHeader header{.kind = FileKind::kBase,
+                          .sequence = next.next_sequence++,
+                          .first = taken,
+                          .last = taken,
+                          .earliest = taken.time,
+                          .latest = taken.time,
+                          .running = next.running};
+  const bool begins_chain = !next.sealed.has_value();
+  if (begins_chain) next.sealed = taken;
+  KEEL_RETURN_IF_ERROR(spool_.Save(next));
+  progress_ = next;
+  if (begins_chain) pending_.erase(pending_.begin(), later);
+  std::move(remove_checkpoint).Cancel();
+  return BaseWriter::Base{.checkpoint_dir = dir, .header = header, .disk_room = options_.disk_room()};
+}
+
+bool Sealer::CollectJob() {
+  if (const std::optional<BaseWriter::Outcome> ended = parts_.base_writer->TakeOutcome()) {
+    has_job_ = false;
+    JobEnded(*ended);
+  }
+  return !has_job_;
+}
+
+void Sealer::JobEnded(const BaseWriter::Outcome& outcome) {
+  const absl::Time now = options_.clock->Now();
+  if (outcome.base.has_value()) {
+    base_retry_.Record(outcome.base->status(), now);
+    if (absl::IsDataLoss(outcome.base->status())) parts_.store->NoteIfDamage(outcome.base->status()).IgnoreError();
+    if (outcome.base->ok()) BaseWritten(**outcome.base);
+    parts_.uploader->ResumeAll();
+  }
+  if (!outcome.retention.has_value()) return;
+  const absl::StatusOr<Pruned>& pruned = *outcome.retention;
+  retention_retry_.Record(pruned.status(), now);
+  if (!pruned.ok()) return;
+  if (pruned->files > 0) KEEL_LOG_INFO("removed expired files from the archive", {{"files", pruned->files}});
+  if (!pruned->has_base && !progress_.needs_base) {
+    KEEL_LOG_WARN("the archive has lost this member's base snapshots; a new one is taken", {{"dir", options_.dir}});
+    progress_.needs_base = true;
+  }
+}
+
+void Sealer::BaseWritten(const FileHeader& header) {
+  const FileName name = FileName::Of(header);
+  KEEL_LOG_INFO(
+      "wrote a base snapshot for the archive",
+      {{"file", name.ToString()}, {"revision", header.first.position.revision}, {"bytes", header.body_bytes}});
+  if (!options_.command.empty()) {
+    parts_.uploader->Add({.name = name, .bytes = header.body_bytes, .oldest_change = without_base_since()});
+  }
+  // A gap that opened while this base was written needs a newer one.
+  progress_.needs_base = !progress_.sealed.has_value();
+  progress_.running_at_base = header.running;
+  progress_.base_taken = header.first.time;
+  Publish();
+  spool_.Save(Current()).IgnoreError();  // The next piece saves the progress, too, and reports a failure.
+}
+
+}  // namespace keel::server::archive

@@ -1,0 +1,47 @@
+#include "server/upkeep/disk_watch.h"
+
+#include "base/log.h"
+
+namespace keel::server {
+
+SpaceAlarm::DiskState DiskWatch::Poll() {
+  const raft::Room room = look_();
+  if (room != room_) node_.ReportRoom(room);
+  room_ = room;
+  // As of the raft thread's last turn, which may have been before the report.
+  const raft::Need need = room == raft::Room::kEnough ? raft::Need::kUnsaid : node_.status().core.need;
+  NoteNeed(need);
+  if (room == raft::Room::kEnough) return SpaceAlarm::DiskState::kHasRoom;
+  return need == raft::Need::kNeeded ? SpaceAlarm::DiskState::kLowAndNeeded : SpaceAlarm::DiskState::kLow;
+}
+
+void DiskWatch::NoteNeed(raft::Need need) {
+  if (room_ == noted_room_ && need == noted_need_) return;
+  if (room_ != raft::Room::kEnough && need == raft::Need::kUnsaid) return;  // The leader has yet to say.
+  if (room_ == raft::Room::kEnough) {
+    KEEL_LOG_INFO("this member has room on its disk again, and takes part in everything");
+  } else if (need == raft::Need::kNeeded) {
+    KEEL_LOG_WARN(
+        "the disk is nearly full, and the cluster cannot do without this member: only what frees room is taken");
+  } else if (room_ == raft::Room::kLow) {
+    KEEL_LOG_WARN("the disk is nearly full; the cluster does not wait for this member, which leaves leading to others");
+  } else {
+    KEEL_LOG_WARN(
+        "the disk is full; the cluster goes on without this member, which gets no more writes until there is room");
+  }
+  noted_room_ = room_;
+  noted_need_ = need;
+}
+
+std::optional<std::vector<uint64_t>> SparedMembers(const raft::Node& node, uint64_t self) {
+  if (node.leader() != raft::MemberId(self)) return std::nullopt;
+  std::vector<uint64_t> spared;
+  const raft::NodeStatus status = node.status();
+  for (const raft::MemberId observer : status.core.membership.observers) spared.push_back(observer.value());
+  for (const raft::FollowerStatus& follower : status.followers) {
+    if (follower.spared) spared.push_back(follower.id.value());
+  }
+  return spared;
+}
+
+}  // namespace keel::server
