@@ -3,7 +3,7 @@
 // Waits that end at a time, by the monotonic clock.
 //
 // Those of absl::Mutex, absl::CondVar and absl::Notification go by the wall clock: when that is set back by an hour, a
-// wait of a second lasts an hour and a second. tests/base/wall_clock_uses_test.cc keeps them out of the rooms.
+// wait of a second lasts an hour and a second. tests/unit/base/wall_clock_uses_test.cc keeps them out of the rooms.
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"

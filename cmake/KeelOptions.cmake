@@ -68,7 +68,7 @@ if(KEEL_LIBFUZZER)
   set(CMAKE_CXX_FLAGS_FUZZ "-O1 -gline-tables-only")
   # The checks of dynamic types are slow to compile and to run.
   add_compile_options(-fsanitize=fuzzer-no-link -fno-sanitize=vptr,function)
-  # tests/fuzz links parts of rooms, which needs a section for each function.
+  # tests/proof/fuzz links parts of rooms, which needs a section for each function.
   add_compile_options(-ffunction-sections -fdata-sections)
   # Some of our warnings are g++'s own, and clang reports deprecations inside libstdc++.
   add_compile_options(-Wno-unknown-warning-option -Wno-deprecated-declarations)

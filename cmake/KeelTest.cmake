@@ -96,12 +96,11 @@ function(keel_tests_need)
   endforeach()
 endfunction()
 
-# keel_test_folders(MODULE FOLDERS...): adds the folders. Their tests are labelled with MODULE and the folder's name.
-function(keel_test_folders module)
-  foreach(folder IN LISTS ARGN)
-    string(REGEX REPLACE "/.*" "" top ${folder})
-    set(keel_labels ${module} ${top})
-    list(REMOVE_DUPLICATES keel_labels)
+# keel_test_folders(PARENT FOLDERS...): adds the folders of PARENT. Each part of a folder's path is a label of its tests.
+function(keel_test_folders parent)
+  foreach(name IN LISTS ARGN)
+    cmake_path(SET folder NORMALIZE ${parent}/${name})
+    string(REPLACE "/" ";" keel_labels ${folder})
     keel_tests_need()
     add_subdirectory(${folder})
     set_property(DIRECTORY ${folder} PROPERTY LABELS ${keel_labels})

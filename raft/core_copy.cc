@@ -1,4 +1,4 @@
-// Copies of a core, and what tells its states apart: for those that explore what may happen next (tests/explorer).
+// Copies of a core, and what tells its states apart: for those that explore what may happen next (tests/proof/explorer).
 
 #include <memory>
 #include <string>

@@ -1,7 +1,7 @@
 #pragma once
 
 // Bytes that tell states apart: what a class appends of itself decides how it will behave from here on, so that two
-// states with equal bytes need be looked at only once (tests/explorer). Not stored or sent anywhere.
+// states with equal bytes need be looked at only once (tests/proof/explorer). Not stored or sent anywhere.
 //
 //   template <typename Sink> void DescribeTo(Sink& sink) const { sink(term_, vote_); }
 

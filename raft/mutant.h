@@ -1,7 +1,7 @@
 #pragma once
 
 // Planted bugs. Each is a mistake that implementations of Raft have really made, switched on by name in a build of its
-// own (tests/mutants), to prove that the tests would notice. In every other build KEEL_MUTANT(name) is the constant
+// own (tests/proof/mutants), to prove that the tests would notice. In every other build KEEL_MUTANT(name) is the constant
 // false, and the compiler leaves nothing of it.
 //
 //   if (index <= log_.commit() || (log_.TermAt(index) != term_ && !KEEL_MUTANT(kCommitOldTermByCounting))) return;

@@ -17,14 +17,18 @@ from includers import IncludeGraph
 
 BATCH_MAX = 64
 # Directories that share a batch, because they have few new files and the names in their headers do not collide.
+# Those of the tests are given without "tests/".
 SHARED_BATCHES = [
     {"base", "certificate", "raft", "storage", "client"},
-    {"tests/base", "tests/certificate", "tests/raft", "tests/sim", "tests/scenarios", "tests/log", "tests/apply"},
-    {"tests/rpc", "tests/tls", "tests/http", "tests/gateway", "tests/server", "tests/pages"},
-    {"tests/end_to_end", "tests/upgrade", "tests/wall_clock", "tests/install"},
-    {"tests/export", "tests/state", "tests/node", "tests/peer", "tests/console"},
-    {"tests/monitoring", "tests/tools", "tests/support", "tests/interop"},
-    {"tests/namespaces", "tests/services", "tests/observers", "tests/client"},
+    {"unit/base", "unit/certificate", "unit/raft", "proof/sim", "proof/scenarios", "unit/storage/log"},
+    {"proof/sim/full"},
+    {"unit/server/store", "unit/server/recipes"},
+    {"unit/server", "unit/server/frontend/etcd/gateway", "unit/tools/keeld", "cluster/pages"},
+    {"unit/server/frontend/etcd"},
+    {"cluster/end_to_end", "compat/upgrade", "cluster/wall_clock", "cluster/install"},
+    {"compat/export", "unit/storage", "unit/raft/node", "unit/server/cluster/peer", "unit/server/frontend/console"},
+    {"cluster/monitoring", "unit/tools", "support", "compat/interop"},
+    {"cluster/namespaces", "cluster/services", "cluster/observers", "unit/client"},
 ]
 FLAG = re.compile(r' (?:-D|-I|-isystem )(?:\\.|"(?:\\.|[^"])*"|\S)+')
 
@@ -44,9 +48,12 @@ def flags_of(commands: list[str]) -> list[str]:
 def group_of(file: str) -> str:
     if re.search(r"KEEL_LINT_ALONE|^int main\(", Path(file).read_text(encoding="utf-8"), re.MULTILINE):
         return file
-    top, below = Path(file).parts[:2]
-    directory = f"tests/{below}" if top == "tests" else top
-    return next((min(group) for group in SHARED_BATCHES if directory in group), directory)
+    path = Path(file)
+    for directory in path.parents:
+        for group in SHARED_BATCHES:
+            if str(directory).removeprefix("tests/") in group:
+                return min(group)
+    return "/".join(path.parent.parts[: 3 if path.parts[0] == "tests" else 1])
 
 
 def make_batches(build: Path, files: list[str]) -> list[Batch]:

@@ -7,18 +7,14 @@ if(NOT KEEL_SANITIZE)
   keel_test_program(wall-clock)
 endif()
 
-# Each line names a module and its folders.
-keel_test_folders(base support base certificate)
-keel_test_folders(raft raft node scenarios explorer mutants)
-keel_test_folders(storage log crash state import export)
-keel_test_folders(server rpc apply watch peer integrity api http gateway tls server member_crash console auth archive
-                  namespaces services monitoring)
-keel_test_folders(client client)
-keel_test_folders(tools tools document scripts)
-keel_test_folders(benchmarks bench)
-keel_test_folders(sim sim sim_full sim/main)
-keel_test_folders(cluster end_to_end observers upgrade wall_clock faults)
-keel_test_folders(compatibility differential input contract interop)
-keel_test_folders(packaging install)
-keel_test_folders(docs docs pages)
-keel_test_folders(fuzz fuzz)
+keel_test_folders(. support)
+keel_test_folders(unit base certificate raft raft/node client benchmarks scripts docs)
+keel_test_folders(unit/storage log state import)
+keel_test_folders(unit/server transport/net transport/rpc transport/http cluster cluster/peer cluster/integrity
+                  store store/auth store/watch recipes upkeep frontend/etcd frontend/etcd/gateway frontend/console
+                  frontend/ops member)
+keel_test_folders(unit/tools keeld keelctl document)
+keel_test_folders(cluster end_to_end archive auth console input install monitoring namespaces observers pages services
+                  wall_clock)
+keel_test_folders(proof scenarios explorer mutants sim sim/full sim/main crash member_crash faults fuzz)
+keel_test_folders(compat differential contract interop upgrade export)

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests" / "console"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/cluster/console"))
 from browser import Browser  # type: ignore[import-not-found]
 from members import Cluster  # type: ignore[import-not-found]
 

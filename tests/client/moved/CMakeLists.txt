@@ -1,3 +1,0 @@
-# A process of its own: gRPC is told how to look names up before it begins.
-keel_test(moved_member_test PROGRAM moved-member LIBS keel_client keel_local_cluster DEPENDS keeld)
-target_sources(moved_member_test_cases PRIVATE ../../peer/fake_names.cc)

@@ -1,0 +1,402 @@
+// What reaches the archive, whatever happens to the member, the archive and the command.
+
+#include <filesystem>
+#include <fstream>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/retention.h"
+#include "tests/cluster/archive/rig.h"
+
+namespace keel::server::archive {
+namespace {
+
+namespace fs = std::filesystem;
+
+using ArchiverTest = ArchiveTest;
+
+TEST_F(ArchiverTest, AChangeIsInTheArchiveWithinTenSeconds) {
+  StartWithBase();
+  EXPECT_EQ(n1_.archiver->stats().lag, absl::ZeroDuration());
+  EXPECT_EQ(n1_.archiver->stats().last_base, OnlyHistory().files.front().header.first.time);
+  std::vector<uint64_t> written;
+  for (size_t second = 0; second < 35; ++second) {
+    written.push_back(Write("k"));
+    n1_.Run(absl::Seconds(1));
+    EXPECT_LE(n1_.archiver->stats().lag, absl::Seconds(10));
+    if (second >= 9) {
+      EXPECT_GE(OnlyHistory().files.back().name.last_index, written[second - 9]);
+    }
+  }
+  EXPECT_THAT(Files(".piece"), SizeIs(testing::Le(5)));
+  EXPECT_GT(n1_.archiver->stats().lag, absl::ZeroDuration());
+  n1_.Stop();
+  ExpectRestores(ToEnd(), written.back());
+  for (const std::string& path : Files("")) {
+    EXPECT_EQ(fs::status(path).permissions(), fs::perms::owner_read | fs::perms::owner_write) << path;
+  }
+  EXPECT_EQ(fs::status(archive_).permissions(), fs::perms::owner_all);
+  EXPECT_EQ(fs::status(n1_.options.spool_dir()).permissions(), fs::perms::owner_all);
+}
+
+TEST_F(ArchiverTest, TheWindowBeginsBeforeTheFirstWrite) {
+  n1_.Start();
+  const uint64_t first = Write("k", "1");
+  Write("k", "2");
+  n1_.Poll();
+  ExpectRestores(ToRevision{2}, first);
+}
+
+TEST_F(ArchiverTest, TheWindowOfAnIdleClusterGrowsOnlyWhileTheMemberHearsFromIt) {
+  StartWithBase();
+  const uint64_t index = Write("k");
+  n1_.Run(absl::Minutes(1));
+  ExpectRestores(ToTime{world_.time_of_day() - absl::Seconds(10)}, index);
+  n1_.is_connected = false;
+  n1_.Run(absl::Minutes(1));
+  EXPECT_THAT(Refusal(ToTime{world_.time_of_day() - absl::Seconds(50)}), HasSubstr("is after the archive ends"));
+}
+
+TEST_F(ArchiverTest, ALargePieceIsSealedEarly) {
+  n1_.options.piece_bytes = 10'000;
+  StartWithBase();
+  for (int i = 0; i < 30; ++i) Write("k", std::string(1000, 'v'));
+  n1_.Poll();
+  EXPECT_GE(OnlyHistory().files.back().name.last_index, world_.last_index() - 10);
+  for (const std::string& piece : Files(".piece")) EXPECT_LT(fs::file_size(piece), 12'000u);
+}
+
+TEST_F(ArchiverTest, AKillLosesNeitherEntriesNorTheirTimes) {
+  StartWithBase();
+  const uint64_t kept = Write("k");
+  n1_.Run(absl::Seconds(2));
+  const absl::Time between = world_.time_of_day() - absl::Seconds(1);
+  Write(DeleteOf("k"));
+  n1_.Poll();
+  Write("its time is lost");
+  ASSERT_LT(OnlyHistory().files.back().name.last_index, kept);
+  n1_.Kill();
+  world_.clock.Advance(absl::Hours(1));
+  n1_.Start();
+  n1_.Run(absl::Seconds(1));
+  ExpectRestores(ToTime{between}, kept);
+  ExpectRestores(ToEnd(), world_.last_index());
+  EXPECT_THAT(Files(".base"), SizeIs(1));
+}
+
+// One round for every change that the archiver makes to a disk, from its first start on.
+class KillSweepTest : public ::testing::TestWithParam<bool> {
+ protected:
+  class Round : public ArchiveTest {
+   public:
+    void TestBody() override {}
+
+    // False: the archiver was done before the kill.
+    bool KillAfter(int changes, bool through_command) {
+      if (through_command) {
+        fs::create_directory(archive_);
+        n1_.options.dir = "";
+        n1_.options.command = "cp %p ../archive/%f";
+      } else {
+        n1_.disk.other_file_system = archive_;
+      }
+      n1_.disk.changes_left = changes;
+      n1_.Start();
+      n1_.Run(absl::Milliseconds(300));
+      const bool had_base = !Files(".base").empty();
+      const uint64_t first = Write("a");
+      n1_.Run(absl::Seconds(10));
+      Write("b");
+      const bool was_killed = n1_.disk.is_dead();
+      n1_.Kill();
+      n1_.Start();
+      Write("c");
+      n1_.Run(absl::Seconds(11));
+
+      const History history = OnlyHistory();
+      const Coverage coverage = CoverageOf(history);
+      EXPECT_THAT(coverage.windows, SizeIs(1));
+      EXPECT_FALSE(coverage.has_unreachable_end);
+      for (const ArchiveFile& file : history.files) EXPECT_EQ(file.problem, absl::OkStatus());
+      EXPECT_TRUE(!had_base || coverage.windows.at(0).from.position.index < first);
+      EXPECT_THAT(Files(".partial"), IsEmpty());
+      EXPECT_THAT(*n1_.disk.List(n1_.options.spool_dir()), ElementsAre("PROGRESS", "TIMES"));
+      EXPECT_EQ(n1_.archiver->stats().lag, absl::ZeroDuration());
+      if (had_base) ExpectRestores(ToRevision{3}, first + 2);
+      return was_killed;
+    }
+  };
+};
+
+TEST_P(KillSweepTest, NoEntryIsLostAndNoGapOpens) {
+  int changes = 0;
+  for (bool was_killed = true; was_killed && !HasFailure(); ++changes) {
+    SCOPED_TRACE(changes);
+    was_killed = Round().KillAfter(changes, GetParam());
+  }
+  EXPECT_GT(changes, 20);
+}
+INSTANTIATE_TEST_SUITE_P(DirectoryAndCommand, KillSweepTest, ::testing::Bool());
+
+TEST_F(ArchiverTest, AFullArchiveDelaysPiecesButLosesNone) {
+  n1_.disk.other_file_system = archive_;
+  StartWithBase();
+  n1_.disk.full_dir = archive_;
+  const size_t files = Files("").size();
+  for (int i = 0; i < 10; ++i) {
+    Write(absl::StrCat("k", i), std::string(8000, 'v'));
+    n1_.Run(absl::Seconds(10));
+    n1_.TruncateLog();
+  }
+  ASSERT_GT(n1_.log->first_index(), raft::Index(5));
+  EXPECT_THAT(Files(""), SizeIs(files));
+  ArchiveStats stats = n1_.archiver->stats();
+  EXPECT_EQ(stats.lag, absl::Seconds(100));
+  EXPECT_GT(stats.failures, 10u);
+  EXPECT_GT(stats.backlog_bytes, 80'000u);
+
+  n1_.Stop();
+  n1_.Start();
+  n1_.Poll();
+  EXPECT_GE(n1_.archiver->stats().lag, absl::Seconds(100));
+  n1_.disk.full_dir = "";
+  n1_.Run(absl::Seconds(10));
+  stats = n1_.archiver->stats();
+  EXPECT_EQ(stats.lag, absl::ZeroDuration());
+  EXPECT_EQ(stats.backlog_bytes, 0u);
+  EXPECT_THAT(Files(".base"), SizeIs(1));
+  ExpectRestores(ToEnd(), world_.last_index());
+}
+
+TEST_F(ArchiverTest, AFirstBaseThatFailsCountsAsLagUntilItIsStored) {
+  n1_.disk.other_file_system = n1_.disk.full_dir = archive_;
+  n1_.Start();
+  n1_.Run(absl::Minutes(1));
+  EXPECT_EQ(n1_.archiver->stats().lag, absl::Minutes(1));
+  EXPECT_EQ(n1_.archiver->stats().last_base, absl::UnixEpoch());
+  n1_.disk.full_dir = "";
+  n1_.Run(absl::Seconds(70));
+  EXPECT_EQ(n1_.archiver->stats().lag, absl::ZeroDuration());
+  ExpectRestores(ToEnd(), world_.last_index());
+}
+
+TEST_F(ArchiverTest, TheLogIsKeptUntilItsEntriesAreInAPiece) {
+  StartWithBase();
+  n1_.disk.full_dir = n1_.options.spool_dir();
+  for (int i = 0; i < 20; ++i) Write("k", std::string(8000, 'v'));
+  n1_.Run(absl::Seconds(20));
+  n1_.TruncateLog();
+  EXPECT_EQ(n1_.log->first_index(), raft::Index(2));
+  n1_.disk.full_dir = "";
+  n1_.Run(absl::Seconds(10));
+  n1_.TruncateLog();
+  EXPECT_GT(n1_.log->first_index(), raft::Index(15));
+  ExpectRestores(ToEnd(), world_.last_index());
+}
+
+TEST_F(ArchiverTest, BeyondItsBoundsTheArchiverLetsTheLogGoAndTakesANewBase) {
+  n1_.disk.other_file_system = archive_;
+  n1_.options.backlog_bytes = 30'000;
+  n1_.options.piece_bytes = 10'000;
+  n1_.options.log_hold_bytes = 50'000;
+  StartWithBase();
+  n1_.disk.full_dir = archive_;
+  const uint64_t early = Write("early");
+  int64_t lost_revision = 0;
+  for (int i = 0; i < 30; ++i) {
+    Write("k", std::string(8000, 'v'));
+    if (i == 10) lost_revision = world_.revision();
+    n1_.Run(absl::Seconds(10));
+    n1_.TruncateLog();
+    EXPECT_LE(n1_.archiver->stats().backlog_bytes, 30'000u + 20'480);
+    EXPECT_LE(n1_.log->BytesAfter(raft::Index(0)), 50'000u + 32'768);
+  }
+  EXPECT_EQ(n1_.archiver->stats().lag, absl::Seconds(300));
+  n1_.disk.full_dir = "";
+  n1_.Run(absl::Seconds(70));
+  EXPECT_EQ(n1_.archiver->stats().lag, absl::ZeroDuration());
+  EXPECT_THAT(CoverageOf(OnlyHistory()).windows, SizeIs(2));
+  ExpectRestores(ToRevision{2}, early);
+  EXPECT_THAT(Refusal(ToRevision{lost_revision}), HasSubstr("the archive has a gap after revision"));
+  ExpectRestores(ToEnd(), world_.last_index());
+}
+
+TEST_F(ArchiverTest, TheSpoolLeavesRoomOnTheMembersDisk) {
+  n1_.disk.other_file_system = archive_;
+  uint64_t room = 1u << 30;
+  n1_.options.disk_room = [&room] { return room; };
+  StartWithBase();
+  room = 0;
+  Write("k");
+  n1_.Run(absl::Seconds(10));
+  ExpectRestores(ToEnd(), world_.last_index());
+  n1_.disk.full_dir = archive_;
+  for (int i = 0; i < 5; ++i) {
+    Write("k");
+    n1_.Run(absl::Seconds(10));
+  }
+  EXPECT_EQ(n1_.archiver->stats().backlog_bytes, 4096u);
+}
+
+TEST_F(ArchiverTest, ASnapshotLeavesAGapThatANewBaseCloses) {
+  TestMember leader(&world_, 2, 0xd2);
+  leader.Start();
+  StartWithBase();
+  const uint64_t before = Write("before");
+  // A deposed leader's entries, at indexes that the snapshot covers.
+  for (uint64_t index = before + 1; index < before + 10; ++index) {
+    ASSERT_OK(n1_.log->Append({.entries = {{.id = {raft::Term(world_.term), raft::Index(index)},
+                                            .type = raft::EntryType::kCommand,
+                                            .payload = raft::Payload(PutOf("uncommitted", "").SerializeAsString())}}}));
+  }
+  world_.NewTerm();
+  world_.Commit(PutOf("missed", "1"));
+  const uint64_t snapshot = world_.Commit(PutOf("missed", "2"));
+  leader.CatchUp();
+  n1_.InstallSnapshotOf(&leader);
+  n1_.Run(absl::Seconds(10));
+  ASSERT_OK(n1_.log->ResetTo({raft::Term(world_.term), raft::Index(snapshot)}));
+  Write("after");
+  n1_.Run(absl::Seconds(10));
+  ExpectRestores(ToRevision{2}, before);
+  EXPECT_THAT(Refusal(ToRevision{3}), AllOf(HasSubstr("gap after revision 2"), HasSubstr("until revision 4")));
+  ExpectRestores(ToRevision{4}, snapshot);
+  EXPECT_EQ(n1_.archiver->stats().failures, 1u);
+  ExpectRestores(ToEnd(), world_.last_index());
+}
+
+TEST_F(ArchiverTest, TheCommandGetsEachFileInOrderUntilItSucceeds) {
+  n1_.options.dir = "";
+  n1_.options.command = "echo %f >> ../tried && test -d ../archive && cp %p ../archive/%f";
+  n1_.Start();
+  n1_.Run(absl::Seconds(1));
+  for (int i = 0; i < 3; ++i) {
+    Write("k");
+    n1_.Run(absl::Seconds(10));
+  }
+  const uint64_t failures = n1_.archiver->stats().failures;
+  EXPECT_GT(failures, 5u);
+  EXPECT_EQ(n1_.archiver->stats().last_base, absl::UnixEpoch());
+  fs::create_directory(archive_);
+  n1_.Run(absl::Seconds(6));
+  EXPECT_NE(n1_.archiver->stats().last_base, absl::UnixEpoch());
+  ExpectRestores(ToEnd(), world_.last_index());
+
+  std::vector<std::string> tried = absl::StrSplit(*ReadFileBytes(world_.dir / "tried"), '\n', absl::SkipEmpty());
+  EXPECT_EQ(tried.size(), failures + Files("").size());
+  tried.erase(std::unique(tried.begin(), tried.end()), tried.end());
+  EXPECT_EQ(tried, *n1_.disk.List(archive_));
+}
+
+TEST_F(ArchiverTest, AnotherOrAnEmptiedArchiveGetsANewBase) {
+  n1_.options.dir = world_.dir / "first";
+  n1_.Start();
+  Write("in a piece of the first archive, and not in the state that the kill leaves");
+  n1_.Run(absl::Seconds(1));
+  n1_.Kill();
+  n1_.options.dir = archive_;
+  StartWithBase();
+  ExpectRestores(ToEnd(), world_.last_index());
+  fs::remove_all(archive_);
+  Write("k");
+  n1_.Run(absl::Minutes(11));
+  ExpectRestores(ToEnd(), world_.last_index());
+}
+
+TEST_F(ArchiverTest, ALostSpoolCostsAGapAndANewBase) {
+  n1_.disk.other_file_system = archive_;
+  StartWithBase();
+  for (const bool while_running : {true, false}) {
+    n1_.disk.full_dir = archive_;
+    Write("k");
+    n1_.Run(absl::Seconds(10));
+    if (!while_running) n1_.Stop();
+    fs::remove_all(n1_.options.spool_dir());
+    n1_.disk.full_dir = "";
+    if (!while_running) n1_.Start();
+    Write("k");
+    n1_.Run(absl::Seconds(20));
+    ExpectRestores(ToEnd(), world_.last_index());
+  }
+}
+
+class RetentionTest : public ArchiveTest {
+ protected:
+  RetentionTest() {
+    n1_.options.base_interval = absl::Minutes(1);
+    n1_.options.retention = absl::Seconds(150);
+  }
+
+  // Writes every ten seconds, and notes the index for a time in between.
+  void RunFor(int steps, const std::vector<TestMember*>& members) {
+    for (int i = 0; i < steps; ++i) {
+      index_at_[world_.time_of_day() + absl::Seconds(5)] = world_.Commit(PutOf("k", absl::StrCat(i)));
+      RunAll(members, absl::Seconds(10));
+    }
+  }
+  absl::Duration WindowAge() const {
+    const Coverage coverage = CoverageOf(OnlyHistory());
+    EXPECT_THAT(coverage.windows, SizeIs(1));
+    return world_.time_of_day() - coverage.windows.at(0).from.time;
+  }
+
+  std::map<absl::Time, uint64_t> index_at_;
+};
+
+TEST_F(RetentionTest, KeepsThePromisedWindowAndLittleMore) {
+  StartWithBase();
+  RunFor(15, {&n1_});
+  for (int i = 0; i < 20; ++i) {
+    RunFor(1, {&n1_});
+    EXPECT_GE(WindowAge(), absl::Seconds(150));
+    EXPECT_LE(WindowAge(), absl::Seconds(150 + 60 + 16));
+    const auto& [time, index] = *index_at_.lower_bound(world_.time_of_day() - absl::Seconds(150));
+    if (i % 4 == 0) ExpectRestores(ToTime{time}, index);
+  }
+  EXPECT_THAT(Files(".piece"), SizeIs(testing::Le(30)));
+}
+
+TEST_F(RetentionTest, AClockThatJumpsForwardRemovesNothing) {
+  StartWithBase();
+  RunFor(10, {&n1_});
+  n1_.clock_error = absl::Hours(24 * 365);
+  RunFor(3, {&n1_});
+  ExpectRestores(ToTime{index_at_.begin()->first}, index_at_.begin()->second);
+}
+
+TEST_F(RetentionTest, DoesNotRelyOnADamagedBase) {
+  StartWithBase();
+  RunFor(7, {&n1_});
+  FlipByte(Files(".base").at(1), -600);
+  RunFor(18, {&n1_});
+  EXPECT_GE(WindowAge(), absl::Seconds(250));
+  RunFor(5, {&n1_});
+  EXPECT_LT(WindowAge(), absl::Seconds(200));
+}
+
+TEST_F(RetentionTest, RemovesFilesOfFormerMembersOnly) {
+  TestMember keeps_all(&world_, 2, 0xd2);
+  TestMember leaves(&world_, 3, 0xd3);
+  for (TestMember* member : {&n1_, &keeps_all, &leaves}) member->Start();
+  RunFor(8, {&n1_, &keeps_all, &leaves});
+  world_.RemoveThirdMember();
+  RunFor(25, {&n1_, &keeps_all});
+  EXPECT_THAT(MemberNames(OnlyHistory()), ElementsAre("n1", "n2"));
+  EXPECT_GT(WindowAge(), absl::Seconds(325));
+}
+
+TEST_F(RetentionTest, PruneAppliesTheRuleToWhatACommandStored) {
+  n1_.options.retention = absl::ZeroDuration();
+  StartWithBase();
+  RunFor(30, {&n1_});
+  EXPECT_GT(WindowAge(), absl::Seconds(300));
+  EXPECT_GT(PruneArchive(archive_, world_.time_of_day() - absl::Seconds(100)).value_or(0), 20u);
+  EXPECT_THAT(WindowAge(), AllOf(testing::Ge(absl::Seconds(100)), testing::Le(absl::Seconds(160))));
+  ASSERT_OK(PruneArchive(archive_, absl::InfiniteFuture()));
+  EXPECT_THAT(Files(".base"), SizeIs(1));
+  ExpectRestores(ToEnd(), world_.last_index());
+}
+
+}  // namespace
+}  // namespace keel::server::archive

@@ -1,0 +1,210 @@
+// Members that come back under another address, as containers do: their directories say who they are.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <signal.h>
+
+#include <map>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/time/clock.h"
+#include "base/check.h"
+#include "keel/client.h"
+#include "tests/cluster/end_to_end/fixture.h"
+#include "tools/local_cluster/free_port.h"
+
+namespace keel::test {
+namespace {
+
+constexpr absl::Duration kMovePatience = absl::Seconds(60);
+
+class MovedMembersTest : public ClusterTest {
+ protected:
+  void Begin(int members) {
+    StartCluster(members);
+    for (int i = 0; i < members; ++i) at_[i] = cluster_->peer_url(i);
+    client_ = Connect();
+    ASSERT_TRUE(client_->kv().Put("k", "v").ok());
+  }
+  static std::string FreeUrl() {
+    const auto port = tools::FreePort();
+    KEEL_CHECK_OK(port);
+    return absl::StrCat("http://127.0.0.1:", *port);
+  }
+
+  // As the flags of a cluster that is being started for the first time would say it, with the addresses of now.
+  std::vector<std::string> FlagsNow(int member) {
+    std::vector<std::string> all;
+    for (const auto& [i, url] : at_) all.push_back(absl::StrCat(cluster_->name(i), "=", url));
+    return {"--listen-peer-urls=" + at_[member], "--initial-advertise-peer-urls=" + at_[member],
+            "--initial-cluster=" + absl::StrJoin(all, ",")};
+  }
+  void StartMoved(int member, std::vector<std::string> more = {}) {
+    std::vector<std::string> flags = FlagsNow(member);
+    flags.insert(flags.end(), more.begin(), more.end());
+    cluster_->SetFlags(member, flags);
+    ASSERT_TRUE(cluster_->Start(member).ok());
+  }
+
+  // Whether the list of members comes to have everybody where he is.
+  void ExpectListed(const std::map<int, std::string>& want) {
+    std::map<std::string, std::string> wanted;
+    for (const auto& [i, url] : want) wanted[cluster_->name(i)] = url;
+    std::map<std::string, std::string> listed;
+    const absl::Time deadline = absl::Now() + kMovePatience;
+    while (listed != wanted && absl::Now() < deadline) {
+      const auto list = client_->cluster().List();
+      if (!list.ok()) continue;
+      listed.clear();
+      for (const Member& member : list->members) listed[member.name] = absl::StrJoin(member.peer_urls, ",");
+    }
+    EXPECT_EQ(listed, wanted);
+  }
+  void ExpectServing(int member) {
+    EXPECT_TRUE(Healthy(member, kMovePatience)) << cluster_->name(member);
+    auto client = Client::Create({.endpoints = {cluster_->endpoint(member)}, .timeout = absl::Seconds(10)});
+    ASSERT_TRUE(client.ok());
+    const auto got = (*client)->kv().Get("k");
+    ASSERT_TRUE(got.ok()) << got.status();
+    ASSERT_EQ(got->kvs.size(), 1u);
+    EXPECT_EQ(got->kvs[0].value, "v");
+  }
+
+  std::map<int, std::string> at_;  // Where each member is from its next start on.
+  std::unique_ptr<Client> client_;
+};
+
+TEST_F(MovedMembersTest, OneOfThreeComesBackElsewhere) {
+  Begin(3);
+  for (const int moved : {0, 1}) {
+    SCOPED_TRACE(cluster_->name(moved));
+    cluster_->Kill(moved);
+    at_[moved] = FreeUrl();
+    StartMoved(moved);
+    ExpectServing(moved);
+    ExpectListed(at_);
+  }
+  // The new addresses are those by which they find each other from now on.
+  for (int i = 0; i < 3; ++i) cluster_->Kill(i);
+  for (int i = 0; i < 3; ++i) ASSERT_TRUE(cluster_->Start(i).ok());
+  for (int i = 0; i < 3; ++i) ExpectServing(i);
+  ExpectListed(at_);
+}
+
+TEST_F(MovedMembersTest, AllComeBackElsewhereAtOnce) {
+  Begin(3);
+  for (int i = 0; i < 3; ++i) cluster_->Kill(i);
+  for (int i = 0; i < 3; ++i) at_[i] = FreeUrl();
+  for (int i = 0; i < 3; ++i) StartMoved(i);
+  for (int i = 0; i < 3; ++i) ExpectServing(i);
+  ExpectListed(at_);
+}
+
+TEST_F(MovedMembersTest, AMovedMemberFindsALeaderThatMovedWhileItWasDown) {
+  Begin(3);
+  // --initial-cluster stays as it was, so no flag says where the other one is.
+  const auto move = [&](int member) {
+    at_[member] = FreeUrl();
+    cluster_->SetFlags(member, {"--listen-peer-urls=" + at_[member], "--initial-advertise-peer-urls=" + at_[member]});
+    ASSERT_TRUE(cluster_->Start(member).ok());
+    ExpectServing(member);
+    ExpectListed(at_);
+  };
+  cluster_->Kill(2);
+  cluster_->Kill(0);
+  move(0);
+  MakeLeader(*client_, 0);
+  move(2);
+}
+
+TEST_F(MovedMembersTest, TwoExchangeTheirAddresses) {
+  Begin(3);
+  for (const int i : {0, 1}) cluster_->Kill(i);
+  std::swap(at_[0], at_[1]);
+  for (const int i : {0, 1}) StartMoved(i);
+  for (int i = 0; i < 3; ++i) ExpectServing(i);
+  ExpectListed(at_);
+}
+
+TEST_F(MovedMembersTest, AMemberAloneComesBackElsewhere) {
+  Begin(1);
+  cluster_->Kill(0);
+  at_[0] = FreeUrl();
+  StartMoved(0);
+  ExpectServing(0);
+  ExpectListed(at_);
+}
+
+TEST_F(MovedMembersTest, ASurvivorGoesOnAloneElsewhere) {
+  Begin(3);
+  ExpectEqualHashes();
+  for (int i = 0; i < 3; ++i) cluster_->Kill(i);
+  at_[2] = FreeUrl();
+  StartMoved(2, {"--force-new-cluster"});
+  ExpectServing(2);
+  ExpectListed({{2, at_[2]}});
+}
+
+TEST_F(MovedMembersTest, AMemberThatKeepsTheOthersOutSaysSo) {
+  Begin(3);
+  const auto await_log = [&](const char* text) {
+    const absl::Time deadline = absl::Now() + kMovePatience;
+    const std::string log = cluster_->name(0) + ".log";
+    while (!absl::StrContains(Read(log), text) && absl::Now() < deadline) {
+    }
+    EXPECT_THAT(Read(log), ::testing::HasSubstr(text));
+  };
+  cluster_->Kill(0);
+  cluster_->SetFlags(0, {"--listen-peer-urls=" + FreeUrl()});
+  ASSERT_TRUE(cluster_->Start(0).ok());
+  await_log("this member does not listen at");
+  await_log("none has come to");
+
+  // The list does not follow flags that are wrong.
+  cluster_->Kill(0);
+  cluster_->SetFlags(0, {"--initial-advertise-peer-urls=" + FreeUrl()});
+  ASSERT_TRUE(cluster_->Start(0).ok());
+  ExpectServing(0);
+  cluster_->Signal(0, SIGTERM);  // It has settled its address by now or never will.
+  cluster_->process(0).Wait(kMovePatience);
+  ExpectListed(at_);
+}
+
+TEST_F(MovedMembersTest, FlagsOfBeforeAnUpdateOfTheListCount) {
+  Begin(3);
+  const auto list = client_->cluster().List();
+  ASSERT_TRUE(list.ok()) << list.status();
+  const auto first = std::find_if(list->members.begin(), list->members.end(),
+                                  [&](const Member& member) { return member.name == cluster_->name(0); });
+  ASSERT_NE(first, list->members.end());
+  const std::string both[] = {FreeUrl(), FreeUrl()};
+  // Nobody listens there; the operator has changed his mind, and starts it as before.
+  ASSERT_TRUE(client_->cluster().Update(first->id, {both[0]}).ok());
+  cluster_->Kill(0);
+  ASSERT_TRUE(cluster_->Start(0).ok());
+  ExpectServing(0);
+  ExpectListed(at_);
+
+  // A second address of the member's, named in the list on purpose: it stays.
+  const std::string listens = absl::StrCat("--listen-peer-urls=", at_[0], ",", both[1]);
+  cluster_->Kill(0);
+  cluster_->SetFlags(0, {listens});
+  ASSERT_TRUE(cluster_->Start(0).ok());
+  ExpectServing(0);
+  ASSERT_TRUE(client_->cluster().Update(first->id, {both[1]}).ok());
+  cluster_->Kill(0);
+  ASSERT_TRUE(cluster_->Start(0).ok());
+  ExpectServing(0);
+  cluster_->Signal(0, SIGTERM);  // It has settled its address by now or never will.
+  cluster_->process(0).Wait(kMovePatience);
+  ASSERT_TRUE(cluster_->Start(0).ok());
+  ExpectServing(0);
+  std::map<int, std::string> want = at_;
+  want[0] = both[1];
+  ExpectListed(want);
+}
+
+}  // namespace
+}  // namespace keel::test

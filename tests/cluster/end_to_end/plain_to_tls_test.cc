@@ -1,0 +1,87 @@
+// Members that speak plain text change to TLS one after the other, as docs/tls.md says, while clients write.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <signal.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/time/clock.h"
+#include "keel/client.h"
+#include "tests/cluster/end_to_end/fixture.h"
+#include "tests/cluster/end_to_end/writers.h"
+
+namespace keel::test {
+namespace {
+
+class PlainToTlsTest : public ClusterTest {
+ protected:
+  void Cert(const std::vector<std::string>& words) {
+    std::vector<std::string> command = {KEELCTL_PATH, "cert"};
+    command.insert(command.end(), words.begin(), words.end());
+    command.push_back("--dir=" + certs_);
+    const auto made = tools::RunCommand({.argv = command}, absl::Seconds(30));
+    ASSERT_TRUE(made.ok() && made->exit_code == 0) << made->err;
+  }
+  // The files alone change nothing that is heard, and are what the member needs to call others.
+  std::vector<std::string> Files(int member) const {
+    const std::string own = absl::StrCat(certs_, "/", cluster_->name(member));
+    return {"--peer-cert-file=" + own + ".crt", "--peer-key-file=" + own + ".key",
+            "--peer-trusted-ca-file=" + certs_ + "/ca.crt"};
+  }
+  std::string SecureUrl(int member) const {
+    return absl::StrReplaceAll(cluster_->peer_url(member), {{"http://", "https://"}});
+  }
+  void Restart(int member, const std::vector<std::string>& flags) {
+    cluster_->SetFlags(member, flags);
+    cluster_->Signal(member, SIGTERM);
+    cluster_->process(member).Wait(absl::Seconds(30));
+    ASSERT_TRUE(cluster_->Start(member).ok());
+    ASSERT_TRUE(Healthy(member, absl::Seconds(60))) << cluster_->LogTails();
+  }
+
+  const std::string certs_ = dir_.path() + "/certs";
+};
+
+TEST_F(PlainToTlsTest, MembersChangeOneAfterTheOther) {
+  StartCluster();
+  Cert({"ca"});
+  for (int i = 0; i < cluster_->size(); ++i) Cert({"member", cluster_->name(i)});
+  std::vector<std::string> endpoints;
+  endpoints.reserve(cluster_->size());
+  for (int i = 0; i < cluster_->size(); ++i) endpoints.push_back(cluster_->endpoint(i));
+  const auto client = Client::Create({.endpoints = endpoints, .timeout = absl::Seconds(5)});
+  ASSERT_TRUE(client.ok());
+  Writers writers(**client, 2);
+
+  for (int i = 0; i < cluster_->size(); ++i) Restart(i, Files(i));
+  for (int i = 0; i < cluster_->size(); ++i) {
+    std::vector<std::string> flags = Files(i);
+    flags.push_back("--listen-peer-urls=" + SecureUrl(i));
+    flags.push_back("--initial-advertise-peer-urls=" + SecureUrl(i));
+    Restart(i, flags);
+    ASSERT_TRUE(writers.AwaitMore(20)) << cluster_->LogTails();
+  }
+  writers.Stop();
+  ExpectAllPresent(**client, writers.acknowledged());
+
+  // The list of members follows by itself.
+  const absl::Time deadline = absl::Now() + absl::Seconds(60);
+  size_t secure = 0;
+  while (secure < endpoints.size()) {
+    ASSERT_LT(absl::Now(), deadline) << cluster_->LogTails();
+    const auto members = (*client)->cluster().List();
+    secure = 0;
+    if (!members.ok()) continue;
+    for (const auto& member : members->members) {
+      if (member.peer_urls.front().rfind("https://", 0) == 0) ++secure;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace keel::test

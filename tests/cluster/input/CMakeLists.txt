@@ -1,0 +1,8 @@
+# Guards and input, tried on processes as an administrator would. The C++ file tests the pure parts behind them.
+find_program(KEEL_PYTHON3 python3 REQUIRED)
+keel_tests_need(keeld keelctl)
+foreach(subject access keelctl mounts parity shares start)
+  add_test(NAME Input.${subject} COMMAND ${KEEL_PYTHON3} -B -m unittest -v ${subject}_test)
+  set_tests_properties(Input.${subject} PROPERTIES TIMEOUT 900 COST 60 SKIP_REGULAR_EXPRESSION "OK \\(skipped="
+    ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR};KEELD=$<TARGET_FILE:keeld>;KEELCTL=$<TARGET_FILE:keelctl>")
+endforeach()

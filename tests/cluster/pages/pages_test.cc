@@ -1,0 +1,145 @@
+// The front page and the operator's manuals, as somebody follows them: every shell block, one after the
+// other, in one shell and in an empty directory.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <fstream>
+#include <iostream>
+#include <iterator>
+#include <optional>
+#include <regex>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "tests/cluster/pages/private_network.h"
+#include "tests/cluster/pages/shell_blocks.h"
+#include "tests/support/paths.h"
+#include "tests/support/temp_dir.h"
+#include "tools/local_cluster/child_process.h"
+
+namespace keel::test {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+TEST(ShellBlocksTest, FindsTheCommandsAndWhyTheyAreLeftOut) {
+  const std::vector<ShellBlock> blocks = ShellBlocks(
+      "# Title\n"
+      "```sh\na\nb\n```\n"
+      "```cpp\nint c;\n```\n"
+      "<!-- not tested: it installs -->\n"
+      "```sh\nd\n```\n"
+      "<!-- not tested: far away -->\n\n"
+      "```sh\ne\n```\n");
+  ASSERT_EQ(blocks.size(), 3u);
+  EXPECT_EQ(blocks[0].line, 3);
+  EXPECT_EQ(blocks[0].text, "a\nb\n");
+  EXPECT_EQ(blocks[0].left_out, "");
+  EXPECT_EQ(blocks[1].text, "d\n");
+  EXPECT_EQ(blocks[1].left_out, "it installs");
+  EXPECT_EQ(blocks[2].text, "e\n");
+  EXPECT_EQ(blocks[2].left_out, "");
+}
+
+constexpr const char* kPages[] = {"README.md",        "docs/keelctl.md",       "docs/operations.md",
+                                  "docs/tls.md",      "docs/auth.md",          "docs/archive.md",
+                                  "docs/services.md", "docs/configuration.md", "docs/observers.md"};
+
+std::string Contents(const std::string& path) {
+  std::ifstream file(path);
+  return {std::istreambuf_iterator<char>(file), {}};
+}
+
+// What a shell runs that stops at the first command that fails, and says which.
+std::string Session(const std::string& dir) {
+  std::string script = absl::StrCat("cd ", dir, "\nset -E -o pipefail\n", R"(
+trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT
+failed() {
+  # A difference is what the page shows, and a busy machine may be worth a warning of the doctor.
+  [[ $2 =~ ^keelctl' '(diff|doctor) && $1 == 1 ]] && return
+  echo "FAILED with status $1: $2"
+  grep -H '"level":"fatal"' *.log
+  exit 1
+}
+trap 'failed $? "$BASH_COMMAND"' ERR
+sudo() { echo 'what changes the machine is to be marked as not tested'; return 1; }
+)");
+  for (const std::string page : kPages) {
+    if (page != "README.md" && page != "docs/keelctl.md") {  // Each has a cluster of its own, at the same ports.
+      absl::StrAppend(&script,
+                      "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir own && cd own\nunset ${!KEELCTL_*}\n");
+    }
+    for (const ShellBlock& block : ShellBlocks(Contents(SourcePath(page)))) {
+      const std::string place = absl::StrCat(page, ":", block.line);
+      if (block.left_out.empty()) {
+        absl::StrAppend(&script, "echo '--- ", place, "'\n", block.text);
+      } else {
+        std::cout << "not tested: " << place << ": " << block.left_out << "\n";
+      }
+    }
+  }
+  return script;
+}
+
+// Where the output of the last block that began starts in what a session said.
+size_t LastBlockStart(const std::string& said) {
+  const size_t start = said.rfind("--- docs/");
+  return start == std::string::npos ? 0 : start;
+}
+
+TEST(PagesTest, NoCommandOfTheOperationsGuideIsLeftOut) {
+  const std::vector<ShellBlock> blocks = ShellBlocks(Contents(SourcePath("docs/operations.md")));
+  EXPECT_FALSE(blocks.empty());
+  for (const ShellBlock& block : blocks) EXPECT_EQ(block.left_out, "") << "line " << block.line;
+}
+
+// An outgoing connection may hold any port from 32768 on, and a member that is to listen there then fails to start.
+TEST(PagesTest, NoAddressIsInTheEphemeralPortRange) {
+  // The last value of a shell loop; or a port in an address or a shell array, which may begin with the loop variable.
+  const std::regex address(R"(for i in [\d ]*(\d);|(?:127\.0\.0\.1:|localhost:|\[\d\]=)(\$\{i\})?(\d{1,5}))");
+  int addresses = 0;
+  for (const std::string page : kPages) {
+    const std::string text = Contents(SourcePath(page));
+    std::string last_i;
+    for (std::sregex_iterator it(text.begin(), text.end(), address), end; it != end; ++it) {
+      if (it->length(1) > 0) {
+        last_i = it->str(1);
+        continue;
+      }
+      ++addresses;
+      EXPECT_LT(std::stoi((it->length(2) > 0 ? last_i : "") + it->str(3)), 32768) << page;
+    }
+  }
+  EXPECT_GT(addresses, 0);
+}
+
+TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
+  if (!EnterPrivateNetwork()) {
+    std::cout << "this machine allows no network of one's own: the ports of the pages have to be free\n";
+    for (const int port : {2379, 2380, 12379, 12380, 22379, 22380, 32379, 32380, 24379, 24380, 25379, 25380}) {
+      if (!IsFree(port)) GTEST_SKIP() << "port " << port << " is taken";
+    }
+  }
+  const TempDir dir;
+  const TempDir logs;
+  const std::string path =
+      absl::StrCat("PATH=", BuildPath("tools/keeld"), ":", BuildPath("tools/keelctl"), ":", getenv("PATH"));
+  auto shell = tools::ChildProcess::Start(
+      {.argv = {"bash", "-c", Session(dir.path())}, .environment = {path}, .output_file = logs / "session"});
+  ASSERT_TRUE(shell.ok()) << shell.status();
+  const std::optional<int> status = shell->Wait(absl::Seconds(100));
+  const std::string said = Contents(logs / "session");
+  ASSERT_EQ(status, 0) << (status ? "" : "a command does not end\n") << said.substr(LastBlockStart(said));
+  EXPECT_THAT(said, Not(HasSubstr("Error: "))) << "a command in the background failed";
+  EXPECT_THAT(said, HasSubstr("--- README.md:"));
+  EXPECT_THAT(said, HasSubstr("--- docs/operations.md:"));
+  EXPECT_THAT(said, HasSubstr("--- docs/tls.md:"));
+  EXPECT_THAT(said, HasSubstr("yes: alice may put /billing/rate"));
+  // From the restored cluster and from etcd in the guide, and in docs/archive.md.
+  EXPECT_EQ(std::vector<std::string>(absl::StrSplit(said, "/config/rate\n7\n")).size(), 1u + 3) << said;
+}
+
+}  // namespace
+}  // namespace keel::test

@@ -1,0 +1,61 @@
+# The fuzz targets, with one of two drivers: keel-fuzz for ctest, keel-libfuzzer in the preset "fuzz". See README.md.
+set(root ${PROJECT_SOURCE_DIR})
+file(GLOB target_sources CONFIGURE_DEPENDS targets/*.cc)
+file(GLOB sources CONFIGURE_DEPENDS *.cc)
+
+if(KEEL_LIBFUZZER)
+  # Instrumented code is slow to compile, and the rooms of these files need the whole server. So only the files are
+  # compiled, and the linker drops their functions that no target reaches.
+  set(parsers
+    server/upkeep/auto_compactor.cc server/member/config.cc server/member/member_archive.cc server/member/reconcile.cc server/member/tls_config.cc
+    server/upkeep/archive/shell_command.cc
+    server/frontend/etcd/gateway/call_headers.cc server/frontend/etcd/gateway/json_codec.cc
+    server/transport/http/http_connection.cc server/transport/http/query.cc server/transport/http/request_parser.cc server/transport/http/web_socket.cc
+    server/transport/net/certificate_names.cc server/transport/net/client_origin.cc server/transport/net/gzip.cc server/transport/net/peer_address.cc
+    server/transport/net/refusal_log.cc server/transport/net/request_target.cc server/transport/net/tls_context.cc server/transport/net/tls_session.cc
+    server/transport/net/revocations.cc server/transport/net/verified_chains.cc
+    server/transport/rpc/client_session.cc server/transport/rpc/grpc_framing.cc server/transport/rpc/long_headers.cc server/transport/rpc/outgoing_bytes.cc
+    server/transport/rpc/ping_guard.cc server/transport/rpc/rpc_headers.cc server/transport/rpc/rpc_methods.cc server/transport/rpc/rpc_session.cc
+    server/transport/rpc/rpc_session_http.cc
+    tools/keelctl/command_line.cc tools/keelctl/kv_flags.cc tools/keelctl/text.cc tools/keelctl/txn_script.cc
+    tools/keelctl/typed_lines.cc
+    tools/keeld/config_file.cc tools/keeld/flag_table.cc tools/keeld/setting_text.cc)
+  list(TRANSFORM parsers PREPEND ${root}/)
+  add_library(keel_fuzz_parsers STATIC ${parsers})
+  set_target_properties(keel_fuzz_parsers PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+  foreach(file IN LISTS parsers)
+    cmake_path(GET file PARENT_PATH folder)
+    cmake_path(GET folder FILENAME folder)
+    set_source_files_properties(${file} PROPERTIES UNITY_GROUP ${folder})
+  endforeach()
+  target_include_directories(keel_fuzz_parsers PUBLIC ${root}/client/include)
+  target_link_libraries(keel_fuzz_parsers PUBLIC keel_certificate keel_server_apply keel_storage_log OpenSSL::SSL
+                        PkgConfig::NGHTTP2 ZLIB::ZLIB absl::flat_hash_map absl::flat_hash_set keel_yaml)
+  # Generated code belongs to protobuf, whose library is not instrumented either.
+  target_compile_options(keel_proto PRIVATE -fno-sanitize=all)
+
+  set(driver keel-libfuzzer)
+  add_executable(keel-libfuzzer main/libfuzzer_hooks.cc)
+  target_link_libraries(keel-libfuzzer PRIVATE keel_fuzz_parsers)
+  # mold reports the undefined symbols of dropped functions as well.
+  target_link_options(keel-libfuzzer PRIVATE -fsanitize=fuzzer -fuse-ld=bfd -Wl,--gc-sections,-z,start-stop-gc)
+else()
+  set(driver keel-fuzz)
+  add_executable(keel-fuzz main/seeded_main.cc)
+  target_link_libraries(keel-fuzz PRIVATE keel_ctl keel_server keeld_flags)
+  keel_test_code(keel-fuzz)
+  keel_tests_need(keel-fuzz)
+  list(TRANSFORM target_sources REPLACE "^.*/(.*)\\.cc$" "\\1" OUTPUT_VARIABLE targets)
+  add_test(NAME Fuzz.AllTargets COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run $<TARGET_FILE:keel-fuzz> ${targets})
+  set_tests_properties(Fuzz.AllTargets PROPERTIES COST 400 TIMEOUT 1800)
+
+  # Gives scripts/lint a compile command for the file.
+  add_library(keel_libfuzzer_hooks OBJECT EXCLUDE_FROM_ALL main/libfuzzer_hooks.cc)
+  target_link_libraries(keel_libfuzzer_hooks PRIVATE keel_base)
+endif()
+
+target_sources(${driver} PRIVATE ${sources} ${target_sources} ${root}/tests/proof/sim/disk.cc)
+keel_compile_together(${driver})
+target_link_libraries(${driver} PRIVATE keel_storage_import GTest::gtest keel_test_support keel_warnings)
+# memory_connection.cc takes the place of these calls.
+target_link_options(${driver} PRIVATE -Wl,--wrap=recv,--wrap=sendmsg)

@@ -1,0 +1,165 @@
+// keel-fuzz TARGET            runs the target's regression inputs, its seeds, and mutations of the seeds
+// keel-fuzz TARGET INPUT...   runs the target on these files
+//
+// KEEL_FUZZ_SECONDS (60) is how long the mutations go on, KEEL_FUZZ_SEED (default: a fresh one) chooses them.
+
+#include <sched.h>
+#include <sys/mman.h>
+#include <sys/time.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <iostream>
+#include <iterator>
+#include <new>
+#include <string>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "base/random.h"
+#include "base/string_view.h"
+#include "tests/proof/fuzz/mutation.h"
+#include "tests/proof/fuzz/target.h"
+#include "tests/support/paths.h"
+
+namespace keel::fuzz {
+namespace {
+
+// These many mutations run at the inherited priority however long they take, the rest only while a processor is idle.
+constexpr uint64_t kMutationsMin = 2000;
+constexpr size_t kInputBytesMax = 16u << 10;
+constexpr size_t kPoolSizeMax = 256;
+// What one input may cost. scripts/fuzz gives libFuzzer the same limit for allocations.
+constexpr size_t kAllocationBytesMax = 64u << 20;
+constexpr int kCpuSecondsMax = 20;
+
+// Shared with the parent process, which saves the input however the child ends.
+struct CurrentInput {
+  size_t size;
+  char bytes[kInputBytesMax];
+};
+
+uint64_t NumberFromEnvironment(const char* name, uint64_t number) {
+  const char* const text = std::getenv(name);
+  KEEL_CHECK(text == nullptr || absl::SimpleAtoi(text, &number)) << name << "=" << text << " is not a whole number";
+  return number;
+}
+
+std::string ReadInput(const std::filesystem::path& path) {
+  std::ifstream file(path, std::ios::binary);
+  KEEL_CHECK(file.is_open()) << "cannot read " << path;
+  return {std::istreambuf_iterator<char>(file), {}};
+}
+
+// SIGPROF ends the process when the input takes too much CPU time; a busy machine does not count.
+bool RunOne(const Target& target, const std::string& input, CurrentInput* current) {
+  current->size = input.copy(current->bytes, kInputBytesMax);
+  const itimerval limit = {.it_interval = {}, .it_value = {.tv_sec = kCpuSecondsMax, .tv_usec = 0}};
+  KEEL_CHECK_EQ(setitimer(ITIMER_PROF, &limit, nullptr), 0);
+  return target.run(input);
+}
+
+void RunRegressions(const Target& target, CurrentInput* current) {
+  for (const auto& file : std::filesystem::directory_iterator(SourcePath("tests/proof/fuzz/regressions"))) {
+    if (!file.path().filename().string().starts_with(absl::StrCat(ToAbsl(target.name), "."))) continue;
+    std::cout << "regression " << file.path().filename().string() << std::endl;
+    RunOne(target, ReadInput(file.path()), current);
+  }
+}
+
+void RunMutations(const Target& target, uint64_t seed, std::chrono::seconds duration, CurrentInput* current) {
+  const auto end = std::chrono::steady_clock::now() + duration;
+  // The seeds, and then accepted mutations, so that changes add up.
+  std::vector<std::string> pool = target.seeds();
+  const size_t seeds = pool.size();
+  for (const std::string& input : pool) KEEL_CHECK(RunOne(target, input, current)) << "a seed is refused";
+
+  Random random(seed);
+  uint64_t count = 0;
+  uint64_t accepted = 0;
+  while (count < kMutationsMin || std::chrono::steady_clock::now() < end) {
+    if (++count == kMutationsMin) {
+      const sched_param none = {};
+      if (sched_setscheduler(0, SCHED_IDLE, &none) != 0) std::perror("the priority stays normal");
+    }
+    std::string input = pool[random.Below(random.Chance(0.3) ? seeds : pool.size())];
+    do {
+      Mutate(target, pool[random.Below(pool.size())], &input, &random);
+    } while (random.Chance(0.5));
+    input.resize(std::min(input.size(), kInputBytesMax));
+    if (!RunOne(target, input, current)) continue;
+    ++accepted;
+    if (pool.size() < kPoolSizeMax) {
+      pool.push_back(std::move(input));
+    } else {
+      pool[seeds + random.Below(pool.size() - seeds)] = std::move(input);
+    }
+  }
+  std::cout << count << " mutations of " << seeds << " seeds, " << accepted << " accepted" << std::endl;
+  KEEL_CHECK_GE(accepted, count / 100) << "too few mutations get past the parser's first checks";
+  KEEL_CHECK_GE(count - accepted, count / 100) << "the parser refuses too few mutations";
+}
+
+int Main(int argc, char** argv) {
+  const Target target = PrepareTarget(argc > 1 ? argv[1] : "");
+  if (argc > 2) {
+    for (int i = 2; i < argc; ++i) {
+      const bool accepted = target.run(ReadInput(argv[i]));
+      std::cout << argv[i] << (accepted ? ": accepted" : ": refused") << std::endl;
+    }
+    return 0;
+  }
+  const uint64_t seed = NumberFromEnvironment("KEEL_FUZZ_SEED", Random::EntropySeed());
+  const std::chrono::seconds duration(NumberFromEnvironment("KEEL_FUZZ_SECONDS", 60));
+  std::cout << "KEEL_FUZZ_SEED=" << seed << " KEEL_FUZZ_SECONDS=" << duration.count() << std::endl;
+
+  void* const shared = mmap(nullptr, sizeof(CurrentInput), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  KEEL_CHECK(shared != MAP_FAILED);
+  auto* const current = static_cast<CurrentInput*>(shared);
+  const pid_t child = fork();
+  KEEL_CHECK_GE(child, 0);
+  if (child == 0) {
+    RunRegressions(target, current);
+    RunMutations(target, seed, duration, current);
+    return 0;
+  }
+  int status = 0;
+  KEEL_CHECK_EQ(waitpid(child, &status, 0), child);
+  if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return 0;
+
+  const std::string path = std::filesystem::absolute(absl::StrCat(ToAbsl(target.name), ".seed-", seed));
+  std::ofstream(path, std::ios::binary) << std::string_view(current->bytes, current->size);
+  if (WIFSIGNALED(status)) {
+    std::cerr << (WTERMSIG(status) == SIGPROF ? "an input takes too long" : strsignal(WTERMSIG(status))) << "\n";
+  }
+  std::cerr << "to run the last input again: " << argv[0] << " " << target.name << " " << path << "\n";
+  return 1;
+}
+
+}  // namespace
+}  // namespace keel::fuzz
+
+// A length field that a parser believes before it has the bytes shows as one huge allocation. The sanitizers keep their
+// own allocators.
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+[[gnu::noinline]] void* operator new(size_t bytes) {
+  KEEL_CHECK_LE(bytes, keel::fuzz::kAllocationBytesMax) << "an allocation is out of proportion to the input";
+  void* const memory = std::malloc(std::max<size_t>(bytes, 1));
+  KEEL_CHECK(memory != nullptr);
+  return memory;
+}
+[[gnu::noinline]] void operator delete(void* memory) noexcept { std::free(memory); }
+[[gnu::noinline]] void operator delete(void* memory, size_t) noexcept { std::free(memory); }
+#endif
+
+int main(int argc, char** argv) { return keel::fuzz::Main(argc, argv); }

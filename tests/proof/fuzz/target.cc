@@ -1,0 +1,33 @@
+#include "tests/proof/fuzz/target.h"
+
+#include <google/protobuf/stubs/logging.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <iostream>
+
+#include "base/check.h"
+#include "base/log.h"
+
+namespace keel::fuzz {
+
+Target PrepareTarget(std::string_view name) {
+  KEEL_CHECK_OK(ConfigureLog({.level = LogLevel::kFatal}));
+  google::protobuf::SetLogHandler(nullptr);
+  // The snapshot writer syncs every file, which a memory file system does at no cost.
+  if (access("/dev/shm", W_OK) == 0) setenv("TMPDIR", "/dev/shm", 1);
+
+  const Target targets[] = {
+      CommandTarget(),     EtcdDatabaseTarget(), GrpcFramingTarget(), IndexFileTarget(),      JsonTarget(),
+      LogRecoveryTarget(), RaftMessageTarget(),  RpcSessionTarget(),  SnapshotStreamTarget(), TxnScriptTarget(),
+      UrlTarget(),         WebSocketTarget(),    YamlTarget()};
+  for (const Target& target : targets) {
+    if (target.name == name) return target;
+  }
+  std::cerr << "there is no fuzz target '" << name << "'; choose one of:";
+  for (const Target& target : targets) std::cerr << " " << target.name;
+  std::cerr << "\n";
+  std::exit(2);
+}
+
+}  // namespace keel::fuzz

@@ -1,0 +1,3 @@
+# A process of its own: gRPC is told how to look names up before it begins.
+keel_test(moved_member_test PROGRAM moved-member LIBS keel_client keel_local_cluster DEPENDS keeld)
+target_sources(moved_member_test_cases PRIVATE ../../server/cluster/peer/fake_names.cc)

@@ -1,0 +1,1 @@
+keel_test(ops_test PROGRAM server LIBS keel_server QUICK .)

@@ -1,0 +1,1 @@
+keel_test(auth_parts_test PROGRAM server LIBS keel_server_auth keel_certificate OpenSSL::Crypto QUICK .)

@@ -1,0 +1,1 @@
+keel_test(keeld_test PROGRAM server LIBS keeld_flags QUICK .)
