@@ -24,7 +24,7 @@ include(KeelInstall)
 # The arrows between the rooms, as docs/ARCHITECTURE.md draws them:
 #   base <- proto <- raft <- storage <- server <- tools/keeld
 #   base <- proto <- client <- tools/keelctl, benchmarks/keel-bench
-#   base <- certificate <- client, server/transport/net, server/store/auth, tools/keelctl, tools/demo
+#   base <- certificate <- client, server, tools
 add_subdirectory(base)
 add_subdirectory(proto)
 add_subdirectory(certificate)

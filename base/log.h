@@ -29,7 +29,8 @@ class LogField {
   LogField(std::string_view key, const char* value) : LogField(key, std::string_view(value)) {}
   LogField(std::string_view key, const std::string& value) : LogField(key, std::string_view(value)) {}
   LogField(std::string_view key, bool value) : key_(key), value_(value ? "true" : "false"), quoted_(false) {}
-  LogField(std::string_view key, const absl::Status& status) : key_(key), value_(status.ToString()), quoted_(true) {}
+  LogField(std::string_view key, const absl::Status& status)
+      : key_(key), value_(status.ToString(absl::StatusToStringMode::kWithNoExtraData)), quoted_(true) {}
   template <typename T>
   requires(std::is_arithmetic_v<T> && !std::is_same_v<T, bool>) LogField(std::string_view key, T value)
       : key_(key), value_(std::to_string(value)), quoted_(false) {}

@@ -15,8 +15,7 @@ namespace keel {
 // and returns with it held. True if `condition` is true then. As with Await(), whoever releases `mutex` looks at the
 // condition, so nobody has to be notified. Thread-safe.
 //
-// An unsatisfied wait costs two short critical sections more than Await(). Its end is announced by one thread that the
-// process shares; that thread is started by the first such wait and never blocks on `mutex`.
+// A timer of the real scheduler ends an unsatisfied wait.
 bool AwaitFor(absl::Mutex* mutex, const absl::Condition& condition, absl::Duration timeout)
     ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
 

@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/run_queue.h"
 #include "base/thread_name.h"
 #include "raft/log_writer.h"
 #include "raft/node_base.h"
@@ -53,11 +54,7 @@ class ThreadedNode final : public NodeBase {
       : NodeBase(options, std::move(initial), store, transport, state_machine, std::move(on_fatal)),
         clock_(*clock),
         log_writer_(store, transport, &mailbox_, &failure_),
-        apply_loop_("apply", [this](std::span<ApplyJob> jobs) { return ApplyAndReport(jobs); }),
-        log_reader_("log-reader", [this](std::span<FetchWork> jobs) {
-          FetchAndReport(jobs.front());
-          return 1;
-        }) {
+        apply_loop_("apply", [this](std::span<ApplyJob> jobs) { return ApplyAndReport(jobs); }) {
     raft_thread_ = std::thread([this] { Run(); });
   }
 
@@ -139,7 +136,9 @@ class ThreadedNode final : public NodeBase {
     const bool helps = done_by_ == DoneBy::kWhoBringsIt && !is_busy_ && IsQuick(job);
     apply_loop_.Push(std::move(job), helps ? DoneBy::kWhoBringsIt : DoneBy::kItsThread);
   }
-  void QueueFetch(const FetchWork& work) override { log_reader_.Push(work); }
+  void QueueFetch(const FetchWork& work) override {
+    log_reader_.Run([this, work] { FetchAndReport(work); });
+  }
 
   const Clock& clock_;
 
@@ -147,7 +146,7 @@ class ThreadedNode final : public NodeBase {
   std::atomic<bool> is_busy_ = false;  // Set by turns.
   LogWriter log_writer_;
   Worker<ApplyJob> apply_loop_;
-  Worker<FetchWork> log_reader_;
+  RunQueue log_reader_{"log-reader"};
 
   // The turn's: guarded by turn_mu_.
   std::mutex turn_mu_;

@@ -6,7 +6,7 @@
 //                 but an empty mailbox and the next tick.
 //   log writer    takes every append queued since its last sync, as one write and one sync; sends what waited for it.
 //   apply thread  executes committed entries; reads those that left memory from the log.
-//   log reader    reads for followers what has left memory; asleep otherwise.
+//   log reader    reads for followers what has left memory; a queue of the scheduler.
 //
 // The Core is moved in turns, one at a time. When little is going on, the thread that brings something (a peer's
 // message, a proposal, a finished write) takes the turn itself, which saves a hand-over per step of a write; when much

@@ -8,7 +8,7 @@ if(NOT KEEL_SANITIZE)
 endif()
 
 keel_test_folders(. support)
-keel_test_folders(unit base certificate raft raft/node client benchmarks scripts docs)
+keel_test_folders(unit base certificate raft raft/node server client benchmarks scripts docs)
 keel_test_folders(unit/storage log state import)
 keel_test_folders(unit/server transport/net transport/rpc transport/http cluster cluster/peer cluster/integrity
                   store store/auth store/watch recipes upkeep frontend/etcd frontend/etcd/gateway frontend/console

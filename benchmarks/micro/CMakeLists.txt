@@ -3,7 +3,7 @@
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_benchmark.cc)
 add_executable(keel-micro ${sources})
 keel_compile_together(keel-micro)
-target_link_libraries(keel-micro PRIVATE keel_server_api keel_storage_log prometheus-cpp::core benchmark::benchmark_main
+target_link_libraries(keel-micro PRIVATE keel_server_frontend keel_storage_log prometheus-cpp::core benchmark::benchmark_main
                                          keel_warnings)
 keel_fast_malloc(keel-micro)
 if(KEEL_TESTS)

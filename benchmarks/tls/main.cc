@@ -173,7 +173,8 @@ int Main(int argc, char** argv) {
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
   app.add_option("--only", options.only, "one half of the figures")->check(CLI::IsMember({"connections", "puts"}));
-  app.add_option("--putbench", options.putbench, "tests/compat/interop/clients/go/putbench, built: a second load of puts")
+  app.add_option("--putbench", options.putbench,
+                 "tests/compat/interop/clients/go/putbench, built: a second load of puts")
       ->check(CLI::ExistingFile);
   return RunRounds(app, argc, argv, options, [&](const std::string& dir) { return Comparison(options, dir).Run(); });
 }

@@ -61,6 +61,7 @@ class ServerVerifier final : public grpc::experimental::ExternalCertificateVerif
 }  // namespace
 
 std::shared_ptr<grpc::experimental::CertificateVerifier> NewServerVerifier(std::vector<OpenSslPtr<X509>> authorities) {
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): gRPC owns the verifier and deletes it.
   return ServerVerifier::Create<ServerVerifier>(std::move(authorities));
 }
 

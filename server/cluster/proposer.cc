@@ -4,20 +4,16 @@
 #include <atomic>
 #include <map>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/synchronization/mutex.h"
+#include "base/errors.h"
+#include "base/job.h"
 #include "base/random.h"
-#include "base/thread_name.h"
-#include "base/timed_wait.h"
-#include "server/cluster/stopped.h"
 
 namespace keel::server {
 namespace {
-
-absl::Status TooManyRequests() { return absl::ResourceExhaustedError("etcdserver: too many requests"); }
 
 // Waiting calls live in shards by request id, so that the RPC threads and the apply thread rarely meet. Deadlines are
 // found by a scan of a shard whose earliest one has passed: calls nearly always end long before, so a heap would be
@@ -26,7 +22,7 @@ class ProposerImpl final : public Proposer {
  public:
   ProposerImpl(const Options& options, uint64_t member_id, const Clock* clock)
       : options_(options), clock_(clock), first_id_(FirstId(options, member_id)), next_id_(first_id_) {
-    if (options_.drive == Drive::kThread) timer_ = std::thread([this] { RunTimer(); });
+    job_.Start(Job::kUntilWoken);
   }
   ~ProposerImpl() override { Stop(); }
 
@@ -35,12 +31,12 @@ class ProposerImpl final : public Proposer {
   void Submit(command::Command command, absl::Time deadline, Done done) override {
     raft::Node* const node = node_.load(std::memory_order_acquire);
     // A node that starts applies what it has before anybody can be told of it.
-    if (node == nullptr) return done(absl::UnavailableError("etcdserver: not started yet"));
+    if (node == nullptr) return done(errors::kNotStarted());
     const uint64_t id = next_id_.fetch_add(1, std::memory_order_relaxed);
     command.set_request_id(id);
     std::string bytes = command.SerializeAsString();
     if (bytes.size() > options_.request_bytes_max) {
-      done(absl::InvalidArgumentError("etcdserver: request is too large"));
+      done(errors::kRequestTooLarge());
       return;
     }
     if (options_.refusal(command).ok()) {
@@ -96,17 +92,8 @@ class ProposerImpl final : public Proposer {
     leader_since_ = now;
   }
 
-  void Poll() override {
-    const absl::Time lost_before = LostBefore();
-    for (Shard& shard : shards_) EndOverdue(&shard, lost_before);
-  }
-
   void Stop() override {
-    {
-      absl::MutexLock lock(&timer_mutex_);
-      stopping_ = true;
-    }
-    if (timer_.joinable()) timer_.join();
+    job_.Stop();
     for (Shard& shard : shards_) {
       std::map<uint64_t, Call> calls;  // Ordered, so that a simulation repeats itself.
       {
@@ -116,7 +103,7 @@ class ProposerImpl final : public Proposer {
         shard.calls.clear();
       }
       waiting_.fetch_sub(calls.size(), std::memory_order_relaxed);
-      for (auto& [id, call] : calls) call.done(ServerStopped());
+      for (auto& [id, call] : calls) call.done(errors::kStopped());
     }
   }
 
@@ -163,7 +150,7 @@ class ProposerImpl final : public Proposer {
     const absl::Status proposed =
         node_.load(std::memory_order_acquire)->Propose(raft::Payload(std::move(bytes)), deadline);
     if (proposed.ok()) return;
-    const absl::Status why = absl::IsUnavailable(proposed) ? ServerStopped() : TooManyRequests();
+    const absl::Status why = absl::IsUnavailable(proposed) ? errors::kStopped() : errors::kTooManyRequests();
     // Stop() or the timer may have answered meanwhile.
     if (Done refused = Take(id, why)) refused(why);
   }
@@ -172,15 +159,15 @@ class ProposerImpl final : public Proposer {
   absl::Status Register(uint64_t id, command::Command::BodyCase kind, absl::Time deadline, Done* done) {
     if (waiting_.fetch_add(1) >= options_.waiting_max) {
       waiting_.fetch_sub(1, std::memory_order_relaxed);
-      return TooManyRequests();
+      return errors::kTooManyRequests();
     }
-    if (timer_is_parked_.load()) WakeTimer();
+    if (is_parked_.load() && is_parked_.exchange(false)) job_.Wake();
     const absl::Time now = clock_->Now();
     Shard& shard = ShardOf(id);
     absl::MutexLock lock(&shard.mutex);
     if (shard.closed) {
       waiting_.fetch_sub(1, std::memory_order_relaxed);
-      return ServerStopped();
+      return errors::kStopped();
     }
     shard.calls.emplace(id, Call{.kind = kind, .submitted = now, .deadline = deadline, .done = std::move(*done)});
     shard.earliest = std::min(shard.earliest, deadline);
@@ -203,28 +190,14 @@ class ProposerImpl final : public Proposer {
     return std::move(call.done);
   }
 
-  void RunTimer() {
-    NameThread("proposer");
-    const auto is_needed = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(timer_mutex_) {
-      return stopping_ || !timer_is_parked_.load();
-    };
-    absl::MutexLock lock(&timer_mutex_);
-    uint64_t seen_id = 0;
-    while (!AwaitFor(&timer_mutex_, absl::Condition(&stopping_), options_.timer_tick)) {
-      timer_mutex_.Unlock();
-      Poll();
-      timer_mutex_.Lock();
-      if (const uint64_t id = next_id_.load(std::memory_order_relaxed); std::exchange(seen_id, id) != id) continue;
-      // Register() counts its call and then reads the flag, so one of the two sees the other.
-      timer_is_parked_.store(true);
-      if (waiting_.load() > 0) timer_is_parked_.store(false);
-      timer_mutex_.Await(absl::Condition(&is_needed));
-    }
-  }
-
-  void WakeTimer() {
-    absl::MutexLock lock(&timer_mutex_);
-    timer_is_parked_.store(false);
+  absl::Duration Step() {
+    const absl::Time lost_before = LostBefore();
+    for (Shard& shard : shards_) EndOverdue(&shard, lost_before);
+    const uint64_t id = next_id_.load(std::memory_order_relaxed);
+    if (std::exchange(seen_id_, id) != id) return options_.timer_tick;
+    // Register() counts its call and then reads the flag, so one of the two sees the other.
+    is_parked_.store(true);
+    return waiting_.load() > 0 ? options_.timer_tick : Job::kUntilWoken;
   }
 
   // What was sent to a leader that has been succeeded is nearly always lost with it, and who waits for it should not
@@ -257,7 +230,7 @@ class ProposerImpl final : public Proposer {
     waiting_.fetch_sub(overdue.size(), std::memory_order_relaxed);
     for (auto& [id, call] : overdue) {
       times_.at(call.kind)[false].Add(now - call.submitted);
-      call.done(call.deadline <= now ? WhyLate(call.submitted) : LeaderFailure());
+      call.done(call.deadline <= now ? WhyLate(call.submitted) : errors::kLeaderFailed());
     }
   }
 
@@ -266,14 +239,12 @@ class ProposerImpl final : public Proposer {
     if (leader_ == raft::kNobody) {
       // There was nobody to propose to in all this time, or it went to the leader that was lost.
       return leaderless_since_ <= submitted ? absl::DeadlineExceededError("context deadline exceeded")
-                                            : LeaderFailure();
+                                            : errors::kLeaderFailed();
     }
     // Sent around the time of a change of leaders: the one that took it failed before it was done with it.
-    if (submitted < leader_since_ && submitted > leader_since_ - 2 * options_.election_timeout) return LeaderFailure();
-    return absl::UnavailableError("etcdserver: request timed out");
-  }
-  static absl::Status LeaderFailure() {
-    return absl::UnavailableError("etcdserver: request timed out, possibly due to previous leader failure");
+    if (submitted < leader_since_ && submitted > leader_since_ - 2 * options_.election_timeout)
+      return errors::kLeaderFailed();
+    return errors::kTimedOut();
   }
 
   const Options options_;
@@ -294,10 +265,9 @@ class ProposerImpl final : public Proposer {
   // The newest since. In one place with it, leaders in short order would put off every end.
   Loss next_loss_ ABSL_GUARDED_BY(leader_mutex_);
 
-  absl::Mutex timer_mutex_;
-  bool stopping_ ABSL_GUARDED_BY(timer_mutex_) = false;
-  std::atomic<bool> timer_is_parked_ = false;  // While no call waits. Written with timer_mutex_ held.
-  std::thread timer_;
+  uint64_t seen_id_ = 0;                // The job's.
+  std::atomic<bool> is_parked_ = true;  // The job may be waiting for the next call.
+  Job job_{"proposals", [this] { return Step(); }, options_.scheduler};
 };
 
 }  // namespace

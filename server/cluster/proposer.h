@@ -12,7 +12,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "base/clock.h"
-#include "base/drive.h"
+#include "base/scheduler.h"
 #include "proto/command.pb.h"
 #include "raft/node.h"
 #include "server/cluster/apply_result.h"
@@ -25,12 +25,12 @@ class Proposer {
  public:
   struct Options {
     size_t request_bytes_max = 1572864;  // --max-request-bytes, of the encoded command.
-    size_t waiting_max = 100000;         // Calls awaiting their result; beyond it "etcdserver: too many requests".
+    size_t waiting_max = 100000;         // Calls awaiting their result; beyond it errors::kTooManyRequests.
     // How far back a leader's loss explains a time-out.
     absl::Duration election_timeout = absl::Seconds(1);
     // How often deadlines are looked at; a call may overstay its deadline by as much.
     absl::Duration timer_tick = absl::Milliseconds(50);
-    Drive drive = Drive::kThread;
+    Scheduler* scheduler = &Scheduler::Real();
     // What applying a command would answer because an alarm stands, as far as this member knows. What is refused stays
     // out of the log, which it would only fill.
     std::function<absl::Status(const command::Command&)> refusal = [](const auto&) { return absl::OkStatus(); };
@@ -39,15 +39,14 @@ class Proposer {
   };
 
   // OK carries the applied result, whose own status may be an error. Not OK: the command was not applied as far as this
-  // member knows, with the exact v3 text:
-  //   kInvalidArgument    "etcdserver: request is too large"; surely not executed
-  //   kResourceExhausted  "etcdserver: too many requests"; surely not executed
+  // member knows:
+  //   kInvalidArgument    errors::kRequestTooLarge; surely not executed
+  //   kResourceExhausted  errors::kTooManyRequests; surely not executed
   //   as Options::refusal; surely not executed
-  //   kUnavailable        "etcdserver: request timed out", also "..., possibly due to previous leader failure" and
-  //                       "..., possibly due to connection lost"; outcome UNKNOWN
+  //   kUnavailable        errors::kTimedOut or errors::kLeaderFailed; outcome UNKNOWN
   //                       the second also half an election timeout after another leader has come (at most a whole one,
   //                       when more follow), for what was submitted before its predecessor was lost
-  //   kUnavailable        "etcdserver: server stopped"; outcome UNKNOWN
+  //   kUnavailable        errors::kStopped; outcome UNKNOWN
   //   kDeadlineExceeded   "context deadline exceeded"; no leader for the whole wait, or the caller's deadline
   // Called once, on an unspecified thread (often the apply thread): must be short and must not block.
   using Done = absl::AnyInvocable<void(absl::StatusOr<ApplyResult>)>;
@@ -73,9 +72,7 @@ class Proposer {
 
   // --- For raft events and shutdown.
   virtual void OnLeadership(raft::Role role, raft::Term term, raft::MemberId leader) = 0;
-  // Ends overdue calls. With Drive::kOwner, about every `timer_tick`.
-  virtual void Poll() = 0;
-  // Every waiting call gets "etcdserver: server stopped"; later ones too. Idempotent, blocks until the timer has ended.
+  // Every waiting call gets errors::kStopped; later ones too. Idempotent, blocks until the timer has ended.
   virtual void Stop() = 0;
 
   // --- For metrics.

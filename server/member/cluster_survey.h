@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "base/scheduler.h"
 #include "proto/peer.pb.h"
 #include "server/member/config.h"
 
@@ -23,7 +24,9 @@ auto AskAll(const std::vector<Question>& questions, Ask ask) {
   std::vector<std::future<Answer>> asked;
   asked.reserve(questions.size());
   for (const Question& question : questions) {
-    asked.push_back(std::async(std::launch::async, [&ask, &question] { return ask(question); }));
+    std::packaged_task<Answer()> task([&ask, &question] { return ask(question); });
+    asked.push_back(task.get_future());
+    Scheduler::Real().Run("survey", std::move(task));
   }
   std::vector<Answer> answers;
   answers.reserve(asked.size());

@@ -1,7 +1,5 @@
 #include "server/member/config.h"
 
-#include <openssl/evp.h>
-
 #include <algorithm>
 #include <set>
 
@@ -24,13 +22,6 @@ namespace {
 constexpr int64_t kElectionMsMax = 50000;
 constexpr int64_t kHeartbeatsPerElectionMin = 5;
 constexpr absl::Duration kShortestProgressInterval = absl::Milliseconds(100);
-
-uint64_t FirstEightBytesOfSha1(const std::string& bytes) {
-  unsigned char digest[EVP_MAX_MD_SIZE];
-  unsigned int size = 0;
-  KEEL_CHECK(EVP_Digest(bytes.data(), bytes.size(), digest, &size, EVP_sha1(), nullptr) == 1) << " SHA-1";
-  return ReadBigEndian64(reinterpret_cast<const char*>(digest));
-}
 
 std::string CommaList(const std::vector<Url>& urls) {
   return absl::StrJoin(urls, ",", [](std::string* out, const Url& url) { out->append(url.ToString()); });
@@ -259,20 +250,6 @@ std::string FormatInitialCluster(const std::vector<InitialMember>& members) {
     for (const Url& url : member.peer_urls) parts.push_back(absl::StrCat(member.name, "=", url.ToString()));
   }
   return absl::StrJoin(parts, ",");
-}
-
-uint64_t ComputeMemberId(const std::vector<Url>& peer_urls, std::string_view token) {
-  std::vector<std::string> texts;
-  for (const Url& url : peer_urls) texts.push_back(url.ToString());
-  std::sort(texts.begin(), texts.end());
-  return FirstEightBytesOfSha1(absl::StrCat(absl::StrJoin(texts, ""), ToAbsl(token)));
-}
-
-uint64_t ComputeClusterId(std::vector<uint64_t> member_ids) {
-  std::sort(member_ids.begin(), member_ids.end());
-  std::string bytes;
-  for (const uint64_t id : member_ids) AppendBigEndian64(id, &bytes);
-  return FirstEightBytesOfSha1(bytes);
 }
 
 }  // namespace keel::server

@@ -12,10 +12,12 @@
 #include "absl/time/time.h"
 #include "base/log.h"
 #include "base/url.h"
+#include "server/cluster/membership/ids.h"
 #include "server/frontend/etcd/trace/trace_options.h"
 #include "server/member/tls_config.h"
 #include "server/store/guard/client_limits.h"
 #include "server/store/metrics.h"
+#include "server/upkeep/auto_compactor.h"
 
 namespace keel::server {
 
@@ -25,7 +27,6 @@ struct InitialMember {
 };
 
 enum class InitialClusterState { kNew, kExisting };
-enum class AutoCompactionMode { kPeriodic, kRevision };
 
 struct Config {
   std::string name = "default";
@@ -124,10 +125,5 @@ struct Config {
 // "n1=http://a:2380,n1=http://b:2380,n2=...": members in the order they first appear.
 absl::StatusOr<std::vector<InitialMember>> ParseInitialCluster(std::string_view text);
 std::string FormatInitialCluster(const std::vector<InitialMember>& members);
-
-// First eight bytes, big-endian, of SHA-1 over sorted peer URLs and token (docs/compatibility.md, "Ids").
-uint64_t ComputeMemberId(const std::vector<Url>& peer_urls, std::string_view token);
-// The same over the sorted member ids.
-uint64_t ComputeClusterId(std::vector<uint64_t> member_ids);
 
 }  // namespace keel::server

@@ -6,7 +6,6 @@
 #include <atomic>
 #include <chrono>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -15,6 +14,7 @@
 #include "absl/time/clock.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/processors.h"
 #include "base/random.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
@@ -30,12 +30,16 @@
 #include "server/cluster/peer/peer_network.h"
 #include "server/cluster/proposer.h"
 #include "server/frontend/console/console.h"
+#include "server/frontend/etcd/etcd_errors.h"
+#include "server/frontend/etcd/etcd_frontend.h"
 #include "server/frontend/etcd/gateway/gateway.h"
+#include "server/frontend/ops/cluster_sampler.h"
+#include "server/frontend/ops/http_router.h"
+#include "server/frontend/ops/metrics/metrics.h"
 #include "server/frontend/ops/sample_service.h"
 #include "server/frontend/ops/starting_handler.h"
 #include "server/member/bootstrap.h"
 #include "server/member/first_start.h"
-#include "server/member/lifecycle.h"
 #include "server/member/member_archive.h"
 #include "server/member/member_auth.h"
 #include "server/member/member_ports.h"
@@ -45,13 +49,16 @@
 #include "server/member/repair/peers_file.h"
 #include "server/member/repair/repairer.h"
 #include "server/member/returning_member.h"
+#include "server/recipes/services/service_guard.h"
 #include "server/store/apply/applier.h"
 #include "server/store/auth/audit_log.h"
 #include "server/store/auth/root_reset.h"
 #include "server/store/guard/client_shares.h"
 #include "server/store/lease/lease_keeper.h"
+#include "server/store/lifecycle.h"
 #include "server/store/member.h"
 #include "server/store/metrics.h"
+#include "server/store/rights/authorize.h"
 #include "server/store/space_alarm.h"
 #include "server/store/store.h"
 #include "server/store/watch/watch_hub.h"
@@ -127,7 +134,7 @@ size_t HttpBodyBytesMax(const Config& config) {
 }
 
 // Clients that all reconnect at once leave half of the processors to those that are connected.
-int HandshakeThreads() { return std::clamp(static_cast<int>(std::thread::hardware_concurrency() / 2), 1, 8); }
+int HandshakeThreads() { return std::clamp(UsableProcessors() / 2, 1, 8); }
 
 class SyncTimes final : public storage::RaftLogObserver {
  public:
@@ -184,6 +191,7 @@ class ServerImpl final : public Server {
     storage::DataDir::RemoveLeftovers(config_.data_dir);
     KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
     KEEL_ASSIGN_OR_RETURN(data_, Bootstrap(config_, &sync_times_));
+    AtStop([this] { CloseState(); });
     if (config_.initial_corrupt_check && data_.store->bootstrapped()) {
       const std::unique_ptr<IntegrityPeers> peers = NewIntegrityPeers();
       KEEL_RETURN_IF_ERROR(CheckAgainstPeers(data_.identity.member_id, *data_.store, peers.get()));
@@ -192,10 +200,17 @@ class ServerImpl final : public Server {
     KEEL_RETURN_IF_ERROR(tls_.MakeCertificates());
     ReportPeerTls();
     if (!config_.audit_log.empty()) {
-      KEEL_ASSIGN_OR_RETURN(audit_, AuditLog::Open({.path = config_.audit_log, .reads = config_.audit_reads}));
+      KEEL_ASSIGN_OR_RETURN(
+          audit_, AuditLog::Open({.path = config_.audit_log, .reads = config_.audit_reads, .word_error = InEtcdWords}));
+      AtStop([this] { audit_->Close(); });
     }
     repairer_.emplace(Repairer::Options{ElectionTimeout(), [this](absl::Status why) { fatal_(std::move(why)); }}, &data_);
     CreateParts();
+    KEEL_RETURN_IF_ERROR(StartPeers());
+    if (IsArchiving(config_)) CreateArchiver();  // Only now: the peer network has emptied the scratch directory.
+    // The front ends come before the node, so that they can still answer the calls that its stop ends.
+    CreateStore();
+    CreateFrontends();
     KEEL_RETURN_IF_ERROR(StartRaft());
     KEEL_RETURN_IF_ERROR(StartServing());
     return absl::OkStatus();
@@ -230,29 +245,18 @@ class ServerImpl final : public Server {
     if (stopped_) return;
     stopped_ = true;
     if (data_.data_dir != nullptr) data_.data_dir->disk().StopWaiting();
-    if (repairer_) repairer_->Stop();
-    if (scrubber_) scrubber_->Stop();
-    if (founding_ != nullptr) founding_->Stop();
-    TakeLeave();
-    if (data_.store != nullptr) data_.store->EndLongReads();
-    if (publisher_ != nullptr) publisher_->Stop();
-    if (address_keeper_ != nullptr) address_keeper_->Stop();
-    if (versions_ != nullptr) versions_->Stop();
-    if (integrity_ != nullptr) integrity_->Stop();
-    if (maintenance_ != nullptr) maintenance_->Stop();
-    StopServing();
-    if (archiver_ != nullptr) archiver_->Stop();
-    if (peers_ != nullptr) peers_->Stop();
-    if (audit_ != nullptr) audit_->Close();
-    if (data_.store != nullptr) {
-      if (const absl::Status status = data_.store->Close(); !status.ok()) {
-        KEEL_LOG_ERROR("the state was not closed cleanly; the log makes up for it", {{"error", status}});
-      }
-    }
+    for (; !stops_.empty(); stops_.pop_back()) stops_.back()();
     KEEL_LOG_INFO("stopped", {{"name", config_.name}});
   }
 
  private:
+  // Each step of the start says how it is undone, and Stop() undoes the steps in reverse order.
+  void AtStop(std::function<void()> undo) { stops_.push_back(std::move(undo)); }
+  template <typename Pointer>
+  void StopLater(Pointer& part) {
+    AtStop([&part] { part->Stop(); });
+  }
+
   absl::Status OpenClientPorts() {
     KEEL_ASSIGN_OR_RETURN(listener_,
                           ClientListener::Bind({.listen = config_.listen_client_urls,
@@ -263,6 +267,8 @@ class ServerImpl final : public Server {
     KEEL_ASSIGN_OR_RETURN(metrics_listener_, ClientListener::Bind({.listen = config_.listen_metrics_urls,
                                                                    .descriptors_kept_for_else = 100,
                                                                    .handshakes = {.endpoint = "metrics"}}));
+    StopLater(listener_);
+    StopLater(metrics_listener_);
     AddShareSeries(&connections_, metrics_.get());
     KEEL_RETURN_IF_ERROR(tls_.ReadFiles());
     client_front_.emplace(listener_.get(), /*takes_http2=*/true);
@@ -325,7 +331,8 @@ class ServerImpl final : public Server {
         clock, store, proposer_.get());
     watch_ = WatchHub::Create({.stream_buffer_bytes_max = kWatchBufferBytes,
                                .fragment_bytes = config_.max_request_bytes + kGrpcOverheadBytes,
-                               .progress_interval = config_.watch_progress_notify_interval},
+                               .progress_interval = config_.watch_progress_notify_interval,
+                               .word_error = InEtcdWords},
                               store, clock);
     leases_ = LeaseKeeper::Create({.election_timeout = ElectionTimeout()}, raft::MemberId{member_id}, clock, store);
     applier_ = Applier::Create({.incoming_dir = data_.data_dir->incoming_dir(),
@@ -345,10 +352,10 @@ class ServerImpl final : public Server {
   void CreateArchiver() {
     archive::ArchiverOptions options = ArchiverOptionsOf(config_, data_);
     options.read_index = [this](std::function<void(bool)> done) {
-      node_->ReadIndex(Clock::Real().Now() + RequestTimeout(),
-                       [done = std::move(done)](const absl::Status& status, raft::Index) { done(status.ok()); });
+      store_->Barrier([done = std::move(done)](const absl::Status& status) { done(status.ok()); });
     };
     archiver_ = archive::Archiver::Create(std::move(options), data_.store.get(), data_.log.get(), applier_.get());
+    StopLater(archiver_);
     AddArchiveSeries(archiver_.get(), metrics_.get());
   }
 
@@ -444,7 +451,7 @@ class ServerImpl final : public Server {
     if (refusal == raftpb::PeerAck::OTHER_HISTORY) fatal_(absl::FailedPreconditionError(reason));
   }
 
-  absl::Status StartRaft() {
+  absl::Status StartPeers() {
     const raft::MemberId self{data_.identity.member_id};
     PeerNetworkOptions peer_options;
     peer_options.cluster_id = data_.identity.cluster_id;
@@ -489,25 +496,28 @@ class ServerImpl final : public Server {
     peer_options.replicate_from = NamedFeedersOf(config_);
     KEEL_ASSIGN_OR_RETURN(peers_, PeerNetwork::Start(peer_options, data_.store.get()));
     for (const auto& [peer, index] : data_.expected) peers_->Expect(peer, index.value());
+    StopLater(peers_);
+    return absl::OkStatus();
+  }
 
+  absl::Status StartRaft() {
     raft::NodeOptions node_options;
-    node_options.core.id = self;
+    node_options.core.id = raft::MemberId(data_.identity.member_id);
     node_options.core.heartbeat_ticks = 1;
     node_options.core.election_ticks = static_cast<int>(config_.election_ms / config_.heartbeat_ms);
     node_options.core.seed = Random::EntropySeed();
     node_options.tick = absl::Milliseconds(config_.heartbeat_ms);
     node_options.log_entries_kept = config_.snapshot_catchup_entries;
-    if (IsArchiving(config_)) CreateArchiver();  // Only now: the peer network has emptied the scratch directory.
     raft::StateMachine* state_machine = applier_.get();
     if (archiver_ != nullptr) state_machine = archiver_.get();
     KEEL_ASSIGN_OR_RETURN(
         node_, raft::Node::Start(node_options, data_.initial, data_.log.get(), peers_.get(), state_machine,
                                  &Clock::Real(), [this](const absl::Status& why) { repairer_->OnFailure(why); }));
+    member_.node = node_.get();
     // Before it stands for election.
     (void)disk_watch_.emplace([this] { return RoomOnDisk(); }, node_.get()).Poll();
     peers_->SetRefusalListener(
         [this](raftpb::PeerAck::Refusal refusal, const std::string& reason) { RefusedByPeer(refusal, reason); });
-    StartParts(Parts(), peers_.get(), &start_gate_);
     changer_ =
         MemberChanger::Start({.cluster_id = data_.identity.cluster_id,
                               .member_id = data_.identity.member_id,
@@ -516,9 +526,19 @@ class ServerImpl final : public Server {
                               .request_timeout = RequestTimeout(),
                               .catch_up_max = std::max(absl::Seconds(1), ElectionTimeout()),
                               .promoted = [this](const absl::Status& result) { metrics_->LearnerPromoted(result); },
-                              .allows_observers = [this] { return versions_->Require(kObservers); }},
+                              .allows_observers = [this] { return versions_->Require(kObservers); },
+                              .authorize =
+                                  [&state = *data_.store](const auth::Identity& who) {
+                                    return Authorize(*state.auth(), state, who, {.who = Needs::Who::kRoot});
+                                  },
+                              .word_error = InEtcdWords},
                              &Clock::Real(), node_.get(), data_.store.get(), proposer_.get(), peers_.get());
+    member_.changer = changer_.get();
+    StopLater(changer_);
+    StartParts(Parts(), peers_.get(), &start_gate_);
+    AtStop([this] { StopParts(Parts()); });
     peers_->SetChangeTarget(changer_.get());
+    AtStop([this] { peers_->SetChangeTarget(nullptr); });
     AddressKeeper::Options address{.member_id = data_.identity.member_id,
                                    .has_moved = data_.has_moved,
                                    .patience = 5 * ElectionTimeout(),
@@ -526,15 +546,17 @@ class ServerImpl final : public Server {
     if (config_.advertise_peer_urls_given) address.urls = UrlTexts(config_.initial_advertise_peer_urls);
     address_keeper_ = AddressKeeper::Start(address, &Clock::Real(), node_.get(), data_.store.get(), peers_.get(),
                                            changer_.get(), [this] { AddressSettled(); });
+    StopLater(address_keeper_);
     peers_->Attach(node_.get(), leases_.get(),
                    [this](const raft::SnapshotMeta& meta) { return applier_->IncomingSnapshotDir(meta); });
     founding_->Start(node_.get(), {.admitted = [this](uint64_t founding_id) { Admitted(founding_id); },
                                    .removed = [this] { Removed(); },
                                    .failed = [this](absl::Status status) { fatal_(std::move(status)); }});
+    StopLater(founding_);
     return absl::OkStatus();
   }
 
-  void FillMember() {
+  void CreateStore() {
     member_.cluster_id = data_.identity.cluster_id;
     member_.member_id = data_.identity.member_id;
     member_.name = config_.name;
@@ -548,17 +570,60 @@ class ServerImpl final : public Server {
     member_.data_health = [this] { return repairer_->Health(); };
     member_.scrub = [this](ScrubDone done) { scrubber_->Request(std::move(done)); };
     member_.clock = &Clock::Real();
-    member_.node = node_.get();
     member_.start_gate = &start_gate_;
-    member_.store = data_.store.get();
+    member_.state = data_.store.get();
     member_.proposer = proposer_.get();
     member_.watch = watch_.get();
     member_.leases = leases_.get();
-    member_.changer = changer_.get();
     member_.space_alarm = space_alarm_.get();
     member_.metrics = metrics_.get();
     member_.audit = audit_.get();
     member_.certificate_users = config_.client_tls.files.client_cert_auth;
+    store_.emplace(&member_, Store::Options{.election_timeout = ElectionTimeout(),
+                                            .read_threads = std::clamp(UsableProcessors() / 2, 2, 8),
+                                            .replies = {.total_bytes = config_.reply_memory_bytes,
+                                                        .request_bytes = config_.max_reply_bytes},
+                                            .auth = auth_,
+                                            .limits = config_.client_limits});
+    AtStop([this] { store_->Join(); });
+    locks_.emplace(&*store_);
+    service_guard_.emplace(&*store_);
+    metrics_->SetReplies([this] { return store_->reply_stats(); });
+    metrics_->SetNamespaces([this] { return store_->namespaces(); });
+  }
+
+  void CreateFrontends() {
+    etcd_.emplace(&*store_, &*locks_, metrics_.get(), config_.trace, config_.name);
+    StopLater(etcd_);
+    const size_t message_bytes_max = config_.max_request_bytes + kGrpcOverheadBytes;
+    rpc_ = RpcServer::Start(
+        {.session = {.message_bytes_max = message_bytes_max,
+                     .calls_max = config_.max_concurrent_streams,
+                     .ping_min_time = config_.grpc_keepalive_min_time,
+                     .http_body_bytes_max = HttpBodyBytesMax(config_),
+                     .word_error = InEtcdWords},
+         .keepalive_interval = config_.grpc_keepalive_interval,
+         .keepalive_timeout = config_.grpc_keepalive_timeout,
+         // The raft, log and apply threads want processors, too.
+         .threads = UsableProcessors() / 4,
+         .serve_http = [this](HttpRequest request,
+                              HttpDone done) { listener_->Serve(std::move(request), std::move(done)); }},
+        &etcd_->methods);
+    StopLater(rpc_);
+    // The listeners run already, for /livez. From now on they must stop before the parts that they hand requests to.
+    StopLater(listener_);
+    StopLater(metrics_listener_);
+    AtStop([this] { sample_service_.Stop(); });
+    if (config_.gateway && config_.console) {
+      console_ = Console::Start(&*store_, std::make_unique<ClusterSampler>(&member_, tls_.peers().client));
+      StopLater(console_);
+    }
+    if (config_.gateway) {
+      gateway_ = Gateway::Create({.methods = &etcd_->methods, .message_bytes_max = message_bytes_max});
+      StopLater(gateway_);
+    }
+    http_ = CreateHttpRouter(&member_, HttpScope::kClient, gateway_.get(), HttpAccessOf(config_), console_.get());
+    metrics_http_ = CreateHttpRouter(&member_, HttpScope::kMetrics);
   }
 
   // The gates that --feature-gates takes; most stand for what is always done here, or for what there is no need of.
@@ -578,8 +643,6 @@ class ServerImpl final : public Server {
 
   // Starts the parts that look for damage and repair it.
   void StartChecks() {
-    repairer_->Start(&member_, peers_.get());
-    scrubber_.emplace(Scrubber::Options{config_.scrub_interval, config_.scrub_bytes_per_second}, &data_, metrics_.get());
     const auto observer_differs = [this](const absl::Status& why) { data_.store->NoteIfDamage(why).IgnoreError(); };
     integrity_ = IntegrityChecker::Start({.member_id = data_.identity.member_id,
                                           .interval = config_.compact_hash_check_time,
@@ -596,53 +659,16 @@ class ServerImpl final : public Server {
       return Metrics::Integrity{
           .checks = counts.checks, .comparisons = counts.comparisons, .mismatches = counts.mismatches};
     });
+    StopLater(integrity_);
+    AtStop([this] { data_.store->EndLongReads(); });
+    scrubber_.emplace(Scrubber::Options{config_.scrub_interval, config_.scrub_bytes_per_second},
+                      Scrubber::Data{data_.data_dir.get(), data_.store.get(), data_.log.get()}, metrics_.get());
+    StopLater(scrubber_);
+    repairer_->Start(&member_, &*store_, peers_.get());
+    StopLater(repairer_);
   }
 
-  absl::Status StartServing() {
-    FillMember();
-    StartChecks();
-    const auto ask_versions = [this](const std::vector<storage::MemberRecord>& members) {
-      return AskVersions(members, data_.identity.cluster_id, tls_.peers().client, ElectionTimeout());
-    };
-    versions_ = std::make_unique<VersionKeeper>(
-        VersionKeeper::Options{.ask = ask_versions, .interval = config_.downgrade_check_time}, &member_);
-    member_.versions = versions_.get();
-    metrics_->SetPeers([this] { return peers_->counters(); });
-    metrics_->SetLateHeartbeats([this] { return peers_->late_heartbeats(); });
-    metrics_->SetFeatures(Features());
-    metrics_->SetPlainTextUrls("client", PlainTextForOthers(config_.listen_client_urls).size());
-    metrics_->SetPlainTextUrls("peer", PlainTextForOthers(config_.listen_peer_urls).size());
-    metrics_->SetRefusals([this] {
-      return Metrics::Refusals{.connections = peers_->refused_callers(),
-                               .messages = peers_->refused_messages() + node_->status().refused_messages};
-    });
-    services_ = ApiServices::Start(
-        &member_, {.election_timeout = ElectionTimeout(),
-                   .replies = {.total_bytes = config_.reply_memory_bytes, .request_bytes = config_.max_reply_bytes},
-                   .auth = auth_,
-                   .trace = config_.trace,
-                   .limits = config_.client_limits});
-    metrics_->SetReplies([this] { return services_->reply_stats(); });
-    metrics_->SetNamespaces([this] { return services_->namespaces(); });
-    const size_t message_bytes_max = config_.max_request_bytes + kGrpcOverheadBytes;
-    rpc_ = RpcServer::Start(
-        {.session = {.message_bytes_max = message_bytes_max,
-                     .calls_max = config_.max_concurrent_streams,
-                     .ping_min_time = config_.grpc_keepalive_min_time,
-                     .http_body_bytes_max = HttpBodyBytesMax(config_)},
-         .keepalive_interval = config_.grpc_keepalive_interval,
-         .keepalive_timeout = config_.grpc_keepalive_timeout,
-         // The raft, log and apply threads want processors, too.
-         .threads = static_cast<int>(std::thread::hardware_concurrency() / 4),
-         .serve_http = [this](HttpRequest request,
-                              HttpDone done) { listener_->Serve(std::move(request), std::move(done)); }},
-        services_->methods());
-    if (config_.gateway) {
-      gateway_ = Gateway::Create({.methods = services_->methods(), .message_bytes_max = message_bytes_max});
-      if (config_.console) console_ = Console::Start(&member_, gateway_.get(), tls_.peers().client);
-    }
-    http_ = HttpHandler::Create(&member_, HttpScope::kClient, gateway_.get(), HttpAccessOf(config_), console_.get());
-    metrics_http_ = HttpHandler::Create(&member_, HttpScope::kMetrics);
+  void AdmitClients() {
     client_front_->Listen(tls_.client_port());
     metrics_front_->Listen(tls_.client_port());
     metrics_->SetTls([this] { return TlsFacts(); });
@@ -653,6 +679,35 @@ class ServerImpl final : public Server {
                                  : "serving client traffic insecurely; this is strongly discouraged!",
                     {{"address", url.ToString()}});
     }
+    AtStop([this] { listener_->StopAccepting(); });
+  }
+
+  absl::Status StartServing() {
+    AtStop([this] { Drain(); });
+    StopLater(locks_);
+    store_->Start();
+    StopLater(store_);
+    const auto ask_versions = [this](const std::vector<storage::MemberRecord>& members) {
+      return AskVersions(members, data_.identity.cluster_id, tls_.peers().client, ElectionTimeout());
+    };
+    versions_ = std::make_unique<VersionKeeper>(
+        VersionKeeper::Options{.member_id = member_.member_id,
+                               .ask = ask_versions,
+                               .interval = config_.downgrade_check_time,
+                               .request_timeout = RequestTimeout(),
+                               .has_caught_up = [this] { return start_gate_.is_open(); }},
+        &Clock::Real(), data_.store.get(), proposer_.get());
+    StopLater(versions_);
+    member_.versions = versions_.get();
+    metrics_->SetPeers([this] { return peers_->counters(); });
+    metrics_->SetLateHeartbeats([this] { return peers_->late_heartbeats(); });
+    metrics_->SetFeatures(Features());
+    metrics_->SetPlainTextUrls("client", PlainTextForOthers(config_.listen_client_urls).size());
+    metrics_->SetPlainTextUrls("peer", PlainTextForOthers(config_.listen_peer_urls).size());
+    metrics_->SetRefusals([this] {
+      return Metrics::Refusals{.connections = peers_->refused_callers(),
+                               .messages = peers_->refused_messages() + node_->status().refused_messages};
+    });
 
     Maintenance::Options maintenance;
     maintenance.revisions_per_step = config_.compaction_batch_limit;
@@ -660,17 +715,17 @@ class ServerImpl final : public Server {
     maintenance.auto_compaction_mode = config_.auto_compaction_mode;
     KEEL_ASSIGN_OR_RETURN(maintenance.auto_compaction,
                           ParseRetention(config_.auto_compaction_mode, config_.auto_compaction_retention));
-    maintenance.request_timeout = RequestTimeout();
     maintenance.saved = [this](absl::Duration took) { metrics_->StateSaved(took); };
     maintenance.compacted = [this](absl::Duration took, std::optional<absl::Duration> ended) {
       metrics_->HistoryRemoved(took, ended);
     };
-    maintenance_ = Maintenance::Start(maintenance, &Clock::Real(), data_.store.get(), data_.log.get(), node_.get(),
-                                      proposer_.get(), space_alarm_.get(),
-                                      [this](const absl::Status& why) { repairer_->OnFailure(why); });
-
+    maintenance_ =
+        Maintenance::Start(maintenance, &Clock::Real(), data_.store.get(), data_.log.get(), node_.get(), &*store_,
+                           space_alarm_.get(), [this](const absl::Status& why) { repairer_->OnFailure(why); });
+    StopLater(maintenance_);
+    StartChecks();
     if (archiver_ != nullptr) archiver_->Start();
-
+    AdmitClients();
     sample_service_.Serve(&member_);
 
     AttributePublisher::Options publish;
@@ -690,6 +745,8 @@ class ServerImpl final : public Server {
             fatal_(status);
           }
         });
+    StopLater(publisher_);
+    AtStop([this] { TakeLeave(); });
     return absl::OkStatus();
   }
 
@@ -715,7 +772,6 @@ class ServerImpl final : public Server {
 
   // What others are better told before this member is gone.
   void TakeLeave() {
-    if (node_ == nullptr) return;
     bool removed;
     {
       absl::MutexLock lock(&ready_mu_);
@@ -748,29 +804,22 @@ class ServerImpl final : public Server {
     }
   }
 
-  // Nobody is let in any more. Calls in progress get a moment to end by themselves; then the parts they wait for stop,
-  // which ends the rest; then their connections end.
-  void StopServing() {
-    if (listener_ != nullptr) listener_->StopAccepting();
-    if (services_ != nullptr) services_->Stop();
+  // Calls in progress get a moment to end by themselves. The parts that they wait for stop next, which ends the rest.
+  void Drain() const {
     const absl::Time drained = Clock::Real().Now() + kDrain;
     while (metrics_->CallsInProgress() > 0 && Clock::Real().Now() < drained) absl::SleepFor(absl::Milliseconds(1));
-    StopParts(Parts());
-    if (peers_ != nullptr) peers_->SetChangeTarget(nullptr);
-    if (changer_ != nullptr) changer_->Stop();
-    if (gateway_ != nullptr) gateway_->Stop();
-    if (console_ != nullptr) console_->Stop();
-    sample_service_.Stop();
-    if (listener_ != nullptr) listener_->Stop();
-    if (metrics_listener_ != nullptr) metrics_listener_->Stop();
-    if (rpc_ != nullptr) rpc_->Stop();
-    if (services_ != nullptr) services_->Join();
+  }
+
+  void CloseState() const {
+    if (const absl::Status status = data_.store->Close(); !status.ok()) {
+      KEEL_LOG_ERROR("the state was not closed cleanly; the log makes up for it", {{"error", status}});
+    }
   }
 
   // In the order of their making; each may use those above it.
   Config config_;
   FatalOnce fatal_;
-  const std::unique_ptr<Metrics> metrics_ = Metrics::Create(config_.metrics, config_.warning_apply_duration);
+  const std::unique_ptr<Metrics> metrics_ = CreateMetrics(config_.metrics, config_.warning_apply_duration);
   SyncTimes sync_times_{metrics_.get()};
   ApplyTimes apply_times_{metrics_.get()};
   raft::MemberId leader_ = raft::kNobody;  // The raft thread's.
@@ -790,13 +839,16 @@ class ServerImpl final : public Server {
   std::unique_ptr<PeerNetwork> peers_;
   std::unique_ptr<archive::Archiver> archiver_;  // Null: this member does not archive.
   std::unique_ptr<raft::Node> node_;
-  std::optional<DiskWatch> disk_watch_;  // The maintenance thread's, once that runs.
+  std::optional<DiskWatch> disk_watch_;  // The maintenance job's, once that runs.
   std::unique_ptr<MemberChanger> changer_;
   StartGate start_gate_;
   std::unique_ptr<AddressKeeper> address_keeper_;
   Member member_;
   std::unique_ptr<VersionKeeper> versions_;
-  std::unique_ptr<ApiServices> services_;
+  std::optional<Store> store_;
+  std::optional<Locks> locks_;
+  std::optional<ServiceGuard> service_guard_;
+  std::optional<EtcdFrontend> etcd_;
   std::unique_ptr<RpcServer> rpc_;
   std::unique_ptr<Gateway> gateway_;
   std::unique_ptr<Console> console_;  // Null: switched off.
@@ -811,6 +863,8 @@ class ServerImpl final : public Server {
   std::unique_ptr<Maintenance> maintenance_;
   std::unique_ptr<IntegrityChecker> integrity_;
   std::unique_ptr<AttributePublisher> publisher_;
+
+  std::vector<std::function<void()>> stops_;
 
   absl::Mutex ready_mu_;
   bool published_ ABSL_GUARDED_BY(ready_mu_) = false;

@@ -1,6 +1,6 @@
 #pragma once
 
-// What every request handler needs, in one place. Owned by Server; handlers borrow it.
+// The running parts of a member. The Store is built on them, and frontend/ops reports on them. Server owns them.
 
 #include <algorithm>
 #include <cstdint>
@@ -51,7 +51,7 @@ struct Member {
   const Clock* clock = nullptr;
   raft::Node* node = nullptr;
   StartGate* start_gate = nullptr;  // Null: the state has no past.
-  storage::StateStore* store = nullptr;
+  storage::StateStore* state = nullptr;
   Proposer* proposer = nullptr;
   WatchHub* watch = nullptr;
   LeaseKeeper* leases = nullptr;
@@ -65,12 +65,22 @@ struct Member {
   // False: this member has just started, and its state may be older than what it answered before.
   bool HasCaughtUp() const { return start_gate == nullptr || start_gate->is_open(); }
 
+  // Calls done(status) when all that was committed before this call is applied here, or with an error of
+  // Node::ReadIndex.
+  template <typename Callback>
+  void AwaitCurrent(absl::Time deadline, Callback done) const {
+    node->ReadIndex(deadline, [this, done = std::move(done)](absl::Status status, raft::Index) mutable {
+      if (status.ok() && start_gate != nullptr) start_gate->Open();
+      done(std::move(status));
+    });
+  }
+
   // Bytes that the disk takes before writes are refused; the largest number: not known.
   std::function<uint64_t()> disk_room = [] { return std::numeric_limits<uint64_t>::max(); };
 
   // An error while the member's data is damaged or being repaired.
   std::function<absl::Status()> data_health = [] { return absl::OkStatus(); };
-  // Starts a scrub (repair/scrubber.h).
+  // Starts a scrub (upkeep/scrubber.h).
   std::function<void(ScrubDone)> scrub = [](ScrubDone done) { done(absl::UnimplementedError("no scrubber")); };
 
   // How many bytes may be stored, `in_use_bytes` included, as clients and dashboards are told: the quota, or as much as
@@ -97,7 +107,7 @@ struct Member {
 };
 
 inline bool Member::IsLearner() const {
-  const std::vector<storage::MemberRecord> members = store->members();
+  const std::vector<storage::MemberRecord> members = state->members();
   return std::any_of(members.begin(), members.end(),
                      [this](const auto& member) { return member.id == member_id && member.learner; });
 }

@@ -38,9 +38,6 @@ enum class MetricsDetail { kBasic, kExtensive };  // --metrics; extensive adds l
 // Thread-safe; recording costs a lookup and an atomic add.
 class Metrics {
  public:
-  // `slow_apply`: a command that takes longer to apply is counted as slow, and logged.
-  static std::unique_ptr<Metrics> Create(MetricsDetail detail = MetricsDetail::kBasic,
-                                         absl::Duration slow_apply = absl::Milliseconds(100));
   virtual ~Metrics() = default;
 
   // One RPC from start to end. `service` as in "etcdserverpb.KV", `method` as in "Put".

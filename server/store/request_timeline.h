@@ -7,6 +7,7 @@
 
 #include "absl/time/time.h"
 #include "server/cluster/apply_timing.h"
+#include "server/store/caller.h"
 
 namespace keel::server {
 
@@ -43,6 +44,11 @@ struct RequestTimeline {
   std::array<Mark, 8> slots = {};
   size_t size = 0;
   ApplyTiming apply = {};
+
+  // The store notes these when the request ends.
+  std::shared_ptr<const auth::Identity> identity = nullptr;
+  int64_t revision = 0;
+  bool was_delayed = false;  // A refusal was held back on purpose, which does not count as latency.
 };
 
 }  // namespace keel::server

@@ -1,156 +1,154 @@
 #include "server/store/store.h"
 
 #include <algorithm>
-#include <memory>
-
-#include "server/frontend/etcd/cluster_service.h"
-#include "server/frontend/etcd/election_service.h"
-#include "server/frontend/etcd/health_service.h"
-#include "server/frontend/etcd/kv_service.h"
-#include "server/frontend/etcd/lease_service.h"
-#include "server/frontend/etcd/lock_service.h"
-#include "server/frontend/etcd/maintenance_service.h"
-#include "server/frontend/etcd/trace/request_observer.h"
-#include "server/frontend/etcd/watch_service.h"
-#include "server/recipes/lock/ownership_queue.h"
+#include "base/random.h"
+#include "base/status_macros.h"
+#include "server/store/auth/login_handler.h"
 #include "server/store/auth/tokens.h"
-#include "server/store/guard/admission.h"
 #include "server/store/guard/client_shares.h"
 #include "server/store/guard/delayed_refusals.h"
 #include "server/store/guard/history_shares.h"
 #include "server/store/guard/namespace_rates.h"
-#include "server/store/guard/stream_monitor.h"
-#include "server/store/handlers/auth_handlers.h"
-#include "server/store/handlers/namespace_handlers.h"
+#include "server/store/read/answered_hashes.h"
+#include "server/store/read/snapshot_pager.h"
 #include "server/store/store_parts.h"
-#include "server/store/worker_pool.h"
 
 namespace keel::server {
-namespace {
 
-class ApiServicesImpl final : public ApiServices {
- public:
-  ApiServicesImpl(const Member* member, const Options& options)
-      : observer_(options.trace, member->name, member->metrics),
-        admission_(member, options.election_timeout),
-        tokens_(options.auth.tokens, member->cluster_id),
-        shares_(options.limits, member),
-        readers_(std::max(1, options.read_threads)),
-        hashes_(1),
-        senders_(1),
-        snapshots_(1),
-        replies_(std::make_shared<ReplyBudget>(options.replies)),
-        monitor_(member, options.election_timeout,
-                 [this, member] {
-                   admission_.Refresh();
-                   replies_->Expire(member->clock->Now());
-                   const storage::StateSizes sizes = member->store->sizes();
-                   shares_.Refresh(sizes.leases);
-                   histories_.Refresh(*member->store, sizes.in_use_bytes, member->SizeLimit(sizes.in_use_bytes));
-                 }),
-        refusals_({}, member->clock),
-        queue_(OwnershipQueue::Create(member)),
-        base_{.member = member,
-              .admission = &admission_,
-              .monitor = &monitor_,
-              .points = &points_,
-              .readers = &readers_,
-              .hashes = &hashes_,
-              .snapshots = &snapshots_,
-              .replies = replies_.get(),
-              .tokens = &tokens_,
-              .observer = &observer_,
-              .rates = &rates_,
-              .refusals = &refusals_,
-              .shares = &shares_,
-              .histories = &histories_},
-        kv_(&base_),
-        watch_(&base_, &senders_),
-        lease_(&base_),
-        cluster_(&base_),
-        maintenance_(&base_),
-        auth_(&base_, options.auth),
-        lock_(&base_, queue_.get()),
-        election_(&base_, queue_.get()),
-        namespaces_(&base_),
-        health_(&base_) {
-    kv_.AddTo(&methods_);
-    watch_.AddTo(&methods_);
-    lease_.AddTo(&methods_);
-    cluster_.AddTo(&methods_);
-    maintenance_.AddTo(&methods_);
-    auth_.AddTo(&methods_);
-    lock_.AddTo(&methods_);
-    election_.AddTo(&methods_);
-    namespaces_.AddTo(&methods_);
-    health_.AddTo(&methods_);
-    admission_.Refresh();
-    monitor_.Start();
+struct Store::Impl {
+  void Refresh() {
+    admission.Refresh();
+    replies->Expire(member.clock->Now());
+    const storage::StateSizes sizes = member.state->sizes();
+    shares.Refresh(sizes.leases);
+    histories.Refresh(*member.state, sizes.in_use_bytes, member.SizeLimit(sizes.in_use_bytes));
   }
 
-  ~ApiServicesImpl() override {
-    Stop();
-    Join();
+  void CompleteGrant(etcdserverpb::LeaseGrantRequest* grant) {
+    absl::MutexLock lock(&random_mu);
+    ChooseLease(member.leases->minimum_ttl(), &random, grant);
   }
 
-  const RpcMethods* methods() const override { return &methods_; }
+  Impl(const Member* of, const Options& given) : member(*of), options(given) {}
 
-  void Stop() override {
-    admission_.Stop();
-    auth_.Stop();
-    refusals_.Stop();
-    queue_->Stop();
-    replies_->Stop();
-    monitor_.Stop();
-  }
-
-  void Join() override {
-    readers_.Stop();
-    auth_.Join();
-    hashes_.Stop();
-    senders_.Stop();
-    snapshots_.Stop();
-    observer_.Stop();
-  }
-
-  ReplyBudget::Stats reply_stats() const override { return replies_->stats(); }
-  std::vector<api::NamespaceStatus> namespaces() const override { return namespaces_.Statuses(); }
-
- private:
-  RequestObserver observer_;
-  Admission admission_;
-  Tokens tokens_;
-  ClientShares shares_;
-  HistoryShares histories_;
-  PointReads points_;
-  WorkerPool readers_;
-  WorkerPool hashes_;
-  WorkerPool senders_;  // One thread: a wake-up for each batch of streams that the hub calls, not for each stream.
-  WorkerPool snapshots_;
-  const std::shared_ptr<ReplyBudget> replies_;  // Outlived by what has not been sent yet.
-  StreamMonitor monitor_;
-  NamespaceRates rates_;
-  DelayedRefusals refusals_;
-  const std::shared_ptr<OwnershipQueue> queue_;
-  const ApiBase base_;
-
-  KvService kv_;
-  WatchService watch_;
-  LeaseService lease_;
-  ClusterService cluster_;
-  MaintenanceService maintenance_;
-  AuthService auth_;
-  LockService lock_;
-  ElectionService election_;
-  NamespaceService namespaces_;
-  HealthService health_;
-  RpcMethods methods_;
+  const Member& member;
+  const Options options;
+  absl::Mutex random_mu;
+  Random random{options.seed.has_value() ? *options.seed : Random::EntropySeed()};
+  Admission admission{&member, options.election_timeout};
+  Tokens tokens{options.auth.tokens, member.cluster_id};
+  ClientShares shares{options.limits, &member};
+  HistoryShares histories;
+  PointReads points;
+  AnsweredHashes answered_hashes;
+  RunQueue readers{"reader", options.scheduler, std::max(1, options.read_threads)};
+  RunQueue hashes{"hashes", options.scheduler};
+  RunQueue snapshots{"backup", options.scheduler};
+  RunQueue auth_changes{"auth-changes", options.scheduler};
+  // Outlived by what has not been sent yet.
+  const std::shared_ptr<ReplyBudget> replies = std::make_shared<ReplyBudget>(options.replies);
+  StreamMonitor monitor{&member, options.election_timeout, [this] { Refresh(); }};
+  NamespaceRates rates;
+  DelayedRefusals refusals{{}, member.clock};
+  const StoreParts parts{.member = &member,
+                         .admission = &admission,
+                         .monitor = &monitor,
+                         .points = &points,
+                         .readers = &readers,
+                         .hashes = &hashes,
+                         .snapshots = &snapshots,
+                         .replies = replies.get(),
+                         .tokens = &tokens,
+                         .rates = &rates,
+                         .refusals = &refusals,
+                         .shares = &shares,
+                         .histories = &histories,
+                         .auth = &options.auth,
+                         .logins = &logins,
+                         .auth_changes = &auth_changes,
+                         .answered_hashes = &answered_hashes,
+                         .snapshot_slots = std::make_shared<SnapshotSlots>(),
+                         .complete_grant = std::bind_front(&Impl::CompleteGrant, this)};
+  LoginHandler logins{&parts, options.auth.bcrypt_cost};
 };
 
-}  // namespace
+Store::Store(const Member* member, const Options& options)
+    : impl_(std::make_unique<Impl>(member, options)), parts_(impl_->parts), clock_(*member->clock) {}
 
-std::unique_ptr<ApiServices> ApiServices::Start(const Member* member, const Options& options) {
-  return std::make_unique<ApiServicesImpl>(member, options);
+Store::~Store() {
+  Stop();
+  Join();
 }
+
+absl::StatusOr<std::shared_ptr<void>> Store::AdmitStream(const Caller& caller, CallClass call_class,
+                                                         std::weak_ptr<OpenStream> stream) {
+  KEEL_RETURN_IF_ERROR(impl_->admission.Admit(caller, call_class));
+  KEEL_ASSIGN_OR_RETURN(FairShare::Ticket ticket,
+                        impl_->shares.streams().Take(HolderOfCall(parts_, caller), UnitsFor(caller.request_bytes)));
+  const StreamMonitor::Id id = impl_->monitor.Add(std::move(stream), caller.requires_leader);
+  return std::shared_ptr<void>(&impl_->monitor, [id, ticket](StreamMonitor* monitor) { monitor->Remove(id); });
+}
+
+std::unique_ptr<CheckedWatch> Store::OpenWatch(const Caller& caller, CheckedWatch::Hooks hooks) {
+  return std::make_unique<CheckedWatch>(parts_, caller, std::move(hooks));
+}
+
+void Store::Propose(const Caller& caller, command::Command command, Proposer::Done done) {
+  // Apply checks the rights by these two fields.
+  command.set_internal(caller.is_internal);
+  command.clear_caller();
+  if (!caller.who().user().empty()) *command.mutable_caller() = caller.who();
+  const Member& member = impl_->member;
+  member.proposer->Submit(std::move(command), clock_.Now() + member.limits.request_timeout, std::move(done));
+}
+
+absl::StatusOr<const storage::StateStore*> Store::Read(const Caller& caller, const Needs& needs) const {
+  KEEL_RETURN_IF_ERROR(AuthorizeRunning(parts_, caller, needs));
+  return impl_->member.state;
+}
+
+void Store::Barrier(Done done) const {
+  const absl::Time deadline = clock_.Now() + impl_->member.limits.request_timeout;
+  impl_->member.AwaitCurrent(deadline, [deadline, done = std::move(done)](const absl::Status& status) mutable {
+    done(ReadError(status, {.deadline = deadline}));
+  });
+}
+
+void Store::AwaitStarted(const Caller& caller, Done done) const { AwaitStart(impl_->member, caller, std::move(done)); }
+
+void Store::SetExpiryHook(ExpiryHook* hook) { impl_->member.leases->SetExpiryHook(hook); }
+
+void Store::CompleteGrant(etcdserverpb::LeaseGrantRequest* grant) const { impl_->CompleteGrant(grant); }
+
+void Store::FillHeader(int64_t revision, etcdserverpb::ResponseHeader* header) const {
+  impl_->member.FillHeader(revision, header);
+}
+
+bool Store::IsFollowing() const { return impl_->member.HasCaughtUp() && impl_->member.node->leader() != raft::kNobody; }
+
+Scheduler* Store::scheduler() const { return impl_->options.scheduler; }
+
+void Store::Start() {
+  impl_->admission.Refresh();
+  impl_->monitor.Start();
+}
+
+void Store::Stop() {
+  impl_->admission.Stop();
+  impl_->logins.Stop();
+  impl_->refusals.Stop();
+  impl_->replies->Stop();
+  impl_->monitor.Stop();
+}
+
+void Store::Join() {
+  impl_->readers.Stop();
+  impl_->logins.Join();
+  impl_->auth_changes.Stop();
+  impl_->hashes.Stop();
+  impl_->snapshots.Stop();
+}
+
+ReplyBudget::Stats Store::reply_stats() const { return impl_->replies->stats(); }
 
 }  // namespace keel::server

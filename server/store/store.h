@@ -1,51 +1,103 @@
 #pragma once
 
-// The client-facing services, put together: KV, Watch, Lease, Cluster, Maintenance, Auth, Lock, Election and the
-// standard health service, over the handlers they adapt.
+// The one way to the data, for every front end and recipe. Errors are those of base/errors.h.
 
 #include <memory>
+#include <optional>
+#include <utility>
 #include <vector>
-
-#include "absl/time/time.h"
-#include "proto/keel_namespace.pb.h"
-#include "server/frontend/etcd/trace/trace_options.h"
+#include "base/scheduler.h"
 #include "server/store/auth/auth_options.h"
+#include "server/store/checked_watch.h"
 #include "server/store/guard/client_limits.h"
-#include "server/store/member.h"
-#include "server/store/read/reply_budget.h"
-#include "server/transport/rpc/rpc_methods.h"
+#include "server/store/guard/request_guard.h"
+#include "server/store/guard/stream_monitor.h"
+#include "server/store/handlers.h"
+#include "server/store/lease/expiry_hook.h"
 
 namespace keel::server {
 
-// Thread-safe. Life cycle: Start; Stop; the end of whoever serves methods(); destruction.
-class ApiServices {
+// Thread-safe. No verb blocks. Its life cycle is Start(), Stop(), the end of the node and the front ends, and Join().
+class Store {
  public:
   struct Options {
     // A stream that requires a leader ends after three of these without one.
     absl::Duration election_timeout = absl::Seconds(1);
     int read_threads = 2;  // Execute range reads, so that neither raft nor apply waits for a disk.
-    ReplyBudget::Options replies;
-    AuthOptions auth;
-    TraceOptions trace;
-    ClientLimits limits;
+    ReplyBudget::Options replies = {};
+    AuthOptions auth = {};
+    ClientLimits limits = {};
+    Scheduler* scheduler = &Scheduler::Real();    // Runs reads, and the recipes.
+    std::optional<uint64_t> seed = std::nullopt;  // Chooses lease ids; nullopt: by chance.
   };
 
-  // `member` is complete and outlives it.
-  static std::unique_ptr<ApiServices> Start(const Member* member, const Options& options);
-  virtual ~ApiServices() = default;
+  // `member` outlives the store. Its node may be missing until Start().
+  Store(const Member* member, const Options& options);
+  ~Store();
 
-  virtual const RpcMethods* methods() const = 0;
+  // --- Requests. Each is admitted, checked, limited and audited.
 
-  // New calls get kUnavailable "etcdserver: server stopped"; so do open streams and waiting locks and campaigns, within
-  // a second. Unary calls in progress end with their proposal or read. Before the hub, the proposer, the lease keeper
-  // and the node stop; idempotent; blocks.
-  virtual void Stop() = 0;
-  // Waits for the reads that are under way, which nobody is told of any more: to be called after Stop(), when the
-  // connections have ended, and before the state is closed.
-  virtual void Join() = 0;
+  // Carries out a read, a transaction, or any other request of handlers.h.
+  template <typename Request, typename Response>
+  void Execute(const Caller& caller, const Request& request, Response* response, Done done) {
+    auto work = [this, &request, response](const Caller& checked, Done end) {
+      Handle(parts_, checked, request, response, std::move(end));
+    };
+    Guard(caller, TermsOf(NeedsOf(request), request, response), work, std::move(done));
+  }
 
-  virtual ReplyBudget::Stats reply_stats() const = 0;
-  virtual std::vector<api::NamespaceStatus> namespaces() const = 0;
+  // Does the same for a request that the store does not know, such as a recipe's. `work` takes the steps below.
+  void Guard(const Caller& caller, RequestTerms terms, RequestWork work, Done done) {
+    RunGuarded(parts_, caller, std::move(terms), std::move(work), std::move(done));
+  }
+
+  // --- Streams. The requests that they carry go through Execute().
+
+  // Admits a stream. It counts against its caller's share, and the store may end it, until the handle is destroyed.
+  absl::StatusOr<std::shared_ptr<void>> AdmitStream(const Caller& caller, CallClass call_class,
+                                                    std::weak_ptr<OpenStream> stream);
+  std::unique_ptr<CheckedWatch> OpenWatch(const Caller& caller, CheckedWatch::Hooks hooks);
+
+  // --- Steps of guarded work, and of the member's own. Each is checked against the caller's rights of that moment.
+
+  // Sends a command through the log, within the request timeout.
+  void Propose(const Caller& caller, command::Command command, Proposer::Done done);
+  // Returns this member's state, of which the caller must reveal no more than `needs` names.
+  absl::StatusOr<const storage::StateStore*> Read(const Caller& caller, const Needs& needs) const;
+  // Waits, within the request timeout, until Read() shows all that was committed before this call.
+  void Barrier(Done done) const;
+  // Waits, for as long as the caller does, until Read() shows all that this member knew before its last start.
+  void AwaitStarted(const Caller& caller, Done done) const;
+
+  // --- For recipes and front ends.
+
+  // Call it before the lease keeper starts. The hook outlives the keeper's stop.
+  void SetExpiryHook(ExpiryHook* hook);
+  // Gives a grant an id, if it has none, and at least the minimum TTL.
+  void CompleteGrant(etcdserverpb::LeaseGrantRequest* grant) const;
+  void FillHeader(int64_t revision, etcdserverpb::ResponseHeader* header) const;
+  // Returns false while the state may be far behind, after a start or without a leader.
+  bool IsFollowing() const;
+  const Clock& clock() const { return clock_; }
+  Scheduler* scheduler() const;
+
+  // --- For its owner.
+
+  void Start();
+  // New requests get errors::kStopped; so do open streams, within a second. Requests in progress end with their
+  // proposal or read. Idempotent; blocks.
+  void Stop();
+  // Waits for the reads that are under way, before the state is closed.
+  void Join();
+
+  ReplyBudget::Stats reply_stats() const;
+  std::vector<api::NamespaceStatus> namespaces() const { return NamespaceStatuses(parts_); }
+
+ private:
+  struct Impl;
+  const std::unique_ptr<Impl> impl_;
+  const StoreParts& parts_;
+  const Clock& clock_;
 };
 
 }  // namespace keel::server

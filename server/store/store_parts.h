@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "absl/status/statusor.h"
+#include "base/run_queue.h"
 #include "proto/command.pb.h"
 #include "server/store/caller.h"
 #include "server/store/guard/admission.h"
@@ -14,67 +15,84 @@
 #include "server/store/read/point_reads.h"
 #include "server/store/read/reply_budget.h"
 #include "server/store/request_timeline.h"
-#include "server/store/worker_pool.h"
 
 namespace keel::server {
 
+class AnsweredHashes;
+struct AuthOptions;
+struct SnapshotSlots;
 class ClientShares;
 class DelayedRefusals;
 class HistoryShares;
 class NamespaceRates;
-class RequestObserver;
+class LoginHandler;
 class Tokens;
 
-// Borrowed by every handler; owned by ApiServices.
-struct ApiBase {
+// Borrowed by every handler; owned by the Store.
+struct StoreParts {
   const Member* member = nullptr;
   Admission* admission = nullptr;
   StreamMonitor* monitor = nullptr;
   PointReads* points = nullptr;     // Where a single key is read.
-  WorkerPool* readers = nullptr;    // For reads of more than one key.
-  WorkerPool* hashes = nullptr;     // For what goes over the whole history.
-  WorkerPool* snapshots = nullptr;  // For the reading of checkpoints, which takes longer.
+  RunQueue* readers = nullptr;      // For reads of more than one key.
+  RunQueue* hashes = nullptr;       // For what goes over the whole history.
+  RunQueue* snapshots = nullptr;    // For the reading of checkpoints, which takes longer.
   ReplyBudget* replies = nullptr;   // The memory for what is read.
   Tokens* tokens = nullptr;
-  RequestObserver* observer = nullptr;  // Null: no slow log and no traces.
   NamespaceRates* rates = nullptr;
   DelayedRefusals* refusals = nullptr;  // For those of `rates`.
   ClientShares* shares = nullptr;
   HistoryShares* histories = nullptr;
+  const AuthOptions* auth = nullptr;
+  LoginHandler* logins = nullptr;
+  RunQueue* auth_changes = nullptr;  // Runs bcrypt, and waits for other members.
+  AnsweredHashes* answered_hashes = nullptr;
+  std::shared_ptr<SnapshotSlots> snapshot_slots = nullptr;
+  // Gives a grant an id, if it has none, and at least the minimum TTL.
+  std::function<void(etcdserverpb::LeaseGrantRequest*)> complete_grant = nullptr;
 };
 
-// Records that a stage of a request ends now. `timeline` is Call::timeline.
+// Records that a stage of a request ends now. `timeline` is Caller::timeline.
 inline void EndStage(const Member& member, RequestTimeline* timeline, RequestTimeline::Stage stage) {
   if (timeline != nullptr) timeline->End(stage, member.clock->Now());
 }
 
-// What an ended ReadIndex means to a caller who asked with `call`: kUnavailable "etcdserver: request timed out" or
-// "etcdserver: server stopped", kDeadlineExceeded "context deadline exceeded" when it was the caller's own deadline.
-absl::Status ReadError(const absl::Status& status, const Call& call);
+// What an ended ReadIndex means to a caller who asked with `caller`: kUnavailable errors::kTimedOut or
+// errors::kStopped, kDeadlineExceeded "context deadline exceeded" when it was the caller's own deadline.
+absl::Status ReadError(const absl::Status& status, const Caller& caller);
 
 // It has waited in line for longer than its caller does.
-inline bool IsTooLate(const ApiBase& base, const Call& call) { return base.member->clock->Now() >= call.deadline; }
+inline bool IsTooLate(const StoreParts& parts, const Caller& caller) {
+  return parts.member->clock->Now() >= caller.deadline;
+}
 
 // Linearizable: everything committed before this call is applied here when `done` gets OK. Errors as in ReadError().
-void AwaitReadable(const Member& member, const Call& call, Done done);
+void AwaitReadable(const Member& member, const Caller& caller, Done done);
 
 // For reads that take what is here: OK at once, but on a member that has just started, where it is AwaitReadable(): no
 // answer is older than what the member answered before it stopped.
-void AwaitCaughtUp(const Member& member, const Call& call, Done done);
+void AwaitCaughtUp(const Member& member, const Caller& caller, Done done);
 // The same for any callable, which becomes a `Done`, and so is allocated, only when the call has to wait.
 template <typename Callback>
-void AwaitCaughtUp(const Member& member, const Call& call, Callback done) {
+void AwaitCaughtUp(const Member& member, const Caller& caller, Callback done) {
   if (member.HasCaughtUp()) return done(absl::OkStatus());
-  AwaitReadable(member, call, std::move(done));
+  AwaitReadable(member, caller, std::move(done));
 }
 
-// Sends `command` through the log. OK: `response` is what apply answered, its header completed; with the revision after
-// the command where apply left it at 0.
+// Like AwaitCaughtUp(), but it waits for as long as the caller does.
+void AwaitStart(const Member& member, const Caller& caller, Done done);
+
+// Sends `command` through the log, to be applied with the rights of `caller`. Only `header` is filled in.
+void Propose(const Member& member, const Caller& caller, command::Command command, etcdserverpb::ResponseHeader* header,
+             Done done);
+
+// The same for a command with a response. OK: `response` is what apply answered, its header completed; with the
+// revision after the command where apply left it at 0.
 template <typename Response>
-void Propose(const Member& member, const Call& call, command::Command command, Response* response, Done done) {
-  if (call.identity != nullptr) *command.mutable_caller() = *call.identity;
-  member.proposer->Submit(std::move(command), call.deadline,
-                          [&member, response, timeline = call.timeline,
+void Propose(const Member& member, const Caller& caller, command::Command command, Response* response, Done done) {
+  if (caller.identity != nullptr) *command.mutable_caller() = *caller.identity;
+  member.proposer->Submit(std::move(command), caller.deadline,
+                          [&member, response, timeline = caller.timeline,
                            done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
                             EndStage(member, timeline, RequestTimeline::Stage::kProposal);
                             if (!result.ok()) return done(std::move(result).status());

@@ -9,10 +9,11 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "server/member/config.h"
 #include "storage/revision.h"
 
 namespace keel::server {
+
+enum class AutoCompactionMode { kPeriodic, kRevision };
 
 struct AutoCompactionRetention {
   absl::Duration period = absl::ZeroDuration();  // Periodic mode; zero: off.

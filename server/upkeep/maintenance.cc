@@ -2,12 +2,11 @@
 
 #include <atomic>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "absl/synchronization/mutex.h"
+#include "base/job.h"
 #include "base/log.h"
-#include "base/timed_wait.h"
 #include "server/upkeep/namespace_upkeep.h"
 #include "storage/state/namespace_book.h"
 
@@ -16,32 +15,25 @@ namespace {
 
 class MaintenanceImpl final : public Maintenance {
  public:
-  MaintenanceImpl(const Options& options, const Clock* clock, storage::StateStore* store, const storage::RaftLog* log,
-                  raft::Node* node, Proposer* proposer, SpaceAlarm* space_alarm,
-                  std::function<void(absl::Status)> on_fatal)
+  MaintenanceImpl(const Options& options, const Clock* clock, storage::StateStore* state, const storage::RaftLog* log,
+                  raft::Node* node, Store* store, SpaceAlarm* space_alarm, std::function<void(absl::Status)> on_fatal)
       : options_(options),
         clock_(*clock),
-        store_(*store),
+        state_(*state),
         log_(*log),
         node_(*node),
-        proposer_(*proposer),
+        store_(*store),
         space_alarm_(*space_alarm),
         on_fatal_(std::move(on_fatal)),
         auto_compactor_(options.auto_compaction_mode, options.auto_compaction, clock->Now()),
-        namespace_upkeep_(store),
-        last_flush_(clock->Now()),
-        thread_([this] { Run(); }) {}
+        namespace_upkeep_(state),
+        last_flush_(clock->Now()) {
+    job_.Start();
+  }
 
   ~MaintenanceImpl() override { Stop(); }
 
-  void Stop() override {
-    {
-      absl::MutexLock lock(&mu_);
-      stopping_ = true;
-    }
-    absl::MutexLock lock(&join_mu_);
-    if (thread_.joinable()) thread_.join();
-  }
+  void Stop() override { job_.Stop(); }
 
  private:
   // What the answer to a proposed compaction leaves; shared, since it may come after the end.
@@ -54,28 +46,26 @@ class MaintenanceImpl final : public Maintenance {
     bool change_applied ABSL_GUARDED_BY(mu) = false;
   };
 
-  void Run() {
-    while (true) {
-      bool more = false;
-      if (const absl::Status status = Turn(&more); !status.ok()) return on_fatal_(status);
-      absl::MutexLock lock(&mu_);
-      const absl::Duration pause = more ? options_.pause_between_steps : options_.poll_interval;
-      if (AwaitFor(&mu_, absl::Condition(&stopping_), pause)) return;
-    }
+  absl::Duration Step() {
+    bool more = false;
+    const absl::Status status = Turn(&more);
+    if (status.ok()) return more ? options_.pause_between_steps : options_.poll_interval;
+    on_fatal_(status);
+    return Job::kUntilWoken;
   }
 
   absl::Status Turn(bool* more) {
-    if (store_.HasToCompact()) {
+    if (state_.HasToCompact()) {
       const absl::Time begin = clock_.Now();
       if (!compacting_since_) compacting_since_ = begin;
-      const absl::StatusOr<bool> step = store_.CompactStep(options_.revisions_per_step);
+      const absl::StatusOr<bool> step = state_.CompactStep(options_.revisions_per_step);
       if (!step.ok()) return step.status();
       *more = *step;
       const absl::Time end = clock_.Now();
       options_.compacted(end - begin, *more ? std::nullopt : std::optional(end - *compacting_since_));
       if (!*more) compacting_since_.reset();
     }
-    const absl::StatusOr<bool> step = store_.CheckpointIndexStep();
+    const absl::StatusOr<bool> step = state_.CheckpointIndexStep();
     if (!step.ok()) return step.status();
     *more |= *step;
     PollAutoCompaction();
@@ -86,8 +76,8 @@ class MaintenanceImpl final : public Maintenance {
 
   absl::Status FlushWhenDue() {
     const absl::Time now = clock_.Now();
-    const uint64_t durable = store_.durable_applied().index;
-    if (store_.applied().index <= durable) {
+    const uint64_t durable = state_.durable_applied().index;
+    if (state_.applied().index <= durable) {
       last_flush_ = now;
       return absl::OkStatus();
     }
@@ -95,7 +85,7 @@ class MaintenanceImpl final : public Maintenance {
         log_.BytesAfter(raft::Index{durable}) <= options_.unflushed_log_bytes_max) {
       return absl::OkStatus();
     }
-    const absl::Status status = store_.Flush();
+    const absl::Status status = state_.Flush();
     last_flush_ = clock_.Now();
     if (status.ok()) options_.saved(last_flush_ - now);
     return status;
@@ -110,30 +100,29 @@ class MaintenanceImpl final : public Maintenance {
       if (proposed_->in_flight) return;
     }
     const bool leads = node_.status().core.role == raft::Role::kLeader;
-    const std::optional<storage::Revision> target = auto_compactor_.Poll(now, store_.current_revision(), leads);
-    if (target) Propose(*target, now);
+    const std::optional<storage::Revision> target = auto_compactor_.Poll(now, state_.current_revision(), leads);
+    if (target) Propose(*target);
   }
 
-  void Propose(storage::Revision target, absl::Time now) {
+  void Propose(storage::Revision target) {
     {
       absl::MutexLock lock(&proposed_->mu);
       proposed_->in_flight = true;
     }
     command::Command command;
-    command.set_internal(true);
     command.mutable_compaction()->set_revision(target.value());
     KEEL_LOG_INFO("starting auto compaction", {{"revision", target}});
-    proposer_.Submit(std::move(command), now + options_.request_timeout,
-                     [proposed = proposed_, target](absl::StatusOr<ApplyResult> result) {
-                       const absl::Status status = result.ok() ? result->status : result.status();
-                       // Out of range: somebody has compacted further already.
-                       if (!status.ok() && !absl::IsOutOfRange(status)) {
-                         KEEL_LOG_WARN("failed auto compaction", {{"revision", target}, {"error", status}});
-                       }
-                       absl::MutexLock lock(&proposed->mu);
-                       proposed->in_flight = false;
-                       if (status.ok() || absl::IsOutOfRange(status)) proposed->done = target;
-                     });
+    store_.Propose(Caller::Internal(), std::move(command),
+                   [proposed = proposed_, target](absl::StatusOr<ApplyResult> result) {
+                     const absl::Status status = result.ok() ? result->status : result.status();
+                     // Out of range: somebody has compacted further already.
+                     if (!status.ok() && !absl::IsOutOfRange(status)) {
+                       KEEL_LOG_WARN("failed auto compaction", {{"revision", target}, {"error", status}});
+                     }
+                     absl::MutexLock lock(&proposed->mu);
+                     proposed->in_flight = false;
+                     if (status.ok() || absl::IsOutOfRange(status)) proposed->done = target;
+                   });
   }
 
   // True: keys are being counted, one step after the other.
@@ -148,7 +137,7 @@ class MaintenanceImpl final : public Maintenance {
     namespace_change_.reset();
     if (failed) return false;  // Tried again after a pause.
     const absl::Time now = clock_.Now();
-    const bool leads = !store_.namespaces()->empty() && node_.status().core.role == raft::Role::kLeader;
+    const bool leads = !state_.namespaces()->empty() && node_.status().core.role == raft::Role::kLeader;
     namespace_change_ = namespace_upkeep_.Poll(now, leads);
     if (!namespace_change_.has_value()) return false;
     {
@@ -156,28 +145,26 @@ class MaintenanceImpl final : public Maintenance {
       proposed_->change_in_flight = true;
     }
     command::Command command;
-    command.set_internal(true);
     *command.mutable_namespace_change() = *namespace_change_;
-    proposer_.Submit(
-        std::move(command), now + options_.request_timeout, [proposed = proposed_](absl::StatusOr<ApplyResult> result) {
-          absl::MutexLock lock(&proposed->mu);
-          proposed->change_in_flight = false;
-          // Out of range: the store is compacted further already.
-          proposed->change_applied = result.ok() && (result->status.ok() || absl::IsOutOfRange(result->status));
-        });
+    store_.Propose(Caller::Internal(), std::move(command), [proposed = proposed_](absl::StatusOr<ApplyResult> result) {
+      absl::MutexLock lock(&proposed->mu);
+      proposed->change_in_flight = false;
+      // Out of range: the store is compacted further already.
+      proposed->change_applied = result.ok() && (result->status.ok() || absl::IsOutOfRange(result->status));
+    });
     return namespace_change_->has_count();
   }
 
   const Options options_;
   const Clock& clock_;
-  storage::StateStore& store_;
+  storage::StateStore& state_;
   const storage::RaftLog& log_;
   raft::Node& node_;
-  Proposer& proposer_;
+  Store& store_;
   SpaceAlarm& space_alarm_;
   const std::function<void(absl::Status)> on_fatal_;
 
-  // The thread's own.
+  // The job's.
   AutoCompactor auto_compactor_;
   NamespaceUpkeep namespace_upkeep_;
   std::optional<command::NamespaceChange> namespace_change_;  // The one that was proposed last, until it has ended.
@@ -185,19 +172,15 @@ class MaintenanceImpl final : public Maintenance {
   absl::Time last_flush_;                       // Or when there last was nothing to flush.
   const std::shared_ptr<Proposed> proposed_ = std::make_shared<Proposed>();
 
-  absl::Mutex mu_;
-  bool stopping_ ABSL_GUARDED_BY(mu_) = false;
-  absl::Mutex join_mu_;  // Never held by the thread.
-  std::thread thread_ ABSL_GUARDED_BY(join_mu_);
+  Job job_{"maintenance", [this] { return Step(); }};
 };
 
 }  // namespace
 
-std::unique_ptr<Maintenance> Maintenance::Start(const Options& options, const Clock* clock, storage::StateStore* store,
-                                                const storage::RaftLog* log, raft::Node* node, Proposer* proposer,
+std::unique_ptr<Maintenance> Maintenance::Start(const Options& options, const Clock* clock, storage::StateStore* state,
+                                                const storage::RaftLog* log, raft::Node* node, Store* store,
                                                 SpaceAlarm* space_alarm, std::function<void(absl::Status)> on_fatal) {
-  return std::make_unique<MaintenanceImpl>(options, clock, store, log, node, proposer, space_alarm,
-                                           std::move(on_fatal));
+  return std::make_unique<MaintenanceImpl>(options, clock, state, log, node, store, space_alarm, std::move(on_fatal));
 }
 
 }  // namespace keel::server

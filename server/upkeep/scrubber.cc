@@ -4,11 +4,10 @@
 #include <utility>
 
 #include "absl/time/clock.h"
+#include "base/errors.h"
 #include "base/log.h"
 #include "base/random.h"
 #include "base/status_macros.h"
-#include "base/timed_wait.h"
-#include "server/cluster/stopped.h"
 
 namespace keel::server {
 namespace {
@@ -19,8 +18,7 @@ constexpr absl::Duration kFirstPassWithin = absl::Hours(1);
 
 }  // namespace
 
-Scrubber::Scrubber(const Options& options, const Bootstrapped* data, Metrics* metrics)
-    : options_(options), data_(*data), thread_([this] { Run(); }) {
+Scrubber::Scrubber(const Options& options, Data data, Metrics* metrics) : options_(options), data_(data) {
   metrics->AddSeries({.name = "keel_scrub_bytes_total",
                       .help = "Bytes that scrubs have read and checked.",
                       .kind = Metrics::Series::Kind::kCounter,
@@ -28,44 +26,46 @@ Scrubber::Scrubber(const Options& options, const Bootstrapped* data, Metrics* me
   metrics->AddSeries({.name = "keel_scrub_last_success_timestamp_seconds",
                       .help = "When a scrub last found all data of this member sound; 0: not since its start.",
                       .value = [this] { return static_cast<double>(sound_at_); }});
+  if (options_.interval > absl::ZeroDuration()) {
+    // The random share keeps members that start together from scrubbing together.
+    next_pass_ = Clock::Real().Now() +
+                 std::min(options_.interval, kFirstPassWithin) * Random(Random::EntropySeed()).Between(50, 100) / 100;
+  }
+  job_.Start();
 }
 
 void Scrubber::Request(ScrubDone done) {
   absl::ReleasableMutexLock lock(&mu_);
+  job_.Wake();
   if (!stopping_ && requests_.size() < kScrubRequestsMax) return requests_.push_back(std::move(done));
   const absl::Status refusal =
-      stopping_ ? ServerStopped()
+      stopping_ ? errors::kStopped()
                 : absl::ResourceExhaustedError("too many requests wait for a scrub; ask again when it has ended");
   lock.Release();
   done(refusal);
 }
 
 void Scrubber::Stop() {
-  {
-    const absl::MutexLock lock(&mu_);
-    stopping_ = true;
-  }
-  if (thread_.joinable()) thread_.join();
+  job_.Stop();
+  absl::ReleasableMutexLock lock(&mu_);
+  stopping_ = true;
+  std::vector<ScrubDone> requests = std::exchange(requests_, {});
+  lock.Release();
+  for (ScrubDone& done : requests) done(errors::kStopped());
 }
 
-void Scrubber::Run() {
-  const bool is_periodic = options_.interval > absl::ZeroDuration();
-  // The random share keeps members that start together from scrubbing together.
-  absl::Duration pause =
-      std::min(options_.interval, kFirstPassWithin) * Random(Random::EntropySeed()).Between(50, 100) / 100;
-  for (bool is_last = false; !is_last; pause = options_.interval) {
-    std::vector<ScrubDone> requests;
-    {
-      const absl::MutexLock lock(&mu_);
-      AwaitFor(&mu_, absl::Condition(this, &Scrubber::IsWanted), is_periodic ? pause : absl::InfiniteDuration());
-      requests.swap(requests_);
-      is_last = stopping_;
-    }
-    const absl::StatusOr<ScrubResult> result = is_last ? ServerStopped() : Pass();
-    if (!result.ok() && result.status() != ServerStopped())
+absl::Duration Scrubber::Step() {
+  absl::ReleasableMutexLock lock(&mu_);
+  std::vector<ScrubDone> requests = std::exchange(requests_, {});
+  lock.Release();
+  if (!requests.empty() || Clock::Real().Now() >= next_pass_) {
+    const absl::StatusOr<ScrubResult> result = Pass();
+    if (!result.ok() && result.status() != errors::kStopped())
       KEEL_LOG_WARN("a scrub has failed", {{"error", result.status()}});
     for (ScrubDone& done : requests) done(result);
+    if (options_.interval > absl::ZeroDuration()) next_pass_ = Clock::Real().Now() + options_.interval;
   }
+  return next_pass_ - Clock::Real().Now();
 }
 
 absl::StatusOr<ScrubResult> Scrubber::Pass() {
@@ -89,8 +89,7 @@ absl::Status Scrubber::Pace(size_t bytes) {
   bytes_ += bytes;
   const auto rate = static_cast<double>(options_.bytes_per_second);
   const absl::Duration pause = absl::Seconds(rate > 0 ? static_cast<double>(bytes) / rate : 0);
-  const absl::MutexLock lock(&mu_);
-  return AwaitFor(&mu_, absl::Condition(&stopping_), pause) ? ServerStopped() : absl::OkStatus();
+  return job_.Sleep(pause) ? absl::OkStatus() : errors::kStopped();
 }
 
 }  // namespace keel::server

@@ -6,15 +6,16 @@
 #include <atomic>
 #include <cstdint>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
-#include "server/member/bootstrap.h"
+#include "base/job.h"
 #include "server/store/member.h"
 #include "server/store/metrics.h"
+#include "storage/data_dir.h"
+#include "storage/log/raft_log.h"
 
 namespace keel::server {
 
@@ -26,8 +27,14 @@ class Scrubber {
     uint64_t bytes_per_second = 0;  // Zero: no limit.
   };
 
-  // Adds the metrics and starts the thread. `data` outlives the scrubber.
-  Scrubber(const Options& options, const Bootstrapped* data, Metrics* metrics);
+  struct Data {
+    storage::DataDir* data_dir;
+    storage::StateStore* store;
+    storage::RaftLog* log;
+  };
+
+  // Adds the metrics and starts the job. The data outlives the scrubber.
+  Scrubber(const Options& options, Data data, Metrics* metrics);
   ~Scrubber() { Stop(); }
   Scrubber(const Scrubber&) = delete;
   Scrubber& operator=(const Scrubber&) = delete;
@@ -38,20 +45,20 @@ class Scrubber {
   void Stop();
 
  private:
-  void Run();
+  absl::Duration Step();
   absl::StatusOr<ScrubResult> Pass();
   absl::Status Pace(size_t bytes);
-  bool IsWanted() const ABSL_SHARED_LOCKS_REQUIRED(mu_) { return stopping_ || !requests_.empty(); }
 
   const Options options_;
-  const Bootstrapped& data_;
+  const Data data_;
+  absl::Time next_pass_ = absl::InfiniteFuture();  // The job's.
   std::atomic<uint64_t> bytes_ = 0;
   std::atomic<int64_t> sound_at_ = 0;  // The end of the last pass that found no damage, in Unix seconds.
 
   absl::Mutex mu_;
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
   std::vector<ScrubDone> requests_ ABSL_GUARDED_BY(mu_);
-  std::thread thread_;
+  Job job_{"scrub", [this] { return Step(); }};
 };
 
 }  // namespace keel::server

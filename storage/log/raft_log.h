@@ -20,7 +20,7 @@ namespace keel::storage {
 
 // Who fills and recycles spare segments. By the caller everything happens within the calls of the log, in one thread
 // and so in one order: what a simulation needs.
-enum class SpareWork { kOwnThread, kByCaller };
+enum class SpareWork { kInBackground, kByCaller };
 
 struct LogDamage {
   enum class Loss {
@@ -38,7 +38,7 @@ struct RaftLogOptions {
   // Of a segment made when no spare is ready, the very first one included: it is filled while an append waits.
   uint64_t hasty_segment_bytes = 4u << 20;
   int spare_segments = 1;  // Filled files kept ready, so that a sync changes no file metadata.
-  SpareWork spare_work = SpareWork::kOwnThread;
+  SpareWork spare_work = SpareWork::kInBackground;
   // Durations and bytes of writes, for metrics; may be null. Must outlive the log.
   class RaftLogObserver* observer = nullptr;
   // Where the files are; null: the machine's own disk. Must outlive the log.

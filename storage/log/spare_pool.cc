@@ -48,7 +48,6 @@ SparePool::SparePool(Disk* disk, std::string dir, uint64_t segment_bytes, int sp
     }
     next_name_ = std::max(next_name_, number + 1);
   }
-  if (work_ == SpareWork::kOwnThread) thread_ = std::thread([this] { Run(); });
 }
 
 SparePool::~SparePool() { Stop(); }
@@ -58,8 +57,7 @@ void SparePool::Stop() {
     std::lock_guard<std::mutex> lock(mu_);
     stopping_ = true;
   }
-  changed_.notify_all();
-  if (thread_.joinable()) thread_.join();
+  worker_.Stop();
 }
 
 std::optional<std::string> SparePool::Take() {
@@ -90,7 +88,7 @@ void SparePool::Recycle(const std::vector<std::string>& paths) {
 }
 
 void SparePool::WorkOff() {
-  if (work_ == SpareWork::kOwnThread) return changed_.notify_all();
+  if (work_ == SpareWork::kInBackground) return (void)worker_.Run([this] { Run(); });
   std::unique_lock<std::mutex> lock(mu_);
   while (!stopping_ && has_work()) WorkOnce(&lock);
 }
@@ -141,11 +139,7 @@ absl::Status SparePool::Fill(const std::string& spare, const std::optional<std::
 
 void SparePool::Run() {
   std::unique_lock<std::mutex> lock(mu_);
-  while (true) {
-    changed_.wait(lock, [&] { return stopping_ || has_work(); });
-    if (stopping_ && !has_recycled()) return;
-    WorkOnce(&lock);
-  }
+  while (stopping_ ? has_recycled() : has_work()) WorkOnce(&lock);
 }
 
 void SparePool::WorkOnce(std::unique_lock<std::mutex>* lock) {

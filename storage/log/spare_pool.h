@@ -1,22 +1,21 @@
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "base/run_queue.h"
 #include "storage/disk.h"
 #include "storage/log/raft_log.h"
 
 namespace keel::storage {
 
 // Files ready to become segments: full of filler (filler.h), so that writing over them changes no metadata and a
-// sync costs one write to the device. Old segments come in, new ones are filled, on a thread of its own, because both
+// sync costs one write to the device. Old segments come in, new ones are filled, in the background, because both
 // take milliseconds that no append should wait for; or by the caller (SpareWork::kByCaller).
 //
 // Thread-safe. A spare is a help, never a need: failures here are logged and the log goes on without.
@@ -64,7 +63,6 @@ class SparePool {
   const SpareWork work_;
 
   std::mutex mu_;
-  std::condition_variable changed_;
   std::vector<std::string> spares_;   // Guarded by mu_.
   std::vector<std::string> used_;     // Guarded by mu_. Files that hold old records, and are filled when one is needed.
   std::deque<std::string> recycled_;  // Guarded by mu_. Waiting for the thread.
@@ -72,7 +70,7 @@ class SparePool {
   bool is_stuck_ = false;             // Guarded by mu_. The oldest of recycled_ failed; the next call tries it again.
   bool stopping_ = false;             // Guarded by mu_.
   uint64_t next_name_ = 0;            // Guarded by mu_.
-  std::thread thread_;
+  RunQueue worker_{"log-spares"};
 };
 
 }  // namespace keel::storage

@@ -5,12 +5,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "base/errors.h"
 #include "base/status_macros.h"
 #include "storage/state/apply_batch_impl.h"
 #include "storage/state/history.h"
 #include "storage/state/read_view_impl.h"
 #include "storage/state/record_check.h"
-#include "storage/state/state_errors.h"
 
 namespace keel::storage {
 
@@ -217,11 +217,11 @@ void ApplyBatch::Impl::Change(std::string_view key, const Before& before, IndexE
 
 absl::Status ApplyBatch::Impl::Put(const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response) {
   const std::string& key = request.key();
-  if (request.lease() != 0 && !Lease(LeaseId(request.lease())).has_value()) return LeaseNotFoundError();
+  if (request.lease() != 0 && !Lease(LeaseId(request.lease())).has_value()) return errors::kLeaseNotFound();
   const Before found = LookUp(key);
   const IndexEntry* const before = found.latest.has_value() ? &found.latest->entry : nullptr;
   const bool exists = before != nullptr && before->is_live();
-  if (!exists && (request.ignore_value() || request.ignore_lease())) return KeyNotFoundError();
+  if (!exists && (request.ignore_value() || request.ignore_lease())) return errors::kKeyNotFound();
 
   std::optional<Record> previous;
   KeyValueFields previous_fields;
@@ -313,7 +313,7 @@ void ApplyBatch::Impl::SetLease(const LeaseRecord& lease) {
 
 absl::Status ApplyBatch::Impl::LeaseGrant(LeaseId id, int64_t ttl) {
   KEEL_CHECK(in_entry_);
-  if (Lease(id).has_value()) return LeaseExistsError();
+  if (Lease(id).has_value()) return errors::kLeaseExists();
   SetLease({.id = id, .granted_ttl = ttl, .remaining_ttl = 0, .grant_index = point_.applied.index});
   return absl::OkStatus();
 }
@@ -342,7 +342,7 @@ std::vector<std::string> ApplyBatch::Impl::KeysOf(const LeaseRecord& lease) cons
 absl::Status ApplyBatch::Impl::LeaseRevoke(LeaseId id) {
   KEEL_CHECK(in_entry_);
   const std::optional<LeaseRecord> lease = Lease(id);
-  if (!lease.has_value()) return LeaseNotFoundError();
+  if (!lease.has_value()) return errors::kLeaseNotFound();
   for (const std::string& key : KeysOf(*lease)) Delete(key);
   attached_.erase(id);
   leases_[id] = std::nullopt;
@@ -363,8 +363,8 @@ void ApplyBatch::Impl::LeaseCheckpoint(LeaseId id, int64_t remaining_ttl) {
 
 absl::Status ApplyBatch::Impl::Compact(Revision revision_to) {
   KEEL_CHECK(in_entry_);
-  if (revision_to <= point_.compact) return CompactedError();
-  if (revision_to > revision()) return FutureRevisionError();
+  if (revision_to <= point_.compact) return errors::kCompacted();
+  if (revision_to > revision()) return errors::kFutureRevision();
   point_.compact = revision_to;
   if (compact_ranges_ != nullptr) SetCompactRanges(*compact_ranges_);
   Hash('f', EncodeNumber(static_cast<uint64_t>(revision_to.value())));
@@ -575,7 +575,7 @@ absl::Status ApplyBatch::SetMemberAttributes(uint64_t member_id, std::string_vie
 }
 
 absl::StatusOr<RangeTotals> ApplyBatch::ReadRange(const etcdserverpb::RangeRequest& request, RangeSink* sink) const {
-  if (IsBelowCompactRange(request, impl_->compact_revisions())) return CompactedError();
+  if (IsBelowCompactRange(request, impl_->compact_revisions())) return errors::kCompacted();
   return impl_->Query().ReadRange(request, sink);
 }
 

@@ -53,8 +53,8 @@ class ApplyBatch final : public KeyspaceReader {
   // the keys must stay until Commit() returns.
   void Expect(std::span<const std::string_view> keys);
 
-  // --- Keys. The exact v3 errors: kNotFound "etcdserver: requested lease not found", kInvalidArgument
-  // "etcdserver: key not found". Checks come before changes, so an error changes nothing.
+  // --- Keys. The errors: kNotFound errors::kLeaseNotFound, kInvalidArgument
+  // errors::kKeyNotFound. Checks come before changes, so an error changes nothing.
   absl::Status Put(const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response);
   // Fills no prev_kvs: whoever wants them asks Range() before.
   absl::Status DeleteRange(const etcdserverpb::DeleteRangeRequest& request,
@@ -64,9 +64,9 @@ class ApplyBatch final : public KeyspaceReader {
   bool LeaseExists(LeaseId id) const;
   std::optional<LeaseRecord> Lease(LeaseId id) const;
   bool LeaseKeysWithin(LeaseId id, const KeySet& keys) const;
-  // kFailedPrecondition "etcdserver: lease already exists". TTL in seconds, already within its limits.
+  // kFailedPrecondition errors::kLeaseExists. TTL in seconds, already within its limits.
   absl::Status LeaseGrant(LeaseId id, int64_t ttl);
-  // Deletes the attached keys, ascending, in the entry's revision. kNotFound "etcdserver: requested lease not found".
+  // Deletes the attached keys, ascending, in the entry's revision. kNotFound errors::kLeaseNotFound.
   absl::Status LeaseRevoke(LeaseId id);
   // No effect when unknown.
   void LeaseCheckpoint(LeaseId id, int64_t remaining_ttl);
@@ -109,7 +109,7 @@ class ApplyBatch final : public KeyspaceReader {
   // count, of new members and new ones of old members, and `learner`: one that is not, but has no vote yet, awaits it.
   // Who is in it no more is removed and its id never returns.
   void SetMembership(StoredMembership membership, const std::vector<MemberRecord>& upserts);
-  // What a member says of itself. kNotFound "etcdserver: member not found". kFailedPrecondition: `directory` is not the
+  // What a member says of itself. kNotFound errors::kMemberNotFound. kFailedPrecondition: `directory` is not the
   // one the member keeps its promises in, or an older copy of it; the text says what to do.
   absl::Status SetMemberAttributes(uint64_t member_id, std::string_view name, std::vector<std::string> client_urls,
                                    const DirectoryRecord& directory = {});

@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/errors.h"
 #include "base/status_macros.h"
 #include "storage/state/apply_batch_impl.h"
 #include "storage/state/namespace_errors.h"
 #include "storage/state/record_check.h"
-#include "storage/state/state_errors.h"
 
 namespace keel::storage {
 namespace {
@@ -286,8 +286,8 @@ absl::Status ApplyBatch::Impl::CompactAutomatically(Revision revision_to) {
 
 absl::Status ApplyBatch::Impl::CompactRanges(std::span<const KeyInterval> ranges, Revision revision_to) {
   KEEL_CHECK(in_entry_);
-  if (revision_to <= point_.compact) return CompactedError();
-  if (revision_to > revision()) return FutureRevisionError();
+  if (revision_to <= point_.compact) return errors::kCompacted();
+  if (revision_to > revision()) return errors::kFutureRevision();
   RevisionMap raised = compact_ranges_ == nullptr ? RevisionMap() : *compact_ranges_;
   for (const KeyInterval& keys : ranges) raised.Raise(keys, revision_to);
   Hash('g', raised.Encode());

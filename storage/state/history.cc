@@ -8,9 +8,9 @@
 #include "absl/strings/str_cat.h"
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "base/errors.h"
 #include "base/status_macros.h"
 #include "storage/state/record_cursor.h"
-#include "storage/state/state_errors.h"
 
 namespace keel::storage {
 namespace {
@@ -92,7 +92,7 @@ size_t EventBytes(const Event& event) { return event.key.size() + event.kv.size(
 
 absl::StatusOr<std::vector<RevisionEventsPtr>> ReadHistory(const Pin& pin, Revision first, Revision last,
                                                            size_t bytes_max) {
-  if (first < pin.compact()) return CompactedError();
+  if (first < pin.compact()) return errors::kCompacted();
   last = std::min(last, pin.current());
   EventGatherer gatherer(last, bytes_max);
   ChangeId from{.revision = std::max(first, Revision(1)), .sub = 0};
@@ -120,8 +120,8 @@ absl::StatusOr<HashResult> HashHistory(const Pin& pin, Revision revision, const 
   if (revision.value() <= 0) revision = pin.current();
   // Of no key has anything been removed that a compaction of all keys at this revision would leave.
   const Revision compact = pin.compact_revisions().Highest();
-  if (revision < compact) return CompactedError();
-  if (revision > pin.current()) return FutureRevisionError();
+  if (revision < compact) return errors::kCompacted();
+  if (revision > pin.current()) return errors::kFutureRevision();
   const Engine& engine = pin.generation().engine();
 
   CompactionProgress progress;
@@ -170,7 +170,7 @@ absl::StatusOr<HashResult> HashHistory(const Pin& pin, Revision revision, const 
     crc = ExtendCrc32c(ExtendCrc32c(crc, head), EncodeKeyValue({.key = fields->key}));
   }
   KEEL_RETURN_IF_ERROR(cursor.status());
-  if (is_over()) return absl::UnavailableError("etcdserver: server stopped");
+  if (is_over()) return errors::kStopped();
   return HashResult{.hash = crc, .hash_revision = revision, .compact_revision = compact};
 }
 

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "base/errors.h"
 #include "storage/state/meta_codec.h"
 #include "storage/state/state_errors.h"
 
@@ -208,7 +209,7 @@ void MemberBook::SetMembership(const StoredMembership& membership, const std::ve
 absl::Status MemberBook::SetAttributes(uint64_t id, std::string_view name, std::vector<std::string> client_urls,
                                        const DirectoryRecord& directory, std::vector<MetaWrite>* writes) {
   auto found = members_.find(id);
-  if (found == members_.end()) return MemberNotFoundError();
+  if (found == members_.end()) return errors::kMemberNotFound();
   MemberRecord member = found->second;
   if (directory.id != 0 && member.directory.id != 0) {
     if (directory.id != member.directory.id) return OtherDirectoryError(id);

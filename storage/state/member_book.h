@@ -52,7 +52,7 @@ class MemberBook {
   // but has no vote in the membership awaits it. Members that it does not hold any more are removed, for ever.
   void SetMembership(const StoredMembership& membership, const std::vector<MemberRecord>& upserts,
                      std::vector<MetaWrite>* writes);
-  // What a member says of itself when it starts. kNotFound "etcdserver: member not found". kFailedPrecondition: it
+  // What a member says of itself when it starts. kNotFound errors::kMemberNotFound. kFailedPrecondition: it
   // speaks from another data directory than the member had, or from an older copy of it.
   absl::Status SetAttributes(uint64_t id, std::string_view name, std::vector<std::string> client_urls,
                              const DirectoryRecord& directory, std::vector<MetaWrite>* writes);

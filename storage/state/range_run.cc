@@ -5,10 +5,10 @@
 #include <memory>
 #include <utility>
 
+#include "base/errors.h"
 #include "base/status_macros.h"
 #include "storage/state/keyspace_query.h"
 #include "storage/state/record_check.h"
-#include "storage/state/state_errors.h"
 
 namespace keel::storage {
 namespace {
@@ -314,8 +314,8 @@ absl::StatusOr<RangeTotals> KeyspaceQuery::Get(const RangeRequest& request, Revi
 
 absl::StatusOr<RangeTotals> KeyspaceQuery::ReadRange(const RangeRequest& request, RangeSink* sink) const {
   Revision at = request.revision() > 0 ? Revision(request.revision()) : at_;
-  if (at > at_) return FutureRevisionError();
-  if (at < floor_) return CompactedError();
+  if (at > at_) return errors::kFutureRevision();
+  if (at < floor_) return errors::kCompacted();
   if (IsPlainGet(request)) return Get(request, at, sink);
   return RangeRun(*this, request, at, sink).Execute();
 }

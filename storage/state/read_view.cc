@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "base/errors.h"
 #include "storage/state/read_view_impl.h"
-#include "storage/state/state_errors.h"
 
 namespace keel::storage {
 namespace {
@@ -51,7 +51,7 @@ ReadView& ReadView::operator=(ReadView&&) noexcept = default;
 ReadView::~ReadView() = default;
 
 absl::StatusOr<RangeTotals> ReadView::ReadRange(const etcdserverpb::RangeRequest& request, RangeSink* sink) const {
-  if (IsBelowCompactRange(request, impl_->pin.compact_revisions())) return CompactedError();
+  if (IsBelowCompactRange(request, impl_->pin.compact_revisions())) return errors::kCompacted();
   return impl_->query.ReadRange(request, sink);
 }
 

@@ -1,12 +1,12 @@
 add_library(keeld_flags STATIC config_file.cc flags.cc flag_table.cc setting_text.cc)
 keel_compile_together(keeld_flags)
-target_link_libraries(keeld_flags PUBLIC keel_server PRIVATE keel_storage_files keel_yaml Boost::headers keel_warnings)
+target_link_libraries(keeld_flags PUBLIC keel_server_member PRIVATE keel_storage_files keel_yaml Boost::headers keel_warnings)
 
 add_executable(keeld allocator_settings.cc keeld_main.cc readiness.cc)
 keel_compile_together(keeld)
 # No keel_optimize_less: these objects are linked first, so the whole member uses their copies of std::string's functions.
 keel_static_runtime(keeld)
-target_link_libraries(keeld PRIVATE keeld_flags keel_server keel_warnings)
+target_link_libraries(keeld PRIVATE keeld_flags keel_server_member keel_warnings)
 keel_fast_malloc(keeld)
 install(TARGETS keeld RUNTIME)
 

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <optional>
 #include <set>
-#include <thread>
 #include <utility>
 
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/synchronization/mutex.h"
 #include "base/log.h"
+#include "base/run_queue.h"
 #include "base/timed_wait.h"
 #include "server/cluster/founding/founding_peers.h"
 #include "server/cluster/founding/sponsor.h"
@@ -37,19 +37,17 @@ class FoundingServiceImpl final : public FoundingService {
   void Start(const raft::Node* node, Events events) override {
     absl::MutexLock lock(&mu_);
     node_ = node;
-    if (founder_ != nullptr) thread_ = std::thread([this, events = std::move(events)] { Run(events); });
+    if (founder_ != nullptr) rounds_.Run([this, events = std::move(events)] { Run(events); });
   }
 
   void Stop() override {
-    std::thread thread;
     {
       absl::MutexLock lock(&mu_);
       stopping_ = is_woken_ = true;
       node_ = nullptr;
       if (peers_ != nullptr) peers_->Stop();
-      thread = std::move(thread_);
     }
-    if (thread.joinable()) thread.join();
+    rounds_.Stop();
   }
 
  private:
@@ -169,12 +167,12 @@ class FoundingServiceImpl final : public FoundingService {
   std::unique_ptr<Founder> founder_ ABSL_GUARDED_BY(mu_);              // Null if an earlier start was admitted.
   std::map<uint64_t, std::vector<Url>> callers_ ABSL_GUARDED_BY(mu_);  // Where initial members say that they are.
   const raft::Node* node_ ABSL_GUARDED_BY(mu_) = nullptr;
-  FoundingPeers* peers_ ABSL_GUARDED_BY(mu_) = nullptr;  // Set while the thread runs.
+  FoundingPeers* peers_ ABSL_GUARDED_BY(mu_) = nullptr;  // Set during Run().
   absl::Time logged_at_ ABSL_GUARDED_BY(mu_) = Clock::Real().Now();
   absl::Duration log_interval_ ABSL_GUARDED_BY(mu_) = absl::Seconds(3);
   bool is_woken_ ABSL_GUARDED_BY(mu_) = false;
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
-  std::thread thread_ ABSL_GUARDED_BY(mu_);
+  RunQueue rounds_{"founding"};
 };
 
 }  // namespace

@@ -2,15 +2,14 @@
 
 #include <algorithm>
 #include <map>
-#include <thread>
 #include <utility>
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/synchronization/mutex.h"
+#include "base/job.h"
 #include "base/log.h"
-#include "base/timed_wait.h"
 #include "server/cluster/integrity/compare.h"
 
 namespace keel::server {
@@ -33,8 +32,9 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
         peers_(std::move(peers)),
         pause_(Pause(options)),
         next_check_(clock->Now() + options.interval),
-        next_history_check_(clock->Now() + options.history_interval),
-        thread_([this] { Run(); }) {}
+        next_history_check_(clock->Now() + options.history_interval) {
+    job_.Start();
+  }
   ~IntegrityCheckerImpl() override { Stop(); }
 
   Counts counts() const override {
@@ -42,13 +42,9 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   }
 
   void Stop() override {
-    {
-      absl::MutexLock lock(&mu_);
-      stopping_ = true;
-    }
+    job_.Stop(absl::ZeroDuration());  // A comparison that the next line breaks off must not count.
     peers_->Stop();
-    absl::MutexLock lock(&join_mu_);
-    if (thread_.joinable()) thread_.join();
+    job_.Stop();
   }
 
  private:
@@ -61,16 +57,9 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
     return pause;
   }
 
-  void Run() {
-    do {
-      Turn();
-    } while (Sleep());
-  }
-
-  // For one pause. False when the checker is stopped.
-  bool Sleep() {
-    absl::MutexLock lock(&mu_);
-    return !AwaitFor(&mu_, absl::Condition(&stopping_), pause_);
+  absl::Duration Step() {
+    Turn();
+    return pause_;
   }
 
   void Turn() {
@@ -101,7 +90,7 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
     if (observes_ || !first.differ || !first.suspects.empty() || first.compared >= Replicas().size()) return first;
     if (IsRaised(0)) return first;
     const absl::Time deadline = clock_.Now() + kTieBreakPauses * pause_;
-    while (Sleep()) {
+    while (job_.Sleep(pause_)) {
       if (Verdict again = compare(); !again.suspects.empty()) return again;
       if (clock_.Now() >= deadline) break;
     }
@@ -213,15 +202,12 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   std::atomic<uint64_t> mismatches_{0};
   std::atomic<bool> differs_{false};
 
-  // The thread's own.
+  // The job's.
   absl::Time next_check_;
   absl::Time next_history_check_;
   bool observes_ = false;
 
-  absl::Mutex mu_;
-  bool stopping_ ABSL_GUARDED_BY(mu_) = false;
-  absl::Mutex join_mu_;  // Never held by the thread.
-  std::thread thread_ ABSL_GUARDED_BY(join_mu_);
+  Job job_{"integrity", [this] { return Step(); }};
 };
 
 }  // namespace

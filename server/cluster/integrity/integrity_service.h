@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "server/store/worker_pool.h"
+#include "base/run_queue.h"
 #include "server/transport/rpc/rpc_methods.h"
 #include "storage/state/state_store.h"
 
@@ -13,7 +13,7 @@ class IntegrityService {
  public:
   // The store outlives it.
   IntegrityService(uint64_t cluster_id, const storage::StateStore* store)
-      : cluster_id_(cluster_id), store_(*store), worker_(1) {}
+      : cluster_id_(cluster_id), store_(*store), worker_("peer-hashes") {}
 
   // Outlives them.
   void AddTo(RpcMethods* methods);
@@ -21,7 +21,7 @@ class IntegrityService {
  private:
   const uint64_t cluster_id_;
   const storage::StateStore& store_;
-  WorkerPool worker_;  // Reads the whole history, one call after the other.
+  RunQueue worker_;  // Reads the whole history, one call after the other.
 };
 
 }  // namespace keel::server

@@ -1,15 +1,15 @@
 #include "server/cluster/membership/address_keeper.h"
 
 #include <algorithm>
+#include <future>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "absl/strings/str_join.h"
 #include "absl/synchronization/mutex.h"
+#include "base/job.h"
 #include "base/log.h"
-#include "base/timed_wait.h"
 #include "server/cluster/membership/reachability.h"
 
 namespace keel::server {
@@ -26,45 +26,24 @@ class AddressKeeperImpl final : public AddressKeeper {
         store_(*store),
         peers_(*peers),
         changer_(*changer),
-        settled_(std::move(settled)),
-        thread_([this] { Run(); }) {}
+        settled_(std::move(settled)) {
+    job_.Start();
+  }
   ~AddressKeeperImpl() override { Stop(); }
 
-  void Stop() override {
-    {
-      absl::MutexLock lock(&attempt_->mu);
-      attempt_->stopping = true;
-    }
-    absl::MutexLock lock(&join_mu_);
-    if (thread_.joinable()) thread_.join();
-  }
+  void Stop() override { job_.Stop(); }
 
  private:
-  // Shared with the answer, which may come after the end.
-  struct Attempt {
-    bool Decided() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu) { return stopping || result.has_value(); }
-
-    absl::Mutex mu;
-    bool stopping ABSL_GUARDED_BY(mu) = false;
-    std::optional<absl::Status> result ABSL_GUARDED_BY(mu);
-  };
-
-  void Run() {
-    AddressMove move(options_.has_moved, options_.patience);
-    absl::Duration pause = options_.patience;
-    absl::Time report_at = clock_.Now() + pause;
-    bool is_settled = options_.urls.empty();
-    do {
-      const absl::Time now = clock_.Now();
-      const bool has_leader = node_.leader() != raft::kNobody;
-      if (!has_leader && now >= report_at) {
-        if (peers_.is_admitted()) Report();  // Until then, the founding service says what is missing.
-        pause = std::min(2 * pause, absl::Minutes(1));
-        report_at = now + pause;
-      }
-      if (!is_settled) is_settled = Advance(&move, now, has_leader);
-      if (is_settled && has_leader) return;
-    } while (!Sleep(options_.poll));
+  absl::Duration Step() {
+    const absl::Time now = clock_.Now();
+    const bool has_leader = node_.leader() != raft::kNobody;
+    if (!has_leader && now >= report_at_) {
+      if (peers_.is_admitted()) Report();  // Until then, the founding service says what is missing.
+      report_pause_ = std::min(2 * report_pause_, absl::Minutes(1));
+      report_at_ = now + report_pause_;
+    }
+    if (!is_settled_) is_settled_ = Advance(&move_, now, has_leader);
+    return is_settled_ && has_leader ? Job::kUntilWoken : options_.poll;
   }
 
   // True once there is nothing more to do about the address.
@@ -99,19 +78,16 @@ class AddressKeeperImpl final : public AddressKeeper {
     peer::ChangeRequest request;
     request.mutable_update()->set_id(options_.member_id);
     for (const std::string& url : options_.urls) request.mutable_update()->add_peerurls(url);
-    Call call;
+    MemberChanger::Call call;
     call.client_deadline = call.deadline = clock_.Now() + options_.request_timeout;
-    changer_.Change(std::move(request), call, [attempt = attempt_](const absl::StatusOr<peer::ChangeResponse>& answer) {
-      absl::MutexLock lock(&attempt->mu);
-      attempt->result = answer.status();
-    });
-    absl::Status result;
-    {
-      absl::MutexLock lock(&attempt_->mu);
-      attempt_->mu.Await(absl::Condition(attempt_.get(), &Attempt::Decided));
-      if (attempt_->stopping) return false;
-      result = *std::exchange(attempt_->result, std::nullopt);
+    std::promise<absl::Status> promise;
+    std::future<absl::Status> answered = promise.get_future();
+    changer_.Change(std::move(request), call,
+                    [promise = std::move(promise)](const auto& answer) mutable { promise.set_value(answer.status()); });
+    while (answered.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
+      if (!job_.Sleep(options_.poll)) return false;
     }
+    const absl::Status result = answered.get();
     if (result.ok()) {
       KEEL_LOG_INFO("published the new peer URLs of this member", {{"peer-urls", absl::StrJoin(options_.urls, ",")}});
       return true;
@@ -120,7 +96,7 @@ class AddressKeeperImpl final : public AddressKeeper {
       KEEL_LOG_WARN("cannot publish the new peer URLs of this member yet; trying again",
                     {{"peer-urls", absl::StrJoin(options_.urls, ",")}, {"error", error}});
     }
-    Sleep(options_.retry);
+    job_.Sleep(options_.retry);
     return false;
   }
 
@@ -157,12 +133,6 @@ class AddressKeeperImpl final : public AddressKeeper {
     return {};
   }
 
-  // True: stopping.
-  bool Sleep(absl::Duration time) {
-    absl::MutexLock lock(&attempt_->mu);
-    return AwaitFor(&attempt_->mu, absl::Condition(&attempt_->stopping), time);
-  }
-
   const Options options_;
   const Clock& clock_;
   const raft::Node& node_;
@@ -170,13 +140,15 @@ class AddressKeeperImpl final : public AddressKeeper {
   PeerNetwork& peers_;
   MemberChanger& changer_;
   const std::function<void()> settled_;
-  // The thread's.
+  // The job's.
+  AddressMove move_{options_.has_moved, options_.patience};
+  absl::Duration report_pause_ = options_.patience;
+  absl::Time report_at_ = clock_.Now() + report_pause_;
+  bool is_settled_ = options_.urls.empty();
   bool published_ = false;
   std::string last_error_;
 
-  const std::shared_ptr<Attempt> attempt_ = std::make_shared<Attempt>();
-  absl::Mutex join_mu_;  // Never held by the thread.
-  std::thread thread_ ABSL_GUARDED_BY(join_mu_);
+  Job job_{"address", [this] { return Step(); }};
 };
 
 }  // namespace

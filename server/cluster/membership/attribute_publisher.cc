@@ -1,12 +1,11 @@
 #include "server/cluster/membership/attribute_publisher.h"
 
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "absl/synchronization/mutex.h"
 #include "base/log.h"
-#include "base/timed_wait.h"
+#include "base/run_queue.h"
 
 namespace keel::server {
 namespace {
@@ -19,54 +18,28 @@ class AttributePublisherImpl final : public AttributePublisher {
         proposer_(*proposer),
         clock_(*clock),
         published_(std::move(published)),
-        refused_(std::move(refused)),
-        thread_([this] { Run(); }) {}
+        refused_(std::move(refused)) {
+    queue_->Run([this] { Attempt(); });
+  }
 
   ~AttributePublisherImpl() override { Stop(); }
 
-  void Stop() override {
-    {
-      absl::MutexLock lock(&attempt_->mu);
-      attempt_->stopping = true;
-    }
-    absl::MutexLock lock(&join_mu_);
-    if (thread_.joinable()) thread_.join();
-  }
+  void Stop() override { queue_->Stop(); }
 
  private:
-  // Shared with the answer, which may come after the end.
-  struct Attempt {
-    bool Decided() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu) { return stopping || result.has_value(); }
+  void Attempt() {
+    command::Command command;
+    *command.mutable_member_attributes() = options_.attributes;
+    proposer_.Submit(std::move(command), clock_.Now() + options_.attempt_timeout,
+                     [this, queue = queue_](absl::StatusOr<ApplyResult> result) {
+                       queue->Run([this, result = std::move(result)] { OnResult(result); });
+                     });
+  }
 
-    absl::Mutex mu;
-    bool stopping ABSL_GUARDED_BY(mu) = false;
-    std::optional<absl::StatusOr<ApplyResult>> result ABSL_GUARDED_BY(mu);
-  };
-
-  void Run() {
-    while (true) {
-      command::Command command;
-      *command.mutable_member_attributes() = options_.attributes;
-      proposer_.Submit(std::move(command), clock_.Now() + options_.attempt_timeout,
-                       [attempt = attempt_](absl::StatusOr<ApplyResult> result) {
-                         absl::MutexLock lock(&attempt->mu);
-                         attempt->result = std::move(result);
-                       });
-      absl::StatusOr<ApplyResult> result;
-      {
-        absl::MutexLock lock(&attempt_->mu);
-        attempt_->mu.Await(absl::Condition(attempt_.get(), &Attempt::Decided));
-        if (attempt_->stopping) return;
-        result = *std::exchange(attempt_->result, std::nullopt);
-      }
-      if (result.ok()) {
-        if (!result->status.ok()) return refused_(result->status);
-        return published_();
-      }
-      KEEL_LOG_WARN("failed to publish local member to cluster through raft", {{"error", result.status()}});
-      absl::MutexLock lock(&attempt_->mu);
-      if (AwaitFor(&attempt_->mu, absl::Condition(&attempt_->stopping), options_.retry_after)) return;
-    }
+  void OnResult(const absl::StatusOr<ApplyResult>& result) {
+    if (result.ok()) return result->status.ok() ? published_() : refused_(result->status);
+    KEEL_LOG_WARN("failed to publish local member to cluster through raft", {{"error", result.status()}});
+    queue_->RunAfter(options_.retry_after, [this] { Attempt(); });
   }
 
   const Options options_;
@@ -74,9 +47,8 @@ class AttributePublisherImpl final : public AttributePublisher {
   const Clock& clock_;
   const std::function<void()> published_;
   const std::function<void(absl::Status)> refused_;
-  const std::shared_ptr<Attempt> attempt_ = std::make_shared<Attempt>();
-  absl::Mutex join_mu_;  // Never held by the thread.
-  std::thread thread_ ABSL_GUARDED_BY(join_mu_);
+  // Shared with the answer, which may come after the end.
+  const std::shared_ptr<RunQueue> queue_ = std::make_shared<RunQueue>("publish");
 };
 
 }  // namespace

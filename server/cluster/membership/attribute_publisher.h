@@ -22,14 +22,14 @@ class AttributePublisher {
     absl::Duration retry_after = absl::Milliseconds(100);
   };
 
-  // `proposer` and `clock` outlive it. One of both is called once, on its thread: `refused` when the cluster does not
+  // `proposer` and `clock` outlive it. One of both is called once, on any thread: `refused` when the cluster does not
   // have this member (kNotFound), or has it with another data directory (kFailedPrecondition).
   static std::unique_ptr<AttributePublisher> Start(const Options& options, Proposer* proposer, const Clock* clock,
                                                    std::function<void()> published,
                                                    std::function<void(absl::Status)> refused);
   virtual ~AttributePublisher() = default;
 
-  // Ends the thread; idempotent, blocks. An attempt in flight is not waited for.
+  // Idempotent, blocks. An attempt in flight is not waited for.
   virtual void Stop() = 0;
 };
 

@@ -3,23 +3,22 @@
 #include <algorithm>
 #include <deque>
 #include <optional>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/synchronization/notification.h"
+#include "base/errors.h"
+#include "base/job.h"
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "base/timed_wait.h"
 #include "base/url.h"
 #include "raft/membership.h"
+#include "server/cluster/membership/ids.h"
 #include "server/cluster/membership/stored_membership.h"
 #include "server/cluster/peer/member_forward.h"
-#include "server/cluster/stopped.h"
-#include "server/member/config.h"
-#include "server/store/rights/authorize.h"
 
 namespace keel::server {
 namespace {
@@ -27,10 +26,7 @@ namespace {
 using peer::ChangeRequest;
 using peer::ChangeResponse;
 
-absl::Status NoLeaderError() { return absl::UnavailableError("etcdserver: no leader"); }
-absl::Status TimedOutError() { return absl::UnavailableError("etcdserver: request timed out"); }
 absl::Status CallerTimedOut() { return absl::DeadlineExceededError("context deadline exceeded"); }
-constexpr char kTooFewStarted[] = "etcdserver: re-configuration failed due to not enough started members";
 
 // What a change comes to.
 struct Plan {
@@ -56,7 +52,7 @@ absl::Status CheckPaths(const google::protobuf::RepeatedPtrField<std::string>& u
   for (const std::string& text : urls) {
     const absl::StatusOr<Url> url = ParseUrl(text);
     if (url.ok() && !url->is_unix() && text.ends_with('/')) {
-      return absl::InvalidArgumentError("etcdserver: given member URLs are invalid");
+      return errors::kBadPeerUrls();
     }
   }
   return absl::OkStatus();
@@ -76,15 +72,15 @@ bool ShouldRetry(const absl::Status& status) {
          (status.message() == raft::kChangeInFlight || status.message() == raft::kTermNotReady);
 }
 
-// Two threads: one takes what clients of this member ask and sees it to the leader, the other does the leader's part.
+// Two jobs: one takes what clients of this member ask and sees it to the leader, the other does the leader's part.
 // They are two because the first waits for leaders, whose second must not wait for anybody's first.
 class MemberChangerImpl final : public MemberChanger {
  public:
   MemberChangerImpl(const Options& options, const Clock* clock, raft::Node* node, storage::StateStore* store,
                     Proposer* proposer, PeerNetwork* peers)
       : options_(options), clock_(*clock), node_(*node), store_(*store), proposer_(*proposer), peers_(*peers) {
-    router_ = std::thread([this] { Work(&routing_, /*leads=*/false); });
-    leader_ = std::thread([this] { Work(&leading_, /*leads=*/true); });
+    router_.Start(Job::kUntilWoken);
+    leader_.Start(PauseBetweenVotes());
   }
   ~MemberChangerImpl() override { Stop(); }
 
@@ -106,9 +102,11 @@ class MemberChangerImpl final : public MemberChanger {
       absl::MutexLock lock(&mu_);
       stopping_ = true;
     }
-    absl::MutexLock lock(&join_mu_);
-    if (router_.joinable()) router_.join();
-    if (leader_.joinable()) leader_.join();
+    // The router may be waiting for an answer from the leader's queue.
+    leader_.Stop();
+    while (ServeNext(&leading_)) continue;
+    router_.Stop();
+    while (ServeNext(&routing_)) continue;
   }
 
  private:
@@ -124,53 +122,51 @@ class MemberChangerImpl final : public MemberChanger {
     {
       absl::MutexLock lock(&mu_);
       if (stopping_) {
-        refused = ServerStopped();
+        refused = errors::kStopped();
       } else if (queue->size() >= options_.waiting_max) {
-        refused = absl::ResourceExhaustedError("etcdserver: too many requests");
+        refused = errors::kTooManyRequests();
       } else {
         queue->push_back(std::move(task));
-        return;
+        return (queue == &leading_ ? leader_ : router_).Wake();
       }
     }
-    task.done(std::move(refused));
+    task.done(options_.word_error(refused));
   }
 
-  void Work(Queue* queue, bool leads) {
-    while (true) {
-      std::optional<Task> task;
-      const absl::Duration pause = leads ? PauseBetweenVotes() : absl::InfiniteDuration();
-      {
-        absl::MutexLock lock(&mu_);
-        auto ready = [this, queue]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return stopping_ || !queue->empty(); };
-        // Between changes the leader looks after members that await their vote.
-        AwaitFor(&mu_, absl::Condition(&ready), pause);
-        if (!queue->empty()) {
-          task = std::move(queue->front());
-          queue->pop_front();
-        } else if (stopping_) {
-          return;
-        }
-      }
-      if (task.has_value()) {
-        absl::StatusOr<ChangeResponse> answer =
-            leads ? Lead(task->request, task->call.client_deadline) : Route(task->request, task->call);
-        if (!leads && IsNotLeader(answer.status())) {
-          if (Pause()) {
-            // Those behind it may not need to wait.
-            absl::MutexLock lock(&mu_);
-            queue->push_back(*std::move(task));
-            continue;
-          }
-          answer = ServerStopped();
-        }
-        if (leads && task->request.has_promote() && options_.promoted && !IsNotLeader(answer.status())) {
-          options_.promoted(answer.status());
-        }
-        task->done(std::move(answer));
-      } else {
-        GiveVotes();
-      }
+  // Returns false if the queue is empty.
+  bool ServeNext(Queue* queue) {
+    const bool leads = queue == &leading_;
+    Task task;
+    {
+      absl::MutexLock lock(&mu_);
+      if (queue->empty()) return false;
+      task = std::move(queue->front());
+      queue->pop_front();
     }
+    absl::StatusOr<ChangeResponse> answer =
+        leads ? Lead(task.request, task.call.client_deadline) : Route(task.request, task.call);
+    if (!leads && IsNotLeader(answer.status())) {
+      if (Pause()) {
+        // Those behind it may not need to wait.
+        absl::MutexLock lock(&mu_);
+        queue->push_back(std::move(task));
+        return true;
+      }
+      answer = errors::kStopped();
+    }
+    if (leads && !answer.ok()) answer = options_.word_error(answer.status());
+    if (leads && task.request.has_promote() && options_.promoted && !IsNotLeader(answer.status())) {
+      options_.promoted(answer.status());
+    }
+    task.done(std::move(answer));
+    return true;
+  }
+
+  // Between changes the leader looks after members that await their vote.
+  absl::Duration LeaderStep() {
+    if (ServeNext(&leading_)) return absl::ZeroDuration();
+    GiveVotes();
+    return PauseBetweenVotes();
   }
 
   // Long while no member awaits its vote, to spare an idle member the wake-ups.
@@ -210,7 +206,7 @@ class MemberChangerImpl final : public MemberChanger {
     }
     if (!IsNotLeader(answer.status())) return answer;
     if (node_.leader() == raft::kNobody) KEEL_RETURN_IF_ERROR(CheckWithoutQuorum(request));
-    if (request.has_promote() && now >= call.deadline) return NoLeaderError();
+    if (request.has_promote() && now >= call.deadline) return errors::kNoLeader();
     return answer;
   }
 
@@ -219,7 +215,7 @@ class MemberChangerImpl final : public MemberChanger {
   static absl::Status SayForwarded(const absl::Status& status) {
     if (IsNotLeader(status) || IsFinal(status)) return status;
     if (absl::IsDeadlineExceeded(status)) return CallerTimedOut();
-    return absl::IsUnavailable(status) || absl::IsCancelled(status) ? TimedOutError() : status;
+    return absl::IsUnavailable(status) || absl::IsCancelled(status) ? errors::kTimedOut() : status;
   }
 
   // What the leader has applied is applied here too, so that who asks this member next sees its own change. When that
@@ -231,7 +227,7 @@ class MemberChangerImpl final : public MemberChanger {
   absl::StatusOr<ChangeResponse> LeadHere(const ChangeRequest& request, absl::Time deadline) {
     struct Answer {
       absl::Notification come;
-      absl::StatusOr<ChangeResponse> response = ServerStopped();
+      absl::StatusOr<ChangeResponse> response = errors::kStopped();
     };
     auto answer = std::make_shared<Answer>();
     ChangeAsLeader(request, deadline, [answer](absl::StatusOr<ChangeResponse> response) {
@@ -250,11 +246,11 @@ class MemberChangerImpl final : public MemberChanger {
       KEEL_RETURN_IF_ERROR(AwaitCurrent(request, deadline));
       // The member that was asked may lag behind a revocation.
       if (request.has_caller()) {
-        KEEL_RETURN_IF_ERROR(Authorize(*store_.auth(), store_, request.caller(), {.who = Needs::Who::kRoot}));
+        KEEL_RETURN_IF_ERROR(options_.authorize(request.caller()));
       }
       absl::StatusOr<Plan> made = MakePlan(request, View());
-      if (made.status() == NotInSync()) {
-        if (!AwaitNews()) return ServerStopped();
+      if (made.status() == errors::kLearnerLags()) {
+        if (!AwaitNews()) return errors::kStopped();
         made = MakePlan(request, View());
       }
       KEEL_ASSIGN_OR_RETURN(Plan plan, std::move(made));
@@ -263,7 +259,7 @@ class MemberChangerImpl final : public MemberChanger {
       if (done.ok()) return Answer(newcomer);
       if (!ShouldRetry(done) || IsFinal(done)) return Say(done, client_deadline);
       if (clock_.Now() >= deadline) return Say(absl::DeadlineExceededError(""), client_deadline);
-      if (!Pause()) return ServerStopped();
+      if (!Pause()) return errors::kStopped();
     }
   }
 
@@ -285,13 +281,13 @@ class MemberChangerImpl final : public MemberChanger {
     const std::shared_ptr<const Read> read = BeginRead(deadline);
     // Without a quorum the answer never comes; a leader may go on for an election timeout before it notices.
     while (!read->answered.WaitFor(5 * options_.poll)) {
-      if (stopping()) return ServerStopped();
+      if (stopping()) return errors::kStopped();
       if (!Leads()) return NotLeaderError();
       KEEL_RETURN_IF_ERROR(CheckWithoutQuorum(request));
     }
     if (read->status.ok()) return Leads() ? absl::OkStatus() : NotLeaderError();
     if (absl::IsDeadlineExceeded(read->status)) return NotLeaderError();
-    return absl::IsUnavailable(read->status) ? ServerStopped() : read->status;
+    return absl::IsUnavailable(read->status) ? errors::kStopped() : read->status;
   }
 
   struct Read {
@@ -312,7 +308,7 @@ class MemberChangerImpl final : public MemberChanger {
   absl::Status CheckWithoutQuorum(const ChangeRequest& request) const {
     const absl::Status allowed = MakePlan(request, View()).status();
     const bool is_certain =
-        absl::IsInvalidArgument(allowed) || absl::IsUnavailable(allowed) || allowed.message() == kTooFewStarted;
+        absl::IsInvalidArgument(allowed) || absl::IsUnavailable(allowed) || allowed == errors::kTooFewStarted();
     return is_certain ? allowed : absl::OkStatus();
   }
 
@@ -352,7 +348,7 @@ class MemberChangerImpl final : public MemberChanger {
       }
       case ChangeRequest::kAddObserver: {
         if (request.add_observer().islearner()) {
-          return absl::InvalidArgumentError("etcdserver: a member is either a learner or an observer");
+          return errors::kLearnerAndObserver();
         }
         KEEL_RETURN_IF_ERROR(CheckPaths(request.add_observer().peerurls()));
         const std::vector<std::string> urls = Texts(request.add_observer().peerurls());
@@ -399,7 +395,7 @@ class MemberChangerImpl final : public MemberChanger {
       case ChangeRequest::CHANGE_NOT_SET:
         break;
     }
-    return absl::InvalidArgumentError("etcdserver: unknown method");
+    return errors::kUnknownCommand();
   }
 
   // One that no member has or had: removed ids never return.
@@ -436,17 +432,19 @@ class MemberChangerImpl final : public MemberChanger {
     return *outcome->result;
   }
 
-  // Worded for the client: nothing to repeat.
-  static bool IsFinal(const absl::Status& status) { return status.message().substr(0, 11) == "etcdserver:"; }
+  // An error for the client is not repeated. One that a peer has sent is known by its wording.
+  static bool IsFinal(const absl::Status& status) {
+    return ErrorTypeOf(status).has_value() || status.message().substr(0, 11) == "etcdserver:";
+  }
 
   absl::Status Say(const absl::Status& status, absl::Time client_deadline) const {
     if (status.message() == raft::kNotLeader) return NotLeaderError();
     if (status.message() == raft::kNoVoterLeft) {
-      return absl::FailedPreconditionError(kTooFewStarted);
+      return errors::kTooFewStarted();
     }
     if (absl::IsDeadlineExceeded(status)) {
       if (clock_.Now() >= client_deadline) return CallerTimedOut();
-      return TimedOutError();
+      return errors::kTimedOut();
     }
     return status;
   }
@@ -490,9 +488,8 @@ class MemberChangerImpl final : public MemberChanger {
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
   Queue routing_ ABSL_GUARDED_BY(mu_);
   Queue leading_ ABSL_GUARDED_BY(mu_);
-  absl::Mutex join_mu_;  // Never held by the threads.
-  std::thread router_;
-  std::thread leader_;
+  Job router_{"member-route", [this] { return ServeNext(&routing_) ? absl::ZeroDuration() : Job::kUntilWoken; }};
+  Job leader_{"member-change", [this] { return LeaderStep(); }};
 };
 
 }  // namespace

@@ -14,12 +14,12 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "base/clock.h"
+#include "base/errors.h"
 #include "proto/peer.pb.h"
 #include "raft/node.h"
 #include "server/cluster/membership/member_rules.h"
 #include "server/cluster/peer/peer_network.h"
 #include "server/cluster/proposer.h"
-#include "server/store/caller.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
@@ -37,11 +37,23 @@ class MemberChanger : public MemberChangeTarget {
     // How long a member whose change the leader has carried out waits for it to be applied here too.
     absl::Duration catch_up_max = absl::Seconds(1);
     absl::Duration poll = absl::Milliseconds(20);
-    size_t waiting_max = 64;  // Changes; beyond it "etcdserver: too many requests".
+    size_t waiting_max = 64;  // Changes; beyond it errors::kTooManyRequests.
     // Told how each promotion ended that this member was asked for as the leader. Must not block.
     std::function<void(const absl::Status&)> promoted = {};
     // Whether every member's version knows observers. May block.
     std::function<absl::Status()> allows_observers = [] { return absl::OkStatus(); };
+    // Checks, at the leader, whether this user may change the members now.
+    std::function<absl::Status(const auth::Identity&)> authorize = [](const auto&) {
+      return errors::kPermissionDenied();
+    };
+    // Words the leader's answers. A peer passes them on to its client as they are.
+    ErrorWording word_error = KeepWords;
+  };
+  // How long the caller waits; the fields are as in Caller.
+  struct Call {
+    absl::Time client_deadline = absl::InfiniteFuture();
+    absl::Time deadline = absl::InfiniteFuture();
+    std::function<bool()> is_cancelled = [] { return false; };
   };
   using ChangeDone = absl::AnyInvocable<void(absl::StatusOr<peer::ChangeResponse>)>;
 
@@ -52,14 +64,14 @@ class MemberChanger : public MemberChangeTarget {
   // For a client of this member; carried out here when it leads, else by the leader. While there is none it waits for
   // as long as its caller does, unless this member's own connections forbid the change. Errors as in docs/protocol.md,
   // "Cluster", and
-  //   kUnavailable        "etcdserver: server stopped", and of a promotion, at call.deadline, "etcdserver: no leader";
+  //   kUnavailable        errors::kStopped, and of a promotion, at call.deadline, errors::kNoLeader;
   //                       nothing was done
-  //   kUnavailable        "etcdserver: request timed out..."; outcome unknown
+  //   kUnavailable        errors::kTimedOut or errors::kLeaderFailed; outcome unknown
   //   kDeadlineExceeded   "context deadline exceeded", kCancelled: the caller's; outcome unknown
-  //   kResourceExhausted  "etcdserver: too many requests"; nothing was done
+  //   kResourceExhausted  errors::kTooManyRequests; nothing was done
   virtual void Change(peer::ChangeRequest request, const Call& call, ChangeDone done) = 0;
 
-  // Ends what waits with "etcdserver: server stopped". Idempotent, blocks.
+  // Ends what waits with errors::kStopped. Idempotent, blocks.
   virtual void Stop() = 0;
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/errors.h"
 #include "base/url.h"
 
 namespace keel::server {
@@ -12,13 +13,6 @@ namespace {
 constexpr absl::Duration kHealthy = absl::Seconds(5);
 // A new voter must be able to acknowledge the next entry at once; what it lags behind it makes up in a moment.
 constexpr uint64_t kReadyLag = 256;
-
-absl::Status NotFound() { return absl::NotFoundError("etcdserver: member not found"); }
-absl::Status UrlInUse() { return absl::FailedPreconditionError("etcdserver: Peer URLs already exists"); }
-absl::Status NotEnoughStarted() {
-  return absl::FailedPreconditionError("etcdserver: re-configuration failed due to not enough started members");
-}
-absl::Status Unhealthy() { return absl::UnavailableError("etcdserver: unhealthy cluster"); }
 
 size_t Quorum(size_t voters) { return voters / 2 + 1; }
 
@@ -70,10 +64,10 @@ bool AnyInUse(const MemberView& view, uint64_t except, const std::vector<std::st
 absl::Status CheckEnlarged(const MemberView& view, bool learner) {
   const Count count = CountVoters(view);
   if (!learner && !(count.voters == 1 && count.started == 1) && count.started < Quorum(count.voters + 1)) {
-    return NotEnoughStarted();
+    return errors::kTooFewStarted();
   }
   const auto replicas = std::ranges::count(view.members, false, &storage::MemberRecord::observer);
-  if (replicas > 1 && count.healthy < std::min(Quorum(count.voters + 1), count.voters)) return Unhealthy();
+  if (replicas > 1 && count.healthy < std::min(Quorum(count.voters + 1), count.voters)) return errors::kUnhealthy();
   return absl::OkStatus();
 }
 
@@ -84,15 +78,10 @@ const storage::MemberRecord* MemberView::Find(uint64_t id) const {
   return found == members.end() ? nullptr : &*found;
 }
 
-absl::Status NotInSync() {
-  return absl::FailedPreconditionError("etcdserver: can only promote a learner member which is in sync with leader");
-}
-
 absl::Status CheckPeerUrls(const std::vector<std::string>& peer_urls) {
-  constexpr char kInvalid[] = "etcdserver: given member URLs are invalid";
-  if (peer_urls.empty()) return absl::InvalidArgumentError(kInvalid);
+  if (peer_urls.empty()) return errors::kBadPeerUrls();
   for (const std::string& text : peer_urls) {
-    if (!ParseUrl(text).ok()) return absl::InvalidArgumentError(kInvalid);
+    if (!ParseUrl(text).ok()) return errors::kBadPeerUrls();
   }
   return absl::OkStatus();
 }
@@ -103,11 +92,11 @@ absl::Status CheckAdd(const MemberRules& rules, const MemberView& view, const st
   if (rules.strict) {
     if (absl::Status status = CheckEnlarged(view, learner); !status.ok()) return status;
   }
-  if (AnyInUse(view, 0, peer_urls)) return UrlInUse();
+  if (AnyInUse(view, 0, peer_urls)) return errors::kPeerUrlsInUse();
   const auto learners =
       std::count_if(view.members.begin(), view.members.end(), [](const auto& m) { return m.learner; });
   if (learner && learners >= rules.learners_max) {
-    return absl::FailedPreconditionError("etcdserver: too many learner members in cluster");
+    return errors::kTooManyLearners();
   }
   return absl::OkStatus();
 }
@@ -116,35 +105,34 @@ absl::Status CheckAdd(const MemberRules& rules, const MemberView& view, const st
 absl::Status CheckAddObserver(const MemberView& view, const std::vector<std::string>& peer_urls) {
   if (absl::Status status = CheckPeerUrls(peer_urls); !status.ok()) return status;
   if (storage::DowngradeTarget(view.members) != 0) {
-    return absl::FailedPreconditionError(
-        "etcdserver: no observer can be added while a downgrade is enabled; run keelctl downgrade cancel");
+    return errors::kObserverInDowngrade();
   }
-  return AnyInUse(view, 0, peer_urls) ? UrlInUse() : absl::OkStatus();
+  return AnyInUse(view, 0, peer_urls) ? errors::kPeerUrlsInUse() : absl::OkStatus();
 }
 
 absl::Status CheckRemove(const MemberRules& rules, const MemberView& view, uint64_t id) {
   const storage::MemberRecord* member = view.Find(id);
   if (rules.strict && (member == nullptr || CountsAsVoter(*member))) {
     const Count rest = CountVoters(view, id);
-    if (rest.started < Quorum(rest.voters)) return NotEnoughStarted();
+    if (rest.started < Quorum(rest.voters)) return errors::kTooFewStarted();
     // Who is down can only be missed less.
     const bool is_up = id == view.self || view.connected.contains(id);
-    if (is_up && !rest.IsHealthy()) return Unhealthy();
+    if (is_up && !rest.IsHealthy()) return errors::kUnhealthy();
   }
-  if (member == nullptr) return NotFound();
+  if (member == nullptr) return errors::kMemberNotFound();
   // Without anybody to vote there is nobody to undo it.
-  if (CountsAsVoter(*member) && CountVoters(view, id).voting == 0) return NotEnoughStarted();
+  if (CountsAsVoter(*member) && CountVoters(view, id).voting == 0) return errors::kTooFewStarted();
   return absl::OkStatus();
 }
 
 absl::Status CheckUpdate(const MemberView& view, uint64_t id, const std::vector<std::string>& peer_urls) {
-  if (view.Find(id) == nullptr) return NotFound();
+  if (view.Find(id) == nullptr) return errors::kMemberNotFound();
   const std::map<uint64_t, std::vector<std::string>> moves = MovesWith(view, id, peer_urls);
   std::set<std::string> taken;
   for (const storage::MemberRecord& member : view.members) {
     const auto move = moves.find(member.id);
     for (const std::string& url : move == moves.end() ? member.peer_urls : move->second) {
-      if (!taken.insert(url).second) return UrlInUse();
+      if (!taken.insert(url).second) return errors::kPeerUrlsInUse();
     }
   }
   // Other servers leave the syntax to the client; here a member that cannot be dialled would be lost.
@@ -171,24 +159,23 @@ std::map<uint64_t, std::vector<std::string>> MovesWith(const MemberView& view, u
 
 absl::Status CheckPromote(const MemberRules& rules, const MemberView& view, uint64_t id) {
   const storage::MemberRecord* member = view.Find(id);
-  if (member == nullptr) return NotFound();
+  if (member == nullptr) return errors::kMemberNotFound();
   if (member->observer) {
     if (member->name.empty() || !view.connected.contains(id)) {
-      return absl::FailedPreconditionError(
-          "etcdserver: can only promote an observer that is running and that the leader reaches");
+      return errors::kObserverUnreachable();
     }
     const Count count = CountVoters(view);
-    return rules.strict && count.started + 1 < Quorum(count.voters + 1) ? NotEnoughStarted() : absl::OkStatus();
+    return rules.strict && count.started + 1 < Quorum(count.voters + 1) ? errors::kTooFewStarted() : absl::OkStatus();
   }
-  if (!member->learner) return absl::FailedPreconditionError("etcdserver: can only promote a learner member");
+  if (!member->learner) return errors::kNotALearner();
   const auto match = view.match.find(id);
   const uint64_t at = match == view.match.end() ? 0 : match->second;
   if (static_cast<double>(at) < 0.9 * static_cast<double>(view.last_index)) {
-    return NotInSync();
+    return errors::kLearnerLags();
   }
   const Count count = CountVoters(view);
   const size_t started = count.started + (member->name.empty() ? 0 : 1);
-  if (rules.strict && started < Quorum(count.voters + 1)) return NotEnoughStarted();
+  if (rules.strict && started < Quorum(count.voters + 1)) return errors::kTooFewStarted();
   return absl::OkStatus();
 }
 
@@ -196,15 +183,15 @@ absl::Status CheckReplace(const MemberRules& rules, const MemberView& view, uint
                           const std::vector<std::string>& peer_urls) {
   if (absl::Status status = CheckPeerUrls(peer_urls); !status.ok()) return status;
   const storage::MemberRecord* member = view.Find(id);
-  if (member == nullptr) return NotFound();
+  if (member == nullptr) return errors::kMemberNotFound();
   if (CountsAsVoter(*member)) {
     const Count rest = CountVoters(view, id);
     // The newcomer has to be in the quorum of nobody before it has been started.
-    if (rest.started < Quorum(rest.voters + 1)) return NotEnoughStarted();
-    if (rules.strict && !rest.IsHealthy(1)) return Unhealthy();
+    if (rest.started < Quorum(rest.voters + 1)) return errors::kTooFewStarted();
+    if (rules.strict && !rest.IsHealthy(1)) return errors::kUnhealthy();
   }
   // The one that goes may pass its address on.
-  if (AnyInUse(view, id, peer_urls)) return UrlInUse();
+  if (AnyInUse(view, id, peer_urls)) return errors::kPeerUrlsInUse();
   return absl::OkStatus();
 }
 

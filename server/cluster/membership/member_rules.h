@@ -33,13 +33,10 @@ struct MemberView {
   const storage::MemberRecord* Find(uint64_t id) const;
 };
 
-// kInvalidArgument "etcdserver: given member URLs are invalid": none, or one that cannot be dialled.
+// kInvalidArgument errors::kBadPeerUrls: none, or one that cannot be dialled.
 absl::Status CheckPeerUrls(const std::vector<std::string>& peer_urls);
 
-// What CheckPromote() says of a learner that lags too far behind the leader.
-absl::Status NotInSync();
-
-// All others: kNotFound "etcdserver: member not found"; kFailedPrecondition and kUnavailable with the texts that say
+// All others: kNotFound errors::kMemberNotFound; kFailedPrecondition and kUnavailable with the texts that say
 // which rule is broken.
 absl::Status CheckAdd(const MemberRules& rules, const MemberView& view, const std::vector<std::string>& peer_urls,
                       bool learner);

@@ -7,7 +7,7 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
 #include "raft/node.h"
-#include "server/store/lease/lease_keeper.h"
+#include "server/cluster/lease_calls.h"
 
 namespace keel::server {
 
@@ -19,7 +19,7 @@ class Delivery {
  public:
   using IncomingDir = std::function<std::string(const raft::SnapshotMeta&)>;
 
-  void Attach(raft::Node* node, LeaseKeeper* leases, IncomingDir incoming_dir) {
+  void Attach(raft::Node* node, LeaseTarget* leases, IncomingDir incoming_dir) {
     absl::MutexLock lock(&mu_);
     node_ = node;
     leases_ = leases;
@@ -72,7 +72,7 @@ class Delivery {
   absl::Mutex mu_;
   int calls_ ABSL_GUARDED_BY(mu_) = 0;  // In progress.
   raft::Node* node_ ABSL_GUARDED_BY(mu_) = nullptr;
-  LeaseKeeper* leases_ ABSL_GUARDED_BY(mu_) = nullptr;
+  LeaseTarget* leases_ ABSL_GUARDED_BY(mu_) = nullptr;
   IncomingDir incoming_dir_ ABSL_GUARDED_BY(mu_);
 };
 

@@ -2,25 +2,23 @@
 
 #include <utility>
 
+#include "base/errors.h"
 #include "base/status_macros.h"
 #include "proto/peer.pb.h"
 #include "server/cluster/peer/peer_identity.h"
 #include "server/cluster/peer/peer_method.h"
-#include "server/store/lease/renewal_memory.h"
 
 namespace keel::server {
 namespace {
 
 constexpr char kLeaseForward[] = "keel.peer.LeaseForward";
 
-absl::Status NotReady() { return absl::UnavailableError("etcdserver: not leader"); }
-
 void Renew(const peer::RenewRequest& request, absl::Time deadline, Delivery* delivery,
            const PeerAnswer<peer::RenewResponse>& answer) {
   std::vector<storage::LeaseId> ids;
   ids.reserve(static_cast<size_t>(request.lease_ids_size()));
   for (const int64_t id : request.lease_ids()) ids.emplace_back(id);
-  const bool asked = delivery->WithLeases([&](LeaseKeeper& leases) {
+  const bool asked = delivery->WithLeases([&](LeaseTarget& leases) {
     leases.RenewAsLeader(std::move(ids), deadline, [answer](const absl::StatusOr<std::vector<int64_t>>& ttls) {
       if (!ttls.ok()) return answer(ttls.status());
       peer::RenewResponse response;
@@ -28,12 +26,12 @@ void Renew(const peer::RenewRequest& request, absl::Time deadline, Delivery* del
       answer(std::move(response));
     });
   });
-  if (!asked) answer(NotReady());
+  if (!asked) answer(errors::kLeaseLeaderElsewhere());
 }
 
 void TimeToLive(storage::LeaseId id, absl::Time deadline, Delivery* delivery,
                 const PeerAnswer<peer::TimeToLiveResponse>& answer) {
-  const bool asked = delivery->WithLeases([&](LeaseKeeper& leases) {
+  const bool asked = delivery->WithLeases([&](LeaseTarget& leases) {
     leases.TimeToLiveAsLeader(id, deadline, [answer](const absl::StatusOr<LeaseTimeToLive>& ttl) {
       if (!ttl.ok()) return answer(ttl.status());
       peer::TimeToLiveResponse response;
@@ -42,7 +40,7 @@ void TimeToLive(storage::LeaseId id, absl::Time deadline, Delivery* delivery,
       answer(std::move(response));
     });
   });
-  if (!asked) answer(NotReady());
+  if (!asked) answer(errors::kLeaseLeaderElsewhere());
 }
 
 template <typename Request, typename Response, typename Serve>
@@ -53,8 +51,8 @@ void AddRenewalsMethod(RpcMethods* methods, const char* name, const PeerIdentity
       [=](const Request& request, absl::Time /*deadline*/, const PeerAnswer<Response>& answer) {
         const absl::Status status = identity->CheckCall(request.cluster_id(), request.founding_id());
         if (!status.ok()) return answer(status);
-        const bool asked = delivery->WithLeases([&](LeaseKeeper& leases) {
-          RenewalMemory* const memory = leases.renewal_memory();
+        const bool asked = delivery->WithLeases([&](LeaseTarget& leases) {
+          RenewalRecorder* const memory = leases.renewal_memory();
           if (memory == nullptr) return answer(absl::UnimplementedError("renewals are not recorded"));
           answer(serve(*memory, request));
         });
@@ -67,13 +65,13 @@ void AddRenewalsMethod(RpcMethods* methods, const char* name, const PeerIdentity
 void AddLeaseForwardMethods(RpcMethods* methods, const PeerIdentity* identity, Delivery* delivery) {
   AddRenewalsMethod<peer::RecordRenewalsRequest, peer::RecordRenewalsResponse>(
       methods, "Record", identity, delivery,
-      [](RenewalMemory& memory, const auto& request) -> absl::StatusOr<peer::RecordRenewalsResponse> {
+      [](RenewalRecorder& memory, const auto& request) -> absl::StatusOr<peer::RecordRenewalsResponse> {
         KEEL_RETURN_IF_ERROR(memory.Record(request));
         return peer::RecordRenewalsResponse();
       });
   AddRenewalsMethod<peer::RecallRenewalsRequest, peer::RecallRenewalsResponse>(
       methods, "Recall", identity, delivery,
-      [](RenewalMemory& memory, const auto& request) { return memory.Recall(request); });
+      [](RenewalRecorder& memory, const auto& request) { return memory.Recall(request); });
   AddPeerMethod<peer::RenewRequest, peer::RenewResponse>(
       methods, kLeaseForward, "Renew",
       [identity, delivery](const peer::RenewRequest& request, absl::Time deadline,

@@ -10,10 +10,10 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "server/cluster/lease_calls.h"
 #include "server/cluster/peer/delivery.h"
 #include "server/cluster/peer/peer_calls.h"
 #include "server/cluster/peer/peer_identity.h"
-#include "server/store/lease/lease_keeper.h"
 #include "server/transport/rpc/rpc_methods.h"
 
 namespace keel::server {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "proto/health.pb.h"
@@ -193,14 +194,14 @@ class PeerNetworkImpl final : public PeerNetwork {
   void Renew(raft::MemberId leader, std::vector<storage::LeaseId> ids, absl::Time deadline,
              absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done) override {
     const std::shared_ptr<RpcChannel> channel = ChannelTo(leader);
-    if (channel == nullptr) return done(absl::UnavailableError("etcdserver: no leader"));
+    if (channel == nullptr) return done(errors::kNoLeader());
     lease_client_.Renew(channel.get(), ids, deadline, std::move(done));
   }
 
   void TimeToLive(raft::MemberId leader, storage::LeaseId id, absl::Time deadline,
                   absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) override {
     const std::shared_ptr<RpcChannel> channel = ChannelTo(leader);
-    if (channel == nullptr) return done(absl::UnavailableError("etcdserver: no leader"));
+    if (channel == nullptr) return done(errors::kNoLeader());
     lease_client_.TimeToLive(channel.get(), id, deadline, std::move(done));
   }
 
@@ -222,7 +223,7 @@ class PeerNetworkImpl final : public PeerNetwork {
 
   // --- PeerNetwork
 
-  void Attach(raft::Node* node, LeaseKeeper* leases, Delivery::IncomingDir incoming_dir) override {
+  void Attach(raft::Node* node, LeaseTarget* leases, Delivery::IncomingDir incoming_dir) override {
     delivery_.Attach(node, leases, std::move(incoming_dir));
   }
 

@@ -20,10 +20,10 @@
 #include "proto/raft.pb.h"
 #include "raft/node.h"
 #include "raft/transport.h"
+#include "server/cluster/lease_calls.h"
 #include "server/cluster/peer/named_feeder.h"
 #include "server/cluster/peer/peer_identity.h"
 #include "server/cluster/peer/snapshot_observer.h"
-#include "server/store/lease/lease_keeper.h"
 #include "server/transport/net/tls_source.h"
 #include "server/transport/rpc/rpc_methods.h"
 #include "storage/state/state_store.h"
@@ -112,7 +112,7 @@ class PeerNetwork : public raft::Transport, public LeaseForwarder {
                                                             storage::StateStore* store);
 
   // Where to deliver. `incoming_dir` tells where the data of a received snapshot is put before it is offered.
-  virtual void Attach(raft::Node* node, LeaseKeeper* leases,
+  virtual void Attach(raft::Node* node, LeaseTarget* leases,
                       std::function<std::string(const raft::SnapshotMeta&)> incoming_dir) = 0;
   // Null: nobody any more, and calls of ForwardChange end.
   virtual void SetChangeTarget(MemberChangeTarget* target) = 0;

@@ -4,18 +4,18 @@
 
 #include <functional>
 #include <memory>
-#include <thread>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
+#include "base/job.h"
 #include "raft/types.h"
 #include "server/cluster/peer/peer_calls.h"
 
 namespace keel::server {
 
-// Asks one peer after the other whether it is well (grpc.health.v1), on a thread of its own. Thread-safe.
+// Asks one peer after the other whether it is well (grpc.health.v1). Thread-safe.
 class PeerPing {
  public:
   struct Peer {
@@ -23,7 +23,7 @@ class PeerPing {
     std::shared_ptr<RpcChannel> channel;
   };
 
-  // `peers` says whom to ask; `answered` hears of those that did. Both on the ping's thread.
+  // `peers` says whom to ask; `answered` hears of those that did. Both in the ping's job.
   PeerPing(absl::Duration interval, absl::Duration timeout, std::function<std::vector<Peer>()> peers,
            std::function<void(raft::MemberId peer, absl::Duration took)> answered);
   ~PeerPing() { Stop(); }
@@ -31,13 +31,12 @@ class PeerPing {
   PeerPing& operator=(const PeerPing&) = delete;
 
   // The next round begins without waiting for the interval.
-  void Hurry();
+  void Hurry() { job_.Wake(); }
   // Cancels the question under way. Idempotent, blocks.
   void Stop();
 
  private:
-  void Run();
-  bool IsWoken() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return stopping_ || hurried_; }
+  absl::Duration Step();
 
   const absl::Duration interval_;
   const absl::Duration timeout_;
@@ -45,10 +44,7 @@ class PeerPing {
   const std::function<void(raft::MemberId, absl::Duration)> answered_;
   PeerCalls calls_;
 
-  absl::Mutex mu_;
-  bool stopping_ ABSL_GUARDED_BY(mu_) = false;
-  bool hurried_ ABSL_GUARDED_BY(mu_) = false;
-  std::thread thread_;
+  Job job_{"peer-ping", [this] { return Step(); }};
 };
 
 }  // namespace keel::server

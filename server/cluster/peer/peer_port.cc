@@ -131,8 +131,11 @@ RpcServer::Options PeerPort::ServerOptions() const {
 }
 
 void PeerPort::Start() {
-  streams_ = RpcServer::Start(ServerOptions(), &methods_);
-  calls_ = RpcServer::Start(ServerOptions(), &methods_);
+  RpcServer::Options server = ServerOptions();
+  server.thread_name = "peer-raft";
+  streams_ = RpcServer::Start(server, &methods_);
+  server.thread_name = "peer-calls";
+  calls_ = RpcServer::Start(server, &methods_);
   const bool any_tls =
       std::any_of(bound_.begin(), bound_.end(), [](const auto& socket) { return socket.url.is_tls(); });
   if (any_tls) {

@@ -119,10 +119,7 @@ void PeerService::ReceiveSnapshot(std::shared_ptr<ServerCall> call) {
   if (const absl::Status refused = receiver_.Begin(); !refused.ok()) return call->Finish(refused);
   auto chunks = std::make_shared<IncomingSnapshot>(call);
   call->Listen(chunks);
-  absl::MutexLock lock(&snapshot_mu_);
-  // The one before has been received; only its last instructions may be left.
-  if (snapshot_thread_.joinable()) snapshot_thread_.join();
-  snapshot_thread_ = std::thread([this, call, chunks] {
+  snapshots_.Run([this, call, chunks] {
     raftpb::SnapshotReceipt receipt;
     const absl::Status status = receiver_.Receive(chunks.get(), &receipt);
     if (!status.ok()) return call->Finish(status);
@@ -148,8 +145,7 @@ void PeerService::Forget(IncomingStream* stream) {
 
 void PeerService::Stop() {
   receiver_.Stop();
-  absl::MutexLock lock(&snapshot_mu_);
-  if (snapshot_thread_.joinable()) snapshot_thread_.join();
+  snapshots_.Stop();
 }
 
 StreamAnswer IncomingPeer::Take(raftpb::PeerFrame* frame) {

@@ -7,11 +7,11 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
+#include "base/run_queue.h"
 #include "proto/raft.pb.h"
 #include "raft/message.h"
 #include "server/cluster/peer/delivery.h"
@@ -95,8 +95,7 @@ class PeerService {
   std::atomic<uint64_t> refused_messages_{0};
   std::atomic<uint64_t> refused_callers_{0};
 
-  absl::Mutex snapshot_mu_;
-  std::thread snapshot_thread_ ABSL_GUARDED_BY(snapshot_mu_);  // Of the last one.
+  RunQueue snapshots_{"snapshot-recv"};
 
   mutable absl::Mutex mu_;
   std::map<IncomingStream*, std::weak_ptr<IncomingStream>> streams_ ABSL_GUARDED_BY(mu_);  // That are open.

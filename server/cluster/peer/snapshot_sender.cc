@@ -33,7 +33,6 @@ SnapshotSender::SnapshotSender(const SnapshotSenderOptions& options, const PeerI
 
 void SnapshotSender::Send(raft::MemberId follower, raft::Term term, std::shared_ptr<RpcChannel> channel) {
   absl::Status refused;
-  std::vector<std::thread> ended;
   {
     absl::MutexLock lock(&mu_);
     Transfer& transfer = transfers_[follower];
@@ -42,23 +41,14 @@ void SnapshotSender::Send(raft::MemberId follower, raft::Term term, std::shared_
     } else if (transfer.running) {
       refused = absl::AbortedError("a snapshot is already on its way to this member");
     } else {
-      if (transfer.thread.joinable()) ended_.push_back(std::move(transfer.thread));
       transfer.running = true;
       transfer.as_leader = term != raft::kFeederTerm;
       transfer.upload = std::make_shared<SnapshotUpload>();
-      transfer.thread = std::thread([this, follower, term, channel, upload = transfer.upload] {
+      senders_.Run([this, follower, term, channel, upload = transfer.upload] {
         Run(follower, term, channel.get(), upload.get());
       });
     }
-    const auto others = std::partition(ended_.begin(), ended_.end(), [](const std::thread& thread) {
-      return thread.get_id() == std::this_thread::get_id();
-    });
-    std::move(others, ended_.end(), std::back_inserter(ended));
-    ended_.erase(others, ended_.end());
   }
-  // They have said that they are done; only their last instructions may be left. One may be this very thread: its
-  // report makes the node do its work on it, and ask for the next snapshot.
-  for (std::thread& thread : ended) thread.join();
   if (!refused.ok()) {
     delivery_.WithNode([&](raft::Node& node) { node.ReportSnapshotSent(follower, refused, raft::EntryId()); });
   }
@@ -179,17 +169,14 @@ void SnapshotSender::Cancel() {
 }
 
 void SnapshotSender::Stop() {
-  std::vector<std::thread> threads;
   {
     absl::MutexLock lock(&mu_);
     stopped_ = true;
-    threads.swap(ended_);
     for (auto& [follower, transfer] : transfers_) {
       if (transfer.running) transfer.upload->Cancel();
-      if (transfer.thread.joinable()) threads.push_back(std::move(transfer.thread));
     }
   }
-  for (std::thread& thread : threads) thread.join();
+  senders_.Stop();
 }
 
 }  // namespace keel::server

@@ -1,14 +1,15 @@
 #pragma once
 
+#include <climits>
 #include <map>
 #include <memory>
 #include <string>
-#include <thread>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
+#include "base/run_queue.h"
 #include "server/cluster/peer/delivery.h"
 #include "server/cluster/peer/peer_identity.h"
 #include "server/cluster/peer/snapshot_observer.h"
@@ -25,7 +26,7 @@ struct SnapshotSenderOptions {
 };
 
 // Sends the state as of now to followers whose log ends before ours begins: a checkpoint, in checksummed chunks, as
-// fast as the follower takes them. One thread per transfer, at most one transfer per follower; each ends with one
+// fast as the follower takes them. One task per transfer, at most one transfer per follower; each ends with one
 // Node::ReportSnapshotSent.
 //
 // Thread-safe.
@@ -46,7 +47,6 @@ class SnapshotSender {
 
  private:
   struct Transfer {
-    std::thread thread;
     std::shared_ptr<SnapshotUpload> upload;
     bool running = false;
     bool as_leader = false;
@@ -72,7 +72,7 @@ class SnapshotSender {
   absl::Mutex mu_;
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;
   std::map<raft::MemberId, Transfer> transfers_ ABSL_GUARDED_BY(mu_);
-  std::vector<std::thread> ended_ ABSL_GUARDED_BY(mu_);  // Have done their transfer, and perhaps begin the next one.
+  RunQueue senders_{"snapshot-send", &Scheduler::Real(), INT_MAX};  // The followers bound its width.
 };
 
 }  // namespace keel::server

@@ -6,6 +6,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "base/errors.h"
 #include "base/string_view.h"
 #include "base/version.h"
 
@@ -86,10 +87,10 @@ absl::Status CheckFeature(std::span<const MemberVersion> members, const Versione
 
 absl::Status CheckDowngrade(std::span<const MemberVersion> members, uint32_t target) {
   if (RecordedTarget(members) != 0) {
-    return absl::FailedPreconditionError("etcdserver: cluster has a downgrade job in progress");
+    return errors::kDowngradeInProgress();
   }
   if (target < kFirstVersion || target + 1 != ClusterVersion(members)) {
-    return absl::InvalidArgumentError("etcdserver: invalid downgrade target version");
+    return errors::kBadDowngradeTarget();
   }
   for (const MemberVersion& member : members) {
     if (!member.record.observer || target >= kObservers.since) continue;

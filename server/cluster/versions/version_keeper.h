@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <thread>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -16,8 +15,10 @@
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
+#include "base/job.h"
+#include "server/cluster/proposer.h"
 #include "server/cluster/versions/cluster_version.h"
-#include "server/store/member.h"
+#include "storage/state/state_store.h"
 
 namespace keel::server {
 
@@ -26,16 +27,19 @@ class VersionKeeper {
  public:
   using Answers = std::vector<std::optional<MemberVersion::Answer>>;
   struct Options {
+    uint64_t member_id = 0;
     // Asks all of them at once, and blocks for a bounded time. One answer each, in order.
     std::function<Answers(const std::vector<storage::MemberRecord>&)> ask;
     absl::Duration interval = absl::Seconds(5);  // Between attempts while a version is missing.
+    absl::Duration request_timeout = absl::Seconds(7);
+    std::function<bool()> has_caught_up = [] { return true; };
   };
 
-  // Starts the thread. `member` is complete and outlives it.
-  VersionKeeper(Options options, const Member* member);
+  // Starts the job. The arguments outlive it.
+  VersionKeeper(Options options, const Clock* clock, const storage::StateStore* store, Proposer* proposer);
   ~VersionKeeper() { Stop(); }
 
-  // `done` runs on the keeper's thread; calls that wait together share one round of questions. kResourceExhausted: too
+  // `done` runs in the keeper's job; calls that wait together share one round of questions. kResourceExhausted: too
   // many wait; kUnavailable: stopped.
   using SurveyDone = absl::AnyInvocable<void(absl::StatusOr<std::vector<MemberVersion>>)>;
   void Survey(SurveyDone done);
@@ -47,18 +51,20 @@ class VersionKeeper {
   void Stop();
 
  private:
-  void Run();
-  bool HasWork() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return stopping_ || !waiting_.empty(); }
+  absl::Duration Step();
   std::vector<MemberVersion> Recorded() const;
   std::vector<MemberVersion> Ask() const;
   void RecordMissingVersions() const;
 
   const Options options_;
-  const Member& member_;
+  const Clock& clock_;
+  const storage::StateStore& store_;
+  Proposer& proposer_;
+  absl::Time next_check_ = clock_.Now() + options_.interval;  // The job's.
   absl::Mutex mu_;
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
   std::vector<SurveyDone> waiting_ ABSL_GUARDED_BY(mu_);
-  std::thread thread_;
+  Job job_{"versions", [this] { return Step(); }};
 };
 
 // A command that version 0.1 applies as a no-op.

@@ -5,22 +5,24 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "base/thread_name.h"
-#include "base/timed_wait.h"
+#include "base/errors.h"
+#include "base/job.h"
+#include "base/run_queue.h"
 #include "server/frontend/console/json_text.h"
 #include "server/frontend/console/key_finder.h"
 #include "server/frontend/console/overview.h"
 #include "server/frontend/console/revision_times.h"
 #include "server/frontend/console/static_files.h"
 #include "server/frontend/etcd/gateway/errors.h"
+#include "server/frontend/etcd/gateway/gateway_call.h"
+#include "server/frontend/etcd/rpc_call.h"
 #include "server/frontend/ops/cluster_sampler.h"
-#include "server/store/worker_pool.h"
+#include "server/store/store.h"
 #include "server/transport/http/http_text.h"
 #include "server/transport/http/query.h"
 
@@ -53,41 +55,23 @@ HttpResponse JsonResponse(std::string body) {
   return {.headers = {{"Content-Type", "application/json"}, {"Cache-Control", "no-store"}}, .body = std::move(body)};
 }
 
-// The call of the gateway whose rights a request needs.
-HttpRequest GatewayRequest(const HttpRequest& original, std::string path, std::string body = "{}") {
-  return {.method = "POST",
-          .path = std::move(path),
-          .headers = original.headers,
-          .body = std::move(body),
-          .is_tls = original.is_tls,
-          .origin = original.origin};
-}
+// What a request asks of the store.
+struct ConsoleRead {
+  RpcName name = {"etcdserverpb.Maintenance", "Status"};
+  RequestTerms terms = {.needs = NeedsOf(etcdserverpb::StatusRequest()), .call_class = CallClass::kLearnersToo};
+  bool shows_keys = false;  // It then waits until the member has caught up after its start.
+};
 
-// One thread, with a bound on the requests that wait for it. Thread-safe.
-class RequestWorker {
- public:
-  void Run(std::function<HttpResponse()> answer, HttpDone done) {
-    if (queued_.fetch_add(1) >= kQueuedRequestsMax) {
-      queued_.fetch_sub(1);
-      return done(ErrorResponse(absl::ResourceExhaustedError("too many console requests are waiting; try again")));
-    }
-    pool_.Run([this, answer = std::move(answer), done = std::move(done)]() mutable {
-      done(answer());
-      queued_.fetch_sub(1);
-    });
-  }
-  void Stop() { pool_.Stop(); }
-
- private:
-  std::atomic<int> queued_ = 0;
-  WorkerPool pool_{1};
+// A serial queue, and the number of requests in it.
+struct RequestWorker {
+  std::atomic<int> queued = 0;
+  RunQueue queue{"console"};
 };
 
 class ConsoleImpl final : public Console {
  public:
-  ConsoleImpl(const Member* member, HttpHandler* gateway, std::shared_ptr<TlsSource> peer_tls)
-      : member_(*member), gateway_(*gateway), sampler_(member, std::move(peer_tls)) {
-    revision_sampler_ = std::thread([this] { SampleRevisions(); });
+  ConsoleImpl(Store* store, std::unique_ptr<ClusterSampler> sampler) : store_(*store), sampler_(std::move(sampler)) {
+    revision_sampler_.Start();
   }
   ~ConsoleImpl() override { ConsoleImpl::Stop(); }
 
@@ -104,14 +88,16 @@ class ConsoleImpl final : public Console {
     const std::string name = request.path.substr(kConsoleApiRoot.size());
     const Query query = ParseQuery(request.query);
     if (name == "overview") {
-      Answer(GatewayRequest(request, "/v3/maintenance/status"), &gatherer_, std::move(done),
-             [this] { return CurrentOverview(); });
+      Answer(request, {}, &gatherer_, std::move(done), [this](const auto& state) { return CurrentOverview(state); });
     } else if (name == "ages") {
-      Answer(GatewayRequest(request, "/v3/maintenance/status"), &searcher_, std::move(done),
-             [this, query] { return Ages(query.All("revision")); });
+      Answer(request, {}, &searcher_, std::move(done),
+             [this, query](const auto&) { return Ages(query.All("revision")); });
     } else if (name == "lock-leases") {
-      Answer(GatewayRequest(request, "/v3/lease/leases"), &searcher_, std::move(done),
-             [this, query] { return LeasesOfLocks(query.First("text")); });
+      const ConsoleRead read{.name = {"etcdserverpb.Lease", "LeaseLeases"},
+                             .terms = {.needs = NeedsOf(etcdserverpb::LeaseLeasesRequest())},
+                             .shows_keys = true};
+      Answer(request, read, &searcher_, std::move(done),
+             [query](const auto& state) { return LeasesOfLocks(state, query.First("text")); });
     } else if (name == "search") {
       Search(request, query, std::move(done));
     } else {
@@ -120,22 +106,54 @@ class ConsoleImpl final : public Console {
   }
 
   void Stop() override {
-    if (!revision_sampler_.joinable()) return;
-    stopping_.Notify();
-    revision_sampler_.join();
-    sampler_.Stop();
-    gatherer_.Stop();
-    searcher_.Stop();
+    revision_sampler_.Stop();
+    sampler_->Stop();
+    gatherer_.queue.Stop();
+    searcher_.queue.Stop();
   }
 
  private:
-  // Runs `answer` on `worker` if the gateway accepts `permit`; else the gateway's refusal is the answer.
-  void Answer(HttpRequest permit, RequestWorker* worker, HttpDone done, std::function<HttpResponse()> answer) {
-    gateway_.Handle(std::move(permit),
-                    [worker, done = std::move(done), answer = std::move(answer)](HttpResponse verdict) mutable {
-                      if (verdict.status != 200) return done(std::move(verdict));
-                      worker->Run(std::move(answer), std::move(done));
-                    });
+  // One request that the store has been asked for.
+  struct Reading {
+    RpcHeaders headers;
+    ConsoleRead read;
+    RequestWorker* worker;
+    std::function<HttpResponse(const storage::StateStore&)> answer;
+    HttpResponse response = {};
+  };
+
+  // Runs `answer` on `worker`, if the store allows `read`.
+  void Answer(const HttpRequest& request, const ConsoleRead& read, RequestWorker* worker, HttpDone done,
+              std::function<HttpResponse(const storage::StateStore&)> answer) {
+    const absl::Time now = store_.clock().Now();
+    const absl::StatusOr<CallHeaders> headers = ReadCallHeaders(request, now);
+    if (!headers.ok()) return done(ErrorResponse(headers.status()));
+    const auto reading =
+        std::make_shared<Reading>(Reading{ToRpcHeaders(*headers, {}, now), read, worker, std::move(answer)});
+    auto work = [this, reading](Caller caller, Done end) {
+      if (!reading->read.shows_keys) return Enqueue(reading.get(), caller, std::move(end));
+      caller.client_deadline = caller.deadline;
+      store_.AwaitStarted(caller, [this, reading, caller, end = std::move(end)](absl::Status started) mutable {
+        started.ok() ? Enqueue(reading.get(), caller, std::move(end)) : end(std::move(started));
+      });
+    };
+    store_.Guard(ReadCaller(reading->headers, read.name, now), read.terms, std::move(work),
+                 [reading, done = std::move(done)](const absl::Status& status) mutable {
+                   done(status.ok() ? std::move(reading->response) : ErrorResponse(status));
+                 });
+  }
+
+  void Enqueue(Reading* reading, const Caller& caller, Done done) {
+    if (++reading->worker->queued > kQueuedRequestsMax) {
+      --reading->worker->queued;
+      return done(absl::ResourceExhaustedError("too many console requests are waiting; try again"));
+    }
+    reading->worker->queue.Run([this, reading, caller, done = std::move(done)]() mutable {
+      const auto state = store_.Read(caller, reading->read.terms.needs);
+      if (state.ok()) reading->response = reading->answer(**state);
+      --reading->worker->queued;
+      done(state.status());
+    });
   }
 
   void Search(const HttpRequest& request, const Query& query, HttpDone done) {
@@ -143,24 +161,15 @@ class ConsoleImpl final : public Console {
     if (query.Has("skip") && !absl::SimpleAtoi(query.First("skip"), &search.skip)) {
       return done(ErrorResponse(absl::InvalidArgumentError("skip must be a number of bytes")));
     }
-    HttpRequest permit = GatewayRequest(request, "/v3/kv/range",
-                                        JsonText({{"key", absl::Base64Escape(search.key)},
-                                                  {"range_end", absl::Base64Escape(search.range_end)},
-                                                  {"count_only", true},
-                                                  {"serializable", true}}));
-    // As for any read, the rights are checked again before the answer leaves.
-    HttpDone check_again = [this, permit, done = std::move(done)](HttpResponse found) mutable {
-      if (found.status != 200) return done(std::move(found));
-      gateway_.Handle(std::move(permit),
-                      [found = std::move(found), done = std::move(done)](HttpResponse verdict) mutable {
-                        done(std::move(verdict.status == 200 ? found : verdict));
-                      });
-    };
-    Answer(std::move(permit), &searcher_, std::move(check_again), [this, search] { return Matches(search); });
+    if (search.key.empty()) return done(ErrorResponse(errors::kEmptyKey()));
+    const auto kept = std::make_shared<const KeySearch>(std::move(search));
+    ConsoleRead read{.name = {"etcdserverpb.KV", "Range"}, .shows_keys = true};
+    read.terms.needs = NeedsToRead(kept->key, kept->range_end);
+    Answer(request, read, &searcher_, std::move(done), [kept](const auto& state) { return Matches(state, *kept); });
   }
 
-  HttpResponse Matches(const KeySearch& search) const {
-    const absl::StatusOr<KeyMatches> found = SearchKeys(member_.store->View(), search);
+  static HttpResponse Matches(const storage::StateStore& state, const KeySearch& search) {
+    const absl::StatusOr<KeyMatches> found = SearchKeys(state.View(), search);
     if (!found.ok()) return ErrorResponse(found.status());
     nlohmann::json json = {{"kvs", nlohmann::json::array()}, {"examined", found->examined}};
     for (const KeyMatches::Match& match : found->matches) {
@@ -176,8 +185,8 @@ class ConsoleImpl final : public Console {
   }
 
   // Lease ids only: the page asks the gateway for their keys.
-  HttpResponse LeasesOfLocks(const std::string& text) const {
-    const LockLeases found = FindLockLeases(*member_.store, text, kLockNamesMax);
+  static HttpResponse LeasesOfLocks(const storage::StateStore& state, const std::string& text) {
+    const LockLeases found = FindLockLeases(state, text, kLockNamesMax);
     nlohmann::json json = {{"leases", nlohmann::json::array()}, {"names", found.names}};
     for (const int64_t lease : found.leases) json["leases"].push_back(absl::StrCat(lease));
     return JsonResponse(JsonText(json));
@@ -190,7 +199,7 @@ class ConsoleImpl final : public Console {
     }
     nlohmann::json json = nlohmann::json::object();
     absl::MutexLock lock(&times_mu_);
-    const absl::Time now = member_.clock->Now();
+    const absl::Time now = store_.clock().Now();
     for (const std::string& text : revisions) {
       int64_t revision = 0;
       if (!absl::SimpleAtoi(text, &revision)) {
@@ -204,31 +213,28 @@ class ConsoleImpl final : public Console {
     return JsonResponse(JsonText(json));
   }
 
-  HttpResponse CurrentOverview() {
-    if (const absl::Time begin = member_.clock->Now(); begin - overview_made_ >= kOverviewLifetime) {
-      const std::vector<storage::MemberRecord> members = member_.store->members();
-      overview_json_ = overview_.Render(members, sampler_.Gather(members), begin);
-      overview_made_ = member_.clock->Now();
+  HttpResponse CurrentOverview(const storage::StateStore& state) {
+    if (const absl::Time begin = store_.clock().Now(); begin - overview_made_ >= kOverviewLifetime) {
+      const std::vector<storage::MemberRecord> members = state.members();
+      overview_json_ = overview_.Render(members, sampler_->Gather(members), begin);
+      overview_made_ = store_.clock().Now();
     }
     return JsonResponse(overview_json_);
   }
 
-  void SampleRevisions() {
-    NameThread("console-times");
-    do {
-      // What a member applies after a start or a partition may have happened at any time while it was away.
-      if (!member_.HasCaughtUp() || member_.node->leader() == raft::kNobody) continue;
-      const int64_t revision = member_.store->current_revision().value();
-      absl::MutexLock lock(&times_mu_);
-      times_.Sample(revision, member_.clock->Now());
-    } while (!stopping_.WaitFor(kRevisionSampleInterval));
+  absl::Duration SampleRevision() {
+    // What a member applies after a start or a partition may have happened at any time while it was away.
+    if (!store_.IsFollowing()) return kRevisionSampleInterval;
+    const int64_t revision = (*store_.Read(Caller::Internal(), {}))->current_revision().value();
+    absl::MutexLock lock(&times_mu_);
+    times_.Sample(revision, store_.clock().Now());
+    return kRevisionSampleInterval;
   }
 
-  const Member& member_;
-  HttpHandler& gateway_;
+  Store& store_;
 
   // The gatherer's.
-  ClusterSampler sampler_;
+  const std::unique_ptr<ClusterSampler> sampler_;
   Overview overview_;
   std::string overview_json_;
   absl::Time overview_made_ = absl::InfinitePast();
@@ -238,15 +244,13 @@ class ConsoleImpl final : public Console {
 
   RequestWorker gatherer_;  // Waits for peers.
   RequestWorker searcher_;
-  Notification stopping_;
-  std::thread revision_sampler_;
+  Job revision_sampler_{"console-times", [this] { return SampleRevision(); }};
 };
 
 }  // namespace
 
-std::unique_ptr<Console> Console::Start(const Member* member, HttpHandler* gateway,
-                                        std::shared_ptr<TlsSource> peer_tls) {
-  return std::make_unique<ConsoleImpl>(member, gateway, std::move(peer_tls));
+std::unique_ptr<Console> Console::Start(Store* store, std::unique_ptr<ClusterSampler> sampler) {
+  return std::make_unique<ConsoleImpl>(store, std::move(sampler));
 }
 
 }  // namespace keel::server

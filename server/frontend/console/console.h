@@ -5,24 +5,22 @@
 
 #include <memory>
 
-#include "server/store/member.h"
 #include "server/transport/http/http_handler.h"
 
 namespace keel::server {
 
-class TlsSource;
+class ClusterSampler;
+class Store;
 
-// It decides no rights itself: a request to /ui/api/ is answered only if the gateway, asked with the same headers,
-// allows a call that reveals at least as much.
+// A request to /ui/api/ needs the rights of an RPC that reveals at least as much, and is audited as that RPC.
 //
 // Thread-safe. Answers only what IsConsolePath.
 class Console : public HttpHandler {
  public:
-  // `member` and `gateway` outlive it. `peer_tls` is for peer URLs that ask for TLS.
-  static std::unique_ptr<Console> Start(const Member* member, HttpHandler* gateway,
-                                        std::shared_ptr<TlsSource> peer_tls);
+  // `store` outlives it.
+  static std::unique_ptr<Console> Start(Store* store, std::unique_ptr<ClusterSampler> sampler);
 
-  // After the node and the gateway have stopped, and before the state is closed. Idempotent, blocks.
+  // After the node has stopped, and before the state is closed. Idempotent, blocks.
   virtual void Stop() = 0;
 };
 

@@ -6,7 +6,7 @@
 #include "absl/strings/ascii.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
-#include "server/recipes/lock/ownership_queue.h"
+#include "server/recipes/locks.h"
 
 namespace keel::server {
 namespace {

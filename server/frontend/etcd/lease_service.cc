@@ -1,5 +1,3 @@
-#include "server/frontend/etcd/lease_service.h"
-
 #include <deque>
 #include <memory>
 #include <utility>
@@ -10,43 +8,31 @@
 namespace keel::server {
 namespace {
 
-using etcdserverpb::LeaseGrantRequest;
-using etcdserverpb::LeaseGrantResponse;
 using etcdserverpb::LeaseKeepAliveRequest;
 using etcdserverpb::LeaseKeepAliveResponse;
-
-constexpr RpcName LeaseRpc(const char* method) { return {"etcdserverpb.Lease", method}; }
 
 // Renewals under way on one stream; with that many the next request is not read yet.
 constexpr size_t kRenewalsMax = 128;
 
 // Renews while it reads on, so that a client with many leases does not wait a round trip for each, and answers in the
-// order of the requests.
+// order of the requests. An error ends the stream, after the answers to earlier requests.
 class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
  public:
-  KeepAliveHandler(const ApiBase& base, std::shared_ptr<ServerCall> call, RpcName name, const LeaseHandlers* handlers)
-      : BidiHandler(base, std::move(call), name), handlers_(*handlers) {}
+  using BidiHandler::BidiHandler;
 
   void Start() { Read(); }
 
  private:
   struct Renewal {
+    LeaseKeepAliveRequest request;
     LeaseKeepAliveResponse response;
     absl::Status status;
     bool done = false;
   };
 
-  // The stream ends with the refusal, after the answers to earlier requests.
-  void OnRefused(const LeaseKeepAliveRequest&, absl::Status refusal) override {
-    {
-      absl::MutexLock lock(&mu_);
-      renewals_.push_back(std::make_shared<Renewal>(Renewal{.status = std::move(refusal), .done = true}));
-    }
-    Advance();
-  }
-
-  void OnRequest(const LeaseKeepAliveRequest& request, const std::shared_ptr<const auth::Identity>&) override {
+  void OnRequest(const Caller& caller, LeaseKeepAliveRequest request) override {
     auto renewal = std::make_shared<Renewal>();
+    renewal->request = std::move(request);
     bool read_on;
     {
       absl::MutexLock lock(&mu_);
@@ -62,7 +48,7 @@ class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
       }
       Advance();
     };
-    handlers_.KeepAlive(request, &renewal->response, std::move(renewed));
+    frontend_.Execute(caller, renewal->request, &renewal->response, std::move(renewed));
     if (read_on) Read();
   }
 
@@ -120,8 +106,6 @@ class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
     return room;
   }
 
-  const LeaseHandlers& handlers_;
-
   absl::Mutex mu_;
   std::deque<std::shared_ptr<Renewal>> renewals_ ABSL_GUARDED_BY(mu_);  // In the order of their requests.
   bool sending_ ABSL_GUARDED_BY(mu_) = false;                           // Somebody is at it, or there is no room.
@@ -131,24 +115,10 @@ class KeepAliveHandler final : public BidiHandler<LeaseKeepAliveRequest> {
 
 }  // namespace
 
-void LeaseService::AddTo(RpcMethods* methods) {
-  AddUnary<LeaseGrantRequest, LeaseGrantResponse>(
-      methods, base_, LeaseRpc("LeaseGrant"),
-      [this](const Call& call, const LeaseGrantRequest& request, LeaseGrantResponse* response, Done done) {
-        ClientShares& shares = *base_->shares;
-        const auto ticket = shares.leases().Take(shares.HolderOf(call.identity.get(), call.origin));
-        if (!ticket.ok()) return done(ticket.status());
-        auto granted = [&shares, ticket = *ticket, response, done = std::move(done)](absl::Status status) mutable {
-          if (status.ok()) shares.KeepForLease(storage::LeaseId(response->id()), std::move(ticket));
-          done(std::move(status));
-        };
-        handlers_.LeaseGrant(call, request, response, std::move(granted));
-      });
-  AddUnary(methods, base_, LeaseRpc("LeaseRevoke"), &handlers_, &LeaseHandlers::LeaseRevoke);
-  AddUnary(methods, base_, LeaseRpc("LeaseTimeToLive"), &handlers_, &LeaseHandlers::LeaseTimeToLive);
-  AddUnary(methods, base_, LeaseRpc("LeaseLeases"), &handlers_, &LeaseHandlers::LeaseLeases);
-  AddBidiStream<LeaseKeepAliveRequest, KeepAliveHandler>(methods, base_, LeaseRpc("LeaseKeepAlive"), &handlers_,
-                                                         /*answers_in_batches=*/true);
+RpcMethod ServeKeepAlive(EtcdFrontend* frontend, const EtcdMethod* method) {
+  RpcMethod served = ServeBidi<KeepAliveHandler>(frontend, method);
+  served.answers_in_batches = true;
+  return served;
 }
 
 }  // namespace keel::server

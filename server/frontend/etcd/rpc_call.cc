@@ -1,11 +1,8 @@
 #include "server/frontend/etcd/rpc_call.h"
 
-#include <algorithm>
-
 #include "absl/strings/str_cat.h"
-#include "server/frontend/etcd/trace/request_observer.h"
-#include "server/store/guard/client_shares.h"
-#include "storage/state/namespace_errors.h"
+#include "base/errors.h"
+#include "server/frontend/etcd/etcd_errors.h"
 
 namespace keel::server {
 namespace {
@@ -14,43 +11,132 @@ namespace {
 constexpr size_t kLargeAnswerBytes = 512u << 10;
 constexpr size_t kLargeAnswersBytesMax = 128u << 20;
 
+// Has `answer` counted until it has left, if it is large and nobody counts it yet. False: there is no room for it.
+bool CountUntilSent(ReplyBudget* answers, Payload* answer) {
+  const size_t bytes = answer->size();
+  if (bytes <= kLargeAnswerBytes || answer->held != nullptr || answer->tail != nullptr) return true;
+  answer->held = answers->TakeNow(bytes);
+  return answer->held != nullptr;
+}
+
+// Tells the store that the client of a unary call has left.
+struct Patience final : CallHandler {
+  void OnClosed() override { cancellation.Cancel(); }
+
+  Cancellation cancellation;
+};
+
+// Words the error that ends a large reply in its middle.
+class WordedTail final : public PayloadTail {
+ public:
+  explicit WordedTail(std::shared_ptr<PayloadTail> tail) : tail_(std::move(tail)) {}
+
+  size_t size() const override { return tail_->size(); }
+  void Next(PartDone done) override {
+    tail_->Next([done = std::move(done)](absl::StatusOr<Payload> part) mutable {
+      part.ok() ? done(std::move(part)) : done(InEtcdWords(part.status()));
+    });
+  }
+
+ private:
+  const std::shared_ptr<PayloadTail> tail_;
+};
+
 }  // namespace
 
-Call ReadCall(const ServerCall& call, const Member& member, RpcKind kind) {
-  return ReadCall(call, member, kind, member.clock->Now());
+RpcMethod ExchangeBase::Serve(EtcdFrontend* frontend, const EtcdMethod* method, Factory make) {
+  const auto answers = std::make_shared<ReplyBudget>(ReplyBudget::Options{.total_bytes = kLargeAnswersBytesMax});
+  auto serve = [shared = Shared{frontend, method, answers}, make](std::shared_ptr<ServerCall> call, std::string bytes) {
+    Run(make(&shared, std::move(call)), &bytes);
+  };
+  return {.lasts = method->shape != EtcdMethod::Shape::kUnary, .serve = std::move(serve)};
 }
 
-Call ReadCall(const ServerCall& call, const Member& member, RpcKind kind, absl::Time now) {
-  const RpcHeaders& headers = call.headers();
-  Call read;
-  if (headers.timeout.has_value()) read.client_deadline = now + *headers.timeout;
-  read.deadline = std::min(read.client_deadline, now + member.limits.request_timeout);
-  read.requires_leader = headers.has_leader == "true";
-  read.sends_tails = call.sends_tails();
-  if (headers.client_api_version.has_value()) read.client_api_version = *headers.client_api_version;
-  if (member.metrics != nullptr) member.metrics->ClientCalled(kind, read.client_api_version);
-  read.origin = headers.origin.get();
-  return read;
+void ExchangeBase::Run(std::unique_ptr<ExchangeBase> exchange, std::string* bytes) {
+  ExchangeBase& self = *exchange;
+  Caller caller = self.record_.Called(*self.call_);
+  caller.request_bytes = self.request_bytes_ = bytes->size();
+  caller.timeline = &self.timeline_;
+  caller.waits = self.shared_.method->shape != EtcdMethod::Shape::kUnary;
+  if (caller.waits) {
+    const auto patience = std::make_shared<Patience>();
+    caller.cancellation = {patience, &patience->cancellation};
+    self.call_->Listen(patience);
+  }
+  self.record_.Received(bytes->size());
+  if (const absl::Status status = self.Parse(bytes); !status.ok()) return self.Fail(status);
+  self.Execute(self.shared_.frontend, caller,
+               [exchange = std::move(exchange)](const absl::Status& status) { exchange->End(status); });
 }
 
-RpcRecord::RpcRecord(const Member* member, RpcName name, RpcKind kind)
-    : member_(member), name_(name), kind_(kind), started_(member->clock->Now()) {
-  if (member_->metrics != nullptr) member_->metrics->RpcStarted(name_.service, name_.method, kind_);
+void ExchangeBase::End(const absl::Status& status) {
+  if (!status.ok()) return Fail(status);
+  Payload payload = Answer();
+  // By this clients know that a write may or may not have been carried out.
+  if (!CountUntilSent(shared_.answers.get(), &payload)) return Fail(errors::kTimedOut());
+  record_.Sent(payload.size());
+  Record(status, payload.size());
+  call_->Finish(status, std::move(payload));
 }
 
-void RpcRecord::Received(size_t bytes) {
-  if (member_->metrics != nullptr) member_->metrics->MessageReceived(name_.service, name_.method, bytes);
+void ExchangeBase::Fail(const absl::Status& why) {
+  absl::Status status = InEtcdWords(why);
+  // etcd's Go client logs in whenever it opens a watch stream, and gives the watch up if the login fails with a text
+  // that it knows. With any other text it goes by the code, and tries again.
+  if (absl::IsUnavailable(status) && std::string_view(shared_.method->name.method) == "Authenticate") {
+    status = absl::UnavailableError(absl::StrCat(status.message(), "; try to log in again"));
+  }
+  if (timeline_.was_delayed) record_.RestartClock();
+  Record(status);
+  call_->Finish(std::move(status));
 }
 
-void RpcRecord::Sent(size_t bytes) {
-  if (member_->metrics != nullptr) member_->metrics->MessageSent(name_.service, name_.method, bytes);
+void ExchangeBase::Record(const absl::Status& status, size_t response_bytes) {
+  const TimeInterval interval = record_.Handled(status);
+  RequestObserver& observer = shared_.frontend->observer;
+  if (!observer.Wants(interval.length())) return;
+  const Needs needs = RequestNeeds();
+  observer.Observe({.service = shared_.method->name.service,
+                    .method = shared_.method->name.method,
+                    .headers = call_->headers(),
+                    .status = status,
+                    .interval = interval,
+                    .timeline = &timeline_,
+                    .needs = &needs,
+                    .user = timeline_.identity != nullptr ? std::string_view(timeline_.identity->user()) : "",
+                    .request_bytes = request_bytes_,
+                    .response_bytes = response_bytes,
+                    .revision = status.ok() ? timeline_.revision : 0});
+}
+
+Caller ReadCaller(const RpcHeaders& headers, RpcName name, absl::Time now) {
+  Caller caller{.name = name, .origin = headers.origin.get(), .requires_leader = headers.has_leader == "true"};
+  constexpr std::string_view kBearer = "Bearer ";
+  const std::optional<std::string>& token =
+      headers.token.has_value() && !headers.token->empty() ? headers.token : headers.authorization;
+  if (token.has_value()) caller.token = *token;
+  if (caller.token.starts_with(kBearer)) caller.token.remove_prefix(kBearer.size());
+  if (headers.timeout.has_value()) caller.client_deadline = now + *headers.timeout;
+  if (headers.client_api_version.has_value()) caller.client_api_version = *headers.client_api_version;
+  return caller;
+}
+
+RpcRecord::RpcRecord(EtcdFrontend* frontend, const EtcdMethod* method)
+    : frontend_(*frontend), method_(*method), started_(frontend->store.clock().Now()) {
+  frontend_.metrics.RpcStarted(method_.name.service, method_.name.method, method_.kind());
+}
+
+Caller RpcRecord::Called(const ServerCall& call) {
+  Caller caller = ReadCaller(call.headers(), method_.name, started_);
+  caller.sends_tails = call.sends_tails();
+  frontend_.metrics.ClientCalled(method_.kind(), caller.client_api_version);
+  return caller;
 }
 
 TimeInterval RpcRecord::Handled(const absl::Status& status) {
-  const TimeInterval interval{.began = started_, .ended = member_->clock->Now()};
-  if (member_->metrics != nullptr) {
-    member_->metrics->RpcHandled(name_.service, name_.method, kind_, status.code(), interval.length());
-  }
+  const TimeInterval interval{.began = started_, .ended = frontend_.store.clock().Now()};
+  frontend_.metrics.RpcHandled(method_.name.service, method_.name.method, method_.kind(), status.code(),
+                               interval.length());
   return interval;
 }
 
@@ -59,116 +145,22 @@ absl::Status ParseMessage(const std::string& bytes, google::protobuf::MessageLit
   return absl::InternalError(absl::StrCat("grpc: error unmarshalling request: not a ", message->GetTypeName()));
 }
 
-std::shared_ptr<ReplyBudget> NewAnswerBudget() {
-  return std::make_shared<ReplyBudget>(ReplyBudget::Options{.total_bytes = kLargeAnswersBytesMax});
+Payload ToPayload(WireReply& reply) {
+  Payload payload = std::move(reply).ToPayload();
+  if (payload.tail != nullptr) payload.tail = std::make_shared<WordedTail>(std::move(payload.tail));
+  return payload;
 }
 
-bool CountUntilSent(ReplyBudget* answers, Payload* answer) {
-  const size_t bytes = answer->size();
-  if (bytes <= kLargeAnswerBytes || answer->held != nullptr || answer->tail != nullptr) return true;
-  answer->held = answers->TakeNow(bytes);
-  return answer->held != nullptr;
+Payload ToPayload(const TxnReply& reply) {
+  Payload payload = ToPayload(reply.response);
+  // Without it the connection counts the bytes.
+  if (reply.share != nullptr && reply.share->counted_bytes() > 0) payload.held = reply.share;
+  return payload;
 }
 
-void ExchangeBase::Run(std::unique_ptr<ExchangeBase> exchange, std::string* bytes) {
-  ExchangeBase& self = *exchange;
-  self.request_bytes_ = bytes->size();
-  self.record_.Received(bytes->size());
-  if (absl::Status status = self.Parse(bytes); !status.ok()) return self.Fail(std::move(status));
-  self.read_ = ReadCall(*self.call_, *self.base_.member, RpcKind::kUnary, self.record_.started());
-  if (absl::Status status = self.base_.admission->Admit(self.read_, self.Class()); !status.ok())
-    return self.Fail(std::move(status));
-  self.guard_.emplace(&self.base_, self.name_, &self.call_->headers(), self.RequestNeeds());
-  auto go_on = [&self, exchange = std::move(exchange)](const absl::Status& allowed) mutable {
-    if (!allowed.ok()) {
-      if (storage::IsOverLimit(allowed)) self.record_.RestartClock();
-      absl::Status refusal = self.Form(self.base_.member->limits);
-      refusal.Update(allowed);
-      self.guard_->Audit(refusal);
-      return self.Fail(std::move(refusal));
-    }
-    self.read_.identity = self.guard_->identity();
-    self.read_.timeline = &self.timeline_;
-    EndStage(*self.base_.member, &self.timeline_, RequestTimeline::Stage::kAdmit);
-    self.Handle(std::move(self.read_),
-                [exchange = std::move(exchange)](absl::Status status) { exchange->End(std::move(status)); });
-  };
-  self.guard_->Check(self.read_, self.request_bytes_, std::move(go_on));
-}
-
-void ExchangeBase::End(absl::Status status) {
-  if (timeline_.is_handling()) EndStage(*base_.member, &timeline_, RequestTimeline::Stage::kHandle);
-  const int64_t revision = status.ok() ? Examine(&*guard_) : 0;
-  // An error, too, may tell something of the state.
-  if (absl::Status allowed = guard_->CheckAgain(); !allowed.ok()) status = std::move(allowed);
-  guard_->Audit(status, revision);
-  if (!status.ok()) {
-    base_.rates->CountAnswer(status, base_.member->clock->Now());
-    return Fail(std::move(status));
-  }
-  Payload payload = Answer();
-  // By this clients know that a write may or may not have been carried out.
-  if (!CountUntilSent(&answers_, &payload)) return Fail(absl::UnavailableError("etcdserver: request timed out"));
-  record_.Sent(payload.size());
-  Record(status, payload.size(), revision);
-  call_->Finish(std::move(status), std::move(payload));
-}
-
-void ExchangeBase::Fail(absl::Status status) {
-  // etcd's Go client logs in whenever it opens a watch stream, and gives the watch up if the login fails with a text
-  // that it knows. With any other text it goes by the code, and tries again.
-  if (absl::IsUnavailable(status) && std::string_view(name_.method) == "Authenticate") {
-    status = absl::UnavailableError(absl::StrCat(status.message(), "; try to log in again"));
-  }
-  Record(status);
-  call_->Finish(std::move(status));
-}
-
-void ExchangeBase::Record(const absl::Status& status, size_t response_bytes, int64_t revision) {
-  const TimeInterval interval = record_.Handled(status);
-  if (base_.observer == nullptr || !base_.observer->Wants(interval.length())) return;
-  const auth::Identity* const caller = guard_.has_value() ? guard_->identity().get() : nullptr;
-  base_.observer->Observe({.service = name_.service,
-                           .method = name_.method,
-                           .headers = call_->headers(),
-                           .status = status,
-                           .interval = interval,
-                           .timeline = &timeline_,
-                           .needs = guard_.has_value() ? &guard_->needs() : nullptr,
-                           .user = caller != nullptr ? std::string_view(caller->user()) : std::string_view(),
-                           .request_bytes = request_bytes_,
-                           .response_bytes = response_bytes,
-                           .revision = revision});
-}
-
-bool AdmitWaiter(const ApiBase& base, const Call& call, size_t request_bytes, bool makes_lease, Done* done) {
-  const std::string holder = base.shares->HolderOf(call.identity.get(), call.origin);
-  absl::StatusOr<FairShare::Ticket> ticket = makes_lease ? base.shares->leases().Take(holder) : FairShare::Ticket();
-  if (ticket.ok()) ticket = base.shares->waiters().Take(holder, UnitsFor(request_bytes));
-  if (!ticket.ok()) {
-    (*done)(ticket.status());
-    return false;
-  }
-  *done = [ticket = *ticket, done = std::move(*done)](absl::Status status) mutable { done(std::move(status)); };
-  return true;
-}
-
-void Patience::SetPending(std::shared_ptr<PendingCall> pending) {
-  {
-    absl::MutexLock lock(&mu_);
-    pending_ = pending;
-  }
-  if (cancelled_->load(std::memory_order_acquire) && pending != nullptr) pending->Cancel();
-}
-
-void Patience::OnClosed() {
-  cancelled_->store(true, std::memory_order_release);
-  std::shared_ptr<PendingCall> pending;
-  {
-    absl::MutexLock lock(&mu_);
-    pending = std::move(pending_);
-  }
-  if (pending != nullptr) pending->Cancel();
+Payload ToPayload(etcdserverpb::StatusResponse& response) {
+  for (std::string& error : *response.mutable_errors()) error = EtcdTextOf(error);
+  return Payload(response.SerializeAsString());
 }
 
 }  // namespace keel::server

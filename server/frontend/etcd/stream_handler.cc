@@ -1,81 +1,56 @@
 #include "server/frontend/etcd/stream_handler.h"
 
-#include "server/cluster/stopped.h"
-#include "server/frontend/etcd/trace/request_observer.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "server/frontend/etcd/etcd_errors.h"
 
 namespace keel::server {
 
 bool StreamHandler::Open(CallClass call_class, size_t request_bytes) {
   call_->Listen(shared_from_this());
-  monitor_id_ = base_.monitor->Add(std::static_pointer_cast<OpenStream>(shared_from_this()), read_.requires_leader);
-  const absl::Status admitted = base_.admission->Admit(read_, call_class);
-  const absl::StatusOr<FairShare::Ticket> ticket =
-      admitted.ok() ? base_.shares->streams().Take(HolderOfCall(base_, headers()), UnitsFor(request_bytes)) : admitted;
-  ticket_ = ticket.value_or(nullptr);
-  if (!ticket.ok()) End(ticket.status());
-  return ticket.ok();
-}
-
-void StreamHandler::Guard(std::shared_ptr<const void> request, size_t request_bytes, Needs needs,
-                          absl::AnyInvocable<void(const Call&)> serve) {
-  request_ = std::move(request);
-  guard_.emplace(&base_, name_, &call_->headers(), std::move(needs));
-  auto go_on = [this, self = shared_from_this(), serve = std::move(serve)](absl::Status allowed) mutable {
-    guard_->Audit(allowed);
-    if (!allowed.ok()) return End(std::move(allowed));
-    serve(read_);
-  };
-  guard_->Check(read_, request_bytes, std::move(go_on));
+  caller_.request_bytes = request_bytes;
+  const auto admitted = frontend_.store.AdmitStream(caller_, call_class, weak_from_this());
+  admitted_ = admitted.value_or(nullptr);
+  if (!admitted.ok()) End(admitted.status());
+  return admitted.ok();
 }
 
 bool StreamHandler::Send(Payload message, bool more_follows) {
-  {
-    absl::MutexLock lock(&mu_);
-    if (ending_) return false;
-  }
-  if (absl::Status allowed = guard_.has_value() ? guard_->CheckAgain() : absl::OkStatus(); !allowed.ok()) {
-    guard_->Audit(allowed);
-    End(std::move(allowed));
-    return false;
-  }
+  if (ending_) return false;
   record_.Sent(message.size());
   return call_->Send(std::move(message), more_follows);
 }
 
-void StreamHandler::WhenCaughtUp(absl::AnyInvocable<void()> then) {
-  if (base_.member->HasCaughtUp()) return then();
-  const absl::Time deadline = base_.member->clock->Now() + base_.member->limits.request_timeout;
-  base_.member->start_gate->Await(base_.member->node, deadline,
-                                  [self = shared_from_this(), then = std::move(then)](absl::Status status) mutable {
-                                    {
-                                      absl::MutexLock lock(&self->mu_);
-                                      if (self->ending_) return;
-                                    }
-                                    if (status.ok()) return then();
-                                    // Tried again as long as the client waits, but in attempts, so that who has gone is
-                                    // soon forgotten.
-                                    if (absl::IsDeadlineExceeded(status)) return self->WhenCaughtUp(std::move(then));
-                                    self->End(absl::IsUnavailable(status) ? ServerStopped() : std::move(status));
-                                  });
-}
-
 void StreamHandler::End(absl::Status status) {
-  {
-    absl::MutexLock lock(&mu_);
-    if (std::exchange(ending_, true)) return;
-  }
-  OnEnding();
-  const TimeInterval interval = record_.Handled(status);
-  if (base_.observer != nullptr) {
-    base_.observer->Observe(
-        {.service = name_.service, .method = name_.method, .headers = headers(), .status = status, .interval = interval});
-  }
+  if (ending_.exchange(true)) return;
+  caller_.cancellation->Cancel();
+  status = InEtcdWords(status);
+  frontend_.observer.Observe({.service = caller_.name.service,
+                              .method = caller_.name.method,
+                              .headers = headers(),
+                              .status = status,
+                              .interval = record_.Handled(status)});
   call_->Finish(std::move(status));
 }
 
 void StreamHandler::OnClosed() {
   End(CancelStatus());
-  base_.monitor->Remove(monitor_id_);
+  admitted_ = nullptr;
+}
+
+absl::StatusOr<SnapshotFormat> SnapshotFormatFor(const RpcHeaders& headers) {
+  if (!headers.snapshot_format.has_value()) {
+    // The first release of keelctl and the C++ library names no format, restores only Keel's, and differs from etcd's
+    // clients by nothing but its user agent.
+    return headers.is_plain_grpc_cpp ? SnapshotFormat::kKeel : SnapshotFormat::kEtcd;
+  }
+  const std::string& name = *headers.snapshot_format;
+  if (name == "keel") return SnapshotFormat::kKeel;
+  if (name == "etcd") return SnapshotFormat::kEtcd;
+  constexpr size_t kShownBytesMax = 32;
+  return absl::InvalidArgumentError(absl::StrCat(R"(metadata keel-snapshot-format is ")",
+                                                 absl::CHexEscape(name.substr(0, kShownBytesMax)),
+                                                 R"("; use "keel" or "etcd")"));
 }
 
 }  // namespace keel::server

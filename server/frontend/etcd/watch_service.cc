@@ -1,13 +1,12 @@
-#include "server/frontend/etcd/watch_service.h"
-
 #include <atomic>
 #include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
+#include "server/frontend/etcd/etcd_errors.h"
 #include "server/frontend/etcd/rpc_call.h"
 #include "server/frontend/etcd/stream_handler.h"
-#include "server/store/watch/watch_hub.h"
 #include "storage/state/namespace_errors.h"
 
 namespace keel::server {
@@ -18,84 +17,53 @@ using etcdserverpb::WatchRequest;
 // Messages of one stream before another one has its turn.
 constexpr int kMessagesPerTurn = 512;
 
-// A refusal for want of rights or over a limit, as Go prints a gRPC error: clients parse that. Empty: `status` is none.
+// A refusal for want of rights or over a limit, as Go prints a gRPC error: clients parse that.
 std::string CancelReason(const absl::Status& status) {
   const char* const code = absl::IsPermissionDenied(status)    ? "PermissionDenied"
                            : absl::IsUnauthenticated(status)   ? "Unauthenticated"
                            : absl::IsResourceExhausted(status) ? "ResourceExhausted"
                                                                : "InvalidArgument";
-  return status.ok() ? "" : absl::StrCat("rpc error: code = ", code, " desc = ", status.message());
+  return absl::StrCat("rpc error: code = ", code, " desc = ", InEtcdWords(status).message());
 }
 
 // One client's watch stream. Takes messages from the hub as long as the connection has room; in between the hub's call
 // arms it again. Half-close does not end it: watchers run until the client cancels the call (docs/protocol.md).
 class WatchHandler final : public BidiHandler<WatchRequest> {
  public:
-  WatchHandler(const ApiBase& base, std::shared_ptr<ServerCall> call, RpcName name, WorkerPool* senders)
-      : BidiHandler(base, std::move(call), name), senders_(senders) {}
+  using BidiHandler::BidiHandler;
 
   void Start() {
     // Called under the hub's locks, so it may neither take from the hub nor let go of what might be the last reference.
-    stream_ = base_.member->watch->OpenStream([senders = senders_, weak = Weak()] {
+    const auto ready = [senders = &frontend_.senders, weak = Weak()] {
       senders->Run([weak] {
         if (auto self = weak.lock()) self->Deliver();
       });
-    });
+    };
+    stream_ = frontend_.store.OpenWatch(caller(), {.ready = ready, .reason = CancelReason});
     stream_->SetDirectSender([weak = Weak()] {
       if (auto self = weak.lock()) self->DeliverOne();
     });
-    GuardAs(nullptr);
     Read();
     Deliver();
   }
 
  private:
-  // The hub asks no more once `stream_` is gone, which is before the headers are.
-  void GuardAs(const std::shared_ptr<const auth::Identity>& identity) {
-    is_identified_ = identity != nullptr;
-    stream_->SetGuard([&base = base_, &sent = headers(), identity](std::string_view key, std::string_view range_end) {
-      return CancelReason(AuthorizeRunning(base, sent, identity.get(), NeedsToRead(key, range_end)));
-    });
-  }
-
   void OnMalformed(absl::Status status) override {
-    if (base_.member->metrics != nullptr) base_.member->metrics->StreamRefused("watch");
+    frontend_.metrics.StreamRefused("watch");
     End(std::move(status));
   }
 
-  void OnRefused(const WatchRequest& request, absl::Status refusal) override {
-    // No quorum has confirmed the refusal: the client opens its stream elsewhere.
-    const bool is_overloaded = absl::IsResourceExhausted(refusal) && !storage::IsOverLimit(refusal);
-    if (absl::IsUnavailable(refusal) || is_overloaded) return End(std::move(refusal));
-    const bool malformed = request.create_request().start_revision() < 0;
-    stream_->Refuse(malformed ? "etcdserver: mvcc: required revision has been compacted" : CancelReason(refusal));
-    read_paused_.store(true, std::memory_order_release);
-    ReadOn();
-  }
-
-  void OnRequest(const WatchRequest& request, const std::shared_ptr<const auth::Identity>& identity) override {
-    if (identity != nullptr && !is_identified_) GuardAs(identity);
-    switch (request.request_union_case()) {
-      case WatchRequest::kCreateRequest:
-        Create(request.create_request(), identity.get());
-        break;
-      case WatchRequest::kCancelRequest:
-        stream_->Cancel(request.cancel_request().watch_id());
-        break;
-      case WatchRequest::kProgressRequest:
-        stream_->RequestProgress();
-        break;
-      case WatchRequest::REQUEST_UNION_NOT_SET:
-        break;
-    }
-    read_paused_.store(true, std::memory_order_release);
-    ReadOn();
-  }
-
-  void Create(const etcdserverpb::WatchCreateRequest& request, const auth::Identity* identity) {
-    const auto ticket = base_.shares->watchers().Take(base_.shares->HolderOf(identity, headers().origin.get()),
-                                                      UnitsFor(request.key().size() + request.range_end().size()));
-    ticket.ok() ? stream_->Create(request, *ticket) : stream_->Refuse(CancelReason(ticket.status()));
+  void OnRequest(const Caller& caller, WatchRequest request) override {
+    const auto kept = std::make_shared<const WatchRequest>(std::move(request));
+    frontend_.Execute(caller, *kept, stream_.get(), [this, self = shared_from_this(), kept](absl::Status status) {
+      // No quorum has confirmed the refusal: the client opens its stream elsewhere.
+      const bool is_overloaded = absl::IsResourceExhausted(status) && !storage::IsOverLimit(status);
+      if (absl::IsUnavailable(status) || is_overloaded) return End(std::move(status));
+      const bool malformed = kept->create_request().start_revision() < 0;
+      if (!status.ok()) stream_->Refuse(malformed ? EtcdTextOf(errors::kCompacted.text) : CancelReason(status));
+      read_paused_.store(true, std::memory_order_release);
+      ReadOn();
+    });
   }
 
   // Reads the next request, unless the client reads too little of what it asked for before; then whoever delivers calls
@@ -141,7 +109,7 @@ class WatchHandler final : public BidiHandler<WatchRequest> {
     SendLater();
   }
   void SendLater() {
-    senders_->Run([weak = Weak()] {
+    frontend_.senders.Run([weak = Weak()] {
       if (auto self = weak.lock()) self->SendAll();
     });
   }
@@ -161,10 +129,8 @@ class WatchHandler final : public BidiHandler<WatchRequest> {
   }
 
   WatchStream::Taken Take(Payload* message) {
-    etcdserverpb::ResponseHeader header;
-    base_.member->FillHeader(0, &header);
-    if (!turn_goes_on_) turn_begin_ = base_.member->clock->Now();
-    return stream_->NextWire(header, [message](size_t bytes) {
+    if (!turn_goes_on_) turn_begin_ = frontend_.store.clock().Now();
+    return stream_->NextWire([message](size_t bytes) {
       message->first.resize(bytes);
       return reinterpret_cast<uint8_t*>(message->first.data());
     });
@@ -173,17 +139,14 @@ class WatchHandler final : public BidiHandler<WatchRequest> {
   // Everything that was there has been sent.
   void CountTurn() {
     const WatchTurn turn = std::exchange(turn_, {});
-    if (base_.member->metrics == nullptr) return;
-    base_.member->metrics->WatchSent(turn, base_.member->clock->Now() - turn_begin_);
+    frontend_.metrics.WatchSent(turn, frontend_.store.clock().Now() - turn_begin_);
   }
 
   std::weak_ptr<WatchHandler> Weak() { return std::static_pointer_cast<WatchHandler>(shared_from_this()); }
   absl::Status CancelStatus() const override { return absl::CancelledError("etcdserver: watch canceled"); }
 
-  WorkerPool* const senders_;
   std::atomic<bool> read_paused_{false};  // No read is on its way, and one is wanted.
-  std::unique_ptr<WatchStream> stream_;   // Null: not admitted, and then nothing is read.
-  bool is_identified_ = false;
+  std::unique_ptr<CheckedWatch> stream_;  // Null: not admitted, and then nothing is read.
 
   // Whoever delivers.
   WatchTurn turn_;
@@ -197,8 +160,8 @@ class WatchHandler final : public BidiHandler<WatchRequest> {
 
 }  // namespace
 
-void WatchService::AddTo(RpcMethods* methods) const {
-  AddBidiStream<WatchRequest, WatchHandler>(methods, base_, {"etcdserverpb.Watch", "Watch"}, senders_);
+RpcMethod ServeWatch(EtcdFrontend* frontend, const EtcdMethod* method) {
+  return ServeBidi<WatchHandler>(frontend, method);
 }
 
 }  // namespace keel::server

@@ -67,7 +67,7 @@ ClusterFacts ClusterSampler::Gather(const std::vector<storage::MemberRecord>& me
   std::vector<TimedSample> samples(members.size());
   absl::BlockingCounter pending(static_cast<int>(members.size()) + 1);
 
-  member_.node->ReadIndex(deadline, [&](const absl::Status& status, raft::Index) {
+  member_.AwaitCurrent(deadline, [&](const absl::Status& status) {
     if (status.ok()) {
       facts.read = Clock::Real().Now() - begin;
     } else {
@@ -78,7 +78,7 @@ ClusterFacts ClusterSampler::Gather(const std::vector<storage::MemberRecord>& me
   });
   console::SampleRequest request;
   request.set_cluster_id(member_.cluster_id);
-  request.set_founding_id(member_.store->beginning());
+  request.set_founding_id(member_.state->beginning());
   TimedSample* own = nullptr;
   for (size_t i = 0; i < members.size(); ++i) {
     if (members[i].id == member_.member_id) own = &samples[i];
@@ -110,8 +110,9 @@ RpcChannel* ClusterSampler::ChannelTo(const storage::MemberRecord& peer) {
     std::vector<Url> urls = UsableUrls(peer.peer_urls);
     if (urls.empty()) return nullptr;
     const ClientConnection::Options options = {.message_bytes_max = kSampleBytesMax, .dial = {.tls = tls_}};
+    if (io_ == nullptr) io_ = std::make_unique<ClientIo>("console-io");
     known = {.urls = peer.peer_urls,
-             .channel = std::make_unique<RpcChannel>(&io_, std::move(urls),
+             .channel = std::make_unique<RpcChannel>(io_.get(), std::move(urls),
                                                      options.WithTimeoutsOfAtLeast(member_.limits.election_timeout))};
   }
   return known.channel.get();

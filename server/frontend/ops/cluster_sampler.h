@@ -38,7 +38,7 @@ class ClusterSampler {
 
   const Member& member_;
   const std::shared_ptr<TlsSource> tls_;
-  ClientIo io_{"console-io"};
+  std::unique_ptr<ClientIo> io_;          // Null until a peer is asked.
   std::map<uint64_t, Channel> channels_;  // By member id.
   PeerCalls calls_;
 };

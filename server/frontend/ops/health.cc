@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 #include "base/status_macros.h"
+#include "server/frontend/etcd/etcd_errors.h"
 #include "server/store/metrics.h"
 
 namespace keel::server {
@@ -52,22 +54,21 @@ absl::Status HealthChecks::ReadLocally() const {
   request.set_limit(1);
   request.set_keys_only(true);
   etcdserverpb::RangeResponse response;
-  return member_.store->View().Range(request, &response);
+  return member_.state->View().Range(request, &response);
 }
 
 void HealthChecks::ReadLinearizably(absl::AnyInvocable<void(absl::Status)> done) const {
   const absl::Time deadline = member_.clock->Now() + member_.limits.request_timeout;
-  member_.node->ReadIndex(deadline, [this, done = std::move(done)](absl::Status status, raft::Index) mutable {
-    if (absl::IsDeadlineExceeded(status)) status = absl::DeadlineExceededError("etcdserver: request timed out");
+  member_.AwaitCurrent(deadline, [this, done = std::move(done)](absl::Status status) mutable {
+    if (absl::IsDeadlineExceeded(status)) status = InEtcdWords(errors::kTimedOut());
     if (!status.ok()) return done(std::move(status));
-    if (member_.start_gate != nullptr) member_.start_gate->Open();
     done(ReadLocally());
   });
 }
 
 void HealthChecks::Check(const Query& query, absl::AnyInvocable<void(std::string)> done) const {
   const bool serializable = query.First("serializable") == "true";
-  std::string reason = AlarmReason(member_.store->alarms(), query.All("exclude"));
+  std::string reason = AlarmReason(member_.state->alarms(), query.All("exclude"));
   if (reason.empty() && !serializable && !member_.data_health().ok()) reason = "DATA DAMAGED";
   if (reason.empty() && !serializable && member_.node->leader() == raft::kNobody) reason = "RAFT NO LEADER";
   if (!reason.empty()) return done(std::move(reason));
@@ -75,7 +76,7 @@ void HealthChecks::Check(const Query& query, absl::AnyInvocable<void(std::string
   // Of a member that has just started only now the alarms are those of the cluster.
   auto report = [&member = member_, excluded = query.All("exclude"),
                  done = std::move(done)](const absl::Status& status) mutable {
-    done(status.ok() ? AlarmReason(member.store->alarms(), excluded) : absl::StrCat("RANGE ERROR:", status.message()));
+    done(status.ok() ? AlarmReason(member.state->alarms(), excluded) : absl::StrCat("RANGE ERROR:", status.message()));
   };
   if (serializable) {
     report(ReadLocally());
@@ -91,7 +92,7 @@ absl::Status HealthChecks::RunLocal(ProbeKind kind, ProbeCheck check) const {
   }
   switch (check) {
     case ProbeCheck::kDataCorruption:
-      for (const etcdserverpb::AlarmMember& alarm : member_.store->alarms()) {
+      for (const etcdserverpb::AlarmMember& alarm : member_.state->alarms()) {
         if (alarm.alarm() == etcdserverpb::CORRUPT) return absl::InternalError("alarm activated: CORRUPT");
       }
       return absl::OkStatus();

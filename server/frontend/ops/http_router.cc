@@ -1,4 +1,4 @@
-#include "server/transport/http/http_handler.h"
+#include "server/frontend/ops/http_router.h"
 
 #include <algorithm>
 #include <utility>
@@ -59,7 +59,7 @@ class HttpHandlerImpl final : public HttpHandler {
   // A certificate names no user here, because it may be a proxy's. A caller that relies on it is told so.
   bool RefusedCertificateUser(const HttpRequest& request, Done* done) const {
     if (!member_.certificate_users || request.origin == nullptr || request.origin->common_name.empty() ||
-        !member_.store->auth()->enabled()) {
+        !member_.state->auth()->enabled()) {
       return false;
     }
     if (request.path.ends_with("/auth/authenticate") || !HeaderOf(request, "Authorization").empty() ||
@@ -174,8 +174,8 @@ class HttpHandlerImpl final : public HttpHandler {
 
 }  // namespace
 
-std::unique_ptr<HttpHandler> HttpHandler::Create(const Member* member, HttpScope scope, HttpHandler* gateway,
-                                                 HttpAccess access, HttpHandler* console) {
+std::unique_ptr<HttpHandler> CreateHttpRouter(const Member* member, HttpScope scope, HttpHandler* gateway,
+                                              HttpAccess access, HttpHandler* console) {
   return std::make_unique<HttpHandlerImpl>(member, scope, gateway, std::move(access), console);
 }
 

@@ -8,7 +8,8 @@
 #include "absl/time/clock.h"
 #include "server/cluster/peer/peer_identity.h"
 #include "server/cluster/peer/peer_method.h"
-#include "server/store/handlers/maintenance_handlers.h"
+#include "server/frontend/etcd/etcd_errors.h"
+#include "server/store/handlers.h"
 #include "server/store/metrics.h"
 
 namespace keel::server {
@@ -16,6 +17,7 @@ namespace keel::server {
 console::SampleResponse SampleOf(const Member& member) {
   console::SampleResponse sample;
   FillStatus(member, sample.mutable_status());
+  for (std::string& error : *sample.mutable_status()->mutable_errors()) error = EtcdTextOf(error);
   const std::string page = member.metrics->Render(member);
   for (const absl::string_view line : absl::StrSplit(page, '\n', absl::SkipEmpty())) {
     if (line[0] == '#' || absl::StartsWith(line, "grpc_")) continue;
@@ -33,7 +35,7 @@ void SampleService::AddTo(RpcMethods* methods) {
       [this](const SampleRequest& request, absl::Time deadline, const PeerAnswer<SampleResponse>& answer) {
         const Member* const member = member_.load(std::memory_order_acquire);
         if (member == nullptr) return answer(absl::UnavailableError("the member is starting"));
-        const absl::Status status = CheckCaller(request, member->cluster_id, member->store->beginning());
+        const absl::Status status = CheckCaller(request, member->cluster_id, member->state->beginning());
         if (!status.ok()) return answer(status);
         worker_.Run([member, deadline, answer] {
           if (Clock::Real().Now() >= deadline) return answer(absl::DeadlineExceededError("the member is busy"));

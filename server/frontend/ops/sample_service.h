@@ -3,9 +3,9 @@
 #include <atomic>
 #include <cstdint>
 
+#include "base/run_queue.h"
 #include "proto/console.pb.h"
 #include "server/store/member.h"
-#include "server/store/worker_pool.h"
 #include "server/transport/rpc/rpc_methods.h"
 
 namespace keel::server {
@@ -25,7 +25,7 @@ class SampleService {
 
  private:
   std::atomic<const Member*> member_ = nullptr;
-  WorkerPool worker_{1};  // The threads of the peer port carry heartbeats.
+  RunQueue worker_{"samples"};  // The threads of the peer port carry heartbeats.
 };
 
 }  // namespace keel::server

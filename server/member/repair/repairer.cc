@@ -7,10 +7,10 @@
 #include "absl/time/clock.h"
 #include "base/log.h"
 #include "raft/divergence.h"
-#include "server/member/lifecycle.h"
 #include "server/member/repair/peers_file.h"
 #include "server/member/repair/repair_rules.h"
 #include "server/member/server.h"
+#include "server/store/lifecycle.h"
 #include "server/store/metrics.h"
 
 namespace keel::server {
@@ -37,20 +37,19 @@ Repairer::Repairer(Options options, const Bootstrapped* data)
                  {{"damage", data->damage.doubt->what}});
 }
 
-void Repairer::Start(const Member* member, PeerNetwork* peers) {
+void Repairer::Start(const Member* member, Store* store, PeerNetwork* peers) {
   member_ = member;
+  store_ = store;
   peers_ = peers;
   next_complaint_ = member->clock->Now() + kTimeoutsUntilComplaint * options_.election_timeout;
   AddMetrics();
-  thread_ = std::thread([this] {
-    while (!has_ended_ && !stopped_.WaitFor(kRepairPoll)) Poll();
-    RecordPeers();
-  });
+  job_.Start(kRepairPoll);
 }
 
 void Repairer::Stop() {
-  stopped_.Notify();
-  if (thread_.joinable()) thread_.join();
+  job_.Stop();
+  if (peers_ != nullptr) RecordPeers();
+  peers_ = nullptr;
 }
 
 void Repairer::AddMetrics() {
@@ -96,12 +95,13 @@ absl::Status Repairer::Health() const {
   return Damage().ok() ? absl::OkStatus() : absl::DataLossError("the member's data is damaged; see its log");
 }
 
-void Repairer::Poll() {
+absl::Duration Repairer::Step() {
   RecordPeers();
   const raft::NodeStatus status = member_->node->status();
   if (awaits_repair_) WatchAbstention(status.core);
   if (!awaits_repair_ && member_->HasCaughtUp()) WatchOwnAlarm();
   if (const absl::Status damage = Damage(); !damage.ok()) Repair(damage, status);
+  return has_ended_ ? Job::kUntilWoken : kRepairPoll;
 }
 
 void Repairer::RecordPeers() {
@@ -144,11 +144,10 @@ void Repairer::WatchOwnAlarm() {
   if (now < next_attempt_) return;
   next_attempt_ = now + member_->limits.request_timeout;
   command::Command command;
-  command.set_internal(true);
   command.mutable_alarm()->set_action(etcdserverpb::AlarmRequest::DEACTIVATE);
   command.mutable_alarm()->set_memberid(member_->member_id);
   command.mutable_alarm()->set_alarm(etcdserverpb::CORRUPT);
-  member_->proposer->Submit(std::move(command), next_attempt_, [](const absl::StatusOr<ApplyResult>&) {});
+  store_->Propose(Caller::Internal(), std::move(command), [](const absl::StatusOr<ApplyResult>&) {});
 }
 
 void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status) {

@@ -5,15 +5,16 @@
 
 #include <atomic>
 #include <functional>
-#include <thread>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "base/job.h"
 #include "base/timed_wait.h"
 #include "server/cluster/peer/peer_network.h"
 #include "server/member/bootstrap.h"
 #include "server/store/member.h"
+#include "server/store/store.h"
 
 namespace keel::server {
 
@@ -32,8 +33,8 @@ class Repairer {
   Repairer(const Repairer&) = delete;
   Repairer& operator=(const Repairer&) = delete;
 
-  // Adds the metrics and starts the thread. Both arguments stay valid until Stop().
-  void Start(const Member* member, PeerNetwork* peers);
+  // Adds the metrics and starts the job. The arguments stay valid until Stop().
+  void Start(const Member* member, Store* store, PeerNetwork* peers);
   // Idempotent; by one thread at a time.
   void Stop();
 
@@ -48,7 +49,7 @@ class Repairer {
  private:
   absl::Status Damage() const;
   void AddMetrics();
-  void Poll();
+  absl::Duration Step();
   void RecordPeers();
   void WatchAbstention(const raft::CoreStatus& status);
   void WatchOwnAlarm();
@@ -57,12 +58,13 @@ class Repairer {
   const Options options_;
   const Bootstrapped& data_;
   const Member* member_ = nullptr;
+  Store* store_ = nullptr;
   PeerNetwork* peers_ = nullptr;
   std::atomic<bool> awaits_repair_;  // The start has left a doubt, and the member has not caught up since.
   std::atomic<bool> has_failed_ = false;
   std::atomic<int64_t> repaired_at_ = 0;  // In Unix seconds.
 
-  // The thread's own.
+  // The job's.
   std::vector<PeerStart> recorded_peers_;
   bool has_new_state_;  // The state is a peer's, so a CORRUPT alarm in it is about the one that was set aside.
   bool has_logged_damage_ = false;
@@ -70,8 +72,7 @@ class Repairer {
   absl::Time next_attempt_ = absl::InfinitePast();  // To hand over, or to disarm the alarm.
   absl::Time next_complaint_;
 
-  Notification stopped_;
-  std::thread thread_;
+  Job job_{"repair", [this] { return Step(); }};
 };
 
 }  // namespace keel::server

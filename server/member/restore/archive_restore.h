@@ -1,7 +1,7 @@
 #pragma once
 
-// Makes the data directory of a member of a NEW cluster out of an archive (server/upkeep/archive), offline. Every member of
-// the new cluster restores the same archive with the same flags but its own name.
+// Makes the data directory of a member of a NEW cluster out of an archive (server/upkeep/archive), offline. Every
+// member of the new cluster restores the same archive with the same flags but its own name.
 
 #include <cstdint>
 #include <functional>

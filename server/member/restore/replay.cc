@@ -42,9 +42,9 @@ class Replayer {
       : plan_(plan),
         options_(options),
         store_(*store),
-        proposer_(Proposer::Create({.drive = Drive::kOwner}, 0, &Clock::Real())),
-        watch_(WatchHub::Create({.drive = Drive::kOwner}, store, &Clock::Real())),
-        leases_(LeaseKeeper::Create({.drive = Drive::kOwner}, raft::kNobody, &Clock::Real(), store)),
+        proposer_(Proposer::Create({}, 0, &Clock::Real())),
+        watch_(WatchHub::Create({}, store, &Clock::Real())),
+        leases_(LeaseKeeper::Create({}, raft::kNobody, &Clock::Real(), store)),
         applier_(Applier::Create({}, store, proposer_.get(), watch_.get(), leases_.get())) {}
 
   absl::StatusOr<Replayed> Run() {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/errors.h"
+
 namespace keel::server {
 namespace {
 
@@ -9,22 +11,22 @@ using v3electionpb::LeaderKey;
 
 // What a request that stands on its leader may not lack.
 absl::Status CheckLeader(bool has_leader, const LeaderKey& leader) {
-  if (!has_leader) return absl::UnknownError("\"leader\" field must be provided");
-  if (leader.key().empty()) return absl::UnknownError("etcdserver: key is not provided");
+  if (!has_leader) return errors::kNoLeaderKey();
+  if (leader.key().empty()) return AsUnknown(errors::kEmptyKey());
   return absl::OkStatus();
 }
 
-v3electionpb::LeaderResponse ToResponse(const Member& member, OwnershipQueue::Follower::Item item) {
+v3electionpb::LeaderResponse ToResponse(Store& store, OwnershipQueue::Follower::Item item) {
   v3electionpb::LeaderResponse response;
-  member.FillHeader(item.revision.value(), response.mutable_header());
+  store.FillHeader(item.revision.value(), response.mutable_header());
   *response.mutable_kv() = std::move(item.kv);
   return response;
 }
 
 // A transaction that runs only while `leader` stands. `done` gets its result when it was applied.
-void SubmitWhileLeading(const Member* member, const auth::Identity& caller, const LeaderKey& leader,
-                        etcdserverpb::RequestOp op, absl::AnyInvocable<void(absl::StatusOr<ApplyResult>)> done) {
-  command::Command command = CommandOf(caller);
+void SubmitWhileLeading(Store* store, const Caller& caller, const LeaderKey& leader, etcdserverpb::RequestOp op,
+                        absl::AnyInvocable<void(absl::StatusOr<ApplyResult>)> done) {
+  command::Command command;
   etcdserverpb::TxnRequest* txn = command.mutable_txn();
   etcdserverpb::Compare* compare = txn->add_compare();
   compare->set_key(leader.key());
@@ -32,15 +34,14 @@ void SubmitWhileLeading(const Member* member, const auth::Identity& caller, cons
   compare->set_result(etcdserverpb::Compare::EQUAL);
   compare->set_create_revision(leader.rev());
   *txn->add_success() = std::move(op);
-  member->proposer->Submit(std::move(command), member->clock->Now() + member->limits.request_timeout,
-                           [done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
-                             const absl::Status status = result.ok() ? result->status : result.status();
-                             if (status.ok()) {
-                               done(std::move(result));
-                             } else {
-                               done(AsUnknown(status));
-                             }
-                           });
+  store->Propose(caller, std::move(command), [done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
+    const absl::Status status = result.ok() ? result->status : result.status();
+    if (status.ok()) {
+      done(std::move(result));
+    } else {
+      done(AsUnknown(status));
+    }
+  });
 }
 
 bool Succeeded(const ApplyResult& result) {
@@ -50,16 +51,16 @@ bool Succeeded(const ApplyResult& result) {
 
 class ElectionObservation final : public Observation {
  public:
-  ElectionObservation(const Member* member, std::shared_ptr<OwnershipQueue::Follower> follower)
-      : member_(member), follower_(std::move(follower)) {}
+  ElectionObservation(Store* store, std::shared_ptr<OwnershipQueue::Follower> follower)
+      : store_(store), follower_(std::move(follower)) {}
 
   void Cancel() override { follower_->Cancel(); }
 
   void Next(absl::AnyInvocable<void(absl::StatusOr<v3electionpb::LeaderResponse>)> done) override {
     follower_->Next(
-        [member = member_, done = std::move(done)](absl::StatusOr<OwnershipQueue::Follower::Item> item) mutable {
+        [store = store_, done = std::move(done)](absl::StatusOr<OwnershipQueue::Follower::Item> item) mutable {
           if (item.ok()) {
-            done(ToResponse(*member, *std::move(item)));
+            done(ToResponse(*store, *std::move(item)));
           } else {
             done(item.status());
           }
@@ -67,7 +68,7 @@ class ElectionObservation final : public Observation {
   }
 
  private:
-  const Member* const member_;
+  Store* const store_;
   const std::shared_ptr<OwnershipQueue::Follower> follower_;
 };
 
@@ -75,21 +76,21 @@ class ElectionObservation final : public Observation {
 
 std::shared_ptr<PendingCall> ElectionApi::Campaign(
     const v3electionpb::CampaignRequest& request,
-    absl::AnyInvocable<void(absl::StatusOr<v3electionpb::CampaignResponse>)> done, const auth::Identity& caller) {
+    absl::AnyInvocable<void(absl::StatusOr<v3electionpb::CampaignResponse>)> done, const Caller& caller) {
   return queue_->AwaitTurn(
       {.prefix = request.name() + "/",
        .lease = request.lease(),
        .value = request.value(),
        .on_existing = TurnRequest::OnExisting::kReplaceValue,
-       .gone_text = "election: session is expired",
-       .caller = caller},
-      [member = member_, name = request.name(), done = std::move(done)](absl::StatusOr<Turn> turn) mutable {
+       .gone = errors::kCandidateLeaseEnded,
+       .caller = {.identity = caller.identity}},
+      [store = store_, name = request.name(), done = std::move(done)](absl::StatusOr<Turn> turn) mutable {
         if (!turn.ok()) {
           done(turn.status());
           return;
         }
         v3electionpb::CampaignResponse response;
-        member->FillHeader(turn->queued_at.value(), response.mutable_header());
+        store->FillHeader(turn->queued_at.value(), response.mutable_header());
         LeaderKey* leader = response.mutable_leader();
         leader->set_name(name);
         leader->set_key(turn->key);
@@ -101,7 +102,7 @@ std::shared_ptr<PendingCall> ElectionApi::Campaign(
 
 void ElectionApi::Proclaim(const v3electionpb::ProclaimRequest& request,
                            absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ProclaimResponse>)> done,
-                           const auth::Identity& caller) {
+                           const Caller& caller) {
   if (absl::Status status = CheckLeader(request.has_leader(), request.leader()); !status.ok()) {
     done(std::move(status));
     return;
@@ -113,15 +114,15 @@ void ElectionApi::Proclaim(const v3electionpb::ProclaimRequest& request,
   // A leader key that names no lease keeps the one it has: without any it would never end.
   put->set_lease(request.leader().lease());
   put->set_ignore_lease(request.leader().lease() == 0);
-  SubmitWhileLeading(member_, caller, request.leader(), std::move(op),
-                     [member = member_, done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
+  SubmitWhileLeading(store_, caller, request.leader(), std::move(op),
+                     [store = store_, done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
                        if (!result.ok()) {
                          done(result.status());
                        } else if (!Succeeded(*result)) {
-                         done(absl::UnknownError("election: not leader"));
+                         done(errors::kNotElected());
                        } else {
                          v3electionpb::ProclaimResponse response;
-                         member->FillHeader(result->revision, response.mutable_header());
+                         store->FillHeader(result->revision, response.mutable_header());
                          done(std::move(response));
                        }
                      });
@@ -129,12 +130,12 @@ void ElectionApi::Proclaim(const v3electionpb::ProclaimRequest& request,
 
 void ElectionApi::Leader(const v3electionpb::LeaderRequest& request,
                          absl::AnyInvocable<void(absl::StatusOr<v3electionpb::LeaderResponse>)> done) {
-  queue_->ReadOldest(request.name() + "/", [member = member_, done = std::move(done)](
+  queue_->ReadOldest(request.name() + "/", [store = store_, done = std::move(done)](
                                                absl::StatusOr<OwnershipQueue::Follower::Item> item) mutable {
     if (item.ok()) {
-      done(ToResponse(*member, *std::move(item)));
+      done(ToResponse(*store, *std::move(item)));
     } else if (absl::IsNotFound(item.status())) {
-      done(absl::UnknownError("election: no leader"));
+      done(errors::kNobodyElected());
     } else {
       done(item.status());
     }
@@ -143,27 +144,27 @@ void ElectionApi::Leader(const v3electionpb::LeaderRequest& request,
 
 void ElectionApi::Resign(const v3electionpb::ResignRequest& request,
                          absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ResignResponse>)> done,
-                         const auth::Identity& caller) {
+                         const Caller& caller) {
   if (absl::Status status = CheckLeader(request.has_leader(), request.leader()); !status.ok()) {
     done(std::move(status));
     return;
   }
   etcdserverpb::RequestOp op;
   op.mutable_request_delete_range()->set_key(request.leader().key());
-  SubmitWhileLeading(member_, caller, request.leader(), std::move(op),
-                     [member = member_, done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
+  SubmitWhileLeading(store_, caller, request.leader(), std::move(op),
+                     [store = store_, done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
                        if (!result.ok()) {
                          done(result.status());
                          return;
                        }
                        v3electionpb::ResignResponse response;
-                       member->FillHeader(result->revision, response.mutable_header());
+                       store->FillHeader(result->revision, response.mutable_header());
                        done(std::move(response));
                      });
 }
 
 std::shared_ptr<Observation> ElectionApi::Observe(const v3electionpb::LeaderRequest& request) {
-  return std::make_shared<ElectionObservation>(member_, queue_->Follow(request.name() + "/"));
+  return std::make_shared<ElectionObservation>(store_, queue_->Follow(request.name() + "/"));
 }
 
 }  // namespace keel::server

@@ -10,7 +10,7 @@
 #include "proto/election.pb.h"
 #include "server/recipes/lock/ownership_queue.h"
 #include "server/recipes/lock/pending_call.h"
-#include "server/store/member.h"
+#include "server/store/store.h"
 
 namespace keel::server {
 
@@ -22,31 +22,30 @@ class Observation : public PendingCall {
   virtual void Next(absl::AnyInvocable<void(absl::StatusOr<v3electionpb::LeaderResponse>)> done) = 0;
 };
 
-// Thread-safe. Completions as in LockApi. kUnknown texts of its own: "election: not leader", "election: no leader",
-// "election: session is expired", "\"leader\" field must be provided".
+// Thread-safe. Completions as in LockApi. kUnknown texts of its own: errors::kNotElected, errors::kNobodyElected,
+// errors::kCandidateLeaseEnded, errors::kNoLeaderKey.
 class ElectionApi {
  public:
   // Both outlive it.
-  ElectionApi(const Member* member, OwnershipQueue* queue) : member_(member), queue_(queue) {}
+  ElectionApi(Store* store, OwnershipQueue* queue) : store_(store), queue_(queue) {}
 
   // Waits until this candidate leads. The handle may be dropped; only Cancel() ends the wait early.
   std::shared_ptr<PendingCall> Campaign(const v3electionpb::CampaignRequest& request,
                                         absl::AnyInvocable<void(absl::StatusOr<v3electionpb::CampaignResponse>)> done,
-                                        const auth::Identity& caller = {});
+                                        const Caller& caller = {});
 
   void Proclaim(const v3electionpb::ProclaimRequest& request,
                 absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ProclaimResponse>)> done,
-                const auth::Identity& caller = {});
+                const Caller& caller = {});
   void Leader(const v3electionpb::LeaderRequest& request,
               absl::AnyInvocable<void(absl::StatusOr<v3electionpb::LeaderResponse>)> done);
   void Resign(const v3electionpb::ResignRequest& request,
-              absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ResignResponse>)> done,
-              const auth::Identity& caller = {});
+              absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ResignResponse>)> done, const Caller& caller = {});
 
   std::shared_ptr<Observation> Observe(const v3electionpb::LeaderRequest& request);
 
  private:
-  const Member* member_;
+  Store* store_;
   OwnershipQueue* queue_;
 };
 

@@ -10,7 +10,7 @@ constexpr size_t kItemsMax = 64;
 }  // namespace
 
 void FollowCall::Begin() {
-  core_->ReadIndex([self = Self()](const absl::Status& status) {
+  core_->Barrier([self = Self()](const absl::Status& status) {
     if (status.ok()) {
       self->Look();
     } else {
@@ -22,7 +22,7 @@ void FollowCall::Begin() {
 void FollowCall::Look() {
   if (!end_.ok()) return;
   StopWatching();
-  const storage::ReadView view = core_->member().store->View();
+  const storage::ReadView view = core_->View();
   auto oldest = OldestUnder(prefix_, view);
   if (!oldest.ok()) {
     Abort(AsUnknown(oldest.status()));

@@ -12,7 +12,7 @@
 
 namespace keel::server {
 
-// Follows the oldest key under a prefix for one observer. Everything but Cancel() runs on the queue's thread.
+// Follows the oldest key under a prefix for one observer. Everything but Cancel() runs on the run queue.
 class FollowCall final : public QueueCall {
  public:
   using Item = OwnershipQueue::Follower::Item;

@@ -7,19 +7,23 @@ namespace keel::server {
 int64_t KeyWatches::Add(const Request& request, Listener listener) {
   const int64_t id = next_id_++;
   listeners_.emplace(id, std::move(listener));
-  etcdserverpb::WatchCreateRequest create;
+  etcdserverpb::WatchRequest asked;
+  etcdserverpb::WatchCreateRequest& create = *asked.mutable_create_request();
   create.set_watch_id(id);
   create.set_key(request.key);
   create.set_range_end(request.range_end);
   create.set_start_revision(request.from.value());
   if (request.events == Request::Events::kPuts) create.add_filters(etcdserverpb::WatchCreateRequest::NODELETE);
   if (request.events == Request::Events::kDeletes) create.add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
-  stream_->Create(create);
+  Ask(asked);
   return id;
 }
 
 void KeyWatches::Remove(int64_t id) {
-  if (listeners_.erase(id) > 0) stream_->Cancel(id);
+  if (listeners_.erase(id) == 0) return;
+  etcdserverpb::WatchRequest asked;
+  asked.mutable_cancel_request()->set_watch_id(id);
+  Ask(asked);
 }
 
 void KeyWatches::Poll() {

@@ -7,7 +7,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "proto/etcdserver_watch.pb.h"
-#include "server/store/watch/watch_hub.h"
+#include "server/store/store.h"
 #include "storage/revision.h"
 
 namespace keel::server {
@@ -19,7 +19,8 @@ class KeyWatches {
   using Listener = std::function<void(const etcdserverpb::WatchResponse& response)>;
 
   // `ready` as in WatchHub::OpenStream.
-  KeyWatches(WatchHub* hub, std::function<void()> ready) : stream_(hub->OpenStream(std::move(ready))) {}
+  KeyWatches(Store* store, std::function<void()> ready)
+      : store_(*store), stream_(store->OpenWatch(Caller::Internal(), {.ready = std::move(ready)})) {}
 
   struct Request {
     std::string key;
@@ -36,7 +37,12 @@ class KeyWatches {
   void Poll();
 
  private:
-  std::unique_ptr<WatchStream> stream_;
+  void Ask(const etcdserverpb::WatchRequest& request) {
+    store_.Execute(Caller::Internal(), request, stream_.get(), [](const absl::Status&) {});
+  }
+
+  Store& store_;
+  std::unique_ptr<CheckedWatch> stream_;
   absl::flat_hash_map<int64_t, Listener> listeners_;
   int64_t next_id_ = 1;
 };

@@ -10,29 +10,28 @@
 #include "proto/lock.pb.h"
 #include "server/recipes/lock/ownership_queue.h"
 #include "server/recipes/lock/pending_call.h"
-#include "server/store/member.h"
+#include "server/store/store.h"
 
 namespace keel::server {
 
 // Thread-safe. Completions run once each, on an unspecified thread, and must not block. Response headers are complete.
-// Errors from below come as kUnknown with their own text; also kUnknown "mutex: session is expired"; kCancelled
-// "context canceled" after Cancel(); kUnavailable "etcdserver: server stopped" after the queue's Stop().
+// Errors from below come as kUnknown with their own text; also kUnknown errors::kLockLeaseEnded; kCancelled
+// "context canceled" after Cancel(); kUnavailable errors::kStopped after the queue's Stop().
 class LockApi {
  public:
   // Both outlive it, and it outlives nothing: its calls belong to the queue.
-  LockApi(const Member* member, OwnershipQueue* queue) : member_(member), queue_(queue) {}
+  LockApi(Store* store, OwnershipQueue* queue) : store_(store), queue_(queue) {}
 
   // Waits until the lock is held. The handle may be dropped; only Cancel() ends the wait early.
   std::shared_ptr<PendingCall> Lock(const v3lockpb::LockRequest& request,
                                     absl::AnyInvocable<void(absl::StatusOr<v3lockpb::LockResponse>)> done,
-                                    const auth::Identity& caller = {});
+                                    const Caller& caller = {});
 
   void Unlock(const v3lockpb::UnlockRequest& request,
-              absl::AnyInvocable<void(absl::StatusOr<v3lockpb::UnlockResponse>)> done,
-              const auth::Identity& caller = {});
+              absl::AnyInvocable<void(absl::StatusOr<v3lockpb::UnlockResponse>)> done, const Caller& caller = {});
 
  private:
-  const Member* member_;
+  Store* store_;
   OwnershipQueue* queue_;
 };
 

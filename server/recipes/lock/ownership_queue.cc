@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "server/cluster/stopped.h"
+#include "base/errors.h"
 #include "server/recipes/lock/follow_call.h"
 #include "server/recipes/lock/queue_core.h"
 #include "server/recipes/lock/turn_call.h"
@@ -23,7 +23,7 @@ class FollowerHandle final : public OwnershipQueue::Follower {
   void Next(absl::AnyInvocable<void(absl::StatusOr<Item>)> done) override {
     auto shared = std::make_shared<absl::AnyInvocable<void(absl::StatusOr<Item>)>>(std::move(done));
     const bool posted = call_->Post([call = call_, shared] { call->Next(std::move(*shared)); });
-    if (!posted) (*shared)(ServerStopped());
+    if (!posted) (*shared)(errors::kStopped());
   }
 
  private:
@@ -32,11 +32,10 @@ class FollowerHandle final : public OwnershipQueue::Follower {
 
 class OwnershipQueueImpl final : public OwnershipQueue {
  public:
-  OwnershipQueueImpl(const Member* member, const Options& options) : core_(member, options) {}
+  OwnershipQueueImpl(Store* store, const Options& options) : core_(store, options) {}
   ~OwnershipQueueImpl() override { Stop(); }
 
   void Stop() override { core_.Stop(); }
-  bool Poll() override { return core_.Poll(); }
 
   std::shared_ptr<PendingCall> AwaitTurn(TurnRequest request,
                                          absl::AnyInvocable<void(absl::StatusOr<Turn>)> done) override {
@@ -62,12 +61,12 @@ class OwnershipQueueImpl final : public OwnershipQueue {
         : QueueCall(core), prefix_(std::move(prefix)), done_(std::move(done)) {}
 
     void Begin() override {
-      core_->ReadIndex([this, self = shared_from_this()](absl::Status status) {
+      core_->Barrier([this, self = shared_from_this()](absl::Status status) {
         if (!status.ok()) {
           Finish(AsUnknown(status));
           return;
         }
-        const storage::ReadView view = core_->member().store->View();
+        const storage::ReadView view = core_->View();
         auto oldest = OldestUnder(prefix_, view);
         if (!oldest.ok()) {
           Finish(AsUnknown(oldest.status()));
@@ -102,26 +101,8 @@ std::string OwnershipKey(std::string_view prefix, int64_t lease) {
   return absl::StrCat(std::string(prefix), negative ? "-" : "", absl::Hex(magnitude));
 }
 
-std::string PrefixEnd(std::string_view prefix) {
-  while (!prefix.empty() && prefix.back() == '\xff') prefix.remove_suffix(1);
-  if (prefix.empty()) return std::string(1, '\0');
-  std::string end(prefix);
-  end.back() = static_cast<char>(static_cast<unsigned char>(end.back()) + 1);
-  return end;
-}
-
-absl::Status AsUnknown(const absl::Status& status) {
-  return status.ok() || storage::IsOverLimit(status) ? status : absl::UnknownError(status.message());
-}
-
-command::Command CommandOf(const auth::Identity& caller) {
-  command::Command command;
-  if (!caller.user().empty()) *command.mutable_caller() = caller;
-  return command;
-}
-
-std::shared_ptr<OwnershipQueue> OwnershipQueue::Create(const Member* member, const Options& options) {
-  return std::make_shared<OwnershipQueueImpl>(member, options);
+std::shared_ptr<OwnershipQueue> OwnershipQueue::Create(Store* store, const Options& options) {
+  return std::make_shared<OwnershipQueueImpl>(store, options);
 }
 
 }  // namespace keel::server

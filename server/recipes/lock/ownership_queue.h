@@ -16,22 +16,16 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "base/drive.h"
+#include "base/errors.h"
 #include "proto/kv.pb.h"
 #include "server/recipes/lock/pending_call.h"
-#include "server/store/member.h"
+#include "server/store/store.h"
 #include "storage/revision.h"
 
 namespace keel::server {
 
 // `prefix` + the lease in lowercase hex without padding; a negative id is a minus sign and its magnitude.
 std::string OwnershipKey(std::string_view prefix, int64_t lease);
-// The first key that does not begin with `prefix`; "\0", everything, when there is none.
-std::string PrefixEnd(std::string_view prefix);
-// Errors from below lose their code and keep their text; refusals for a limit of a namespace keep both.
-absl::Status AsUnknown(const absl::Status& status);
-// An empty command, to be executed with the rights of `caller`.
-command::Command CommandOf(const auth::Identity& caller);
 
 // What a caller who stands in line brings along.
 struct TurnRequest {
@@ -41,8 +35,8 @@ struct TurnRequest {
   // The same lease may stand in line already, as after a retry; then its place is kept, and the key is written again,
   // so that it belongs to the call that came last, unless it is known to have its turn.
   enum class OnExisting { kKeepValue, kReplaceValue } on_existing = OnExisting::kKeepValue;
-  const char* gone_text = "";  // The kUnknown error when the own key vanishes before its turn has come.
-  auth::Identity caller = {};
+  ErrorType gone = errors::kLockLeaseEnded;  // The error when the own key vanishes before its turn has come.
+  Caller caller = {};
 };
 
 // Whose turn it is.
@@ -54,29 +48,26 @@ struct Turn {
   storage::Revision confirmed_at;  // Revision at which it was known to be first; queued_at when it did not wait.
 };
 
-// Thread-safe. One thread and one watch stream serve all callers. Completions are called on that thread or any other
+// Thread-safe. One serial queue and one watch stream serve all callers. Completions are called on any thread
 // and must not block.
 class OwnershipQueue {
  public:
   struct Options {
-    size_t calls_max = 100000;  // Calls in progress; beyond it "etcdserver: too many requests".
-    Drive drive = Drive::kThread;
-    std::optional<uint64_t> seed;  // Of lease ids it chooses; nullopt: by chance.
+    size_t calls_max = 100000;  // Calls in progress; beyond it errors::kTooManyRequests.
+    // How long a stop waits until what its calls had queued is gone; with a quorum that takes milliseconds.
+    absl::Duration withdrawal_max = absl::Milliseconds(300);
   };
 
-  // `member` and what it points to outlive it; its hub has been started before the first call.
-  static std::shared_ptr<OwnershipQueue> Create(const Member* member, const Options& options);
-  static std::shared_ptr<OwnershipQueue> Create(const Member* member) { return Create(member, Options()); }
+  // `store` outlives it.
+  static std::shared_ptr<OwnershipQueue> Create(Store* store, const Options& options);
+  static std::shared_ptr<OwnershipQueue> Create(Store* store) { return Create(store, Options()); }
   virtual ~OwnershipQueue() = default;
 
-  // Every call in progress gets kUnavailable "etcdserver: server stopped", later ones too, and what it had queued is
+  // Every call in progress gets kUnavailable errors::kStopped, later ones too, and what it had queued is
   // taken back; not so a key of the caller's own lease that was on its way, or that an earlier call had made: it may
   // stand in line as long as that lease lives. To be called before proposer, hub and node are stopped. Idempotent,
-  // blocks until the thread has ended and, for a moment at most, until the keys are gone.
+  // blocks until its tasks have ended and, for a moment at most, until the keys are gone.
   virtual void Stop() = 0;
-
-  // With Drive::kOwner, after every call of others: does what the thread would. True: call again.
-  virtual bool Poll() = 0;
 
   // Queues a key and waits until no key under the prefix is older. Not OK: the key is gone or on its way out, unless
   // the proposal to queue it timed out or Stop() has left it: then it may stand in line as long as its lease lives.

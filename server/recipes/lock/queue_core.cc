@@ -5,64 +5,50 @@
 #include <utility>
 #include <vector>
 
-#include "server/cluster/stopped.h"
+#include "base/errors.h"
 
 namespace keel::server {
 namespace {
 
-// How long a stop waits until what its calls had queued is gone; with a quorum that takes milliseconds.
-constexpr absl::Duration kWithdrawalMax = absl::Milliseconds(300);
 constexpr absl::Duration kPause = absl::Milliseconds(500);
 
 }  // namespace
 
-QueueCall::QueueCall(QueueCore* core) : core_(core), thread_(core->thread()) {}
+QueueCall::QueueCall(QueueCore* core) : core_(core), tasks_(core->tasks()) {}
 
 void QueueCall::Cancel() {
   Post([self = shared_from_this()] { self->Abort(absl::CancelledError("context canceled")); });
 }
 
-QueueCore::QueueCore(const Member* member, const OwnershipQueue::Options& options)
-    : member_(member),
-      calls_max_(options.calls_max),
-      drive_(options.drive),
-      random_(options.seed.has_value() ? *options.seed : Random::EntropySeed()) {
-  thread_->Start(
-      options.drive,
-      [this] {
-        if (watches_ != nullptr) watches_->Poll();
-      },
-      [this] {
-        // A copy, because calls leave as they end. Ordered, because they propose, and a simulation must repeat itself.
-        std::map<uint64_t, std::shared_ptr<QueueCall>> calls;
-        for (const auto& [call, arrival] : calls_) calls.emplace(arrival, call);
-        for (const auto& [arrival, call] : calls) call->Abort(ServerStopped());
-        watches_ = nullptr;
-      });
-}
+QueueCore::QueueCore(Store* store, const OwnershipQueue::Options& options)
+    : store_(store), calls_max_(options.calls_max), withdrawal_max_(options.withdrawal_max) {}
 
 void QueueCore::Enter(std::shared_ptr<QueueCall> call) {
   if (call_count_.fetch_add(1) >= calls_max_) {
-    call->Abort(absl::ResourceExhaustedError("etcdserver: too many requests"));
+    call->Abort(errors::kTooManyRequests());
     call_count_.fetch_sub(1);
     return;
   }
-  const bool posted = thread_->Post([this, call] {
+  const bool posted = tasks_->Run([this, call] {
     call->entered_ = true;
     calls_.emplace(call, ++arrivals_);
     call->Begin();
   });
   if (posted) return;
-  call->Abort(ServerStopped());
+  call->Abort(errors::kStopped());
   call_count_.fetch_sub(1);
 }
 
 void QueueCore::Stop() {
-  thread_->Stop();
+  tasks_->Stop();
+  // A copy, because calls leave as they end. Ordered, because they propose, and a simulation must repeat itself.
+  std::map<uint64_t, std::shared_ptr<QueueCall>> calls;
+  for (const auto& [call, arrival] : calls_) calls.emplace(arrival, call);
+  for (const auto& [arrival, call] : calls) call->Abort(errors::kStopped());
+  watches_ = nullptr;
   // The log has commands in the order of their submission: when the newest one is done, all are.
   const std::shared_ptr<Notification> answered = std::exchange(newest_answered_, nullptr);
-  if (answered == nullptr || drive_ == Drive::kOwner) return;
-  answered->WaitFor(kWithdrawalMax);
+  if (answered != nullptr) answered->WaitFor(withdrawal_max_);
 }
 
 void QueueCore::Leave(const std::shared_ptr<QueueCall>& call) {
@@ -85,41 +71,30 @@ bool QueueCore::IsHeld(const std::string& key, storage::Revision create) const {
 
 KeyWatches* QueueCore::watches() {
   if (watches_ == nullptr) {
-    watches_ = std::make_unique<KeyWatches>(member_->watch, [thread = thread_.get()] { thread->RequestPoll(); });
+    watches_ = std::make_unique<KeyWatches>(store_, [this] { tasks_->Run([this] { watches_->Poll(); }); });
+    watches_->Poll();  // Only a stream that was found empty calls back.
   }
   return watches_.get();
 }
 
-void QueueCore::Submit(command::Command command, std::function<void(absl::StatusOr<ApplyResult>)> then) {
+void QueueCore::Propose(const Caller& caller, command::Command command,
+                        std::function<void(absl::StatusOr<ApplyResult>)> then) {
   newest_answered_ = std::make_shared<Notification>();
-  member_->proposer->Submit(
-      std::move(command), Deadline(),
-      [thread = thread_, answered = newest_answered_,
+  store_->Propose(
+      caller, std::move(command),
+      [tasks = tasks_, answered = newest_answered_,
        then = std::move(then)](absl::StatusOr<ApplyResult> result) mutable {
-        thread->Post([then = std::move(then), result = std::move(result)]() mutable { then(std::move(result)); });
+        tasks->Run([then = std::move(then), result = std::move(result)]() mutable { then(std::move(result)); });
         answered->Notify();
       });
 }
 
-void QueueCore::Pause(std::function<void()> then) {
-  // No entry ever has this index, so the wait ends by its deadline.
-  constexpr raft::Index kNever{std::numeric_limits<uint64_t>::max()};
-  member_->node->WaitApplied(
-      kNever, member_->clock->Now() + kPause,
-      [thread = thread_, then = std::move(then)](const absl::Status& /*status*/, raft::Index /*at*/) mutable {
-        thread->Post(std::move(then));
-      });
-}
+void QueueCore::Pause(std::function<void()> then) { tasks_->RunAfter(kPause, std::move(then)); }
 
-void QueueCore::ReadIndex(std::function<void(absl::Status)> then) {
-  member_->node->ReadIndex(
-      Deadline(), [thread = thread_, then = std::move(then)](absl::Status status, raft::Index /*at*/) mutable {
-        if (!status.ok()) {
-          status = absl::IsDeadlineExceeded(status) ? absl::UnavailableError("etcdserver: request timed out")
-                                                    : ServerStopped();
-        }
-        thread->Post([then = std::move(then), status = std::move(status)]() mutable { then(std::move(status)); });
-      });
+void QueueCore::Barrier(std::function<void(absl::Status)> then) {
+  store_->Barrier([tasks = tasks_, then = std::move(then)](absl::Status status) mutable {
+    tasks->Run([then = std::move(then), status = std::move(status)]() mutable { then(std::move(status)); });
+  });
 }
 
 absl::StatusOr<std::optional<mvccpb::KeyValue>> OldestUnder(const std::string& prefix,

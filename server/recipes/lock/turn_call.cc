@@ -2,9 +2,6 @@
 
 #include <utility>
 
-#include "server/store/apply/request_check.h"
-#include "server/store/rights/authorize.h"
-
 namespace keel::server {
 namespace {
 
@@ -32,12 +29,13 @@ void TurnCall::Begin() {
     Queue();
     return;
   }
-  command::Command command = CommandOf(request_.caller);
+  command::Command command;
   etcdserverpb::LeaseGrantRequest* grant = command.mutable_lease_grant();
   grant->set_ttl(kOwnLeaseTtl);
-  ChooseLease(core_->member().leases->minimum_ttl(), core_->random(), grant);
+  core_->store().CompleteGrant(grant);
   turn_.lease = grant->id();
-  core_->Submit(std::move(command), [self = Self()](const auto& result) { self->OnLeaseGranted(result); });
+  core_->Propose(request_.caller, std::move(command),
+                 [self = Self()](const auto& result) { self->OnLeaseGranted(result); });
 }
 
 void TurnCall::OnLeaseGranted(const absl::StatusOr<ApplyResult>& result) {
@@ -61,12 +59,12 @@ etcdserverpb::PutRequest TurnCall::OwnPut() const {
 
 void TurnCall::Queue() {
   turn_.key = OwnershipKey(request_.prefix, turn_.lease);
-  command::Command command = CommandOf(request_.caller);
+  command::Command command;
   etcdserverpb::TxnRequest* txn = command.mutable_txn();
   CompareCreate(turn_.key, storage::Revision{0}, txn);
   *txn->add_success()->mutable_request_put() = OwnPut();
   txn->add_failure()->mutable_request_range()->set_key(turn_.key);
-  core_->Submit(std::move(command), [self = Self()](const auto& result) { self->OnQueued(result); });
+  core_->Propose(request_.caller, std::move(command), [self = Self()](const auto& result) { self->OnQueued(result); });
 }
 
 const etcdserverpb::TxnResponse* TurnCall::AnswerIn(const absl::StatusOr<ApplyResult>& result) {
@@ -109,7 +107,7 @@ void TurnCall::OnExistingKey(const mvccpb::KeyValue& own, storage::Revision now)
 // key.
 void TurnCall::TakeOver(const mvccpb::KeyValue& own) {
   version_ = own.version();
-  command::Command command = CommandOf(request_.caller);
+  command::Command command;
   etcdserverpb::TxnRequest* txn = command.mutable_txn();
   CompareOwn(txn);
   etcdserverpb::PutRequest* put = txn->add_success()->mutable_request_put();
@@ -118,7 +116,8 @@ void TurnCall::TakeOver(const mvccpb::KeyValue& own) {
     put->clear_value();
     put->set_ignore_value(true);
   }
-  core_->Submit(std::move(command), [self = Self()](const auto& result) { self->OnTakenOver(result); });
+  core_->Propose(request_.caller, std::move(command),
+                 [self = Self()](const auto& result) { self->OnTakenOver(result); });
 }
 
 void TurnCall::OnTakenOver(const absl::StatusOr<ApplyResult>& result) {
@@ -164,13 +163,13 @@ absl::StatusOr<TurnCall::Line> TurnCall::LineIn(const storage::ReadView& view) c
 void TurnCall::Look() {
   if (!done_) return;
   StopWatching();
-  const storage::ReadView view = core_->member().store->View();
+  const storage::ReadView view = core_->View();
   const absl::StatusOr<Line> line = LineIn(view);
   if (!line.ok()) {
     Finish(AsUnknown(line.status()));
     Withdraw();
   } else if (line->own_version == 0) {
-    Finish(absl::UnknownError(request_.gone_text));
+    Finish(request_.gone());
   } else if (line->ahead.empty()) {
     // This view holds the own key and nothing older: it was first at that moment. Who has waited, however long, is
     // told only what a quorum confirms.
@@ -190,30 +189,29 @@ void TurnCall::Look() {
 }
 
 void TurnCall::Confirm() {
-  core_->ReadIndex([self = Self()](const absl::Status& status) { self->OnConfirmed(status); });
+  core_->Barrier([self = Self()](const absl::Status& status) { self->OnConfirmed(status); });
 }
 
 void TurnCall::OnConfirmed(const absl::Status& status) {
   if (!done_) return;
   // The caller may have lost its rights while it waited.
-  const storage::StateStore& store = *core_->member().store;
   const std::string end = PrefixEnd(request_.prefix);
   const Needs needs{.who = Needs::Who::kKeyUser,
                     .keys = {{Access::kRead, request_.prefix, end}, {Access::kWrite, turn_.key}}};
   absl::Status allowed = status;
-  allowed.Update(Authorize(*store.auth(), store, request_.caller, needs, CallStage::kRunning));
+  allowed.Update(core_->store().Read(request_.caller, needs).status());
   if (!allowed.ok()) {
     Finish(AsUnknown(allowed));
     Withdraw();
     return;
   }
-  const storage::ReadView view = core_->member().store->View();
+  const storage::ReadView view = core_->View();
   const auto facts = view.Find(turn_.key);
   if (!facts.ok()) {
     Finish(AsUnknown(facts.status()));
     Withdraw();
   } else if (!facts->has_value() || (*facts)->create != turn_.create) {
-    Finish(absl::UnknownError(request_.gone_text));
+    Finish(request_.gone());
   } else {
     turn_.confirmed_at = view.revision();
     Finish(turn_);
@@ -236,26 +234,28 @@ void TurnCall::Abort(absl::Status why) {
   if (granted_here_ || created_here_) Withdraw();
 }
 
+// The commands are the member's own, because a caller that has lost its rights must still leave the queue.
 void TurnCall::Withdraw() {
   command::Command command;
-  command.set_internal(true);  // A caller that has lost its rights must still leave the queue.
   if (granted_here_) {
     // Takes the key along.
     command.mutable_lease_revoke()->set_id(turn_.lease);
-    return core_->Submit(std::move(command), [self = Self()](const auto& result) { self->OnWithdrawn(result); });
+    return core_->Propose(Caller::Internal(), std::move(command),
+                          [self = Self()](const auto& result) { self->OnWithdrawn(result); });
   }
   if (!queued_) return;
   etcdserverpb::TxnRequest* txn = command.mutable_txn();
   if (!created_here_) {
     // The call that has made the key may hold the lock by now, and whoever holds must not lose it. So the key goes only
     // while somebody is ahead of it. One that is first stays as long as its lease, as it does in etcd.
-    const absl::StatusOr<Line> line = LineIn(core_->member().store->View());
+    const absl::StatusOr<Line> line = LineIn(core_->View());
     if (!line.ok() || line->own_version != version_ || line->ahead.empty()) return;
     CompareCreate(line->ahead, line->ahead_create, txn);
   }
   CompareOwn(txn);
   txn->add_success()->mutable_request_delete_range()->set_key(turn_.key);
-  core_->Submit(std::move(command), [self = Self()](const auto& result) { self->OnWithdrawn(result); });
+  core_->Propose(Caller::Internal(), std::move(command),
+                 [self = Self()](const auto& result) { self->OnWithdrawn(result); });
 }
 
 void TurnCall::OnWithdrawn(const absl::StatusOr<ApplyResult>& result) {

@@ -12,7 +12,7 @@
 namespace keel::server {
 
 // One caller on its way to its turn: grant a lease, queue the key, wait for those ahead, confirm. Everything but
-// Cancel() runs on the queue's thread.
+// Cancel() runs on the run queue.
 class TurnCall final : public QueueCall {
  public:
   using Done = absl::AnyInvocable<void(absl::StatusOr<Turn>)>;

@@ -62,12 +62,13 @@ bool ClaimKeys(const ServiceRecord& record, std::set<std::string>* claimed) {
 
 }  // namespace
 
-void ServiceGuard::Inherit(const std::vector<storage::LeaseRecord>& leases, absl::Time now) {
+void ServiceGuard::OnLeading(const std::vector<storage::LeaseRecord>& leases, FindLease find, absl::Time now) {
+  find_lease_ = std::move(find);
   services_.clear();
-  last_serial_ = static_cast<uint32_t>(store_.applied().index);
+  last_serial_ = static_cast<uint32_t>(state_.applied().index);
   for (const storage::LeaseRecord& lease : leases) {
     if (!IsRetentionLease(lease.id)) continue;
-    for (const ServiceRecord& record : ReadServiceRecords(store_, lease.id, kRetainedMark, 1)) {
+    for (const ServiceRecord& record : ReadServiceRecords(state_, lease.id, kRetainedMark, 1)) {
       Service& service = services_[record.service];
       service.share = record.share;
       service.ttl = kInheritedGuardWindow;
@@ -77,14 +78,15 @@ void ServiceGuard::Inherit(const std::vector<storage::LeaseRecord>& leases, absl
   }
 }
 
-std::vector<command::Command> ServiceGuard::Retain(const std::vector<LeaseTable::Expired>& expired, absl::Time now) {
+std::vector<command::Command> ServiceGuard::BeforeExpiry(const std::vector<LeaseTable::Expired>& expired,
+                                                         absl::Time now) {
   std::map<std::string, std::vector<ServiceRecord>> by_service;
   std::set<std::string> claimed;
   size_t room = kRecordsPerDecisionMax;
   for (const LeaseTable::Expired& lease : expired) {
-    for (ServiceRecord& record : ReadServiceRecords(store_, lease.id, kNotRetainedMark, room)) {
+    for (ServiceRecord& record : ReadServiceRecords(state_, lease.id, kNotRetainedMark, room)) {
       --room;
-      const std::optional<storage::LeaseRecord> stored = store_.Lease(lease.id);
+      const std::optional<storage::LeaseRecord> stored = state_.Lease(lease.id);
       if (!stored.has_value() || stored->grant_index != lease.grant_index || !ClaimKeys(record, &claimed)) continue;
       Service& service = services_[record.service];
       service.share = record.share;
@@ -121,7 +123,8 @@ std::vector<command::Command> ServiceGuard::Retain(const std::vector<LeaseTable:
   return commands;
 }
 
-std::vector<command::Command> ServiceGuard::Release(absl::Time now) {
+std::vector<command::Command> ServiceGuard::BetweenExpiries(absl::Time now) {
+  if (services_.empty() || now < next_review_) return {};
   next_review_ = now + kGuardReviewInterval;
   std::vector<command::Command> commands;
   for (auto it = services_.begin(); it != services_.end();) {
@@ -135,7 +138,7 @@ std::vector<command::Command> ServiceGuard::Release(absl::Time now) {
 void ServiceGuard::Review(const std::string& name, Service* service, absl::Time now,
                           std::vector<command::Command>* commands) const {
   std::erase_if(service->vanished, [&](const auto& entry) { return now - entry.second > service->ttl; });
-  std::erase_if(service->retention_leases, [&](storage::LeaseId id) { return !store_.Lease(id).has_value(); });
+  std::erase_if(service->retention_leases, [&](storage::LeaseId id) { return !state_.Lease(id).has_value(); });
   if (service->retention_leases.empty()) return;
   if (IsShareExceeded(name, service, now)) service->exceeded_at = now;
   // Instances come back one by one, so the rest stay until none has come back for one TTL.
@@ -143,8 +146,8 @@ void ServiceGuard::Review(const std::string& name, Service* service, absl::Time 
   service->retained = 0;  // The deletions below are no returns.
   size_t room = kRecordsPerDecisionMax;
   for (const storage::LeaseId lease : service->retention_leases) {
-    if (store_.LeaseKeys(lease).empty()) AddGuardCommand(commands).mutable_lease_revoke()->set_id(lease.value());
-    for (const ServiceRecord& record : ReadServiceRecords(store_, lease, kRetainedMark, room)) {
+    if (state_.LeaseKeys(lease).empty()) AddGuardCommand(commands).mutable_lease_revoke()->set_id(lease.value());
+    for (const ServiceRecord& record : ReadServiceRecords(state_, lease, kRetainedMark, room)) {
       --room;
       auto* ops = AddIfUnchanged(record, commands);
       for (const ServiceRecord::Key& key : record.keys) ops->Add()->mutable_request_delete_range()->set_key(key.key);
@@ -156,7 +159,7 @@ bool ServiceGuard::IsShareExceeded(const std::string& name, Service* service, ab
   std::string end = name;
   ++end.back();  // The name ends with a slash.
   std::vector<storage::LeaseId> leases;
-  const absl::Status read = store_.View().ForEach(name, end, [&](std::string_view key, const storage::KeyFacts& facts) {
+  const absl::Status read = state_.View().ForEach(name, end, [&](std::string_view key, const storage::KeyFacts& facts) {
     if (!service->vanished.empty()) service->vanished.erase(std::string(key));
     leases.push_back(facts.lease);
     return true;
@@ -180,7 +183,7 @@ bool ServiceGuard::IsShareExceeded(const std::string& name, Service* service, ab
 storage::LeaseId ServiceGuard::NewRetentionLease() {
   while (true) {
     const storage::LeaseId id(kRetentionTag << 32 | ++last_serial_);
-    if (!store_.Lease(id).has_value()) return id;
+    if (!state_.Lease(id).has_value()) return id;
   }
 }
 

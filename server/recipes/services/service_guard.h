@@ -10,30 +10,22 @@
 #include "absl/time/time.h"
 #include "proto/command.pb.h"
 #include "server/recipes/services/service_records.h"
-#include "server/store/lease/lease_table.h"
+#include "server/store/store.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
 
-// The leader's guard against the mass expiry of a service (README.md). It reads the store and returns ordinary
-// commands; it proposes nothing and changes no deadline. Owned by the lease keeper's thread.
-class ServiceGuard {
+// The leader's guard against the mass expiry of a service (docs/services.md).
+class ServiceGuard final : public ExpiryHook {
  public:
-  // What the leader's table says about a lease now.
-  using FindLease = std::function<std::optional<LeaseTable::Facts>(storage::LeaseId)>;
+  explicit ServiceGuard(Store* store) : state_(**store->Read(Caller::Internal(), {})) { store->SetExpiryHook(this); }
 
-  ServiceGuard(const storage::StateStore* store, FindLease find_lease)
-      : store_(*store), find_lease_(std::move(find_lease)) {}
-
-  // Starts a term of leadership: takes over the retention leases among `leases`.
-  void Inherit(const std::vector<storage::LeaseRecord>& leases, absl::Time now);
-  // The commands to apply, in order, before the leases of `expired` end. Empty unless a service is in a mass expiry.
-  std::vector<command::Command> Retain(const std::vector<LeaseTable::Expired>& expired, absl::Time now);
-  // The commands that delete the retained records of services that have recovered.
-  // REQUIRES: the commands of the last Retain() are applied or given up.
-  std::vector<command::Command> Release(absl::Time now);
-
-  bool is_release_due(absl::Time now) const { return !services_.empty() && now >= next_review_; }
+  // Takes over the retention leases among `leases`.
+  void OnLeading(const std::vector<storage::LeaseRecord>& leases, FindLease find, absl::Time now) override;
+  // Retains the records of services that are in a mass expiry.
+  std::vector<command::Command> BeforeExpiry(const std::vector<LeaseTable::Expired>& expired, absl::Time now) override;
+  // Deletes the retained records of services that have recovered.
+  std::vector<command::Command> BetweenExpiries(absl::Time now) override;
 
  private:
   struct Service {
@@ -51,8 +43,8 @@ class ServiceGuard {
   void Review(const std::string& name, Service* service, absl::Time now, std::vector<command::Command>* commands) const;
   storage::LeaseId NewRetentionLease();
 
-  const storage::StateStore& store_;
-  const FindLease find_lease_;
+  const storage::StateStore& state_;
+  FindLease find_lease_;
   std::map<std::string, Service> services_;
   absl::Time next_review_ = absl::InfinitePast();
   uint32_t last_serial_ = 0;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "base/errors.h"
 #include "proto/etcdserver_maintenance.pb.h"
 #include "server/store/apply/request_check.h"
 
@@ -38,8 +39,8 @@ class AlarmBoard {
   // The CORRUPT and NOSPACE gates, in this order. `cost`: see QuotaCost; negative for what never adds bytes.
   absl::Status Gate(int64_t cost) const {
     if (raised_.empty()) return absl::OkStatus();
-    if (IsRaised(etcdserverpb::CORRUPT)) return CorruptError();
-    if (cost > 0 && IsRaised(etcdserverpb::NOSPACE)) return NoSpaceError();
+    if (IsRaised(etcdserverpb::CORRUPT)) return errors::kCorrupt();
+    if (cost > 0 && IsRaised(etcdserverpb::NOSPACE)) return errors::kNoSpace();
     return absl::OkStatus();
   }
 

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/batch_scope.h"
+#include "base/errors.h"
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "base/utf8.h"
@@ -218,7 +219,7 @@ class ApplierImpl final : public Applier {
 
   // Whoever is told that there is no room finds the alarm that says so. Leaves the others in `completions`.
   void AnswerRefused(std::vector<Completion>* completions) {
-    const absl::Status no_space = NoSpaceError();
+    const absl::Status no_space = errors::kNoSpace();
     const auto refused =
         std::stable_partition(completions->begin(), completions->end(),
                               [&](const Completion& completion) { return completion.result.status != no_space; });

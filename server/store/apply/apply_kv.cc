@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/errors.h"
 #include "base/status_macros.h"
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/request_check.h"
@@ -11,8 +12,8 @@ namespace keel::server {
 namespace {
 
 absl::Status AnswerTooLarge() {
-  return absl::ResourceExhaustedError(
-      "etcdserver: the request has been carried out, but its answer is larger than --max-reply-bytes allows; read "
+  return errors::kAnswerLost(
+      "its answer is larger than --max-reply-bytes allows; read "
       "less with a write");
 }
 
@@ -35,7 +36,7 @@ absl::Status CommandExecutor::Put(const etcdserverpb::PutRequest& request, Step*
   step->effects->operations.put_bytes += request.key().size() + request.value().size();
   if (TakesOverQuota(cost)) {
     step->effects->over_quota = true;
-    step->result->status = NoSpaceError();
+    step->result->status = errors::kNoSpace();
   } else if (room_.exceeded) {
     step->result->status = AnswerTooLarge();
   } else if (step->wants_response) {
@@ -65,7 +66,7 @@ absl::Status CommandExecutor::Txn(const etcdserverpb::TxnRequest& request, Step*
       ExecuteTxn(request, step->batch, step->wants_response ? &response : nullptr, &room_, &step->effects->operations));
   if (TakesOverQuota(cost)) {
     step->effects->over_quota = true;
-    step->result->status = NoSpaceError();
+    step->result->status = errors::kNoSpace();
   } else if (room_.exceeded) {
     step->result->status = AnswerTooLarge();
   }

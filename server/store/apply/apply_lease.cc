@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/errors.h"
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "server/store/apply/command_executor.h"
@@ -21,7 +22,7 @@ absl::Status CommandExecutor::LeaseGrant(const etcdserverpb::LeaseGrantRequest& 
   const int64_t cost = QuotaCost(request);
   if (step->result->status = alarms_.Gate(cost); !step->result->status.ok()) return absl::OkStatus();
   // Chosen before proposing; 0 would mean "no lease" wherever it is used.
-  if (request.id() == 0) return absl::NotFoundError("etcdserver: requested lease not found");
+  if (request.id() == 0) return errors::kLeaseNotFound();
   KEEL_RETURN_IF_ERROR(CheckLeaseGrant(request));
   const storage::LeaseId id{request.id()};
   KEEL_RETURN_IF_ERROR(step->batch->LeaseGrant(id, request.ttl()));
@@ -30,7 +31,7 @@ absl::Status CommandExecutor::LeaseGrant(const etcdserverpb::LeaseGrantRequest& 
   step->effects->leases.emplace_back(*lease);
   if (TakesOverQuota(cost)) {
     step->effects->over_quota = true;
-    step->result->status = NoSpaceError();
+    step->result->status = errors::kNoSpace();
   } else if (step->wants_response) {
     etcdserverpb::LeaseGrantResponse response;
     response.set_id(request.id());

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/errors.h"
 #include "base/status_macros.h"
 #include "server/store/apply/covered_keys.h"
 
@@ -21,12 +22,6 @@ using OpList = google::protobuf::RepeatedPtrField<RequestOp>;
 constexpr int64_t kLeaseTtlMax = 9'000'000'000;  // Seconds.
 constexpr int64_t kPutOverheadBytes = 256;
 constexpr int64_t kLeaseGrantBytes = 64;
-
-absl::Status EmptyKey() { return absl::InvalidArgumentError("etcdserver: key is not provided"); }
-absl::Status DuplicateKey() { return absl::InvalidArgumentError("etcdserver: duplicate key given in txn request"); }
-absl::Status TooManyOperations() {
-  return absl::InvalidArgumentError("etcdserver: too many operations in txn request");
-}
 
 using PutKeys = std::unordered_set<std::string_view>;
 
@@ -46,7 +41,7 @@ void MergeKeys(PutKeys&& from, PutKeys* into) {
 absl::Status AddNested(Writes then_writes, Writes else_writes, Writes* writes) {
   for (const PutKeys* puts : {&then_writes.puts, &else_writes.puts}) {
     for (std::string_view key : *puts) {
-      if (writes->puts.contains(key) || writes->deletes.Covers(key)) return DuplicateKey();
+      if (writes->puts.contains(key) || writes->deletes.Covers(key)) return errors::kDuplicateKey();
     }
   }
   for (Writes* branch : {&then_writes, &else_writes}) {
@@ -77,7 +72,7 @@ absl::Status CollectWrites(const OpList& ops, Writes* writes) {
   for (const RequestOp& op : ops) {
     if (!op.has_request_put()) continue;
     const std::string_view key = op.request_put().key();
-    if (writes->deletes.Covers(key) || !writes->puts.insert(key).second) return DuplicateKey();
+    if (writes->deletes.Covers(key) || !writes->puts.insert(key).second) return errors::kDuplicateKey();
   }
   return absl::OkStatus();
 }
@@ -97,15 +92,15 @@ absl::Status CheckOp(const RequestOp& op, size_t nested_ops_max) {
     case RequestOp::REQUEST_NOT_SET:
       break;
   }
-  return absl::InvalidArgumentError("etcdserver: key not found");
+  return errors::kKeyNotFound();
 }
 
 // Everything but duplicate keys.
 absl::Status CheckShape(const TxnRequest& txn, size_t ops_max) {
   const auto longest = static_cast<size_t>(std::max({txn.compare_size(), txn.success_size(), txn.failure_size()}));
-  if (longest > ops_max) return TooManyOperations();
+  if (longest > ops_max) return errors::kTooManyOperations();
   for (const Compare& compare : txn.compare()) {
-    if (compare.key().empty()) return EmptyKey();
+    if (compare.key().empty()) return errors::kEmptyKey();
   }
   for (const RequestOp& op : txn.success()) KEEL_RETURN_IF_ERROR(CheckOp(op, ops_max - longest));
   for (const RequestOp& op : txn.failure()) KEEL_RETURN_IF_ERROR(CheckOp(op, ops_max - longest));
@@ -164,7 +159,7 @@ void CollectLooks(const TxnRequest& txn, Looks* looks) {
 absl::Status CheckLooks(const TxnRequest& txn, size_t ops_max) {
   Looks looks;
   CollectLooks(txn, &looks);
-  if (looks.compares.Exceeds(ops_max) || looks.operations.Exceeds(2 * ops_max)) return TooManyOperations();
+  if (looks.compares.Exceeds(ops_max) || looks.operations.Exceeds(2 * ops_max)) return errors::kTooManyOperations();
   return absl::OkStatus();
 }
 
@@ -180,27 +175,27 @@ int64_t QuotaCost(const OpList& ops) {
 }  // namespace
 
 absl::Status CheckRange(const etcdserverpb::RangeRequest& request) {
-  if (request.key().empty()) return EmptyKey();
+  if (request.key().empty()) return errors::kEmptyKey();
   if (!etcdserverpb::RangeRequest::SortOrder_IsValid(request.sort_order()) ||
       !etcdserverpb::RangeRequest::SortTarget_IsValid(request.sort_target())) {
-    return absl::InvalidArgumentError("etcdserver: invalid sort option");
+    return errors::kBadSortOption();
   }
   return absl::OkStatus();
 }
 
 absl::Status CheckPut(const etcdserverpb::PutRequest& request) {
-  if (request.key().empty()) return EmptyKey();
+  if (request.key().empty()) return errors::kEmptyKey();
   if (request.ignore_value() && !request.value().empty()) {
-    return absl::InvalidArgumentError("etcdserver: value is provided");
+    return errors::kValueGiven();
   }
   if (request.ignore_lease() && request.lease() != 0) {
-    return absl::InvalidArgumentError("etcdserver: lease is provided");
+    return errors::kLeaseGiven();
   }
   return absl::OkStatus();
 }
 
 absl::Status CheckDeleteRange(const etcdserverpb::DeleteRangeRequest& request) {
-  return request.key().empty() ? EmptyKey() : absl::OkStatus();
+  return request.key().empty() ? errors::kEmptyKey() : absl::OkStatus();
 }
 
 absl::Status CheckTxn(const TxnRequest& request, size_t ops_max) {
@@ -214,16 +209,16 @@ absl::Status CheckTxn(const TxnRequest& request, size_t ops_max) {
 }
 
 absl::Status CheckLeaseGrant(const etcdserverpb::LeaseGrantRequest& request) {
-  if (request.ttl() > kLeaseTtlMax) return absl::OutOfRangeError("etcdserver: too large lease TTL");
+  if (request.ttl() > kLeaseTtlMax) return errors::kTtlTooLarge();
   return absl::OkStatus();
 }
 
 absl::Status CheckAlarm(const etcdserverpb::AlarmRequest& request) {
   if (!etcdserverpb::AlarmRequest::AlarmAction_IsValid(request.action())) {
-    return absl::InvalidArgumentError("etcdserver: unknown alarm action");
+    return errors::kUnknownAlarmAction();
   }
   if (!etcdserverpb::AlarmType_IsValid(request.alarm())) {
-    return absl::InvalidArgumentError("etcdserver: unknown alarm type");
+    return errors::kUnknownAlarmType();
   }
   return absl::OkStatus();
 }
@@ -256,9 +251,5 @@ int64_t QuotaLimit(int64_t configured_bytes) {
 bool QuotaExceeded(int64_t in_use_bytes, int64_t cost, int64_t configured_bytes) {
   return cost > 0 && in_use_bytes >= QuotaLimit(configured_bytes) - cost;
 }
-
-absl::Status NoSpaceError() { return absl::ResourceExhaustedError("etcdserver: mvcc: database space exceeded"); }
-
-absl::Status CorruptError() { return absl::DataLossError("etcdserver: corrupt cluster"); }
 
 }  // namespace keel::server

@@ -48,9 +48,4 @@ int64_t QuotaLimit(int64_t configured_bytes);
 // True when `cost` more bytes do not fit.
 bool QuotaExceeded(int64_t in_use_bytes, int64_t cost, int64_t configured_bytes);
 
-// kResourceExhausted "etcdserver: mvcc: database space exceeded".
-absl::Status NoSpaceError();
-// kDataLoss "etcdserver: corrupt cluster".
-absl::Status CorruptError();
-
 }  // namespace keel::server

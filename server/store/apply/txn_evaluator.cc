@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 #include "base/status_macros.h"
 #include "server/store/apply/covered_keys.h"
 #include "storage/state/namespace_book.h"
@@ -23,13 +24,6 @@ using storage::KeyspaceReader;
 using OpList = google::protobuf::RepeatedPtrField<RequestOp>;
 
 constexpr int64_t kComparePage = 128;  // Pairs fetched at once when values of a range are compared.
-
-absl::Status KeyNotFound() { return absl::InvalidArgumentError("etcdserver: key not found"); }
-absl::Status LeaseNotFound() { return absl::NotFoundError("etcdserver: requested lease not found"); }
-absl::Status Compacted() { return absl::OutOfRangeError("etcdserver: mvcc: required revision has been compacted"); }
-absl::Status FutureRevision() {
-  return absl::OutOfRangeError("etcdserver: mvcc: required revision is a future revision");
-}
 
 // A reader that fails has met a broken disk or index, not a bad request: never an answer that another member would not
 // give as well.
@@ -173,7 +167,7 @@ class BranchChecker {
         case RequestOp::kRequestRange:
           break;
         case RequestOp::REQUEST_NOT_SET:
-          return KeyNotFound();
+          return errors::kKeyNotFound();
       }
     }
     return absl::OkStatus();
@@ -189,10 +183,10 @@ class BranchChecker {
 
   absl::Status CheckRange(const etcdserverpb::RangeRequest& range) const {
     if (range.revision() == 0) return absl::OkStatus();
-    if (range.revision() > batch_.revision().value()) return FutureRevision();
+    if (range.revision() > batch_.revision().value()) return errors::kFutureRevision();
     const storage::Revision compact =
         batch_.compact_revisions().Of(storage::IntervalOf(range.key(), range.range_end()));
-    if (range.revision() < 0 || range.revision() < compact.value()) return Compacted();
+    if (range.revision() < 0 || range.revision() < compact.value()) return errors::kCompacted();
     return absl::OkStatus();
   }
 
@@ -200,11 +194,11 @@ class BranchChecker {
     if (put.ignore_value() || put.ignore_lease()) {
       auto facts = batch_.Find(put.key());
       if (!facts.ok()) return ReadFailed(facts.status());
-      if (!facts->has_value()) return KeyNotFound();
+      if (!facts->has_value()) return errors::kKeyNotFound();
       // The duplicate rules let some deletes stand before a put of a key they cover; then there is nothing to keep.
-      if (deleted_.Covers(put.key())) return KeyNotFound();
+      if (deleted_.Covers(put.key())) return errors::kKeyNotFound();
     }
-    if (put.lease() != 0 && !batch_.LeaseExists(storage::LeaseId{put.lease()})) return LeaseNotFound();
+    if (put.lease() != 0 && !batch_.LeaseExists(storage::LeaseId{put.lease()})) return errors::kLeaseNotFound();
     return absl::OkStatus();
   }
 
@@ -316,10 +310,10 @@ absl::Status EvaluateReadOnly(const TxnRequest& txn, const KeyspaceReader& view,
   Path path;
   KEEL_RETURN_IF_ERROR(Decide(txn, view, &path));
   for (const RequestOp& op : Branch(txn, path.front())) {
-    absl::Status status = KeyNotFound();
+    absl::Status status = errors::kKeyNotFound();
     if (op.has_request_range()) {
       // A negative revision means the current one only outside of transactions.
-      status = op.request_range().revision() < 0 ? Compacted()
+      status = op.request_range().revision() < 0 ? errors::kCompacted()
                                                  : ExecuteRange(op.request_range(), view, response->add_responses());
     }
     if (!status.ok()) {

@@ -13,12 +13,11 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "base/errors.h"
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
-#include "base/thread_name.h"
 #include "base/utf8.h"
-#include "server/store/rights/auth_errors.h"
 #include "storage/disk.h"
 
 namespace keel::server {
@@ -29,16 +28,8 @@ constexpr size_t kDeniedBytesMax = 4096;
 // A longer key, name or error is cut off.
 constexpr size_t kTextBytesMax = 1024;
 constexpr size_t kFieldOverheadBytes = 64;
-// Entries gather for so long, so that the thread is not woken for each request.
+// Entries gather for so long, so that the job is not woken for each request.
 constexpr absl::Duration kWriteInterval = absl::Milliseconds(20);
-
-// By text: the lock and election services change the code.
-bool IsDenial(const absl::Status& status) {
-  static const auto& denials = *new std::vector<absl::Status>{PermissionDenied(), InvalidToken(), UserNameEmpty(),
-                                                              AuthRevisionOld(), LoginFailed()};
-  return std::any_of(denials.begin(), denials.end(),
-                     [&](const auto& each) { return each.message() == status.message(); });
-}
 
 std::string TimeText(absl::Time time) { return absl::FormatTime("%Y-%m-%dT%H:%M:%E6SZ", time, absl::UTCTimeZone()); }
 
@@ -56,24 +47,35 @@ void SetBytes(const std::string& name, std::string_view bytes, nlohmann::ordered
 absl::StatusOr<std::unique_ptr<AuditLog>> AuditLog::Open(const Options& options) {
   std::unique_ptr<AuditLog> log(new AuditLog(options));
   KEEL_RETURN_IF_ERROR(log->Reopen());
-  log->thread_ = std::thread([self = log.get()] { self->Run(); });
+  log->job_.Start();
   return log;
 }
 
 void AuditLog::Close() {
-  queue_.Close();
-  closing_.Notify();
-  if (thread_.joinable()) thread_.join();
+  job_.Stop();
+  if (absl::MutexLock lock(&mu_); std::exchange(is_closed_, true)) return;
+  Step();
   if (fd_ >= 0) close(std::exchange(fd_, -1));
+}
+
+// It goes by the text, because the lock and election services change the code, and a leader's answer has no type.
+bool AuditLog::IsDenial(const absl::Status& status) const {
+  if (status.ok()) return false;
+  const absl::Status worded = options_.word_error(status);
+  const auto denials = {errors::kPermissionDenied(), errors::kInvalidToken(), errors::kUserNameEmpty(),
+                        errors::kAuthRevisionOld(), errors::kLoginFailed()};
+  return std::ranges::any_of(denials,
+                             [&](const auto& each) { return options_.word_error(each).message() == worded.message(); });
 }
 
 bool AuditLog::Wants(const Needs& needs, const absl::Status& status) const {
   if (needs.kind != Needs::Kind::kRead) return true;
   return needs.who != Needs::Who::kAnybody &&
-         (options_.reads || IsDenial(status) || (!status.ok() && status == UserNotFound()));
+         (options_.reads || IsDenial(status) || (!status.ok() && status == errors::kUserNotFound()));
 }
 
 void AuditLog::Record(Decision decision, const Needs& needs) {
+  decision.status = options_.word_error(decision.status);
   // A user's request that has timed out may have been carried out, so its line names every key.
   const bool may_have_happened = absl::IsUnavailable(decision.status) || absl::IsDeadlineExceeded(decision.status);
   const bool refused = !decision.status.ok() && (!may_have_happened || decision.caller.user().empty());
@@ -104,12 +106,16 @@ void AuditLog::Record(Decision decision, const Needs& needs) {
   }
   entry.truncated = entry.truncated || has_cut_text;
   const size_t bytes = entry.bytes += sizeof entry + entry.decision.caller.user().size();
-  if (queued_bytes_.fetch_add(bytes) + bytes <= options_.queue_bytes_max && queue_.TryPush(std::move(entry))) return;
+  if (queued_bytes_.fetch_add(bytes) + bytes <= options_.queue_bytes_max) {
+    absl::MutexLock lock(&mu_);
+    if (std::exchange(is_idle_, false)) job_.Wake();
+    if (!is_closed_) return queue_.push_back(std::move(entry));
+  }
   queued_bytes_ -= bytes;
   ++dropped_;
 }
 
-std::string AuditLog::LineOf(const Entry& entry) {
+std::string AuditLog::LineOf(const Entry& entry) const {
   const Decision& decision = entry.decision;
   nlohmann::ordered_json line = {{"time", TimeText(entry.time)}};
   SetBytes("user", decision.caller.user(), &line);
@@ -183,14 +189,13 @@ void AuditLog::Write(const std::vector<Entry>& entries) {
   if (Append(&rest).ok()) dropped_noted_ = dropped;
 }
 
-void AuditLog::Run() {
-  NameThread("audit");
-  for (bool open = true; open;) {
-    std::vector<Entry> entries;
-    open = queue_.PopAll(Clock::Real().Now() + absl::Seconds(1), &entries);
-    Write(entries);
-    closing_.WaitFor(kWriteInterval);
-  }
+absl::Duration AuditLog::Step() {
+  absl::ReleasableMutexLock lock(&mu_);
+  const std::vector<Entry> entries = std::exchange(queue_, {});
+  is_idle_ = entries.empty();
+  lock.Release();
+  Write(entries);
+  return entries.empty() ? absl::Seconds(1) : kWriteInterval;
 }
 
 }  // namespace keel::server

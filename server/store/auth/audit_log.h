@@ -4,16 +4,16 @@
 #include <cstdint>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "base/bounded_queue.h"
+#include "base/errors.h"
+#include "base/job.h"
 #include "server/store/rights/needs.h"
 
 namespace keel::server {
 
-// One JSON line for each decision that matters, written by a thread of its own; docs/auth.md has the fields. No request
+// One JSON line for each decision that matters, written in the background; docs/auth.md has the fields. No request
 // waits for the file: what does not fit the queue or the disk is dropped, counted, and noted in the file. Thread-safe.
 class AuditLog {
  public:
@@ -21,6 +21,7 @@ class AuditLog {
     std::string path;    // Opened anew when the file has been moved away.
     bool reads = false;  // Also reads that were allowed.
     size_t queue_bytes_max = 32u << 20;
+    ErrorWording word_error = KeepWords;
   };
   struct Decision {
     auth::Identity caller;
@@ -52,25 +53,28 @@ class AuditLog {
   };
 
   explicit AuditLog(Options options) : options_(std::move(options)) {}
-  static std::string LineOf(const Entry& entry);
+  bool IsDenial(const absl::Status& status) const;
+  std::string LineOf(const Entry& entry) const;
   absl::Status Reopen();
   // Takes what has been written off the front of `lines`.
   absl::Status Append(std::string_view* lines);
   void Write(const std::vector<Entry>& entries);
-  void Run();
+  absl::Duration Step();
 
   const Options options_;
-  BoundedQueue<Entry> queue_{SIZE_MAX};  // Bounded by `queued_bytes_`.
+  absl::Mutex mu_;
+  bool is_closed_ ABSL_GUARDED_BY(mu_) = false;
+  bool is_idle_ ABSL_GUARDED_BY(mu_) = false;      // The last step found no entry.
+  std::vector<Entry> queue_ ABSL_GUARDED_BY(mu_);  // Bounded by `queued_bytes_`.
   std::atomic<size_t> queued_bytes_ = 0;
   std::atomic<uint64_t> dropped_ = 0;
-  Notification closing_;
 
-  // The thread's.
+  // The job's.
   int fd_ = -1;
   bool torn_ = false;  // The file ends within a line.
   uint64_t dropped_noted_ = 0;
   absl::Time warned_at_ = absl::InfinitePast();
-  std::thread thread_;
+  Job job_{"audit", [this] { return Step(); }};
 };
 
 }  // namespace keel::server

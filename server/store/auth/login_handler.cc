@@ -2,23 +2,22 @@
 
 #include <utility>
 
+#include "base/errors.h"
 #include "base/timed_wait.h"
-#include "server/cluster/stopped.h"
 #include "server/store/auth/tokens.h"
-#include "server/store/rights/auth_errors.h"
 
 namespace keel::server {
 
-void LoginHandler::Authenticate(const Call& call, const etcdserverpb::AuthenticateRequest& request,
+void LoginHandler::Authenticate(const Caller& caller, const etcdserverpb::AuthenticateRequest& request,
                                 etcdserverpb::AuthenticateResponse* response, Done done) {
   Login login{.request = &request, .response = response, .done = std::move(done)};
-  if (call.origin != nullptr) login.address = call.origin->address.substr(0, call.origin->address.rfind(':'));
+  if (caller.origin != nullptr) login.address = caller.origin->address.substr(0, caller.origin->address.rfind(':'));
   if (absl::MutexLock lock(&mu_); !stopped_) {
     arrived_.push_back(std::move(login));
     if (arrived_.size() == 1) batcher_.Run([this] { StartBatch(); });
     return;
   }
-  login.done(ServerStopped());
+  login.done(errors::kStopped());
 }
 
 void LoginHandler::Stop() {
@@ -37,8 +36,8 @@ void LoginHandler::StartBatch() {
     absl::MutexLock lock(&mu_);
     batch.swap(arrived_);
   }
-  const Member& member = *base_.member;
-  Call shared;
+  const Member& member = *parts_.member;
+  Caller shared;
   shared.deadline = member.clock->Now() + member.limits.request_timeout;
   AwaitReadable(member, shared, [this, batch = std::move(batch)](const absl::Status& readable) mutable {
     if (!readable.ok()) {
@@ -54,13 +53,13 @@ void LoginHandler::StartBatch() {
 }
 
 void LoginHandler::CheckPassword(Login login) {
-  const Member& member = *base_.member;
-  const std::shared_ptr<const storage::AuthBook> book = member.store->auth();
-  if (!book->enabled()) return login.done(AuthNotEnabled());
+  const Member& member = *parts_.member;
+  const std::shared_ptr<const storage::AuthBook> book = member.state->auth();
+  if (!book->enabled()) return login.done(errors::kAuthNotEnabled());
   const authpb::User* const found = book->FindUser(login.request->name());
   const authpb::User& user = found != nullptr ? *found : authpb::User::default_instance();
   if (user.options().no_password()) {
-    return login.done(absl::UnknownError("auth: authentication failed, password was given for no password user"));
+    return login.done(errors::kUserHasNoPassword());
   }
   login.password_revision = user.password_revision();
   PasswordChecker::Attempt attempt{.user = login.request->name(),
@@ -76,17 +75,17 @@ void LoginHandler::CheckPassword(Login login) {
 }
 
 void LoginHandler::IssueToken(Login login) {
-  const Member& member = *base_.member;
-  const std::shared_ptr<const storage::AuthBook> book = member.store->auth();
+  const Member& member = *parts_.member;
+  const std::shared_ptr<const storage::AuthBook> book = member.state->auth();
   const authpb::User* const user = book->FindUser(login.request->name());
   if (!book->enabled() || user == nullptr || user->password_revision() != login.password_revision) {
     return CheckPassword(std::move(login));  // Changed during the check.
   }
-  absl::StatusOr<std::string> token = base_.tokens->Issue(user->name(), book->revision(), member.store->beginning());
+  absl::StatusOr<std::string> token = parts_.tokens->Issue(user->name(), book->revision(), member.state->beginning());
   if (!token.ok()) return login.done(token.status());
   login.response->set_token(*std::move(token));
-  member.FillHeader(member.store->current_revision().value(), login.response->mutable_header());
-  const std::optional<std::string> key = base_.tokens->MissingKey(*book);
+  member.FillHeader(member.state->current_revision().value(), login.response->mutable_header());
+  const std::optional<std::string> key = parts_.tokens->MissingKey(*book);
   if (key.has_value()) return PublishKey(*key, std::move(login.done));
   login.done(absl::OkStatus());
 }
@@ -101,7 +100,7 @@ void LoginHandler::PublishKey(const std::string& key, Done done) {
   command.set_internal(true);
   command.mutable_auth()->set_operation(auth::Change::ADD_TOKEN_KEY);
   command.mutable_auth()->set_token_key(key);
-  const Member& member = *base_.member;
+  const Member& member = *parts_.member;
   member.proposer->Submit(std::move(command), member.clock->Now() + member.limits.request_timeout,
                           [this](const absl::StatusOr<ApplyResult>& result) {
                             std::vector<Done> waiting;

@@ -15,10 +15,11 @@ namespace keel::server {
 // leaves the processors to other requests. Thread-safe.
 class LoginHandler {
  public:
-  // `base` outlives it.
-  LoginHandler(const ApiBase* base, int bcrypt_cost) : base_(*base), passwords_(bcrypt_cost, base->member->clock) {}
+  // `parts` outlives it.
+  LoginHandler(const StoreParts* parts, int bcrypt_cost)
+      : parts_(*parts), passwords_(bcrypt_cost, parts->member->clock) {}
 
-  void Authenticate(const Call& call, const etcdserverpb::AuthenticateRequest& request,
+  void Authenticate(const Caller& caller, const etcdserverpb::AuthenticateRequest& request,
                     etcdserverpb::AuthenticateResponse* response, Done done);
   // Refuses logins that wait for their password check, and later ones.
   void Stop();
@@ -41,14 +42,14 @@ class LoginHandler {
   // Has the public key of this process's tokens replicated, once for all logins that wait for it.
   void PublishKey(const std::string& key, Done done);
 
-  const ApiBase& base_;
+  const StoreParts& parts_;
   absl::Mutex mu_;
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;
   std::vector<Login> arrived_ ABSL_GUARDED_BY(mu_);  // Bounded as the open calls are.
   std::vector<Done> awaiting_key_ ABSL_GUARDED_BY(mu_);
   PasswordChecker passwords_;
-  WorkerPool worker_{1};  // Hashes and signs, which the threads of Raft must not.
-  WorkerPool batcher_{1};
+  RunQueue worker_{"logins"};  // Hashes and signs, which the threads of Raft must not.
+  RunQueue batcher_{"login-batches"};
 };
 
 }  // namespace keel::server

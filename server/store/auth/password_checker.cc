@@ -7,12 +7,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "base/errors.h"
 #include "base/sha256.h"
-#include "base/thread_name.h"
-#include "base/timed_wait.h"
-#include "server/cluster/stopped.h"
 #include "server/store/auth/password.h"
-#include "server/store/rights/auth_errors.h"
 
 namespace keel::server {
 namespace {
@@ -30,7 +27,6 @@ constexpr size_t kWaitingBytesMax = 64u << 20;
 size_t WeightOf(const PasswordChecker::Attempt& attempt) {
   return attempt.user.size() + attempt.password->size() + 1024;
 }
-absl::Status TooManyLogins() { return absl::ResourceExhaustedError("etcdserver: too many requests"); }
 
 std::string RandomKey() {
   unsigned char key[kSha256Bytes];
@@ -40,9 +36,13 @@ std::string RandomKey() {
 
 }  // namespace
 
-PasswordChecker::PasswordChecker(int cost, const Clock* clock, Drive drive)
-    : cost_(cost), clock_(*clock), key_(RandomKey()) {
-  if (drive == Drive::kThread) thread_ = std::thread([this] { Run(); });
+PasswordChecker::PasswordChecker(int cost, const Clock* clock, Scheduler* scheduler)
+    : cost_(cost),
+      clock_(*clock),
+      key_(RandomKey()),
+      job_(
+          "passwords", [this] { return Step(); }, scheduler) {
+  job_.Start(Job::kUntilWoken);
 }
 
 std::string PasswordChecker::Fingerprint(const Attempt& attempt) const {
@@ -67,16 +67,16 @@ void PasswordChecker::Check(Attempt attempt) {
     absl::MutexLock lock(&mu_);
     const auto known = sources_.find(name);
     if (stopped_) {
-      answer = ServerStopped();
+      answer = errors::kStopped();
     } else if (waiting_bytes_ >= kWaitingBytesMax ||
                (known != sources_.end() && known->second.waiting.size() >= kWaitingPerSourceMax)) {
-      answer = TooManyLogins();
+      answer = errors::kTooManyRequests();
     } else if (known != sources_.end() || !Recall(fingerprint)) {
       Source& source = sources_[name];
       waiting_bytes_ += WeightOf(attempt);
       source.waiting.push_back(std::move(attempt));
       if (!std::exchange(source.active, true)) turns_.push_back(name);
-      wake_ = true;
+      job_.Wake();
       return;
     }
   }
@@ -114,10 +114,10 @@ bool PasswordChecker::Poll() {
 }
 
 absl::Status PasswordChecker::Decide(const std::string& source, const Attempt& attempt) {
-  if (stopped_) return ServerStopped();
-  if (clock_.Now() >= attempt.deadline) return TooManyLogins();
+  if (stopped_) return errors::kStopped();
+  if (clock_.Now() >= attempt.deadline) return errors::kTooManyRequests();
   const std::string fingerprint = Fingerprint(attempt);
-  if (fingerprint == sources_[source].last_wrong) return LoginFailed();
+  if (fingerprint == sources_[source].last_wrong) return errors::kLoginFailed();
   bool matches = Recall(fingerprint);
   if (!matches) {
     mu_.Unlock();
@@ -134,7 +134,7 @@ absl::Status PasswordChecker::Decide(const std::string& source, const Attempt& a
   state.last_wrong = fingerprint;
   const int doublings = std::min(state.failures++ - kFailuresWithoutPause, kPauseDoublingsMax);
   state.not_before = clock_.Now() + (doublings < 0 ? absl::ZeroDuration() : kFirstPause * (1 << doublings));
-  return LoginFailed();
+  return errors::kLoginFailed();
 }
 
 void PasswordChecker::ForgetOld() {
@@ -145,24 +145,18 @@ void PasswordChecker::ForgetOld() {
   absl::erase_if(sources_, [old](const auto& entry) { return !entry.second.active && entry.second.not_before < old; });
 }
 
-void PasswordChecker::Run() {
-  NameThread("passwords");
-  while (true) {
-    while (Poll()) {
-    }
-    absl::MutexLock lock(&mu_);
-    if (stopped_) return;
-    AwaitFor(&mu_, absl::Condition(&wake_), turns_.empty() ? kForgetInterval : kFirstPause);
-    wake_ = false;
-  }
+absl::Duration PasswordChecker::Step() {
+  if (Poll()) return absl::ZeroDuration();
+  absl::MutexLock lock(&mu_);
+  return turns_.empty() ? kForgetInterval : kFirstPause;
 }
 
 void PasswordChecker::Stop() {
   {
     absl::MutexLock lock(&mu_);
-    stopped_ = wake_ = true;
+    stopped_ = true;
   }
-  if (thread_.joinable()) thread_.join();
+  job_.Stop();
   while (Poll()) {
   }
 }

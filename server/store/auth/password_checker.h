@@ -3,18 +3,17 @@
 #include <deque>
 #include <list>
 #include <string>
-#include <thread>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/synchronization/mutex.h"
 #include "base/clock.h"
-#include "base/drive.h"
+#include "base/job.h"
 
 namespace keel::server {
 
-// Checks passwords on a thread that nothing else waits for. A verified password is remembered as a keyed hash, so
+// Checks passwords in a job that nothing else waits for. A verified password is remembered as a keyed hash, so
 // repeated logins cost no bcrypt.
 //
 // Attempts of one source (user and address) are answered in order, with a pause that grows with the failures. That
@@ -29,17 +28,15 @@ class PasswordChecker {
     const std::string* password = nullptr;  // Valid until `done`.
     absl::Time deadline =
         absl::InfiniteFuture();  // The server's own: one that the client chose would let guesses skip the pause.
-    // OK, LoginFailed(), "too many requests" or "server stopped"; on any thread.
+    // OK, errors::kLoginFailed, kTooManyRequests or kStopped; on any thread.
     absl::AnyInvocable<void(absl::Status)> done;
   };
 
   // `cost`: what the check of an unknown user costs.
-  PasswordChecker(int cost, const Clock* clock, Drive drive = Drive::kThread);
+  PasswordChecker(int cost, const Clock* clock, Scheduler* scheduler = &Scheduler::Real());
   ~PasswordChecker() { Stop(); }
 
   void Check(Attempt attempt);
-  // With Drive::kOwner: answers one attempt whose turn has come. False: there is none.
-  bool Poll();
   // Refuses what waits. Idempotent; by one thread.
   void Stop();
 
@@ -57,7 +54,9 @@ class PasswordChecker {
   // Releases the lock during bcrypt.
   absl::Status Decide(const std::string& source, const Attempt& attempt) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void ForgetOld() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  void Run();
+  // Answers one attempt whose turn has come. Returns false if there is none.
+  bool Poll();
+  absl::Duration Step();
 
   const int cost_;
   const Clock& clock_;
@@ -69,9 +68,8 @@ class PasswordChecker {
   size_t waiting_bytes_ ABSL_GUARDED_BY(mu_) = 0;
   absl::flat_hash_map<std::string, absl::Time> verified_ ABSL_GUARDED_BY(mu_);  // Last use, by fingerprint.
   absl::Time forgot_at_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
-  bool wake_ ABSL_GUARDED_BY(mu_) = false;
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;
-  std::thread thread_;
+  Job job_;
 };
 
 }  // namespace keel::server

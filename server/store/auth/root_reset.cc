@@ -8,12 +8,12 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "base/errors.h"
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "server/store/auth/audit_log.h"
 #include "server/store/auth/password.h"
 #include "server/store/member.h"
-#include "server/store/rights/auth_errors.h"
 #include "storage/disk.h"
 #include "storage/state/auth_book.h"
 
@@ -70,7 +70,8 @@ void ProposeRootReset(const std::string& data_dir, const Member& member) {
   if (absl::IsNotFound(hash.status())) return;
   if (!hash.ok()) return ReportReset(member, hash.status());
   // Not left to apply: a cluster without users may have members that do not know the command.
-  if (member.store->auth()->FindUser(storage::kRootName) == nullptr) return ReportReset(member, UserNotFound());
+  if (member.state->auth()->FindUser(storage::kRootName) == nullptr)
+    return ReportReset(member, errors::kUserNotFound());
   command::Command command;
   command.set_internal(true);
   command.mutable_auth()->set_operation(auth::Change::RESET_PASSWORD);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/errors.h"
 #include "base/string_view.h"
 #include "server/store/auth/token_codec.h"
 
@@ -29,7 +30,7 @@ std::optional<std::string> Tokens::MissingKey(const storage::AuthBook& book) con
 }
 
 absl::StatusOr<std::string> Tokens::Issue(const std::string& user, uint64_t revision, uint64_t founding) {
-  if (!key_.can_sign()) return absl::UnknownError("auth: token signing attempted with verify-only key");
+  if (!key_.can_sign()) return errors::kCannotSign();
   absl::MutexLock lock(&issued_mu_);
   const Claims claims{.user = user,
                       .revision = revision,

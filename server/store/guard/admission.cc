@@ -3,41 +3,34 @@
 #include <string_view>
 #include <utility>
 
+#include "base/errors.h"
 #include "base/utf8.h"
-#include "server/cluster/stopped.h"
 #include "server/store/apply/request_check.h"
 #include "server/store/space_alarm.h"
 
 namespace keel::server {
-namespace {
-
-absl::Status NoLeader() { return absl::UnavailableError("etcdserver: no leader"); }
-// Clients turn to another member by it, also with a write.
-absl::Status NotForLearners() { return absl::FailedPreconditionError("etcdserver: rpc not supported for learner"); }
-
-}  // namespace
 
 Admission::Admission(const Member* member, absl::Duration election_timeout)
     : member_(member),
       election_timeout_(election_timeout),
       leader_seen_nanos_(absl::ToUnixNanos(member->clock->Now())) {}
 
-absl::Status Admission::Admit(const Call& call, CallClass call_class) const {
-  if (stopped_.load(std::memory_order_acquire)) return ServerStopped();
+absl::Status Admission::Admit(const Caller& caller, CallClass call_class) const {
+  if (stopped_.load(std::memory_order_acquire)) return errors::kStopped();
   // One that joins has nothing to serve at all until the state comes. By this text clients turn to another member.
   const bool joining = joining_.load(std::memory_order_relaxed);
-  if (joining && !member_->store->bootstrapped()) return NotForLearners();
+  if (joining && !member_->state->bootstrapped()) return errors::kNotForLearners();
   // Looked at again before it is refused: since the last look it may have been promoted, or what it joined told it that
   // it has no vote.
   const bool may_be_learner = joining || learner_.load(std::memory_order_relaxed);
-  if (call_class != CallClass::kLearnersToo && may_be_learner && member_->IsLearner()) return NotForLearners();
-  if (!IsUtf8(call.client_api_version)) return absl::InvalidArgumentError("etcdserver: invalid client api version");
-  if (call.requires_leader && IsLeaderless()) {
-    return NoLeader();
+  if (call_class != CallClass::kLearnersToo && may_be_learner && member_->IsLearner()) return errors::kNotForLearners();
+  if (!IsUtf8(caller.client_api_version)) return errors::kBadClientVersion();
+  if (caller.requires_leader && IsLeaderless()) {
+    return errors::kNoLeader();
   }
   // A stream that fails as unavailable is opened anew, on another member.
   if (call_class != CallClass::kLearnersToo && spared_.load(std::memory_order_relaxed)) {
-    return call_class == CallClass::kStream ? NoLeader() : NotForLearners();
+    return call_class == CallClass::kStream ? errors::kNoLeader() : errors::kNotForLearners();
   }
   return absl::OkStatus();
 }
@@ -49,10 +42,10 @@ absl::Status Admission::AdmitBytes(int64_t cost) {
   const int64_t quota = member_->limits.quota_bytes;
   const int64_t estimate = bytes_estimate_.fetch_add(cost, std::memory_order_relaxed);
   if (!QuotaExceeded(estimate, cost, quota)) return absl::OkStatus();
-  const int64_t in_use = member_->store->sizes().in_use_bytes;
+  const int64_t in_use = member_->state->sizes().in_use_bytes;
   bytes_estimate_.store(in_use + cost, std::memory_order_relaxed);
   if (!QuotaExceeded(in_use, cost, quota)) return absl::OkStatus();
-  return NoSpaceError();
+  return errors::kNoSpace();
 }
 
 void Admission::RefuseBytes(absl::Status refusal, Done done) const {
@@ -70,10 +63,10 @@ void Admission::Refresh() {
   if (member_->node->leader() != raft::kNobody) {
     leader_seen_nanos_.store(absl::ToUnixNanos(member_->clock->Now()), std::memory_order_relaxed);
   }
-  bytes_estimate_.store(member_->store->sizes().in_use_bytes, std::memory_order_relaxed);
+  bytes_estimate_.store(member_->state->sizes().in_use_bytes, std::memory_order_relaxed);
   learner_.store(member_->IsLearner(), std::memory_order_relaxed);
   spared_.store(member_->IsSpared(), std::memory_order_relaxed);
-  joining_.store(!member_->store->bootstrapped(), std::memory_order_relaxed);
+  joining_.store(!member_->state->bootstrapped(), std::memory_order_relaxed);
 }
 
 }  // namespace keel::server

@@ -33,7 +33,7 @@ class Admission {
   //   kFailedPrecondition  rpc not supported for learner, nor for a member that the cluster goes on without; one that
   //                        is joining serves nothing
   //   kInvalidArgument     invalid client api version
-  absl::Status Admit(const Call& call, CallClass call_class = CallClass::kOrdinary) const;
+  absl::Status Admit(const Caller& caller, CallClass call_class = CallClass::kOrdinary) const;
 
   // Before the validation of Put, Txn and LeaseGrant: do `cost` more bytes fit? kResourceExhausted when not; the call
   // then ends by RefuseBytes().

@@ -20,7 +20,7 @@ ClientShares::ClientShares(const ClientLimits& limits, const Member* member)
 
 std::string ClientShares::HolderOf(const auth::Identity* identity, const ClientOrigin* origin) const {
   if (identity != nullptr) return "user " + absl::CHexEscape(identity->user());
-  if (origin == nullptr || member_.store->auth()->enabled()) return "the anonymous user";
+  if (origin == nullptr || member_.state->auth()->enabled()) return "the anonymous user";
   return HolderAt(origin->address);
 }
 
@@ -41,7 +41,7 @@ void ClientShares::SweepLeases(size_t count) {
   for (count = std::min(count, granted_.size()); count > 0; --count) {
     if (next == granted_.end()) next = granted_.begin();
     last_swept_ = next->first;
-    next = member_.store->Lease(last_swept_).has_value() ? std::next(next) : granted_.erase(next);
+    next = member_.state->Lease(last_swept_).has_value() ? std::next(next) : granted_.erase(next);
   }
 }
 

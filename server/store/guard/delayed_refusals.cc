@@ -3,8 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/timed_wait.h"
-
 namespace keel::server {
 
 void DelayedRefusals::Add(absl::Time due, size_t request_bytes, absl::Status refusal, Done done) {
@@ -14,8 +12,7 @@ void DelayedRefusals::Add(absl::Time due, size_t request_bytes, absl::Status ref
         request_bytes_ + request_bytes <= options_.request_bytes_max) {
       request_bytes_ += request_bytes;
       const auto added = waiting_.emplace(due, Waiting{request_bytes, std::move(refusal), std::move(done)});
-      look_again_ = look_again_ || added == waiting_.begin();
-      if (!thread_.joinable()) thread_ = std::thread([this] { Run(); });
+      if (added == waiting_.begin()) job_.Wake();
       return;
     }
   }
@@ -25,28 +22,24 @@ void DelayedRefusals::Add(absl::Time due, size_t request_bytes, absl::Status ref
 void DelayedRefusals::Stop() {
   {
     absl::MutexLock lock(&mu_);
-    stopping_ = look_again_ = true;
+    stopping_ = true;
   }
-  if (thread_.joinable()) thread_.join();
+  job_.Stop();
+  Step();
 }
 
-void DelayedRefusals::Run() {
-  for (bool stopping = false; !stopping;) {
-    std::vector<Waiting> due;
-    {
-      absl::MutexLock lock(&mu_);
-      AwaitFor(&mu_, absl::Condition(&look_again_),
-               waiting_.empty() ? absl::InfiniteDuration() : waiting_.begin()->first - clock_.Now());
-      look_again_ = false;
-      stopping = stopping_;
-      const auto end = stopping ? waiting_.end() : waiting_.upper_bound(clock_.Now());
-      for (auto it = waiting_.begin(); it != end; it = waiting_.erase(it)) {
-        request_bytes_ -= it->second.request_bytes;
-        due.push_back(std::move(it->second));
-      }
-    }
-    for (Waiting& call : due) call.done(std::move(call.refusal));
+absl::Duration DelayedRefusals::Step() {
+  std::vector<Waiting> due;
+  absl::ReleasableMutexLock lock(&mu_);
+  const auto end = stopping_ ? waiting_.end() : waiting_.upper_bound(clock_.Now());
+  for (auto it = waiting_.begin(); it != end; it = waiting_.erase(it)) {
+    request_bytes_ -= it->second.request_bytes;
+    due.push_back(std::move(it->second));
   }
+  const absl::Time next = waiting_.empty() ? absl::InfiniteFuture() : waiting_.begin()->first;
+  lock.Release();
+  for (Waiting& call : due) call.done(std::move(call.refusal));
+  return next - clock_.Now();
 }
 
 }  // namespace keel::server

@@ -4,18 +4,18 @@
 
 #include <cstddef>
 #include <map>
-#include <thread>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
 #include "base/clock.h"
+#include "base/job.h"
 #include "server/store/caller.h"
 
 namespace keel::server {
 
-// Thread-safe. Its thread starts with the first refusal.
+// Thread-safe.
 class DelayedRefusals {
  public:
   struct Options {
@@ -24,7 +24,9 @@ class DelayedRefusals {
   };
 
   // `clock` outlives it.
-  DelayedRefusals(const Options& options, const Clock* clock) : options_(options), clock_(*clock) {}
+  DelayedRefusals(const Options& options, const Clock* clock) : options_(options), clock_(*clock) {
+    job_.Start(Job::kUntilWoken);
+  }
   ~DelayedRefusals() { Stop(); }
 
   // Calls done(refusal) at `due`; at once beyond the limits of Options, and after Stop().
@@ -39,16 +41,15 @@ class DelayedRefusals {
     Done done;
   };
 
-  void Run();
+  absl::Duration Step();
 
   const Options options_;
   const Clock& clock_;
   absl::Mutex mu_;
   std::multimap<absl::Time, Waiting> waiting_ ABSL_GUARDED_BY(mu_);
   size_t request_bytes_ ABSL_GUARDED_BY(mu_) = 0;
-  bool look_again_ ABSL_GUARDED_BY(mu_) = false;  // The thread may be waiting for too late a time.
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
-  std::thread thread_;  // Started under `mu_`, never after `stopping_` is set.
+  Job job_{"refusals", [this] { return Step(); }};
 };
 
 }  // namespace keel::server

@@ -1,151 +1,243 @@
 #include "server/store/guard/request_guard.h"
 
 #include <algorithm>
-#include <utility>
-
+#include <optional>
+#include "base/errors.h"
 #include "base/status_macros.h"
-#include "server/recipes/lock/ownership_queue.h"
 #include "server/store/auth/audit_log.h"
 #include "server/store/auth/tokens.h"
 #include "server/store/guard/client_shares.h"
 #include "server/store/guard/delayed_refusals.h"
 #include "server/store/guard/history_shares.h"
-#include "server/store/rights/auth_errors.h"
+#include "server/store/guard/namespace_rates.h"
+#include "server/store/rights/authorize.h"
+#include "server/store/store_parts.h"
+#include "storage/state/namespace_errors.h"
 
 namespace keel::server {
 namespace {
 
-std::string_view TokenOf(const RpcHeaders& headers) {
-  constexpr std::string_view kBearer = "Bearer ";
-  const std::optional<std::string>& sent =
-      headers.token.has_value() && !headers.token->empty() ? headers.token : headers.authorization;
-  if (!sent.has_value()) return {};
-  return std::string_view(*sent).substr(sent->starts_with(kBearer) ? kBearer.size() : 0);
-}
-
 // Null: there is neither token nor certificate.
-absl::StatusOr<std::shared_ptr<const auth::Identity>> Identify(const ApiBase& base, const RpcHeaders& headers,
+absl::StatusOr<std::shared_ptr<const auth::Identity>> Identify(const StoreParts& parts, const Caller& caller,
                                                                const storage::AuthBook& book) {
-  if (const std::string_view token = TokenOf(headers); !token.empty()) {
+  if (!caller.token.empty()) {
     if (!book.enabled()) return nullptr;
     std::shared_ptr<const auth::Identity> identity =
-        base.tokens->Identify(token, book, [&] { return base.member->store->beginning(); });
-    if (identity == nullptr) return InvalidToken();
+        parts.tokens->Identify(caller.token, book, [&] { return parts.member->state->beginning(); });
+    if (identity == nullptr) return errors::kInvalidToken();
     return identity;
   }
-  if (!base.member->certificate_users || headers.origin == nullptr || headers.origin->common_name.empty())
+  if (!parts.member->certificate_users || caller.origin == nullptr || caller.origin->common_name.empty())
     return nullptr;
   auto identity = std::make_shared<auth::Identity>();
-  identity->set_user(headers.origin->common_name);
+  identity->set_user(caller.origin->common_name);
   identity->set_proof(auth::Identity::CERTIFICATE);
   return identity;
 }
 
-const auth::Identity& OrNobody(const auth::Identity* identity) {
-  return identity == nullptr ? auth::Identity::default_instance() : *identity;
-}
+// Takes one request through its steps, which follow each other in the order of the methods.
+class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
+ public:
+  RequestGuard(const StoreParts& parts, Caller caller, RequestTerms terms, RequestWork work, Done done)
+      : parts_(parts),
+        caller_(std::move(caller)),
+        terms_(std::move(terms)),
+        work_(std::move(work)),
+        done_(std::move(done)) {}
+
+  void Admit() {
+    caller_.deadline = std::min(caller_.client_deadline, member_.clock->Now() + member_.limits.request_timeout);
+    if (caller_.is_internal) return work_(caller_, std::move(done_));
+    caller_.identity = nullptr;
+    if (absl::Status status = parts_.admission->Admit(caller_, terms_.call_class); !status.ok())
+      return done_(std::move(status));
+    const absl::Status allowed = CheckRights();
+    allowed.ok() ? Limit() : ConfirmRefusal(allowed);
+  }
+
+ private:
+  absl::Status CheckRights() {
+    if (needs_.who == Needs::Who::kAnybody) return absl::OkStatus();
+    // A member that is starting may yet replay the entry that enables authentication.
+    const bool may_skip = member_.audit == nullptr && member_.HasCaughtUp();
+    if (may_skip && !member_.state->may_have_rules()) return absl::OkStatus();
+    book_ = member_.state->auth();
+    if (may_skip && !book_->in_use()) return absl::OkStatus();
+    KEEL_ASSIGN_OR_RETURN(caller_.identity, Identify(parts_, caller_, *book_));
+    return Authorize(*book_, *member_.state, caller_.who(), needs_);
+  }
+
+  // The member catches up with the leader before it refuses, since the login or the grant may have been made through
+  // another member a moment ago.
+  void ConfirmRefusal(const absl::Status& refusal) {
+    // A stranger is not kept waiting for an election.
+    if (refusal == errors::kUserNameEmpty() && member_.node->leader() == raft::kNobody) return Refuse(Phrase(refusal));
+    const Caller waiting{.client_deadline = caller_.client_deadline, .deadline = caller_.deadline};
+    AwaitReadable(member_, waiting, [this, self = shared_from_this()](const absl::Status& readable) {
+      if (!readable.ok()) return Refuse(readable);
+      // Off the threads of Raft: a signature may have to be verified.
+      parts_.readers->Run([this, self] {
+        const absl::Status allowed = CheckRights();
+        allowed.ok() ? Limit() : Refuse(Phrase(allowed));
+      });
+    });
+  }
+
+  // A request that is over a limit of its namespace is refused after a delay.
+  void Limit() {
+    std::optional<NamespaceRates::Refusal> refusal = TakeToken();
+    if (!refusal.has_value()) return Work();
+    if (caller_.timeline != nullptr) caller_.timeline->was_delayed = true;
+    // The client must hear the reason before it gives up.
+    const absl::Time now = member_.clock->Now();
+    parts_.refusals->Add(std::min(refusal->due, now + (caller_.client_deadline - now) / 2), caller_.request_bytes,
+                         std::move(refusal->status), std::bind_front(&RequestGuard::Refuse, shared_from_this()));
+  }
+
+  std::optional<NamespaceRates::Refusal> TakeToken() {
+    // Others name keys only for the audit log.
+    if (needs_.who != Needs::Who::kKeyUser || !member_.state->may_have_rules()) return std::nullopt;
+    const std::shared_ptr<const storage::NamespaceBook> namespaces = member_.state->namespaces();
+    if (namespaces->empty()) return std::nullopt;
+    const absl::Time now = member_.clock->Now();
+    if (auto refusal = parts_.rates->Admit(*namespaces, needs_, now); refusal.has_value() || !needs_.stores)
+      return refusal;
+    auto admitted =
+        parts_.histories->Admit(*member_.state, *namespaces, needs_, static_cast<int64_t>(caller_.request_bytes));
+    if (!admitted.ok()) {
+      parts_.rates->CountAnswer(admitted.status(), now);
+      return NamespaceRates::Refusal{.status = admitted.status(), .due = now + NamespaceRates::kRefusalSpacing};
+    }
+    write_in_flight_ = *std::move(admitted);
+    return std::nullopt;
+  }
+
+  void Refuse(const absl::Status& why) {
+    absl::Status refusal = terms_.check_form ? terms_.check_form(member_.limits) : absl::OkStatus();
+    refusal.Update(why);
+    Answer(std::move(refusal), 0);
+  }
+
+  void Work() {
+    EndStage(member_, caller_.timeline, RequestTimeline::Stage::kAdmit);
+    Done end = [self = shared_from_this()](absl::Status status) { self->End(std::move(status)); };
+    if (absl::Status status = TakeWaiterShare(); !status.ok()) return end(std::move(status));
+    if (const absl::Status status = parts_.admission->AdmitBytes(terms_.stored_bytes); !status.ok()) {
+      return parts_.admission->RefuseBytes(Phrase(status), std::move(end));
+    }
+    work_(caller_, std::move(end));
+  }
+
+  absl::Status TakeWaiterShare() {
+    if (!caller_.waits) return absl::OkStatus();
+    const std::string holder = parts_.shares->HolderOf(caller_.identity.get(), caller_.origin);
+    if (terms_.makes_lease) KEEL_RETURN_IF_ERROR(parts_.shares->leases().Take(holder).status());
+    KEEL_ASSIGN_OR_RETURN(waiter_, parts_.shares->waiters().Take(holder, UnitsFor(caller_.request_bytes)));
+    return absl::OkStatus();
+  }
+
+  void End(absl::Status status) {
+    if (caller_.timeline != nullptr && caller_.timeline->is_handling()) {
+      EndStage(member_, caller_.timeline, RequestTimeline::Stage::kHandle);
+    }
+    const size_t named = needs_.keys.size();
+    const int64_t revision = status.ok() && terms_.examine ? terms_.examine(&needs_) : 0;
+    if (needs_.keys.size() > named) book_ = nullptr;
+    // An error, too, may tell something of the state.
+    if (absl::Status allowed = CheckAgain(); !allowed.ok()) status = std::move(allowed);
+    if (!status.ok()) parts_.rates->CountAnswer(status, member_.clock->Now());
+    if (terms_.source != nullptr) GuardPieces();
+    Answer(std::move(status), revision);
+  }
+
+  // The rights may have changed while a read waited. Apply checks a change, and the hub checks a watcher.
+  absl::Status CheckAgain() const {
+    if (needs_.kind == Needs::Kind::kChange || needs_.creates_watch || needs_.who == Needs::Who::kAnybody)
+      return absl::OkStatus();
+    if (!member_.state->may_have_rules() || book_ == member_.state->auth()) return absl::OkStatus();
+    return Phrase(AuthorizeRunning(parts_, caller_, needs_));
+  }
+
+  void GuardPieces() {
+    terms_.source->next = [self = shared_from_this(),
+                           next = std::move(terms_.source->next)](PieceSource::PieceDone take) {
+      next([self, take = std::move(take)](absl::StatusOr<PieceSource::Piece> piece) mutable {
+        const absl::Status allowed = piece.ok() ? self->CheckAgain() : absl::OkStatus();
+        if (allowed.ok()) return take(std::move(piece));
+        self->Audit(allowed, 0);
+        take(allowed);
+      });
+    };
+  }
+
+  void Answer(absl::Status status, int64_t revision) {
+    Audit(status, revision);
+    if (caller_.timeline != nullptr) {
+      caller_.timeline->identity = caller_.identity;
+      caller_.timeline->revision = revision;
+    }
+    std::exchange(done_, nullptr)(std::move(status));
+  }
+
+  void Audit(const absl::Status& outcome, int64_t revision) const {
+    AuditLog* const log = member_.audit;
+    if (log == nullptr || !log->Wants(needs_, outcome)) return;
+    AuditLog::Decision decision{.caller = caller_.who(),
+                                .address = caller_.origin == nullptr ? "" : caller_.origin->address,
+                                .service = caller_.name.service,
+                                .method = caller_.name.method,
+                                .revision = revision,
+                                .status = outcome};
+    if (needs_.who != Needs::Who::kAnybody) return log->Record(std::move(decision), needs_);
+    // A login. A name that is no user's may be a password in the wrong field.
+    decision.caller.set_proof(auth::Identity::PASSWORD);
+    if (member_.state->auth()->FindUser(needs_.user) != nullptr) decision.caller.set_user(std::string(needs_.user));
+    log->Record(std::move(decision), {});
+  }
+
+  absl::Status Phrase(const absl::Status& status) const {
+    return caller_.name.hides_codes ? AsUnknown(status) : status;
+  }
+
+  const StoreParts& parts_;
+  const Member& member_ = *parts_.member;
+  Caller caller_;
+  RequestTerms terms_;
+  Needs& needs_ = terms_.needs;
+  RequestWork work_;
+  Done done_;
+  std::shared_ptr<const storage::AuthBook> book_;  // The users and roles of the last check. Null if none was needed.
+  std::shared_ptr<void> write_in_flight_;          // See HistoryShares.
+  FairShare::Ticket waiter_;
+};
 
 }  // namespace
 
-std::string HolderOfCall(const ApiBase& base, const RpcHeaders& headers) {
-  return base.shares->HolderOf(Identify(base, headers, *base.member->store->auth()).value_or(nullptr).get(),
-                               headers.origin.get());
+void RunGuarded(const StoreParts& parts, const Caller& caller, RequestTerms terms, RequestWork work, Done done) {
+  std::make_shared<RequestGuard>(parts, caller, std::move(terms), std::move(work), std::move(done))->Admit();
 }
 
-absl::Status AuthorizeRunning(const ApiBase& base, const RpcHeaders& headers, const auth::Identity* identity,
-                              const Needs& needs) {
-  const storage::StateStore& store = *base.member->store;
-  const std::shared_ptr<const storage::AuthBook> book = store.auth();
+std::string HolderOfCall(const StoreParts& parts, const Caller& caller) {
+  return parts.shares->HolderOf(Identify(parts, caller, *parts.member->state->auth()).value_or(nullptr).get(),
+                                caller.origin);
+}
+
+absl::Status AuthorizeRunning(const StoreParts& parts, const Caller& caller, const Needs& needs) {
+  if (caller.is_internal) return absl::OkStatus();
+  const storage::StateStore& state = *parts.member->state;
+  const std::shared_ptr<const storage::AuthBook> book = state.auth();
   if (!book->enabled()) return absl::OkStatus();
-  if (identity != nullptr) return Authorize(*book, store, *identity, needs, CallStage::kRunning);
-  KEEL_ASSIGN_OR_RETURN(const auto found, Identify(base, headers, *book));
-  return Authorize(*book, store, OrNobody(found.get()), needs);
+  if (caller.identity != nullptr) return Authorize(*book, state, *caller.identity, needs, CallStage::kRunning);
+  Caller identified;
+  KEEL_ASSIGN_OR_RETURN(identified.identity, Identify(parts, caller, *book));
+  return Authorize(*book, state, identified.who(), needs);
 }
 
-absl::Status RequestGuard::Decide() {
-  if (needs_.who == Needs::Who::kAnybody) return absl::OkStatus();
-  const Member& member = *base_.member;
-  // A member that is starting may yet replay the entry that enables authentication.
-  const bool may_skip = member.audit == nullptr && member.HasCaughtUp();
-  if (may_skip && !member.store->may_have_rules()) return absl::OkStatus();
-  book_ = member.store->auth();
-  if (may_skip && !book_->in_use()) return absl::OkStatus();
-  KEEL_ASSIGN_OR_RETURN(identity_, Identify(base_, headers_, *book_));
-  return Authorize(*book_, *member.store, OrNobody(identity_.get()), needs_);
-}
-
-void RequestGuard::ConfirmRefusal(const Call& call, absl::Status refusal, Done done) {
-  // A stranger is not kept waiting for an election.
-  if (refusal == UserNameEmpty() && base_.member->node->leader() == raft::kNobody)
-    return done(Phrase(std::move(refusal)));
-  const absl::Time deadline = call.client_deadline;
-  AwaitReadable(*base_.member, call, [this, deadline, done = std::move(done)](absl::Status readable) mutable {
-    if (!readable.ok()) return done(std::move(readable));
-    // Off the threads of Raft: a signature may have to be verified.
-    base_.readers->Run([this, deadline, done = std::move(done)]() mutable {
-      if (absl::Status status = Decide(); !status.ok()) return done(Phrase(std::move(status)));
-      std::optional<NamespaceRates::Refusal> over_limit = TakeToken();
-      if (!over_limit.has_value()) return done(absl::OkStatus());
-      RefuseLater(deadline, *std::move(over_limit), std::move(done));
-    });
-  });
-}
-
-std::optional<NamespaceRates::Refusal> RequestGuard::TakeToken() {
-  // Others name keys only for the audit log.
-  if (needs_.who != Needs::Who::kKeyUser || !base_.member->store->may_have_rules()) return std::nullopt;
-  const std::shared_ptr<const storage::NamespaceBook> namespaces = base_.member->store->namespaces();
-  if (namespaces->empty()) return std::nullopt;
-  const absl::Time now = base_.member->clock->Now();
-  if (auto refusal = base_.rates->Admit(*namespaces, needs_, now); refusal.has_value() || !needs_.stores)
-    return refusal;
-  auto admitted =
-      base_.histories->Admit(*base_.member->store, *namespaces, needs_, static_cast<int64_t>(request_bytes_));
-  if (!admitted.ok()) {
-    base_.rates->CountAnswer(admitted.status(), now);
-    return NamespaceRates::Refusal{.status = admitted.status(), .due = now + NamespaceRates::kRefusalSpacing};
-  }
-  write_in_flight_ = *std::move(admitted);
-  return std::nullopt;
-}
-
-void RequestGuard::RefuseLater(absl::Time client_deadline, NamespaceRates::Refusal refusal, Done done) const {
-  // The client must hear the reason before it gives up.
-  const absl::Time now = base_.member->clock->Now();
-  const absl::Time due = std::min(refusal.due, now + (client_deadline - now) / 2);
-  base_.refusals->Add(due, request_bytes_, std::move(refusal.status), std::move(done));
-}
-
-absl::Status RequestGuard::CheckAgain() {
-  if (needs_.kind == Needs::Kind::kChange || needs_.who == Needs::Who::kAnybody) return absl::OkStatus();
-  const storage::StateStore& store = *base_.member->store;
-  if (!store.may_have_rules() || book_ == store.auth()) return absl::OkStatus();
-  return Phrase(AuthorizeRunning(base_, headers_, identity_.get(), needs_));
-}
-
-void RequestGuard::Reveals(std::string_view key) {
-  needs_.keys.push_back({Access::kRead, key});
-  book_ = nullptr;
-}
-
-void RequestGuard::Audit(const absl::Status& outcome, int64_t revision) const {
-  AuditLog* const log = base_.member->audit;
-  if (log == nullptr || !log->Wants(needs_, outcome)) return;
-  AuditLog::Decision decision{.caller = OrNobody(identity_.get()),
-                              .address = headers_.origin == nullptr ? "" : headers_.origin->address,
-                              .service = name_.service,
-                              .method = name_.method,
-                              .revision = revision,
-                              .status = outcome};
-  if (needs_.who != Needs::Who::kAnybody) return log->Record(std::move(decision), needs_);
-  // A login. A name that is no user's may be a password in the wrong field.
-  decision.caller.set_proof(auth::Identity::PASSWORD);
-  if (base_.member->store->auth()->FindUser(needs_.user) != nullptr) decision.caller.set_user(std::string(needs_.user));
-  log->Record(std::move(decision), {});
-}
-
-absl::Status RequestGuard::Phrase(absl::Status status) const {
-  return name_.hides_codes ? AsUnknown(status) : std::move(status);
+absl::Status AsUnknown(const absl::Status& status) {
+  if (status.ok() || storage::IsOverLimit(status)) return status;
+  absl::Status unknown = absl::UnknownError(status.message());
+  status.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) { unknown.SetPayload(url, payload); });
+  return unknown;
 }
 
 }  // namespace keel::server

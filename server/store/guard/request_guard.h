@@ -1,73 +1,59 @@
 #pragma once
 
-// The choke point. The wrappers that register a method (rpc_call.h, stream_handler.h) pass every parsed request through
-// a guard before its handler sees it, whatever transport it came by.
+// Every request passes here: admission, rights, rates and shares before its work, and rights and audit after it.
 
-#include <cstdint>
+#include <functional>
 #include <memory>
-#include <optional>
-
-#include "server/store/guard/namespace_rates.h"
-#include "server/store/rights/authorize.h"
-#include "server/store/store_parts.h"
-#include "server/transport/rpc/rpc_headers.h"
+#include <string>
+#include <type_traits>
+#include <utility>
+#include "server/store/handlers.h"
 
 namespace keel::server {
 
-// Of one request. Thread-compatible.
-class RequestGuard {
- public:
-  // `base`, `headers` and the request of `needs` outlive it.
-  RequestGuard(const ApiBase* base, RpcName name, const RpcHeaders* headers, Needs needs)
-      : base_(*base), name_(name), headers_(*headers), needs_(std::move(needs)) {}
-
-  // Calls done(status) once: at once when this member's state allows the request. Before a refusal the member catches
-  // up with the leader, since the login or the grant may have been made through another member a moment ago. A
-  // request that is allowed but over a rate limit of a namespace is refused after a delay.
-  template <typename Then>
-  void Check(const Call& call, size_t request_bytes, Then done) {
-    request_bytes_ = request_bytes;
-    absl::Status status = Decide();
-    if (!status.ok()) return ConfirmRefusal(call, std::move(status), std::move(done));
-    std::optional<NamespaceRates::Refusal> refusal = TakeToken();
-    if (!refusal.has_value()) return done(std::move(status));
-    RefuseLater(call.client_deadline, *std::move(refusal), std::move(done));
-  }
-
-  // Before the answer to a read leaves: the rights may have changed while the read waited.
-  absl::Status CheckAgain();
-  // The answer names `key`, which the request did not. `key` outlives the guard.
-  void Reveals(std::string_view key);
-
-  void Audit(const absl::Status& outcome, int64_t revision = 0) const;
-
-  // Null: nobody has said who calls.
-  const std::shared_ptr<const auth::Identity>& identity() const { return identity_; }
-  const Needs& needs() const { return needs_; }
-
- private:
-  absl::Status Decide();
-  void ConfirmRefusal(const Call& call, absl::Status refusal, Done done);
-  std::optional<NamespaceRates::Refusal> TakeToken();
-  void RefuseLater(absl::Time client_deadline, NamespaceRates::Refusal refusal, Done done) const;
-  // In the form that the service has for errors.
-  absl::Status Phrase(absl::Status status) const;
-
-  const ApiBase& base_;
-  const RpcName name_;
-  const RpcHeaders& headers_;
-  Needs needs_;
-  size_t request_bytes_ = 0;
-  std::shared_ptr<const storage::AuthBook> book_;  // Of the last decision; null: none was needed.
-  std::shared_ptr<const auth::Identity> identity_;
-  std::shared_ptr<void> write_in_flight_;  // See HistoryShares.
+// What the guard must know of a request. It refers to the request and its response.
+struct RequestTerms {
+  Needs needs;
+  CallClass call_class = CallClass::kOrdinary;
+  int64_t stored_bytes = 0;  // They must fit in the quota.
+  bool makes_lease = false;  // A waiter needs a lease of its own.
+  // Returns what is wrong with the request's form, which is reported before a lack of rights.
+  std::function<absl::Status(const Limits&)> check_form = nullptr;
+  // Adds the keys that only the response names, and returns the response's revision or 0.
+  std::function<int64_t(Needs*)> examine = nullptr;
+  PieceSource* source = nullptr;  // If the response is one, the rights are checked again before each piece.
 };
 
-// Returns whose share a call with these headers uses (ClientShares).
-std::string HolderOfCall(const ApiBase& base, const RpcHeaders& headers);
+template <typename Request, typename Response>
+RequestTerms TermsOf(Needs&& needs, const Request& request, Response* response) {
+  RequestTerms terms{.needs = std::move(needs), .call_class = ClassOf(request)};
+  terms.check_form = [&request](const Limits& limits) { return CheckForm(request, limits); };
+  terms.examine = [=]([[maybe_unused]] Needs* revealed) -> int64_t {
+    if constexpr (requires { response->keys(); }) {
+      for (const std::string& key : response->keys()) revealed->keys.push_back({Access::kRead, key});
+    }
+    if constexpr (requires { response->header(); }) return response->header().revision();
+    if constexpr (requires { response->response; }) return response->response.header().revision();
+    if constexpr (requires { response->revision(); }) return response->revision();
+    return 0;
+  };
+  if constexpr (std::is_base_of_v<PieceSource, Response>) terms.source = response;
+  return terms;
+}
 
-// Whether the client of a stream, known as `identity` (null: not yet), has these rights now.
-absl::Status AuthorizeRunning(const ApiBase& base, const RpcHeaders& headers, const auth::Identity* identity,
-                              const Needs& needs);
+// Carries a request out. The caller now has its identity and its deadline.
+using RequestWork = absl::AnyInvocable<void(const Caller&, Done)>;
+
+// Implements Store::Guard().
+void RunGuarded(const StoreParts& parts, const Caller& caller, RequestTerms terms, RequestWork work, Done done);
+
+// Returns whose share the caller uses (ClientShares).
+std::string HolderOfCall(const StoreParts& parts, const Caller& caller);
+
+// Checks whether a caller whose request or stream is under way has these rights now.
+absl::Status AuthorizeRunning(const StoreParts& parts, const Caller& caller, const Needs& needs);
+
+// Takes the code from an error, as RpcName::hides_codes asks. A refusal for a limit of a namespace keeps it.
+absl::Status AsUnknown(const absl::Status& status);
 
 }  // namespace keel::server

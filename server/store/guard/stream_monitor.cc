@@ -3,9 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/thread_name.h"
+#include "base/errors.h"
 #include "base/timed_wait.h"
-#include "server/cluster/stopped.h"
 
 namespace keel::server {
 namespace {
@@ -25,7 +24,7 @@ StreamMonitor::~StreamMonitor() { Stop(); }
 
 void StreamMonitor::Start() {
   leader_seen_ = member_->clock->Now();
-  thread_ = std::thread([this] { Run(); });
+  job_.Start();
 }
 
 void StreamMonitor::Stop() {
@@ -34,8 +33,9 @@ void StreamMonitor::Stop() {
     if (stopping_) return;
     stopping_ = true;
   }
-  if (thread_.joinable()) thread_.join();
-  for (const auto& stream : Streams(/*only_requiring_leader=*/false)) stream->End(ServerStopped());
+  job_.Stop();
+  for (Wait& wait : std::exchange(waits_, {})) wait.done(errors::kStopped());  // Nobody adds to it any more.
+  for (const auto& stream : Streams(/*only_requiring_leader=*/false)) stream->End(errors::kStopped());
   if (WaitForNone()) return;
   for (const auto& stream : Streams(/*only_requiring_leader=*/false)) stream->Abort();
   WaitForNone();
@@ -56,7 +56,7 @@ StreamMonitor::Id StreamMonitor::Add(std::weak_ptr<OpenStream> stream, bool requ
     if (stopping_) late = stream.lock();
     streams_.emplace(id, Entry{std::move(stream), requires_leader});
   }
-  if (late != nullptr) late->End(ServerStopped());
+  if (late != nullptr) late->End(errors::kStopped());
   return id;
 }
 
@@ -65,38 +65,23 @@ void StreamMonitor::Remove(Id id) {
   streams_.erase(id);
 }
 
-void StreamMonitor::Poll(Call call, absl::AnyInvocable<bool()> reached, Done done) {
+void StreamMonitor::Poll(Caller caller, absl::AnyInvocable<bool()> reached, Done done) {
   {
     absl::MutexLock lock(&mu_);
     if (!stopping_) {
-      waits_.push_back({std::move(call), std::move(reached), std::move(done)});
-      return;
+      waits_.push_back({std::move(caller), std::move(reached), std::move(done)});
+      return job_.Wake();
     }
   }
-  done(ServerStopped());
+  done(errors::kStopped());
 }
 
-void StreamMonitor::Run() {
-  NameThread("streams");
-  bool stopping = false;
-  while (!stopping) {
-    if (on_tick_) on_tick_();
-    CheckLeader();
-    CheckWaits();
-    absl::MutexLock lock(&mu_);
-    if (waits_.empty()) {
-      AwaitFor(&mu_, absl::Condition(this, &StreamMonitor::HasWork), interval_);
-    } else {
-      AwaitFor(&mu_, absl::Condition(&stopping_), kPollInterval);
-    }
-    stopping = stopping_;
-  }
-  std::vector<Wait> waits;
-  {
-    absl::MutexLock lock(&mu_);
-    waits.swap(waits_);
-  }
-  for (Wait& wait : waits) wait.done(ServerStopped());
+absl::Duration StreamMonitor::Step() {
+  if (on_tick_) on_tick_();
+  CheckLeader();
+  CheckWaits();
+  absl::MutexLock lock(&mu_);
+  return waits_.empty() ? interval_ : kPollInterval;
 }
 
 void StreamMonitor::CheckLeader() {
@@ -109,7 +94,7 @@ void StreamMonitor::CheckLeader() {
   }
   if (now - leader_seen_ < leaderless_max_) return;
   for (const auto& stream : Streams(/*only_requiring_leader=*/!is_spared)) {
-    stream->End(absl::UnavailableError("etcdserver: no leader"));
+    stream->End(errors::kNoLeader());
   }
 }
 
@@ -123,9 +108,9 @@ void StreamMonitor::CheckWaits() {
   for (Wait& wait : waits) {
     if (wait.reached()) {
       wait.done(absl::OkStatus());
-    } else if (wait.call.is_cancelled()) {
+    } else if (wait.caller.is_cancelled()) {
       wait.done(absl::CancelledError("context canceled"));
-    } else if (member_->clock->Now() >= wait.call.client_deadline) {
+    } else if (member_->clock->Now() >= wait.caller.client_deadline) {
       wait.done(absl::DeadlineExceededError("context deadline exceeded"));
     } else {
       remaining.push_back(std::move(wait));

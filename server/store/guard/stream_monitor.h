@@ -2,12 +2,11 @@
 
 // Knows every open stream, so that the server can end them: when it stops, and, for callers that require a leader, when
 // there has been none for three election timeouts (docs/protocol.md, "Transport"); for all, when the cluster has gone
-// on without this member for as long. Its thread also watches over waits that have no event of their own.
+// on without this member for as long. Its job also watches over waits that have no event of their own.
 
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <thread>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -16,6 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
+#include "base/job.h"
 #include "server/store/caller.h"
 #include "server/store/member.h"
 
@@ -34,12 +34,12 @@ class OpenStream {
 // Thread-safe.
 class StreamMonitor {
  public:
-  // `member` outlives it. `on_tick` runs on the monitor's thread at each check.
+  // `member` outlives it. `on_tick` runs in the monitor's job at each check.
   StreamMonitor(const Member* member, absl::Duration election_timeout, std::function<void()> on_tick);
   ~StreamMonitor();
 
   void Start();
-  // Ends every stream with "etcdserver: server stopped", and aborts those that are still open after half a second;
+  // Ends every stream with errors::kStopped, and aborts those that are still open after half a second;
   // streams added later are ended at once. Waits in Poll() end the same way. Idempotent, blocks.
   void Stop();
 
@@ -49,9 +49,9 @@ class StreamMonitor {
   void Remove(Id id);
 
   // `done` gets OK when `reached` has become true, kDeadlineExceeded "context deadline exceeded" at
-  // call.client_deadline, kCancelled "context canceled" when the caller has gone, or kUnavailable "etcdserver: server
-  // stopped". Both run on the monitor's thread, `reached` every few milliseconds.
-  void Poll(Call call, absl::AnyInvocable<bool()> reached, Done done);
+  // caller.client_deadline, kCancelled "context canceled" when the caller has gone, or kUnavailable errors::kStopped.
+  // Both run in the monitor's job, `reached` every few milliseconds.
+  void Poll(Caller caller, absl::AnyInvocable<bool()> reached, Done done);
 
  private:
   struct Entry {
@@ -59,17 +59,16 @@ class StreamMonitor {
     bool requires_leader = false;
   };
   struct Wait {
-    Call call;
+    Caller caller;
     absl::AnyInvocable<bool()> reached;
     Done done;
   };
 
-  void Run();
+  absl::Duration Step();
   void CheckLeader();
   void CheckWaits();
   bool WaitForNone();  // False: some streams are still there after the grace time.
   std::vector<std::shared_ptr<OpenStream>> Streams(bool only_requiring_leader);
-  bool HasWork() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return stopping_ || !waits_.empty(); }
 
   const Member* const member_;
   const absl::Duration leaderless_max_;
@@ -82,8 +81,8 @@ class StreamMonitor {
   Id next_id_ ABSL_GUARDED_BY(mu_) = 1;
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
 
-  absl::Time leader_seen_;  // Owned by the thread.
-  std::thread thread_;
+  absl::Time leader_seen_;  // Owned by the job.
+  Job job_{"streams", [this] { return Step(); }};
 };
 
 }  // namespace keel::server

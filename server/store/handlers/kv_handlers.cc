@@ -1,13 +1,16 @@
-#include "server/store/handlers/kv_handlers.h"
-
 #include <algorithm>
 #include <utility>
 
 #include "server/store/apply/request_check.h"
 #include "server/store/apply/txn_evaluator.h"
+#include "server/store/handlers.h"
 #include "server/store/metrics.h"
 #include "server/store/read/budgeted_read.h"
 #include "server/store/read/large_range.h"
+#include "server/store/read/range_pager.h"
+#include "server/store/read/reply_budget.h"
+#include "server/store/read/wire_reply.h"
+#include "server/store/store_parts.h"
 
 namespace keel::server {
 namespace {
@@ -16,29 +19,32 @@ enum class ReadSize { kPoint, kMany };
 
 // Calls attempt(share) until the reply has its memory. The caller may be a thread of Raft or of the connections, which
 // must not wait for a disk: all but point reads move to a reader, and point reads too while they need the disk.
-void ReadState(const ApiBase& base, const Call& call, ReadSize size, Done done, ReadAttempt attempt) {
-  const Clock& clock = *base.member->clock;
-  if (const absl::Time begin = clock.Now(); size == ReadSize::kPoint && base.points->MayRunHere(begin)) {
-    ReadWithinBudget(base, call, std::move(attempt), std::move(done));
-    return base.points->Ran(begin, clock.Now());
+void ReadState(const StoreParts& parts, const Caller& caller, ReadSize size, Done done, ReadAttempt attempt) {
+  const Clock& clock = *parts.member->clock;
+  if (const absl::Time begin = clock.Now(); size == ReadSize::kPoint && parts.points->MayRunHere(begin)) {
+    ReadWithinBudget(parts, caller, std::move(attempt), std::move(done));
+    return parts.points->Ran(begin, clock.Now());
   }
-  base.readers->Run([&base, call, done = std::move(done), attempt = std::move(attempt)]() mutable {
-    EndStage(*base.member, call.timeline, RequestTimeline::Stage::kQueue);
-    if (IsTooLate(base, call)) return done(ReadError(absl::DeadlineExceededError(""), call));
-    ReadWithinBudget(base, call, std::move(attempt), std::move(done));
+  parts.readers->Run([&parts, caller, done = std::move(done), attempt = std::move(attempt)]() mutable {
+    EndStage(*parts.member, caller.timeline, RequestTimeline::Stage::kQueue);
+    if (IsTooLate(parts, caller)) return done(ReadError(absl::DeadlineExceededError(""), caller));
+    ReadWithinBudget(parts, caller, std::move(attempt), std::move(done));
   });
 }
 
-// ReadState() once `call` may see the state: at once for a serializable read of a member that has caught up, else after
-// the read gate. `attempt` keeps its own type until then, which saves an allocation that another thread would free.
+// ReadState() once `caller` may see the state: at once for a serializable read of a member that has caught up, else
+// after the read gate. `attempt` keeps its own type until then, which saves an allocation that another thread would
+// free.
 template <typename Attempt>
-void WhenReadable(const ApiBase& base, const Call& call, bool serializable, ReadSize size, Done done, Attempt attempt) {
-  auto read = [&base, call, size, done = std::move(done), attempt = std::move(attempt)](absl::Status status) mutable {
+void WhenReadable(const StoreParts& parts, const Caller& caller, bool serializable, ReadSize size, Done done,
+                  Attempt attempt) {
+  auto read = [&parts, caller, size, done = std::move(done),
+               attempt = std::move(attempt)](absl::Status status) mutable {
     if (!status.ok()) return done(std::move(status));
-    ReadState(base, call, size, std::move(done), std::move(attempt));
+    ReadState(parts, caller, size, std::move(done), std::move(attempt));
   };
-  if (serializable) return AwaitCaughtUp(*base.member, call, std::move(read));
-  AwaitReadable(*base.member, call, std::move(read));
+  if (serializable) return AwaitCaughtUp(*parts.member, caller, std::move(read));
+  AwaitReadable(*parts.member, caller, std::move(read));
 }
 
 ReadSize SizeOf(const etcdserverpb::RangeRequest& request) {
@@ -74,20 +80,21 @@ absl::Status CheckStreamable(const etcdserverpb::RangeRequest& request) {
 
 }  // namespace
 
-void KvHandlers::Range(const Call& call, const etcdserverpb::RangeRequest& request, WireReply* reply, Done done) const {
+void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::RangeRequest& request, WireReply* reply,
+            Done done) {
   if (auto status = CheckRange(request); !status.ok()) return done(std::move(status));
-  const Member* member = base_->member;
-  const bool in_parts = MaySendInParts(call, request);
+  const Member* member = parts.member;
+  const bool in_parts = MaySendInParts(caller, request);
   if (in_parts) {
     // A read that succeeds without even a header has outgrown its share.
-    done = [base = base_, call, &request, reply, done = std::move(done)](absl::Status status) mutable {
+    done = [parts = &parts, caller, &request, reply, done = std::move(done)](absl::Status status) mutable {
       if (!status.ok() || reply->size() > 0) return done(std::move(status));
-      ReadLargeRange(base, call, request, reply, std::move(done));
+      ReadLargeRange(parts, caller, request, reply, std::move(done));
     };
   }
-  WhenReadable(*base_, call, request.serializable(), SizeOf(request), std::move(done),
+  WhenReadable(parts, caller, request.serializable(), SizeOf(request), std::move(done),
                [member, &request, reply, in_parts](const std::shared_ptr<ReplyShare>& share) -> absl::Status {
-                 const storage::ReadView view = member->store->View();
+                 const storage::ReadView view = member->state->View();
                  etcdserverpb::ResponseHeader header;
                  member->FillHeader(view.revision().value(), &header);
                  *reply = WireReply(share);
@@ -103,50 +110,69 @@ void KvHandlers::Range(const Call& call, const etcdserverpb::RangeRequest& reque
                });
 }
 
-absl::StatusOr<std::shared_ptr<RangePager>> KvHandlers::RangeStream(const Call& call,
-                                                                    const etcdserverpb::RangeRequest& request) const {
-  if (auto status = CheckRange(request); !status.ok()) return status;
-  if (auto status = CheckStreamable(request); !status.ok()) return status;
+void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::RangeRequest& request,
+            PieceSource* source, Done done) {
+  if (auto status = CheckRange(request); !status.ok()) return done(std::move(status));
+  if (auto status = CheckStreamable(request); !status.ok()) return done(std::move(status));
+  // Pieces are cut in the order of the keys. A range in another order is one piece, and may take what a reply may.
+  if (request.sort_target() != etcdserverpb::RangeRequest::KEY) {
+    source->next = [&parts, caller, &request](PieceSource::PieceDone take) {
+      const auto reply = std::make_shared<WireReply>();
+      Handle(parts, caller, request, reply.get(), [reply, take = std::move(take)](absl::Status status) mutable {
+        if (!status.ok()) return take(std::move(status));
+        reply->WrapInPiece();
+        take(PieceSource::Piece{.message = std::move(*reply).ToPayload(), .last = true});
+      });
+    };
+    return done(absl::OkStatus());
+  }
   RangePager::Options options;
-  options.piece_bytes = std::min(base_->member->limits.request_bytes_max, base_->replies->options().request_bytes);
-  return std::make_shared<RangePager>(base_, options, call, request);
+  options.piece_bytes = std::min(parts.member->limits.request_bytes_max, parts.replies->options().request_bytes);
+  source->next = [pager = std::make_shared<RangePager>(&parts, options, caller, request)](PieceSource::PieceDone take) {
+    pager->Next([take = std::move(take)](absl::StatusOr<RangePager::Piece> piece) mutable {
+      if (!piece.ok()) return take(std::move(piece).status());
+      take(PieceSource::Piece{.message = std::move(piece->reply).ToPayload(), .last = piece->last});
+    });
+  };
+  done(absl::OkStatus());
 }
 
-void KvHandlers::Put(const Call& call, const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response,
-                     Done done) const {
-  if (auto status = base_->admission->AdmitBytes(QuotaCost(request)); !status.ok()) {
-    return base_->admission->RefuseBytes(std::move(status), std::move(done));
+void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::PutRequest& request,
+            etcdserverpb::PutResponse* response, Done done) {
+  if (auto status = parts.admission->AdmitBytes(QuotaCost(request)); !status.ok()) {
+    return parts.admission->RefuseBytes(std::move(status), std::move(done));
   }
   if (auto status = CheckPut(request); !status.ok()) return done(std::move(status));
   command::Command command;
   *command.mutable_put() = request;
-  Propose(*base_->member, call, std::move(command), response, std::move(done));
+  Propose(*parts.member, caller, std::move(command), response, std::move(done));
 }
 
-void KvHandlers::DeleteRange(const Call& call, const etcdserverpb::DeleteRangeRequest& request,
-                             etcdserverpb::DeleteRangeResponse* response, Done done) const {
+void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::DeleteRangeRequest& request,
+            etcdserverpb::DeleteRangeResponse* response, Done done) {
   if (auto status = CheckDeleteRange(request); !status.ok()) return done(std::move(status));
   command::Command command;
   *command.mutable_delete_range() = request;
-  Propose(*base_->member, call, std::move(command), response, std::move(done));
+  Propose(*parts.member, caller, std::move(command), response, std::move(done));
 }
 
-void KvHandlers::Txn(const Call& call, const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse* response,
-                     Done done, std::shared_ptr<ReplyShare>* held) const {
-  if (auto status = base_->admission->AdmitBytes(QuotaCost(request)); !status.ok()) {
-    return base_->admission->RefuseBytes(std::move(status), std::move(done));
+void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::TxnRequest& request, TxnReply* reply,
+            Done done) {
+  etcdserverpb::TxnResponse* const response = &reply->response;
+  if (auto status = parts.admission->AdmitBytes(QuotaCost(request)); !status.ok()) {
+    return parts.admission->RefuseBytes(std::move(status), std::move(done));
   }
-  if (auto status = CheckTxn(request, base_->member->limits.txn_ops_max); !status.ok()) return done(std::move(status));
+  if (auto status = CheckTxn(request, parts.member->limits.txn_ops_max); !status.ok()) return done(std::move(status));
   if (!IsReadOnly(request)) {
     command::Command command;
     *command.mutable_txn() = request;
-    return Propose(*base_->member, call, std::move(command), response, std::move(done));
+    return Propose(*parts.member, caller, std::move(command), response, std::move(done));
   }
-  const Member* member = base_->member;
+  const Member* member = parts.member;
   const absl::Time asked = member->clock->Now();
-  WhenReadable(*base_, call, IsSerializable(request), SizeOf(request), std::move(done),
-               [member, asked, &request, response, held](const std::shared_ptr<ReplyShare>& share) -> absl::Status {
-                 const storage::ReadView view = member->store->View();
+  WhenReadable(parts, caller, IsSerializable(request), SizeOf(request), std::move(done),
+               [member, asked, &request, response, reply](const std::shared_ptr<ReplyShare>& share) -> absl::Status {
+                 const storage::ReadView view = member->state->View();
                  const BudgetedReader reader(&view, share.get());
                  const absl::Status status = EvaluateReadOnly(request, reader, response);
                  // Else it has yet to find its memory.
@@ -158,35 +184,35 @@ void KvHandlers::Txn(const Call& call, const etcdserverpb::TxnRequest& request, 
                    return status;
                  }
                  member->FillHeader(view.revision().value(), response->mutable_header());
-                 if (held != nullptr) *held = share;
+                 reply->share = share;
                  return absl::OkStatus();
                });
 }
 
-void KvHandlers::Compact(const Call& call, const etcdserverpb::CompactionRequest& request,
-                         etcdserverpb::CompactionResponse* response, Done done) const {
+void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::CompactionRequest& request,
+            etcdserverpb::CompactionResponse* response, Done done) {
   command::Command command;
   *command.mutable_compaction() = request;
   if (!request.physical()) {
-    return Propose(*base_->member, call, std::move(command), response, std::move(done));
+    return Propose(*parts.member, caller, std::move(command), response, std::move(done));
   }
   // The answer waits for the space to be free, also when the revision had been compacted before: that compaction may
   // still be running.
   const storage::Revision revision{request.revision()};
-  auto compacted = [base = base_, call, revision, done = std::move(done)](absl::Status status) mutable {
-    const storage::StateStore* store = base->member->store;
+  auto compacted = [parts = &parts, caller, revision, done = std::move(done)](absl::Status status) mutable {
+    const storage::StateStore* store = parts->member->state;
     const storage::Revision target = store->compact_revision();
     const bool was_compacted = absl::IsOutOfRange(status) && revision <= target;
     if (!status.ok() && !was_compacted) return done(std::move(status));
-    base->monitor->Poll(
-        call, [store, target] { return store->compacted_physically() >= target; },
-        [base, timeline = call.timeline, status = std::move(status),
+    parts->monitor->Poll(
+        caller, [store, target] { return store->compacted_physically() >= target; },
+        [parts, timeline = caller.timeline, status = std::move(status),
          done = std::move(done)](absl::Status waited) mutable {
-          EndStage(*base->member, timeline, RequestTimeline::Stage::kCompaction);
+          EndStage(*parts->member, timeline, RequestTimeline::Stage::kCompaction);
           done(waited.ok() ? std::move(status) : std::move(waited));
         });
   };
-  Propose(*base_->member, call, std::move(command), response, std::move(compacted));
+  Propose(*parts.member, caller, std::move(command), response, std::move(compacted));
 }
 
 }  // namespace keel::server

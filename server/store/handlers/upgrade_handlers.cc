@@ -1,14 +1,16 @@
-#include "server/store/handlers/upgrade_handlers.h"
-
 #include <algorithm>
 #include <utility>
 #include <vector>
 
+#include "base/errors.h"
 #include "base/status_macros.h"
 #include "base/version.h"
 #include "server/cluster/versions/version_keeper.h"
 #include "server/store/apply/namespace_commands.h"
+#include "server/store/guard/request_guard.h"
+#include "server/store/handlers.h"
 #include "server/store/rights/auth_errors.h"
+#include "server/store/store_parts.h"
 #include "storage/state/auth_book.h"
 
 namespace keel::server {
@@ -35,10 +37,10 @@ absl::StatusOr<DowngradePlan> PlanDowngrade(const DowngradeRequest& request, std
     return DowngradePlan{.version = OwnVersion(), .target = 0};
   }
   const std::optional<uint32_t> target = ParseVersion(request.version());
-  if (!target.has_value()) return absl::InvalidArgumentError("etcdserver: wrong downgrade target version format");
+  if (!target.has_value()) return errors::kMalformedVersion();
   const bool enable = request.action() == DowngradeRequest::ENABLE;
   if (*target + 1 == protocol) {
-    if (enable) return absl::UnimplementedError("etcdserver: downgrades are not supported by this release");
+    if (enable) return errors::kProtocolDowngrade();
     return DowngradePlan{.version = protocol};
   }
   KEEL_RETURN_IF_ERROR(CheckDowngrade(members, *target));
@@ -52,7 +54,7 @@ absl::StatusOr<DowngradePlan> PlanDowngrade(const DowngradeRequest& request, std
 void CarryOutDowngrade(const Member& member, absl::Time deadline, const DowngradePlan& plan,
                        etcdserverpb::DowngradeResponse* response, Done done) {
   response->set_version(FormatVersion(plan.version));
-  member.FillHeader(member.store->current_revision().value(), response->mutable_header());
+  member.FillHeader(member.state->current_revision().value(), response->mutable_header());
   if (!plan.target.has_value()) return done(absl::OkStatus());
   command::VersionChange change;
   change.set_downgrade_target(*plan.target);
@@ -64,30 +66,33 @@ void CarryOutDowngrade(const Member& member, absl::Time deadline, const Downgrad
 
 }  // namespace
 
-void HandleDowngrade(const Member& member, const Call& call, const DowngradeRequest& request,
-                     etcdserverpb::DowngradeResponse* response, Done done) {
+void Handle(const StoreParts& parts, const Caller& caller, const DowngradeRequest& request,
+            etcdserverpb::DowngradeResponse* response, Done done) {
+  const Member& member = *parts.member;
   if (!DowngradeRequest::DowngradeAction_IsValid(request.action())) {
-    return done(absl::UnknownError("etcdserver: unknown method"));
+    return done(AsUnknown(errors::kUnknownCommand()));
   }
-  VersionKeeper::SurveyDone decide = [&member, &request, response, deadline = call.deadline, done = std::move(done)](
+  VersionKeeper::SurveyDone decide = [&member, &request, response, deadline = caller.deadline, done = std::move(done)](
                                          const absl::StatusOr<std::vector<MemberVersion>>& members) mutable {
     if (!members.ok()) return done(members.status());
-    const absl::StatusOr<DowngradePlan> plan = PlanDowngrade(request, *members, *member.store);
+    const absl::StatusOr<DowngradePlan> plan = PlanDowngrade(request, *members, *member.state);
     if (!plan.ok()) return done(plan.status());
     CarryOutDowngrade(member, deadline, *plan, response, std::move(done));
   };
-  AwaitReadable(member, call, [&member, decide = std::move(decide)](const absl::Status& readable) mutable {
+  AwaitReadable(member, caller, [&member, decide = std::move(decide)](const absl::Status& readable) mutable {
     if (!readable.ok()) return decide(readable);
     member.versions->Survey(std::move(decide));
   });
 }
 
-void HandleUpgradeStatus(const Member& member, api::UpgradeStatusResponse* response, Done done) {
+void Handle(const StoreParts& parts, const Caller&, const api::UpgradeStatusRequest&,
+            api::UpgradeStatusResponse* response, Done done) {
+  const Member& member = *parts.member;
   member.versions->Survey(
       [&member, response, done = std::move(done)](const absl::StatusOr<std::vector<MemberVersion>>& members) mutable {
         if (!members.ok()) return done(members.status());
         DescribeUpgrade(*members, response);
-        member.FillHeader(member.store->current_revision().value(), response->mutable_header());
+        member.FillHeader(member.state->current_revision().value(), response->mutable_header());
         done(absl::OkStatus());
       });
 }

@@ -5,7 +5,6 @@
 #include <cmath>
 #include <deque>
 #include <optional>
-#include <thread>
 #include <utility>
 #include <variant>
 
@@ -16,11 +15,9 @@
 #include "absl/synchronization/mutex.h"
 #include "absl/types/span.h"
 #include "base/check.h"
+#include "base/errors.h"
+#include "base/job.h"
 #include "base/log.h"
-#include "base/thread_name.h"
-#include "base/timed_wait.h"
-#include "server/cluster/stopped.h"
-#include "server/recipes/services/service_guard.h"
 #include "server/store/lease/lease_call.h"
 #include "server/store/lease/lease_table.h"
 #include "server/store/lease/renewal_quorum.h"
@@ -38,12 +35,9 @@ constexpr size_t kForwardsMax = 16;                               // In flight.
 constexpr size_t kRenewalsPerForwardMax = 1000;
 constexpr size_t kCheckpointsPerEntryMax = 1000;
 
-absl::Status NotLeader() { return absl::UnavailableError("etcdserver: not leader"); }
-absl::Status TimedOut() { return absl::UnavailableError("etcdserver: request timed out"); }
-
 bool Applied(const absl::StatusOr<ApplyResult>& result) { return result.ok() && result->status.ok(); }
 
-// Everything is decided on one thread, which takes what has queued since it last looked: so renewals that arrive while
+// Everything is decided by one job, which takes what has queued since it last looked: so renewals that arrive while
 // a quorum is asked, or while the leader is, travel together the next time. What the decisions ask of others is done
 // without the lock, as are completions.
 class LeaseKeeperImpl final : public LeaseKeeper {
@@ -54,11 +48,6 @@ class LeaseKeeperImpl final : public LeaseKeeper {
         clock_(clock),
         store_(store),
         memory_(self, clock, store),
-        guard_(store,
-               [this](storage::LeaseId id) {
-                 absl::MutexLock lock(&mutex_);
-                 return table_.Find(id, clock_->Now());
-               }),
         state_loaded_(clock->Now()),
         table_(options.checkpoint_interval) {}
   ~LeaseKeeperImpl() override { Stop(); }
@@ -70,33 +59,28 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     memory_.Attach(node);
   }
 
+  void SetExpiryHook(ExpiryHook* hook) override { hook_ = hook; }
+
   void Start() override {
     KEEL_CHECK(node_ != nullptr) << "Start before Attach";
-    if (options_.drive == Drive::kThread) worker_ = std::thread([this] { Run(); });
+    job_.Start();
   }
 
   void Stop() override {
     {
       absl::MutexLock lock(&mutex_);
       stopping_ = true;
-      Wake();
     }
-    if (worker_.joinable()) worker_.join();
+    job_.Stop();
     Actions actions;
     {
       absl::MutexLock lock(&mutex_);
       const std::vector<LeaseCallPtr> open(open_.begin(), open_.end());
-      for (const LeaseCallPtr& call : open) Finish(call, ServerStopped(), &actions);
+      for (const LeaseCallPtr& call : open) Finish(call, errors::kStopped(), &actions);
       queued_.clear();
       ending_.clear();
     }
     for (Action& action : actions) action();
-  }
-
-  bool Poll() override {
-    if (Turn()) Promote();
-    absl::MutexLock lock(&mutex_);
-    return work_ && !stopping_;
   }
 
   int64_t minimum_ttl() const override {
@@ -194,7 +178,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     absl::MutexLock lock(&mutex_);
     state_loaded_ = clock_->Now();
     promoted_epoch_ = 0;
-    Wake();
+    job_.Wake();
   }
 
   void OnLeadership(raft::Role role, raft::Term term, raft::MemberId leader) override {
@@ -204,7 +188,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     term_ = term;
     leader_ = leader;
     ++epoch_;
-    Wake();
+    job_.Wake();
   }
 
  private:
@@ -243,9 +227,9 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     {
       absl::MutexLock lock(&mutex_);
       if (stopping_) {
-        refusal = ServerStopped();
+        refusal = errors::kStopped();
       } else if (open_.size() + calls.size() > options_.calls_max) {
-        refusal = absl::ResourceExhaustedError("etcdserver: too many requests");
+        refusal = errors::kTooManyRequests();
       } else {
         const absl::Time now = clock_->Now();
         for (const LeaseCallPtr& call : calls) Enqueue(call, now);
@@ -261,13 +245,11 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     open_.insert(open_.end(), call);
     earliest_deadline_ = std::min(earliest_deadline_, call->deadline);
     queued_.push_back(call);
-    Wake();
+    job_.Wake();
   }
 
   // A forwarded call or a proposal that has no answer after this time is given up.
   absl::Duration AttemptTimeout() const { return std::max(absl::Seconds(5), 2 * options_.election_timeout); }
-
-  void Wake() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { work_ = true; }
 
   bool IsLeader() const ABSL_SHARED_LOCKS_REQUIRED(mutex_) { return role_ == raft::Role::kLeader; }
   bool IsPromoted() const ABSL_SHARED_LOCKS_REQUIRED(mutex_) { return IsLeader() && promoted_epoch_ == epoch_; }
@@ -291,16 +273,10 @@ class LeaseKeeperImpl final : public LeaseKeeper {
 
   // --- The worker.
 
-  void Run() {
-    NameThread("leases");
-    while (true) {
-      {
-        absl::MutexLock lock(&mutex_);
-        AwaitFor(&mutex_, absl::Condition(&work_), NextLook());
-      }
-      if (!Turn()) return;
-      Promote();
-    }
+  absl::Duration Step() {
+    if (Turn()) Promote();
+    absl::MutexLock lock(&mutex_);
+    return NextLook();
   }
 
   // False: stopping.
@@ -308,7 +284,6 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     Actions actions;
     {
       absl::MutexLock lock(&mutex_);
-      work_ = false;
       if (stopping_) return false;
       Work(&actions);
     }
@@ -318,8 +293,9 @@ class LeaseKeeperImpl final : public LeaseKeeper {
 
   absl::Duration NextLook() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     absl::Duration check = IsLeader() ? options_.check_interval : absl::InfiniteDuration();
-    if (IsPromoted() && expire_at_once_ && !expiring_) {
-      check = std::min(check, std::max(expiries_not_before_ - clock_->Now(), absl::ZeroDuration()));
+    if (IsPromoted() && !expiring_) {
+      const absl::Time due = expire_at_once_ ? expiries_not_before_ : std::max(expiries_not_before_, next_check_);
+      check = std::min(check, due - clock_->Now());
     }
     return open_.empty() && confirmed_ == nullptr ? check : std::min(check, kDeadlineTick);
   }
@@ -341,8 +317,8 @@ class LeaseKeeperImpl final : public LeaseKeeper {
         actions->push_back([this] { quorum_->AnnounceHorizon(); });
       }
       if (after_fence_ != nullptr) actions->push_back(std::exchange(after_fence_, nullptr));
-      if (!expiring_ && guard_.is_release_due(now)) {
-        actions->push_back([this, now] { SubmitAll(guard_.Release(now)); });
+      if (!expiring_ && hook_ != nullptr) {
+        actions->push_back([this, now] { SubmitAll(hook_->BetweenExpiries(now)); });
       }
       ProposeExpiries(now, actions);
       ProposeCheckpoints(now, actions);
@@ -383,10 +359,10 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   absl::Status WhyLate(const LeaseCall& call) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     if (IsLeader()) {
       const bool unconfirmed = call.stage == Stage::kConfirming || call.stage == Stage::kQueued;
-      return unconfirmed ? absl::UnknownError("not a primary lessor") : TimedOut();
+      return unconfirmed ? errors::kLeadershipUnconfirmed() : errors::kTimedOut();
     }
-    if (leader_ == raft::kNobody) return absl::UnavailableError("etcdserver: no leader");
-    return TimedOut();
+    if (leader_ == raft::kNobody) return errors::kNoLeader();
+    return errors::kTimedOut();
   }
 
   // Sends what is queued on its way: to a quorum when this member leads, else to the leader.
@@ -405,7 +381,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     for (LeaseCallPtr& call : queued_) {
       if (call->stage != Stage::kQueued) continue;
       if (call->route == Route::kThisMember) {
-        Finish(call, NotLeader(), actions);
+        Finish(call, errors::kLeaseLeaderElsewhere(), actions);
       } else if (leader_ == raft::kNobody || leader_ == self_ || call->not_before > now || forwards_ >= kForwardsMax) {
         later.push_back(std::move(call));
       } else if (call->kind == Kind::kTimeToLive) {
@@ -452,7 +428,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
                           case RenewalQuorum::Outcome::kRecorded:
                             return node_->ReadIndex(deadline, confirmed);
                           case RenewalQuorum::Outcome::kFailed:
-                            return confirmed(NotLeader(), bound);
+                            return confirmed(errors::kLeaseLeaderElsewhere(), bound);
                         }
                       });
     });
@@ -464,7 +440,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     confirming_ = nullptr;
     if (status.ok()) {
       confirmed_ = group;
-      Wake();
+      job_.Wake();
       return;
     }
     // Tried again at the next tick, each call until its own deadline.
@@ -487,10 +463,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       quorum_ = std::make_shared<RenewalQuorum>(RenewalQuorum::Parts{clock_, node_, store_, forwarder_, &memory_}, term,
                                                 state_loaded, options_.election_timeout);
     }
-    const std::optional<RenewalSurvey> survey = quorum_->PollSurvey([this] {
-      absl::MutexLock lock(&mutex_);
-      Wake();
-    });
+    const std::optional<RenewalSurvey> survey = quorum_->PollSurvey([this] { job_.Wake(); });
     if (!survey.has_value()) return;
     surveying_ = false;
     {
@@ -504,11 +477,15 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     for (const storage::LeaseRecord& lease : leases) {
       table.Inherit(lease, now, options_.election_timeout, survey->LastRequest(lease));
     }
-    guard_.Inherit(leases, now);
+    const auto find = [this](storage::LeaseId id) {
+      absl::MutexLock lock(&mutex_);
+      return table_.Find(id, clock_->Now());
+    };
+    if (hook_ != nullptr) hook_->OnLeading(leases, find, now);
     absl::MutexLock lock(&mutex_);
     const std::vector<LeaseChange> changes = *std::exchange(promotion_changes_, std::nullopt);
     const absl::Time later = clock_->Now();
-    Wake();
+    job_.Wake();
     if (epoch != epoch_) return;
     for (const LeaseChange& change : changes) {
       if (const auto* granted = std::get_if<storage::LeaseRecord>(&change)) {
@@ -672,42 +649,43 @@ class LeaseKeeperImpl final : public LeaseKeeper {
           }
           // There may be more than fitted into one entry.
           expire_at_once_ = true;
-          Wake();
+          job_.Wake();
         }
       }
       for (Action& answer : answers) answer();
     };
     actions->push_back([this, epoch = epoch_, now, expired = std::move(expired), command = std::move(command),
                         done = std::move(done)]() mutable {
-      SubmitExpiry(guard_.Retain(expired, now), std::move(command), epoch, now, std::move(done));
+      SubmitExpiry(hook_ != nullptr ? hook_->BeforeExpiry(expired, now) : std::vector<command::Command>(),
+                   std::move(command), epoch, now, std::move(done));
     });
   }
 
-  // `retention` must be applied before `expiry`. Unlike an expiry, those commands carry no term, and a deposed leader's
+  // `prelude` must be applied before `expiry`. Unlike an expiry, those commands carry no term, and a deposed leader's
   // would be forwarded and applied. So an empty expiry of the same term goes first, as a fence: once it is applied, no
   // other leader can have renewed the leases before the decision, and their holders know that they must register again.
-  void SubmitExpiry(std::vector<command::Command> retention, command::Command expiry, uint64_t epoch, absl::Time now,
+  void SubmitExpiry(std::vector<command::Command> prelude, command::Command expiry, uint64_t epoch, absl::Time now,
                     Proposer::Done done) {
     const absl::Time deadline = now + AttemptTimeout();
-    if (retention.empty()) return proposer_->Submit(std::move(expiry), deadline, std::move(done));
+    if (prelude.empty()) return proposer_->Submit(std::move(expiry), deadline, std::move(done));
     command::Command fence;
     fence.mutable_lease_expire()->set_term(expiry.lease_expire().term());
-    auto fenced = [this, epoch, deadline, retention = std::move(retention), expiry = std::move(expiry),
+    auto fenced = [this, epoch, deadline, prelude = std::move(prelude), expiry = std::move(expiry),
                    done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
       if (!Applied(result)) return done(std::move(result));
       absl::MutexLock lock(&mutex_);
       if (epoch != epoch_) return;
-      after_fence_ = [this, deadline, retention = std::move(retention), expiry = std::move(expiry),
+      after_fence_ = [this, deadline, prelude = std::move(prelude), expiry = std::move(expiry),
                       done = std::move(done)]() mutable {
-        SubmitAll(std::move(retention));
+        SubmitAll(std::move(prelude));
         proposer_->Submit(std::move(expiry), deadline, std::move(done));
       };
-      Wake();
+      job_.Wake();
     };
     proposer_->Submit(std::move(fence), deadline, std::move(fenced));
   }
 
-  // The guard's commands. A retention that fails, for example under the NOSPACE alarm, does not hold up the expiry.
+  // These are the hook's commands. One that fails, for example under the NOSPACE alarm, does not hold up the expiry.
   void SubmitAll(std::vector<command::Command> commands) {
     for (command::Command& command : commands) {
       proposer_->Submit(std::move(command), clock_->Now() + AttemptTimeout(), [](absl::StatusOr<ApplyResult> result) {
@@ -731,7 +709,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   void ProposeCheckpoints(absl::Time now, Actions* actions) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     const std::vector<LeaseTable::Checkpoint> due = table_.TakeCheckpoints(now, kCheckpointsPerEntryMax);
     if (due.empty()) return;
-    if (due.size() == kCheckpointsPerEntryMax) Wake();
+    if (due.size() == kCheckpointsPerEntryMax) job_.Wake();
     command::Command command;
     command::LeaseCheckpoint* checkpoint = command.mutable_lease_checkpoint();
     checkpoint->set_term(term_.value());
@@ -800,7 +778,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     Actions actions;
     {
       absl::MutexLock lock(&mutex_);
-      Wake();
+      job_.Wake();
       if (group->epoch == seen_epoch_) {
         --forwards_;
         const bool usable = answers.ok() && answers->size() == group->calls.size();
@@ -830,7 +808,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
 
   // The worker's.
   std::shared_ptr<RenewalQuorum> quorum_;  // Of the last term in which this member led.
-  ServiceGuard guard_;                     // Called without the lock, except for is_release_due().
+  ExpiryHook* hook_ = nullptr;             // Called without the lock.
   bool surveying_ = false;
   absl::Time worked_at_;  // The time of the last Work().
   absl::Time next_announcement_ = absl::InfinitePast();
@@ -838,7 +816,6 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   // A leaf: nothing of other rooms but the clock, Raft's times and the look-up of one lease is called under it.
   mutable absl::Mutex mutex_;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  bool work_ ABSL_GUARDED_BY(mutex_) = false;  // The worker has something to look at.
   absl::Time state_loaded_ ABSL_GUARDED_BY(mutex_);  // From the disk or from a snapshot.
 
   // Who leads. The epoch counts the changes; what was begun in another one is void.
@@ -871,7 +848,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
 
   std::atomic<uint64_t> renewals_{0};
 
-  std::thread worker_;
+  Job job_{"leases", [this] { return Step(); }, options_.scheduler};
 };
 
 }  // namespace

@@ -13,49 +13,18 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "base/clock.h"
-#include "base/drive.h"
+#include "base/scheduler.h"
 #include "proto/renewals.pb.h"
 #include "raft/node.h"
+#include "server/cluster/lease_calls.h"
 #include "server/cluster/proposer.h"
+#include "server/store/lease/expiry_hook.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
 
-class RenewalMemory;
-
-struct LeaseTimeToLive {
-  int64_t ttl = -1;         // Seconds left, truncated; -1: no such lease.
-  int64_t granted_ttl = 0;  // Seconds.
-};
-
-// To a peer, instead of a renewed lease's TTL: it has expired, and its end is on the way; to be asked again.
-inline constexpr int64_t kLeaseIsEnding = -1;
-
-// How a member reaches the leader, and the leader its voters; server/cluster/peer implements it.
-class LeaseForwarder {
- public:
-  virtual ~LeaseForwarder() = default;
-  // TTLs in the order of the ids; 0: gone. Called back once, on any thread.
-  virtual void Renew(raft::MemberId leader, std::vector<storage::LeaseId> ids, absl::Time deadline,
-                     absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done) = 0;
-  virtual void TimeToLive(raft::MemberId leader, storage::LeaseId id, absl::Time deadline,
-                          absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) = 0;
-
-  // The service Renewals of member `to`. kUnimplemented: the member keeps no record of renewals.
-  using Recorded = absl::AnyInvocable<void(absl::Status)>;
-  using Recalled = absl::AnyInvocable<void(absl::StatusOr<peer::RecallRenewalsResponse>)>;
-  virtual void RecordRenewals(raft::MemberId /*to*/, const peer::RecordRenewalsRequest& /*request*/,
-                              absl::Time /*deadline*/, Recorded done) {
-    done(absl::UnimplementedError("renewals are not recorded"));
-  }
-  virtual void RecallRenewals(raft::MemberId /*to*/, const peer::RecallRenewalsRequest& /*request*/,
-                              absl::Time /*deadline*/, Recalled done) {
-    done(absl::UnimplementedError("renewals are not recorded"));
-  }
-};
-
 // Thread-safe.
-class LeaseKeeper {
+class LeaseKeeper : public LeaseTarget {
  public:
   struct Options {
     absl::Duration election_timeout = absl::Seconds(1);
@@ -64,51 +33,39 @@ class LeaseKeeper {
     size_t expiries_per_entry_max = 50;
     // Remaining TTLs are put into the log this often, for leases much longer than it; zero: never.
     absl::Duration checkpoint_interval = absl::Minutes(5);
-    // Renewals and look-ups in progress; beyond it "etcdserver: too many requests".
+    // Renewals and look-ups in progress; beyond it errors::kTooManyRequests.
     size_t calls_max = 100000;
-    Drive drive = Drive::kThread;
+    Scheduler* scheduler = &Scheduler::Real();
   };
 
   static std::unique_ptr<LeaseKeeper> Create(const Options& options, raft::MemberId self, const Clock* clock,
                                              storage::StateStore* store);
-  virtual ~LeaseKeeper() = default;
+  // Before Start().
+  virtual void SetExpiryHook(ExpiryHook* /*hook*/) {}
   // Before Start(). All three are stopped, and call nobody back any more, before this is destroyed.
   virtual void Attach(raft::Node* node, Proposer* proposer, LeaseForwarder* forwarder) = 0;
   // Starts the expiry loop. Stop() is idempotent and blocks until it has ended; calls in progress, and later ones, get
-  // kUnavailable "etcdserver: server stopped".
+  // kUnavailable errors::kStopped.
   virtual void Start() = 0;
   virtual void Stop() = 0;
-
-  // Looks at what has come in and what is due. With Drive::kOwner, after every call of others and every few
-  // milliseconds. True: look again at once.
-  virtual bool Poll() = 0;
 
   // Smallest TTL granted, in seconds: ceil(1.5 * election timeout).
   virtual int64_t minimum_ttl() const = 0;
 
   // Renews for its full TTL and answers it; 0: no such lease (also when it has expired and its end is on the way; the
   // answer then waits for that end). A quorum records the renewal first. Forwards when not leader.
-  // kUnavailable "etcdserver: no leader", "etcdserver: request timed out"; kUnknown "not a primary lessor".
+  // kUnavailable errors::kNoLeader, errors::kTimedOut; kUnknown errors::kLeadershipUnconfirmed.
   virtual void Renew(storage::LeaseId id, absl::Time deadline,
                      absl::AnyInvocable<void(absl::StatusOr<int64_t>)> done) = 0;
-  // The same for many at once and only if this member leads, else kUnavailable "etcdserver: not leader"; for peers.
-  // Does not wait for the end of a lease that has expired, so that one does not hold up the others: kLeaseIsEnding.
-  virtual void RenewAsLeader(std::vector<storage::LeaseId> ids, absl::Time deadline,
-                             absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done) = 0;
 
   virtual void TimeToLive(storage::LeaseId id, absl::Time deadline,
                           absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) = 0;
-  virtual void TimeToLiveAsLeader(storage::LeaseId id, absl::Time deadline,
-                                  absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) = 0;
 
   // All ids; on the leader by remaining time, soonest first.
   virtual std::vector<storage::LeaseId> Leases() const = 0;
 
   // Renewals that this member has answered as the leader so far.
   virtual uint64_t renewals() const = 0;
-
-  // Serves the service Renewals. Null: this keeper records nothing.
-  virtual RenewalMemory* renewal_memory() { return nullptr; }
 
   // --- From the apply thread, after the commit of the change; and from raft events.
   virtual void OnGranted(const storage::LeaseRecord& lease) = 0;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 #include "base/status_macros.h"
 
 namespace keel::server {
@@ -27,7 +28,7 @@ absl::Status RenewalMemory::Record(const peer::RecordRenewalsRequest& request) {
   const peer::RenewalHorizon& horizon = request.horizon();
   absl::MutexLock lock(&mutex_);
   // Checked under the lock: a Recall() of a later term either sees these renewals or has made this check fail.
-  if (node_->term().value() > horizon.term()) return absl::UnavailableError("etcdserver: not leader");
+  if (node_->term().value() > horizon.term()) return errors::kLeaseLeaderElsewhere();
   const absl::Time now = clock_.Now();
   if (std::pair(horizon.term(), horizon.membership_index()) > std::pair(horizon_.term(), horizon_.membership_index())) {
     horizon_ = horizon;

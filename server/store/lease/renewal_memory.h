@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "proto/renewals.pb.h"
 #include "raft/node.h"
+#include "server/cluster/lease_calls.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
@@ -19,7 +20,7 @@ absl::Time TimeOfAge(uint64_t age, absl::Time now);
 
 // When this member last heard of each lease, in memory only. Every member keeps one for the next leader to ask
 // (README.md). Thread-safe.
-class RenewalMemory {
+class RenewalMemory final : public RenewalRecorder {
  public:
   // With more leases than this, everything is forgotten and a change of leader restarts the TTLs. Bounds the memory,
   // and keeps the answer of Recall() at about 10 MB.
@@ -31,10 +32,10 @@ class RenewalMemory {
   void Attach(const raft::Node* node) { node_ = node; }
 
   // OK also confirms that this member had not voted in a later term when the renewals were recorded.
-  absl::Status Record(const peer::RecordRenewalsRequest& request);
+  absl::Status Record(const peer::RecordRenewalsRequest& request) override;
   // After an answer, every Record() of an earlier term is refused, also after a restart. The ages leave out this
   // member's outages, in which a holder may have been unable to renew.
-  absl::StatusOr<peer::RecallRenewalsResponse> Recall(const peer::RecallRenewalsRequest& request) const;
+  absl::StatusOr<peer::RecallRenewalsResponse> Recall(const peer::RecallRenewalsRequest& request) const override;
 
   void OnGranted(const storage::LeaseRecord& lease);
 

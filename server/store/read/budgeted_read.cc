@@ -3,54 +3,55 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 
 namespace keel::server {
 namespace {
 
 absl::Status TooLarge(const ReplyBudget& budget) {
-  return absl::ResourceExhaustedError(absl::StrCat(
-      "etcdserver: the reply is larger than ", budget.options().request_bytes,
+  return errors::kReplyTooLarge(absl::StrCat(
+      budget.options().request_bytes,
       " bytes (--max-reply-bytes); read the range in pages (limit, and on from the last key at the same revision) or "
       "with RangeStream"));
 }
 
-void Try(const ApiBase& base, const Call& call, const std::shared_ptr<ReplyShare>& share, ReadAttempt attempt,
+void Try(const StoreParts& parts, const Caller& caller, const std::shared_ptr<ReplyShare>& share, ReadAttempt attempt,
          Done done);
 
 // Waits for what the last attempt did not get. That one has let go of its share, so a waiter holds nothing.
-void TryLater(const ApiBase& base, Call call, size_t bytes, ReadAttempt attempt, Done done) {
-  auto granted = [&base, call, attempt = std::move(attempt),
+void TryLater(const StoreParts& parts, Caller caller, size_t bytes, ReadAttempt attempt, Done done) {
+  auto granted = [&parts, caller, attempt = std::move(attempt),
                   done = std::move(done)](absl::StatusOr<std::shared_ptr<ReplyShare>> share) mutable {
     if (!share.ok()) {
-      EndStage(*base.member, call.timeline, RequestTimeline::Stage::kQueue);
+      EndStage(*parts.member, caller.timeline, RequestTimeline::Stage::kQueue);
       return done(std::move(share).status());
     }
-    base.readers->Run([&base, call = std::move(call), share = *std::move(share), attempt = std::move(attempt),
-                       done = std::move(done)]() mutable {
+    parts.readers->Run([&parts, caller = std::move(caller), share = *std::move(share), attempt = std::move(attempt),
+                        done = std::move(done)]() mutable {
       const std::shared_ptr<ReplyShare> granted_share = std::exchange(share, nullptr);
-      EndStage(*base.member, call.timeline, RequestTimeline::Stage::kQueue);
-      if (IsTooLate(base, call)) return done(ReadError(absl::DeadlineExceededError(""), call));
-      Try(base, call, granted_share, std::move(attempt), std::move(done));
+      EndStage(*parts.member, caller.timeline, RequestTimeline::Stage::kQueue);
+      if (IsTooLate(parts, caller)) return done(ReadError(absl::DeadlineExceededError(""), caller));
+      Try(parts, caller, granted_share, std::move(attempt), std::move(done));
     });
   };
-  base.replies->Acquire(bytes, call, std::move(granted));
+  parts.replies->Acquire(bytes, caller, std::move(granted));
 }
 
-void Try(const ApiBase& base, const Call& call, const std::shared_ptr<ReplyShare>& share, ReadAttempt attempt,
+void Try(const StoreParts& parts, const Caller& caller, const std::shared_ptr<ReplyShare>& share, ReadAttempt attempt,
          Done done) {
   absl::Status status = attempt(share);
-  EndStage(*base.member, call.timeline, RequestTimeline::Stage::kRead);
+  EndStage(*parts.member, caller.timeline, RequestTimeline::Stage::kRead);
   switch (share->refusal()) {
     case ReplyShare::Refusal::kNone:
       return done(std::move(status));
     case ReplyShare::Refusal::kTooLarge:
-      base.replies->CountTooLarge();
-      return done(TooLarge(*base.replies));
+      parts.replies->CountTooLarge();
+      return done(TooLarge(*parts.replies));
     case ReplyShare::Refusal::kNotNow:
       break;
   }
   share->Shrink(0);
-  TryLater(base, call, share->wanted(), std::move(attempt), std::move(done));
+  TryLater(parts, caller, share->wanted(), std::move(attempt), std::move(done));
 }
 
 // Passes pairs on while the share allows it.
@@ -78,8 +79,8 @@ class ChargingSink final : public storage::RangeSink {
 
 }  // namespace
 
-void ReadWithinBudget(const ApiBase& base, const Call& call, ReadAttempt attempt, Done done) {
-  Try(base, call, base.replies->NewShare(), std::move(attempt), std::move(done));
+void ReadWithinBudget(const StoreParts& parts, const Caller& caller, ReadAttempt attempt, Done done) {
+  Try(parts, caller, parts.replies->NewShare(), std::move(attempt), std::move(done));
 }
 
 absl::StatusOr<storage::RangeTotals> BudgetedReader::ReadRange(const etcdserverpb::RangeRequest& request,

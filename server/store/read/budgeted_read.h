@@ -18,8 +18,8 @@ using ReadAttempt = absl::AnyInvocable<absl::Status(const std::shared_ptr<ReplyS
 
 // Calls `attempt` on this thread, and once more on a reader each time a larger share had to be waited for. `done` gets
 // what the last attempt returned, or an error of ReplyBudget::Acquire, or kResourceExhausted with a text that says what
-// to do when the reply is too large for any share. `base` outlives the call.
-void ReadWithinBudget(const ApiBase& base, const Call& call, ReadAttempt attempt, Done done);
+// to do when the reply is too large for any share. `parts` outlives the call.
+void ReadWithinBudget(const StoreParts& parts, const Caller& caller, ReadAttempt attempt, Done done);
 
 // A reader whose answers, taken together, stay within `share`: beyond it a range ends with an error.
 class BudgetedReader final : public storage::KeyspaceReader {

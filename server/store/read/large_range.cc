@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 #include "base/status_macros.h"
 #include "server/store/read/piece_read.h"
 #include "server/store/read/range_pager.h"
@@ -50,15 +51,15 @@ void SkipSlice(int64_t pairs, std::string next_key, etcdserverpb::RangeRequest* 
 // One thread at a time uses it: each slice is started by the end of the previous one.
 class LargeRange final : public PayloadTail, public std::enable_shared_from_this<LargeRange> {
  public:
-  LargeRange(const ApiBase* base, const Call& call, const etcdserverpb::RangeRequest& request, int64_t revision)
-      : base_(*base), client_deadline_(call.client_deadline), unsent_(request) {
+  LargeRange(const StoreParts* parts, const Caller& caller, const etcdserverpb::RangeRequest& request, int64_t revision)
+      : parts_(*parts), client_deadline_(caller.client_deadline), unsent_(request) {
     if (unsent_.revision() <= 0) unsent_.set_revision(revision);
     unmeasured_ = unsent_;
   }
 
   // size() is valid when `done` has got OK.
   void Measure(Done done) {
-    base_.readers->Run([self = shared_from_this(), done = std::move(done)]() mutable {
+    parts_.readers->Run([self = shared_from_this(), done = std::move(done)]() mutable {
       const absl::StatusOr<bool> complete = self->MeasureSlice();
       if (!complete.ok() || *complete) return done(complete.status());
       self->Measure(std::move(done));
@@ -69,23 +70,24 @@ class LargeRange final : public PayloadTail, public std::enable_shared_from_this
 
   void Next(PartDone done) override {
     auto read = [self = shared_from_this()](const std::shared_ptr<ReplyShare>& share) { return self->ReadPart(share); };
-    ReadPiece(base_, {.client_deadline = client_deadline_}, part_bytes(), std::move(read), std::move(done));
+    ReadPiece(parts_, {.client_deadline = client_deadline_}, part_bytes(), std::move(read), std::move(done));
   }
 
  private:
-  size_t part_bytes() const { return std::min(kLargeRangePartBytes, base_.replies->options().request_bytes); }
+  size_t part_bytes() const { return std::min(kLargeRangePartBytes, parts_.replies->options().request_bytes); }
 
   // True: it was the last slice.
   absl::StatusOr<bool> MeasureSlice() {
-    if (base_.member->clock->Now() >= client_deadline_) return absl::DeadlineExceededError("context deadline exceeded");
-    const storage::ReadView view = base_.member->store->View();
+    if (parts_.member->clock->Now() >= client_deadline_)
+      return absl::DeadlineExceededError("context deadline exceeded");
+    const storage::ReadView view = parts_.member->state->View();
     MeasuringSink slice;
     KEEL_ASSIGN_OR_RETURN(const storage::RangeTotals totals, view.ReadRange(unmeasured_, &slice));
     size_ += slice.bytes;
     if (size_ > kLargeRangeBytesMax) {
-      base_.replies->CountTooLarge();
-      return absl::ResourceExhaustedError(
-          "etcdserver: the reply is larger than 2 GiB, the limit of one message; read the range in pages (limit, and "
+      parts_.replies->CountTooLarge();
+      return errors::kReplyTooLarge(
+          "2 GiB, the limit of one message; read the range in pages (limit, and "
           "on from the last key at the same revision) or with RangeStream");
     }
     if (totals.stopped) {
@@ -103,7 +105,7 @@ class LargeRange final : public PayloadTail, public std::enable_shared_from_this
 
   absl::StatusOr<Payload> ReadPart(const std::shared_ptr<ReplyShare>& share) {
     WireReply part(share, part_bytes(), storage::Caching::kBypass);
-    KEEL_ASSIGN_OR_RETURN(const storage::RangeTotals totals, base_.member->store->View().ReadRange(unsent_, &part));
+    KEEL_ASSIGN_OR_RETURN(const storage::RangeTotals totals, parts_.member->state->View().ReadRange(unsent_, &part));
     if (totals.stopped) {
       SkipSlice(static_cast<int64_t>(part.pairs()), KeyAfter(part.last_pair()), &unsent_);
     } else {
@@ -112,14 +114,14 @@ class LargeRange final : public PayloadTail, public std::enable_shared_from_this
     sent_ += part.size();
     // History does not change, unless the state was replaced by a damaged or foreign one.
     if (part.size() == 0 || (totals.stopped ? sent_ >= size_ : sent_ != size_)) {
-      return absl::DataLossError(absl::StrCat("etcdserver: the range at revision ", unsent_.revision(),
-                                              " changed while it was sent; compare the members with endpoint hashkv"));
+      return errors::kRangeChanged(
+          absl::StrCat(unsent_.revision(), " changed while it was sent; compare the members with endpoint hashkv"));
     }
     share->Shrink(part.allocated_bytes());
     return std::move(part).ToPayload();
   }
 
-  const ApiBase& base_;
+  const StoreParts& parts_;
   const absl::Time client_deadline_;
   etcdserverpb::RangeRequest unsent_;
   etcdserverpb::RangeRequest unmeasured_;
@@ -131,23 +133,23 @@ class LargeRange final : public PayloadTail, public std::enable_shared_from_this
 
 }  // namespace
 
-bool MaySendInParts(const Call& call, const etcdserverpb::RangeRequest& request) {
-  return call.sends_tails && !request.range_end().empty() && !request.count_only() &&
+bool MaySendInParts(const Caller& caller, const etcdserverpb::RangeRequest& request) {
+  return caller.sends_tails && !request.range_end().empty() && !request.count_only() &&
          request.sort_target() == etcdserverpb::RangeRequest::KEY &&
          request.sort_order() != etcdserverpb::RangeRequest::DESCEND;
 }
 
-void ReadLargeRange(const ApiBase* base, const Call& call, const etcdserverpb::RangeRequest& request, WireReply* reply,
-                    Done done) {
-  const int64_t revision = base->member->store->View().revision().value();
-  const auto range = std::make_shared<LargeRange>(base, call, request, revision);
-  range->Measure([base, range, revision, reply, timeline = call.timeline,
+void ReadLargeRange(const StoreParts* parts, const Caller& caller, const etcdserverpb::RangeRequest& request,
+                    WireReply* reply, Done done) {
+  const int64_t revision = parts->member->state->View().revision().value();
+  const auto range = std::make_shared<LargeRange>(parts, caller, request, revision);
+  range->Measure([parts, range, revision, reply, timeline = caller.timeline,
                   done = std::move(done)](const absl::Status& measured) mutable {
-    EndStage(*base->member, timeline, RequestTimeline::Stage::kRead);
+    EndStage(*parts->member, timeline, RequestTimeline::Stage::kRead);
     if (!measured.ok()) return done(measured);
     etcdserverpb::ResponseHeader header;
-    base->member->FillHeader(revision, &header);
-    *reply = WireReply(base->replies->NewShare());
+    parts->member->FillHeader(revision, &header);
+    *reply = WireReply(parts->replies->NewShare());
     reply->PutHeader(header);
     reply->PutTail(range);
     done(absl::OkStatus());

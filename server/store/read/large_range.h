@@ -11,11 +11,11 @@
 namespace keel::server {
 
 // Whether `request` can be answered so: it is in key order, and the transport sends a message in parts.
-bool MaySendInParts(const Call& call, const etcdserverpb::RangeRequest& request);
+bool MaySendInParts(const Caller& caller, const etcdserverpb::RangeRequest& request);
 
-// Makes `reply` a header and a tail. The call has passed its read gate; `base` outlives the tail. Errors are those of
+// Makes `reply` a header and a tail. The call has passed its read gate; `parts` outlives the tail. Errors are those of
 // Range; kResourceExhausted if the message would exceed 2 GiB, which no protocol buffer may.
-void ReadLargeRange(const ApiBase* base, const Call& call, const etcdserverpb::RangeRequest& request, WireReply* reply,
-                    Done done);
+void ReadLargeRange(const StoreParts* parts, const Caller& caller, const etcdserverpb::RangeRequest& request,
+                    WireReply* reply, Done done);
 
 }  // namespace keel::server

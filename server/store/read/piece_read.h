@@ -12,21 +12,21 @@
 namespace keel::server {
 
 // Reads one piece of a reply that is sent in several: waits in line for a share of `bytes`, then calls read(share) on a
-// reader thread. Every piece may wait for the server's request timeout anew. `base` outlives the call.
+// reader thread. Every piece may wait for the server's request timeout anew. `parts` outlives the call.
 template <typename Piece, typename Read>
-void ReadPiece(const ApiBase& base, Call call, size_t bytes, Read read,
+void ReadPiece(const StoreParts& parts, Caller caller, size_t bytes, Read read,
                absl::AnyInvocable<void(absl::StatusOr<Piece>)> done) {
-  call.deadline = std::min(call.client_deadline, base.member->clock->Now() + base.member->limits.request_timeout);
-  auto granted = [&base, read = std::move(read),
+  caller.deadline = std::min(caller.client_deadline, parts.member->clock->Now() + parts.member->limits.request_timeout);
+  auto granted = [&parts, read = std::move(read),
                   done = std::move(done)](absl::StatusOr<std::shared_ptr<ReplyShare>> share) mutable {
     if (!share.ok()) return done(std::move(share).status());
-    base.readers->Run([read = std::move(read), share = *std::move(share), done = std::move(done)]() mutable {
+    parts.readers->Run([read = std::move(read), share = *std::move(share), done = std::move(done)]() mutable {
       absl::StatusOr<Piece> piece = read(share);
       share.reset();  // The piece holds what it needs of the share.
       done(std::move(piece));
     });
   };
-  base.replies->Acquire(bytes, call, std::move(granted));
+  parts.replies->Acquire(bytes, caller, std::move(granted));
 }
 
 }  // namespace keel::server

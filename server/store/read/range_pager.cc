@@ -23,16 +23,16 @@ void RangePager::Next(PieceDone done) {
     if (!readable.ok()) return done(readable);
     self->AwaitShare(std::move(done));
   };
-  if (request_.serializable()) return AwaitCaughtUp(*base_->member, call_, std::move(read));
-  AwaitReadable(*base_->member, call_, std::move(read));
+  if (request_.serializable()) return AwaitCaughtUp(*parts_->member, caller_, std::move(read));
+  AwaitReadable(*parts_->member, caller_, std::move(read));
 }
 
 void RangePager::AwaitShare(PieceDone done) {
   auto read = [self = shared_from_this()](const std::shared_ptr<ReplyShare>& share) -> absl::StatusOr<Piece> {
-    if (self->call_.is_cancelled()) return absl::CancelledError("context canceled");
+    if (self->caller_.is_cancelled()) return absl::CancelledError("context canceled");
     return self->Read(share);
   };
-  ReadPiece(*base_, call_, options_.piece_bytes, std::move(read), std::move(done));
+  ReadPiece(*parts_, caller_, options_.piece_bytes, std::move(read), std::move(done));
 }
 
 absl::StatusOr<int64_t> RangePager::Count(const storage::ReadView& view) const {
@@ -44,7 +44,7 @@ absl::StatusOr<int64_t> RangePager::Count(const storage::ReadView& view) const {
 }
 
 absl::StatusOr<RangePager::Piece> RangePager::Read(const std::shared_ptr<ReplyShare>& share) {
-  const storage::ReadView view = base_->member->store->View();
+  const storage::ReadView view = parts_->member->state->View();
   const bool first = !started_;
   if (first) {
     started_ = true;
@@ -69,7 +69,7 @@ absl::StatusOr<RangePager::Piece> RangePager::Read(const std::shared_ptr<ReplySh
   piece.last = cut_by_limit || (!totals.stopped && !totals.more);
   if (piece.last) {
     etcdserverpb::ResponseHeader header;
-    base_->member->FillHeader(header_revision_, &header);
+    parts_->member->FillHeader(header_revision_, &header);
     piece.reply.PutHeader(header);
     piece.reply.PutTotals(cut_by_limit && count_ > request_.limit(), count_);
   } else {

@@ -30,9 +30,9 @@ class RangePager : public std::enable_shared_from_this<RangePager> {
     size_t piece_bytes = 1u << 20;  // A piece is no larger, unless a single pair is.
   };
 
-  // `base` outlives it.
-  RangePager(const ApiBase* base, const Options& options, Call call, const etcdserverpb::RangeRequest& request)
-      : base_(base), options_(options), call_(std::move(call)), request_(request) {}
+  // `parts` outlives it.
+  RangePager(const StoreParts* parts, const Options& options, Caller caller, const etcdserverpb::RangeRequest& request)
+      : parts_(parts), options_(options), caller_(std::move(caller)), request_(request) {}
 
   struct Piece {
     WireReply reply;    // A RangeStreamResponse.
@@ -49,9 +49,9 @@ class RangePager : public std::enable_shared_from_this<RangePager> {
   // Of the whole interval, at the pinned revision.
   absl::StatusOr<int64_t> Count(const storage::ReadView& view) const;
 
-  const ApiBase* const base_;
+  const StoreParts* const parts_;
   const Options options_;
-  const Call call_;
+  const Caller caller_;
   etcdserverpb::RangeRequest request_;  // `key` moves forward; `revision` is pinned by the first piece.
 
   bool started_ = false;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/cluster/stopped.h"
+#include "base/errors.h"
 
 namespace keel::server {
 namespace {
@@ -60,7 +60,7 @@ std::shared_ptr<ReplyShare> ReplyBudget::TakeNow(size_t bytes) {
   return std::shared_ptr<ReplyShare>(new ReplyShare(shared_from_this(), bytes));
 }
 
-void ReplyBudget::Acquire(size_t bytes, const Call& call, Granted granted) {
+void ReplyBudget::Acquire(size_t bytes, const Caller& caller, Granted granted) {
   bytes = std::min(bytes, options_.request_bytes);
   bool stopped;
   {
@@ -68,12 +68,12 @@ void ReplyBudget::Acquire(size_t bytes, const Call& call, Granted granted) {
     stopped = stopped_;
     if (!stopped && (!waits_.empty() || !Fits(bytes))) {
       ++counted_.waits;
-      waits_.push_back({.bytes = bytes, .call = call, .granted = std::move(granted)});
+      waits_.push_back({.bytes = bytes, .caller = caller, .granted = std::move(granted)});
       return;
     }
     if (!stopped) Take(bytes);
   }
-  if (stopped) return granted(ServerStopped());
+  if (stopped) return granted(errors::kStopped());
   granted(std::shared_ptr<ReplyShare>(new ReplyShare(shared_from_this(), bytes)));
 }
 
@@ -84,14 +84,13 @@ void ReplyBudget::Expire(absl::Time now) {
     absl::MutexLock lock(&mu_);
     for (auto it = waits_.begin(); it != waits_.end();) {
       const auto wait = it++;
-      if (wait->call.is_cancelled() || now >= wait->call.deadline) gone.splice(gone.end(), waits_, wait);
+      if (wait->caller.is_cancelled() || now >= wait->caller.deadline) gone.splice(gone.end(), waits_, wait);
     }
     if (!gone.empty()) TakeTurns(&ready);  // Whoever stood behind one of them may not need to wait.
-    for (const Wait& wait : gone) counted_.overloads += wait.call.is_cancelled() ? 0 : 1;
+    for (const Wait& wait : gone) counted_.overloads += wait.caller.is_cancelled() ? 0 : 1;
   }
   for (Wait& wait : gone) {
-    wait.granted(wait.call.is_cancelled() ? absl::CancelledError("context canceled")
-                                          : absl::ResourceExhaustedError("etcdserver: too many requests"));
+    wait.granted(wait.caller.is_cancelled() ? absl::CancelledError("context canceled") : errors::kTooManyRequests());
   }
   Grant(std::move(ready));
 }
@@ -103,7 +102,7 @@ void ReplyBudget::Stop() {
     stopped_ = true;
     gone.swap(waits_);
   }
-  for (Wait& wait : gone) wait.granted(ServerStopped());
+  for (Wait& wait : gone) wait.granted(errors::kStopped());
 }
 
 ReplyBudget::Stats ReplyBudget::stats() const {

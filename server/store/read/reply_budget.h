@@ -89,11 +89,11 @@ class ReplyBudget : public std::enable_shared_from_this<ReplyBudget> {
 
   // `granted` gets a share of `bytes`, at most request_bytes, in the order of the calls, on this thread or on that of
   // whoever gives back; it must not block. Instead of a share:
-  //   kResourceExhausted  "etcdserver: too many requests": call.deadline came first (seen by Expire())
+  //   kResourceExhausted  errors::kTooManyRequests: caller.deadline came first (seen by Expire())
   //   kCancelled          the caller has gone
-  //   kUnavailable        "etcdserver: server stopped"
+  //   kUnavailable        errors::kStopped
   using Granted = absl::AnyInvocable<void(absl::StatusOr<std::shared_ptr<ReplyShare>>)>;
-  void Acquire(size_t bytes, const Call& call, Granted granted);
+  void Acquire(size_t bytes, const Caller& caller, Granted granted);
 
   // Ends the waits of callers who have gone and of those whose deadline has passed. Several times a second.
   void Expire(absl::Time now);
@@ -108,7 +108,7 @@ class ReplyBudget : public std::enable_shared_from_this<ReplyBudget> {
   friend class ReplyShare;
   struct Wait {
     size_t bytes;
-    Call call;
+    Caller caller;
     Granted granted;
   };
   using Waits = std::list<Wait>;

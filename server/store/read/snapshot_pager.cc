@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "base/version.h"
@@ -25,35 +26,35 @@ void AcceptLocalState(Done done) {
 
 // Waits for a read point, so that the backup holds every write that was answered before the call. A member that cannot
 // follow a leader gives what it has instead, because that may be all that is left of the cluster.
-void AwaitBackupPoint(const Member& member, const Call& call, Done done) {
-  if (!member.HasCaughtUp()) return AwaitReadable(member, call, std::move(done));
+void AwaitBackupPoint(const Member& member, const Caller& caller, Done done) {
+  if (!member.HasCaughtUp()) return AwaitReadable(member, caller, std::move(done));
   const absl::Time now = member.clock->Now();
   const bool is_cut_off = member.node->leader() == raft::kNobody && member.node->outages().IsOngoing(now);
   if (is_cut_off || member.IsSpared()) return AcceptLocalState(std::move(done));
-  Call first_attempt = call;
-  first_attempt.deadline = std::min(call.deadline, now + kTimeoutsToLoseLeader * member.limits.election_timeout);
-  AwaitReadable(member, first_attempt, [&member, call, done = std::move(done)](absl::Status status) mutable {
+  Caller first_attempt = caller;
+  first_attempt.deadline = std::min(caller.deadline, now + kTimeoutsToLoseLeader * member.limits.election_timeout);
+  AwaitReadable(member, first_attempt, [&member, caller, done = std::move(done)](absl::Status status) mutable {
     if (status.ok()) return done(std::move(status));
     const raft::CoreStatus core = member.node->status().core;
     if (core.leader == raft::kNobody || core.room != raft::Room::kEnough) return AcceptLocalState(std::move(done));
-    AwaitReadable(member, call, std::move(done));
+    AwaitReadable(member, caller, std::move(done));
   });
 }
 
 }  // namespace
 
-absl::StatusOr<std::shared_ptr<SnapshotPager>> SnapshotPager::Create(const ApiBase* base, Call call,
+absl::StatusOr<std::shared_ptr<SnapshotPager>> SnapshotPager::Create(const StoreParts* parts, Caller caller,
                                                                      SnapshotFormat format,
-                                                                     std::shared_ptr<Slots> slots) {
-  const std::string& scratch = base->member->scratch_dir;
-  if (scratch.empty()) return absl::FailedPreconditionError("etcdserver: this member has no place for a snapshot");
+                                                                     std::shared_ptr<SnapshotSlots> slots) {
+  const std::string& scratch = parts->member->scratch_dir;
+  if (scratch.empty()) return errors::kNoScratchDir();
   if (slots->running.fetch_add(1) >= kRunningMax) {
     slots->running.fetch_sub(1);
-    return absl::ResourceExhaustedError("etcdserver: too many requests");
+    return errors::kTooManyRequests();
   }
   std::string dir = absl::StrCat(scratch, "/backup-", slots->made.fetch_add(1));
   return std::shared_ptr<SnapshotPager>(
-      new SnapshotPager(base, std::move(call), format, std::move(slots), std::move(dir)));
+      new SnapshotPager(parts, std::move(caller), format, std::move(slots), std::move(dir)));
 }
 
 SnapshotPager::~SnapshotPager() {
@@ -62,7 +63,7 @@ SnapshotPager::~SnapshotPager() {
   slots_->running.fetch_sub(1);
   if (!begun) return;
   // Of files that compaction has dropped meanwhile this is the last link, and their blocks are freed here.
-  base_->snapshots->Run([dir = dir_] {
+  parts_->snapshots->Run([dir = dir_] {
     std::error_code error;
     std::filesystem::remove_all(dir, error);
     if (error) KEEL_LOG_WARN("cannot remove a checkpoint", {{"dir", dir}, {"error", error.message()}});
@@ -71,7 +72,7 @@ SnapshotPager::~SnapshotPager() {
 
 void SnapshotPager::Next(etcdserverpb::SnapshotResponse* response, PieceDone done) {
   if (sent_ > 0) return FillLater(response, std::move(done));
-  AwaitBackupPoint(*base_->member, call_,
+  AwaitBackupPoint(*parts_->member, caller_,
                    [self = shared_from_this(), response, done = std::move(done)](absl::Status status) mutable {
                      if (!status.ok()) return done(std::move(status));
                      self->FillLater(response, std::move(done));
@@ -79,20 +80,20 @@ void SnapshotPager::Next(etcdserverpb::SnapshotResponse* response, PieceDone don
 }
 
 void SnapshotPager::FillLater(etcdserverpb::SnapshotResponse* response, PieceDone done) {
-  base_->snapshots->Run([self = shared_from_this(), response, done = std::move(done)]() mutable {
+  parts_->snapshots->Run([self = shared_from_this(), response, done = std::move(done)]() mutable {
     self->FillAndTell(response, std::move(done));
   });
 }
 
 void SnapshotPager::FillAndTell(etcdserverpb::SnapshotResponse* response, PieceDone done) {
-  if (call_.is_cancelled()) return done(absl::CancelledError("context canceled"));
+  if (caller_.is_cancelled()) return done(absl::CancelledError("context canceled"));
   const absl::StatusOr<bool> preparing = Prepare();
   // Between two steps the thread serves other snapshots, and a cancellation is noticed.
   if (preparing.ok() && *preparing) return FillLater(response, std::move(done));
   absl::StatusOr<bool> last = preparing.ok() ? Fill(response) : preparing;
   if (!last.ok() && !absl::IsCancelled(last.status())) {
     KEEL_LOG_WARN("a snapshot for a client failed", {{"dir", dir_}, {"error", last.status()}});
-    base_->member->store->NoteIfDamage(last.status()).IgnoreError();
+    parts_->member->state->NoteIfDamage(last.status()).IgnoreError();
   }
   done(std::move(last));
 }
@@ -111,7 +112,7 @@ absl::StatusOr<bool> SnapshotPager::Prepare() {
 }
 
 absl::Status SnapshotPager::Begin() {
-  absl::Status begun = base_->member->store->Checkpoint(dir_).status();
+  absl::Status begun = parts_->member->state->Checkpoint(dir_).status();
   if (begun.ok()) begun = OpenReader();
   if (begun.ok()) return begun;
   std::error_code ignored;

@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "base/sha256.h"
 #include "proto/etcdserver_maintenance.pb.h"
+#include "server/store/handlers.h"
 #include "server/store/store_parts.h"
 #include "storage/snapshot/snapshot_stream.h"
 
@@ -21,9 +22,10 @@ class EtcdDatabase;
 
 namespace keel::server {
 
-enum class SnapshotFormat {
-  kKeel,  // The stream that followers get (storage/README.md).
-  kEtcd,  // etcd's database file (storage/export/README.md).
+// Counts what is running. Thread-safe.
+struct SnapshotSlots {
+  std::atomic<int> running{0};
+  std::atomic<uint64_t> made{0};  // Names the checkpoints.
 };
 
 // Owned by one call. Holds one piece in memory. The checkpoint is hard links in the member's scratch directory, made
@@ -33,16 +35,11 @@ class SnapshotPager : public std::enable_shared_from_this<SnapshotPager> {
   static constexpr size_t kPieceBytes = 32 << 10;
   static constexpr int kRunningMax = 4;  // On one member.
 
-  // Counts what is running. Thread-safe.
-  struct Slots {
-    std::atomic<int> running{0};
-    std::atomic<uint64_t> made{0};  // Names the checkpoints.
-  };
-
-  // `base` outlives it. kResourceExhausted: kRunningMax are running; kFailedPrecondition: the member has no place for
+  // `parts` outlives it. kResourceExhausted: kRunningMax are running; kFailedPrecondition: the member has no place for
   // a checkpoint.
-  static absl::StatusOr<std::shared_ptr<SnapshotPager>> Create(const ApiBase* base, Call call, SnapshotFormat format,
-                                                               std::shared_ptr<Slots> slots);
+  static absl::StatusOr<std::shared_ptr<SnapshotPager>> Create(const StoreParts* parts, Caller caller,
+                                                               SnapshotFormat format,
+                                                               std::shared_ptr<SnapshotSlots> slots);
   ~SnapshotPager();
   SnapshotPager(const SnapshotPager&) = delete;
   SnapshotPager& operator=(const SnapshotPager&) = delete;
@@ -53,8 +50,9 @@ class SnapshotPager : public std::enable_shared_from_this<SnapshotPager> {
   void Next(etcdserverpb::SnapshotResponse* response, PieceDone done);
 
  private:
-  SnapshotPager(const ApiBase* base, Call call, SnapshotFormat format, std::shared_ptr<Slots> slots, std::string dir)
-      : base_(base), call_(std::move(call)), format_(format), slots_(std::move(slots)), dir_(std::move(dir)) {}
+  SnapshotPager(const StoreParts* parts, Caller caller, SnapshotFormat format, std::shared_ptr<SnapshotSlots> slots,
+                std::string dir)
+      : parts_(parts), caller_(std::move(caller)), format_(format), slots_(std::move(slots)), dir_(std::move(dir)) {}
 
   void FillLater(etcdserverpb::SnapshotResponse* response, PieceDone done);
   void FillAndTell(etcdserverpb::SnapshotResponse* response, PieceDone done);
@@ -64,10 +62,10 @@ class SnapshotPager : public std::enable_shared_from_this<SnapshotPager> {
   absl::Status OpenReader();
   absl::StatusOr<bool> Fill(etcdserverpb::SnapshotResponse* piece);
 
-  const ApiBase* const base_;
-  const Call call_;
+  const StoreParts* const parts_;
+  const Caller caller_;
   const SnapshotFormat format_;
-  const std::shared_ptr<Slots> slots_;
+  const std::shared_ptr<SnapshotSlots> slots_;
   const std::string dir_;
 
   std::unique_ptr<storage::SnapshotReader> reader_;  // Null before the first piece.

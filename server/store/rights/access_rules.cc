@@ -1,34 +1,7 @@
 #include "server/store/rights/access_rules.h"
 
-#include "server/recipes/lock/ownership_queue.h"
-
 namespace keel::server {
 namespace {
-
-Needs NeedsToSeeQueue(const std::string& name) {
-  Needs needs{.who = Needs::Who::kKeyUser, .kind = Needs::Kind::kRead};
-  const std::string_view prefix = needs.Keep(name + "/");
-  needs.keys.push_back({Access::kRead, prefix, needs.Keep(PrefixEnd(prefix))});
-  return needs;
-}
-
-Needs NeedsToQueue(const std::string& name, int64_t lease) {
-  Needs needs = NeedsToSeeQueue(name);
-  needs.kind = Needs::Kind::kChange;
-  needs.stores = true;
-  const Needs::Keys queue = needs.keys.front();
-  if (lease == 0) {
-    needs.keys.push_back({Access::kWrite, queue.key, queue.range_end});  // The key is yet to be chosen.
-  } else {
-    needs.keys.push_back({Access::kWrite, needs.Keep(OwnershipKey(queue.key, lease))});
-    needs.leases.push_back({Access::kWrite, lease});
-  }
-  return needs;
-}
-
-Needs NeedsToCompareAndWrite(std::string_view key) {
-  return {.who = Needs::Who::kKeyUser, .keys = {{Access::kRead, key}, {Access::kWrite, key}}};
-}
 
 Needs NeedsToChangeNamespace(const std::string& prefix) {
   Needs needs{.who = Needs::Who::kRoot};
@@ -53,22 +26,6 @@ Needs NeedsOf(const etcdserverpb::WatchRequest& request) {
 Needs NeedsOf(const etcdserverpb::LeaseTimeToLiveRequest& request) {
   Needs needs{.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
   if (request.keys()) needs.leases.push_back({Access::kRead, request.id()});
-  return needs;
-}
-
-Needs NeedsOf(const v3lockpb::LockRequest& request) { return NeedsToQueue(request.name(), request.lease()); }
-Needs NeedsOf(const v3electionpb::CampaignRequest& request) { return NeedsToQueue(request.name(), request.lease()); }
-Needs NeedsOf(const v3electionpb::LeaderRequest& request) { return NeedsToSeeQueue(request.name()); }
-Needs NeedsOf(const v3electionpb::ResignRequest& request) { return NeedsToCompareAndWrite(request.leader().key()); }
-
-Needs NeedsOf(const v3lockpb::UnlockRequest& request) {
-  return {.who = Needs::Who::kKeyUser, .keys = {{Access::kWrite, request.key()}}};
-}
-
-Needs NeedsOf(const v3electionpb::ProclaimRequest& request) {
-  Needs needs = NeedsToCompareAndWrite(request.leader().key());
-  needs.stores = true;
-  if (request.leader().lease() != 0) needs.leases.push_back({Access::kWrite, request.leader().lease()});
   return needs;
 }
 

@@ -1,15 +1,14 @@
 #pragma once
 
-// The rights that each request of a client needs, beside those of server/store/rights/needs.h. A method is registered by the
-// type of its request, so one that has no NeedsOf() does not compile.
+// The rights that each request of a client needs, beside those of server/store/rights/needs.h. Store::Execute() does
+// not compile for a request that has no NeedsOf().
 
-#include "proto/election.pb.h"
 #include "proto/etcdserver_auth.pb.h"
 #include "proto/etcdserver_watch.pb.h"
 #include "proto/health.pb.h"
 #include "proto/keel_cluster.pb.h"
 #include "proto/keel_namespace.pb.h"
-#include "proto/lock.pb.h"
+#include "server/store/apply/request_check.h"
 #include "server/store/guard/admission.h"
 #include "server/store/rights/needs.h"
 
@@ -27,15 +26,6 @@ inline Needs NeedsOf(const etcdserverpb::LeaseKeepAliveRequest& request) {
 inline Needs NeedsOf(const etcdserverpb::LeaseLeasesRequest&) {
   return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead, .reads_all_leases = true};
 }
-
-// --- Locks and elections: the rights of the recipe that a client would run itself.
-
-Needs NeedsOf(const v3lockpb::LockRequest& request);
-Needs NeedsOf(const v3lockpb::UnlockRequest& request);
-Needs NeedsOf(const v3electionpb::CampaignRequest& request);
-Needs NeedsOf(const v3electionpb::ProclaimRequest& request);
-Needs NeedsOf(const v3electionpb::ResignRequest& request);
-Needs NeedsOf(const v3electionpb::LeaderRequest& request);
 
 // --- Cluster and maintenance.
 
@@ -131,14 +121,29 @@ inline Needs NeedsOf(const etcdserverpb::AuthRoleDeleteRequest& request) {
 Needs NeedsOf(const etcdserverpb::AuthRoleGrantPermissionRequest& request);
 Needs NeedsOf(const etcdserverpb::AuthRoleRevokePermissionRequest& request);
 
-// --- Which members answer a unary call with this request.
+// --- Which members answer this request.
 
 inline CallClass ClassOf(const google::protobuf::MessageLite&) { return CallClass::kOrdinary; }
 inline CallClass ClassOf(const etcdserverpb::StatusRequest&) { return CallClass::kLearnersToo; }
 inline CallClass ClassOf(const api::UpgradeStatusRequest&) { return CallClass::kLearnersToo; }
+inline CallClass ClassOf(const etcdserverpb::SnapshotRequest&) { return CallClass::kLearnersToo; }
+// The streams that carry these two have been admitted as a whole.
+inline CallClass ClassOf(const etcdserverpb::WatchRequest&) { return CallClass::kLearnersToo; }
+inline CallClass ClassOf(const etcdserverpb::LeaseKeepAliveRequest&) { return CallClass::kLearnersToo; }
 inline CallClass ClassOf(const api::ScrubRequest&) { return CallClass::kLearnersToo; }
 inline CallClass ClassOf(const etcdserverpb::RangeRequest& request) {
   return request.serializable() ? CallClass::kLearnersToo : CallClass::kOrdinary;
+}
+
+// What the protocol reports of a malformed request before it looks at rights.
+inline absl::Status CheckForm(const google::protobuf::MessageLite&, const Limits&) { return absl::OkStatus(); }
+inline absl::Status CheckForm(const etcdserverpb::RangeRequest& request, const Limits&) { return CheckRange(request); }
+inline absl::Status CheckForm(const etcdserverpb::PutRequest& request, const Limits&) { return CheckPut(request); }
+inline absl::Status CheckForm(const etcdserverpb::DeleteRangeRequest& request, const Limits&) {
+  return CheckDeleteRange(request);
+}
+inline absl::Status CheckForm(const etcdserverpb::TxnRequest& request, const Limits& limits) {
+  return CheckTxn(request, limits.txn_ops_max);
 }
 
 }  // namespace keel::server

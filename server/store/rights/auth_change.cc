@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/store/rights/auth_errors.h"
+#include "base/errors.h"
 
 namespace keel::server {
 namespace {
@@ -25,9 +25,9 @@ class AuthEditor {
   absl::Status Enable() {
     if (book_.enabled()) return absl::OkStatus();
     const authpb::User* const root = book_.FindUser(kRootName);
-    if (root == nullptr) return absl::FailedPreconditionError("etcdserver: root user does not exist");
+    if (root == nullptr) return errors::kNoRootUser();
     if (!storage::HasRole(*root, kRootName)) {
-      return absl::FailedPreconditionError("etcdserver: root user does not have root role");
+      return errors::kRootLacksRole();
     }
     settings_.set_enabled(true);
     return SaveSettings();
@@ -41,8 +41,8 @@ class AuthEditor {
   }
 
   absl::Status AddUser() {
-    if (change_.user().empty()) return UserNameEmpty();
-    if (user_ != nullptr) return absl::FailedPreconditionError("etcdserver: user name already exists");
+    if (change_.user().empty()) return errors::kUserNameEmpty();
+    if (user_ != nullptr) return errors::kUserExists();
     authpb::User user;
     user.set_name(change_.user());
     user.mutable_options()->set_no_password(change_.password_hash().empty());
@@ -50,22 +50,22 @@ class AuthEditor {
   }
 
   absl::Status DeleteUser() {
-    if (book_.enabled() && change_.user() == kRootName) return InvalidAuthManagement();
-    if (user_ == nullptr) return UserNotFound();
+    if (book_.enabled() && change_.user() == kRootName) return errors::kInvalidAuthManagement();
+    if (user_ == nullptr) return errors::kUserNotFound();
     book_.DeleteUser(change_.user());
     return NextRevision();
   }
 
   absl::Status ChangePassword() {
-    if (user_ == nullptr) return UserNotFound();
+    if (user_ == nullptr) return errors::kUserNotFound();
     authpb::User user = *user_;
     if (change_.operation() == auth::Change::RESET_PASSWORD) user.clear_options();
     return SetPassword(std::move(user));
   }
 
   absl::Status GrantRole() {
-    if (user_ == nullptr) return UserNotFound();
-    if (role_ == nullptr && change_.role() != kRootName) return RoleNotFound();
+    if (user_ == nullptr) return errors::kUserNotFound();
+    if (role_ == nullptr && change_.role() != kRootName) return errors::kRoleNotFound();
     if (storage::HasRole(*user_, change_.role())) return absl::OkStatus();
     authpb::User user = *user_;
     user.add_roles(change_.role());
@@ -73,38 +73,39 @@ class AuthEditor {
   }
 
   absl::Status RevokeRole() {
-    if (book_.enabled() && change_.user() == kRootName && change_.role() == kRootName) return InvalidAuthManagement();
-    if (user_ == nullptr) return UserNotFound();
+    if (book_.enabled() && change_.user() == kRootName && change_.role() == kRootName)
+      return errors::kInvalidAuthManagement();
+    if (user_ == nullptr) return errors::kUserNotFound();
     authpb::User user = *user_;
     const auto held = std::find(user.roles().begin(), user.roles().end(), change_.role());
-    if (held == user.roles().end()) return absl::FailedPreconditionError("etcdserver: role is not granted to the user");
+    if (held == user.roles().end()) return errors::kRoleNotGranted();
     user.mutable_roles()->erase(held);
     return Save(std::move(user));
   }
 
   absl::Status AddRole() {
-    if (change_.role().empty()) return RoleNameEmpty();
-    if (role_ != nullptr) return absl::FailedPreconditionError("etcdserver: role name already exists");
+    if (change_.role().empty()) return errors::kRoleNameEmpty();
+    if (role_ != nullptr) return errors::kRoleExists();
     authpb::Role role;
     role.set_name(change_.role());
     return Save(std::move(role));
   }
 
   absl::Status DeleteRole() {
-    if (book_.enabled() && change_.role() == kRootName) return InvalidAuthManagement();
-    if (role_ == nullptr) return RoleNotFound();
+    if (book_.enabled() && change_.role() == kRootName) return errors::kInvalidAuthManagement();
+    if (role_ == nullptr) return errors::kRoleNotFound();
     book_.DeleteRole(change_.role());
     return NextRevision();
   }
 
   absl::Status GrantPermission() {
-    if (!change_.has_permission()) return PermissionNotGiven();
+    if (!change_.has_permission()) return errors::kPermissionNotGiven();
     const authpb::Permission& permission = change_.permission();
     if (permission.key().empty() || storage::IntervalOf(permission.key(), permission.range_end()).empty() ||
         !authpb::Permission::Type_IsValid(permission.permtype())) {
-      return InvalidAuthManagement();
+      return errors::kInvalidAuthManagement();
     }
-    if (role_ == nullptr) return RoleNotFound();
+    if (role_ == nullptr) return errors::kRoleNotFound();
     authpb::Role role = RoleWithoutPermission();
     *role.add_keypermission() = permission;
     std::stable_sort(role.mutable_keypermission()->pointer_begin(), role.mutable_keypermission()->pointer_end(),
@@ -113,10 +114,10 @@ class AuthEditor {
   }
 
   absl::Status RevokePermission() {
-    if (role_ == nullptr) return RoleNotFound();
+    if (role_ == nullptr) return errors::kRoleNotFound();
     authpb::Role role = RoleWithoutPermission();
     if (role.keypermission_size() == role_->keypermission_size()) {
-      return absl::FailedPreconditionError("etcdserver: permission is not granted to the role");
+      return errors::kPermissionNotGranted();
     }
     return Save(std::move(role));
   }

@@ -1,7 +1,7 @@
 #include "server/store/rights/authorize.h"
 
+#include "base/errors.h"
 #include "base/status_macros.h"
-#include "server/store/rights/auth_errors.h"
 
 namespace keel::server {
 namespace {
@@ -9,21 +9,22 @@ namespace {
 // OK: the caller is an existing user, and the proof of that still holds.
 absl::Status CheckIdentity(const storage::AuthBook& book, const auth::Identity& caller, Needs::Who who,
                            CallStage stage) {
-  if (caller.user().empty()) return UserNameEmpty();
+  if (caller.user().empty()) return errors::kUserNameEmpty();
   if (caller.proof() == auth::Identity::JWT && who == Needs::Who::kKeyUser && stage == CallStage::kNew) {
-    if (caller.revision() == 0) return UserNameEmpty();
-    if (caller.revision() < book.revision()) return AuthRevisionOld();
+    if (caller.revision() == 0) return errors::kUserNameEmpty();
+    if (caller.revision() < book.revision()) return errors::kAuthRevisionOld();
   }
   const authpb::User* const user = book.FindUser(caller.user());
   if (caller.proof() == auth::Identity::TOKEN &&
       (user == nullptr || caller.revision() < book.settings().disabled_revision())) {
-    return InvalidToken();
+    return errors::kInvalidToken();
   }
   if (user == nullptr) {
-    return who == Needs::Who::kAnyUser || who == Needs::Who::kKeyUser ? PermissionDenied() : UserNotFound();
+    return who == Needs::Who::kAnyUser || who == Needs::Who::kKeyUser ? errors::kPermissionDenied()
+                                                                      : errors::kUserNotFound();
   }
   const bool outdated = caller.proof() != auth::Identity::CERTIFICATE && caller.revision() < user->password_revision();
-  return outdated ? InvalidToken() : absl::OkStatus();
+  return outdated ? errors::kInvalidToken() : absl::OkStatus();
 }
 
 template <typename State>
@@ -57,7 +58,7 @@ absl::Status AuthorizeIn(const storage::AuthBook& book, const State& state, cons
                          const Needs& needs, CallStage stage) {
   if (needs.who == Needs::Who::kAnybody) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(CheckIdentity(book, caller, needs.who, stage));
-  return IsGranted(book, state, caller.user(), needs) ? absl::OkStatus() : PermissionDenied();
+  return IsGranted(book, state, caller.user(), needs) ? absl::OkStatus() : errors::kPermissionDenied();
 }
 
 }  // namespace

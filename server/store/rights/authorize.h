@@ -13,7 +13,7 @@ namespace keel::server {
 // A JWT goes stale with every change of users and roles. That refuses new requests, but does not end running ones.
 enum class CallStage { kNew, kRunning };
 
-// OK, or an error of auth_errors.h. `book` is one of `store`.
+// OK, or an error of base/errors.h. `book` is one of `store`.
 absl::Status Authorize(const storage::AuthBook& book, const storage::StateStore& store, const auth::Identity& caller,
                        const Needs& needs, CallStage stage = CallStage::kNew);
 // The same at the command's position in the log.

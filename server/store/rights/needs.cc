@@ -103,4 +103,12 @@ Needs NeedsOf(const command::Command& command) {
   return {.who = Needs::Who::kRoot};
 }
 
+std::string PrefixEnd(std::string_view prefix) {
+  while (!prefix.empty() && prefix.back() == '\xff') prefix.remove_suffix(1);
+  if (prefix.empty()) return std::string(1, '\0');
+  std::string end(prefix);
+  end.back() = static_cast<char>(static_cast<unsigned char>(end.back()) + 1);
+  return end;
+}
+
 }  // namespace keel::server

@@ -57,6 +57,9 @@ struct Needs {
   std::vector<std::shared_ptr<const std::string>> kept = {};
 };
 
+// The first key that does not begin with `prefix`; "\0", everything, when there is none.
+std::string PrefixEnd(std::string_view prefix);
+
 Needs NeedsOf(const etcdserverpb::RangeRequest& request);
 Needs NeedsOf(const etcdserverpb::PutRequest& request);
 Needs NeedsOf(const etcdserverpb::DeleteRangeRequest& request);

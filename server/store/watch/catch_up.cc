@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/timed_wait.h"
 #include "server/store/watch/watch_hub_impl.h"
 
 namespace keel::server {
@@ -29,30 +28,17 @@ constexpr absl::Duration kTickResolution = absl::Milliseconds(100);
 
 }  // namespace
 
-void WatchHubImpl::Run() {
-  const absl::Duration resolution =
-      std::max(absl::Milliseconds(1), std::min(kTickResolution, options_.progress_interval / 4));
-  while (true) {
-    {
-      absl::MutexLock lock(&mu_);
-      auto work = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return stopped_ || poked_ || !lagging_.empty(); };
-      AwaitFor(&mu_, absl::Condition(&work), ticking_.empty() ? absl::InfiniteDuration() : resolution);
-      if (stopped_) return;
-    }
-    Poll();
-  }
-}
-
-bool WatchHubImpl::Poll() {
+absl::Duration WatchHubImpl::Step() {
   {
     absl::MutexLock lock(&mu_);
-    if (stopped_) return false;
-    poked_ = false;
+    if (stopped_) return Job::kUntilWoken;
     TickProgress();
   }
   CatchUpOnce();
   absl::MutexLock lock(&mu_);
-  return !stopped_ && !lagging_.empty();
+  if (!lagging_.empty()) return absl::ZeroDuration();
+  if (ticking_.empty()) return Job::kUntilWoken;
+  return std::clamp(options_.progress_interval / 4, absl::Milliseconds(1), kTickResolution);
 }
 
 void WatchHubImpl::TickProgress() {

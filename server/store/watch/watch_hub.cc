@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/errors.h"
 #include "server/store/watch/watch_hub_impl.h"
 
 namespace keel::server {
@@ -61,13 +62,7 @@ WatchHubImpl::~WatchHubImpl() {
   KEEL_CHECK(streams_.empty()) << "a watch stream outlives its hub";
 }
 
-void WatchHubImpl::Start() {
-  absl::MutexLock lock(&mu_);
-  KEEL_CHECK(!started_);
-  if (stopped_) return;
-  started_ = true;
-  if (options_.drive == Drive::kThread) thread_ = std::thread([this] { Run(); });
-}
+void WatchHubImpl::Start() { job_.Start(); }
 
 void WatchHubImpl::Stop() {
   {
@@ -77,7 +72,7 @@ void WatchHubImpl::Stop() {
       for (auto& [serial, stream] : streams_) stream->queue().Close();
     }
   }
-  if (thread_.joinable()) thread_.join();
+  job_.Stop();
 }
 
 std::unique_ptr<WatchStream> WatchHubImpl::OpenStream(std::function<void()> ready) {
@@ -131,17 +126,20 @@ void WatchHubImpl::CreateWatcher(WatchStreamImpl* stream, const WatchCreateReque
 
   absl::MutexLock lock(&mu_);
   if (stopped_) return;
+  const auto refuse = [&](const absl::Status& why) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
+    Refuse(stream, std::string(options_.word_error(why).message()).c_str());
+  };
   if (request.start_revision() < 0) {
-    return Refuse(stream, "etcdserver: mvcc: required revision has been compacted");
+    return refuse(errors::kCompacted());
   }
   if (const WatchStream::Guard& guard = stream->state().guard) {
     const std::string reason = guard(spec->keys.begin, request.range_end());
     if (!reason.empty()) return Refuse(stream, reason.c_str());
   }
-  if (!range_ok) return Refuse(stream, "mvcc: watcher range is empty");
+  if (!range_ok) return refuse(errors::kEmptyWatchRange());
   WatchStreamImpl::State& state = stream->state();
   if (spec->id != 0 && state.IdInUse(spec->id)) {
-    return Refuse(stream, "mvcc: duplicate watch ID provided on the WatchStream");
+    return refuse(errors::kDuplicateWatchId());
   }
   if (spec->id == 0) {
     while (state.IdInUse(state.next_automatic_id)) ++state.next_automatic_id;
@@ -235,6 +233,7 @@ void WatchHubImpl::SetState(Watcher* watcher, Watcher::State state) {
 void WatchHubImpl::MakeLagging(const std::shared_ptr<Watcher>& watcher) {
   SetState(watcher.get(), Watcher::State::kLagging);
   lagging_.push_back(watcher);
+  if (lagging_.size() == 1) job_.Wake();
 }
 
 void WatchHubImpl::Remove(const std::shared_ptr<Watcher>& watcher) {
@@ -376,7 +375,7 @@ void WatchHubImpl::ScheduleTick(WatchStreamImpl* stream) {
   // Up to a tenth more, so that streams opened together do not tick together.
   const double stretch = 1.0 + 0.1 * static_cast<double>(jitter_.Below(1000)) / 1000.0;
   stream->state().next_tick = clock_.Now() + options_.progress_interval * stretch;
-  if (ticking_.emplace(stream->state().serial, stream).second) poked_ = true;
+  if (ticking_.emplace(stream->state().serial, stream).second) job_.Wake();
 }
 
 WatchHub::Stats WatchHubImpl::stats() const {

@@ -16,7 +16,8 @@
 #include "absl/functional/function_ref.h"
 #include "absl/time/time.h"
 #include "base/clock.h"
-#include "base/drive.h"
+#include "base/errors.h"
+#include "base/scheduler.h"
 #include "proto/etcdserver_watch.pb.h"
 #include "storage/event.h"
 #include "storage/state/state_store.h"
@@ -76,19 +77,17 @@ class WatchHub {
     size_t history_bytes_max = 128u << 20;      // On its way to all streams; the less is left, the less comes at once.
     size_t fragment_bytes = 2u << 20;           // Responses at least this large are split when the watcher allows it.
     absl::Duration progress_interval = absl::Minutes(10);  // --watch-progress-notify-interval
-    Drive drive = Drive::kThread;
+    ErrorWording word_error = KeepWords;                   // Words the refusals of malformed requests.
+    Scheduler* scheduler = &Scheduler::Real();
     std::optional<uint64_t> seed;  // Spreads periodic progress; nullopt: by chance.
   };
 
   static std::unique_ptr<WatchHub> Create(const Options& options, storage::StateStore* store, const Clock* clock);
   virtual ~WatchHub() = default;
 
-  // Starts the catch-up and progress thread. Stop() ends it and closes every stream (Next gives nothing more);
+  // Starts the catch-up and progress job. Stop() ends it and closes every stream (Next gives nothing more);
   // idempotent, blocks.
   virtual void Start() = 0;
-  // One round of catching up, and progress that is due. With Drive::kOwner, after every call of others and now and
-  // then. True: watchers still lag, call again.
-  virtual bool Poll() = 0;
   virtual void Stop() = 0;
 
   // `ready` is called on any thread, possibly while hub locks are held: it must only schedule. Not called any more when

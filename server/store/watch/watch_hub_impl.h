@@ -5,7 +5,6 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -14,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
+#include "base/job.h"
 #include "base/random.h"
 #include "server/store/watch/event_ring.h"
 #include "server/store/watch/watch_hub.h"
@@ -27,18 +27,17 @@ namespace keel::server {
 // so that none can overtake another. The lock is held for work in memory only; reading history and building responses
 // happen outside. Lock order: WatchStreamImpl::next_mu_, this, StreamQueue.
 //
-// A watcher is synced (found by the index when a revision is published) or lagging (fed by the catch-up thread, which
+// A watcher is synced (found by the index when a revision is published) or lagging (fed by the catch-up job, which
 // reads the ring or the disk once for all who stand close together). It changes sides under the lock, at exactly the
 // published revision.
 //
-// Divided by role: watch_hub.cc has watchers and publishing, catch_up.cc the thread.
+// Divided by role: watch_hub.cc has watchers and publishing, catch_up.cc the job.
 class WatchHubImpl final : public WatchHub {
  public:
   WatchHubImpl(const Options& options, storage::StateStore* store, const Clock* clock);
   ~WatchHubImpl() override;
 
   void Start() override;
-  bool Poll() override;
   void Stop() override;
   std::unique_ptr<WatchStream> OpenStream(std::function<void()> ready) override;
   void Publish(const std::vector<storage::RevisionEventsPtr>& revisions) override;
@@ -95,8 +94,8 @@ class WatchHubImpl final : public WatchHub {
   void AnswerProgressRequests() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void ScheduleTick(WatchStreamImpl* stream) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
-  // --- The thread (catch_up.cc).
-  void Run();
+  // --- The job (catch_up.cc).
+  absl::Duration Step();
   void TickProgress() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void CatchUpOnce();
   // Empty tasks: nothing to do.
@@ -119,12 +118,9 @@ class WatchHubImpl final : public WatchHub {
   storage::StateStore& store_;
   const Clock& clock_;
   const std::shared_ptr<std::atomic<size_t>> history_bytes_ = std::make_shared<std::atomic<size_t>>(0);
-  std::thread thread_;
 
   mutable absl::Mutex mu_;
-  bool started_ ABSL_GUARDED_BY(mu_) = false;
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;
-  bool poked_ ABSL_GUARDED_BY(mu_) = false;  // The thread's waiting time has changed.
   storage::Revision published_ ABSL_GUARDED_BY(mu_);
   EventRing ring_ ABSL_GUARDED_BY(mu_);
   WatcherIndex index_ ABSL_GUARDED_BY(mu_);                            // The synced.
@@ -136,6 +132,7 @@ class WatchHubImpl final : public WatchHub {
   uint64_t next_serial_ ABSL_GUARDED_BY(mu_) = 0;
   Random jitter_ ABSL_GUARDED_BY(mu_);
   Stats stats_ ABSL_GUARDED_BY(mu_);
+  Job job_{"watch-catch-up", [this] { return Step(); }, options_.scheduler};
 };
 
 }  // namespace keel::server

@@ -66,7 +66,7 @@ class ClientListenerImpl final : public ClientListener {
     started_ = true;
     context_.handler = handler;
     for (const auto& acceptor : acceptors_) acceptor->Accept();
-    loop_->Start("client-http");
+    if (!acceptors_.empty()) loop_->Start("client-http");
   }
 
   void Serve(HttpRequest request, HttpDone done) override {

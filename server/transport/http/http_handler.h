@@ -1,7 +1,6 @@
 #pragma once
 
-// The plain HTTP side of the client port and of the metrics port: /health, /livez, /readyz, /version, /metrics
-// (docs/compatibility.md, "HTTP endpoints"), and the way to the JSON gateway and the console.
+// What answers the HTTP requests of a port.
 
 #include <memory>
 #include <string>
@@ -9,16 +8,9 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "server/frontend/ops/http_access.h"
-#include "server/store/member.h"
 #include "server/transport/net/http_message.h"
 
 namespace keel::server {
-
-enum class HttpScope {
-  kClient,   // Everything, with the headers that let browsers in.
-  kMetrics,  // /health, /livez, /readyz and /metrics only: what probes and scrapers need.
-};
 
 // Below these are the gateway's paths: "/v3/kv/put", in their old form "/v3beta/kv/put".
 inline constexpr std::string_view kGatewayRoot = "/v3/";
@@ -34,11 +26,6 @@ inline bool IsConsolePath(std::string_view path) { return path == "/ui" || path.
 // Thread-safe.
 class HttpHandler {
  public:
-  // `gateway` answers what IsGatewayPath on the client port, `console` what IsConsolePath; null: there is nothing
-  // there. All outlive the handler.
-  static std::unique_ptr<HttpHandler> Create(const Member* member, HttpScope scope = HttpScope::kClient,
-                                             HttpHandler* gateway = nullptr, HttpAccess access = {},
-                                             HttpHandler* console = nullptr);
   virtual ~HttpHandler() = default;
   // `done` is called once, on any thread.
   virtual void Handle(HttpRequest request, absl::AnyInvocable<void(HttpResponse)> done) = 0;

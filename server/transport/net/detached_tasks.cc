@@ -1,7 +1,8 @@
 #include "server/transport/net/detached_tasks.h"
 
-#include <thread>
 #include <utility>
+
+#include "base/scheduler.h"
 
 namespace keel::server {
 namespace {
@@ -18,7 +19,7 @@ bool DetachedTasks::Run(std::function<void()> task, std::function<void()> report
     id = ++reports_->last;
     reports_->awaited.emplace(id, std::move(report));
   }
-  std::thread([reports = reports_, id, task = std::move(task)] {
+  Scheduler::Real().Run("lookup", [reports = reports_, id, task = std::move(task)] {
     task();
     std::function<void()> due;
     {
@@ -33,7 +34,7 @@ bool DetachedTasks::Run(std::function<void()> task, std::function<void()> report
     due = nullptr;  // What it holds must go before a stop returns.
     absl::MutexLock lock(&reports->mu);
     --reports->being_called;
-  }).detach();
+  });
   return true;
 }
 

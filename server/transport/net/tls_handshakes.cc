@@ -26,7 +26,7 @@ namespace asio = boost::asio;
 using Descriptor = asio::posix::stream_descriptor;
 
 // For the client to read why it was refused: closing over what it still sends would take that from it.
-constexpr auto kLinger = std::chrono::milliseconds(500);
+constexpr auto kRefusalLinger = std::chrono::milliseconds(500);
 constexpr auto kBetweenLooks = std::chrono::seconds(1);
 
 constexpr absl::string_view kPlainText = "this port speaks TLS; use https:// and the certificate of its authority";
@@ -189,7 +189,7 @@ class TlsHandshakes::Thread::Handshake : public std::enable_shared_from_this<Han
     }
     refused_ = true;
     shutdown(socket_.native_handle(), SHUT_WR);
-    timer_.expires_after(kLinger);
+    timer_.expires_after(kRefusalLinger);
     timer_.async_wait([self = shared_from_this()](boost::system::error_code error) {
       if (!error) self->Close();
     });

@@ -18,7 +18,7 @@ class RpcServerImpl final : public RpcServer {
     const auto part_bytes = std::make_shared<std::atomic<size_t>>(0);
     for (int i = 0; i < std::max(1, options.threads); ++i) {
       ios_.push_back(std::make_shared<RpcIo>(options, methods, part_bytes));
-      ios_.back()->loop.Start("rpc-io");
+      ios_.back()->loop.Start(options.thread_name);
     }
   }
   ~RpcServerImpl() override { Stop(); }

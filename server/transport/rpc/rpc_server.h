@@ -32,6 +32,7 @@ class RpcServer {
     // Answers requests of plain HTTP that come over HTTP/2, called on the thread of their connection. Null: they are
     // refused. REQUIRES: session.http_body_bytes_max is then set, too.
     HttpServe serve_http;
+    const char* thread_name = "client-rpc";
   };
 
   // `methods` is complete and outlives it.

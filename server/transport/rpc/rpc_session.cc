@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "base/errors.h"
 #include "base/string_view.h"
 #include "server/transport/rpc/grpc_framing.h"
 #include "server/transport/rpc/http2_fields.h"
@@ -316,7 +317,7 @@ void RpcSession::OnRequest(Stream* stream) {
   if (loose_bytes_ >= kUnreadBytesMax || ExceedsCallShare()) {
     stream->turned_down = true;
     if (++turned_down_ > kTurnedDownMax) SendAway(NGHTTP2_ENHANCE_YOUR_CALM, "unread_answers");
-    return Refuse(stream, stream->is_http() ? 503 : 200, absl::ResourceExhaustedError("etcdserver: too many requests"));
+    return Refuse(stream, stream->is_http() ? 503 : 200, options_.word_error(errors::kTooManyRequests()));
   }
   if (stream->header_bytes > kHeaderBytesMax) {
     return Refuse(stream, 431,
@@ -364,7 +365,7 @@ void RpcSession::OnData(Stream* stream, std::string_view bytes) {
   read_.clear();
   CountPart(stream);
   if (stream->part_bytes > 0 && all_part_bytes_ > options_.part_bytes_max) {
-    status = absl::ResourceExhaustedError("etcdserver: too many requests");
+    status = options_.word_error(errors::kTooManyRequests());
   }
   if (!status.ok()) {
     stream->ended = true;

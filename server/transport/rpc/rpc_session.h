@@ -12,6 +12,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "base/errors.h"
 #include "server/transport/net/http_message.h"
 #include "server/transport/rpc/long_headers.h"
 #include "server/transport/rpc/payload.h"
@@ -49,6 +50,7 @@ class RpcSession {
     // gets no new call while it holds more than remains free.
     size_t call_bytes_max = 160u << 20;
     std::shared_ptr<std::atomic<size_t>> all_call_bytes = std::make_shared<std::atomic<size_t>>(0);
+    ErrorWording word_error = KeepWords;  // Words the refusal of a call for which there is no memory.
   };
 
   struct Event {

@@ -3,14 +3,12 @@
 #include <algorithm>
 #include <atomic>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "absl/time/clock.h"
+#include "base/job.h"
 #include "base/log.h"
 #include "base/status_macros.h"
-#include "base/thread_name.h"
-#include "base/timed_wait.h"
 #include "server/upkeep/archive/sealer.h"
 
 namespace keel::server::archive {
@@ -19,40 +17,6 @@ namespace {
 constexpr absl::Duration kConfirmInterval = absl::Milliseconds(250);
 constexpr absl::Duration kDrainAtStop = absl::Seconds(5);
 constexpr absl::Duration kCancelledWait = absl::Seconds(2);
-
-// Calls `poll` again and again, with a pause in between.
-class PollingThread {
- public:
-  PollingThread(const char* name, absl::Duration pause, std::function<void()> poll)
-      : thread_([name, pause, poll = std::move(poll), signals = signals_] {
-          NameThread(name);
-          do {
-            poll();
-          } while (!signals->stop.WaitFor(pause));
-          signals->ended.Notify();
-        }) {}
-
-  void Join() {
-    signals_->stop.Notify();
-    thread_.join();
-  }
-  // For a `poll` that owns all it uses: if the call in progress takes longer than `patience`, the thread is detached.
-  void JoinOrAbandon(absl::Duration patience) {
-    signals_->stop.Notify();
-    if (signals_->ended.WaitFor(patience)) return thread_.join();
-    KEEL_LOG_WARN("the archive does not answer; the member stops without waiting for it");
-    thread_.detach();
-  }
-
- private:
-  struct Signals {
-    Notification stop;
-    Notification ended;
-  };
-
-  const std::shared_ptr<Signals> signals_ = std::make_shared<Signals>();
-  std::thread thread_;
-};
 
 class ArchiverImpl final : public Archiver {
  public:
@@ -65,7 +29,7 @@ class ArchiverImpl final : public Archiver {
         sealer_(options_, {store, log, timeline_.get(), uploader_.get(), base_writer_.get()}) {
     sealer_.Prepare();
   }
-  ~ArchiverImpl() override { StopThreads(); }
+  ~ArchiverImpl() override { StopJobs(); }
 
   absl::Status Apply(std::span<const raft::Entry> entries) override {
     timeline_->BeginApply();
@@ -88,7 +52,6 @@ class ArchiverImpl final : public Archiver {
   }
 
   void Start() override {
-    if (options_.drive == Drive::kOwner) return;
     const std::string interval = absl::FormatDuration(options_.interval);
     if (options_.command.empty()) {
       KEEL_LOG_INFO(
@@ -97,11 +60,8 @@ class ArchiverImpl final : public Archiver {
     } else {
       KEEL_LOG_INFO("archiving through a command; this member removes no old files", {{"interval", interval}});
     }
-    const absl::Duration pause = std::min(options_.interval / 20, absl::Milliseconds(100));
-    absl::MutexLock lock(&threads_mu_);
-    sealing_.emplace("archive-seal", pause, [this] { PollSealer(); });
-    uploading_.emplace("archive-upload", pause, [uploader = uploader_] { uploader->Poll(); });
-    writing_bases_.emplace("archive-base", pause, [writer = base_writer_] { writer->Poll(); });
+    is_started_ = true;
+    for (Job* job : {&sealing_, &uploading_, &writing_bases_}) job->Start();
   }
 
   void Poll() override {
@@ -112,16 +72,16 @@ class ArchiverImpl final : public Archiver {
 
   void Stop() override {
     if (stopped_.exchange(true)) return;
-    StopSealing();
+    sealing_.Stop();
     sealer_.Finish();
-    if (options_.drive == Drive::kOwner) return uploader_->Poll();
+    if (!is_started_) return uploader_->Poll();
     const uint64_t failures = uploader_->failures();
     const absl::Time deadline = Clock::Real().Now() + kDrainAtStop;
     const auto is_busy = [this] { return !sealer_.CollectJob() || uploader_->backlog().files > 0; };
     while (is_busy() && uploader_->failures() == failures && Clock::Real().Now() < deadline) {
       absl::SleepFor(absl::Milliseconds(5));
     }
-    StopThreads();
+    StopJobs();
     if (const size_t files = uploader_->backlog().files; files > 0) {
       KEEL_LOG_WARN("files are not in the archive yet; the next start stores them",
                     {{"files", files}, {"dir", options_.spool_dir()}});
@@ -176,42 +136,43 @@ class ArchiverImpl final : public Archiver {
     }
   }
 
-  void StopSealing() {
-    absl::MutexLock lock(&threads_mu_);
-    if (sealing_.has_value()) sealing_->Join();
-    sealing_.reset();
-  }
-
-  void StopThreads() {
-    StopSealing();
+  void StopJobs() {
+    sealing_.Stop();
     uploader_->Cancel();
     base_writer_->Cancel();
-    absl::MutexLock lock(&threads_mu_);
-    for (std::optional<PollingThread>* thread : {&uploading_, &writing_bases_}) {
-      if (thread->has_value()) (*thread)->JoinOrAbandon(kCancelledWait);
-      thread->reset();
+    if (!std::exchange(is_started_, false)) return;
+    for (Job* job : {&uploading_, &writing_bases_}) {
+      if (!job->Stop(kCancelledWait))
+        KEEL_LOG_WARN("the archive does not answer; the member stops without waiting for it");
     }
+  }
+
+  Job::Step Polling(std::function<void()> poll) const {
+    return [poll = std::move(poll), pause = std::min(options_.interval / 20, absl::Milliseconds(100))] {
+      poll();
+      return pause;
+    };
   }
 
   const ArchiverOptions options_;
   const storage::StateStore& store_;
   raft::StateMachine& inner_;
-  // Shared with callbacks and threads that may outlive this object.
+  // Shared with callbacks and jobs that may outlive this object.
   const std::shared_ptr<Timeline> timeline_;
   const std::shared_ptr<Uploader> uploader_ = std::make_shared<Uploader>(options_);
   const std::shared_ptr<BaseWriter> base_writer_ = std::make_shared<BaseWriter>(options_);
   const std::shared_ptr<std::atomic<bool>> is_confirming_ = std::make_shared<std::atomic<bool>>(false);
 
-  // The sealing thread's.
+  // The sealing job's.
   Sealer sealer_;
   absl::Time confirm_asked_ = absl::InfinitePast();
   absl::Time lag_reported_ = absl::InfinitePast();
 
   std::atomic<bool> stopped_ = false;
-  absl::Mutex threads_mu_;  // Never taken by the threads.
-  std::optional<PollingThread> sealing_ ABSL_GUARDED_BY(threads_mu_);
-  std::optional<PollingThread> uploading_ ABSL_GUARDED_BY(threads_mu_);
-  std::optional<PollingThread> writing_bases_ ABSL_GUARDED_BY(threads_mu_);
+  bool is_started_ = false;
+  Job sealing_{"archive-seal", Polling([this] { PollSealer(); })};
+  Job uploading_{"archive-upload", Polling([uploader = uploader_] { uploader->Poll(); })};
+  Job writing_bases_{"archive-base", Polling([writer = base_writer_] { writer->Poll(); })};
 };
 
 }  // namespace

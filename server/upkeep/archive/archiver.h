@@ -41,7 +41,7 @@ class Archiver : public raft::StateMachine {
 
   // Starts the threads; `read_index` is not called before.
   virtual void Start() = 0;
-  // With Drive::kOwner: one round of what the threads would do.
+  // Without Start(): one round of what the threads would do.
   virtual void Poll() = 0;
   // After the node has stopped. Seals what is left and gives the archive five seconds to take it; the rest waits in
   // the spool for the next start. Idempotent. A thread that hangs in the archive's file system is left behind.

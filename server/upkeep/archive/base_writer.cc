@@ -29,7 +29,7 @@ bool IsOnSameFileSystem(const std::string& a, const std::string& b) {
 
 BaseWriter::BaseWriter(ArchiverOptions options) : options_(std::move(options)) {}
 
-void BaseWriter::Submit(Job job) {
+void BaseWriter::Enqueue(Job job) {
   absl::MutexLock lock(&mu_);
   job_ = std::move(job);
 }

@@ -35,7 +35,7 @@ class BaseWriter {
   explicit BaseWriter(ArchiverOptions options);
 
   // REQUIRES: the outcome of the previous job has been taken.
-  void Submit(Job job);
+  void Enqueue(Job job);
   std::optional<Outcome> TakeOutcome();
 
   // Does the job, if there is one; blocks as long as the archive does.

@@ -7,7 +7,6 @@
 
 #include "absl/time/time.h"
 #include "base/clock.h"
-#include "base/drive.h"
 #include "storage/disk.h"
 
 namespace keel::server::archive {
@@ -44,7 +43,6 @@ struct ArchiverOptions {
   const Clock* clock = &Clock::Real();
   std::function<absl::Time()> time_of_day;  // Null: the machine's.
   storage::Disk* disk = &storage::Disk::Real();
-  Drive drive = Drive::kThread;
 
   std::string spool_dir() const { return data_dir + "/" + kSpoolName; }
 };

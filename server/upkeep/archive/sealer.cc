@@ -303,7 +303,7 @@ void Sealer::StartJob() {
                      .running_by = running - options_.retention};
   }
   has_job_ = job.base.has_value() || job.retention.has_value();
-  if (has_job_) parts_.base_writer->Submit(std::move(job));
+  if (has_job_) parts_.base_writer->Enqueue(std::move(job));
 }
 
 void Sealer::TakeCheckpointIfPossible() {

@@ -1,5 +1,5 @@
 # The archiver against a real log and state with a clock that the test sets; then real processes.
 keel_test(archive_test PROGRAM cluster
-  LIBS keel_cluster_fixture keel_ctl keel_server_restore keel_local_cluster
+  LIBS keel_cluster_fixture keel_ctl keel_server_member keel_local_cluster
   DEPENDS keeld keelctl
   TIMEOUT 180)

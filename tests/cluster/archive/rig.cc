@@ -108,9 +108,9 @@ Replica::Replica(const std::string& dir, int64_t quota_bytes) {
   if (!store->bootstrapped()) {
     KEEL_CHECK_OK(store->Bootstrap({.cluster_id = World::kClusterId, .members = {{.id = 1}, {.id = 2}, {.id = 3}}}));
   }
-  proposer = Proposer::Create({.drive = Drive::kOwner}, 1, &Clock::Real());
-  watch = WatchHub::Create({.drive = Drive::kOwner}, store.get(), &Clock::Real());
-  leases = LeaseKeeper::Create({.drive = Drive::kOwner}, raft::MemberId(1), &Clock::Real(), store.get());
+  proposer = Proposer::Create({}, 1, &Clock::Real());
+  watch = WatchHub::Create({}, store.get(), &Clock::Real());
+  leases = LeaseKeeper::Create({}, raft::MemberId(1), &Clock::Real(), store.get());
   applier = Applier::Create({.incoming_dir = dir, .quota_bytes = quota_bytes}, store.get(), proposer.get(), watch.get(),
                             leases.get());
 }
@@ -151,7 +151,6 @@ TestMember::TestMember(World* world, uint64_t id, uint64_t directory_id) : world
   options.clock = &world->clock;
   options.time_of_day = [this] { return world_.time_of_day() + clock_error; };
   options.disk = &disk;
-  options.drive = Drive::kOwner;
 }
 
 void TestMember::Start() {
@@ -164,7 +163,6 @@ void TestMember::Start() {
   std::filesystem::remove_all(options.data_dir + "/at-start");
   KEEL_CHECK_OK(replica->store->Checkpoint(options.data_dir + "/at-start"));
   archiver = Archiver::Create(options, replica->store.get(), log.get(), replica->applier.get());
-  archiver->Start();
   command::Command announcement;
   announcement.mutable_member_attributes()->set_member_id(id_);
   announcement.mutable_member_attributes()->set_directory_id(options.directory_id);

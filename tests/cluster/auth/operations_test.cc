@@ -193,10 +193,9 @@ TEST_F(AuthOperationsTest, TheFirstUserWaitsForTheUpgradeOfEveryMember) {
 }
 
 TEST_F(AuthOperationsTest, ReleasedDataOpensWholeAndTakesUsers) {
-  if (ReleasedDir().empty()) GTEST_SKIP() << "there is no released data: see tests/compat/upgrade/released.h";
   Prepare(KEELD_PATH, 1);
-  for (const std::string& version : ReleasedVersions()) {
-    const std::string from = absl::StrCat(ReleasedDir(), "/", version, "/");
+  for (const char* version : kReleasesWithData) {
+    const std::string from = absl::StrCat(SourcePath("tests/compat/released/"), version, "/");
     const TempDir unpacked;
     ASSERT_EQ(Execute({"tar", "-C", unpacked.path(), "-xf", from + "dirs.tar.zst"}).exit_code, 0);
     for (const std::string name : {"killed", "stopped"}) {

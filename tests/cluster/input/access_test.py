@@ -9,10 +9,35 @@ import shutil
 import socket
 import ssl
 
-from harness import AUTHORITY, KEELCTL, LOOPBACK, Case, Server, b64, certify, eventually, must, read, run, serving, showing, write
+from harness import (
+    AUTHORITY,
+    KEELCTL,
+    LOOPBACK,
+    Case,
+    Server,
+    b64,
+    certify,
+    eventually,
+    must,
+    read,
+    run,
+    serving,
+    showing,
+    write,
+)
 
 
 class Certificates(Case):
+    def test_keels_own_methods_have_routes_metrics_and_rules(self):
+        server = self.started()
+        server.call("keel/namespace/set", definition={"prefix": b64("a/")})
+        self.assertEqual(len(server.call("keel/namespace/list")["namespaces"]), 1)
+        self.assertGreater(int(server.call("keel/scrub")["bytes_read"]), 0)
+        self.assertRegex(str(server.get("/metrics")), r'handled_total.grpc_code="OK",grpc_method="NamespaceSet"\S* 1')
+        server.enable_auth()
+        for route in ["member/replace", "observer/add", "upgrade/status", "scrub", "namespace/set", "namespace/remove"]:
+            self.assertIn("user name is empty", str(server.call(f"keel/{route}")), route)
+
     def setUp(self):
         super().setUp()
         certify("ca", AUTHORITY, by="ca")
@@ -40,7 +65,7 @@ class Certificates(Case):
     def sign_with_database(self, *words):
         write("ca.cnf", "[ca]\ndefault_ca=d\n[d]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\npolicy=p\n[p]\nCN=supplied")
         open("index", "a").close()
-        must(*"openssl ca -batch -config ca.cnf -cert ca.crt -keyfile ca.key -md sha256".split(), *words)
+        must(*["openssl", "ca", "-batch", "-config", "ca.cnf", "-cert", "ca.crt", "-keyfile", "ca.key", "-md", "sha256"], *words)
 
     def test_connections_end_with_their_certificates(self):
         for name in "revoked", "expiring", "sound":
@@ -49,7 +74,7 @@ class Certificates(Case):
         flags = [*serving("server"), "--client-crl-file=crl"]
         server = self.started(*flags, scheme="https")
         lax = self.started(*flags, "--tls-keep-connections", scheme="https")
-        end = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=10)
+        end = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=10)
         must("openssl", "req", "-new", "-key", "expiring.key", "-subj", "/CN=expiring", "-out", "csr")
         self.sign_with_database("-in", "csr", "-enddate", f"{end:%y%m%d%H%M%SZ}", "-out", "expiring.crt")
         ending = [server.connect("expiring"), server.connect("revoked")]
@@ -151,7 +176,7 @@ class Users(Case):
             for token in root, server.login("ann"), root:
                 leases.append(server.call("lease/grant", token, TTL=600)["ID"])
                 calls.append(server.send(method, token, {"name": b64("ann/x"), "lease": leases[-1]}))
-                eventually(lambda s=server, n=len(calls): s.metric("etcd_debugging_mvcc_keys_total") == n)
+                eventually(lambda s=server, c=calls: s.metric("etcd_debugging_mvcc_keys_total") == len(c))
             server.do("--user=root:pw", *loss.split())
             server.call("lease/revoke", root, ID=leases[0])
             self.assertEqual([call.getresponse().status == 200 for call in calls], [True, False, True])

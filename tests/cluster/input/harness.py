@@ -23,7 +23,8 @@ _numbers = itertools.count(1)
 
 def run(*argv, env=None, stdin=b""):
     """Returns the finished process. Its `text` is stdout followed by stderr."""
-    done = subprocess.run(argv, env={**os.environ, **(env or {})}, input=stdin, capture_output=True, timeout=120)
+    env = {**os.environ, **(env or {})}
+    done = subprocess.run(argv, env=env, input=stdin, capture_output=True, timeout=120, check=False)
     done.text = (done.stdout + done.stderr).decode(errors="replace")
     return done
 

@@ -6,7 +6,20 @@ import os
 import pty
 import subprocess
 
-from harness import AUTHORITY, KEELCTL, LOOPBACK, Case, Server, b64, certify, eventually, must, read, serving, write
+from harness import (
+    AUTHORITY,
+    KEELCTL,
+    LOOPBACK,
+    Case,
+    Server,
+    b64,
+    certify,
+    eventually,
+    must,
+    read,
+    serving,
+    write,
+)
 
 HOSTILE = "\x1b]0;title\x07\u009b2J\x08"
 

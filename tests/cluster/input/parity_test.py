@@ -7,7 +7,21 @@ and etcdctl than those in PATH. A case that is newer than those builds is checke
 import os
 import re
 
-from harness import AUTHORITY, KEELCTL, KEELD, LOOPBACK, Case, Server, certify, must, read, run, serving, showing, write
+from harness import (
+    AUTHORITY,
+    KEELCTL,
+    KEELD,
+    LOOPBACK,
+    Case,
+    Server,
+    certify,
+    must,
+    read,
+    run,
+    serving,
+    showing,
+    write,
+)
 
 _DIR = os.environ.pop("ETCD_DIR", "")
 ETCD, ETCDCTL = os.path.join(_DIR, "etcd"), os.path.join(_DIR, "etcdctl")

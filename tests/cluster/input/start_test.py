@@ -7,10 +7,37 @@ import re
 import shutil
 import socket
 
-from harness import AUTHORITY, KEELCTL, LOOPBACK, SOURCE, Case, Server, b64, certify, eventually, must, read, run, serving, write
+from harness import (
+    AUTHORITY,
+    KEELCTL,
+    LOOPBACK,
+    SOURCE,
+    Case,
+    Server,
+    b64,
+    certify,
+    eventually,
+    must,
+    read,
+    run,
+    serving,
+    write,
+)
 
 
 class Start(Case):
+    def test_an_idle_member_on_two_processors_has_at_most_twenty_threads(self):
+        servers = [Server(self) for _ in range(3)]
+        cluster = ",".join(f"{server.name}={server.peer_url}" for server in servers)
+        processors = ",".join(map(str, sorted(os.sched_getaffinity(0))[:2]))
+        for server in servers:
+            server.set(f"--initial-cluster={cluster}")
+            server.launch("taskset", "-c", processors)
+        for server in servers:
+            eventually(lambda server=server: "ready to serve" in server.log())
+            server.do("lock", "l", "true")
+            eventually(lambda server=server: len(os.listdir(f"/proc/{server.process.pid}/task")) <= 20)
+
     def test_the_log_moves_to_a_wal_dir(self):
         server = self.started()
         server.do("put", "a", "first")

@@ -232,7 +232,8 @@ TEST_F(PackageTest, TheServiceStaysEnabledThroughARemovalButNotAPurge) {
   const std::string link = root_ + "/etc/systemd/system/multi-user.target.wants/keeld.service";
   if (!fs::exists(root_ + "/usr/bin/systemctl")) GTEST_SKIP() << "systemd is not installed";
   Purge();
-  fs::create_directories(root_ + "/run/systemd/system");  // In a chroot, systemctl only makes and removes links.
+  fs::create_directories(root_ + "/run/systemd/system");
+  setenv("SYSTEMD_OFFLINE", "1", 1);  // systemctl then only makes and removes links.
   ASSERT_EQ(Install(Package()).exit_code, 0);
   ExecuteOk({"chroot", root_, "dpkg", "--remove", "keel-server"});
   ASSERT_EQ(Install(Package()).exit_code, 0);

@@ -144,7 +144,8 @@ TEST_F(ExportedSeriesTest, TheDashboardAndTheAlertsNameOnlyWhatAMemberExports) {
   }));
   OutputOf({KEELCTL_PATH, "--endpoints=" + cluster_->endpoint(0), "--command-timeout=30s",
             "--cacert=" + certs + "/ca.crt", "--cert=" + certs + "/n1.crt", "--key=" + certs + "/n1.key", "namespace",
-            "set", "/a/"});
+            "set", "/a/", "--max-keys=1"});
+  ask("/v3/kv/put", R"({"key":"L2EvYg=="})");  // "/a/b" fills the namespace.
   ExportedSeries exported;
   AddScrape("up 1\n" + ask("/metrics", ""), &exported);
 

@@ -1,5 +1,5 @@
 # Accounting and history against a model, rates under a clock that the test sets; then real processes.
 keel_test(namespaces_test PROGRAM cluster
-  LIBS keel_cluster_fixture keel_ctl keel_server keel_local_cluster
+  LIBS keel_cluster_fixture keel_ctl keel_server_member keel_local_cluster
   DEPENDS keeld keelctl
   TIMEOUT 180)

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 #include "base/random.h"
 #include "storage/state/namespace_errors.h"
 #include "tests/cluster/end_to_end/fixture.h"
@@ -300,7 +301,7 @@ class NamespaceModelTest : public ::testing::Test {
       if (keys.Contains(key)) absl::StrAppend(&read.answer, key, "=", pair.value, " ");
     }
     if (read.request.revision() < model_.CompactRevision(keys)) {
-      read.answer = "etcdserver: mvcc: required revision has been compacted";
+      read.answer = errors::kCompacted.text;
     }
     return read;
   }

@@ -163,7 +163,9 @@ TEST_F(NamespaceStateTest, WatchersMeetTheCompactRevisionOfTheirOwnKeys) {
   for (const char* key : {"n/k", "other", "n/k", "other", "n/k"}) Put(key, "v");  // Revisions 2 to 6.
   replica_.Run("namespace_change{compaction{history_seconds:5 revision:6}}");
   replica_.CompactPhysically();
-  const auto hub = WatchHub::Create({.drive = Drive::kOwner}, &replica_.store(), &clock_);
+  SimulatedScheduler scheduler(&clock_);
+  const auto hub = WatchHub::Create({.scheduler = &scheduler}, &replica_.store(), &clock_);
+  hub->Start();
   const auto watch = [&](const char* key, const char* range_end, int64_t from) {
     const std::unique_ptr<WatchStream> stream = hub->OpenStream([] {});
     etcdserverpb::WatchCreateRequest request;
@@ -172,7 +174,7 @@ TEST_F(NamespaceStateTest, WatchersMeetTheCompactRevisionOfTheirOwnKeys) {
     request.set_start_revision(from);
     request.set_prev_kv(true);
     stream->Create(request);
-    while (hub->Poll()) continue;
+    while (scheduler.RunReady()) continue;
     std::string seen;
     for (etcdserverpb::WatchResponse response; stream->Next(&response);) {
       for (const auto& event : response.events()) {

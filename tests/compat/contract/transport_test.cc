@@ -118,7 +118,7 @@ TEST_F(GuardedContract, PagesOfOtherOriginsMayNotReadAnswers) {
   };
   for (const char* method : {"GET", "OPTIONS"}) {
     EXPECT_EQ(allowed(method, {{"Origin", "http://pages.example:80"}}), "http://pages.example:80");
-    EXPECT_EQ(allowed(method, {{"Origin", "http://elsewhere.example:80"}}), "");
+    EXPECT_EQ(client.Call(method, "/version", "", {{"Origin", "http://elsewhere.example:80"}}).status, 403u);
     EXPECT_EQ(allowed(method, {}), "");
   }
 }

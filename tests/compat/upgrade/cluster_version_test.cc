@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "base/errors.h"
+
 namespace keel::server {
 namespace {
 
@@ -62,11 +64,11 @@ TEST(ClusterVersionTest, ADowngradeGoesBackOneVersionAndOnlyOnce) {
   const Versions members = {Answering("n1", "0.2.0")};
   EXPECT_TRUE(CheckDowngrade(members, 1).ok());
   for (const uint32_t target : {0u, 2u, 3u}) {
-    EXPECT_EQ(CheckDowngrade(members, target).message(), "etcdserver: invalid downgrade target version");
+    EXPECT_EQ(CheckDowngrade(members, target).message(), errors::kBadDowngradeTarget.text);
   }
   EXPECT_FALSE(CheckDowngrade(Versions{Answering("n1", "")}, 0).ok());
   const Versions downgrading = {Answering("n1", "0.2.0", 1)};
-  EXPECT_EQ(CheckDowngrade(downgrading, 1).message(), "etcdserver: cluster has a downgrade job in progress");
+  EXPECT_EQ(CheckDowngrade(downgrading, 1).message(), errors::kDowngradeInProgress.text);
   EXPECT_EQ(ClusterVersion(downgrading), 1u);
   EXPECT_THAT(WhyNoUsers(downgrading), HasSubstr("keelctl downgrade cancel"));
 }

@@ -1,7 +1,7 @@
 #pragma once
 
-// What released versions left for the tests of later ones: shared/released/VERSION/keeld.zst, in a folder beside the
-// checkout or further up. KEEL_RELEASED names another place for the folder `released`.
+// The programs of released versions are outside the repository: shared/released/VERSION/keeld.zst, in a folder beside
+// the checkout or further up. KEEL_RELEASED names another place for the folder `released`.
 
 #include <string>
 #include <vector>
@@ -9,6 +9,9 @@
 #include "absl/status/statusor.h"
 
 namespace keel::test {
+
+// The versions whose data is in tests/compat/released.
+inline constexpr const char* kReleasesWithData[] = {"e040515", "a74aae2"};
 
 // Empty: there is no such folder.
 std::string ReleasedDir();

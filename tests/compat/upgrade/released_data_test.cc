@@ -13,15 +13,12 @@
 namespace keel::test {
 namespace {
 
-class ReleasedDataTest : public OperatedClusterTest, public ::testing::WithParamInterface<std::string> {
+class ReleasedDataTest : public OperatedClusterTest, public ::testing::WithParamInterface<const char*> {
  protected:
-  void SetUp() override {
-    if (GetParam().empty()) GTEST_SKIP() << "there is no released data: see tests/compat/upgrade/released.h";
-    Prepare(KEELD_PATH, 1);
-  }
+  void SetUp() override { Prepare(KEELD_PATH, 1); }
 
   static std::string Released(const std::string& file) {
-    return absl::StrCat(ReleasedDir(), "/", GetParam(), "/", file);
+    return absl::StrCat(SourcePath("tests/compat/released/"), GetParam(), "/", file);
   }
 
   // Twice, because the first start may migrate the directory.
@@ -66,8 +63,28 @@ TEST_P(ReleasedDataTest, TheBackupIsRestoredWhole) {
   ExpectAnswers(restored, "stopped");
 }
 
-INSTANTIATE_TEST_SUITE_P(Of, ReleasedDataTest, ::testing::ValuesIn(VersionsOrNone()),
-                         [](const auto& of) { return of.param.empty() ? "nothing" : of.param; });
+class ReleasedSecuredDataTest : public OperatedClusterTest {};
+
+TEST_F(ReleasedSecuredDataTest, UsersAndNamespacesHold) {
+  Prepare(KEELD_PATH, 1);
+  const std::string from = SourcePath("tests/compat/released/a74aae2/secured");
+  ASSERT_EQ(Execute({"tar", "-C", dir_.path(), "-xf", from + ".tar.zst"}).exit_code, 0);
+  cluster_->SetFlags(0, {"--name=solo", "--data-dir=" + dir_.path() + "/secured", "--initial-cluster-state=existing",
+                         "--initial-cluster=solo=" + cluster_->peer_url(0)});
+  ASSERT_TRUE(cluster_->Start(0).ok());
+  ASSERT_TRUE(Healthy(0, absl::Seconds(60)));
+  const std::string root = "--user=root:root-secret";
+  EXPECT_EQ(nlohmann::json::parse(KeelctlOk({root, "get", "--prefix", "", "-w=json", "--base64"})).at("kvs"),
+            nlohmann::json::parse(Execute({"zstd", "-dc", from + ".answers.json.zst"}).out).at("kvs"));
+  EXPECT_THAT(KeelctlOk({root, "namespace", "list"}), ::testing::HasSubstr("app/"));
+  KeelctlOk({"--user=app:app-secret", "put", "app/new", "1"});
+  EXPECT_THAT(
+      Execute({KEELCTL_PATH, "--endpoints=" + cluster_->endpoint(0), "--user=app:app-secret", "get", "other"}).err,
+      ::testing::HasSubstr("permission denied"));
+}
+
+INSTANTIATE_TEST_SUITE_P(Of, ReleasedDataTest, ::testing::ValuesIn(kReleasesWithData),
+                         [](const auto& of) { return std::string(of.param); });
 
 }  // namespace
 }  // namespace keel::test

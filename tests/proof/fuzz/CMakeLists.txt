@@ -10,13 +10,6 @@ if(KEEL_LIBFUZZER)
     server/upkeep/auto_compactor.cc server/member/config.cc server/member/member_archive.cc server/member/reconcile.cc server/member/tls_config.cc
     server/upkeep/archive/shell_command.cc
     server/frontend/etcd/gateway/call_headers.cc server/frontend/etcd/gateway/json_codec.cc
-    server/transport/http/http_connection.cc server/transport/http/query.cc server/transport/http/request_parser.cc server/transport/http/web_socket.cc
-    server/transport/net/certificate_names.cc server/transport/net/client_origin.cc server/transport/net/gzip.cc server/transport/net/peer_address.cc
-    server/transport/net/refusal_log.cc server/transport/net/request_target.cc server/transport/net/tls_context.cc server/transport/net/tls_session.cc
-    server/transport/net/revocations.cc server/transport/net/verified_chains.cc
-    server/transport/rpc/client_session.cc server/transport/rpc/grpc_framing.cc server/transport/rpc/long_headers.cc server/transport/rpc/outgoing_bytes.cc
-    server/transport/rpc/ping_guard.cc server/transport/rpc/rpc_headers.cc server/transport/rpc/rpc_methods.cc server/transport/rpc/rpc_session.cc
-    server/transport/rpc/rpc_session_http.cc
     tools/keelctl/command_line.cc tools/keelctl/kv_flags.cc tools/keelctl/text.cc tools/keelctl/txn_script.cc
     tools/keelctl/typed_lines.cc
     tools/keeld/config_file.cc tools/keeld/flag_table.cc tools/keeld/setting_text.cc)
@@ -29,7 +22,7 @@ if(KEEL_LIBFUZZER)
     set_source_files_properties(${file} PROPERTIES UNITY_GROUP ${folder})
   endforeach()
   target_include_directories(keel_fuzz_parsers PUBLIC ${root}/client/include)
-  target_link_libraries(keel_fuzz_parsers PUBLIC keel_certificate keel_server_apply keel_storage_log OpenSSL::SSL
+  target_link_libraries(keel_fuzz_parsers PUBLIC keel_certificate keel_server_store keel_storage_log OpenSSL::SSL
                         PkgConfig::NGHTTP2 ZLIB::ZLIB absl::flat_hash_map absl::flat_hash_set keel_yaml)
   # Generated code belongs to protobuf, whose library is not instrumented either.
   target_compile_options(keel_proto PRIVATE -fno-sanitize=all)
@@ -42,7 +35,7 @@ if(KEEL_LIBFUZZER)
 else()
   set(driver keel-fuzz)
   add_executable(keel-fuzz main/seeded_main.cc)
-  target_link_libraries(keel-fuzz PRIVATE keel_ctl keel_server keeld_flags)
+  target_link_libraries(keel-fuzz PRIVATE keel_ctl keel_server_member keeld_flags)
   keel_test_code(keel-fuzz)
   keel_tests_need(keel-fuzz)
   list(TRANSFORM target_sources REPLACE "^.*/(.*)\\.cc$" "\\1" OUTPUT_VARIABLE targets)

@@ -239,10 +239,9 @@ void LiveAndTrace(Trio* trio, const std::string& traced_dir, Life* life) {
 // The state machine above an opened directory, fed with the rest of the log.
 absl::Status Replay(Bootstrapped* member) {
   const Clock& clock = Clock::Real();
-  const std::unique_ptr<Proposer> proposer = Proposer::Create({.drive = Drive::kOwner}, 1, &clock);
-  const std::unique_ptr<WatchHub> watch = WatchHub::Create({.drive = Drive::kOwner}, member->store.get(), &clock);
-  const std::unique_ptr<LeaseKeeper> leases =
-      LeaseKeeper::Create({.drive = Drive::kOwner}, raft::MemberId{1}, &clock, member->store.get());
+  const std::unique_ptr<Proposer> proposer = Proposer::Create({}, 1, &clock);
+  const std::unique_ptr<WatchHub> watch = WatchHub::Create({}, member->store.get(), &clock);
+  const std::unique_ptr<LeaseKeeper> leases = LeaseKeeper::Create({}, raft::MemberId{1}, &clock, member->store.get());
   const std::unique_ptr<Applier> applier =
       Applier::Create({}, member->store.get(), proposer.get(), watch.get(), leases.get());
   for (raft::Index next = member->initial.applied + 1; next <= member->initial.last;) {

@@ -2,7 +2,7 @@
 set(root ${CMAKE_SOURCE_DIR})
 file(GLOB sources CONFIGURE_DEPENDS ${root}/raft/*.cc ${root}/storage/log/*.cc ${root}/tests/proof/scenarios/*.cc
      ${root}/tests/proof/explorer/*.cc ${root}/tests/proof/sim/*.cc ${root}/server/member/reconcile.cc ${root}/tests/unit/raft/*_test.cc *.cc
-     ${root}/server/member/lifecycle.cc ${root}/server/store/lease/renewal_quorum.cc ${root}/server/cluster/founding/founder.cc
+     ${root}/server/store/lifecycle.cc ${root}/server/store/lease/renewal_quorum.cc ${root}/server/cluster/founding/founder.cc
      ${root}/server/cluster/peer/peer_identity.cc)
 list(FILTER sources EXCLUDE REGEX "scenario_test\\.cc$|topology_test\\.cc$")
 

@@ -58,6 +58,7 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/transport/net/self_signed.cc",
       "server/transport/net/tls_context.cc",
       "server/transport/net/tls_source.cc",
+      "server/member/member_tls.cc",
       "server/member/repair/repairer.cc",
       "server/upkeep/scrubber.cc",
       "server/transport/rpc/http_exchange.cc",

@@ -1,5 +1,6 @@
 // TLS that fits, and TLS that does not: what a call says, and when.
 
+#include <gmock/gmock.h>
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
 
@@ -114,7 +115,9 @@ TEST_F(TlsTest, TheRightCertificatesOnBothSidesWork) {
 TEST_F(TlsTest, AServerOfAnotherAuthorityIsNotTrusted) {
   const TlsServer server(Signed(others_, here_), "");
   EXPECT_EQ(Ask(server.endpoint(), {.ca_file = File(ours_.pem())}),
-            Unavailable(server, "TLS: the server's certificate is not trusted (certificate verify failed)"));
+            Unavailable(server,
+                        "TLS: the server's certificate is not trusted (certificate verify failed): "
+                        "CN=n1: unable to get local issuer certificate"));
   EXPECT_EQ(Ask(server.endpoint(), {.skip_verify = true}), absl::OkStatus());
 }
 
@@ -123,8 +126,9 @@ TEST_F(TlsTest, ACertificateThatHasExpiredIsNotTrusted) {
   expired.valid_from_hours = 3;
   expired.valid_to_hours = -1;
   const TlsServer server(Signed(ours_, expired), "");
-  EXPECT_EQ(Ask(server.endpoint(), {.ca_file = File(ours_.pem())}),
-            Unavailable(server, "TLS: the server's certificate is not trusted (certificate verify failed)"));
+  const absl::Status status = Ask(server.endpoint(), {.ca_file = File(ours_.pem())});
+  EXPECT_TRUE(absl::IsUnavailable(status));
+  EXPECT_THAT(status.ToString(), ::testing::HasSubstr("is not valid now (CN=n1: certificate has expired on "));
 }
 
 TEST_F(TlsTest, ACertificateForAnotherNameIsRefusedUntilThatNameIsGiven) {

@@ -4,6 +4,8 @@
 #include <boost/beast/http/status.hpp>
 #include <nlohmann/json.hpp>
 
+#include "server/frontend/etcd/etcd_errors.h"
+
 namespace keel::server {
 namespace {
 
@@ -13,7 +15,7 @@ using Json = nlohmann::ordered_json;
 // A status text may hold bytes of a client's key; what is not UTF-8 is replaced.
 std::string Dump(const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace); }
 
-std::string TextOf(const absl::Status& status) { return {status.message().data(), status.message().size()}; }
+std::string TextOf(const absl::Status& status) { return std::string(InEtcdWords(status).message()); }
 
 HttpResponse Response(const absl::Status& status, std::string body) {
   HttpResponse response{.status = HttpStatusOf(status.code()),

@@ -1,12 +1,11 @@
 #include "server/frontend/etcd/gateway/gateway.h"
 
 #include <atomic>
-#include <boost/asio/post.hpp>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/clock.h"
-#include "server/cluster/stopped.h"
+#include "base/errors.h"
 #include "server/frontend/etcd/gateway/call_headers.h"
 #include "server/frontend/etcd/gateway/errors.h"
 #include "server/frontend/etcd/gateway/gateway_call.h"
@@ -27,32 +26,28 @@ class GatewayImpl final : public Gateway {
   ~GatewayImpl() override { Stop(); }
 
   void Handle(HttpRequest request, Done done) override {
-    if (stopped_.load(std::memory_order_acquire)) return done(ErrorResponse(ServerStopped()));
+    if (stopped_.load(std::memory_order_acquire)) return done(ErrorResponse(errors::kStopped()));
     const Route* route = routes_.Find(request.path);
     if (route == nullptr) return done(ErrorResponse(absl::NotFoundError("Not Found")));
     if (request.method != "POST") return done(ErrorResponse(absl::UnimplementedError("Method Not Allowed")));
-    if (route->descriptor == nullptr) {
-      return done(ErrorResponse(
-          absl::UnimplementedError(absl::StrCat("unknown method ", route->name, " for service ", route->service))));
-    }
     absl::StatusOr<CallHeaders> headers = ReadCallHeaders(request, Clock::Real().Now());
     if (!headers.ok()) return done(ErrorResponse(headers.status()));
     if (route->streams()) {
       auto call = std::make_shared<StreamCall>(&parts_, route, *std::move(headers), std::move(request.body),
                                                std::move(request.input), std::move(done));
       CancelWith(request.caller.get(), call);
-      boost::asio::post(parts_.workers, [call] { call->Start(); });
+      parts_.workers.Run([call] { call->Start(); });
     } else {
       auto call = std::make_shared<UnaryCall>(&parts_, route, *std::move(headers), std::move(done));
       CancelWith(request.caller.get(), call);
-      boost::asio::post(parts_.workers, [call, body = std::move(request.body)] { call->Start(body); });
+      parts_.workers.Run([call, body = std::move(request.body)] { call->Start(body); });
     }
   }
 
   void Stop() override {
     if (stopped_.exchange(true)) return;
     parts_.open.Stop();
-    parts_.workers.join();
+    parts_.workers.Stop();
   }
 
  private:

@@ -23,7 +23,7 @@ class Gateway : public HttpHandler {
   };
   static std::unique_ptr<Gateway> Create(const Options& options);
 
-  // Cancels open calls and waits for their end; later ones are refused with kUnavailable "etcdserver: server stopped".
+  // Cancels open calls and waits for their end; later ones are refused with kUnavailable errors::kStopped.
   // Before what the services stand on goes. Idempotent, blocks.
   virtual void Stop() = 0;
 };

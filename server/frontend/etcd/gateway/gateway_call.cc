@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/clock.h"
-#include "server/cluster/stopped.h"
 
 namespace keel::server {
 bool OpenCalls::Add(GatewayCall* call, std::weak_ptr<GatewayCall> weak) {

@@ -2,7 +2,6 @@
 
 // What all calls of the gateway have in common, and the list of those that are open.
 
-#include <boost/asio/thread_pool.hpp>
 #include <memory>
 #include <string>
 
@@ -11,6 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
+#include "base/run_queue.h"
 #include "server/frontend/etcd/gateway/call_headers.h"
 #include "server/frontend/etcd/gateway/json_codec.h"
 #include "server/frontend/etcd/gateway/routes.h"
@@ -43,7 +43,7 @@ class OpenCalls {
 // What calls borrow from the gateway, which outlives them.
 struct GatewayParts {
   GatewayParts(const RpcMethods* served, size_t bytes_max, int json_threads)
-      : methods(*served), message_bytes_max(bytes_max), workers(static_cast<size_t>(json_threads)) {}
+      : methods(*served), message_bytes_max(bytes_max), workers("gateway", &Scheduler::Real(), json_threads) {}
 
   const RpcMethods& methods;
   const size_t message_bytes_max;
@@ -51,7 +51,7 @@ struct GatewayParts {
   OpenCalls open;
   // Where JSON is read and written: that takes longer than the threads of sockets and calls may be away. The queue
   // needs no bound of its own: a connection has one request at a time.
-  boost::asio::thread_pool workers;
+  RunQueue workers;
 };
 
 // As the services see them.

@@ -1,27 +1,17 @@
 #include "server/frontend/etcd/gateway/local_call.h"
 
-#include <boost/asio/post.hpp>
 #include <utility>
 
 #include "absl/time/time.h"
-#include "server/cluster/stopped.h"
+#include "base/errors.h"
 
 namespace keel::server {
-namespace {
 
-// A deadline farther away is none: clocks would overflow.
-constexpr absl::Duration kTimeoutMax = absl::Hours(24 * 365);
-
-}  // namespace
-
-LocalCall::LocalCall(boost::asio::thread_pool* workers, RpcHeaders headers)
-    : ServerCall(std::move(headers)),
-      strand_(boost::asio::make_strand(workers->get_executor())),
-      timer_(workers->get_executor()) {}
+LocalCall::LocalCall(RunQueue* workers, RpcHeaders headers) : ServerCall(std::move(headers)), strand_(workers) {}
 
 template <typename Change>
 void LocalCall::Post(Change change) {
-  boost::asio::post(strand_, [self = shared_from_this(), change = std::move(change)]() mutable {
+  strand_.Run([self = shared_from_this(), change = std::move(change)]() mutable {
     change(self.get());
     self->Pump();
   });
@@ -38,11 +28,10 @@ void LocalCall::Begin(std::shared_ptr<Caller> caller, const RpcMethod* method, s
 }
 
 void LocalCall::LimitTime() {
-  if (!headers().timeout.has_value() || *headers().timeout >= kTimeoutMax) return;
-  timer_.expires_after(absl::ToChronoNanoseconds(*headers().timeout));
-  timer_.async_wait([weak = weak_from_this()](boost::system::error_code error) {
+  if (!headers().timeout.has_value()) return;
+  timer_ = Scheduler::Real().After(*headers().timeout, [weak = weak_from_this()] {
     const auto self = weak.lock();
-    if (!error && self != nullptr) self->Cancel(absl::DeadlineExceededError("context deadline exceeded"));
+    if (self != nullptr) self->Cancel(absl::DeadlineExceededError("context deadline exceeded"));
   });
 }
 
@@ -89,13 +78,13 @@ void LocalCall::Finish(absl::Status status, std::optional<Payload> last) {
   });
 }
 
-void LocalCall::Abort() { Cancel(ServerStopped()); }
+void LocalCall::Abort() { Cancel(errors::kStopped()); }
 
 void LocalCall::Pump() {
   PumpRequests();
   PumpAnswers();
   if (!end_.has_value() || !answers_.empty() || caller_ == nullptr) return;
-  timer_.cancel();
+  Scheduler::Real().Cancel(timer_);
   if (const auto handler = std::exchange(handler_, nullptr)) handler->OnClosed();
   std::exchange(caller_, nullptr)->OnEnd(*end_);
 }

@@ -1,14 +1,12 @@
 #pragma once
 
-#include <boost/asio/steady_timer.hpp>
-#include <boost/asio/strand.hpp>
-#include <boost/asio/thread_pool.hpp>
 #include <deque>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "absl/status/status.h"
+#include "base/run_queue.h"
 #include "server/transport/rpc/rpc_methods.h"
 #include "server/transport/rpc/server_call.h"
 
@@ -30,7 +28,7 @@ class LocalCall final : public ServerCall, public std::enable_shared_from_this<L
   };
 
   // `workers` outlive it.
-  LocalCall(boost::asio::thread_pool* workers, RpcHeaders headers);
+  LocalCall(RunQueue* workers, RpcHeaders headers);
 
   // --- The caller's side
 
@@ -60,10 +58,10 @@ class LocalCall final : public ServerCall, public std::enable_shared_from_this<L
   void PumpAnswers();
   void LimitTime();
 
-  boost::asio::strand<boost::asio::thread_pool::executor_type> strand_;
+  RunQueue strand_;
 
   // The strand's.
-  boost::asio::steady_timer timer_;
+  Scheduler::Timer timer_;
   std::shared_ptr<Caller> caller_;
   std::shared_ptr<CallHandler> handler_;
   std::optional<std::string> offered_;

@@ -12,15 +12,10 @@
 namespace keel::server {
 
 struct Route {
-  std::string service;  // "etcdserverpb.KV"
-  std::string name;     // "Put"
-  std::string method;   // "/etcdserverpb.KV/Put"
-  // Null: this server has no such method.
+  std::string method;  // "/etcdserverpb.KV/Put"
   const google::protobuf::MethodDescriptor* descriptor = nullptr;
 
-  bool streams() const {
-    return descriptor != nullptr && (descriptor->server_streaming() || descriptor->client_streaming());
-  }
+  bool streams() const { return descriptor->server_streaming() || descriptor->client_streaming(); }
 };
 
 // Thread-safe: fixed after construction.

@@ -1,10 +1,9 @@
 #include "server/frontend/etcd/gateway/stream_call.h"
 
-#include <boost/asio/post.hpp>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "server/cluster/stopped.h"
+#include "base/errors.h"
 #include "server/frontend/etcd/gateway/errors.h"
 
 namespace keel::server {
@@ -17,7 +16,7 @@ void StreamCall::Start() {
   }
   const RpcMethod* const method = parts_.methods.Find(route_.method);
   if (method == nullptr) return TakeDone()(StreamErrorResponse(parts_.methods.Unknown(route_.method)));
-  if (!parts_.open.Add(this, weak_from_this())) return TakeDone()(ErrorResponse(ServerStopped()));
+  if (!parts_.open.Add(this, weak_from_this())) return TakeDone()(ErrorResponse(errors::kStopped()));
   // A call that streams only answers has one request, which may be empty.
   if (!method->client_streams) {
     if (!first->has_value()) first->emplace();
@@ -47,7 +46,7 @@ void StreamCall::SendNext() {
 
 void StreamCall::AwaitInput() {
   input_->Next([self = shared_from_this()](std::optional<std::string> text) {
-    boost::asio::post(self->parts_.workers, [self, text = std::move(text)]() mutable {
+    self->parts_.workers.Run([self, text = std::move(text)]() mutable {
       if (!text.has_value()) return self->EndRequests();
       self->body_ = *std::move(text);
       self->rest_ = self->body_;

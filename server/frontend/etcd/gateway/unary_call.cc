@@ -3,7 +3,7 @@
 #include <optional>
 #include <utility>
 
-#include "server/cluster/stopped.h"
+#include "base/errors.h"
 #include "server/frontend/etcd/gateway/errors.h"
 
 namespace keel::server {
@@ -15,7 +15,7 @@ void UnaryCall::Start(std::string_view json) {
   if (absl::Status status = CheckRequest(parts_, headers_, request); !status.ok()) return done_(ErrorResponse(status));
   const RpcMethod* const method = parts_.methods.Find(route_.method);
   if (method == nullptr) return done_(ErrorResponse(parts_.methods.Unknown(route_.method)));
-  if (!parts_.open.Add(this, weak_from_this())) return done_(ErrorResponse(ServerStopped()));
+  if (!parts_.open.Add(this, weak_from_this())) return done_(ErrorResponse(errors::kStopped()));
   call_->Next();
   call_->Begin(shared_from_this(), method, std::move(request));
 }

@@ -8,8 +8,8 @@
 #include "base/log.h"
 #include "base/random.h"
 #include "base/url.h"
+#include "server/frontend/etcd/methods.h"
 #include "server/frontend/etcd/trace/trace_context.h"
-#include "server/frontend/etcd/trace/waits_by_design.h"
 #include "server/store/metrics.h"
 
 namespace keel::server {

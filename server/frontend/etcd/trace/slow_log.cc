@@ -6,18 +6,14 @@
 #include "absl/strings/str_cat.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/thread_name.h"
-#include "base/timed_wait.h"
 
 namespace keel::server {
-
-SlowLog::SlowLog(const Options& options) : options_(options), thread_([this] { Run(); }) {}
 
 void SlowLog::Add(absl::Duration took, absl::FunctionRef<RequestReport()> report) {
   absl::MutexLock lock(&mu_);
   if (lines_in_window_ < options_.lines_per_window) {
-    ++lines_in_window_;
-    pending_.push_back(report());
+    if (++lines_in_window_ == 1) writer_.RunAfter(options_.window, [this] { EndWindow(); });
+    writer_.Run([this, line = report()] { WriteLine(line); });
   } else {
     ++omitted_.count;
     omitted_.slowest = std::max(omitted_.slowest, took);
@@ -25,40 +21,20 @@ void SlowLog::Add(absl::Duration took, absl::FunctionRef<RequestReport()> report
 }
 
 void SlowLog::Stop() {
-  {
-    absl::MutexLock lock(&mu_);
-    stopping_ = true;
-  }
-  if (thread_.joinable()) thread_.join();
+  writer_.Stop();
+  EndWindow();
 }
 
-void SlowLog::Run() {
-  NameThread("slow log");
-  absl::MutexLock lock(&mu_);
-  for (bool last = false; !last;) {
-    mu_.Await(absl::Condition(this, &SlowLog::HasWork));
-    last = stopping_;
-    WriteWindow();
-    lines_in_window_ = pending_.size();
-    const Omitted omitted = std::exchange(omitted_, {});
-    if (omitted.count == 0) continue;
-    mu_.Unlock();
-    KEEL_LOG_WARN("slow requests were not logged", {{"count", omitted.count},
-                                                    {"slowest", FormatMilliseconds(omitted.slowest)},
-                                                    {"lines-per-window", options_.lines_per_window},
-                                                    {"window", absl::FormatDuration(options_.window)}});
-    mu_.Lock();
-  }
-}
-
-void SlowLog::WriteWindow() {
-  const absl::Time window_ends = Clock::Real().Now() + options_.window;
-  do {
-    const std::vector<RequestReport> reports = std::exchange(pending_, {});
-    mu_.Unlock();
-    for (const RequestReport& report : reports) WriteLine(report);
-    mu_.Lock();
-  } while (AwaitFor(&mu_, absl::Condition(this, &SlowLog::HasWork), window_ends - Clock::Real().Now()) && !stopping_);
+void SlowLog::EndWindow() {
+  absl::ReleasableMutexLock lock(&mu_);
+  lines_in_window_ = 0;
+  const Omitted omitted = std::exchange(omitted_, {});
+  lock.Release();
+  if (omitted.count == 0) return;
+  KEEL_LOG_WARN("slow requests were not logged", {{"count", omitted.count},
+                                                  {"slowest", FormatMilliseconds(omitted.slowest)},
+                                                  {"lines-per-window", options_.lines_per_window},
+                                                  {"window", absl::FormatDuration(options_.window)}});
 }
 
 void SlowLog::WriteLine(const RequestReport& report) const {

@@ -2,19 +2,19 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <thread>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/functional/function_ref.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
+#include "base/run_queue.h"
 #include "server/frontend/etcd/trace/request_report.h"
 
 namespace keel::server {
 
 // Writes one warning for each slow request, up to a limit per window; one more warning at the end of the window counts
-// the requests beyond the limit. The lines are written by a thread of its own, because requests end on the threads of
+// the requests beyond the limit. The lines are written in the background, because requests end on the threads of
 // Raft, and the log's output may be as slow as the disk that the line reports. Thread-safe.
 class SlowLog {
  public:
@@ -24,7 +24,7 @@ class SlowLog {
     absl::Duration window = absl::Seconds(10);  // Begins with the first slow request after the previous window.
   };
 
-  explicit SlowLog(const Options& options);
+  explicit SlowLog(const Options& options) : options_(options) {}
   ~SlowLog() { Stop(); }
 
   // Calls `report` only if the request gets a line. Does not wait for the output.
@@ -39,19 +39,14 @@ class SlowLog {
     absl::Duration slowest;
   };
 
-  bool HasWork() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return stopping_ || !pending_.empty(); }
-  void Run();
-  // Until the current window ends or the log stops.
-  void WriteWindow() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  void EndWindow();
   void WriteLine(const RequestReport& report) const;
 
   const Options options_;
   absl::Mutex mu_;
-  std::vector<RequestReport> pending_ ABSL_GUARDED_BY(mu_);
-  size_t lines_in_window_ ABSL_GUARDED_BY(mu_) = 0;  // Written and pending; bounds `pending_`.
+  size_t lines_in_window_ ABSL_GUARDED_BY(mu_) = 0;  // Written and pending; bounds the tasks of `writer_`.
   Omitted omitted_ ABSL_GUARDED_BY(mu_);
-  bool stopping_ ABSL_GUARDED_BY(mu_) = false;
-  std::thread thread_;
+  RunQueue writer_{"slow-log"};
 };
 
 }  // namespace keel::server

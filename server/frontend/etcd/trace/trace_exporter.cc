@@ -6,16 +6,15 @@
 #include <iterator>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
 #include "base/clock.h"
+#include "base/job.h"
 #include "base/log.h"
 #include "base/string_view.h"
-#include "base/thread_name.h"
 #include "base/timed_wait.h"
 #include "proto/otlp/trace.pb.h"
 #include "server/transport/net/client_io.h"
@@ -47,8 +46,9 @@ ClientConnection::Options CollectorConnectionOptions(absl::Duration export_timeo
 
 class OtlpExporter final : public TraceExporter {
  public:
-  OtlpExporter(Options options, TraceCounters* counters)
-      : options_(std::move(options)), counters_(*counters), thread_([this] { Run(); }) {}
+  OtlpExporter(Options options, TraceCounters* counters) : options_(std::move(options)), counters_(*counters) {
+    job_.Start(Job::kUntilWoken);
+  }
   ~OtlpExporter() override { OtlpExporter::Stop(); }
 
   void Add(absl::FunctionRef<SampledRequest()> request) override {
@@ -61,6 +61,7 @@ class OtlpExporter final : public TraceExporter {
     SampledRequest sampled = request();
     absl::MutexLock lock(&mu_);
     queue_.push_back(std::move(sampled));
+    if (queue_.size() == 1) job_.Wake();
   }
 
   void Stop() override {
@@ -68,29 +69,29 @@ class OtlpExporter final : public TraceExporter {
       absl::MutexLock lock(&mu_);
       if (!std::exchange(stopping_, true)) give_up_at_ = Clock::Real().Now() + options_.stop_timeout;
     }
-    if (thread_.joinable()) thread_.join();
+    job_.Stop();
+    while (Step() != Job::kUntilWoken) continue;
+    channel_.reset();
     io_.Stop();
   }
 
  private:
-  void Run() {
-    NameThread("trace export");
-    for (std::vector<SampledRequest> batch = NextBatch(); !batch.empty(); batch = NextBatch()) {
-      const absl::Status status = Export(batch);
-      (status.ok() ? counters_.exported : counters_.dropped_export_failed) += batch.size();
-      if (!status.ok()) Warn("cannot export traces; they are dropped", ToStd(status.message()));
-    }
-    channel_.reset();
+  absl::Duration Step() {
+    const std::vector<SampledRequest> batch = NextBatch();
+    if (batch.empty()) return Job::kUntilWoken;
+    const absl::Status status = Export(batch);
+    (status.ok() ? counters_.exported : counters_.dropped_export_failed) += batch.size();
+    if (!status.ok()) Warn("cannot export traces; they are dropped", ToStd(status.message()));
+    return absl::ZeroDuration();
   }
 
-  // Empty when the exporter stops and nothing is left.
+  // Empty when nothing is queued.
   std::vector<SampledRequest> NextBatch() {
-    const auto begun = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return stopping_ || !queue_.empty(); };
     const auto full = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
       return stopping_ || queue_.size() >= options_.batch_max;
     };
     absl::MutexLock lock(&mu_);
-    mu_.Await(absl::Condition(&begun));
+    if (queue_.empty()) return {};
     AwaitFor(&mu_, absl::Condition(&full), options_.batch_delay);
     const auto end = queue_.begin() + static_cast<ptrdiff_t>(std::min(queue_.size(), options_.batch_max));
     std::vector<SampledRequest> batch(std::make_move_iterator(queue_.begin()), std::make_move_iterator(end));
@@ -167,15 +168,15 @@ class OtlpExporter final : public TraceExporter {
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
   absl::Time give_up_at_ ABSL_GUARDED_BY(mu_) = absl::InfiniteFuture();
 
-  ClientIo io_{"trace io"};
+  ClientIo io_{"trace-io"};
 
-  // The export thread's.
+  // The job's.
   std::optional<RpcChannel> channel_;
   Random ids_{Random::EntropySeed()};
   absl::Time warned_at_ = absl::InfinitePast();
   bool abandoned_ = false;
 
-  std::thread thread_;
+  Job job_{"trace-export", [this] { return Step(); }};
 };
 
 }  // namespace

@@ -1,4 +1,4 @@
-#include "server/store/metrics.h"
+#include "server/frontend/ops/metrics/metrics.h"
 
 #include <prometheus/text_serializer.h>
 
@@ -419,12 +419,12 @@ class MetricsImpl final : public Metrics {
     Set("etcd_server_proposals_pending", static_cast<double>(member.proposer->waiting()));
     Set("keel_disk_low", status.core.room != raft::Room::kEnough);
     Set("keel_member_spared", member.IsSpared());
-    Set("etcd_debugging_auth_revision", static_cast<double>(member.store->auth()->revision()));
-    Set("keel_auth_enabled", member.store->auth()->enabled());
+    Set("etcd_debugging_auth_revision", static_cast<double>(member.state->auth()->revision()));
+    Set("keel_auth_enabled", member.state->auth()->enabled());
     if (member.audit != nullptr) Follow(*audit_dropped_, static_cast<double>(member.audit->dropped()));
     rpcs_.ShowTimes(member.proposer);
 
-    const storage::StateSizes sizes = member.store->sizes();
+    const storage::StateSizes sizes = member.state->sizes();
     Set("etcd_server_quota_backend_bytes", static_cast<double>(member.SizeLimit(sizes.in_use_bytes)));
     Set("keel_disk_room_bytes", static_cast<double>(member.disk_room()));
     // Alerts compare the first with the quota, which counts what is in use, and with what is in use, to ask for a
@@ -437,8 +437,8 @@ class MetricsImpl final : public Metrics {
     Follow(*records_compacted_, static_cast<double>(sizes.compacted_records));
     Follow(*leases_renewed_, static_cast<double>(member.leases->renewals()));
     Set("etcd_debugging_mvcc_keys_total", static_cast<double>(sizes.live_keys));
-    Set("etcd_debugging_mvcc_current_revision", static_cast<double>(member.store->current_revision().value()));
-    Set("etcd_debugging_mvcc_compact_revision", static_cast<double>(member.store->compact_revision().value()));
+    Set("etcd_debugging_mvcc_current_revision", static_cast<double>(member.state->current_revision().value()));
+    Set("etcd_debugging_mvcc_compact_revision", static_cast<double>(member.state->compact_revision().value()));
 
     const WatchHub::Stats watch = member.watch->stats();
     Set("etcd_debugging_mvcc_watch_stream_total", static_cast<double>(watch.streams));
@@ -469,10 +469,10 @@ class MetricsImpl final : public Metrics {
     const std::vector<std::string> parts = absl::StrSplit(kProtocolClusterVersion, '.');
     cluster_version_.Add({{"cluster_version", absl::StrCat(parts[0], ".", parts[1])}}).Set(1);
     for (auto& [id, gauge] : votes_seen_) gauge->Set(0);
-    for (const storage::MemberRecord& each : member.store->members()) {
+    for (const storage::MemberRecord& each : member.state->members()) {
       // The state records no directory before it holds the founding's identity.
-      if (each.directory.id != 0 && member.store->beginning() != 0) {
-        founding_.Add({{"id", absl::StrCat(absl::Hex(member.store->beginning(), absl::kZeroPad16))}}).Set(1);
+      if (each.directory.id != 0 && member.state->beginning() != 0) {
+        founding_.Add({{"id", absl::StrCat(absl::Hex(member.state->beginning(), absl::kZeroPad16))}}).Set(1);
       }
       const std::string id(absl::StrCat(absl::Hex(each.id)));
       Gauge& gauge = votes_.Add({{"server_id", id}});
@@ -480,7 +480,7 @@ class MetricsImpl final : public Metrics {
       votes_seen_[id] = &gauge;
     }
     for (auto& [labels, gauge] : alarms_seen_) gauge->Set(0);
-    for (const etcdserverpb::AlarmMember& alarm : member.store->alarms()) {
+    for (const etcdserverpb::AlarmMember& alarm : member.state->alarms()) {
       const prometheus::Labels labels = {{"server_id", absl::StrCat(absl::Hex(alarm.memberid()))},
                                          {"alarm_type", etcdserverpb::AlarmType_Name(alarm.alarm())}};
       Gauge& gauge = alarms_.Add(labels);
@@ -632,7 +632,7 @@ class MetricsImpl final : public Metrics {
 
 }  // namespace
 
-std::unique_ptr<Metrics> Metrics::Create(MetricsDetail detail, absl::Duration slow_apply) {
+std::unique_ptr<Metrics> CreateMetrics(MetricsDetail detail, absl::Duration slow_apply) {
   return std::make_unique<MetricsImpl>(detail, slow_apply);
 }
 

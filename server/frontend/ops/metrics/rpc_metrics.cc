@@ -2,8 +2,7 @@
 
 #include "base/string_view.h"
 #include "server/cluster/proposer.h"
-#include "server/frontend/etcd/rpc_catalogue.h"
-#include "server/frontend/etcd/trace/waits_by_design.h"
+#include "server/frontend/etcd/methods.h"
 #include "server/store/apply/command_name.h"
 
 namespace keel::server {
@@ -52,7 +51,7 @@ RpcMetrics::RpcMetrics(MetricRegistry* registry, MetricsDetail detail, TwoNames*
           registry_.AddCounter("etcd_network_client_grpc_received_bytes_total", "Bytes received from clients.")),
       client_sent_(registry_.AddCounter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients.")),
       proposals_failed_(registry_.AddCounter("etcd_server_proposals_failed_total", "Writes that ended unconfirmed.")) {
-  for (const CataloguedRpc& rpc : RpcCatalogue()) Add(rpc, detail);
+  for (const EtcdMethod& rpc : EtcdMethods()) Add(rpc, detail);
   for (const char* method : {"Range", "RangeStream"}) rpcs_.at({"etcdserverpb.KV", method}).is_range = true;
   AddOccasionalTimes();
 }
@@ -98,16 +97,17 @@ void RpcMetrics::Handled(std::string_view service, std::string_view method, RpcK
   if (IsFailedProposal(service, method, code)) proposals_failed_.Increment();
 }
 
-void RpcMetrics::Add(const CataloguedRpc& method, MetricsDetail detail) {
-  const prometheus::Labels labels = {
-      {"grpc_method", method.method}, {"grpc_service", method.service}, {"grpc_type", TypeName(method.kind)}};
+void RpcMetrics::Add(const EtcdMethod& method, MetricsDetail detail) {
+  const prometheus::Labels labels = {{"grpc_method", method.name.method},
+                                     {"grpc_service", method.name.service},
+                                     {"grpc_type", TypeName(method.kind())}};
   Rpc rpc;
   rpc.started = &started_.Add(labels);
   rpc.received = &received_.Add(labels);
   rpc.sent = &sent_.Add(labels);
   // The usual alert on slow unary RPCs would fire for clients that wait for a lock.
   if (detail == MetricsDetail::kExtensive ||
-      (method.kind == RpcKind::kUnary && !WaitsByDesign(method.service, method.method))) {
+      (method.kind() == RpcKind::kUnary && method.shape != EtcdMethod::Shape::kWaiting)) {
     Handling& handling = handling_.emplace_back();
     handling.histogram = &seconds_.Add(labels, HandlingDurations::Bounds());
     rpc.seconds = &handling.durations;
@@ -117,7 +117,7 @@ void RpcMetrics::Add(const CataloguedRpc& method, MetricsDetail detail) {
     with_code.emplace("grpc_code", kCodeNames[i]);
     rpc.handled[i] = &handled_.Add(with_code);
   }
-  rpcs_.emplace(std::pair<absl::string_view, absl::string_view>(method.service, method.method), rpc);
+  rpcs_.emplace(std::pair<absl::string_view, absl::string_view>(method.name.service, method.name.method), rpc);
 }
 
 void RpcMetrics::AddOccasionalTimes() {

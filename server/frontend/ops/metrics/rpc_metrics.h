@@ -20,7 +20,7 @@
 namespace keel::server {
 
 class Proposer;
-struct CataloguedRpc;
+struct EtcdMethod;
 
 // RPCs by service, method and code: every one of the catalogue from the start, at 0, so that rate() and absent() work.
 // Those outside it are only counted as in progress. Thread-safe; recording costs a lookup and an atomic add.
@@ -65,7 +65,7 @@ class RpcMetrics {
     std::array<prometheus::Counter*, kCodes> handled{};
   };
 
-  void Add(const CataloguedRpc& method, MetricsDetail detail);
+  void Add(const EtcdMethod& method, MetricsDetail detail);
   void AddOccasionalTimes();
   void ShowRequests(const char* type, std::array<RequestDurations, 2>* times);
   const Rpc* Find(std::string_view service, std::string_view method) const;

@@ -135,10 +135,6 @@ void Client::ArmPatience(uint64_t step) {
   world_.At(shared_.options.sim.patience, [this, step] {
     if (step_ != step) return;
     if (pending_ != nullptr) pending_->Cancel();
-    if (pending_node_ != 0 && pending_ != nullptr) {
-      Replica& replica = *shared_.replicas[static_cast<size_t>(pending_node_ - 1)];
-      if (replica.is_up()) replica.PollSoon();
-    }
     write_lost_.Reached();
     Finish();
   });

@@ -101,7 +101,7 @@ class Client {
   // Runs `invoke` on some member; `check` gets the answer, if there is one, when it has come back.
   template <typename Request, typename Response>
   void Call(Request request,
-            std::function<void(Replica&, const server::Call&, Op<Request, Response>&, server::Done)> invoke,
+            std::function<void(Replica&, const server::Caller&, Op<Request, Response>&, server::Done)> invoke,
             std::function<void(Op<Request, Response>&, const absl::Status&)> check);
   // The same for completions that bring their response.
   template <typename Request, typename Response>

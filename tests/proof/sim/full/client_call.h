@@ -29,7 +29,7 @@ inline bool IsOpen(const absl::Status& status) {
 
 template <typename Request, typename Response>
 void Client::Call(Request request,
-                  std::function<void(Replica&, const server::Call&, Op<Request, Response>&, server::Done)> invoke,
+                  std::function<void(Replica&, const server::Caller&, Op<Request, Response>&, server::Done)> invoke,
                   std::function<void(Op<Request, Response>&, const absl::Status&)> check) {
   Replica& replica = PickReplica();
   if (!replica.serves_clients()) return Finish();
@@ -37,8 +37,7 @@ void Client::Call(Request request,
   op->begun = Begin(replica);
   op->request = std::move(request);
   replica.After(Delay(), [this, op, step = step_, &replica, invoke = std::move(invoke), check = std::move(check)] {
-    server::Call call;
-    call.deadline = replica.clock().Now() + replica.request_timeout();
+    server::Caller call;
     const uint64_t before = oracle_.last_proposed();
     invoke(replica, call, *op, [this, op, step, check](const absl::Status& status) {
       // A process that ends may say so; its client hears nothing.
@@ -50,7 +49,6 @@ void Client::Call(Request request,
       });
     });
     if (oracle_.last_proposed() != before) op->begun.request_id = oracle_.last_proposed();
-    replica.PollSoon();
   });
 }
 
@@ -62,7 +60,7 @@ void Client::CallApi(Request request,
                      std::function<void(Op<Request, Response>&, const absl::Status&)> check) {
   Call<Request, Response>(
       std::move(request),
-      [this, invoke = std::move(invoke)](Replica& replica, const server::Call&, Op<Request, Response>& op,
+      [this, invoke = std::move(invoke)](Replica& replica, const server::Caller&, Op<Request, Response>& op,
                                          server::Done done) {
         pending_node_ = replica.node();
         pending_ =

@@ -12,8 +12,8 @@ namespace keel::sim {
 void Client::DoPut() {
   Call<etcdserverpb::PutRequest, etcdserverpb::PutResponse>(
       RandomPut(),
-      [](Replica& replica, const server::Call& call, auto& op, server::Done done) {
-        replica.kv().Put(call, op.request, &op.response, std::move(done));
+      [](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
+        replica.front().Execute(call, op.request, &op.response, std::move(done));
       },
       [this](auto& op, const absl::Status& status) { CheckWrite(op.begun, status, op.response); });
 }
@@ -29,8 +29,8 @@ void Client::DoDelete() {
   request.set_prev_kv(random_.Chance(0.4));
   Call<etcdserverpb::DeleteRangeRequest, etcdserverpb::DeleteRangeResponse>(
       std::move(request),
-      [](Replica& replica, const server::Call& call, auto& op, server::Done done) {
-        replica.kv().DeleteRange(call, op.request, &op.response, std::move(done));
+      [](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
+        replica.front().Execute(call, op.request, &op.response, std::move(done));
       },
       [this](auto& op, const absl::Status& status) { CheckWrite(op.begun, status, op.response); });
 }
@@ -47,8 +47,8 @@ void Client::DoTxn() {
   }
   Call<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
       std::move(txn),
-      [](Replica& replica, const server::Call& call, auto& op, server::Done done) {
-        replica.kv().Txn(call, op.request, &op.response, std::move(done));
+      [](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
+        replica.Txn(call, op.request, &op.response, std::move(done));
       },
       [this](auto& op, const absl::Status& status) { CheckWrite(op.begun, status, op.response); });
 }
@@ -58,15 +58,15 @@ void Client::DoRange() {
   request.set_serializable(random_.Chance(0.3));
   Call<etcdserverpb::RangeRequest, etcdserverpb::RangeResponse>(
       std::move(request),
-      [](Replica& replica, const server::Call& call, auto& op, server::Done done) {
+      [](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
         auto reply = std::make_shared<server::WireReply>();
-        replica.kv().Range(call, op.request, reply.get(),
-                           [reply, response = &op.response, done = std::move(done)](absl::Status status) mutable {
-                             if (status.ok()) {
-                               KEEL_CHECK(response->ParseFromString(std::move(*reply).ToPayload().ToString()));
-                             }
-                             done(std::move(status));
-                           });
+        replica.front().Execute(call, op.request, reply.get(),
+                                [reply, response = &op.response, done = std::move(done)](absl::Status status) mutable {
+                                  if (status.ok()) {
+                                    KEEL_CHECK(response->ParseFromString(std::move(*reply).ToPayload().ToString()));
+                                  }
+                                  done(std::move(status));
+                                });
       },
       [this](auto& op, const absl::Status& status) {
         const int64_t asked = op.request.revision();
@@ -105,8 +105,8 @@ void Client::DoReadTxn() {
   }
   Call<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
       std::move(txn),
-      [](Replica& replica, const server::Call& call, auto& op, server::Done done) {
-        replica.kv().Txn(call, op.request, &op.response, std::move(done));
+      [](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
+        replica.Txn(call, op.request, &op.response, std::move(done));
       },
       [this](auto& op, const absl::Status& status) {
         if (!status.ok()) return;
@@ -125,8 +125,8 @@ void Client::DoCompact() {
   request.set_revision(random_.Between(std::max<int64_t>(0, shared_.highest_revision - 30), shared_.highest_revision));
   Call<etcdserverpb::CompactionRequest, etcdserverpb::CompactionResponse>(
       std::move(request),
-      [](Replica& replica, const server::Call& call, auto& op, server::Done done) {
-        replica.kv().Compact(call, op.request, &op.response, std::move(done));
+      [](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
+        replica.front().Execute(call, op.request, &op.response, std::move(done));
       },
       [this](auto& op, const absl::Status& status) {
         CheckWrite(op.begun, status, op.response);

@@ -10,8 +10,8 @@ void Client::DoGrant() {
   if (random_.Chance(0.7)) request.set_id(id_ * 1000000 + static_cast<int64_t>(++lease_ids_));
   Call<etcdserverpb::LeaseGrantRequest, etcdserverpb::LeaseGrantResponse>(
       std::move(request),
-      [](Replica& replica, const server::Call& call, auto& op, server::Done done) {
-        replica.leases().LeaseGrant(call, op.request, &op.response, std::move(done));
+      [](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
+        replica.front().Execute(call, op.request, &op.response, std::move(done));
       },
       [this](auto& op, const absl::Status& status) {
         CheckWrite(op.begun, status, op.response);
@@ -28,8 +28,8 @@ void Client::DoKeepAlive() {
   request.set_id(leases_[random_.Below(leases_.size())].id);
   Call<etcdserverpb::LeaseKeepAliveRequest, etcdserverpb::LeaseKeepAliveResponse>(
       std::move(request),
-      [](Replica& replica, const server::Call&, auto& op, server::Done done) {
-        replica.leases().KeepAlive(op.request, &op.response, std::move(done));
+      [](Replica& replica, const server::Caller&, auto& op, server::Done done) {
+        replica.front().Execute({}, op.request, &op.response, std::move(done));
       },
       [this](auto& op, const absl::Status& status) {
         if (!status.ok()) return;
@@ -54,8 +54,8 @@ void Client::DoRevoke() {
   request.set_id(leases_[random_.Below(leases_.size())].id);
   Call<etcdserverpb::LeaseRevokeRequest, etcdserverpb::LeaseRevokeResponse>(
       std::move(request),
-      [](Replica& replica, const server::Call& call, auto& op, server::Done done) {
-        replica.leases().LeaseRevoke(call, op.request, &op.response, std::move(done));
+      [](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
+        replica.front().Execute(call, op.request, &op.response, std::move(done));
       },
       [this](auto& op, const absl::Status& status) { CheckWrite(op.begun, status, op.response); });
 }
@@ -66,8 +66,8 @@ void Client::DoTimeToLive() {
   request.set_id(leases_[random_.Below(leases_.size())].id);
   Call<etcdserverpb::LeaseTimeToLiveRequest, etcdserverpb::LeaseTimeToLiveResponse>(
       std::move(request),
-      [](Replica& replica, const server::Call& call, auto& op, server::Done done) {
-        replica.leases().LeaseTimeToLive(call, op.request, &op.response, std::move(done));
+      [](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
+        replica.front().Execute(call, op.request, &op.response, std::move(done));
       },
       [this](auto& op, const absl::Status& status) {
         if (!status.ok()) return;

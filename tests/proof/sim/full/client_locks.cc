@@ -1,5 +1,6 @@
 // Clients take locks and stand for election.
 
+#include "base/errors.h"
 #include "tests/proof/sim/full/client_call.h"
 
 namespace keel::sim {
@@ -40,8 +41,8 @@ void Client::DoGuardedWrite() {
   put->set_value(absl::StrCat(lock_->create));
   Call<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
       std::move(txn),
-      [](Replica& replica, const server::Call& call, auto& op, server::Done done) {
-        replica.kv().Txn(call, op.request, &op.response, std::move(done));
+      [](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
+        replica.Txn(call, op.request, &op.response, std::move(done));
       },
       [this](auto& op, const absl::Status& status) {
         CheckWrite(op.begun, status, op.response);
@@ -100,7 +101,7 @@ void Client::DoProclaim() {
       },
       [this](auto& op, const absl::Status& status) {
         if (!status.ok()) {
-          if (status.message() == "election: not leader") leadership_.reset();
+          if (status.message() == errors::kNotElected.text) leadership_.reset();
           return;
         }
         const v3electionpb::LeaderKey& leader = op.request.leader();

@@ -33,7 +33,6 @@ void Client::OpenWatch(size_t i) {
   };
   if (random_.Chance(0.2)) watch.checker.ForgetPosition();
   watch.checker.Open(replica.hub().OpenStream(ready), shared_.highest_by_member[replica.node()]);
-  replica.PollSoon();
   // What was queued before anybody asked.
   replica.After(0, [this, i, stream] { ReadWatch(i, stream); });
 }
@@ -42,7 +41,6 @@ void Client::ReadWatch(size_t i, uint64_t stream) {
   Watch& watch = *watches_[i];
   if (watch.stream != stream || !watch.checker.is_open()) return;
   watch.checker.Read();
-  shared_.replicas[static_cast<size_t>(watch.node - 1)]->PollSoon();
 }
 
 void Client::RefreshWatches() {
@@ -96,7 +94,6 @@ void Client::Observe() {
   observed_create_ = 0;
   observation_ = replica.election().Observe(request);
   NextObserved(observation_, ++observation_generation_);
-  replica.PollSoon();
 }
 
 void Client::NextObserved(std::shared_ptr<server::Observation> observation, uint64_t generation) {
@@ -121,8 +118,6 @@ void Client::NextObserved(std::shared_ptr<server::Observation> observation, uint
     world_.At(random_.Between(1, 100 * kMillisecond), [this, generation] {
       if (generation != observation_generation_ || observation_ == nullptr) return;
       NextObserved(observation_, generation);
-      Replica& replica = *shared_.replicas[static_cast<size_t>(observation_node_ - 1)];
-      if (replica.is_up()) replica.PollSoon();
     });
   });
 }

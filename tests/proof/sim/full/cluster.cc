@@ -245,12 +245,11 @@ void FullCluster::CheckLeaseKeepsItsTime() {
   calls->grant.set_id(kId);
   calls->grant.set_ttl(kTtl);
   calls->renew.set_id(kId);
-  server::Call call;
-  call.deadline = member.clock().Now() + member.request_timeout();
-  member.leases().LeaseGrant(call, calls->grant, &calls->granted, [calls](const absl::Status&) {});
+  server::Caller call;
+  member.front().Execute(call, calls->grant, &calls->granted, [calls](const absl::Status&) {});
   world_.RunFor(kSecond);
   const SimTime renewed_at = world_.now();
-  member.leases().KeepAlive(calls->renew, &calls->renewed, [calls](const absl::Status&) {});
+  member.front().Execute({}, calls->renew, &calls->renewed, [calls](const absl::Status&) {});
   world_.RunFor(3 * kSecond);
   if (calls->renewed.ttl() != kTtl || Leader() != leader || member.raft().term() != term) return;
   oracle_.OnLeaseHeld(kId, kTtl, renewed_at, options_.max_clock_rate());
@@ -263,7 +262,7 @@ void FullCluster::CheckLeaseKeepsItsTime() {
     const auto answered = [this, calls, sent = world_.now()](const absl::Status& status) {
       if (status.ok()) oracle_.OnLeaseHeld(kId, calls->renewed.ttl(), sent, options_.max_clock_rate());
     };
-    member.leases().KeepAlive(calls->renew, &calls->renewed, answered);
+    member.front().Execute({}, calls->renew, &calls->renewed, answered);
     world_.RunFor(100 * kMillisecond);
     member.Kill();
     network_.Heal();

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/errors.h"
+
 namespace keel::sim {
 namespace {
 
@@ -11,10 +13,10 @@ using etcdserverpb::RangeRequest;
 using etcdserverpb::RequestOp;
 using etcdserverpb::TxnRequest;
 
-absl::Status KeyMissing() { return absl::InvalidArgumentError("etcdserver: key not found"); }
-absl::Status LeaseMissing() { return absl::NotFoundError("etcdserver: requested lease not found"); }
-absl::Status Compacted() { return absl::OutOfRangeError("etcdserver: mvcc: required revision has been compacted"); }
-absl::Status Future() { return absl::OutOfRangeError("etcdserver: mvcc: required revision is a future revision"); }
+absl::Status KeyMissing() { return errors::kKeyNotFound(); }
+absl::Status LeaseMissing() { return errors::kLeaseNotFound(); }
+absl::Status Compacted() { return errors::kCompacted(); }
+absl::Status Future() { return errors::kFutureRevision(); }
 absl::Status OldLeader() { return absl::FailedPreconditionError("proposed by a former leader"); }
 
 bool Is(Compare::CompareResult result, int order) {
@@ -352,7 +354,7 @@ Model::Outcome Model::Apply(uint64_t index, uint64_t term, const command::Comman
       etcdserverpb::LeaseGrantResponse response;
       const etcdserverpb::LeaseGrantRequest& request = command.lease_grant();
       if (leases_.contains(request.id())) {
-        outcome.status = absl::FailedPreconditionError("etcdserver: lease already exists");
+        outcome.status = errors::kLeaseExists();
         break;
       }
       leases_[request.id()] = {.ttl = request.ttl(), .remaining = 0, .grant_index = index};

@@ -103,17 +103,18 @@ absl::Status Replica::Open(Parts* parts) {
   if (p.store->bootstrapped()) oracle().CheckState(node_, *p.store);
   ++directory_.starts;
 
+  p.scheduler = std::make_unique<SimulatedScheduler>(clock_.get(), [this] { PollSoon(); });
   server::Proposer::Options proposer;
-  proposer.drive = Drive::kOwner;
+  proposer.scheduler = p.scheduler.get();
   proposer.seed = random_.Next();
   p.proposer = server::Proposer::Create(proposer, static_cast<uint64_t>(node_), clock_.get());
   server::WatchHub::Options hub = options_.hub;
-  hub.drive = Drive::kOwner;
+  hub.scheduler = p.scheduler.get();
   hub.seed = random_.Next();
   p.hub = std::make_unique<Hub>(this, server::WatchHub::Create(hub, p.store.get(), clock_.get()));
   const raft::MemberId self(static_cast<uint64_t>(node_));
   server::LeaseKeeper::Options leases = options_.leases;
-  leases.drive = Drive::kOwner;
+  leases.scheduler = p.scheduler.get();
   leases.election_timeout = absl::Microseconds(options_.sim.tick * options_.sim.core.election_ticks);
   p.leases = server::LeaseKeeper::Create(leases, self, lease_clock_.get(), p.store.get());
   p.applier = server::Applier::Create({.incoming_dir = "/incoming"}, p.store.get(), p.proposer.get(), p.hub.get(),
@@ -132,24 +133,14 @@ absl::Status Replica::Open(Parts* parts) {
   p.member.clock = clock_.get();
   p.member.node = p.node.get();
   p.member.start_gate = &p.start_gate;
-  p.member.store = p.store.get();
+  p.member.state = p.store.get();
   p.member.proposer = p.proposer.get();
   p.member.watch = p.hub.get();
   p.member.leases = p.leases.get();
-  p.admission = std::make_unique<server::Admission>(&p.member, leases.election_timeout);
-  p.base.member = &p.member;
-  p.base.admission = p.admission.get();
-  p.base.points = &p.points;
-  p.base.readers = &p.readers;
-  p.base.replies = p.replies.get();
-  p.kv = std::make_unique<server::KvHandlers>(&p.base);
-  p.lease_handlers = std::make_unique<server::LeaseHandlers>(&p.base, random_.Next());
-  server::OwnershipQueue::Options queue;
-  queue.drive = Drive::kOwner;
-  queue.seed = random_.Next();
-  p.queue = server::OwnershipQueue::Create(&p.member, queue);
-  p.lock = std::make_unique<server::LockApi>(&p.member, p.queue.get());
-  p.election = std::make_unique<server::ElectionApi>(&p.member, p.queue.get());
+  p.front.emplace(&p.member, server::Store::Options{.scheduler = p.scheduler.get(), .seed = random_.Next()});
+  p.queue = server::OwnershipQueue::Create(&*p.front, {.withdrawal_max = absl::ZeroDuration()});
+  p.lock = std::make_unique<server::LockApi>(&*p.front, p.queue.get());
+  p.election = std::make_unique<server::ElectionApi>(&*p.front, p.queue.get());
   return absl::OkStatus();
 }
 
@@ -167,6 +158,7 @@ void Replica::Stop(const std::function<void()>& crash_disk, Ending ending) {
   server::ReplicatedParts stopping = parts->replicated();
   if (ending != Ending::kOrderly) stopping.node = nullptr;  // A crashed node answers nobody.
   server::StopParts(stopping);
+  parts->front->Join();
   if (ending == Ending::kOrderly) {
     if (const absl::Status closed = parts->store->Close(); !closed.ok()) Fail(closed);
   }
@@ -232,12 +224,20 @@ void Replica::After(SimTime delay, std::function<void()> action) {
 SimNode& Replica::raft() { return *parts_->node; }
 storage::StateStore& Replica::store() { return *parts_->store; }
 server::WatchHub& Replica::hub() { return *parts_->hub; }
-server::KvHandlers& Replica::kv() { return *parts_->kv; }
-server::LeaseHandlers& Replica::leases() { return *parts_->lease_handlers; }
+server::Store& Replica::front() { return *parts_->front; }
 server::LockApi& Replica::lock() { return *parts_->lock; }
 server::ElectionApi& Replica::election() { return *parts_->election; }
 bool Replica::has_caught_up() const { return parts_->member.HasCaughtUp(); }
 absl::Duration Replica::request_timeout() const { return options_.request_timeout; }
+
+void Replica::Txn(const server::Caller& caller, const etcdserverpb::TxnRequest& request,
+                  etcdserverpb::TxnResponse* response, server::Done done) {
+  const auto reply = std::make_shared<server::TxnReply>();
+  front().Execute(caller, request, reply.get(), [reply, response, done = std::move(done)](absl::Status status) mutable {
+    *response = std::move(reply->response);
+    done(std::move(status));
+  });
+}
 
 void Replica::PollSoon() {
   if (!is_up() || std::exchange(poll_due_, true)) return;
@@ -251,11 +251,7 @@ void Replica::PollNowAndThen() {
 
 void Replica::Poll() {
   poll_due_ = false;
-  parts_->proposer->Poll();
-  bool more = parts_->leases->Poll();
-  more |= parts_->hub->Poll();
-  more |= parts_->queue->Poll();
-  if (more) PollSoon();
+  parts_->scheduler->RunReady();
 }
 
 }  // namespace keel::sim

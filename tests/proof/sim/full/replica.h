@@ -24,13 +24,11 @@
 #include "server/recipes/lock/lock_api.h"
 #include "server/store/apply/applier.h"
 #include "server/store/guard/admission.h"
-#include "server/store/handlers/kv_handlers.h"
-#include "server/store/handlers/lease_handlers.h"
 #include "server/store/lease/lease_keeper.h"
 #include "server/store/member.h"
+#include "server/store/store.h"
 #include "server/store/store_parts.h"
 #include "server/store/watch/watch_hub.h"
-#include "server/store/worker_pool.h"
 #include "storage/state/memory_medium.h"
 #include "tests/proof/sim/disk.h"
 #include "tests/proof/sim/full/foundings.h"
@@ -144,8 +142,9 @@ class Replica final : public SimNode::Process {
   SimNode& raft();
   storage::StateStore& store();
   server::WatchHub& hub();
-  server::KvHandlers& kv();
-  server::LeaseHandlers& leases();
+  server::Store& front();
+  void Txn(const server::Caller& caller, const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse* response,
+           server::Done done);
   server::LockApi& lock();
   server::ElectionApi& election();
   bool has_caught_up() const;
@@ -159,9 +158,6 @@ class Replica final : public SimNode::Process {
   void CheckRestartEquivalence();
   // A snapshot, restored elsewhere, is the member's state.
   void CheckSnapshotEquivalence();
-
-  // After something that may have given one of the parts work.
-  void PollSoon();
 
  private:
   struct Parts;
@@ -192,6 +188,8 @@ class Replica final : public SimNode::Process {
   absl::Status Open(Parts* parts);
   enum class Ending { kOrderly, kCrash, kCrashLosingState };
   void Stop(const std::function<void()>& crash_disk, Ending ending);
+  // The scheduler has a task, which runs after a random delay.
+  void PollSoon();
   void Poll();
   void PollNowAndThen();
   void Fail(const absl::Status& status);

@@ -26,15 +26,12 @@ void Replica::CheckRestartEquivalence() {
   auto twin = storage::StateStore::Open(StateOptionsOn(image));
   restart_equal_.Require(twin.ok(), [&] { return std::string(twin.status().ToString()); });
   server::Proposer::Options proposer_options;
-  proposer_options.drive = Drive::kOwner;
   proposer_options.seed = 0;
   const auto proposer = server::Proposer::Create(proposer_options, 0, clock_.get());
   server::WatchHub::Options hub_options;
-  hub_options.drive = Drive::kOwner;
   hub_options.seed = 0;
   const auto hub = server::WatchHub::Create(hub_options, twin->get(), clock_.get());
-  const auto leases =
-      server::LeaseKeeper::Create({.drive = Drive::kOwner}, raft::MemberId(1), clock_.get(), twin->get());
+  const auto leases = server::LeaseKeeper::Create({}, raft::MemberId(1), clock_.get(), twin->get());
   const auto applier = server::Applier::Create({}, twin->get(), proposer.get(), hub.get(), leases.get());
   std::vector<raft::Entry> entries;
   world_.Trace(node_, " durable at ", (*twin)->applied().index, " of ", store().applied().index);

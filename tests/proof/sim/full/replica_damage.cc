@@ -72,7 +72,6 @@ bool Replica::is_sound() const {
 }
 
 void Replica::OnTurn() {
-  PollSoon();
   if (!is_up()) return;
   const raft::CoreStatus& status = raft().core_status();
   highest_term_ = std::max(highest_term_, status.term);

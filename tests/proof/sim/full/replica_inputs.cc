@@ -28,7 +28,7 @@ void Replica::Wire::Serve(int from, Frame frame, uint64_t call, std::string_view
   }
   if (frame == Frame::kRecord || frame == Frame::kRecall) {
     if (replica_.is_released_version()) return answer(absl::UnimplementedError(""), "");
-    server::RenewalMemory& memory = *replica_.parts_->leases->renewal_memory();
+    server::RenewalRecorder& memory = *replica_.parts_->leases->renewal_memory();
     if (frame == Frame::kRecord) return answer(memory.Record(Parsed<peer::RecordRenewalsRequest>(body)), "");
     const auto recalled = memory.Recall(Parsed<peer::RecallRenewalsRequest>(body));
     return answer(recalled.status(), recalled.ok() ? recalled->SerializeAsString() : "");
@@ -88,7 +88,6 @@ void Replica::Deliver(int from, const std::string& bytes) {
   } else {
     parts_->wire->Serve(from, frame, number, body);
   }
-  PollSoon();
 }
 
 void Replica::DeliverSnapshot(int from, SnapshotInFlight snapshot, std::shared_ptr<TransferReport> report) {

@@ -19,8 +19,8 @@
 #include "raft/wire.h"
 #include "server/cluster/founding/founding_file.h"
 #include "server/cluster/membership/stored_membership.h"
-#include "server/member/lifecycle.h"
 #include "server/store/apply/applier.h"
+#include "server/store/lifecycle.h"
 #include "storage/log/raft_log.h"
 #include "tests/proof/sim/full/replica.h"
 
@@ -51,7 +51,6 @@ class Replica::Machine final : public raft::StateMachine {
     for (const raft::Entry& entry : entries) replica_.oracle().OnApply(replica_.node_, entry);
     KEEL_RETURN_IF_ERROR(applier_.Apply(entries));
     replica_.oracle().OnApplied(replica_.node_, replica_.store());
-    replica_.PollSoon();
     return absl::OkStatus();
   }
   bool Accepts(const raft::Payload& command) const override { return applier_.Accepts(command); }
@@ -87,7 +86,6 @@ class Replica::Hub final : public server::WatchHub {
   Hub(Replica* replica, std::unique_ptr<server::WatchHub> hub) : replica_(*replica), hub_(std::move(hub)) {}
 
   void Start() override { hub_->Start(); }
-  bool Poll() override { return hub_->Poll(); }
   void Stop() override { hub_->Stop(); }
   std::unique_ptr<server::WatchStream> OpenStream(std::function<void()> ready) override {
     return hub_->OpenStream(std::move(ready));
@@ -256,7 +254,6 @@ class Replica::Wire final : public raft::Transport, public server::LeaseForwarde
     replica_.After(std::max<SimTime>(wait, 0), [this, call] {
       auto node = calls_.extract(call);
       if (!node.empty()) node.mapped()(absl::DeadlineExceededError("no answer"));
-      replica_.PollSoon();
     });
   }
 
@@ -268,6 +265,7 @@ class Replica::Wire final : public raft::Transport, public server::LeaseForwarde
 
 // In the order of their making; they go in the opposite one.
 struct Replica::Parts {
+  std::unique_ptr<SimulatedScheduler> scheduler;
   std::unique_ptr<storage::StateStore> store;
   std::unique_ptr<storage::RaftLog> log;
   std::unique_ptr<server::FoundingFile> founding;
@@ -284,13 +282,7 @@ struct Replica::Parts {
   std::unique_ptr<SimNode> node;
   server::StartGate start_gate;
   server::Member member;
-  std::unique_ptr<server::Admission> admission;
-  server::PointReads points;
-  server::WorkerPool readers{0};
-  std::shared_ptr<server::ReplyBudget> replies = std::make_shared<server::ReplyBudget>(server::ReplyBudget::Options());
-  server::ApiBase base;
-  std::unique_ptr<server::KvHandlers> kv;
-  std::unique_ptr<server::LeaseHandlers> lease_handlers;
+  std::optional<server::Store> front;
   std::shared_ptr<server::OwnershipQueue> queue;
   std::unique_ptr<server::LockApi> lock;
   std::unique_ptr<server::ElectionApi> election;

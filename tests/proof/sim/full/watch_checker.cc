@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 
 namespace keel::sim {
 namespace {
@@ -53,7 +54,7 @@ bool WatchChecker::Take(const etcdserverpb::WatchResponse& response) {
   if (response.canceled()) {
     const bool is_empty =
         !request_.range_end().empty() && request_.range_end() != kToTheEnd && request_.range_end() <= request_.key();
-    ended_.Require(is_empty ? response.cancel_reason() == "mvcc: watcher range is empty"
+    ended_.Require(is_empty ? response.cancel_reason() == errors::kEmptyWatchRange.text
                             : response.compact_revision() > 0 && !response.created(),
                    [&] { return absl::StrCat("a watcher ends with ", response.ShortDebugString()); });
     if (is_empty) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 #include "server/cluster/peer/member_forward.h"
 #include "tests/unit/server/member/free_port.h"
 #include "tests/unit/server/store/one_member.h"
@@ -32,9 +33,9 @@ TEST(MemberChangerTest, ALeaderThatIsGoneLeavesTheOutcomeUnknown) {
   peer::ChangeRequest request;
   request.mutable_remove()->set_id(1);
   Awaited<absl::Status> result;
-  changer->Change(request, Call(),
+  changer->Change(request, {},
                   [result](const absl::StatusOr<peer::ChangeResponse>& answer) { result.Set(answer.status()); });
-  EXPECT_EQ(result.Get(), absl::UnavailableError("etcdserver: request timed out"));
+  EXPECT_EQ(result.Get(), errors::kTimedOut());
 }
 
 // The leader's part, on a member that has its peers' state but no connections; a change that is allowed ends as that of
@@ -78,7 +79,7 @@ TEST_F(LeaderTest, PromotesALearnerThatHasCaughtUpSinceTheLastTick) {
   peer::ChangeRequest request;
   request.mutable_promote()->set_id(2);
   member_.node().SetFollowers({{.id = raft::MemberId{2}, .match = raft::Index{3}}});
-  EXPECT_EQ(Await(Ask(request)), NotInSync()) << "it is still as far behind after the tick";
+  EXPECT_EQ(Await(Ask(request)), errors::kLearnerLags()) << "it is still as far behind after the tick";
 
   const Awaited<absl::Status> result = Ask(request);
   EXPECT_FALSE(result.WaitFor(std::chrono::milliseconds(50)));
@@ -96,8 +97,7 @@ class StrictLeaderTest : public LeaderTest {
 TEST_F(StrictLeaderTest, GoesByTheFlagOfTheMemberThatWasAsked) {
   peer::ChangeRequest request;
   request.mutable_add()->add_peerurls("http://10.0.0.4:2380");
-  const absl::Status refused =
-      absl::FailedPreconditionError("etcdserver: re-configuration failed due to not enough started members");
+  const absl::Status refused = errors::kTooFewStarted();
   EXPECT_EQ(Await(Ask(request)), refused) << "the leader's own, when nothing is said";
   request.set_strict(true);
   EXPECT_EQ(Await(Ask(request)), refused);
@@ -135,7 +135,7 @@ TEST(MemberChangerTest, TheLeaderIsToldHowStrictTheAskedMemberIs) {
   peer::ChangeRequest request;
   request.mutable_add()->add_peerurls("http://10.0.0.4:2380");
   Awaited<absl::Status> result;
-  changer->Change(request, Call(),
+  changer->Change(request, {},
                   [result](const absl::StatusOr<peer::ChangeResponse>& answer) { result.Set(answer.status()); });
   EXPECT_EQ(result.Get().message(), "etcdserver: no");
   EXPECT_TRUE(leader.asked.Get().has_strict());

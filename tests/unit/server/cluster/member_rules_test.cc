@@ -3,19 +3,20 @@
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 
 namespace keel::server {
 namespace {
 
 constexpr char kOk[] = "";
-constexpr char kInvalid[] = "etcdserver: given member URLs are invalid";
-constexpr char kNotFound[] = "etcdserver: member not found";
-constexpr char kInUse[] = "etcdserver: Peer URLs already exists";
-constexpr char kTooMany[] = "etcdserver: too many learner members in cluster";
-constexpr char kNotEnough[] = "etcdserver: re-configuration failed due to not enough started members";
-constexpr char kUnhealthy[] = "etcdserver: unhealthy cluster";
-constexpr char kNotLearner[] = "etcdserver: can only promote a learner member";
-constexpr char kNotInSync[] = "etcdserver: can only promote a learner member which is in sync with leader";
+constexpr const char* kInvalid = errors::kBadPeerUrls.text;
+constexpr const char* kNotFound = errors::kMemberNotFound.text;
+constexpr const char* kInUse = errors::kPeerUrlsInUse.text;
+constexpr const char* kTooMany = errors::kTooManyLearners.text;
+constexpr const char* kNotEnough = errors::kTooFewStarted.text;
+constexpr const char* kUnhealthy = errors::kUnhealthy.text;
+constexpr const char* kNotLearner = errors::kNotALearner.text;
+constexpr const char* kNotInSync = errors::kLearnerLags.text;
 
 // Members 1..: 's' a started voter that is connected, 'd' a started one that is not, 'f' one connected for a moment
 // only, 'u' one never started; 'l' a started learner, 'w' a voter that awaits its vote, started and connected; 'o' a
@@ -57,8 +58,7 @@ TEST(MemberRulesTest, ObserversCountForNothing) {
 
 TEST(MemberRulesTest, AnObserverVotesOnlyWhenItKnowsOfItsPromotion) {
   EXPECT_EQ(Text(CheckPromote({}, Cluster("ssso"), 4)), kOk);
-  EXPECT_EQ(Text(CheckPromote({}, Cluster("sssg"), 4)),
-            "etcdserver: can only promote an observer that is running and that the leader reaches");
+  EXPECT_EQ(Text(CheckPromote({}, Cluster("sssg"), 4)), errors::kObserverUnreachable.text);
   MemberView view = Cluster("sssw");
   view.membership_index = 1000;
   EXPECT_TRUE(IsReadyToVote(view, 4));

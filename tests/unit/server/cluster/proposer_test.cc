@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/errors.h"
 #include "base/timed_wait.h"
 #include "tests/unit/server/store/one_member.h"
 
@@ -49,8 +50,7 @@ TEST_F(ProposerTest, AnswersWithWhatApplyingCameTo) {
 }
 
 TEST_F(ProposerTest, RefusesALargeCommandUnproposed) {
-  EXPECT_EQ(Submit(absl::Seconds(7), 1001).Get().status(),
-            absl::InvalidArgumentError("etcdserver: request is too large"));
+  EXPECT_EQ(Submit(absl::Seconds(7), 1001).Get().status(), errors::kRequestTooLarge());
   EXPECT_EQ(member_.node().proposals(), 0u);
   EXPECT_TRUE(Submit(absl::Seconds(7), 900).Get().ok());
 }
@@ -65,7 +65,7 @@ TEST_F(ProposerTest, WhatAnAlarmRefusesStaysOutOfTheLogUnlessTheAlarmHasGone) {
   put.mutable_put()->set_key("k");
   EXPECT_EQ(member.Submit(put).status(), no_space);
   put.mutable_put()->set_value(std::string(1001, 'v'));
-  EXPECT_EQ(member.Submit(put).status(), absl::InvalidArgumentError("etcdserver: request is too large"));
+  EXPECT_EQ(member.Submit(put).status(), errors::kRequestTooLarge());
   EXPECT_EQ(member.node().proposals(), 0u);
   EXPECT_TRUE(member.Delete("k").status.ok());
 
@@ -87,7 +87,7 @@ TEST_F(ProposerTest, ACommandThatGetsLostTimesOutAndNotBefore) {
   member_.clock().Advance(absl::Seconds(7) - absl::Nanoseconds(1));
   EXPECT_FALSE(result.WaitFor(std::chrono::milliseconds(50)));
   member_.clock().Advance(absl::Nanoseconds(1));
-  EXPECT_EQ(result.Get().status(), absl::UnavailableError("etcdserver: request timed out"));
+  EXPECT_EQ(result.Get().status(), errors::kTimedOut());
 }
 
 TEST_F(ProposerTest, ACommandTimesOutAfterTheTimerWasIdle) {
@@ -95,7 +95,7 @@ TEST_F(ProposerTest, ACommandTimesOutAfterTheTimerWasIdle) {
   EXPECT_FALSE(Notification().WaitFor(4 * Proposer::Options().timer_tick));  // Two ticks without a call park the timer.
   const Result result = Submit(absl::Seconds(7));
   member_.clock().Advance(absl::Seconds(7));
-  EXPECT_EQ(result.Get().status(), absl::UnavailableError("etcdserver: request timed out"));
+  EXPECT_EQ(result.Get().status(), errors::kTimedOut());
 }
 
 TEST_F(ProposerTest, WithoutALeaderForTheWholeWaitItWasNeverProposed) {
@@ -107,8 +107,7 @@ TEST_F(ProposerTest, WithoutALeaderForTheWholeWaitItWasNeverProposed) {
 }
 
 TEST_F(ProposerTest, ALeaderLostMeanwhileIsNamedAsTheLikelyReason) {
-  const auto expected =
-      absl::UnavailableError("etcdserver: request timed out, possibly due to previous leader failure");
+  const auto expected = errors::kLeaderFailed();
   member_.node().SetDropping(true);
   Lead(kOther, 2);
   member_.clock().Advance(absl::Minutes(1));
@@ -130,7 +129,7 @@ TEST_F(ProposerTest, ALeaderLostMeanwhileIsNamedAsTheLikelyReason) {
   member_.clock().Advance(absl::Minutes(1));
   const Result long_after = Submit(absl::Seconds(7));
   member_.clock().Advance(absl::Seconds(7));
-  EXPECT_EQ(long_after.Get().status(), absl::UnavailableError("etcdserver: request timed out"));
+  EXPECT_EQ(long_after.Get().status(), errors::kTimedOut());
 }
 
 TEST_F(ProposerTest, WhatCameWithoutALeaderIsNotGivenUpWithWhatThePreviousOneHad) {
@@ -146,15 +145,13 @@ TEST_F(ProposerTest, WhatCameWithoutALeaderIsNotGivenUpWithWhatThePreviousOneHad
   member_.clock().Advance(absl::Seconds(1));
   Lead(kSelf, 4);
   member_.clock().Advance(absl::Milliseconds(500));
-  EXPECT_EQ(lost.Get().status(),
-            absl::UnavailableError("etcdserver: request timed out, possibly due to previous leader failure"));
+  EXPECT_EQ(lost.Get().status(), errors::kLeaderFailed());
   member_.node().ReleaseProposals();
   for (const Result& result : waiting) EXPECT_TRUE(result.Get().ok()) << result.Get().status();
 }
 
 TEST_F(ProposerTest, LeadersInShortOrderDoNotPutOffTheEndOfWhatWasLost) {
-  const auto expected =
-      absl::UnavailableError("etcdserver: request timed out, possibly due to previous leader failure");
+  const auto expected = errors::kLeaderFailed();
   member_.node().SetDropping(true);
   Lead(kOther, 2);
   const Result earlier = Submit(absl::Seconds(7));
@@ -177,7 +174,7 @@ TEST_F(ProposerTest, WaitingCallsAreBounded) {
   member_.node().SetDropping(true);
   std::vector<Result> waiting;
   for (int i = 0; i < 10; ++i) waiting.push_back(Submit(absl::Seconds(7)));
-  EXPECT_EQ(Submit(absl::Seconds(7)).Get().status(), absl::ResourceExhaustedError("etcdserver: too many requests"));
+  EXPECT_EQ(Submit(absl::Seconds(7)).Get().status(), errors::kTooManyRequests());
   member_.clock().Advance(absl::Seconds(7));
   for (const Result& result : waiting) EXPECT_FALSE(result.Get().ok());
   member_.node().SetDropping(false);
@@ -229,9 +226,9 @@ TEST_F(ProposerTest, CommandsAreTimedByKindAndOutcome) {
 
 TEST_F(ProposerTest, ARefusalOfTheNodeIsATooManyRequests) {
   member_.node().SetRefusal(absl::ResourceExhaustedError("mailbox full"));
-  EXPECT_EQ(Submit(absl::Seconds(7)).Get().status(), absl::ResourceExhaustedError("etcdserver: too many requests"));
+  EXPECT_EQ(Submit(absl::Seconds(7)).Get().status(), errors::kTooManyRequests());
   member_.node().SetRefusal(absl::UnavailableError("stopping"));
-  EXPECT_EQ(Submit(absl::Seconds(7)).Get().status(), absl::UnavailableError("etcdserver: server stopped"));
+  EXPECT_EQ(Submit(absl::Seconds(7)).Get().status(), errors::kStopped());
 }
 
 TEST_F(ProposerTest, StopAnswersEveryCallNowAndLater) {
@@ -239,8 +236,8 @@ TEST_F(ProposerTest, StopAnswersEveryCallNowAndLater) {
   const Result waiting = Submit(absl::Seconds(7));
   member_.proposer().Stop();
   member_.proposer().Stop();
-  EXPECT_EQ(waiting.Get().status(), absl::UnavailableError("etcdserver: server stopped"));
-  EXPECT_EQ(Submit(absl::Seconds(7)).Get().status(), absl::UnavailableError("etcdserver: server stopped"));
+  EXPECT_EQ(waiting.Get().status(), errors::kStopped());
+  EXPECT_EQ(Submit(absl::Seconds(7)).Get().status(), errors::kStopped());
 }
 
 TEST_F(ProposerTest, KnowsNothingOfProposalsOfOthers) {

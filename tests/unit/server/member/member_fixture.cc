@@ -47,7 +47,7 @@ HttpAnswer HttpCall(const Url& url, std::string_view method, std::string_view ta
   std::string text;
   if (connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) {
     const std::string request =
-        absl::StrCat(ToAbsl(method), " ", ToAbsl(target), " HTTP/1.1\r\nHost: keel\r\nConnection: close\r\n\r\n");
+        absl::StrCat(ToAbsl(method), " ", ToAbsl(target), " HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
     if (send(fd, request.data(), request.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(request.size())) {
       char chunk[16384];
       ssize_t n;

@@ -20,7 +20,6 @@ class NullLeaseKeeper : public LeaseKeeper {
   void Attach(raft::Node*, Proposer*, LeaseForwarder*) override {}
   void Start() override {}
   void Stop() override {}
-  bool Poll() override { return false; }
   int64_t minimum_ttl() const override { return 2; }
   void Renew(storage::LeaseId, absl::Time, Answer<int64_t>) override {}
   void RenewAsLeader(std::vector<storage::LeaseId>, absl::Time, Answer<std::vector<int64_t>>) override {}

@@ -1,1 +1,1 @@
-keel_test(recipes_test PROGRAM server LIBS keel_server_lock QUICK .)
+keel_test(recipes_test PROGRAM server LIBS keel_server_recipes keel_client QUICK .)

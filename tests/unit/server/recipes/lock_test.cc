@@ -4,6 +4,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/errors.h"
 #include "server/recipes/lock/election_api.h"
 #include "server/recipes/lock/lock_api.h"
 #include "server/recipes/lock/ownership_queue.h"
@@ -96,9 +97,9 @@ class LockTest : public testing::Test {
   }
 
   OneMember member_;
-  std::shared_ptr<OwnershipQueue> queue_ = OwnershipQueue::Create(member_.member());
-  LockApi lock_{member_.member(), queue_.get()};
-  ElectionApi election_{member_.member(), queue_.get()};
+  std::shared_ptr<OwnershipQueue> queue_ = OwnershipQueue::Create(member_.front());
+  LockApi lock_{member_.front(), queue_.get()};
+  ElectionApi election_{member_.front(), queue_.get()};
 };
 
 void ExpectUnknown(const absl::Status& status, std::string_view text) {
@@ -151,7 +152,7 @@ TEST_F(LockTest, LeaseZeroGetsAFreshLeaseOfSixtySeconds) {
 }
 
 TEST_F(LockTest, UnknownLeaseArrivesAsUnknownWithTheTextFromBelow) {
-  ExpectUnknown(Lock("n", 99).Get().status(), "etcdserver: requested lease not found");
+  ExpectUnknown(Lock("n", 99).Get().status(), errors::kLeaseNotFound.text);
 }
 
 TEST_F(LockTest, WaitersAreServedInTheOrderTheyCameAndEachWaitsForTheOneAhead) {
@@ -181,7 +182,7 @@ TEST_F(LockTest, OneInTheMiddleThatLeavesLetsNobodyPassTheHolder) {
   const auto third = Lock("n", 3);
   ASSERT_TRUE(Eventually([&] { return member_.Has("n/3"); }));
   member_.Revoke(2);
-  ExpectUnknown(second.Get().status(), "mutex: session is expired");
+  ExpectUnknown(second.Get().status(), errors::kLockLeaseEnded.text);
   EXPECT_FALSE(third.WaitFor(std::chrono::milliseconds(50))) << "the first still holds it";
   ASSERT_TRUE(Unlock("n/1").ok());
   EXPECT_TRUE(third.Get().ok());
@@ -207,7 +208,7 @@ TEST_F(LockTest, WaiterWhoseOwnLeaseEndsStopsWaitingWhileTheHolderGoesOn) {
   const auto second = Lock("n", 2);
   ASSERT_TRUE(Eventually([&] { return member_.Has("n/2"); }));
   member_.Revoke(2);
-  ExpectUnknown(second.Get().status(), "mutex: session is expired");
+  ExpectUnknown(second.Get().status(), errors::kLockLeaseEnded.text);
   EXPECT_TRUE(member_.Has("n/1"));
 }
 
@@ -230,8 +231,8 @@ TEST_F(LockTest, CancelEndsTheWaitAndRemovesTheQueuedKey) {
 // Who asks again with the same lease, here or of another member, may hold the lock before the first key has come.
 TEST_F(LockTest, ACallThatWasGivenUpBeforeItsKeyCameTakesNothingFromWhoAskedAgain) {
   member_.Grant(1, 60);
-  const std::shared_ptr<OwnershipQueue> elsewhere = OwnershipQueue::Create(member_.member());
-  LockApi other(member_.member(), elsewhere.get());
+  const std::shared_ptr<OwnershipQueue> elsewhere = OwnershipQueue::Create(member_.front());
+  LockApi other(member_.front(), elsewhere.get());
   member_.node().HoldProposals();
   const size_t before = member_.node().proposals();
   std::shared_ptr<PendingCall> call;
@@ -267,8 +268,8 @@ TEST_F(LockTest, ACallThatWasGivenUpBeforeItsKeyCameDoesNotHoldTheLock) {
 TEST_F(LockTest, AWaitThatWasGivenUpTakesNothingFromWhoAskedAgainElsewhere) {
   member_.Grant(1, 60);
   member_.Grant(2, 60);
-  const std::shared_ptr<OwnershipQueue> elsewhere = OwnershipQueue::Create(member_.member());
-  LockApi other(member_.member(), elsewhere.get());
+  const std::shared_ptr<OwnershipQueue> elsewhere = OwnershipQueue::Create(member_.front());
+  LockApi other(member_.front(), elsewhere.get());
   ASSERT_TRUE(Lock("n", 1).Get().ok());
   std::shared_ptr<PendingCall> call;
   const auto first = Lock("n", 2, &call);
@@ -288,8 +289,8 @@ TEST_F(LockTest, AWaitThatWasGivenUpTakesNothingFromWhoAskedAgainElsewhere) {
 TEST_F(LockTest, ACancelledWaitTakesNothingFromWhoHoldsWithTheSameLease) {
   member_.Grant(1, 60);
   member_.Grant(2, 60);
-  const std::shared_ptr<OwnershipQueue> elsewhere = OwnershipQueue::Create(member_.member());
-  LockApi other(member_.member(), elsewhere.get());
+  const std::shared_ptr<OwnershipQueue> elsewhere = OwnershipQueue::Create(member_.front());
+  LockApi other(member_.front(), elsewhere.get());
   ASSERT_TRUE(Lock("n", 1).Get().ok());
   const auto first = Lock("n", 2);
   ASSERT_TRUE(Eventually([&] { return member_.Has("n/2"); }));
@@ -317,8 +318,8 @@ TEST_F(LockTest, ACancelledWaitTakesNothingFromWhoHoldsWithTheSameLease) {
 TEST_F(LockTest, ACallThatWasGivenUpBeforeItFoundItsKeyLeavesItAlone) {
   member_.Grant(1, 60);
   member_.Grant(2, 60);
-  const std::shared_ptr<OwnershipQueue> elsewhere = OwnershipQueue::Create(member_.member());
-  LockApi other(member_.member(), elsewhere.get());
+  const std::shared_ptr<OwnershipQueue> elsewhere = OwnershipQueue::Create(member_.front());
+  LockApi other(member_.front(), elsewhere.get());
   ASSERT_TRUE(Lock("n", 1).Get().ok());
   const auto first = Lock("n", 2);
   ASSERT_TRUE(Eventually([&] { return member_.Has("n/2"); }));
@@ -392,12 +393,12 @@ TEST_F(LockTest, AWithdrawalThatIsRefusedIsRepeatedAfterAWhile) {
   const auto second = Lock("n", 0, &call);
   ASSERT_TRUE(Eventually([&] { return member_.store().sizes().live_keys == 2; }));
   member_.node().SetRefusal(absl::ResourceExhaustedError("mailbox full"));
-  member_.node().HoldReads();
   call->Cancel();
   EXPECT_FALSE(second.Get().ok());
-  ASSERT_TRUE(Eventually([&] { return member_.node().held_reads() == 1; })) << "it waits before it asks again";
+  // The queue is serial, so the withdrawal has been refused when this later call has.
+  EXPECT_FALSE(Lock("other", 1).Get().ok());
+  EXPECT_EQ(member_.store().sizes().live_keys, 2);
   member_.node().SetRefusal(absl::OkStatus());
-  member_.node().ReleaseReads();
   EXPECT_TRUE(
       Eventually([&] { return member_.store().Leases().size() == 1 && member_.store().sizes().live_keys == 1; }));
 }
@@ -405,11 +406,11 @@ TEST_F(LockTest, AWithdrawalThatIsRefusedIsRepeatedAfterAWhile) {
 // What takes a member over its quota is written all the same.
 TEST_F(LockTest, WhoIsRefusedForLackOfSpaceDoesNotStandInLine) {
   OneMember full({.applier = {.quota_bytes = 1}});
-  const std::shared_ptr<OwnershipQueue> queue = OwnershipQueue::Create(full.member());
-  LockApi api(full.member(), queue.get());
+  const std::shared_ptr<OwnershipQueue> queue = OwnershipQueue::Create(full.front());
+  LockApi api(full.front(), queue.get());
   full.Grant(1, 60);
   full.Put("held/1", "", 1);
-  constexpr char kNoSpace[] = "etcdserver: mvcc: database space exceeded";
+  constexpr const char* kNoSpace = errors::kNoSpace.text;
   ExpectUnknown(Lock(&api, "held", 1).Get().status(), kNoSpace);
   ExpectUnknown(Lock(&api, "n", 1).Get().status(), kNoSpace);
   EXPECT_TRUE(Eventually([&] { return full.store().current_revision().value() == 4; })) << "made, and taken back";
@@ -456,8 +457,8 @@ TEST_F(LockTest, StopEndsEveryWait) {
   const auto second = Lock("n", 2);
   ASSERT_TRUE(Eventually([&] { return member_.Has("n/2"); }));
   queue_->Stop();
-  EXPECT_EQ(second.Get().status(), absl::UnavailableError("etcdserver: server stopped"));
-  EXPECT_EQ(Lock("n", 2).Get().status(), absl::UnavailableError("etcdserver: server stopped"));
+  EXPECT_EQ(second.Get().status(), errors::kStopped());
+  EXPECT_EQ(Lock("n", 2).Get().status(), errors::kStopped());
 }
 
 // Else whoever asks another member next stands behind a key that nobody waits with.
@@ -529,7 +530,7 @@ TEST_F(LockTest, OnlyTheLeaderOfThisVeryReignMayProclaim) {
   EXPECT_TRUE(Proclaim(leader, "new").ok());
   EXPECT_EQ(Leader()->kv().value(), "new");
   leader.set_rev(leader.rev() + 1);
-  ExpectUnknown(Proclaim(leader, "stale"), "election: not leader");
+  ExpectUnknown(Proclaim(leader, "stale"), errors::kNotElected.text);
   EXPECT_TRUE(Resign(leader).ok()) << "no match is no error";
   EXPECT_EQ(Leader()->kv().value(), "new");
 }
@@ -543,23 +544,23 @@ TEST_F(LockTest, ProclaimWithoutALeaseKeepsTheLeaseOfTheKey) {
 }
 
 TEST_F(LockTest, ElectionErrorsHaveTheirTexts) {
-  ExpectUnknown(Leader().status(), "election: no leader");
+  ExpectUnknown(Leader().status(), errors::kNobodyElected.text);
   Awaited<absl::Status> missing;
   election_.Proclaim({}, [missing](const absl::StatusOr<v3electionpb::ProclaimResponse>& response) {
     missing.Set(response.status());
   });
-  ExpectUnknown(missing.Get(), "\"leader\" field must be provided");
+  ExpectUnknown(missing.Get(), errors::kNoLeaderKey.text);
   v3electionpb::LeaderKey no_key;
   no_key.set_lease(1);
-  ExpectUnknown(Proclaim(no_key, "v"), "etcdserver: key is not provided");
-  ExpectUnknown(Resign(no_key), "etcdserver: key is not provided");
+  ExpectUnknown(Proclaim(no_key, "v"), errors::kEmptyKey.text);
+  ExpectUnknown(Resign(no_key), errors::kEmptyKey.text);
   member_.Grant(1, 60);
   member_.Grant(2, 60);
   ASSERT_TRUE(Campaign(1, "one").Get().ok());
   const auto second = Campaign(2, "two");
   ASSERT_TRUE(Eventually([&] { return member_.Has("e/2"); }));
   member_.Revoke(2);
-  ExpectUnknown(second.Get().status(), "election: session is expired");
+  ExpectUnknown(second.Get().status(), errors::kCandidateLeaseEnded.text);
 }
 
 TEST_F(LockTest, ObserverSeesTheFirstLeaderItsProclamationsAndItsSuccessor) {

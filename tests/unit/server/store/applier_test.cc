@@ -1,5 +1,6 @@
-#include "server/cluster/membership/stored_membership.h"
 #include "server/store/apply/applier.h"
+#include "base/errors.h"
+#include "server/cluster/membership/stored_membership.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -43,7 +44,6 @@ class RecordingLeases final : public NullLeaseKeeper {
 class RecordingHub final : public WatchHub {
  public:
   void Start() override {}
-  bool Poll() override { return false; }
   void Stop() override {}
   std::unique_ptr<WatchStream> OpenStream(std::function<void()>) override { return nullptr; }
   void Publish(const std::vector<storage::RevisionEventsPtr>& revisions) override {
@@ -179,14 +179,14 @@ Command DeleteCommand(std::string key, std::string range_end = "") {
 TEST(ApplierTest, AnswersCarryTheRevisionAndNothingOfTheMember) {
   Replica replica;
   EXPECT_EQ(replica.Ask(PutCommand("k", "v")), "header { revision: 2 }");
-  EXPECT_EQ(replica.Ask(PutCommand("k", "w", 5)), "NOT_FOUND: etcdserver: requested lease not found");
+  EXPECT_EQ(replica.Ask(PutCommand("k", "w", 5)), errors::kLeaseNotFound().ToString());
   EXPECT_EQ(replica.Ask(GrantCommand(5)), "ID: 5 TTL: 60") << "lease headers are filled by whoever answers";
-  EXPECT_EQ(replica.Ask(GrantCommand(5)), "FAILED_PRECONDITION: etcdserver: lease already exists");
+  EXPECT_EQ(replica.Ask(GrantCommand(5)), errors::kLeaseExists().ToString());
   EXPECT_EQ(replica.Ask(CompactCommand(2)), "header { revision: 2 }");
-  EXPECT_EQ(replica.Ask(CompactCommand(2)), "OUT_OF_RANGE: etcdserver: mvcc: required revision has been compacted");
-  EXPECT_EQ(replica.Ask(CompactCommand(3)), "OUT_OF_RANGE: etcdserver: mvcc: required revision is a future revision");
+  EXPECT_EQ(replica.Ask(CompactCommand(2)), errors::kCompacted().ToString());
+  EXPECT_EQ(replica.Ask(CompactCommand(3)), errors::kFutureRevision().ToString());
   EXPECT_EQ(replica.Ask(DeleteCommand("none")), "header { revision: 2 }");
-  EXPECT_EQ(replica.Ask(RevokeCommand(6)), "NOT_FOUND: etcdserver: requested lease not found");
+  EXPECT_EQ(replica.Ask(RevokeCommand(6)), errors::kLeaseNotFound().ToString());
 }
 
 // The entry nests it deeper than its caller did.
@@ -217,7 +217,7 @@ TEST(ApplierTest, AWriteWhoseAnswerWouldBeTooLargeIsCarriedOutAndSaysSo) {
   Command txn;
   *txn.mutable_txn()->add_success()->mutable_request_put() = PutCommand("x", "1").put();
   for (int i = 0; i < 3; ++i) txn.mutable_txn()->add_success()->mutable_request_range()->set_key("a");
-  EXPECT_THAT(replica.Ask(txn), testing::HasSubstr("RESOURCE_EXHAUSTED: etcdserver: the request has been carried out"));
+  EXPECT_THAT(replica.Ask(txn), testing::HasSubstr("RESOURCE_EXHAUSTED: the request has been carried out"));
   EXPECT_TRUE(replica.Has("x"));
   EXPECT_THAT(replica.Ask(DeleteCommand("a", "d")), testing::HasSubstr("--max-reply-bytes"));
   EXPECT_FALSE(replica.Has("a"));
@@ -493,8 +493,8 @@ TEST(ApplierTest, WhoRaisedAnAlarmIsKept) {
 
 TEST(ApplierTest, AlarmsGateWhatTheyShouldAndNothingElse) {
   using etcdserverpb::AlarmRequest;
-  const std::string no_space = "RESOURCE_EXHAUSTED: etcdserver: mvcc: database space exceeded";
-  const std::string corrupt = "DATA_LOSS: etcdserver: corrupt cluster";
+  const std::string no_space = errors::kNoSpace().ToString();
+  const std::string corrupt = errors::kCorrupt().ToString();
   Command put_txn;
   ParseOps("r:a", put_txn.mutable_txn()->mutable_success());
   ParseOps("(p:a|)", put_txn.mutable_txn()->mutable_failure());
@@ -531,7 +531,7 @@ TEST(ApplierTest, AlarmsGateWhatTheyShouldAndNothingElse) {
 
 TEST(ApplierTest, AFullMemberCarriesTheWriteOutAndSaysSo) {
   Replica replica({.quota_bytes = 1});
-  const std::string no_space = "RESOURCE_EXHAUSTED: etcdserver: mvcc: database space exceeded";
+  const std::string no_space = errors::kNoSpace().ToString();
   EXPECT_EQ(replica.Ask(PutCommand("a", "v")), no_space);
   EXPECT_TRUE(replica.Has("a")) << "every member must come to the same state";
   EXPECT_EQ(replica.fulls, 1);
@@ -574,7 +574,7 @@ TEST(ApplierTest, InstalledSnapshotBringsItsAlarmsAndTellsWatchersAndLeases) {
   EXPECT_EQ(target.hub.replaced, 1);
   EXPECT_EQ(target.leases.seen, std::vector<std::string>{"replaced"});
   while (target.index() < source.index()) target.Next(Command());
-  EXPECT_EQ(target.Ask(PutCommand("k", "v")), "RESOURCE_EXHAUSTED: etcdserver: mvcc: database space exceeded");
+  EXPECT_EQ(target.Ask(PutCommand("k", "v")), errors::kNoSpace().ToString());
 }
 
 // A command of any kind on few keys and leases, so that they meet often.

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/errors.h"
 #include "tests/unit/server/store/one_member.h"
 
 namespace keel::server {
@@ -167,7 +168,7 @@ TEST_F(LeaseKeeperTest, NothingIsPromisedUntilLeadershipIsConfirmed) {
   ASSERT_TRUE(Eventually([&] { return member_.node().held_reads() > 0; }));
   EXPECT_FALSE(renewal.WaitFor(std::chrono::milliseconds(50)));
   member_.clock().Advance(absl::Seconds(7));
-  EXPECT_EQ(renewal.Get().status(), absl::UnknownError("not a primary lessor"));
+  EXPECT_EQ(renewal.Get().status(), errors::kLeadershipUnconfirmed());
   member_.node().ReleaseReads();
 }
 
@@ -187,9 +188,9 @@ TEST_F(LeaseKeeperTest, AConfirmationFromBeforeAPauseIsNotBelieved) {
 // Large deletes that come back to back: a quorum answers at once, and this member is busy with them for longer than an
 // election timeout, longer even than a TTL.
 TEST(BusyLeaseKeeperTest, NothingExpiresWhileItsRenewalWaitsForWhatIsBeingApplied) {
-  OneMember member({.leases = {.check_interval = absl::Milliseconds(10), .drive = Drive::kOwner}});
+  OneMember member({.simulates_leases = true});
   const auto poll = [&member] {
-    while (member.leases().Poll()) {
+    while (member.scheduler().RunReady()) {
     }
   };
   bool raft_stands_still = false;
@@ -284,7 +285,7 @@ TEST_F(LeaseKeeperTest, AMemberThatDoesNotLeadExpiresNothing) {
   member_.node().SetLeader(kOther, raft::Term{2});
   const size_t before = member_.node().proposals();
   member_.clock().Advance(absl::Hours(1));
-  EXPECT_EQ(RenewAsLeader({5}).Get().status(), absl::UnavailableError("etcdserver: not leader"));
+  EXPECT_EQ(RenewAsLeader({5}).Get().status(), errors::kLeaseLeaderElsewhere());
   EXPECT_EQ(member_.node().proposals(), before);
   EXPECT_FALSE(Gone(5));
 }
@@ -296,8 +297,8 @@ TEST_F(LeaseKeeperTest, WithoutALeaderARenewalEndsWithNoLeader) {
   const Ttl renewal = Renew(5);
   const TimeToLiveResult look_up = LookUp(5);
   member_.clock().Advance(absl::Seconds(7));
-  EXPECT_EQ(renewal.Get().status(), absl::UnavailableError("etcdserver: no leader"));
-  EXPECT_EQ(look_up.Get().status(), absl::UnavailableError("etcdserver: no leader"));
+  EXPECT_EQ(renewal.Get().status(), errors::kNoLeader());
+  EXPECT_EQ(look_up.Get().status(), errors::kNoLeader());
 }
 
 TEST_F(LeaseKeeperTest, ARenewalOutlivesAChangeOfLeaders) {
@@ -385,8 +386,8 @@ TEST_F(LeaseKeeperTest, StopAnswersEveryCall) {
   member_.node().HoldReads();
   const Ttl waiting = Renew(5);
   member_.leases().Stop();
-  EXPECT_EQ(waiting.Get().status(), absl::UnavailableError("etcdserver: server stopped"));
-  EXPECT_EQ(Renew(5).Get().status(), absl::UnavailableError("etcdserver: server stopped"));
+  EXPECT_EQ(waiting.Get().status(), errors::kStopped());
+  EXPECT_EQ(Renew(5).Get().status(), errors::kStopped());
   member_.node().ReleaseReads();
 }
 
@@ -481,7 +482,7 @@ TEST_F(FollowerLeaseKeeperTest, AForwardThatHangsTimesOutAndALateAnswerIsIgnored
   const Ttl renewal = Renew(5);
   auto forwarded = forwarder_.Take();
   member_.clock().Advance(absl::Seconds(7));
-  EXPECT_EQ(renewal.Get().status(), absl::UnavailableError("etcdserver: request timed out"));
+  EXPECT_EQ(renewal.Get().status(), errors::kTimedOut());
   forwarded.done(std::vector<int64_t>{42});
 }
 

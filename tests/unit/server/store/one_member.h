@@ -16,6 +16,7 @@
 
 #include "base/check.h"
 #include "server/cluster/proposer.h"
+#include "server/recipes/services/service_guard.h"
 #include "server/store/apply/applier.h"
 #include "server/store/lease/lease_keeper.h"
 #include "server/store/member.h"
@@ -69,6 +70,7 @@ struct OneMemberOptions {
   Proposer::Options proposer = {.timer_tick = absl::Milliseconds(5)};
   LeaseKeeper::Options leases = {.check_interval = absl::Milliseconds(10)};
   std::vector<storage::MemberRecord> others = {};  // In the cluster, but not there.
+  bool simulates_leases = false;                   // The lease keeper runs on scheduler().
 };
 
 class OneMember {
@@ -82,22 +84,24 @@ class OneMember {
     options.applier.incoming_dir = dir_.path() + "/incoming";
     proposer_ = Proposer::Create(options.proposer, 1, &clock_);
     watch_ = WatchHub::Create({}, store_.get(), &clock_);
+    if (options.simulates_leases) options.leases.scheduler = &scheduler_;
     leases_ = LeaseKeeper::Create(options.leases, raft::MemberId{1}, &clock_, store_.get());
     applier_ = Applier::Create(options.applier, store_.get(), proposer_.get(), watch_.get(), leases_.get());
     watch_->Start();
     node_ = std::make_unique<FakeNode>(applier_.get(), raft::MemberId{1}, raft::Index{2});
     proposer_->Attach(node_.get());
     leases_->Attach(node_.get(), proposer_.get(), nullptr);
-    leases_->Start();
     member_ = {.cluster_id = 7,
                .member_id = 1,
                .name = "m1",
                .clock = &clock_,
                .node = node_.get(),
-               .store = store_.get(),
+               .state = store_.get(),
                .proposer = proposer_.get(),
                .watch = watch_.get(),
                .leases = leases_.get()};
+    guard_.emplace(&front_.emplace(&member_, Store::Options()));
+    leases_->Start();
   }
   ~OneMember() {
     leases_->Stop();
@@ -109,6 +113,8 @@ class OneMember {
   }
 
   FakeClock& clock() { return clock_; }
+  SimulatedScheduler& scheduler() { return scheduler_; }
+  Store* front() { return &*front_; }
   FakeNode& node() { return *node_; }
   storage::StateStore& store() { return *store_; }
   Proposer& proposer() { return *proposer_; }
@@ -162,6 +168,7 @@ class OneMember {
  private:
   TempDir dir_;
   FakeClock clock_;
+  SimulatedScheduler scheduler_{&clock_};
   std::unique_ptr<storage::StateStore> store_;
   std::unique_ptr<Proposer> proposer_;
   std::unique_ptr<WatchHub> watch_;
@@ -169,6 +176,8 @@ class OneMember {
   std::unique_ptr<Applier> applier_;
   std::unique_ptr<FakeNode> node_;
   Member member_;
+  std::optional<Store> front_;
+  std::optional<ServiceGuard> guard_;
 };
 
 }  // namespace keel::server

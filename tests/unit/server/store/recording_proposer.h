@@ -36,7 +36,6 @@ class RecordingProposer final : public Proposer {
     completed.push_back(std::move(text));
   }
   void OnLeadership(raft::Role, raft::Term, raft::MemberId) override { ++leaderships; }
-  void Poll() override {}
   void Stop() override {}
 
   std::vector<command::Command> submitted;

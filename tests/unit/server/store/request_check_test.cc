@@ -7,6 +7,7 @@
 
 #include "absl/strings/substitute.h"
 #include "base/check.h"
+#include "base/errors.h"
 #include "google/protobuf/text_format.h"
 #include "tests/unit/server/store/requests.h"
 
@@ -16,9 +17,9 @@ namespace {
 using absl::StatusCode;
 using etcdserverpb::TxnRequest;
 
-constexpr char kNoKey[] = "etcdserver: key is not provided";
-constexpr char kDuplicate[] = "etcdserver: duplicate key given in txn request";
-constexpr char kTooMany[] = "etcdserver: too many operations in txn request";
+constexpr const char* kNoKey = errors::kEmptyKey.text;
+constexpr const char* kDuplicate = errors::kDuplicateKey.text;
+constexpr const char* kTooMany = errors::kTooManyOperations.text;
 
 void ExpectStatus(const absl::Status& status, StatusCode code, const std::string& text) {
   EXPECT_EQ(status.code(), code) << status;
@@ -31,10 +32,10 @@ TEST(RequestCheckTest, RangeNeedsAKeyAndAKnownSortOption) {
   request.set_key("k");
   EXPECT_TRUE(CheckRange(request).ok());
   request.set_sort_order(static_cast<etcdserverpb::RangeRequest::SortOrder>(3));
-  ExpectStatus(CheckRange(request), StatusCode::kInvalidArgument, "etcdserver: invalid sort option");
+  ExpectStatus(CheckRange(request), StatusCode::kInvalidArgument, errors::kBadSortOption.text);
   request.clear_sort_order();
   request.set_sort_target(static_cast<etcdserverpb::RangeRequest::SortTarget>(-1));
-  ExpectStatus(CheckRange(request), StatusCode::kInvalidArgument, "etcdserver: invalid sort option");
+  ExpectStatus(CheckRange(request), StatusCode::kInvalidArgument, errors::kBadSortOption.text);
 }
 
 TEST(RequestCheckTest, PutKeepsEitherTheOldValueOrTheGivenOne) {
@@ -43,11 +44,11 @@ TEST(RequestCheckTest, PutKeepsEitherTheOldValueOrTheGivenOne) {
   request.set_ignore_value(true);
   ExpectStatus(CheckPut(request), StatusCode::kInvalidArgument, kNoKey);
   request.set_key("k");
-  ExpectStatus(CheckPut(request), StatusCode::kInvalidArgument, "etcdserver: value is provided");
+  ExpectStatus(CheckPut(request), StatusCode::kInvalidArgument, errors::kValueGiven.text);
   request.clear_value();
   request.set_lease(-7);
   request.set_ignore_lease(true);
-  ExpectStatus(CheckPut(request), StatusCode::kInvalidArgument, "etcdserver: lease is provided");
+  ExpectStatus(CheckPut(request), StatusCode::kInvalidArgument, errors::kLeaseGiven.text);
   request.clear_lease();
   EXPECT_TRUE(CheckPut(request).ok());
 }
@@ -65,12 +66,12 @@ TEST(RequestCheckTest, TxnChecksComparesBeforeOperationsAndBothBranches) {
   EXPECT_TRUE(CheckTxn(txn, 128).ok());
 
   txn.add_failure();  // Nothing set.
-  ExpectStatus(CheckTxn(txn, 128), StatusCode::kInvalidArgument, "etcdserver: key not found");
+  ExpectStatus(CheckTxn(txn, 128), StatusCode::kInvalidArgument, errors::kKeyNotFound.text);
   txn.add_compare();
   ExpectStatus(CheckTxn(txn, 128), StatusCode::kInvalidArgument, kNoKey);
   txn.mutable_compare(0)->set_key("k");
   AddPut(txn.mutable_success(), "k", "v")->set_ignore_value(true);
-  ExpectStatus(CheckTxn(txn, 128), StatusCode::kInvalidArgument, "etcdserver: value is provided");
+  ExpectStatus(CheckTxn(txn, 128), StatusCode::kInvalidArgument, errors::kValueGiven.text);
 }
 
 TEST(RequestCheckTest, TxnCountsItsLongestListAndExactlyTheLimitPasses) {
@@ -226,7 +227,7 @@ TEST(RequestCheckTest, LeaseTtlHasAnUpperLimit) {
   request.set_ttl(9'000'000'000);
   EXPECT_TRUE(CheckLeaseGrant(request).ok());
   request.set_ttl(9'000'000'001);
-  ExpectStatus(CheckLeaseGrant(request), StatusCode::kOutOfRange, "etcdserver: too large lease TTL");
+  ExpectStatus(CheckLeaseGrant(request), StatusCode::kOutOfRange, errors::kTtlTooLarge.text);
 }
 
 TEST(RequestCheckTest, ChosenLeaseIsPositiveAndOfTheMinimumTtl) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/errors.h"
 #include "storage/state/apply_batch.h"
 #include "tests/unit/server/store/fake_clock.h"
 #include "tests/unit/server/store/one_member.h"
@@ -140,13 +141,13 @@ TEST_F(SpaceAlarmTest, ALostProposalIsRepeated) {
   const auto alarm = Start();
   Fill();
   alarm->Raise(nullptr);
-  proposer_.pending.back()(absl::UnavailableError("etcdserver: request timed out"));
+  proposer_.pending.back()(errors::kTimedOut());
   alarm->Raise(nullptr);
   EXPECT_EQ(Proposed(AlarmRequest::ACTIVATE), 2u);
   Happen();
   Empty();
   alarm->Poll();
-  proposer_.pending.back()(absl::UnavailableError("etcdserver: request timed out"));
+  proposer_.pending.back()(errors::kTimedOut());
   alarm->Poll();
   EXPECT_EQ(Proposed(AlarmRequest::DEACTIVATE), 4u);
 }
@@ -155,7 +156,7 @@ TEST_F(SpaceAlarmTest, OneThatTimedOutAndComesAllTheSameGoes) {
   const auto alarm = Start();
   Fill();
   alarm->Raise(nullptr);
-  proposer_.pending.back()(absl::UnavailableError("etcdserver: request timed out"));
+  proposer_.pending.back()(errors::kTimedOut());
   Empty();
   alarm->Poll();
   RaiseLate();
@@ -237,7 +238,7 @@ TEST_F(SpaceAlarmTest, WhoIsRefusedIsToldAlsoWhenTheAlarmCannotBeRaised) {
   Fill();
   int told = 0;
   alarm->Raise([&] { ++told; });
-  proposer_.pending.back()(absl::UnavailableError("etcdserver: request timed out"));
+  proposer_.pending.back()(errors::kTimedOut());
   EXPECT_EQ(told, 1);
 }
 
@@ -334,9 +335,9 @@ TEST_F(SpaceAlarmTest, SaysWhatAnAlarmWouldRefuse) {
   expect(absl::OkStatus());
   Apply([](storage::ApplyBatch* batch) { batch->RaiseAlarm(2, etcdserverpb::NOSPACE); });
   alarm->Poll();
-  expect(absl::ResourceExhaustedError("etcdserver: mvcc: database space exceeded"));
+  expect(errors::kNoSpace());
   Apply([](storage::ApplyBatch* batch) { batch->RaiseAlarm(3, etcdserverpb::CORRUPT); });
-  expect(absl::DataLossError("etcdserver: corrupt cluster"));
+  expect(errors::kCorrupt());
   Apply([](storage::ApplyBatch* batch) {
     batch->DisarmAlarm(2, etcdserverpb::NOSPACE);
     batch->DisarmAlarm(3, etcdserverpb::CORRUPT);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 #include "google/protobuf/text_format.h"
 #include "storage/state/apply_batch.h"
 #include "storage/state/state_store.h"
@@ -231,16 +232,16 @@ TEST_F(TxnEvaluatorTest, PutsAreCheckedBeforeRangesAndWhatTheyKeepBeforeTheirLea
   } cases[] = {
       {"range, then put",
        "success { request_range { key: 'k' revision: 99 } } success { request_put { key: 'k' lease: 77 } }",
-       "etcdserver: requested lease not found"},
+       errors::kLeaseNotFound.text},
       {"range, then nested put",
        "success { request_range { key: 'k' revision: 99 } } "
        "success { request_txn { success { request_put { key: 'k' ignore_value: true } } } }",
-       "etcdserver: key not found"},
+       errors::kKeyNotFound.text},
       {"both of one put", "success { request_put { key: 'k' lease: 77 ignore_value: true } }",
-       "etcdserver: key not found"},
+       errors::kKeyNotFound.text},
       {"two puts, in order",
        "success { request_put { key: 'k' lease: 77 } } success { request_put { key: 'l' ignore_lease: true } }",
-       "etcdserver: requested lease not found"},
+       errors::kLeaseNotFound.text},
   };
   for (const auto& c : cases) {
     SCOPED_TRACE(c.name);
@@ -258,19 +259,18 @@ TEST_F(TxnEvaluatorTest, AnErrorInTheBranchTakenLeavesNoTrace) {
     StatusCode code;
     const char* text;
   } cases[] = {
-      {"unknown lease", "request_put { key: 'k' lease: 77 }", StatusCode::kNotFound,
-       "etcdserver: requested lease not found"},
+      {"unknown lease", "request_put { key: 'k' lease: 77 }", StatusCode::kNotFound, errors::kLeaseNotFound.text},
       {"kept value of a missing key", "request_put { key: 'k' ignore_value: true }", StatusCode::kInvalidArgument,
-       "etcdserver: key not found"},
+       errors::kKeyNotFound.text},
       {"kept lease of a missing key", "request_put { key: 'k' ignore_lease: true }", StatusCode::kInvalidArgument,
-       "etcdserver: key not found"},
+       errors::kKeyNotFound.text},
       {"future revision", "request_range { key: 'k' revision: 3 }", StatusCode::kOutOfRange,
-       "etcdserver: mvcc: required revision is a future revision"},
+       errors::kFutureRevision.text},
       {"compacted revision", "request_range { key: 'k' revision: 1 }", StatusCode::kOutOfRange,
-       "etcdserver: mvcc: required revision has been compacted"},
+       errors::kCompacted.text},
       {"negative revision", "request_range { key: 'k' revision: -1 }", StatusCode::kOutOfRange,
-       "etcdserver: mvcc: required revision has been compacted"},
-      {"nothing set", "", StatusCode::kInvalidArgument, "etcdserver: key not found"},
+       errors::kCompacted.text},
+      {"nothing set", "", StatusCode::kInvalidArgument, errors::kKeyNotFound.text},
   };
   for (const auto& c : cases) {
     for (bool nested : {false, true}) {
@@ -300,7 +300,7 @@ TEST_F(TxnEvaluatorTest, KeepingTheValueOfAKeyDeletedEarlierInTheTxnIsRefused) {
       "success { request_delete_range { key: 'a' range_end: '\\000' } }"
       "success { request_put { key: 'k' ignore_value: true } }");
   TxnResponse response;
-  EXPECT_EQ(Run(txn, &response), absl::InvalidArgumentError("etcdserver: key not found"));
+  EXPECT_EQ(Run(txn, &response), errors::kKeyNotFound());
   EXPECT_TRUE(Has("k"));
 }
 
@@ -311,7 +311,7 @@ TEST_F(TxnEvaluatorTest, APutThatKeepsItsValueIsNotHeldAgainstEachEarlierDelete)
   for (int i = 0; i < kMany; ++i) AddDelete(txn.mutable_success(), "x", "z");
   for (int i = 0; i < kMany; ++i) AddPut(txn.mutable_success(), "k", "")->set_ignore_value(true);
   AddPut(txn.mutable_success(), "y", "")->set_lease(77);  // There is none: it ends with the checks.
-  EXPECT_EQ(Run(txn, nullptr), absl::NotFoundError("etcdserver: requested lease not found"));
+  EXPECT_EQ(Run(txn, nullptr), errors::kLeaseNotFound());
 }
 
 TEST_F(TxnEvaluatorTest, EveryKindOfDeleteLeavesNothingToKeep) {

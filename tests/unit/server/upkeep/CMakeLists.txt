@@ -1,1 +1,1 @@
-keel_test(upkeep_test PROGRAM server LIBS keel_server QUICK .)
+keel_test(upkeep_test PROGRAM server LIBS keel_server_member QUICK .)

@@ -128,7 +128,7 @@ TEST_F(EtcdSnapshotTest, KeysHistoryAndLeasesComeOverWhateverThePageSize) {
     EXPECT_EQ(Value("b", 6), "-");
     EXPECT_EQ(Value("b"), "again");
     EXPECT_EQ(Value("c"), "x");
-    EXPECT_THAT(Value("a", 3), HasSubstr("required revision has been compacted"));
+    EXPECT_THAT(Value("a", 3), HasSubstr("revision has been compacted"));
     ASSERT_TRUE(store_->Lease(LeaseId(7)).has_value());
     EXPECT_EQ(store_->Lease(LeaseId(7))->granted_ttl, 60);
     EXPECT_THAT(store_->LeaseKeys(LeaseId(7)), testing::ElementsAre("b"));

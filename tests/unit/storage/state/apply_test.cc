@@ -1,5 +1,6 @@
 // What puts, deletes, leases and the rest do to the state (docs/protocol.md).
 
+#include "base/errors.h"
 #include "store_fixture.h"
 
 namespace keel::storage {
@@ -79,9 +80,9 @@ TEST_F(ApplyBatchTest, ErrorsOfAPutChangeNothing) {
   etcdserverpb::PutRequest ignore_lease = PutOf("k", "v");
   ignore_lease.set_ignore_lease(true);
   auto events = Apply([&](ApplyBatch& batch) {
-    EXPECT_EQ(batch.Put(PutOf("k", "v", 9), nullptr), absl::NotFoundError("etcdserver: requested lease not found"));
-    EXPECT_EQ(batch.Put(ignore_value, nullptr), absl::InvalidArgumentError("etcdserver: key not found"));
-    EXPECT_EQ(batch.Put(ignore_lease, nullptr), absl::InvalidArgumentError("etcdserver: key not found"));
+    EXPECT_EQ(batch.Put(PutOf("k", "v", 9), nullptr), errors::kLeaseNotFound());
+    EXPECT_EQ(batch.Put(ignore_value, nullptr), errors::kKeyNotFound());
+    EXPECT_EQ(batch.Put(ignore_lease, nullptr), errors::kKeyNotFound());
   });
   EXPECT_THAT(events, IsEmpty());
   EXPECT_EQ(store_->current_revision(), Revision(1));
@@ -206,9 +207,7 @@ TEST_F(LeaseTest, GrantKeepsItsRecordAcrossAReopen) {
 
 TEST_F(LeaseTest, GrantingTwiceIsRefused) {
   Grant(5);
-  Apply([](ApplyBatch& batch) {
-    EXPECT_EQ(batch.LeaseGrant(LeaseId(5), 1), absl::FailedPreconditionError("etcdserver: lease already exists"));
-  });
+  Apply([](ApplyBatch& batch) { EXPECT_EQ(batch.LeaseGrant(LeaseId(5), 1), errors::kLeaseExists()); });
   EXPECT_EQ(store_->Lease(LeaseId(5))->granted_ttl, 60);
 }
 
@@ -226,9 +225,7 @@ TEST_F(LeaseTest, RevokeDeletesAttachedKeysAscendingInOneRevision) {
   EXPECT_EQ(events[0]->events[0].type, Event::Type::kDelete);
   EXPECT_FALSE(store_->Lease(LeaseId(5)).has_value());
   EXPECT_THAT(Pairs(Range(RangeOf("a", "z"))), ElementsAre("c=3"));
-  Apply([](ApplyBatch& batch) {
-    EXPECT_EQ(batch.LeaseRevoke(LeaseId(5)), absl::NotFoundError("etcdserver: requested lease not found"));
-  });
+  Apply([](ApplyBatch& batch) { EXPECT_EQ(batch.LeaseRevoke(LeaseId(5)), errors::kLeaseNotFound()); });
 }
 
 TEST_F(LeaseTest, RevokeWithoutKeysIsNoRevision) {
@@ -341,13 +338,10 @@ TEST_F(MetaTest, BootstrapIsDurableAndMembersLearnTheirNames) {
 TEST_F(MetaTest, CompactIsRefusedBelowAndAhead) {
   for (int i = 0; i < 5; ++i) Put("k", std::to_string(i));
   Apply([](ApplyBatch& batch) {
-    EXPECT_EQ(batch.Compact(Revision(-1)),
-              absl::OutOfRangeError("etcdserver: mvcc: required revision has been compacted"));
+    EXPECT_EQ(batch.Compact(Revision(-1)), errors::kCompacted());
     EXPECT_TRUE(batch.Compact(Revision(0)).ok());
-    EXPECT_EQ(batch.Compact(Revision(0)),
-              absl::OutOfRangeError("etcdserver: mvcc: required revision has been compacted"));
-    EXPECT_EQ(batch.Compact(Revision(7)),
-              absl::OutOfRangeError("etcdserver: mvcc: required revision is a future revision"));
+    EXPECT_EQ(batch.Compact(Revision(0)), errors::kCompacted());
+    EXPECT_EQ(batch.Compact(Revision(7)), errors::kFutureRevision());
     EXPECT_TRUE(batch.Compact(Revision(6)).ok());
   });
   EXPECT_EQ(store_->compact_revision(), Revision(6));

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/check.h"
+#include "base/errors.h"
 #include "tests/unit/storage/state/store_fixture.h"
 
 namespace keel::storage {
@@ -12,8 +13,6 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
-
-constexpr char kNotFound[] = "etcdserver: member not found";
 
 class MemberTest : public StoreTest {
  protected:
@@ -123,7 +122,7 @@ TEST_F(MemberTest, AnotherOrAnOlderDirectoryIsNotTheMember) {
   EXPECT_TRUE(Say(1, {.id = 9, .starts = 4}).ok());
   EXPECT_THAT(std::string(Say(1, {.id = 9, .starts = 3}).message()), HasSubstr("is older than"));
   EXPECT_THAT(std::string(Say(1, {.id = 8, .starts = 5}).message()), HasSubstr("another data directory"));
-  EXPECT_EQ(Say(6, {.id = 8, .starts = 5}), absl::NotFoundError(kNotFound));
+  EXPECT_EQ(Say(6, {.id = 8, .starts = 5}), errors::kMemberNotFound());
   Reopen();
   EXPECT_EQ(Find(1)->directory, (DirectoryRecord{.id = 9, .starts = 4}));
   EXPECT_EQ(Find(6), std::nullopt);

@@ -1,5 +1,6 @@
 // Every option of a RangeRequest (docs/protocol.md, "Range"), on one small keyspace.
 
+#include "base/errors.h"
 #include "base/random.h"
 #include "store_fixture.h"
 
@@ -192,10 +193,8 @@ TEST_F(RangeTest, OldRevisionsShowWhatWasThereThen) {
 
 TEST_F(RangeTest, CompactedAndFutureRevisionsHaveTheirExactErrors) {
   Compact(5);
-  EXPECT_EQ(RangeStatus(RangeOf("a", "", 10)),
-            absl::OutOfRangeError("etcdserver: mvcc: required revision is a future revision"));
-  EXPECT_EQ(RangeStatus(RangeOf("a", "", 4)),
-            absl::OutOfRangeError("etcdserver: mvcc: required revision has been compacted"));
+  EXPECT_EQ(RangeStatus(RangeOf("a", "", 10)), errors::kFutureRevision());
+  EXPECT_EQ(RangeStatus(RangeOf("a", "", 4)), errors::kCompacted());
   EXPECT_TRUE(RangeStatus(RangeOf("a", "", 5)).ok());
   EXPECT_TRUE(RangeStatus(RangeOf("a", "", -3)).ok());
 }

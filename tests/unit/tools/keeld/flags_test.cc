@@ -145,8 +145,7 @@ TEST(FlagsTest, TheSpellingOfOlderReleasesIsUnderstood) {
 
 TEST(EnvironmentTest, StandsForAFlagThatIsNotGiven) {
   EXPECT_EQ(Parsed({}, {{"ETCD_NAME", "n1"}, {"ETCD_DATA_DIR", ""}}).name, "n1");
-  EXPECT_EQ(ParseCommandLine({}, {{"ETCD_WAL_DIR", "/x"}}).status().code(),
-            absl::StatusCode::kFailedPrecondition);
+  EXPECT_EQ(ParseCommandLine({}, {{"ETCD_DISCOVERY_SRV", "x"}}).status().code(), absl::StatusCode::kFailedPrecondition);
   EXPECT_EQ(ParseCommandLine({}, {{"ETCD_ELECTION_TIMEOUT", "x"}}).status().message(),
             "invalid value \"x\" for ETCD_ELECTION_TIMEOUT: parse error: not a whole number");
 }

@@ -1,1 +1,1 @@
-keel_test(console_test PROGRAM server LIBS keel_server_console keel_checkup QUICK .)
+keel_test(console_test PROGRAM server LIBS keel_server_frontend keel_checkup QUICK .)

@@ -1,5 +1,5 @@
 keel_test(api_test PROGRAM server
-  LIBS keel_server_api keel_server_http keel_server_rpc keel_server_apply keel_server_lock keel_server_watch
+  LIBS keel_server_frontend
     keel_storage_state keel_raft keel_proto_test_grpc gRPC::grpc++
   QUICK .
   SLOW RangeBudgetTest SnapshotTest)

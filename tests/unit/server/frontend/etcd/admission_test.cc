@@ -35,10 +35,9 @@ TEST(AdmissionTest, ClientApiVersionMustBeUtf8) {
   };
   for (const auto& c : kCases) {
     SCOPED_TRACE(c.name);
-    Call call;
+    Caller call;
     call.client_api_version = c.version;
-    EXPECT_EQ(admission.Admit(call),
-              c.ok ? absl::OkStatus() : absl::InvalidArgumentError("etcdserver: invalid client api version"));
+    EXPECT_EQ(admission.Admit(call), c.ok ? absl::OkStatus() : errors::kBadClientVersion());
   }
 }
 
@@ -111,7 +110,7 @@ TEST(AdmissionTest, LearnersAnswerOnlyWhatTheyMay) {
 
 TEST(AdmissionTest, AfterStopNobodyIsAdmitted) {
   TestMember member;
-  member.services().Stop();
+  member.StopServing();
   etcdserverpb::PutResponse put;
   EXPECT_THAT(Put(&member, PutOf("a", "v"), &put), Fails(StatusCode::UNAVAILABLE, "etcdserver: server stopped"));
 }

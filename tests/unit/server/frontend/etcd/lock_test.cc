@@ -128,7 +128,7 @@ TEST(LockApiTest, StopEndsWaiters) {
                 Fails(StatusCode::UNAVAILABLE, "etcdserver: server stopped"));
   });
   EXPECT_TRUE(Eventually([&member] { return KeysUnder(&member, "m") == 2; }));
-  member.services().Stop();
+  member.StopServing();
   waiter.join();
 }
 
@@ -222,7 +222,7 @@ TEST(ElectionTest, StopEndsObservers) {
   auto observed = member.election().Observe(&context, request);
   v3electionpb::LeaderResponse leader;
   ASSERT_TRUE(observed->Read(&leader));
-  member.services().Stop();
+  member.StopServing();
   EXPECT_FALSE(observed->Read(&leader));
   EXPECT_THAT(observed->Finish(), Fails(StatusCode::UNAVAILABLE, "etcdserver: server stopped"));
 }

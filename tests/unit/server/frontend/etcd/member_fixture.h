@@ -28,6 +28,9 @@
 #include "proto/lock.grpc.pb.h"
 #include "server/cluster/membership/member_changer.h"
 #include "server/cluster/versions/version_keeper.h"
+#include "server/frontend/etcd/etcd_errors.h"
+#include "server/frontend/etcd/etcd_frontend.h"
+#include "server/frontend/ops/http_router.h"
 #include "server/store/apply/applier.h"
 #include "server/store/member.h"
 #include "server/store/metrics.h"
@@ -146,7 +149,7 @@ class TestMember {
     space_alarm_ = std::make_unique<SpaceAlarm>(
         SpaceAlarm::Options{.member_id = kMemberId, .quota_bytes = options.limits.quota_bytes}, clock, store_.get(),
         proposer_.get());
-    hub_ = WatchHub::Create({}, store_.get(), clock);
+    hub_ = WatchHub::Create({.word_error = InEtcdWords}, store_.get(), clock);
     leases_ = LeaseKeeper::Create({.election_timeout = absl::Seconds(1)}, id, clock, store_.get());
     applier_ = Applier::Create({.incoming_dir = dir_ / "incoming",
                                 .quota_bytes = options.limits.quota_bytes,
@@ -168,7 +171,7 @@ class TestMember {
                .clock = clock,
                .node = node_.get(),
                .start_gate = &start_gate_,
-               .store = store_.get(),
+               .state = store_.get(),
                .proposer = proposer_.get(),
                .watch = hub_.get(),
                .leases = leases_.get(),
@@ -178,18 +181,21 @@ class TestMember {
                .disk_room = [] { return kDiskRoom; }};
     if (!options.starting) start_gate_.Open();
     const auto nobody_answers = [](const auto& others) { return VersionKeeper::Answers(others.size()); };
-    member_.versions = &versions_.emplace(VersionKeeper::Options{.ask = nobody_answers}, &member_);
-    services_ =
-        ApiServices::Start(&member_, {.election_timeout = options.election_timeout, .replies = options.replies});
+    member_.versions = &versions_.emplace(VersionKeeper::Options{.member_id = kMemberId, .ask = nobody_answers}, clock,
+                                          store_.get(), proposer_.get());
+    services_ = std::make_unique<Store>(
+        &member_, Store::Options{.election_timeout = options.election_timeout, .replies = options.replies});
+    services_->Start();
+    frontend_.emplace(services_.get(), &locks_.emplace(services_.get()), &metrics_, TraceOptions(), member_.name);
     rpc_ =
         RpcServer::Start({.session = {.message_bytes_max = options.limits.request_bytes_max + kMessageOverheadBytes}},
-                         services_->methods());
+                         &frontend_->methods);
     auto listener = ClientListener::Bind({.listen = {Url{.host = "127.0.0.1"}}});
     KEEL_CHECK_OK(listener);
     listener_ = *std::move(listener);
     listener_->HandOverHttp2(
         [this](Connection connection, std::string_view read) { rpc_->TakeOver(std::move(connection), read); });
-    http_ = HttpHandler::Create(&member_);
+    http_ = CreateHttpRouter(&member_);
     listener_->Start(http_.get());
     grpc::ChannelArguments arguments;
     arguments.SetMaxReceiveMessageSize(-1);
@@ -208,11 +214,12 @@ class TestMember {
   ~TestMember() {
     listener_->Stop();
     versions_->Stop();
-    services_->Stop();
+    StopServing();
     proposer_->Stop();
     node_->Stop();
     rpc_->Stop();
-    services_.reset();
+    frontend_->Stop();
+    services_->Join();
     hub_->Stop();
     leases_->Stop();
     KEEL_CHECK_OK(store_->Close());
@@ -230,7 +237,11 @@ class TestMember {
   FakeNode& node() { return *node_; }
   CountingMetrics& metrics() { return metrics_; }
   FakeChanger& changer() { return changer_; }
-  ApiServices& services() { return *services_; }
+  void StopServing() {
+    services_->Stop();
+    locks_->Stop();
+  }
+  Store& services() { return *services_; }
   StartGate& start_gate() { return start_gate_; }
   const Member& member() const { return member_; }
   const std::filesystem::path& dir() const { return dir_; }
@@ -251,7 +262,9 @@ class TestMember {
   StartGate start_gate_;
   Member member_;
   std::optional<VersionKeeper> versions_;
-  std::unique_ptr<ApiServices> services_;
+  std::unique_ptr<Store> services_;
+  std::optional<Locks> locks_;
+  std::optional<EtcdFrontend> frontend_;
   std::unique_ptr<RpcServer> rpc_;
   std::unique_ptr<HttpHandler> http_;
   std::unique_ptr<ClientListener> listener_;

@@ -1,6 +1,7 @@
 #include "server/store/read/range_pager.h"
 
 #include "absl/synchronization/notification.h"
+#include "base/errors.h"
 #include "tests/unit/server/frontend/etcd/member_fixture.h"
 
 namespace keel::server {
@@ -18,7 +19,7 @@ struct Piece {
 // otherwise.
 class RangePagerTest : public testing::Test {
  protected:
-  void Open(const RangePager::Options& options, const etcdserverpb::RangeRequest& request, Call call = {}) {
+  void Open(const RangePager::Options& options, const etcdserverpb::RangeRequest& request, Caller call = {}) {
     pager_ = std::make_shared<RangePager>(&base_, options, std::move(call), request);
   }
 
@@ -59,10 +60,10 @@ class RangePagerTest : public testing::Test {
   }
 
   TestMember member_;
-  WorkerPool readers_{1};
+  RunQueue readers_{"reader"};
   const std::shared_ptr<ReplyBudget> budget_ =
       std::make_shared<ReplyBudget>(ReplyBudget::Options{.total_bytes = 1u << 20, .request_bytes = 1u << 20});
-  ApiBase base_{.member = &member_.member(), .readers = &readers_, .replies = budget_.get()};
+  StoreParts base_{.member = &member_.member(), .readers = &readers_, .replies = budget_.get()};
   std::shared_ptr<RangePager> pager_;
   std::vector<Piece> pieces_;
   bool keep_ = false;
@@ -80,7 +81,7 @@ TEST_F(RangePagerTest, CompactionBetweenPiecesIsTold) {
   MustPut(&member_, "other", "v");
   etcdserverpb::CompactionResponse compaction;
   ASSERT_THAT(Compact(&member_, 22, &compaction), Succeeds());
-  EXPECT_EQ(Next().status(), absl::OutOfRangeError("etcdserver: mvcc: required revision has been compacted"));
+  EXPECT_EQ(Next().status(), errors::kCompacted());
   EXPECT_EQ(budget_->stats().in_use_bytes, 0u);
 }
 
@@ -171,12 +172,13 @@ TEST_F(RangePagerTest, APieceWaitsForMemoryUntilTheServersTimeout) {
   EXPECT_FALSE(done);
   budget_->Expire(now + member_.member().limits.request_timeout + absl::Seconds(1));
   EXPECT_TRUE(done);
-  EXPECT_EQ(piece.status(), absl::ResourceExhaustedError("etcdserver: too many requests"));
+  EXPECT_EQ(piece.status(), errors::kTooManyRequests());
 }
 
 TEST_F(RangePagerTest, ACallerThatHasGoneIsNotReadFor) {
-  Call call;
-  call.cancelled = std::make_shared<std::atomic<bool>>(true);
+  Caller call;
+  call.cancellation = std::make_shared<Cancellation>();
+  call.cancellation->Cancel();
   Open({}, RangeOf("k", "l"), call);
   EXPECT_TRUE(absl::IsCancelled(Next().status()));
   EXPECT_EQ(budget_->stats().in_use_bytes, 0u);

@@ -9,6 +9,8 @@
 #include <optional>
 #include <vector>
 
+#include "base/errors.h"
+
 namespace keel::server {
 namespace {
 
@@ -29,7 +31,7 @@ struct Asked {
 
 class ReplyBudgetTest : public testing::Test {
  protected:
-  void Ask(size_t bytes, Asked* asked, Call call = {}) {
+  void Ask(size_t bytes, Asked* asked, Caller call = {}) {
     budget_->Acquire(bytes, call,
                      [asked](absl::StatusOr<std::shared_ptr<ReplyShare>> share) { asked->answer = std::move(share); });
   }
@@ -111,7 +113,7 @@ TEST_F(ReplyBudgetTest, WaitersTakeTheirTurns) {
 TEST_F(ReplyBudgetTest, AWaitEndsAtItsDeadlineAndLetsThoseBehindItPass) {
   Asked first, second, third;
   Ask(6 * kMiB, &first);
-  Call hasty;
+  Caller hasty;
   hasty.deadline = kNow + absl::Seconds(1);
   Ask(5 * kMiB, &second, hasty);
   Ask(4 * kMiB, &third);
@@ -119,7 +121,7 @@ TEST_F(ReplyBudgetTest, AWaitEndsAtItsDeadlineAndLetsThoseBehindItPass) {
   EXPECT_EQ(second.status(), absl::UnknownError("still waiting"));
   EXPECT_FALSE(third.granted());
   budget_->Expire(kNow + absl::Seconds(1));
-  EXPECT_EQ(second.status(), absl::ResourceExhaustedError("etcdserver: too many requests"));
+  EXPECT_EQ(second.status(), errors::kTooManyRequests());
   EXPECT_TRUE(third.granted());
   EXPECT_EQ(budget_->stats().overloads, 1u);
 }
@@ -127,11 +129,11 @@ TEST_F(ReplyBudgetTest, AWaitEndsAtItsDeadlineAndLetsThoseBehindItPass) {
 TEST_F(ReplyBudgetTest, ACallerWhoHasGoneDoesNotWait) {
   Asked first, second;
   Ask(6 * kMiB, &first);
-  const auto gone = std::make_shared<std::atomic<bool>>(false);
-  Call call;
-  call.cancelled = gone;
+  const auto gone = std::make_shared<Cancellation>();
+  Caller call;
+  call.cancellation = gone;
   Ask(6 * kMiB, &second, call);
-  *gone = true;
+  gone->Cancel();
   budget_->Expire(kNow);
   EXPECT_TRUE(absl::IsCancelled(second.status()));
   EXPECT_EQ(budget_->stats().overloads, 0u);
@@ -144,8 +146,8 @@ TEST_F(ReplyBudgetTest, StopEndsAllWaitsAndThoseToCome) {
   Ask(6 * kMiB, &second);
   budget_->Stop();
   Ask(kMiB, &third);
-  EXPECT_EQ(second.status(), absl::UnavailableError("etcdserver: server stopped"));
-  EXPECT_EQ(third.status(), absl::UnavailableError("etcdserver: server stopped"));
+  EXPECT_EQ(second.status(), errors::kStopped());
+  EXPECT_EQ(third.status(), errors::kStopped());
   first.GiveBack();
   EXPECT_EQ(in_use(), 0u);
 }

@@ -264,7 +264,7 @@ TEST(WatchTest, StopEndsOpenStreams) {
   ASSERT_TRUE(keep_alive->Write({}));
   etcdserverpb::LeaseKeepAliveResponse response;
   ASSERT_TRUE(keep_alive->Read(&response));
-  member.services().Stop();
+  member.StopServing();
   constexpr char kStopped[] = "etcdserver: server stopped";
   EXPECT_THAT(watch.End(), Fails(StatusCode::UNAVAILABLE, kStopped));
   EXPECT_FALSE(keep_alive->Read(&response));
@@ -279,7 +279,7 @@ TEST(WatchTest, StopDoesNotWaitForAClientThatReadsNothing) {
   EXPECT_TRUE(watch.Next().created());
   EXPECT_GE(watch.Next().events_size(), 1);  // The rest fills the connection's window.
   const absl::Time start = absl::Now();
-  member.services().Stop();
+  member.StopServing();
   EXPECT_LT(absl::Now() - start, absl::Seconds(5));
 }
 

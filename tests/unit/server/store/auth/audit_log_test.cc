@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 #include "certificate/pair_files.h"
-#include "server/store/rights/auth_errors.h"
 
 namespace keel::server {
 namespace {
@@ -16,13 +16,14 @@ TEST(AuditLogTest, WhatDoesNotFitIsCountedAndNoted) {
   const std::string path = absl::StrCat(::testing::TempDir(), "keel-audit-", getpid());
   const auto log = *AuditLog::Open({.path = path, .queue_bytes_max = 10000});
   const std::string huge(20000, 'k');
-  const Needs needs{.keys = {{Access::kWrite, "small"}, {Access::kWrite, huge}}};
+  Needs needs;
+  needs.keys.assign(20, {Access::kWrite, huge});
   log->Record({}, needs);
-  log->Record({.status = PermissionDenied()}, needs);
+  log->Record({.status = errors::kPermissionDenied()}, needs);
   log->Close();
   EXPECT_EQ(log->dropped(), 1u);
   EXPECT_THAT(*ReadPemFile(path),
-              ::testing::AllOf(HasSubstr(R"("dropped":1})"), HasSubstr(R"("key":"small"}],"truncated":true)")));
+              ::testing::AllOf(HasSubstr(R"("dropped":1})"), HasSubstr(R"(kkk"}],"truncated":true)")));
   unlink(path.c_str());
 }
 

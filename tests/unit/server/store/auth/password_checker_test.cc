@@ -19,7 +19,7 @@ class PasswordCheckerTest : public ::testing::Test {
   }
   // Those that have come since the last call, once all that is due has been done.
   std::string Answers() {
-    while (checker_.Poll()) {
+    while (scheduler_.RunReady()) {
     }
     return std::exchange(answers_, "");
   }
@@ -28,7 +28,8 @@ class PasswordCheckerTest : public ::testing::Test {
   std::list<std::string> passwords_;
   std::string answers_;
   ManualClock clock_;
-  PasswordChecker checker_{kBcryptCostMin, &clock_, Drive::kOwner};
+  SimulatedScheduler scheduler_{&clock_};
+  PasswordChecker checker_{kBcryptCostMin, &clock_, &scheduler_};
 };
 
 TEST_F(PasswordCheckerTest, AVerifiedPasswordIsRememberedForAWhileAndForItsHash) {

@@ -1,1 +1,1 @@
-keel_test(watch_test PROGRAM server LIBS keel_server_watch QUICK . SLOW WatchRandomTest)
+keel_test(watch_test PROGRAM server LIBS keel_server_store QUICK . SLOW WatchRandomTest)

@@ -40,7 +40,7 @@ TEST_F(WatchHubTest, IdsAreAscendingSkipTakenOnesAndAreNotReused) {
   EXPECT_EQ(create(2), "id=2 rev=1 created");
   EXPECT_EQ(create(0), "id=1 rev=1 created");
   EXPECT_EQ(create(0), "id=3 rev=1 created");
-  EXPECT_EQ(create(2), "id=-1 rev=1 created canceled reason=mvcc: duplicate watch ID provided on the WatchStream");
+  EXPECT_EQ(create(2), "id=-1 rev=1 created canceled reason=the watch id is in use");
   s->Cancel(3);
   EXPECT_EQ(Text(s.TryNext()), "id=3 rev=1 canceled");
   EXPECT_EQ(create(0), "id=4 rev=1 created");
@@ -58,17 +58,17 @@ TEST_F(WatchHubTest, RefusalsHaveTheirTextAndIdMinusOneAndHarmNobody) {
     WatchArgs args;
     const char* text;
   } kCases[] = {
-      {"end = key", {.key = "b", .end = "b"}, "id=-1 rev=2 created canceled reason=mvcc: watcher range is empty"},
-      {"end < key", {.key = "b", .end = "a"}, "id=-1 rev=2 created canceled reason=mvcc: watcher range is empty"},
+      {"end = key", {.key = "b", .end = "b"}, "id=-1 rev=2 created canceled reason=the watched range is empty"},
+      {"end < key", {.key = "b", .end = "a"}, "id=-1 rev=2 created canceled reason=the watched range is empty"},
       {"negative start",
        {.key = "b", .start = -1},
-       "id=-1 rev=2 created canceled reason=etcdserver: mvcc: required revision has been compacted"},
+       "id=-1 rev=2 created canceled reason=the revision has been compacted"},
       {"negative start is checked before the range",
        {.key = "b", .end = "a", .start = -1},
-       "id=-1 rev=2 created canceled reason=etcdserver: mvcc: required revision has been compacted"},
+       "id=-1 rev=2 created canceled reason=the revision has been compacted"},
       {"range is checked before the id",
        {.key = "b", .end = "a", .id = 0},
-       "id=-1 rev=2 created canceled reason=mvcc: watcher range is empty"},
+       "id=-1 rev=2 created canceled reason=the watched range is empty"},
   };
   for (const auto& c : kCases) {
     SCOPED_TRACE(c.name);
@@ -163,7 +163,7 @@ TEST_F(WatchHubTest, AWatcherCancelledByCompactionIsStillCancelledOnceByItsClien
   EXPECT_EQ(Text(s.Next()), "id=7 rev=6 created");
   EXPECT_EQ(Text(s.Next()), "id=7 rev=0 canceled compact=4");
   s->Create(WatchArgs{.key = "k", .id = 7}.Request());
-  EXPECT_EQ(Text(s.Next()), "id=-1 rev=6 created canceled reason=mvcc: duplicate watch ID provided on the WatchStream");
+  EXPECT_EQ(Text(s.Next()), "id=-1 rev=6 created canceled reason=the watch id is in use");
   s->Cancel(7);
   EXPECT_EQ(Text(s.TryNext()), "id=7 rev=6 canceled");
   s->Cancel(7);  // Unknown by now.

@@ -1,5 +1,5 @@
 keel_test(tls_test PROGRAM server
-  LIBS keel_member_fixture keel_server keel_server_net keel_certificate keel_local_cluster Boost::headers
+  LIBS keel_member_fixture keel_server_member keel_certificate keel_local_cluster Boost::headers
     CURL::libcurl keel_proto_grpc gRPC::grpc++
   DEPENDS keelctl
   TIMEOUT 180)

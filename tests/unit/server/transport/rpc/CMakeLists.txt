@@ -1,4 +1,4 @@
 keel_test(rpc_test PROGRAM server
-  LIBS keel_server_rpc gRPC::grpc++ PkgConfig::NGHTTP2
+  LIBS keel_server_transport gRPC::grpc++ PkgConfig::NGHTTP2
   QUICK .
   SLOW RpcServerTest.WhatBecomesTooLarge RpcSessionTest.ManyOpenCalls RpcSessionTest.S14)

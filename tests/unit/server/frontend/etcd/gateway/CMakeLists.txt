@@ -1,5 +1,5 @@
 keel_test(gateway_test PROGRAM server
-  LIBS keel_member_fixture keel_server keel_server_gateway keel_proto_grpc keel_local_cluster Boost::headers
+  LIBS keel_member_fixture keel_server_member keel_proto_grpc keel_local_cluster Boost::headers
     CURL::libcurl gRPC::grpc++
   TIMEOUT 180
   QUICK CallHeaders JsonCodec)

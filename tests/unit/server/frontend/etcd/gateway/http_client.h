@@ -58,7 +58,7 @@ class HttpClient {
     request.method_string(method);
     request.target(path);
     request.version(11);
-    request.set("Host", "keel");
+    request.set("Host", "localhost");
     for (const auto& [name, value] : headers) {
       if (name == "Host") request.erase(name);
       request.insert(name, value);

@@ -27,7 +27,7 @@ class WebSocketClient {
     stream_.set_option(websocket::stream_base::decorator([&](websocket::request_type& head) {
       for (const auto& [name, value] : headers) head.set(name, value);
     }));
-    stream_.handshake(answer_, "keel", path, error_);
+    stream_.handshake(answer_, "localhost", path, error_);
   }
 
   // Of the handshake.

@@ -1,0 +1,75 @@
+#pragma once
+
+// The timers, and the pool of threads for work that blocks. Most code uses them through a Job (job.h) or a RunQueue
+// (run_queue.h).
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <utility>
+#include <vector>
+#include "absl/functional/any_invocable.h"
+#include "absl/time/time.h"
+#include "base/clock.h"
+
+namespace keel {
+
+using Closure = absl::AnyInvocable<void()>;
+
+// Thread-safe. No method runs a task on the calling thread, so the caller may hold locks.
+class Scheduler {
+ public:
+  using Timer = std::pair<absl::Time, uint64_t>;
+
+  // Returns the scheduler of this process. Its pool starts a thread whenever all are busy, and ends those that stay
+  // idle. So a task that blocks holds up no other, and the queues and jobs bound the number of threads.
+  static Scheduler& Real();
+  virtual ~Scheduler() = default;
+
+  // Calls `step`, which may block, until it returns false. The thread takes on `name`, which is a literal.
+  virtual void Repeat(const char* name, absl::AnyInvocable<bool()> step) = 0;
+  void Run(const char* name, Closure task);
+
+  // Runs `task` after `delay`. All timers share one thread, so the task must not block.
+  Timer After(absl::Duration delay, Closure task);
+  // Drops the timer's task, unless it has begun. It does not wait for one that has.
+  void Cancel(Timer timer);
+
+ protected:
+  explicit Scheduler(const Clock* clock) : clock_(*clock) {}
+
+  // Is called with `timers_mu_` held.
+  virtual void OnTimerAdded(absl::Time /*due*/) {}
+  // Runs the timers that are due, and returns the time of the next. It releases `lock` around each task.
+  absl::Time FireTimers(std::unique_lock<std::mutex>* lock);
+
+  const Clock& clock_;
+  std::mutex timers_mu_;
+
+ private:
+  std::map<Timer, Closure> timers_;
+  uint64_t last_timer_ = 0;
+};
+
+// Has no threads: its owner runs the tasks, in an order that depends only on the calls and the clock.
+class SimulatedScheduler final : public Scheduler {
+ public:
+  // `on_ready` hears that a task waits for RunReady(), which it must not call itself.
+  explicit SimulatedScheduler(const Clock* clock, std::function<void()> on_ready = nullptr)
+      : Scheduler(clock), on_ready_(std::move(on_ready)) {}
+
+  void Repeat(const char* name, absl::AnyInvocable<bool()> step) override;
+  // Fires the timers that are due, and takes one step of each task that is ready. Returns false if none was ready.
+  bool RunReady();
+
+ private:
+  const std::function<void()> on_ready_;
+  std::vector<absl::AnyInvocable<bool()>> ready_;  // Guarded by timers_mu_.
+};
+
+// Converts a timeout for std::condition_variable, whose arithmetic would overflow with an infinite one.
+std::chrono::nanoseconds ToWaitTime(absl::Duration timeout);
+
+}  // namespace keel

@@ -1,0 +1,48 @@
+#pragma once
+
+#include <memory>
+#include "server/recipes/lock/election_api.h"
+#include "server/recipes/lock/lock_api.h"
+#include "server/store/store.h"
+
+namespace keel::server {
+
+// A request needs the rights of the recipe that a client would run itself.
+Needs NeedsOf(const v3lockpb::LockRequest& request);
+Needs NeedsOf(const v3lockpb::UnlockRequest& request);
+Needs NeedsOf(const v3electionpb::CampaignRequest& request);
+Needs NeedsOf(const v3electionpb::ProclaimRequest& request);
+Needs NeedsOf(const v3electionpb::ResignRequest& request);
+Needs NeedsOf(const v3electionpb::LeaderRequest& request);
+
+// Serves locks and elections as Store::Execute() serves other requests. Thread-safe.
+class Locks {
+ public:
+  // `store` outlives it.
+  explicit Locks(Store* store) : store_(*store) {}
+
+  void Execute(const Caller& caller, const v3lockpb::LockRequest& request, v3lockpb::LockResponse* response, Done done);
+  void Execute(const Caller& caller, const v3lockpb::UnlockRequest& request, v3lockpb::UnlockResponse* response,
+               Done done);
+  void Execute(const Caller& caller, const v3electionpb::CampaignRequest& request,
+               v3electionpb::CampaignResponse* response, Done done);
+  void Execute(const Caller& caller, const v3electionpb::ProclaimRequest& request,
+               v3electionpb::ProclaimResponse* response, Done done);
+  void Execute(const Caller& caller, const v3electionpb::ResignRequest& request, v3electionpb::ResignResponse* response,
+               Done done);
+  void Execute(const Caller& caller, const v3electionpb::LeaderRequest& request, v3electionpb::LeaderResponse* response,
+               Done done);
+  // Observes an election. A slow reader skips values, but never the latest.
+  void Execute(const Caller& caller, const v3electionpb::LeaderRequest& request, PieceSource* response, Done done);
+
+  // As OwnershipQueue::Stop().
+  void Stop() { queue_->Stop(); }
+
+ private:
+  Store& store_;
+  const std::shared_ptr<OwnershipQueue> queue_ = OwnershipQueue::Create(&store_);
+  LockApi locks_{&store_, queue_.get()};
+  ElectionApi elections_{&store_, queue_.get()};
+};
+
+}  // namespace keel::server

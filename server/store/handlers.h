@@ -1,0 +1,174 @@
+#pragma once
+
+// The requests that Store::Execute() takes, each with its response. docs/protocol.md says what they mean, and handlers/
+// has the definitions. Only the store can call them, since nobody else has its StoreParts.
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+#include "base/errors.h"
+#include "server/store/caller.h"
+#include "server/store/read/wire_reply.h"
+#include "server/store/rights/access_rules.h"
+
+namespace keel::server {
+
+class CheckedWatch;
+struct StoreParts;
+
+namespace pb = etcdserverpb;
+namespace healthpb = grpc::health::v1;
+
+// A response that is read piece by piece, so that a slow client has one piece in memory. The request outlives it.
+struct PieceSource {
+  struct Piece {
+    Payload message;
+    bool last = false;
+  };
+  using PieceDone = absl::AnyInvocable<void(absl::StatusOr<Piece>)>;
+
+  // Makes the next piece. Call it again only after `done`, which may come on any thread.
+  std::function<void(PieceDone done)> next;
+};
+
+enum class SnapshotFormat {
+  kKeel,  // The stream that followers get (storage/README.md).
+  kEtcd,  // etcd's database file (storage/export/README.md).
+};
+
+struct SnapshotSource : PieceSource {
+  SnapshotFormat format = SnapshotFormat::kEtcd;  // The caller sets it.
+};
+
+struct TxnReply {
+  pb::TxnResponse response;
+  std::shared_ptr<ReplyShare> share;  // Counts the memory of a read-only transaction's response, and is null otherwise.
+};
+
+// Makes a MemberAddRequest add an observer.
+struct ObserverAddReply {
+  pb::MemberAddResponse response;
+};
+
+// --- kv_handlers.cc
+
+void Handle(const StoreParts&, const Caller&, const pb::RangeRequest&, WireReply*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::RangeRequest&, PieceSource*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::PutRequest&, pb::PutResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::DeleteRangeRequest&, pb::DeleteRangeResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::TxnRequest&, TxnReply*, Done);
+// A physical compaction may take as long as the caller waits.
+void Handle(const StoreParts&, const Caller&, const pb::CompactionRequest&, pb::CompactionResponse*, Done);
+
+// --- ../checked_watch.cc
+
+void Handle(const StoreParts&, const Caller&, const pb::WatchRequest&, CheckedWatch*, Done);
+
+// --- lease_handlers.cc
+
+void Handle(const StoreParts&, const Caller&, const pb::LeaseGrantRequest&, pb::LeaseGrantResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::LeaseRevokeRequest&, pb::LeaseRevokeResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::LeaseTimeToLiveRequest&, pb::LeaseTimeToLiveResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::LeaseLeasesRequest&, pb::LeaseLeasesResponse*, Done);
+// The header is as of before the renewal, so that its revision never exceeds one at which the lease was revoked.
+void Handle(const StoreParts&, const Caller&, const pb::LeaseKeepAliveRequest&, pb::LeaseKeepAliveResponse*, Done);
+
+// --- cluster_handlers.cc
+
+void Handle(const StoreParts&, const Caller&, const pb::MemberListRequest&, pb::MemberListResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::MemberAddRequest&, pb::MemberAddResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::MemberRemoveRequest&, pb::MemberRemoveResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::MemberUpdateRequest&, pb::MemberUpdateResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::MemberPromoteRequest&, pb::MemberPromoteResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::MemberAddRequest&, ObserverAddReply*, Done);
+void Handle(const StoreParts&, const Caller&, const api::MemberReplaceRequest&, api::MemberReplaceResponse*, Done);
+
+// --- upgrade_handlers.cc
+
+void Handle(const StoreParts&, const Caller&, const api::UpgradeStatusRequest&, api::UpgradeStatusResponse*, Done);
+// Takes versions of Keel. The protocol's previous version passes VALIDATE, as with etcd, but cannot be enabled.
+void Handle(const StoreParts&, const Caller&, const pb::DowngradeRequest&, pb::DowngradeResponse*, Done);
+
+// --- maintenance_handlers.cc
+
+void Handle(const StoreParts&, const Caller&, const pb::AlarmRequest&, pb::AlarmResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::StatusRequest&, pb::StatusResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::DefragmentRequest&, pb::DefragmentResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::HashRequest&, pb::HashResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::HashKVRequest&, pb::HashKVResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::MoveLeaderRequest&, pb::MoveLeaderResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::SnapshotRequest&, SnapshotSource*, Done);
+void Handle(const StoreParts&, const Caller&, const api::ScrubRequest&, api::ScrubResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const healthpb::HealthCheckRequest&, healthpb::HealthCheckResponse*,
+            Done);
+void Handle(const StoreParts&, const Caller&, const healthpb::HealthListRequest&, healthpb::HealthListResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const healthpb::HealthCheckRequest&, PieceSource*, Done);
+// Fills in the answer to Status as of now.
+void FillStatus(const Member& member, pb::StatusResponse* response);
+
+// --- namespace_handlers.cc
+
+void Handle(const StoreParts&, const Caller&, const api::NamespaceSetRequest&, api::NamespaceSetResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const api::NamespaceRemoveRequest&, api::NamespaceRemoveResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const api::NamespaceListRequest&, api::NamespaceListResponse*, Done);
+std::vector<api::NamespaceStatus> NamespaceStatuses(const StoreParts& parts);
+
+// --- auth_handlers.cc
+
+void Handle(const StoreParts&, const Caller&, const pb::AuthenticateRequest&, pb::AuthenticateResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::AuthStatusRequest&, pb::AuthStatusResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::AuthUserGetRequest&, pb::AuthUserGetResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::AuthUserListRequest&, pb::AuthUserListResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::AuthRoleGetRequest&, pb::AuthRoleGetResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const pb::AuthRoleListRequest&, pb::AuthRoleListResponse*, Done);
+
+constexpr auto OperationOf(const pb::AuthEnableRequest&) { return auth::Change::ENABLE; }
+constexpr auto OperationOf(const pb::AuthDisableRequest&) { return auth::Change::DISABLE; }
+constexpr auto OperationOf(const pb::AuthUserAddRequest&) { return auth::Change::ADD_USER; }
+constexpr auto OperationOf(const pb::AuthUserDeleteRequest&) { return auth::Change::DELETE_USER; }
+constexpr auto OperationOf(const pb::AuthUserChangePasswordRequest&) { return auth::Change::CHANGE_PASSWORD; }
+constexpr auto OperationOf(const pb::AuthUserGrantRoleRequest&) { return auth::Change::GRANT_ROLE; }
+constexpr auto OperationOf(const pb::AuthUserRevokeRoleRequest&) { return auth::Change::REVOKE_ROLE; }
+constexpr auto OperationOf(const pb::AuthRoleAddRequest&) { return auth::Change::ADD_ROLE; }
+constexpr auto OperationOf(const pb::AuthRoleDeleteRequest&) { return auth::Change::DELETE_ROLE; }
+constexpr auto OperationOf(const pb::AuthRoleGrantPermissionRequest&) { return auth::Change::GRANT_PERMISSION; }
+constexpr auto OperationOf(const pb::AuthRoleRevokePermissionRequest&) { return auth::Change::REVOKE_PERMISSION; }
+
+// Hashes `password`, unless it is null, into the change, and sends that through the log.
+void ChangeAuth(const StoreParts& parts, const Caller& caller, auth::Change change, const std::string* password,
+                pb::ResponseHeader* header, Done done);
+
+template <typename Request>
+concept CarriesPassword = requires(Request request) {
+  request.mutable_password();
+};
+
+// Handles every request that has an OperationOf().
+template <typename Request, typename Response>
+auto Handle(const StoreParts& parts, const Caller& caller, const Request& request, Response* response, Done done)
+    -> std::void_t<decltype(OperationOf(request))> {
+  const Needs about = NeedsOf(request);
+  auth::Change change;
+  change.set_operation(OperationOf(request));
+  change.set_user(std::string(about.user));
+  change.set_role(std::string(about.role));
+  const std::string* password = nullptr;
+  if constexpr (CarriesPassword<Request>) {
+    // Ignoring the hash would give the user an empty password.
+    if (request.password().empty() && !request.hashedpassword().empty()) return done(errors::kInvalidAuthManagement());
+    password = &request.password();
+  }
+  if constexpr (std::is_same_v<Request, pb::AuthUserAddRequest>) {
+    if (request.options().no_password()) password = nullptr;
+  } else if constexpr (std::is_same_v<Request, pb::AuthRoleGrantPermissionRequest>) {
+    if (request.has_perm()) *change.mutable_permission() = request.perm();
+    change.DiscardUnknownFields();
+  } else if constexpr (std::is_same_v<Request, pb::AuthRoleRevokePermissionRequest>) {
+    change.mutable_permission()->set_key(request.key());
+    change.mutable_permission()->set_range_end(request.range_end());
+  }
+  ChangeAuth(parts, caller, std::move(change), password, response->mutable_header(), std::move(done));
+}
+
+}  // namespace keel::server

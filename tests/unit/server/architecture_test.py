@@ -1,0 +1,99 @@
+"""The sources follow the rules of docs/ARCHITECTURE.md."""
+
+import re
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+SOURCES = {
+    str(path.relative_to(ROOT)): re.sub(r"(^|\s)//.*", "", path.read_text(encoding="utf-8"))
+    for top in ("base", "certificate", "raft", "storage", "server", "client")
+    for path in (ROOT / top).rglob("*")
+    if path.suffix in (".h", ".cc")
+}
+
+BELOW_STORE = ["base", "certificate", "proto", "raft", "storage", "server/transport", "server/cluster"]
+# What a user of the Store may name: the Store, its value types, and some pure functions.
+STORE_HEADERS = "store caller metrics member_activity request_timeline rights/needs apply/request_check auth/password"
+ON_STORE = ["base", "proto", "storage/revision.h", "storage/state"]
+ON_STORE += [f"server/store/{name}.h" for name in STORE_HEADERS.split()]
+FRONT_END = [*ON_STORE, "server/transport", "server/recipes/locks.h"]
+# The longest folder that holds a file says what the file may include, beside that folder itself.
+ARROWS = {
+    "base": [],
+    "certificate": ["base"],
+    "raft": ["base", "proto"],
+    "storage": ["base", "proto", "raft"],
+    "storage/state": ["base", "proto", "storage"],
+    "client": ["base", "certificate", "proto"],
+    "server/transport": ["base", "certificate"],
+    "server/cluster": BELOW_STORE,
+    "server/store": BELOW_STORE,
+    "server/recipes": ON_STORE,
+    "server/upkeep": [*BELOW_STORE, "server/store"],
+    "server/frontend": FRONT_END,
+    "server/frontend/etcd": FRONT_END,
+    "server/frontend/ops": [*BELOW_STORE, "server/store", "server/frontend/etcd"],
+    "server/member": [*BELOW_STORE, "server"],
+}
+
+
+def lies_in(path, places):
+    return any(f"{path}/".startswith(f"{place}/") for place in places)
+
+
+def wrong_includes(path, text):
+    own = max((folder for folder in ARROWS if lies_in(path, [folder])), key=len)
+    included = re.findall(r'#include "([^"]+)"', text)
+    ours = [name for name in included if (ROOT / name.partition("/")[0]).is_dir()]
+    return [name for name in ours if not lies_in(name, [own, *ARROWS[own]])]
+
+
+def users_of(pattern, *allowed):
+    return sorted(path for path, text in SOURCES.items() if re.search(pattern, text) and not lies_in(path, allowed))
+
+
+class ArchitectureTest(unittest.TestCase):
+    maxDiff = None
+
+    def test_every_source_is_in_a_module(self):
+        self.assertIn("server/store/store.h", SOURCES)
+        self.assertEqual([path for path in SOURCES if not lies_in(path, ARROWS)], [])
+
+    def test_includes_follow_the_arrows(self):
+        self.assertEqual([(path, name) for path, text in SOURCES.items() for name in wrong_includes(path, text)], [])
+
+    def test_a_planted_include_is_found(self):
+        for path, name in (
+            ("raft/a.cc", "storage/disk.h"),
+            ("server/cluster/a.cc", "server/store/store.h"),
+            ("server/frontend/consul/a.cc", "server/store/store_parts.h"),
+            ("server/upkeep/a.cc", "server/member/config.h"),
+        ):
+            self.assertEqual(wrong_includes(path, f'#include "{name}"'), [name])
+
+    def test_only_the_store_and_the_cluster_reach_the_log(self):
+        self.assertEqual(users_of(r"\b(Submit|ReadIndex)\(", "raft", "client", "server/store", "server/cluster"), [])
+
+    def test_only_the_path_of_a_write_owns_threads(self):
+        owners = users_of(r"std::j?thread\b(?!::)|thread_pool", "client")
+        self.assertEqual({Path(path).stem for path in owners}, {"scheduler", "node", "worker", "io_loop", "client_io"})
+
+    def test_base_takes_no_name_of_the_client_library(self):
+        """Both are in the namespace keel, and the linker would mix two classes of one name without a word."""
+
+        def names(folder):
+            text = "".join(text for path, text in SOURCES.items() if lies_in(path, [folder]))
+            return set(re.findall(r"^(?:class|struct|using) (\w+) [^;\n]*?[{=]", text, re.MULTILINE))
+
+        self.assertEqual(names("base") & names("client/include"), set())
+
+    def test_the_front_end_words_every_error(self):
+        self.assertEqual(users_of('"etcdserver: ', "client", "server/frontend/etcd"), [])
+        types = dict(re.findall(r'ErrorType (k\w+)\{[^"]*"([^"]*)"', SOURCES["base/errors.h"]))
+        self.assertCountEqual(types, re.findall(r"errors::(k\w+)", SOURCES["server/frontend/etcd/etcd_errors.cc"]))
+        self.assertEqual(len(set(types.values())), len(types))
+
+
+if __name__ == "__main__":
+    unittest.main()
