@@ -179,7 +179,8 @@ absl::Status OpenFounding(const Config& config, Bootstrapped* out) {
   out->founding = std::make_unique<FoundingFile>(std::move(file));
   const bool is_new_and_alone = !out->founding->record().admitted() && out->store->members().size() == 1;
   if (!is_new_and_alone && !config.force_new_cluster) return absl::OkStatus();
-  KEEL_RETURN_IF_ERROR(out->founding->FoundAlone(Random::EntropySeed()));
+  KEEL_RETURN_IF_ERROR(
+      out->founding->FoundAlone(out->identity.member_id, out->identity.directory_id, Random::EntropySeed()));
   KEEL_LOG_INFO("founded the cluster",
                 {{"founding-id", absl::StrCat(absl::Hex(out->founding->id(), absl::kZeroPad16))}});
   return absl::OkStatus();

@@ -77,12 +77,13 @@ absl::Status FoundingFile::Save(const founding::Record& record) {
   return UpdateState();
 }
 
-absl::Status FoundingFile::FoundAlone(uint64_t seed) {
+absl::Status FoundingFile::FoundAlone(uint64_t member_id, uint64_t directory_id, uint64_t seed) {
   Random random(seed);
   founding::Record record;
   record.set_admitted(true);
   record.set_origin(store_->beginning());
   record.mutable_charter()->set_id(DrawFoundingId(record.origin(), &random));
+  AddSeat(member_id, directory_id, record.mutable_charter());
   return Save(record);
 }
 

@@ -35,7 +35,7 @@ class FoundingFile {
   // REQUIRES for both: nothing is being applied.
   absl::Status Save(const founding::Record& record);
   // Starts a new founding of this member alone, from its present state.
-  absl::Status FoundAlone(uint64_t seed);
+  absl::Status FoundAlone(uint64_t member_id, uint64_t directory_id, uint64_t seed);
 
  private:
   FoundingFile(storage::Disk* disk, std::string data_dir, storage::StateStore* store);

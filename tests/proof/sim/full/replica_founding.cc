@@ -11,7 +11,7 @@ namespace keel::sim {
 absl::Status Replica::OpenFounding(const raft::InitialState& log, Parts* parts) {
   KEEL_ASSIGN_OR_RETURN(server::FoundingFile file, server::FoundingFile::Open(&disk_, ".", parts->store.get(), log));
   if (!file.record().admitted() && parts->store->members().size() == 1) {
-    KEEL_RETURN_IF_ERROR(file.FoundAlone(random_.Next()));
+    KEEL_RETURN_IF_ERROR(file.FoundAlone(static_cast<uint64_t>(node_), directory_.id, random_.Next()));
   }
   founding_id_ = file.id();
   if (founding_id_ != 0) {
