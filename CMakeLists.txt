@@ -21,7 +21,7 @@ include(KeelSnippet)
 include(KeelTest)
 include(KeelInstall)
 
-# The arrows between the rooms, as docs/ARCHITECTURE.md draws them:
+# The arrows between the modules, as docs/ARCHITECTURE.md draws them:
 #   base <- proto <- raft <- storage <- server <- tools/keeld
 #   base <- proto <- client <- tools/keelctl, benchmarks/keel-bench
 #   base <- certificate <- client, server, tools

@@ -1,4 +1,4 @@
-# A member in a container:
+# Builds an image that runs one member:
 #
 #   podman build -t keel .            # or docker build -t keel -f Containerfile .
 #   podman run -p 2379:2379 -v keel:/var/lib/keel keel
@@ -7,7 +7,7 @@ WORKDIR /src
 COPY . .
 RUN scripts/package /packages && mkdir -p /opt/keel /data && tar -C /opt/keel --strip-components=1 -xzf /packages/keel-*.tar.gz
 
-# The programs bring their libraries, so any image will do that has this glibc or a later one, also without a shell.
+# The programs ship with their libraries, so the base image needs only this glibc or a later one, and no shell.
 FROM debian:13-slim
 COPY --from=build /opt/keel /opt/keel
 COPY --from=build --chown=10001:10001 /data /var/lib/keel
@@ -20,7 +20,7 @@ USER 10001:10001
 WORKDIR /var/lib/keel
 VOLUME /var/lib/keel
 EXPOSE 2379 2380
-# Upon which a leader hands its office over.
+# On this signal a leader transfers its leadership before it stops.
 STOPSIGNAL SIGTERM
 HEALTHCHECK CMD ["keelctl", "endpoint", "health", "--http"]
 ENTRYPOINT ["keeld"]

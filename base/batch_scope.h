@@ -7,13 +7,13 @@
 
 namespace keel {
 
-// Opened by a thread that is about to run a batch of completions. Code below the completions can leave work to the end
-// of the scope, and so do once what it would do for each completion, such as writing to a socket.
+// A thread opens a scope before it runs a batch of completions. The completions can defer work, such as a write to a
+// socket, to the end of the scope, where it runs once for the whole batch.
 //
 // The scope's owner must not block inside the scope, and must hold no lock at its end. Scopes may nest.
 class BatchScope {
  public:
-  // Bounds how long the end of a scope takes.
+  // A scope holds at most this many deferred tasks, which bounds how long its destructor takes.
   static constexpr size_t kDeferredMax = 4;
 
   BatchScope() : outer_(std::exchange(innermost_, this)) {}
@@ -24,7 +24,7 @@ class BatchScope {
   BatchScope(const BatchScope&) = delete;
   BatchScope& operator=(const BatchScope&) = delete;
 
-  // Whether the calling thread is in a scope that takes more work.
+  // Returns whether the calling thread is in a scope that can defer another task.
   static bool HasRoom() { return innermost_ != nullptr && innermost_->deferred_.size() < kDeferredMax; }
   // REQUIRES: HasRoom().
   static void Defer(std::function<void()> work) { innermost_->deferred_.push_back(std::move(work)); }

@@ -8,13 +8,13 @@
 namespace keel {
 namespace {
 
-// More would hardly help.
+// At most this many words are suggested.
 constexpr size_t kSuggestionsMax = 5;
 
 }  // namespace
 
 size_t TypingErrors(std::string_view one, std::string_view other) {
-  // errors[i][j]: between the first i letters of `one` and the first j of `other`.
+  // errors[i][j] is the edit distance between the first i letters of `one` and the first j letters of `other`.
   std::vector<std::vector<size_t>> errors(one.size() + 1, std::vector<size_t>(other.size() + 1));
   for (size_t i = 0; i <= one.size(); ++i) {
     for (size_t j = 0; j <= other.size(); ++j) {
@@ -37,7 +37,7 @@ std::vector<std::string> NearestWords(std::string_view word, const std::vector<s
   size_t fewest = word.size();
   for (const std::string& each : known) {
     const auto [shorter, longer] = std::minmax({word.size(), each.size()});
-    if ((longer - shorter) * 3 > longer) continue;  // Also of what is too long to be compared.
+    if ((longer - shorter) * 3 > longer) continue;  // Skips words of very different length, such as huge input.
     const size_t errors = TypingErrors(word, each);
     if (errors * 3 > longer || errors > fewest) continue;
     if (errors < fewest) nearest.clear();

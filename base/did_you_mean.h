@@ -1,6 +1,6 @@
 #pragma once
 
-// What a mistyped word was probably meant to be. CLI11 and Go's flag syntax have nothing for it.
+// Suggests corrections for a mistyped word. The CLI11 flag parser has no such feature.
 
 #include <cstddef>
 #include <string>
@@ -9,14 +9,14 @@
 
 namespace keel {
 
-// What turns one word into the other when people type: a letter too many, one too few, a wrong one, two in the wrong
-// order. Each counts once.
+// Returns the edit distance of two words. An extra, a missing or a wrong letter counts as one error, and so do two
+// swapped letters.
 size_t TypingErrors(std::string_view one, std::string_view other);
 
-// Those of `known` with the fewest typing errors, of which there may be one in three letters.
+// Returns the words of `known` that are closest to `word`, allowing one typing error in three letters.
 std::vector<std::string> NearestWords(std::string_view word, const std::vector<std::string>& known);
 
-// ` (did you mean "put" or "get"?)`, of at most five words; nothing for none.
+// Returns ` (did you mean "put" or "get"?)` with at most five words, or an empty string if there is no word.
 std::string DidYouMean(std::vector<std::string> words);
 
 }  // namespace keel

@@ -1,7 +1,7 @@
 #pragma once
 
-// The errors that clients tell apart. Inside a member they have a type; each front end has its protocol's texts for
-// them.
+// Defines the errors that clients must tell apart. Inside a member each has an ErrorType, which a front end translates
+// into its protocol's error text.
 
 #include <optional>
 #include <string>
@@ -10,18 +10,18 @@
 namespace keel {
 
 struct ErrorType {
-  // Returns a status of this type. `detail` continues the text, also in a protocol's words.
+  // Returns a status of this type, with `detail` appended to the text. A front end's translation keeps `detail`.
   absl::Status operator()(absl::string_view detail = "") const;
 
   absl::StatusCode code;
-  const char* text;  // No two types have the same.
+  const char* text;  // The text is unique, and identifies the type.
 };
 
-// Returns the `text` of the status's type, or nullopt if it has none.
+// Returns the `text` of the ErrorType that created `status`, or nullopt for any other status.
 std::optional<std::string> ErrorTypeOf(const absl::Status& status);
 
-// Puts an error into a protocol's words. The few parts below the front ends whose errors are seen outside are given
-// one.
+// A function that rewrites an error with the message that a protocol's clients expect. Front ends pass one to lower
+// layers whose errors reach clients.
 using ErrorWording = absl::Status (*)(const absl::Status&);
 inline absl::Status KeepWords(const absl::Status& status) { return status; }
 
@@ -29,7 +29,7 @@ namespace errors {
 
 using Code = absl::StatusCode;
 
-// The member.
+// These errors concern the member's state.
 inline constexpr ErrorType kStopped{Code::kUnavailable, "the member has stopped"};
 inline constexpr ErrorType kNotStarted{Code::kUnavailable, "the member has not started yet"};
 inline constexpr ErrorType kNoLeader{Code::kUnavailable, "there is no leader"};
@@ -61,7 +61,7 @@ inline constexpr ErrorType kFutureRevision{Code::kOutOfRange, "the revision lies
 inline constexpr ErrorType kEmptyWatchRange{Code::kInvalidArgument, "the watched range is empty"};
 inline constexpr ErrorType kDuplicateWatchId{Code::kInvalidArgument, "the watch id is in use"};
 
-// These three go on with details.
+// The next three messages are prefixes, to which the caller appends the details.
 inline constexpr ErrorType kReplyTooLarge{Code::kResourceExhausted, "the reply is larger than "};
 inline constexpr ErrorType kAnswerLost{Code::kResourceExhausted, "the request has been carried out, but "};
 inline constexpr ErrorType kRangeChanged{Code::kDataLoss, "the range at revision "};

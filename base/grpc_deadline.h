@@ -1,7 +1,7 @@
 #pragma once
 
-// Deadlines of gRPC's calls. gRPC also takes points of wall time, which mean another time once the wall clock has been
-// set. Linked by the rooms that speak gRPC only.
+// Monotonic deadlines for gRPC calls. A deadline in wall time would move when the wall clock is set. Only modules that
+// link gRPC may include this file.
 
 #include <grpc/support/time.h>
 
@@ -11,13 +11,13 @@
 
 namespace keel {
 
-// So long from now. More than a year is taken for a year.
+// Returns the deadline that is `left` from now, but at most a year away.
 inline gpr_timespec GrpcDeadlineIn(absl::Duration left) {
   left = std::clamp(left, absl::ZeroDuration(), absl::Hours(24 * 365));
   return gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC), gpr_time_from_nanos(absl::ToInt64Nanoseconds(left), GPR_TIMESPAN));
 }
 
-// What is left until the deadline of a call (raw_deadline() of its context).
+// Returns the time left until `deadline`, which comes from a gRPC context's raw_deadline().
 inline absl::Duration LeftUntil(gpr_timespec deadline) {
   const gpr_timespec left =
       gpr_time_sub(gpr_convert_clock_type(deadline, GPR_CLOCK_MONOTONIC), gpr_now(GPR_CLOCK_MONOTONIC));

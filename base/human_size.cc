@@ -11,7 +11,7 @@ std::string HumanSize(int64_t bytes) {
   constexpr const char* kUnits[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
   double value = static_cast<double>(std::max<int64_t>(bytes, 0));
   size_t unit = 0;
-  // Rounds up at the border as the digits shown would: 999.95 kB is 1.0 MB.
+  // The unit is chosen after rounding, so 999.95 kB is shown as 1.0 MB.
   while (value >= 999.5 && unit + 1 < std::size(kUnits)) {
     value /= 1000;
     ++unit;

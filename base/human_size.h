@@ -5,7 +5,7 @@
 
 namespace keel {
 
-// Decimal units: "25 kB", "2.1 GB".
+// Formats a size in decimal units, such as "25 kB" or "2.1 GB".
 std::string HumanSize(int64_t bytes);
 
 }  // namespace keel

@@ -8,7 +8,7 @@
 namespace keel {
 
 struct Job::State : std::enable_shared_from_this<State> {
-  // REQUIRES: mu.
+  // REQUIRES: `mu` is held.
   void Wake() {
     if (!is_started || is_stopped) return;
     is_woken = true;
@@ -16,7 +16,7 @@ struct Job::State : std::enable_shared_from_this<State> {
     scheduler->Repeat(name, [self = shared_from_this()] { return self->TakeStep(); });
   }
 
-  // REQUIRES: mu.
+  // REQUIRES: `mu` is held.
   void WakeAfter(absl::Duration pause) {
     if (pause <= absl::ZeroDuration()) return Wake();
     if (pause == kUntilWoken || is_stopped) return;
@@ -26,7 +26,7 @@ struct Job::State : std::enable_shared_from_this<State> {
     });
   }
 
-  // Returns true if the next step is due already.
+  // Runs one step, and returns true if the next step is already due.
   bool TakeStep() {
     std::unique_lock<std::mutex> lock(mu);
     if (is_stopped) return false;
@@ -34,7 +34,7 @@ struct Job::State : std::enable_shared_from_this<State> {
     is_woken = false;
     is_running = true;
     lock.unlock();
-    // The simulation's checkers throw through a step.
+    // Marks the step as ended even if it throws. In simulation, a failed invariant check throws.
     absl::Cleanup ended = [&] {
       lock.lock();
       is_running = false;

@@ -7,26 +7,27 @@
 
 namespace keel {
 
-// Runs a step again and again, never twice at once. A job holds a thread only during a step. Thread-safe.
+// Runs a function (the step) repeatedly, never concurrently. A job holds a thread only during a step. Thread-safe.
 class Job {
  public:
-  // A step may block. It returns the longest pause until the next one, which may also come sooner.
+  // A step may block. It returns the pause before the next step. Wake() cuts that pause short.
   using Step = std::function<absl::Duration()>;
   static constexpr absl::Duration kUntilWoken = absl::InfiniteDuration();
 
-  // `name` is a literal.
+  // `name` must be a string literal.
   Job(const char* name, Step step, Scheduler* scheduler = &Scheduler::Real());
   ~Job();
   Job(const Job&) = delete;
   Job& operator=(const Job&) = delete;
 
   void Start(absl::Duration pause = absl::ZeroDuration());
-  // Has a step begin soon after this call. It does nothing before Start(). The caller may hold locks.
+  // Schedules a step to begin soon. Does nothing before Start(). The caller may hold locks.
   void Wake();
-  // Pauses within a step, on the real scheduler. Returns false as soon as the job is being stopped.
+  // Blocks the current step for `time` of real time, ignoring the scheduler's clock. Returns false as soon as Stop() is
+  // called.
   bool Sleep(absl::Duration time);
-  // No further step begins. Waits for the current one, and returns false if that outlasts `patience`; the destructor
-  // then does not wait for it either. Idempotent. A step must not call it.
+  // Prevents further steps and waits for the running one. Returns false if that takes longer than `patience`. After
+  // Stop(), the destructor never waits. Idempotent. Must not be called from a step.
   bool Stop(absl::Duration patience = absl::InfiniteDuration());
 
  private:

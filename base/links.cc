@@ -14,7 +14,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr int kLinksMax = 40;  // As the kernel has it.
+constexpr int kLinksMax = 40;  // At most this many symbolic links are followed, as in the kernel.
 
 }  // namespace
 
@@ -23,7 +23,7 @@ FollowedPath FollowLinks(const std::string& path) {
   for (int links = 0; links < kLinksMax; ++links) {
     std::error_code error;
     const std::string dir = fs::canonical(at.parent_path(), error).string();
-    // A place without /proc has its standard output all the same.
+    // /dev/fd is recognised by name, because /proc may not be mounted.
     const bool is_ours = at.parent_path() == "/dev/fd" || dir == absl::StrCat("/proc/", getpid(), "/fd");
     if (is_ours || (absl::StartsWith(dir, "/proc/") && absl::EndsWith(dir, "/fd"))) {
       FollowedPath open_file{.path = at.string(), .is_open_file = true};
@@ -31,10 +31,10 @@ FollowedPath FollowLinks(const std::string& path) {
       return open_file;
     }
     const fs::path next = fs::read_symlink(at, error);
-    if (error) return {.path = at.string()};  // No link.
-    at = at.parent_path() / next;             // An absolute one takes the place of all.
+    if (error) return {.path = at.string()};  // The path is not a link.
+    at = at.parent_path() / next;             // An absolute target replaces the whole path.
   }
-  return {.path = path};  // They go round; who opens it is told.
+  return {.path = path};  // The links form a loop, which opening the path will report.
 }
 
 }  // namespace keel

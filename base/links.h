@@ -5,15 +5,15 @@
 
 namespace keel {
 
-// What a path that a person has named stands for, as one who opens it for writing would find out.
+// The file that a user's path refers to when it is opened for writing.
 struct FollowedPath {
-  // Symbolic links at the end of the path are followed, also to where nothing is yet: who replaces a file by renaming
-  // another over it must name this one, or the link is gone instead.
+  // The path with symbolic links in its last component resolved. The target need not exist. A rename must use this
+  // path, or it would replace the link itself.
   std::string path;
-  // The path names an open file of some process, as /dev/stdout and /proc/1/fd/2 do. It can be opened but not replaced:
-  // it has no name of its own.
+  // True if the path refers to a file descriptor, as /dev/stdout and /proc/1/fd/2 do. Such a path can be opened, but
+  // not replaced by a rename.
   bool is_open_file = false;
-  // That file's descriptor, when the process is this one.
+  // The open file's descriptor, if it belongs to this process.
   std::optional<int> descriptor = std::nullopt;
 };
 

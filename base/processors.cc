@@ -28,7 +28,7 @@ std::optional<int> ProcessorQuota(const std::string& root) {
     if (fields.size() != 3) continue;
     const bool is_v2 = fields[1].empty();
     if (!is_v2 && !absl::StrContains("," + fields[1] + ",", ",cpu,")) continue;
-    // A container may see its own group at the mount point, which the last round reads.
+    // Reads the quota of the cgroup and of each ancestor. A container may see its own quota at the cgroup mount's root.
     for (std::filesystem::path group = fields[2];; group = group.parent_path()) {
       const std::string dir = root + (is_v2 ? "/sys/fs/cgroup" : "/sys/fs/cgroup/cpu") + group.string();
       int64_t quota = 0;

@@ -5,11 +5,11 @@
 
 namespace keel {
 
-// Returns how many processors this process can keep busy, by its affinity and its container's limit. At least 1.
+// Returns the number of usable CPUs, given the affinity mask and the cgroup quota. The result is at least 1.
 int UsableProcessors();
 
-// Returns the lowest CPU quota of the process's control group and its ancestors, rounded up to whole processors, or
-// nullopt if there is none. `root` is put before /proc and /sys.
+// Returns the lowest CPU quota of the process's cgroup and its ancestors, rounded up to whole CPUs, or nullopt if no
+// quota is set. `root` is a path prefix for /proc and /sys.
 std::optional<int> ProcessorQuota(const std::string& root = "");
 
 }  // namespace keel

@@ -1,6 +1,6 @@
 #pragma once
 
-// Text for manual pages.
+// Formats text for manual pages.
 
 #include <string>
 #include <string_view>
@@ -10,10 +10,10 @@
 
 namespace keel {
 
-// A line that man(1) shows as it is here.
+// Escapes a line so that man(1) shows it literally.
 inline std::string RoffText(std::string_view line) {
   std::string escaped = absl::StrReplaceAll(ToAbsl(line), {{"\\", "\\e"}, {"-", "\\-"}});
-  // A line that begins with a dot or a quote would be a request.
+  // Escapes a leading dot or quote, which roff would read as a command.
   if (!escaped.empty() && (escaped[0] == '.' || escaped[0] == '\'')) escaped = "\\&" + escaped;
   return escaped;
 }

@@ -23,10 +23,11 @@ struct RunQueue::State : std::enable_shared_from_this<State> {
     return false;
   }
 
-  // One runner at a time is on its way. If it finds several tasks, it calls the next. REQUIRES: mu.
+  // Returns whether the caller must schedule a runner, a closure that drains the queue. At most one runner waits to
+  // start at any time. Once started, it schedules the next if several tasks are queued. REQUIRES: `mu` is held.
   bool ClaimRunner() { return !tasks.empty() && runners < width && !std::exchange(is_runner_called, true); }
 
-  // Returns false if the parent has stopped.
+  // Schedules a runner to execute the queued tasks. Returns false if the parent queue has stopped.
   bool CallRunner() {
     auto runner = [self = shared_from_this()] {
       std::unique_lock<std::mutex> lock(self->mu);
@@ -41,7 +42,7 @@ struct RunQueue::State : std::enable_shared_from_this<State> {
 
   void Drain(std::unique_lock<std::mutex>* lock) {
     ++runners;
-    // The simulation's checkers throw through a task.
+    // Unregisters this runner even if a task throws. In simulation, a failed invariant check throws.
     const absl::Cleanup ended = [this, lock, outer = std::exchange(current, this)] {
       if (!lock->owns_lock()) lock->lock();
       current = outer;
@@ -84,7 +85,7 @@ RunQueue::RunQueue(RunQueue* parent) : RunQueue(parent->state_->name, parent->st
 }
 
 bool RunQueue::Run(Closure task) {
-  const std::shared_ptr<State> state = state_;  // The task may destroy the queue before this call returns.
+  const std::shared_ptr<State> state = state_;  // Keeps the state alive in case the task destroys the queue.
   return state->Add(std::move(task));
 }
 
@@ -97,7 +98,7 @@ void RunQueue::Stop() {
   state_->is_stopped = true;
   if (State::current == state_.get()) return;
   state_->drained.wait(lock, [this] { return state_->runners == 0; });
-  state_->Drain(&lock);  // A simulated scheduler would never get to the tasks while this thread waits.
+  state_->Drain(&lock);  // Runs the remaining tasks here, because a simulated scheduler has no thread to run them.
 }
 
 }  // namespace keel

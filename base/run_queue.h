@@ -6,23 +6,23 @@
 
 namespace keel {
 
-// Starts tasks in the order of their arrival. A queue holds threads only while it has tasks. Its owner bounds their
-// number, usually because each belongs to an open call. Thread-safe.
+// Starts tasks in arrival order, and holds threads only while it has tasks. The owner must bound the number of tasks;
+// usually each belongs to an open RPC. Thread-safe.
 class RunQueue {
  public:
-  // `name` is a literal. At most `width` tasks run at once.
+  // `name` must be a string literal. At most `width` tasks run at once.
   explicit RunQueue(const char* name, Scheduler* scheduler = &Scheduler::Real(), int width = 1);
-  // Makes a serial queue whose tasks count towards the width of `parent`, and are dropped when that has stopped.
+  // Makes a serial queue that runs its tasks on `parent`. The tasks are dropped once `parent` has stopped.
   explicit RunQueue(RunQueue* parent);
   ~RunQueue() { Stop(); }  // NOLINT(bugprone-exception-escape): only a failed allocation throws.
   RunQueue(const RunQueue&) = delete;
   RunQueue& operator=(const RunQueue&) = delete;
 
-  // Returns false, and drops the task, after Stop(). The caller may hold locks.
+  // Queues the task. After Stop(), drops it and returns false. The caller may hold locks.
   bool Run(Closure task);
-  // Calls Run() after `delay`. The queue need not live that long.
+  // Calls Run() after `delay`. The queue may safely be destroyed before then.
   void RunAfter(absl::Duration delay, Closure task);
-  // Refuses further tasks. Returns when the queued ones have run, or at once if one of them is the caller. Idempotent.
+  // Refuses further tasks and waits for the queued ones. Does not wait if called from a task of this queue. Idempotent.
   void Stop();
 
  private:

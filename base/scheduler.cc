@@ -23,7 +23,7 @@ class RealScheduler final : public Scheduler {
     std::unique_lock<std::mutex> lock(pool_mu_);
     ready_.emplace_back(name, std::move(step));
     if (idle_.empty()) return AddThread();
-    // The thread that has worked last goes first, so that the others become idle enough to end.
+    // Wakes the most recently used thread, so that the other threads stay idle long enough to exit.
     const std::shared_ptr<Sleeper> sleeper = std::move(idle_.back());
     idle_.pop_back();
     sleeper->is_called = true;
@@ -42,7 +42,7 @@ class RealScheduler final : public Scheduler {
       std::thread([this] { Work(); }).detach();
       ++threads_;
     } catch (const std::system_error&) {
-      // The process is at its limit of threads. The task waits for one of those that it has.
+      // No more threads can be created, so the task waits for an existing thread.
       if (threads_ == 0) std::terminate();
     }
   }
@@ -52,7 +52,7 @@ class RealScheduler final : public Scheduler {
     const char* own_name = nullptr;
     std::unique_lock<std::mutex> lock(pool_mu_);
     while (!ready_.empty() || Sleep(self, &lock)) {
-      if (ready_.empty()) continue;  // Another thread was quicker.
+      if (ready_.empty()) continue;  // Another thread took the task.
       auto [name, step] = std::move(ready_.front());
       ready_.pop_front();
       lock.unlock();
@@ -64,7 +64,7 @@ class RealScheduler final : public Scheduler {
     --threads_;
   }
 
-  // Returns false if the calling thread is to end. The last thread stays.
+  // Waits for a task. Returns false if the calling thread should exit, which the last thread never does.
   bool Sleep(const std::shared_ptr<Sleeper>& self, std::unique_lock<std::mutex>* lock) {
     self->is_called = false;
     idle_.push_back(self);
@@ -106,10 +106,10 @@ std::atomic<Scheduler*> real_scheduler = nullptr;
 Scheduler& Scheduler::Real() {
   Scheduler* current = real_scheduler.load(std::memory_order_acquire);
   if (current != nullptr) return *current;
-  // A fork() leaves the threads behind, so the child makes a scheduler of its own.
+  // Makes a forked child create its own scheduler, because threads do not survive fork().
   [[maybe_unused]] static const int kAtFork = pthread_atfork(nullptr, nullptr, [] { real_scheduler.store(nullptr); });
   auto made = std::make_unique<RealScheduler>();
-  // It is never destroyed, because a task may block for as long as the process lives.
+  // The scheduler is never destroyed, because a task may block for as long as the process lives.
   return real_scheduler.compare_exchange_strong(current, made.get()) ? *made.release() : *current;
 }
 
@@ -132,7 +132,7 @@ void Scheduler::Cancel(Timer timer) {
   if (timer == Timer()) return;
   std::unique_lock<std::mutex> lock(timers_mu_);
   const auto dropped = timers_.extract(timer);
-  lock.unlock();  // The task's destructor may use the scheduler.
+  lock.unlock();  // Unlocks first, because the task's destructor may use the scheduler.
 }
 
 absl::Time Scheduler::FireTimers(std::unique_lock<std::mutex>* lock) {

@@ -23,24 +23,24 @@ class Scheduler {
  public:
   using Timer = std::pair<absl::Time, uint64_t>;
 
-  // Returns the scheduler of this process. Its pool starts a thread whenever all are busy, and ends those that stay
-  // idle. So a task that blocks holds up no other, and the queues and jobs bound the number of threads.
+  // Returns the scheduler of this process. Its pool starts a thread whenever all are busy, so a blocked task delays no
+  // other. Idle threads exit. The pool has no size limit, but each Job and RunQueue limits its own use of threads.
   static Scheduler& Real();
   virtual ~Scheduler() = default;
 
-  // Calls `step`, which may block, until it returns false. The thread takes on `name`, which is a literal.
+  // Calls `step`, which may block, until it returns false. `name`, a string literal, becomes the thread's name.
   virtual void Repeat(const char* name, absl::AnyInvocable<bool()> step) = 0;
   void Run(const char* name, Closure task);
 
   // Runs `task` after `delay`. All timers share one thread, so the task must not block.
   Timer After(absl::Duration delay, Closure task);
-  // Drops the timer's task, unless it has begun. It does not wait for one that has.
+  // Cancels the timer. A task that has already started keeps running, and is not waited for.
   void Cancel(Timer timer);
 
  protected:
   explicit Scheduler(const Clock* clock) : clock_(*clock) {}
 
-  // Is called with `timers_mu_` held.
+  // Tells the subclass about a new timer. Called with `timers_mu_` held.
   virtual void OnTimerAdded(absl::Time /*due*/) {}
   // Runs the timers that are due, and returns the time of the next. It releases `lock` around each task.
   absl::Time FireTimers(std::unique_lock<std::mutex>* lock);
@@ -53,10 +53,10 @@ class Scheduler {
   uint64_t last_timer_ = 0;
 };
 
-// Has no threads: its owner runs the tasks, in an order that depends only on the calls and the clock.
+// A deterministic scheduler without threads. Its owner runs the tasks by calling RunReady().
 class SimulatedScheduler final : public Scheduler {
  public:
-  // `on_ready` hears that a task waits for RunReady(), which it must not call itself.
+  // `on_ready` is called when a task becomes ready. It must not call RunReady().
   explicit SimulatedScheduler(const Clock* clock, std::function<void()> on_ready = nullptr)
       : Scheduler(clock), on_ready_(std::move(on_ready)) {}
 

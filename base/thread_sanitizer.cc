@@ -20,24 +20,27 @@
 extern "C" void AnnotateIgnoreReadsBegin(const char* file, int line);
 extern "C" void AnnotateIgnoreReadsEnd(const char* file, int line);
 
-// RocksDB frees a memtable by a reference count that the sanitizer does not see.
+// Suppresses a false race: RocksDB frees a memtable by a reference count that the sanitizer does not see.
 extern "C" const char* __tsan_default_suppressions() { return "race:rocksdb::SuperVersion::~SuperVersion\n"; }
-// A test of timed waits starts a thread in a forked process.
+// Allows threads in a forked process, which a test of timed waits needs.
 extern "C" const char* __tsan_default_options() { return "die_after_fork=0"; }
 
 namespace {
 
-// The shared library's definition of the calling function, whose mangled name differs between Abseil's versions.
+// Returns the shared library's definition of the calling function. The mangled name is looked up at run time, because
+// it differs between Abseil's versions.
 [[gnu::noinline]] void* NextDefinitionOfCaller() {
   Dl_info caller{};
   dladdr(__builtin_return_address(0), &caller);
   void* const next = caller.dli_sname == nullptr ? nullptr : dlsym(RTLD_NEXT, caller.dli_sname);
   if (next != nullptr) return next;
-  std::fputs("a build with ThreadSanitizer needs Abseil as a shared library\n", stderr);  // KEEL_CHECK takes locks.
+  // Avoids KEEL_CHECK, which would take a lock.
+  std::fputs("a build with ThreadSanitizer needs Abseil as a shared library\n", stderr);
   std::abort();
 }
 
-// Abseil evaluates the conditions of waiting threads inside these calls, where the sanitizer sees no lock.
+// Calls `function` while the sanitizer ignores reads. Abseil evaluates the conditions of waiting threads inside these
+// calls, where the sanitizer sees no lock.
 template <typename Result = void, typename... Arguments>
 Result CallUnchecked(void* function, Arguments... arguments) {
   AnnotateIgnoreReadsBegin(__FILE__, __LINE__);
@@ -66,7 +69,7 @@ Result CallUnchecked(void* function, Arguments... arguments) {
   CallUnchecked(next, this);
 }
 
-// Readers count as ordered among each other too, so a write under a reader's lock may go unreported.
+// Reports a reader lock like an exclusive lock, so the sanitizer may miss a write made under a reader lock.
 [[gnu::noinline]] void absl::Mutex::ReaderLock() {
   static void* const next = NextDefinitionOfCaller();
   CallUnchecked(next, this);
@@ -93,7 +96,7 @@ Result CallUnchecked(void* function, Arguments... arguments) {
   __tsan_acquire(mu);
 }
 
-// The inline HasBeenNotified() acquires the same flag.
+// Tells the sanitizer that Notify() happens before any HasBeenNotified() call that returns true.
 [[gnu::noinline]] void absl::Notification::Notify() {
   static void* const next = NextDefinitionOfCaller();
   __tsan_release(&notified_yet_);
@@ -119,7 +122,7 @@ Result CallUnchecked(void* function, Arguments... arguments) {
 }
 
 #if ABSL_LTS_RELEASE_VERSION < 20240000  // Later versions have no such function.
-// Copies of an error share its text, which the last copy frees.
+// Hides a false race: copies of a Status share one text, which the last copy frees.
 [[gnu::noinline]] void absl::Status::UnrefNonInlined(uintptr_t rep) {
   static void* const next = NextDefinitionOfCaller();
   CallUnchecked(next, rep);

@@ -9,18 +9,18 @@
 namespace keel {
 namespace {
 
-// Until the next try to take a mutex that was held when a wait for it ended.
+// The pause before the timer tries again to lock a mutex that was held.
 constexpr absl::Duration kHeldPause = absl::Milliseconds(1);
 
-// One call of AwaitFor(), which shares it with its timer.
+// The state that one call of AwaitFor() shares with its timer.
 struct Wait {
   std::mutex mu;
   absl::Mutex* awaited = nullptr;  // Guarded by mu. Null once the call has returned.
   std::atomic<bool> expired = false;
 };
 
-// Whoever releases an absl::Mutex looks at the conditions of those who wait for it, so an expired wait ends when
-// somebody takes its mutex and releases it. A timer must not block, so it only tries to take it.
+// Marks the wait as expired, then locks and unlocks the mutex so that Abseil re-evaluates the waiter's condition. Uses
+// TryLock(), because a timer must not block.
 void Expire(const std::shared_ptr<Wait>& wait) {
   const std::lock_guard<std::mutex> lock(wait->mu);
   if (wait->awaited == nullptr) return;
@@ -38,7 +38,7 @@ bool AwaitFor(absl::Mutex* mutex, const absl::Condition& condition, absl::Durati
     return true;
   }
   if (timeout <= absl::ZeroDuration()) {
-    // A caller in a loop lets others in.
+    // Releasing the mutex lets other threads run if the caller waits in a loop.
     mutex->Unlock();
     mutex->Lock();
     return condition.Eval();

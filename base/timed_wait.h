@@ -1,9 +1,9 @@
 #pragma once
 
-// Waits that end at a time, by the monotonic clock.
+// Waits with timeouts on the monotonic clock.
 //
-// Those of absl::Mutex, absl::CondVar and absl::Notification go by the wall clock: when that is set back by an hour, a
-// wait of a second lasts an hour and a second. tests/unit/base/wall_clock_uses_test.cc keeps them out of the rooms.
+// The timeouts of absl::Mutex, absl::CondVar and absl::Notification use the wall clock, so setting the clock back an
+// hour makes a wait an hour longer. tests/unit/base/wall_clock_uses_test.cc forbids those timeouts in Keel's modules.
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
@@ -11,11 +11,11 @@
 
 namespace keel {
 
-// Like mutex->AwaitWithTimeout(condition, timeout): releases `mutex` until `condition` is true or `timeout` has passed,
-// and returns with it held. True if `condition` is true then. As with Await(), whoever releases `mutex` looks at the
-// condition, so nobody has to be notified. Thread-safe.
+// Like mutex->AwaitWithTimeout(condition, timeout): releases `mutex` until `condition` is true or `timeout` has passed.
+// Returns the final value of `condition`, with `mutex` held. As with Await(), every unlock of `mutex` evaluates the
+// condition, so no notification is needed. Thread-safe.
 //
-// A timer of the real scheduler ends an unsatisfied wait.
+// The timeout is a timer on Scheduler::Real().
 bool AwaitFor(absl::Mutex* mutex, const absl::Condition& condition, absl::Duration timeout)
     ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
 
@@ -35,7 +35,7 @@ class Notification {
     absl::MutexLock lock(&mu_);
     mu_.Await(absl::Condition(&notified_));
   }
-  // False if there was no Notify() in this time.
+  // Returns false if Notify() was not called within `timeout`.
   bool WaitFor(absl::Duration timeout) const {
     absl::MutexLock lock(&mu_);
     return AwaitFor(&mu_, absl::Condition(&notified_), timeout);

@@ -15,9 +15,10 @@ namespace keel {
 namespace {
 
 constexpr char kAuthorityName[] = "ca";
-constexpr long kNameCharactersMax = 64;  // RFC 5280, ub-common-name.
+constexpr long kNameCharactersMax = 64;  // The longest common name that RFC 5280 allows.
 constexpr absl::Duration kDay = absl::Hours(24);
-constexpr absl::Duration kClockSkew = absl::Hours(1);  // Of those who look at it, either way.
+// A verifier's clock may differ by this much in either direction.
+constexpr absl::Duration kClockSkew = absl::Hours(1);
 
 PairFiles FilesOf(const std::string& dir, const std::string& name) {
   const std::filesystem::path stem = (std::filesystem::path(dir) / name).lexically_normal();
@@ -29,15 +30,16 @@ absl::Status CheckCommonName(const std::string& name) {
   if (absl::StripAsciiWhitespace(name).empty()) return refused("' is empty");
   const auto is_control = [](char c) { return absl::ascii_iscntrl(static_cast<unsigned char>(c)); };
   if (std::any_of(name.begin(), name.end(), is_control)) return refused("' has control characters");
-  const long characters = std::count_if(name.begin(), name.end(), [](char c) { return (c & 0xc0) != 0x80; });  // UTF-8
+  // Counts UTF-8 characters.
+  const long characters = std::count_if(name.begin(), name.end(), [](char c) { return (c & 0xc0) != 0x80; });
   if (characters > kNameCharactersMax) return refused("' is too long: a certificate takes 64 characters");
   return absl::OkStatus();
 }
 
-// The files are called by it.
+// Checks that `name` is valid both as a common name and as a file name.
 absl::Status CheckOwnerName(const std::string& name) {
   KEEL_RETURN_IF_ERROR(CheckCommonName(name));
-  // A list of allowed names has commas between them.
+  // Commas are refused because the flags that list allowed names use them as separators.
   if (name.find_first_of("/,") != std::string::npos || name.front() == '.' || name.front() == '-') {
     return absl::InvalidArgumentError(absl::StrCat(
         "name '", name,
@@ -95,7 +97,7 @@ absl::StatusOr<std::vector<std::string>> HostsFor(const IssueRequest& request, c
     AddOnce(host, &hosts);
   }
   if (request.renews) {
-    KEEL_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(files.cert));  // Nothing to renew if there is none.
+    KEEL_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(files.cert));  // A renewal needs the old certificate.
     KEEL_ASSIGN_OR_RETURN(const CertificateFacts before, FirstOf(files.cert, pem));
     if (before.is_server == request.is_client_only) {
       return absl::InvalidArgumentError(absl::StrCat(files.cert, " is the certificate of a ",

@@ -1,7 +1,7 @@
 #pragma once
 
-// A private certificate authority in a directory: its certificate ca.crt and its key ca.key, and beside them what it
-// signs, NAME.crt and NAME.key.
+// A private certificate authority in a directory. Its own files are ca.crt and ca.key, and the pairs that it issues are
+// NAME.crt and NAME.key.
 
 #include <string>
 #include <vector>
@@ -12,28 +12,31 @@
 
 namespace keel {
 
-// A pair that has been made.
+// A newly issued certificate and its key.
 struct Issued {
   PairFiles files;
   CertificateFacts facts;
 };
 
-// kInvalidArgument: no certificate can have this name; kAlreadyExists: the directory has an authority, which stays.
+// Creates a CA in `dir`. Returns kInvalidArgument if `name` is not a valid common name, and kAlreadyExists if the
+// directory already has a CA.
 absl::StatusOr<Issued> CreateAuthority(const std::string& dir, const std::string& name, int days);
 
 struct IssueRequest {
-  std::string name;                // The common name; the files are called by it, too.
-  std::vector<std::string> hosts;  // As typed. This machine itself is among those of a member anyway.
+  std::string name;  // The common name, which also names the files.
+  // The hosts as the user typed them. A member's certificate always covers loopback too.
+  std::vector<std::string> hosts;
   bool is_client_only = false;
-  int days = 0;  // Fewer when the authority ends before.
-  // Takes the place of the pair that has these files. Without hosts, it is for the same ones.
+  int days = 0;  // The validity period. It is cut short if the CA expires sooner.
+  // Whether to replace the existing pair of this name. If `hosts` is empty, the old certificate's hosts are kept.
   bool renews = false;
 };
 
-//   kFailedPrecondition  the directory has no authority
-//   kInvalidArgument     a name or host that no certificate can have; or the authority's files cannot be used
-//   kAlreadyExists       there are such files, and they are not to be renewed
-//   kNotFound            there is no certificate to renew
+// Issues a certificate signed by the CA in `dir`. The errors are:
+//   kFailedPrecondition  The directory has no CA.
+//   kInvalidArgument     The name or a host is invalid, or the CA's files are unusable.
+//   kAlreadyExists       The files exist, and `request.renews` is false.
+//   kNotFound            There is no certificate to renew.
 absl::StatusOr<Issued> IssueCertificate(const std::string& dir, const IssueRequest& request);
 
 }  // namespace keel

@@ -10,7 +10,7 @@
 namespace keel {
 namespace {
 
-// Who made the certificate chose the text: what a terminal would obey is written as an escape.
+// Escapes control characters, because the text comes from the certificate's maker and goes to a terminal.
 std::string Printable(const ASN1_STRING* text) {
   return WrittenBy(
       [&](BIO* bio) { ASN1_STRING_print_ex(bio, text, ASN1_STRFLGS_ESC_CTRL | ASN1_STRFLGS_UTF8_CONVERT); });
@@ -43,7 +43,7 @@ CertificateFacts FactsOf(X509* certificate) {
                          .is_authority = X509_check_ca(certificate) != 0,
                          .is_server = MayBeUsedAs(certificate, TlsSide::kServer),
                          .is_client = MayBeUsedAs(certificate, TlsSide::kClient)};
-  TakeOpenSslErrors();  // Of extensions that it has not.
+  TakeOpenSslErrors();  // Discards the errors about missing extensions.
   return facts;
 }
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// What certificates say, for people and programs that ask.
+// Reads the fields of certificates, for display and for checks.
 
 #include <string>
 #include <vector>
@@ -12,22 +12,22 @@
 namespace keel {
 
 struct CertificateFacts {
-  std::string name;                // Its owner's common name; of one that has none, all that it says of its owner.
-  std::string issuer;              // The same of who signed it.
-  std::vector<std::string> hosts;  // Names and IP addresses at which its owner is reached.
+  std::string name;                // The subject's common name, or the whole subject if it has none.
+  std::string issuer;              // The issuer's name, in the same form.
+  std::vector<std::string> hosts;  // The host names and IP addresses that the certificate is valid for.
   absl::Time not_before;
   absl::Time not_after;
-  bool is_authority = false;  // Its owner may sign others.
-  bool is_server = false;     // Its owner may be a server by it, or a client.
+  bool is_authority = false;  // The certificate may sign others.
+  bool is_server = false;     // The key usage allows use as a server certificate.
   bool is_client = false;
 };
 
-// Of all certificates of a text in PEM format, at least one; the owner's own comes first, its issuers behind.
-// kInvalidArgument goes on from the name of the file: "holds no certificate in PEM format".
+// Returns the certificates in `pem`: the leaf, then its issuers. Fails with kInvalidArgument if there are none. Callers
+// should prefix the message, such as "holds no certificate in PEM format", with the file name.
 absl::StatusOr<std::vector<CertificateFacts>> ReadCertificates(const std::string& pem);
 
-// Whether the private key in `key_pem` belongs to the first certificate in `certificate_pem`. kInvalidArgument goes on
-// from the name of the key's file: "does not belong to the certificate".
+// Checks that the private key matches the first certificate. Callers should prefix the error message, such as "does not
+// belong to the certificate", with the key file's name.
 absl::Status CheckKeyBelongs(const std::string& certificate_pem, const std::string& key_pem);
 
 }  // namespace keel

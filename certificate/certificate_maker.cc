@@ -36,7 +36,7 @@ absl::StatusOr<Issuer> ReadIssuer(const KeyPair& pair) {
   return absl::InvalidArgumentError("the issuer's private key does not belong to its certificate");
 }
 
-// What goes with the key; some kinds of keys (Ed25519) take none.
+// Returns the digest to sign with, or null for keys that take none, such as Ed25519.
 const EVP_MD* DigestFor(EVP_PKEY* key) {
   int digest = NID_undef;
   constexpr int kNoOther = 2;
@@ -67,7 +67,7 @@ bool AddExtensions(const CertificateRequest& request, X509* made, X509* issuer) 
                AddExtension(made, issuer, NID_key_usage,
                             request.is_authority ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature") &&
                AddExtension(made, issuer, NID_subject_key_identifier, "hash");
-  // By this the right one of two authorities of the same name is found, while both are trusted.
+  // The key identifier tells apart two trusted authorities that have the same name.
   if (issuer != made && X509_get0_subject_key_id(issuer) != nullptr) {
     added = added && AddExtension(made, issuer, NID_authority_key_identifier, "keyid");
   }

@@ -8,28 +8,28 @@
 
 namespace keel {
 
-// Both in PEM format.
+// A certificate and its private key, both in PEM format.
 struct KeyPair {
   std::string certificate;
   std::string key;
 };
 
 struct CertificateRequest {
-  std::string common_name;  // At most 64 characters, as X.509 has it.
+  std::string common_name;  // X.509 allows at most 64 characters.
   std::string organization;
-  std::vector<std::string> hosts;  // Names and IP addresses at which its owner is reached.
-  bool is_authority = false;       // It signs others, and is good for nothing else.
+  std::vector<std::string> hosts;  // The host names and IP addresses that the certificate is valid for.
+  bool is_authority = false;       // Makes a CA certificate, which is valid only for signing.
   absl::Time not_before;
   absl::Time not_after;
   std::string curve = "P-256";
-  bool is_client_only = false;  // Its owner cannot be a server by it.
+  bool is_client_only = false;  // The certificate cannot identify a server.
 };
 
-// Makes a key, and a certificate for it, by which its owner can be server and client. `issuer` signs it; null: it signs
-// itself. kInvalidArgument: the issuer's certificate or key cannot be read, or the one does not belong to the other.
+// Makes a key and a certificate that `issuer` signs, or a self-signed one if `issuer` is null. Returns kInvalidArgument
+// if the issuer's certificate and key cannot be read or do not match.
 absl::StatusOr<KeyPair> MakeCertificate(const CertificateRequest& request, const KeyPair* issuer);
 
-// The list by which `issuer` revokes certificates that it has signed (PEM).
+// Returns a revocation list in PEM format, in which `issuer` revokes `certificates`.
 absl::StatusOr<std::string> MakeRevocationList(const KeyPair& issuer, const std::vector<std::string>& certificates,
                                                absl::Time now, absl::Time next_update);
 

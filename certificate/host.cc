@@ -14,14 +14,14 @@
 namespace keel {
 namespace {
 
-constexpr size_t kNameBytesMax = 253;  // RFC 1035, section 2.3.4, as text.
+constexpr size_t kNameBytesMax = 253;  // The longest DNS name in text form (RFC 1035, section 2.3.4).
 constexpr size_t kLabelBytesMax = 63;
 
 absl::Status Refused(const std::string& text, const std::string& why) {
   return absl::InvalidArgumentError(absl::StrCat("'", text, "' ", why));
 }
 
-// As programs write it; empty: `text` is no IP address.
+// Returns the IP address in its canonical form, or an empty string if `text` is not an IP address.
 std::string AsAddress(const std::string& text) {
   unsigned char bytes[sizeof(in6_addr)];
   char out[INET6_ADDRSTRLEN] = "";
@@ -37,13 +37,13 @@ bool IsLabel(absl::string_view label) {
                      [](char c) { return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-' || c == '_'; });
 }
 
-// A first label of "*" stands for any.
+// Returns whether `text` is a valid host name. The first label may be the wildcard "*".
 bool IsName(absl::string_view text) {
   std::vector<absl::string_view> labels = absl::StrSplit(text, '.');
   if (labels.size() > 2 && labels.front() == "*") labels.erase(labels.begin());
   int number = 0;
   return text.size() <= kNameBytesMax && std::all_of(labels.begin(), labels.end(), IsLabel) &&
-         !absl::SimpleAtoi(labels.back(), &number);  // "10.0.0.256"
+         !absl::SimpleAtoi(labels.back(), &number);  // This rejects "10.0.0.256".
 }
 
 }  // namespace

@@ -1,6 +1,6 @@
 #pragma once
 
-// OpenSSL's objects, owned as C++ owns things, read out of files, and as text.
+// Smart pointers for OpenSSL's objects, and functions that parse and print them.
 
 #include <openssl/bio.h>
 #include <openssl/evp.h>
@@ -26,16 +26,17 @@ struct OpenSslFree {
   void operator()(STACK_OF(X509) * stack) const { sk_X509_pop_free(stack, X509_free); }
   void operator()(X509_CRL* list) const { X509_CRL_free(list); }
   void operator()(X509_EXTENSION* extension) const { X509_EXTENSION_free(extension); }
-  void operator()(ASN1_STRING* text) const { ASN1_STRING_free(text); }  // Times and addresses are such, too.
+  // Also frees ASN1_TIME and ASN1_OCTET_STRING, which are aliases of ASN1_STRING.
+  void operator()(ASN1_STRING* text) const { ASN1_STRING_free(text); }
   void operator()(GENERAL_NAMES* names) const { GENERAL_NAMES_free(names); }
 };
 template <typename Thing>
 using OpenSslPtr = std::unique_ptr<Thing, OpenSslFree>;
 
-// What OpenSSL has noted of its last failure, as one line; the notes are gone then.
+// Empties OpenSSL's error queue and returns its content as one line.
 std::string TakeOpenSslErrors();
 
-// What `write` writes into the BIO that it is given.
+// Returns the bytes that `write` writes into a memory BIO.
 template <typename Write>
 std::string WrittenBy(Write write) {
   const OpenSslPtr<BIO> bio(BIO_new(BIO_s_mem()));
@@ -45,10 +46,9 @@ std::string WrittenBy(Write write) {
   return {bytes, static_cast<size_t>(size)};
 }
 
-// For OpenSSL to read; `bytes` outlives it.
+// Returns a BIO that reads `bytes`, which must outlive it.
 OpenSslPtr<BIO> OpenBytes(const std::string& bytes);
-// What OpenSSL calls for the passphrase of what is encrypted. It has none: by default, the process would wait at a
-// terminal.
+// A passphrase callback that always fails. OpenSSL's default would wait for input at a terminal.
 int RefusePassphrase(char* out, int size, int for_writing, void* user);
 
 // Removes the indentation, empty lines and byte order marks that OpenSSL's PEM parser stumbles over.
@@ -56,22 +56,24 @@ std::string TidyPem(const std::string& pem);
 std::string PemOf(const X509* certificate);
 std::string PemOf(const EVP_PKEY* key);
 
-// All certificates of a text in PEM format, perhaps none. The error goes on from the name of the file.
+// Returns all certificates in `pem`, or an empty list. Callers should prefix error messages with the file name.
 absl::StatusOr<std::vector<OpenSslPtr<X509>>> FindCertificates(const std::string& pem);
-// The same, at least one: else the error says what the text holds instead.
+// Like FindCertificates(), but fails if `pem` has no certificate. The error says what it contains instead.
 absl::StatusOr<std::vector<OpenSslPtr<X509>>> ParseCertificates(const std::string& pem);
-// The first private key, in any encoding whatever its label says; null: there is none, or it has a passphrase.
+// Returns the first private key, even if its PEM label names the wrong encoding. Returns null if the key is missing or
+// encrypted.
 OpenSslPtr<EVP_PKEY> FindPrivateKey(const std::string& pem);
-// The same; the error, as above, says which.
+// Like FindPrivateKey(), but returns an error if the key is missing or encrypted. Callers should prefix the message
+// with the file name.
 absl::StatusOr<OpenSslPtr<EVP_PKEY>> ParsePrivateKey(const std::string& pem);
 
-// InfinitePast: it is none.
+// Returns InfinitePast for an invalid time.
 absl::Time TimeOf(const ASN1_TIME* time);
-// "10.0.0.1", "::1"; empty: these are neither four bytes nor sixteen.
+// Formats a binary IP address, as in "10.0.0.1" or "::1". Returns an empty string if it is not 4 or 16 bytes long.
 std::string AddressOf(const ASN1_OCTET_STRING* bytes);
 // Returns the last common name, which is the most specific one, or null.
 const ASN1_STRING* LastCommonName(const X509_NAME* name);
-// "CN=name" and the like.
+// Returns the name in the form "CN=name".
 std::string TextOf(const X509_NAME* name);
 
 }  // namespace keel

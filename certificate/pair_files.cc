@@ -14,11 +14,11 @@
 namespace keel {
 namespace {
 
-constexpr size_t kFileBytesMax = 16 << 20;  // The authorities of a whole system take less than one MiB.
+constexpr size_t kFileBytesMax = 16 << 20;  // A system's whole CA bundle is smaller than 1 MiB.
 
 struct Access {
-  mode_t at_first;  // Of a file that is new.
-  mode_t at_most;   // Of one that replaces another.
+  mode_t at_first;  // The mode of a new file.
+  mode_t at_most;   // The mode bits that a file may inherit from the file that it replaces.
 };
 constexpr Access kKeyAccess = {.at_first = 0600, .at_most = 0660};
 constexpr Access kCertificateAccess = {.at_first = 0644, .at_most = 0666};
@@ -38,13 +38,13 @@ bool WriteAll(int fd, const std::string& bytes) {
   return true;
 }
 
-// `replaces`: whose owner and group the file gets; null: nobody's. The file must not be there.
+// Creates the file, which must not exist. It gets the owner and group of `replaces`, unless that is null.
 absl::Status WriteNew(const std::string& path, const std::string& bytes, const Access& access,
                       const struct stat* replaces) {
   const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, access.at_first);
   if (fd < 0 && errno == EEXIST) return absl::AlreadyExistsError(absl::StrCat(path, " is there already"));
   if (fd < 0) return WriteError(path);
-  // The owner first: whoever has the file by then may read all of it.
+  // The owner changes before the mode does, so that the wrong group never has access.
   const bool is_same = replaces == nullptr || (fchown(fd, replaces->st_uid, replaces->st_gid) == 0 &&
                                                fchmod(fd, replaces->st_mode & access.at_most) == 0);
   absl::Status result = is_same && WriteAll(fd, bytes) && fsync(fd) == 0 ? absl::OkStatus() : WriteError(path);
@@ -57,7 +57,7 @@ absl::Status Replace(const std::string& path, const std::string& bytes, const Ac
   struct stat before {};
   const bool is_there = stat(path.c_str(), &before) == 0;
   const std::string unfinished = path + ".new";
-  unlink(unfinished.c_str());  // Of an attempt that was killed.
+  unlink(unfinished.c_str());  // An interrupted attempt may have left this file.
   KEEL_RETURN_IF_ERROR(WriteNew(unfinished, bytes, access, is_there ? &before : nullptr));
   if (rename(unfinished.c_str(), path.c_str()) == 0) return absl::OkStatus();
   absl::Status failed = WriteError(path);

@@ -16,14 +16,15 @@ struct PairFiles {
 };
 
 enum class ExistingFiles {
-  kRefuse,   // kAlreadyExists names the one that is there; nothing has been written then.
-  kReplace,  // Each as a whole. Owner and group stay, and what the mode lets the group do.
+  kRefuse,   // Nothing is written, and kAlreadyExists names the existing file.
+  kReplace,  // Each file is replaced atomically and keeps its owner, its group and the group's permissions.
 };
 
-// The key is readable for its owner alone from its first byte on. kUnavailable names the file that cannot be written.
+// Writes both files. Only its owner can read a new key file. A failed write returns kUnavailable with the file's name.
 absl::Status WritePair(const KeyPair& pair, const PairFiles& files, ExistingFiles existing);
 
-// kNotFound: there is no such file; kUnavailable: it cannot be read; kInvalidArgument: it is too large. Each names it.
+// Returns kNotFound for a missing file, kUnavailable for an unreadable one, and kInvalidArgument for one that is too
+// large.
 absl::StatusOr<std::string> ReadPemFile(const std::string& path);
 
 // Logs a warning if everybody may read the file. `secret` says what it holds, as in "the private key".

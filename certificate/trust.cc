@@ -12,7 +12,7 @@ namespace {
 
 constexpr int kSignatureChecksMax = 32;
 
-// Returns the system's minimum for key sizes and digests.
+// Returns the system's OpenSSL security level, which sets the minimum strength of keys and digests.
 int SecurityLevel() {
   static const int level = [] {
     const std::unique_ptr<SSL_CTX, void (*)(SSL_CTX*)> context(SSL_CTX_new(TLS_method()), SSL_CTX_free);
@@ -40,7 +40,8 @@ TrustStore::Verdict Refusal(int error, const X509* culprit) {
   return verdict;
 }
 
-// A changed copy of the owner's certificate has no valid signature. This callback checks the original's instead.
+// A verification callback that checks the signature of the original leaf certificate, because the modified copy from
+// WithIssuerSerial() has no valid signature.
 int CheckOriginalSignature(int is_valid, X509_STORE_CTX* context) {
   if (is_valid == 1 || X509_STORE_CTX_get_error(context) != X509_V_ERR_CERT_SIGNATURE_FAILURE ||
       X509_STORE_CTX_get_error_depth(context) != 0) {
@@ -51,7 +52,7 @@ int CheckOriginalSignature(int is_valid, X509_STORE_CTX* context) {
   return issuer != nullptr && X509_verify(original, X509_get0_pubkey(issuer)) == 1 ? 1 : 0;
 }
 
-// Has OpenSSL build and validate a chain. `stand_in` is the owner's certificate, or the result of WithIssuerSerial().
+// Builds and validates a chain with OpenSSL. `stand_in` is the leaf certificate, or its copy from WithIssuerSerial().
 TrustStore::Verdict Validate(X509_STORE* store, std::span<X509* const> presented, X509* stand_in, TlsSide side) {
   const OpenSslPtr<STACK_OF(X509)> intermediates = StackOf(presented.subspan(1));
   const OpenSslPtr<X509_STORE_CTX> context(X509_STORE_CTX_new());
@@ -78,8 +79,8 @@ TrustStore::Verdict Validate(X509_STORE* store, std::span<X509* const> presented
   return {.error = X509_V_OK, .reason = "", .chain = std::move(chain)};
 }
 
-// OpenSSL takes a certificate for self-signed if it has its issuer's subject and no authority key identifier. This
-// returns a copy that identifies the issuer by its serial number.
+// Returns a copy of `certificate` whose authority key identifier holds the issuer's serial number. Without such an
+// identifier, OpenSSL treats a certificate as self-signed if its subject and issuer names are equal.
 OpenSslPtr<X509> WithIssuerSerial(const X509* certificate, X509* issuer) {
   OpenSslPtr<X509> copy(X509_dup(certificate));
   if (copy == nullptr) return nullptr;
@@ -88,8 +89,8 @@ OpenSslPtr<X509> WithIssuerSerial(const X509* certificate, X509* issuer) {
   return copy;
 }
 
-// OpenSSL tries only the first issuer with the right name. This follows the signatures instead, and validates each path
-// that it finds by itself.
+// Finds chains by following signatures, and validates each separately. OpenSSL's own search tries only the first issuer
+// with a matching name.
 struct PathSearch {
   bool HasSignedLast(X509* issuer) {
     return X509_NAME_cmp(X509_get_issuer_name(path.back()), X509_get_subject_name(issuer)) == 0 && checks_left-- > 0 &&
@@ -154,7 +155,7 @@ TrustStore::TrustStore(std::vector<OpenSslPtr<X509>> authorities)
 
 TrustStore::Verdict TrustStore::Verify(std::span<X509* const> presented, TlsSide side) const {
   KEEL_CHECK(!presented.empty());
-  ERR_set_mark();  // A failed attempt must leave no error for the handshake to find.
+  ERR_set_mark();  // Lets ERR_pop_to_mark() discard the errors from rejected candidate chains.
   PathSearch search{authorities_, presented, side, Validate(store_.get(), presented, presented[0], side)};
   search.Extend();
   ERR_pop_to_mark();

@@ -1,11 +1,11 @@
-# keel_embed(TARGET DIR OUTPUT)
-# Lets TARGET include OUTPUT, which has a line {"path below DIR", "digest", {"bytes", size}}, for every file below DIR.
+# keel_embed(TARGET DIR OUTPUT): generates the file OUTPUT for TARGET to include. For every file below DIR it has the
+# line {"path below DIR", "digest", {"bytes", size}},
 if(NOT CMAKE_SCRIPT_MODE_FILE)
   function(keel_embed target dir output)
     set(dir "${CMAKE_CURRENT_SOURCE_DIR}/${dir}")
     set(output "${KEEL_GEN_DIR}/${output}")
     file(GLOB_RECURSE files CONFIGURE_DEPENDS "${dir}/*")
-    # The list changes when a file is removed, too.
+    # Stores the list of files, so that removing a file also regenerates the output.
     file(CONFIGURE OUTPUT "${output}.files" CONTENT "${files}")
     add_custom_command(
       OUTPUT "${output}"

@@ -1,8 +1,8 @@
-# Debian packages, by CPack: keel-server, keelctl and libkeel-dev. scripts/package builds them, and the tar.
+# Defines the Debian packages keel-server, keelctl and libkeel-dev for CPack. scripts/package builds them and the tar.
 
 set(packaging "${PROJECT_SOURCE_DIR}/packaging")
 
-# Only where a package asks for them: `cmake --install` writes below its prefix and nowhere else.
+# Only packages install these, because `cmake --install` must not write outside its prefix.
 install(FILES "${packaging}/keeld.yaml" DESTINATION ../etc/keel COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES "${packaging}/keeld.service" DESTINATION lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
 install(DIRECTORY "${packaging}/monitoring" DESTINATION share/keel COMPONENT service EXCLUDE_FROM_ALL)
@@ -10,7 +10,7 @@ install(FILES LICENSE DESTINATION share/doc/keel-server RENAME copyright COMPONE
 install(FILES LICENSE DESTINATION share/doc/keelctl RENAME copyright COMPONENT keelctl)
 install(FILES LICENSE DESTINATION share/doc/libkeel-dev RENAME copyright COMPONENT library)
 
-# Libraries that the tar brings along: all but the system's own, which every Linux has.
+# The tar archive includes every shared library that the programs need, except those of glibc.
 install(TARGETS keeld keelctl RUNTIME_DEPENDENCY_SET keel_libraries COMPONENT libraries EXCLUDE_FROM_ALL)
 install(RUNTIME_DEPENDENCY_SET keel_libraries
   PRE_EXCLUDE_REGEXES "^ld-linux" "^lib(c|m|dl|rt|pthread|resolv)\\.so"
@@ -19,7 +19,7 @@ install(RUNTIME_DEPENDENCY_SET keel_libraries
   RUNTIME DESTINATION lib/keel COMPONENT libraries EXCLUDE_FROM_ALL
   FRAMEWORK DESTINATION lib/keel COMPONENT libraries EXCLUDE_FROM_ALL)
 
-# Packages of one version for several releases of Debian differ in their libraries.
+# Reads the Debian release, because the packages for each release depend on different libraries.
 file(STRINGS /etc/os-release release REGEX "^VERSION_ID=")
 string(REGEX REPLACE "[^0-9]" "" release "${release}")
 

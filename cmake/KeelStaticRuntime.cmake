@@ -23,7 +23,7 @@ function(keel_static_runtime target)
       list(APPEND archives "${dir}/lib${name}.a")
     endforeach()
   endif()
-  # Only archives that belong to the versions whose headers are used.
+  # Uses the static libraries only if they are beside the shared ones, and so match the headers.
   foreach(library IN LISTS libraries)
     get_target_property(shared ${library} LOCATION)
     cmake_path(GET shared PARENT_PATH shared_dir)

@@ -2,7 +2,7 @@
 
 # keel_test_flags(TARGET): sets the compiler flags of test code. The precompiled header is valid only with these.
 function(keel_test_flags target)
-  # Optimising a test case takes longer than running it. The libraries under test keep the flags of the build.
+  # Compiles tests with -Og, because optimising takes longer than running them. The tested libraries keep their flags.
   target_compile_options(${target} PRIVATE -fPIC -pthread "$<$<CONFIG:Release>:-Og;-g0>")
   target_link_libraries(${target} PRIVATE GTest::gmock GTest::gtest keel_warnings)
   if(KEEL_CCACHE)
@@ -79,7 +79,7 @@ function(keel_test name)
   set_property(TARGET ${program} APPEND_STRING PROPERTY KEEL_FOLDERS "keel_add_cases([[${arguments}]])\n")
 endfunction()
 
-# keel_label_needs(LABEL TARGETS...): adds to the target tests-LABEL, which scripts/test builds before it runs a label.
+# keel_label_needs(LABEL TARGETS...): adds TARGETS to tests-LABEL, which scripts/test builds before it runs that label.
 function(keel_label_needs label)
   if(NOT TARGET tests-${label})
     add_custom_target(tests-${label})

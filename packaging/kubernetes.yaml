@@ -1,4 +1,4 @@
-# Three members, of the image that Containerfile makes: kubectl apply -f packaging/kubernetes.yaml
+# Runs three members from the image that Containerfile builds: kubectl apply -f packaging/kubernetes.yaml
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
-// A member whose log may lack entries that it has acknowledged abstains until a leader has given them back (README.md,
-// "Abstaining"). Its term and vote are intact, so it follows and acknowledges as any follower does.
+// A member whose log may have lost acknowledged entries abstains: it neither votes nor campaigns until a leader has
+// resent them (README.md, "Abstaining"). Its term and vote are intact, so it otherwise acts as a normal follower.
 
 #include <algorithm>
 
@@ -12,7 +12,8 @@ namespace keel::raft {
 
 void Core::Impl::NoteRepairTarget(const Heartbeat& heartbeat) {
   if (!abstention_ || heartbeat.repair_id != abstention_->repair_id) return;
-  // The first answer of a term is kept, because a busy leader's last entry is always ahead of its followers.
+  // The repair target is the entry that this member must store before it votes again. Only the first target of each
+  // term counts, because a busy leader would keep moving it out of reach.
   if (abstention_->repaired_at && abstention_->repaired_at->term == term_) return;
   abstention_->repaired_at = EntryId{term_, heartbeat.repair_through};
   EndAbstentionIfRepaired();
@@ -23,19 +24,19 @@ void Core::Impl::EndAbstentionIfRepaired() {
   const std::optional<EntryId>& target = abstention_->repaired_at;
   const bool holds_target =
       target && target->index <= log_.stable() && (target->index < log_.base().index || log_.Has(*target));
-  // A later leader was elected without this member, and its entries follow all that earlier terms have committed. This
-  // also ends an abstention under a leader whose version names no target.
+  // The member may also vote again once it has stored an entry of a later term. That term's leader won without this
+  // member's vote, so it has all committed entries. Leaders of older versions send no target and rely on this rule.
   const bool holds_later_term = log_.TermAt(log_.stable()) > abstention_->since;
   if (holds_target || holds_later_term || (target && KEEL_MUTANT(kAbstentionEndsEarly))) abstention_.reset();
 }
 
-// --- Its leader
+// --- The leader
 
 void Core::Impl::NoteAbstention(LeaderRole& leader, MemberId from, Progress& progress, uint64_t repair_id) {
   progress.abstains = repair_id != 0;
   if (!progress.abstains) return;
   Send(from, Heartbeat{.quiet = true, .repair_id = repair_id, .repair_through = log_.last().index});
-  // The follower counts as up to date, so only an empty append can find out what it has lost.
+  // Sends an empty append to a follower that seems up to date, to find out which entries it has lost.
   if (progress.state() == Progress::State::kReplicate && progress.match() == log_.last().index) {
     progress.want_empty = true;
     leader.flush = true;

@@ -1,5 +1,5 @@
-// A follower that forms a quorum with the leader commits its own proposal without waiting for the leader to count the
-// copies (README.md, "Conditional commits").
+// Implements conditional commits (README.md). If the leader and one follower form a quorum, that follower may commit
+// the entries that it forwarded as soon as both have stored them, which saves a round trip.
 
 #include <algorithm>
 
@@ -12,11 +12,12 @@ namespace keel::raft {
 
 void Core::Impl::MaybeCommitConditionally(LeaderRole& leader) {
   const ForwardedEntries& entries = leader.conditional_candidate;
-  // The only uncommitted entries are then commands of this term (Raft §5.4.2), under a committed membership.
+  // Continues only if the forwarded entries are the only uncommitted ones. This rules out an uncommitted entry of an
+  // earlier term (Raft §5.4.2) and an uncommitted membership change.
   if (entries.first != log_.commit() + 1 || entries.last != log_.last().index) return;
   if (log_.stable() < entries.last && !KEEL_MUTANT(kConditionalCommitBeforeSync)) return;
   if (!leader.tracker.FormsQuorumWith(entries.from) && !KEEL_MUTANT(kConditionalCommitWithoutQuorum)) return;
-  // The heartbeats of a round under way have not asked about these entries.
+  // Skips the conditional commit while a ReadIndex round is in flight, because that round could not detect it.
   if (leader.reads.is_under_way()) return;
   leader.conditional = {.follower = entries.from, .index = entries.last};
   leader.conditional_candidate = {};
@@ -28,8 +29,8 @@ bool Core::Impl::HasPendingConditionalCommit(const LeaderRole& leader) const {
   return leader.conditional.index > log_.commit() && !KEEL_MUTANT(kReadIgnoresConditionalCommit);
 }
 
-// The follower had not committed the entries when the round's heartbeat arrived, so no client had seen those entries
-// before the round's reads began.
+// Records that the follower had not yet committed its forwarded entries when it answered this ReadIndex round. No
+// client can have seen those entries, so the round's reads need not wait for them.
 void Core::Impl::NoteConditionUnmet(LeaderRole& leader, MemberId from, uint64_t round) {
   if (from != leader.conditional.follower || round != leader.reads.round()) return;
   leader.conditional.unmet_in_round = round;
@@ -43,8 +44,9 @@ void Core::Impl::CommitIfConditionMet() {
   if (follower == nullptr || is_installing()) return;
   const Index index = follower->conditional_commit;
   if (index <= log_.commit() || (index > log_.stable() && !KEEL_MUTANT(kConditionMetBeforeSync))) return;
-  if (memberships_.index() > index) return;  // The two members may be no quorum of that membership.
-  // An entry of the current term is the leader's, and so are all entries before it (Log Matching, Raft §5.3).
+  // After a membership change, this follower and the leader might no longer form a quorum.
+  if (memberships_.index() > index) return;
+  // Commits if the entry is of the current term, because the log then matches the leader's up to it (Raft §5.3).
   if (log_.Has({term_, index})) log_.CommitTo(index);
 }
 

@@ -1,6 +1,6 @@
-// Feeding observers. Any member that hears a leader offers itself to the observers once per election timeout, and sends
-// committed entries, or a snapshot, to those that ask. The offers let an observer compare its feeder with others, and
-// find the group when it knows none of today's members.
+// Replicates to observers. A feeder is a member that sends an observer committed entries or a snapshot on request. Each
+// member in contact with a leader offers itself as a feeder once per election timeout. The offers let an observer
+// compare feeders, and find the group even if its member list is outdated.
 
 #include <algorithm>
 #include <utility>
@@ -11,7 +11,7 @@
 namespace keel::raft {
 namespace {
 
-// An observer that is silent for so many election timeouts is fed no more.
+// Feeding stops when an observer has been silent for this many election timeouts.
 constexpr uint64_t kFeedSilenceTimeouts = 2;
 
 }  // namespace
@@ -33,7 +33,7 @@ void Core::Impl::TickFeeder() {
 }
 
 void Core::Impl::HandleFeedRequest(MemberId from, const FeedRequest& request) {
-  if (!membership().IsObserver(from)) return;  // It has been promoted, and does not know yet.
+  if (!membership().IsObserver(from)) return;  // The sender has been promoted and does not know it yet.
   switch (request.kind) {
     case FeedRequest::Kind::kProbe:
       if (durable_term_ == term_) SendFeed(from, nullptr);
@@ -65,13 +65,13 @@ void Core::Impl::FlushFeeds() {
   feeding_.commit = log_.commit();
   for (auto& [id, window] : feeding_.windows) {
     const size_t before = feeds_.size();
-    // Without a leader this member's term may be one that nobody leads, and observers would have to adopt it.
+    // Sends entries only while a leader is known, so that observers never adopt a term that has no leader.
     if (leader != kNobody) FeedEntries(id, window);
     if (heartbeats && feeds_.size() == before) SendFeed(id, &window);
   }
   if (!offers) return;
   for (const MemberId id : membership().observers) {
-    // Observers choose only observers with lower ids by themselves, so that their choices form no loop.
+    // An observer offers to feed only observers with higher ids, so that automatic choices cannot form a loop.
     if (id == options_.id || (observing_ && id < options_.id) || feeding_.windows.contains(id)) continue;
     SendFeed(id, nullptr);
   }

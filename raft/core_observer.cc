@@ -1,6 +1,6 @@
-// What an observer does: it chooses a feeder, takes committed entries and snapshots from it, and learns from it who
-// leads. Reads and proposals go to the leader as a follower's do. An observer adopts only terms that have a leader, so
-// nothing it says can depose one that a majority still follows.
+// An observer gets committed entries, snapshots and the leader's id from a member of its choice, called its feeder.
+// Like a follower, it sends reads and proposals to the leader. An observer adopts only terms that have a leader, so its
+// messages cannot depose a leader that a majority still follows.
 
 #include <algorithm>
 #include <utility>
@@ -10,12 +10,13 @@
 namespace keel::raft {
 namespace {
 
-// An observer acknowledges with every heartbeat, and sooner when it has taken this share of a feeder's window.
+// An observer acknowledges at each heartbeat, and at least this many times per full flow-control window.
 constexpr size_t kAcknowledgementsPerWindow = 4;
 
 }  // namespace
 
-// A promotion that is not committed may be undone by the next leader, which then sends nothing to this member.
+// Returns whether this member may act as an observer. An uncommitted promotion to learner does not prevent that: the
+// next leader could undo the promotion, leaving this member with no source of entries.
 bool Core::Impl::MayObserve() const {
   return role() == Role::kFollower && !membership().IsVoter(options_.id) &&
          !memberships_.At(log_.commit()).IsReplica(options_.id);
@@ -32,7 +33,7 @@ void Core::Impl::SetFeederHints(std::vector<FeederHint> hints) {
 
 void Core::Impl::TickObserver() {
   if (!MayObserve() || data_loss_) return observing_.reset();
-  // A follower would stand for election now, and so forget its leader.
+  // Forgets a leader that has been silent for an election timeout, as a follower does when it campaigns.
   if (leader() != kNobody && !IsSticky()) BecomeFollower(term_, kNobody);
   observing_->choice.Tick(ticks_);
   ReconsiderFeeder();
@@ -49,7 +50,7 @@ void Core::Impl::ReconsiderFeeder() {
   RestartFeed();
 }
 
-// Offers come by themselves, but slowly, and not from every observer.
+// Asks members whether they can feed this observer. Unsolicited offers are infrequent, and some observers send none.
 void Core::Impl::ProbeFeeders() {
   const FeederChoice& choice = observing_->choice;
   const bool searches = choice.feeder() == kNobody;
@@ -65,9 +66,9 @@ void Core::Impl::ProbeFeeders() {
 }
 
 void Core::Impl::HandleFeed(MemberId from, Term term, Feed feed) {
-  // The sender's log may be too old to hold this member's promotion.
+  // Ignores the feed if this member has been promoted, which the sender may not know yet.
   if (!MayObserve() || feed.leader == options_.id) return;
-  // A member that joins learns here that it is an observer.
+  // A newly joined member learns from its first Feed message that it is an observer.
   if (!observing_) StartObserving();
   FeederChoice& choice = observing_->choice;
   if (term < term_) feed.leader = kNobody;
@@ -85,7 +86,7 @@ void Core::Impl::HandleFeed(MemberId from, Term term, Feed feed) {
 
 void Core::Impl::TakeFedEntries(Feed feed) {
   if (feed.prev > log_.commit()) {
-    // Something was lost. All that follows it shows the same gap; only the first message counts.
+    // A message was lost, so the feed restarts in a new epoch. Gaps in messages of an older epoch are ignored.
     if (feed.epoch == observing_->epoch) RestartFeed();
     return;
   }
@@ -101,7 +102,7 @@ void Core::Impl::TakeFedEntries(Feed feed) {
   }
 }
 
-// From whichever member: an earlier feeder's snapshot is as good as the present one's.
+// Returns whether this observer will install the snapshot. Any sender is accepted, including a former feeder.
 bool Core::Impl::OfferFedSnapshot(const SnapshotMeta& meta) {
   if (!observing_ || !MayObserve() || is_installing()) return false;
   if (meta.last.term == Term(0) || meta.last.term > term_ || meta.last.index <= log_.commit()) return false;
@@ -111,7 +112,7 @@ bool Core::Impl::OfferFedSnapshot(const SnapshotMeta& meta) {
     return false;
   }
   install_ = Install{.meta = meta, .fed = true};
-  // They would have acknowledged entries that will never be written.
+  // Drops the pending acknowledgements, because their entries will never be written.
   messages_after_append_.clear();
   return true;
 }

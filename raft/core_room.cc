@@ -1,8 +1,7 @@
-// Disks without room. A member whose disk is nearly full says so, and its leader answers whether the group needs it all
-// the same. As long as a majority has room it does not: then nobody waits for that member, and when next to nothing is
-// left on its disk it gets no more entries. It still votes, answers heartbeats and confirms reads. When no majority has
-// room, those without it are needed, and whoever owns the state machine must see to it that only what makes room is
-// proposed. Leadership goes to members with room.
+// Handles full disks. A member reports to the leader when it is low on disk space. If a majority still has space, the
+// leader answers kSpared: nobody waits for the member, and it gets no more entries once its space runs out. It still
+// votes, answers heartbeats and confirms reads. Otherwise the leader answers kNeeded: the quorum depends on the member,
+// so the application must propose only commands that free space. Leadership moves to members with free space.
 
 #include <algorithm>
 
@@ -11,12 +10,15 @@
 namespace keel::raft {
 namespace {
 
-// All in election timeouts.
-constexpr uint64_t kAway = 5;           // Who has room and is away, perhaps to start again, is counted on for so long.
-constexpr uint64_t kYield = 3;          // So long a leader without room looks for a successor before it is needed.
-constexpr uint64_t kYieldPause = 4;     // Between its attempts, each of which holds proposals up.
-constexpr uint64_t kElectionsLeft = 2;  // So long a member without room leaves elections to others.
-constexpr int kSnapshotPause = 30;      // Until a snapshot that may not fit is sent again.
+// All durations below are in election timeouts. An unresponsive member may be restarting, so for kAway it still counts
+// as having free space.
+constexpr uint64_t kAway = 5;
+// A leader with a full disk tries to transfer leadership for this long, then concludes that the quorum depends on it.
+constexpr uint64_t kYield = 3;
+// The pause between attempts to transfer leadership, each of which delays proposals.
+constexpr uint64_t kYieldPause = 4;
+constexpr uint64_t kElectionsLeft = 2;  // A member with a full disk waits this long before it campaigns.
+constexpr int kSnapshotPause = 30;      // The pause before resending a snapshot to a member low on disk space.
 
 }  // namespace
 
@@ -25,9 +27,9 @@ void Core::Impl::SetRoom(Room room) {
   const bool lacked = room_ != Room::kEnough;
   room_ = room;
   if (LeaderRole* const leading = leader_role()) {
-    leading->flush = true;  // Who is needed, and so gets entries, may have changed.
+    leading->flush = true;  // The set of followers that get entries may have changed.
   } else if (leader() != kNobody && !membership().IsObserver(options_.id)) {
-    // Heartbeats are answered with it, too; this one spares everybody the wait.
+    // Sends an extra heartbeat response, so that the leader learns of the change in free space at once.
     SendHeartbeatResponse(leader());
   }
   if (lacked) return;
@@ -43,8 +45,8 @@ bool Core::Impl::MajorityHasRoom(const LeaderRole& leader) const {
 
 Need Core::Impl::NeedOf(const LeaderRole& leader, MemberId id, const Progress& progress) const {
   if (progress.room() == Room::kEnough) return Need::kUnsaid;
-  // To be of use it must catch up: out of a snapshot that would take room for the whole state again, and where next to
-  // nothing is left, out of more than a few entries too.
+  // A voter that is low on space can help the quorum only if it can catch up from the log, because a snapshot needs
+  // extra space. If its disk is full, the missing entries must also be in the leader's cache.
   const Index first = progress.room() == Room::kNone ? log_.cached_first() : log_.base().index + 1;
   const bool is_of_use = membership().IsVoter(id) && progress.next() >= first;
   return is_of_use && !MajorityHasRoom(leader) ? Need::kNeeded : Need::kSpared;
@@ -52,7 +54,7 @@ Need Core::Impl::NeedOf(const LeaderRole& leader, MemberId id, const Progress& p
 
 bool Core::Impl::IsSpared(const LeaderRole& leader, const Progress& progress) const {
   if (!IsAway(progress) && progress.room() == Room::kEnough) return false;
-  // Nothing is taken for granted of who has yet to be heard by this leader.
+  // A follower counts as having free space only after it has reported that to this leader.
   return leader.tracker.IsSoOfQuorum(room_ == Room::kEnough, [this](const Progress& other) {
     return other.said_room == Room::kEnough && !IsAway(other);
   });
@@ -63,13 +65,14 @@ bool Core::Impl::IsAway(const Progress& progress) const {
 }
 
 bool Core::Impl::GetsEntries(const LeaderRole& leader, MemberId id, const Progress& progress) const {
-  // What was proposed at that member waits there for its entry. It takes a moment until nobody asks that member any
-  // more.
+  // A follower still gets entries for half an election timeout after its disk fills, so that the requests proposed
+  // through it can finish.
   const bool is_new = 2 * (ticks_ - progress.room_since) < election_ticks();
   return progress.room() != Room::kNone || is_new || NeedOf(leader, id, progress) == Need::kNeeded;
 }
 
-// The receiver knows best whether it fits. A state that has become smaller may, and brings the member back.
+// Returns the ticks to wait before resending a snapshot. The wait is longer if the follower is low on disk space. The
+// leader still retries, because it cannot tell whether the snapshot will fit.
 int Core::Impl::SnapshotPause(const Progress& progress) const {
   return options_.election_ticks * (progress.room() == Room::kEnough ? 1 : kSnapshotPause);
 }
@@ -85,7 +88,8 @@ Need Core::Impl::OwnNeed() const {
   const auto* const follower = std::get_if<FollowerRole>(&role_);
   if (follower == nullptr || follower->leader == kNobody) return Need::kUnsaid;
   if (follower->need != Need::kUnsaid) return follower->need;
-  // A leader that says nothing for so long knows nothing of room: it sends everything, and counts on everybody.
+  // A leader that does not track disk space never says whether the quorum needs this member. After an election timeout
+  // without an answer, this member assumes that it is needed.
   const bool is_silent = ticks_ - std::max(follower->since, lacks_room_since_) >= election_ticks();
   return is_silent ? Need::kNeeded : Need::kUnsaid;
 }
@@ -98,7 +102,7 @@ void Core::Impl::NoteRoom(LeaderRole& leader, MemberId from, Progress& progress,
   progress.room_since = ticks_;
   progress.EndPause();
   leader.flush = true;
-  SendHeartbeat(leader, from, progress);  // It waits to hear whether it is needed.
+  SendHeartbeat(leader, from, progress);  // Tells the follower at once whether the quorum needs it.
 }
 
 bool Core::Impl::LeavesElectionToOthers() const {
@@ -108,7 +112,7 @@ bool Core::Impl::LeavesElectionToOthers() const {
 
 void Core::Impl::HandOverForRoom(LeaderRole& leader) {
   if (ticks_ < leader.yield_at) return;
-  // Who has nothing of this term yet would take long to catch up.
+  // Picks a successor that has an entry of this term. Any other follower would take too long to catch up.
   const MemberId successor = Successor(leader, leader.term_start);
   if (successor == kNobody || leader.tracker.Find(successor)->said_room != Room::kEnough) return;
   leader.yield_at = ticks_ + kYieldPause * election_ticks();

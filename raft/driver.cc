@@ -11,13 +11,13 @@
 namespace keel::raft {
 namespace {
 
-// Proposals given to the core in one call; what has gathered beyond it follows at once.
+// One call of Core::Propose() gets at most this many bytes, or a single larger proposal.
 constexpr size_t kProposeBytesMax = 4u << 20;
 
-// Between two looks at how far the log may be truncated, when applying is quick.
+// Under load, the driver checks whether to truncate the log after this many applied entries.
 constexpr uint64_t kTruncationCheckEntries = 1000;
 
-// A turn needs a handful of rounds; this many mean a livelock in the core.
+// Settle() normally needs a few iterations. Reaching this many means that the core is in a livelock.
 constexpr int kSettleRoundsMax = 100000;
 
 template <typename... Handlers>
@@ -102,7 +102,8 @@ void Driver::Stop(Inbox* inbox) {
 void Driver::TakeInbox(Inbox* inbox, absl::Time now) {
   outstanding_appends_ -= inbox->appends_done;
   if (inbox->appended) core_->OnAppended(*inbox->appended);
-  // Before the events: a membership change is refused until the core knows that the previous change is applied.
+  // Reports the applied index before handling events, because the core refuses a membership change until it knows that
+  // the previous change is applied.
   if (inbox->applied > Index(0)) {
     core_->OnApplied(inbox->applied);
     if (inbox->applied >= truncation_checked_ + kTruncationCheckEntries) MaybeTruncate();
@@ -121,7 +122,7 @@ void Driver::TakeEvent(Event& event, absl::Time now) {
   const Overloaded handlers{
       [&](Fetched& fetched) { core_->OnFetched(fetched.follower, std::move(fetched.entries)); },
       [&](Unreachable& unreachable) { core_->OnUnreachable(unreachable.peer); },
-      [](Reachable&) {},  // Settle() sends what has waited for the connection.
+      [](Reachable&) {},  // Nothing to do: Settle() sends the requests that waited for the connection.
       [&](PeerDied& died) { core_->OnPeerDied(died.peer); },
       [&](RoomChanged& changed) { core_->SetRoom(changed.room); },
       [&](MembershipRequest& request) {
@@ -139,7 +140,7 @@ void Driver::TakeEvent(Event& event, absl::Time now) {
         truncation_.OnSnapshotSent(sent.follower, sent.status, sent.last);
         core_->OnSnapshotSent(sent.follower, sent.status, sent.last);
       },
-      // The switch to a snapshot: first the state machine, then the log, then the core.
+      // The next three events install a snapshot: first in the state machine, then the log, then the core.
       [&](SnapshotOffer& offer) { offer.decided(core_->OfferSnapshot(offer.from, offer.term, offer.meta)); },
       [&](StateInstalled& installed) { env_.host->QueueLogJob(LogReset{std::move(installed.meta)}); },
       [&](Installed& installed) {
@@ -192,7 +193,7 @@ void Driver::Settle(absl::Time now) {
   }
 }
 
-// In the order of ready.h.
+// Executes the parts of a Ready in the order that ready.h prescribes.
 void Driver::Execute(Ready ready) {
   if (ready.append) {
     for (const Entry& entry : ready.append->entries) {
@@ -223,8 +224,8 @@ void Driver::Execute(Ready ready) {
   if (!ready.feeds.empty()) env_.transport->Send(std::move(ready.feeds));
 }
 
-// A new leader is often heard before it can be dialled. A request forwarded then would be lost, and the caller would
-// wait until its deadline.
+// Returns whether requests can be sent to the leader now. This member often hears from a new leader before it has
+// connected to that leader, and a request forwarded without a connection would be lost.
 bool Driver::ReachesLeader() const {
   return status_.leader == status_.id || (status_.leader != kNobody && env_.transport->Reaches(status_.leader));
 }
@@ -239,21 +240,21 @@ void Driver::ProposeWaiting() {
       payloads.push_back(proposal.payload);
     }
     const size_t count = payloads.size();
-    // No leader after all, or no room: the proposals stay until a later turn or their deadline.
+    // If the core has no leader or is at its limit, the proposals wait for a later turn or for their deadline.
     if (!core_->Propose(std::move(payloads)).ok()) return;
     proposal_bytes_ -= bytes;
     proposals_.erase(proposals_.begin(), proposals_.begin() + static_cast<std::ptrdiff_t>(count));
   }
 }
 
-// Ends the transfers whose outcome is known.
+// Answers the leadership transfers whose outcome is known.
 void Driver::FinishTransfers() {
   std::erase_if(transfers_, [&](TransferRequest& transfer) {
     if (status_.leader == transfer.target) {
       transfer.done(absl::OkStatus());
       return true;
     }
-    // While no leader is known, the target may still win.
+    // Keeps waiting during the transfer, and while no leader is known, because the target may still win.
     if (status_.transfer_target == transfer.target || status_.leader == kNobody) return false;
     transfer.done(absl::UnavailableError("leadership was not handed over"));
     return true;
@@ -297,7 +298,8 @@ void Driver::MaybeTruncate() {
   core_->CopyStatus(&status_);
   truncation_checked_ = status_.applied;
   if (truncating_) return;
-  // An observer counts only while it catches up after a snapshot, which would otherwise be followed by the next.
+  // Chooses how far to truncate the log. Entries are kept for an observer only while it catches up after a snapshot, so
+  // that it does not need another snapshot.
   core_->CopyFollowers(&receivers_);
   for (const FollowerStatus& observer : core_->fed_observers()) receivers_.push_back(observer);
   const std::optional<Index> through =

@@ -3,10 +3,10 @@
 // The one place that executes a Ready. The driver decides the order of sends, appends, applies and installs, holds
 // proposals, reads and transfers until they can go on or expire, and chooses when to truncate the log.
 //
-// It has no threads, clock or locks: a turn takes an Inbox and the time, and hands jobs (jobs.h) to its Host. The
-// results of the jobs come back in a later Inbox.
+// The driver has no threads, clock or locks. Each turn (one pass of the Raft loop) takes an Inbox and the time, and
+// hands jobs (jobs.h) to the Host. The results of the jobs come back in a later Inbox.
 //
-// Thread-compatible. Not reentrant: the host must queue whatever one of its calls leads to.
+// Thread-compatible. Not reentrant: a Host method must queue its results instead of calling the driver.
 
 #include <deque>
 #include <memory>
@@ -30,20 +30,20 @@ inline absl::Status Stopping() { return absl::UnavailableError("the member is st
 
 class Driver {
  public:
-  // No method may block. Jobs of one kind run in the order of the calls.
+  // Runs the driver's jobs. No method may block. Jobs of one kind must run in the order in which they were queued.
   class Host {
    public:
     virtual ~Host() = default;
     virtual void QueueLogJob(LogJob job) = 0;
     virtual void QueueApplyJob(ApplyJob job) = 0;
     virtual void QueueFetch(const FetchWork& work) = 0;
-    // The core's status, before any message, job or callback that follows from it.
+    // Reports the core's new status before the driver issues any message, job or callback that results from the change.
     virtual void OnStatus(const CoreStatus& /*status*/) {}
-    // Core::Step has refused a message. kDataLoss: the member must end.
+    // Called when Core::Step refuses a message. On kDataLoss the member must stop.
     virtual void OnRefused(const absl::Status& /*why*/) {}
   };
 
-  // All outlive the driver, which calls only methods that do not block.
+  // These objects must outlive the driver, which calls only their non-blocking methods.
   struct Environment {
     Host* host = nullptr;
     Transport* transport = nullptr;
@@ -53,22 +53,22 @@ class Driver {
   };
 
   Driver(const NodeOptions& options, InitialState initial, const Environment& environment);
-  // An independent copy. REQUIRES: no read or transfer waits in `other`, because callbacks cannot be copied.
+  // Makes an independent copy. REQUIRES: no read or transfer waits in `other`, because callbacks cannot be copied.
   Driver(const Driver& other, const Environment& environment);
 
-  // The first turn. The only voter of a group elects itself.
+  // Runs the first pass of the Raft loop. If this member is the only voter, it elects itself here.
   void Start(absl::Time now);
-  // Takes everything out of `inbox`. `tick`: one NodeOptions::tick has passed.
+  // Runs one pass of the Raft loop, and empties `inbox`. `tick` says that one NodeOptions::tick has passed.
   void Turn(Inbox* inbox, absl::Time now, bool tick);
-  // A turn whose input goes straight to the core, for scripts and searches that force an election or inject a message.
+  // Like Turn(), but calls `input` directly on the core. Tests use this to force an election or inject a message.
   void Inject(absl::FunctionRef<void(Core&)> input, absl::Time now);
-  // The turn of a member that has failed: requests are refused, reads only expire, and no job is handed out.
+  // Replaces Turn() once the member has failed. Refuses requests, lets reads expire, and starts no job.
   void TurnAfterFailure(Inbox* inbox, absl::Time now, bool tick);
-  // The last turn: every request and every read without a read index gets Stopping().
+  // Fails all waiting requests with Stopping(), except reads that have their read index. This must be the last call.
   void Stop(Inbox* inbox);
 
   const Core& core() const { return *core_; }
-  // As of the end of the last turn.
+  // Returns the core's status as of the end of the last Turn().
   const CoreStatus& status() const { return status_; }
   size_t waiting_proposals() const { return proposals_.size(); }
   size_t waiting_proposal_bytes() const { return proposal_bytes_; }
@@ -87,7 +87,7 @@ class Driver {
   void TakeEvent(Event& event, absl::Time now);
   void Step(Message message);
   void Expire(absl::Time now);
-  // Gives the core what waits and executes what the core wants, until the core wants nothing.
+  // Passes waiting requests to the core, and executes each Ready until the core produces no more.
   void Settle(absl::Time now);
   void Execute(Ready ready);
   bool ReachesLeader() const;
@@ -100,19 +100,19 @@ class Driver {
   const Environment env_;
   const std::unique_ptr<Core> core_;
   CoreStatus status_;
-  Leadership announced_;  // To the state machine.
+  Leadership announced_;  // The leadership last reported to the state machine.
   MemberId logged_feeder_ = kNobody;
   MemberId logged_loop_ = kNobody;
   TruncationPolicy truncation_;
   ReadBatcher reads_;
   // The host bounds these two queues by refusing new requests.
-  std::deque<PendingProposal> proposals_;  // Waiting for a leader or for room.
+  std::deque<PendingProposal> proposals_;  // These wait for a leader, or until the core accepts more.
   std::vector<TransferRequest> transfers_;
   size_t proposal_bytes_ = 0;
   size_t outstanding_appends_ = 0;  // LogAppend jobs that have not completed.
   bool truncating_ = false;
   Index truncation_checked_;
-  std::vector<FollowerStatus> receivers_;  // Of MaybeTruncate(), kept for its memory.
+  std::vector<FollowerStatus> receivers_;  // A buffer that MaybeTruncate() reuses.
 };
 
 }  // namespace keel::raft

@@ -5,10 +5,10 @@
 namespace keel::raft {
 namespace {
 
-// An observer counts its epochs up from a random number. One that is just below the current one is from a late message;
-// any other is from a new process.
+// An observer increments its epoch whenever it restarts the feed. A request up to this many epochs old is ignored as
+// stale. A larger gap means that the observer's process has restarted and picked a new random epoch.
 constexpr uint64_t kLateEpochs = 1024;
-// A restart shrinks no window below so many messages.
+// Restarting a feed never shrinks its in-flight window below this many messages.
 constexpr size_t kRestartFlightsMin = 16;
 
 }  // namespace

@@ -1,8 +1,8 @@
 #pragma once
 
-// What a feeder knows of the observers that it feeds. Only committed entries travel, so logs never part and an index is
-// all that both sides need. The observer notices a loss, because every message names the last index sent before it, and
-// restarts the feed with a new epoch.
+// A feeder's state for each observer. Only committed entries are sent, so the logs never diverge and an index
+// identifies a position. Every message names the last index sent before it. An observer that has not reached that index
+// has missed a message, and restarts the feed with a new epoch.
 
 #include <cstddef>
 #include <cstdint>
@@ -15,15 +15,15 @@
 
 namespace keel::raft {
 
-// The feed to one observer, bounded by messages and bytes in flight. A restart halves the number of messages, and each
-// acknowledged message adds one: a link that loses or reorders messages would otherwise carry the whole window again
-// for every few entries that arrive in order.
+// Limits the messages and bytes in flight to one observer. Restarting the feed halves the message limit, and each
+// acknowledged message raises it by one. Otherwise a link that loses or reorders messages would resend the whole window
+// for every few entries delivered.
 class FeedWindow {
  public:
-  // Takes a request of kind kEntries or kPause, unless a later one has overtaken it.
+  // Handles a request of kind kEntries or kPause. Ignores stale requests that arrive out of order.
   void OnRequest(const FeedRequest& request, uint64_t now);
   void OnSent(Index last, size_t bytes);
-  // A snapshot has brought the observer to `last`.
+  // Continues the feed after `last`, which the observer has reached through a snapshot.
   void SkipTo(Index last);
   void PauseUntil(uint64_t tick) { paused_until_ = tick; }
 
@@ -52,17 +52,17 @@ class FeedWindow {
   uint64_t paused_until_ = 0;
   std::deque<Flight> flights_;
   size_t flight_bytes_ = 0;
-  size_t flights_max_ = SIZE_MAX;  // Besides the options' limit.
+  size_t flights_max_ = SIZE_MAX;  // The adaptive limit on messages in flight. The configured limit applies too.
 };
 
-// A member's part as a feeder, in whatever role.
+// A member's state as a feeder, which is independent of its Raft role.
 struct Feeding {
   std::map<MemberId, FeedWindow> windows;
-  // As of the last flush.
+  // These fields hold the core's values as of the last FlushFeeds().
   Term term;
   MemberId leader = kNobody;
   Index commit;
-  // For the next flush.
+  // These fields say what the next flush must send.
   bool flush = false;
   bool heartbeats_due = false;
   bool offers_due = false;

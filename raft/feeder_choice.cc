@@ -6,7 +6,8 @@
 namespace keel::raft {
 namespace {
 
-// Costs, in microseconds of round trip. Each class from kLeaderCost up outweighs everything below it.
+// The candidate with the lowest total cost becomes the feeder. Costs are in microseconds of round-trip time.
+// kLeaderCost, kPreferenceCost and kAvoidedCost each exceed the sum of all smaller costs.
 constexpr uint64_t kHopCost = 5'000;
 constexpr uint64_t kUnmeasuredCost = 50'000;
 constexpr uint64_t kRoundTripMax = 10'000'000;
@@ -15,16 +16,16 @@ constexpr uint64_t kPreferenceCost = 10 * kLeaderCost;
 constexpr int kPreferencesMax = 100;
 constexpr uint64_t kAvoidedCost = 2 * kPreferenceCost * kPreferencesMax;
 
-// A longer chain of observers is taken for a loop.
+// A chain of observers longer than this is treated as a loop.
 constexpr size_t kHopsMax = 32;
 
-// In election timeouts.
+// These durations are in election timeouts.
 constexpr uint64_t kOfferLasts = 2;
 constexpr uint64_t kAvoidSilent = 10;
 constexpr uint64_t kAvoidLoopMax = 8;
 constexpr uint64_t kForget = 20;
 
-// The first choice waits so many ticks for the offers of the other members.
+// An observer collects offers for this many ticks before it chooses its first feeder.
 constexpr uint64_t kFirstChoiceTicks = 3;
 
 }  // namespace
@@ -76,7 +77,8 @@ void FeederChoice::Choose(uint64_t now, Index commit) {
   fed_at_ = now;
 }
 
-// A new observer begins with a snapshot, which should not come from the member that merely spoke first.
+// Returns whether to delay the first choice of a feeder. A new observer begins with a snapshot, which should come from
+// the best member and not from the first to answer.
 bool FeederChoice::WaitsForBetterOffers(MemberId best, uint64_t now) const {
   if (HintOf(best).preference == 1) return false;
   const bool has_preference = std::ranges::any_of(hints_, [](const FeederHint& hint) { return hint.preference != 0; });
@@ -87,7 +89,8 @@ const char* FeederChoice::WhyLeave(MemberId best, uint64_t now, Index commit) {
   Candidate& current = candidates_.at(feeder_);
   if (current.state == State::kDied) return "its process has ended";
   if (current.state == State::kLoops) {
-    // All members of the loop leave it at once. They must not return at once, too.
+    // Avoids this feeder for a random time. All observers in the loop switch feeders together, and with equal delays
+    // they could form the same loop again.
     current.avoided_until = now + timeout_ + random_.Below(kAvoidLoopMax * timeout_);
     return "it is fed through this observer";
   }
@@ -95,12 +98,13 @@ const char* FeederChoice::WhyLeave(MemberId best, uint64_t now, Index commit) {
   if (now - fed_at_ >= timeout_) {
     if (current.state == State::kNoLeader) return "it hears no leader, or takes no entries";
     if (current.state == State::kLags) return "it lags behind the other members";
-    // Its offers may arrive although this observer's requests do not.
+    // Avoids the unresponsive feeder for a while. In a one-way partition its offers still arrive, so it would otherwise
+    // be chosen again.
     current.avoided_until = now + kAvoidSilent * timeout_;
     return "it does not answer";
   }
   if (current.state != State::kAble || commit < std::min(due_, current.commit) || commit == Index(0)) return nullptr;
-  // Round trips vary, and a change must be worth it.
+  // Switches only to a feeder that is better by a margin, because round-trip times vary.
   const uint64_t cost = Cost(best, candidates_.at(best), now);
   const uint64_t margin = kHopCost + cost % kLeaderCost / 4;
   return cost + margin < Cost(feeder_, current, /*now=*/UINT64_MAX) ? "a better feeder is available" : nullptr;
@@ -112,7 +116,7 @@ MemberId FeederChoice::Best(uint64_t now) const {
   for (const auto& [id, candidate] : candidates_) {
     if (id == feeder_ || candidate.state != State::kAble || now - candidate.heard_at > kOfferLasts * timeout_) continue;
     if (candidate.hops > 0 && id > self_ && HintOf(id).preference == 0) continue;
-    // Among members that are about equally near, different observers choose differently.
+    // Breaks near-ties by a hash of both ids, so that observers spread over the members.
     const std::tuple rank(Cost(id, candidate, now) / kHopCost, Random(self_.value() ^ id.value()).Next());
     if (best != kNobody && rank >= least) continue;
     best = id;
@@ -122,7 +126,7 @@ MemberId FeederChoice::Best(uint64_t now) const {
 }
 
 uint64_t FeederChoice::Cost(MemberId id, const Candidate& candidate, uint64_t now) const {
-  // Of those that have failed, the one that failed first is tried first.
+  // Feeders that have failed are retried in the order of their failures.
   if (now < candidate.avoided_until) return kAvoidedCost + (candidate.avoided_until - now) * kHopCost;
   const FeederHint hint = HintOf(id);
   if (hint.preference > 0) return kPreferenceCost * static_cast<uint64_t>(std::min(hint.preference, kPreferencesMax));

@@ -1,12 +1,12 @@
 #pragma once
 
-// Which member feeds this observer. Pure; time is in ticks.
+// Chooses this observer's feeder, the member that sends it committed entries. Does no I/O; time is in ticks.
 //
-// A member can feed when it hears a leader, has what any member said was committed an election timeout ago, and is not
-// itself fed through this observer. Of those that can, the operator's choices come first, in their order; then the
-// nearest, where every observer on the way counts as distance; the leader comes last. A feeder is left when it has been
-// unable to feed for an election timeout and another is able, and for a clearly better one once this observer has
-// caught up.
+// A member is eligible if it is in contact with a leader, lags by at most about an election timeout, and does not get
+// its own entries through this observer. Configured feeders rank first, in their order. The others rank by round-trip
+// time, plus a penalty for each observer that relays the entries. The leader ranks last. The observer switches to
+// another eligible member if its feeder has not worked for an election timeout. Once caught up, it also switches to a
+// clearly better one.
 
 #include <cstdint>
 #include <map>
@@ -26,21 +26,21 @@ class FeederChoice {
       : self_(self), timeout_(election_ticks), random_(seed) {}
 
   void SetHints(std::vector<FeederHint> hints) { hints_ = std::move(hints); }
-  // `feed.leader` is kNobody when its term is past. False: the sender is fed through this observer, and nothing that it
-  // says counts.
+  // Records a Feed message from `from`. The caller sets `feed.leader` to kNobody if the message's term is stale.
+  // Returns false if the message must be ignored because the sender replicates from this observer.
   bool Note(MemberId from, const Feed& feed, uint64_t now);
   void NoteDied(MemberId peer);
   void Tick(uint64_t now);
-  // `commit` is this observer's.
+  // Picks a feeder, or keeps the current one. `commit` is this observer's commit index.
   void Choose(uint64_t now, Index commit);
 
   MemberId feeder() const { return feeder_; }
-  // Why the last feeder was left.
+  // Returns why this observer left its previous feeder.
   const char* reason() const { return reason_; }
-  // One of the operator's choices that is fed through this observer.
+  // Returns a configured feeder that is unusable because it replicates from this observer, or kNobody.
   MemberId loop() const { return loop_; }
   const std::vector<FeederHint>& hints() const { return hints_; }
-  // Some other member than the feeder can feed.
+  // Returns whether a member other than the current feeder could send entries to this observer.
   bool HasOffer(uint64_t now) const { return Best(now) != kNobody; }
 
   template <typename Sink>
@@ -57,15 +57,15 @@ class FeederChoice {
     Index commit;
     bool leads = false;
     size_t hops = 0;
-    uint64_t avoided_until = 0;  // It has failed as a feeder: until then it comes after all others.
+    uint64_t avoided_until = 0;  // After a failure the candidate ranks last until this tick.
   };
 
   FeederHint HintOf(MemberId id) const;
-  // In microseconds; the lower the better.
+  // Returns the candidate's ranking cost, expressed in microseconds of round-trip time. The lowest cost wins.
   uint64_t Cost(MemberId id, const Candidate& candidate, uint64_t now) const;
   MemberId Best(uint64_t now) const;
   bool WaitsForBetterOffers(MemberId best, uint64_t now) const;
-  // nullptr: the feeder stays.
+  // Returns the reason to leave the current feeder, or null to keep it.
   const char* WhyLeave(MemberId best, uint64_t now, Index commit);
 
   MemberId self_;
@@ -75,12 +75,12 @@ class FeederChoice {
   std::map<MemberId, Candidate> candidates_;
 
   MemberId feeder_ = kNobody;
-  uint64_t fed_at_ = 0;  // The feeder was chosen, or was last seen to feed and to be able to.
+  uint64_t fed_at_ = 0;  // The tick at which the feeder was chosen or was last seen working.
   const char* reason_ = "";
   MemberId loop_ = kNobody;
   std::optional<uint64_t> first_offer_at_;
 
-  // The highest commit index heard of in this period of one election timeout, in the last, and in the one before.
+  // These hold the highest commit index reported in the current election-timeout period and in the two before it.
   Index newest_;
   Index recent_;
   Index due_;

@@ -27,7 +27,7 @@ struct PendingRead {
   ReadDone done;
 };
 
-// The rare inputs of the driver.
+// The following structs are the infrequent events that the driver receives in Inbox::events.
 struct Fetched {
   MemberId follower;
   std::vector<Entry> entries;
@@ -53,7 +53,7 @@ struct SnapshotOffer {
 struct StateInstalled {
   SnapshotMeta meta;
 };
-// The log has been reset, too.
+// The state machine has switched to a snapshot, and the log has been reset.
 struct Installed {
   SnapshotMeta meta;
 };
@@ -80,16 +80,16 @@ struct TransferRequest {
 using Event = std::variant<Fetched, Unreachable, Reachable, SnapshotSent, SnapshotOffer, StateInstalled, Installed,
                            LogTruncated, PeerDied, RoomChanged, MembershipRequest, TransferRequest>;
 
-// Everything that has come in for the driver since its last turn. Order is kept within a kind, which is all that
-// Raft asks for.
+// Holds the input that arrived since the last Driver::Turn(). Order is kept only within each kind of input, which is
+// enough for Raft.
 struct Inbox {
   std::vector<Message> messages;
   std::vector<PendingProposal> proposals;
   std::vector<PendingRead> reads;
   std::vector<Event> events;
-  size_t appends_done = 0;               // LogAppend jobs that have completed.
-  std::optional<AppendTicket> appended;  // The newest durable append; covers all before it.
-  Index applied;                         // 0: no news.
+  size_t appends_done = 0;               // The number of LogAppend jobs that have completed.
+  std::optional<AppendTicket> appended;  // The newest durable append. All earlier ones are durable too.
+  Index applied;                         // Zero if the applied index has not changed.
 
   void Clear() {
     messages.clear();
@@ -101,7 +101,7 @@ struct Inbox {
     applied = Index(0);
   }
 
-  // Cheaper than std::swap, which moves the whole three times.
+  // Swaps field by field, which is cheaper than the three moves of std::swap.
   void Swap(Inbox& other) {
     messages.swap(other.messages);
     proposals.swap(other.proposals);
@@ -113,11 +113,11 @@ struct Inbox {
   }
 };
 
-// Holds reads that have their read index until the state machine has applied that index.
+// Holds each read until the state machine has applied the log up to its read index.
 class ReadWaiters {
  public:
   virtual ~ReadWaiters() = default;
-  // Answers at once the reads that need not wait.
+  // Holds `reads` until `index` is applied, or answers them at once if it already is.
   virtual void Add(Index index, std::vector<PendingRead> reads) = 0;
   // Answers the reads past their deadline with kDeadlineExceeded.
   virtual void Expire(absl::Time now) = 0;

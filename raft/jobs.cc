@@ -10,7 +10,7 @@
 namespace keel::raft {
 namespace {
 
-// One write; the rest of the queue goes into the next.
+// Queued appends are merged into one write up to this many bytes.
 constexpr size_t kWriteBytesMax = 4u << 20;
 
 template <typename... Words>
@@ -18,7 +18,7 @@ absl::Status WithContext(const absl::Status& status, const Words&... what) {
   return status.ok() ? status : absl::Status(status.code(), absl::StrCat(what..., ": ", status.message()));
 }
 
-// Entries for one StateMachine::Apply.
+// Collects the entries for one call of StateMachine::Apply.
 class ApplyGroup {
  public:
   explicit ApplyGroup(const ApplyLimits& limits) : limits_(limits) {}
@@ -71,14 +71,14 @@ void MergeInto(StableBatch* batch, StableBatch later) {
   }
   const Index first = later.entries.front().id.index;
   while (!batch->entries.empty() && batch->entries.back().id.index >= first) batch->entries.pop_back();
-  // When nothing is left of them, `first` may lie before them all, and replaces that much of the log itself.
+  // Appends the new entries. If they start below the batch's first index, they will overwrite entries on disk.
   batch->entries.insert(batch->entries.end(), std::make_move_iterator(later.entries.begin()),
                         std::make_move_iterator(later.entries.end()));
 }
 
 void KeepNewestAcks(std::vector<Message>* messages) {
   if (messages->size() < 2) return;
-  std::vector<const Message*> newest;  // One per member and term; there are few.
+  std::vector<const Message*> newest;  // The newest acknowledgement for each member and term.
   std::vector<bool> covered(messages->size(), false);
   for (size_t i = messages->size(); i-- > 0;) {
     const Message& message = (*messages)[i];
@@ -151,7 +151,7 @@ absl::StatusOr<ApplyProgress> RunApplyJobs(std::span<ApplyJob> jobs, const Apply
 
 absl::StatusOr<Fetched> RunFetch(const FetchWork& work, const StableStore& store) {
   absl::StatusOr<std::vector<Entry>> entries = store.Read(work.first, work.last, work.bytes_max);
-  if (absl::IsNotFound(entries.status())) return Fetched{work.follower, {}};  // Truncated meanwhile.
+  if (absl::IsNotFound(entries.status())) return Fetched{work.follower, {}};  // The log was truncated meanwhile.
   KEEL_RETURN_IF_ERROR(WithContext(entries.status(), "cannot read the Raft log"));
   return Fetched{work.follower, *std::move(entries)};
 }

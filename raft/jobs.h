@@ -18,7 +18,8 @@
 namespace keel::raft {
 
 struct LogAppend {
-  std::optional<AppendTicket> ticket;  // Unset: only messages that must not overtake the appends before them.
+  // Unset for a job that only holds messages back until earlier appends are durable.
+  std::optional<AppendTicket> ticket;
   StableBatch batch;
   std::vector<Message> after;
 };
@@ -31,19 +32,19 @@ struct LogReset {
 using LogJob = std::variant<LogAppend, LogTruncate, LogReset>;
 
 struct LogResult {
-  size_t jobs = 0;                     // How many have completed.
-  std::vector<Message> messages;       // May be sent now.
-  std::optional<AppendTicket> ticket;  // For Inbox::appended.
-  std::optional<Event> event;          // For Inbox::events. Unset: the jobs were appends.
+  size_t jobs = 0;                     // The number of completed jobs.
+  std::vector<Message> messages;       // These messages may be sent now.
+  std::optional<AppendTicket> ticket;  // Identifies the newest durable append, for Inbox::appended.
+  std::optional<Event> event;          // The result of a truncation or reset, for Inbox::events.
 };
 
-// Runs the first job; appends at the front share one write and one sync. REQUIRES: !jobs.empty().
+// Runs the first job. Consecutive appends at the front share one write and one sync. REQUIRES: !jobs.empty().
 absl::StatusOr<LogResult> RunLogJobs(std::span<LogJob> jobs, StableStore* store);
 
 // Appends `later` to `batch`. Entries that `later` replaces are never written.
 void MergeInto(StableBatch* batch, StableBatch later);
 
-// Removes acknowledgements that a later one in `messages`, to the same member in the same term, covers.
+// Removes each acknowledgement that is implied by a later one to the same member in the same term.
 void KeepNewestAcks(std::vector<Message>* messages);
 
 // Entries to execute, or a snapshot to install.
@@ -55,16 +56,16 @@ struct ApplyLimits {
 };
 
 struct ApplyProgress {
-  size_t jobs = 0;             // How many have completed. The next job may have been shortened.
-  Index applied;               // Where the state machine stands now.
-  std::optional<Event> event;  // For Inbox::events. Unset: `applied` is for Inbox::applied.
+  size_t jobs = 0;             // The number of completed jobs. The next job may be partly done.
+  Index applied;               // The state machine's new applied index.
+  std::optional<Event> event;  // Set after a snapshot install. The caller then reports it instead of `applied`.
 };
 
-// Installs the snapshot at the front, or executes one group of entries. REQUIRES: !jobs.empty().
+// Installs a snapshot if that is the first job, and otherwise applies one batch of entries. REQUIRES: !jobs.empty().
 absl::StatusOr<ApplyProgress> RunApplyJobs(std::span<ApplyJob> jobs, const ApplyLimits& limits,
                                            const StableStore& store, StateMachine* state_machine);
 
-// Reads entries that have left memory, for a follower.
+// Reads from disk the entries that a follower needs and that are no longer cached.
 absl::StatusOr<Fetched> RunFetch(const FetchWork& work, const StableStore& store);
 
 }  // namespace keel::raft

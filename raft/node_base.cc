@@ -10,7 +10,7 @@
 namespace keel::raft {
 namespace {
 
-// Membership changes and transfers that may wait.
+// At most this many membership changes and leadership transfers may be pending.
 constexpr size_t kRequestsMax = 1024;
 
 void RaiseTo(std::atomic<uint64_t>* published, Index index) {
@@ -53,7 +53,7 @@ void NodeBase::PushRequest(Request request) {
 
 absl::Status NodeBase::Propose(Payload payload, absl::Time deadline) {
   if (failure_.failed()) return Stopping();
-  // Two reads that do not belong together may come out negative; then nothing lags.
+  // `applied` and `commit` are loaded separately, so `applied` can be the larger. That counts as no lag.
   const uint64_t applied = this->applied().value();
   const uint64_t commit = commit_.load(std::memory_order_relaxed);
   if (commit > applied && commit - applied > options_.apply_lag_max) {
@@ -113,7 +113,7 @@ void NodeBase::DeliverFrom(std::span<Message> messages) {
                    {"peer", absl::StrCat(absl::Hex(message.from.value()))},
                    {"commands", refused}});
   }
-  // Full: dropped, as a network might.
+  // A full mailbox drops messages, as a network might.
   mailbox_.MoveMessages(messages);
 }
 
@@ -124,12 +124,12 @@ void NodeBase::OfferSnapshot(MemberId from, Term term, const SnapshotMeta& meta,
 }
 
 NodeStatus NodeBase::status() const {
-  // In this order the applied index is never beyond the commit index.
+  // Reads the applied index first, so that it never exceeds the commit index.
   const Index applied = this->applied();
   const Index commit = this->commit();
   std::lock_guard<std::mutex> lock(status_mu_);
   NodeStatus status = status_;
-  // The effects of a turn in progress may be visible before the turn has published its status.
+  // Uses the live indexes if they are newer, because the Raft loop publishes its status only at the end of a pass.
   status.core.applied = std::max(status.core.applied, applied);
   status.core.commit = std::max(status.core.commit, commit);
   return status;
@@ -174,7 +174,7 @@ void NodeBase::Publish(bool ticked) {
   pending_reads_.store(driver_.waiting_reads(), std::memory_order_relaxed);
   std::lock_guard<std::mutex> lock(status_mu_);
   driver_.core().CopyStatus(&status_.core);
-  // The followers as of the last tick are new enough.
+  // The followers' status is copied only once per tick, which is recent enough.
   if (ticked || status_.core.role != Role::kLeader) driver_.core().CopyFollowers(&status_.followers);
   status_.pending_proposals = driver_.waiting_proposals();
   status_.refused_messages = refused_messages_.load(std::memory_order_relaxed);
@@ -199,7 +199,7 @@ void NodeBase::OnRefused(const absl::Status& why) {
 
 size_t NodeBase::ApplyAndReport(std::span<ApplyJob> jobs) {
   if (failure_.failed()) return jobs.size();
-  // No reader may see the state of a snapshot together with an older commit index.
+  // Raises the commit index before installing a snapshot, so that no reader sees the new state with an older index.
   if (const auto* meta = std::get_if<SnapshotMeta>(&jobs.front())) RaiseTo(&commit_, meta->last.index);
   absl::StatusOr<ApplyProgress> progress =
       RunApplyJobs(jobs, {options_.apply_batch_bytes_max, options_.apply_batch_entries_max}, store_, &state_machine_);

@@ -1,8 +1,7 @@
 #pragma once
 
-// All of a Node except scheduling: admission of requests, the mailbox, the driver, the published status, and one step
-// of each worker. A subclass decides when turns and steps run: on threads in a member (node.cc), as events in
-// simulation.
+// Implements all of a Node except scheduling. A subclass decides when the passes of the Raft loop (turns) and the
+// workers' steps run: on threads in a member (node.cc), or as events in simulation.
 
 #include <atomic>
 #include <functional>
@@ -45,19 +44,19 @@ class NodeBase : public Node, protected Driver::Host {
   absl::Duration raft_time() const override { return ticks_.load(std::memory_order_relaxed) * options_.tick; }
 
  protected:
-  // The arguments of Node::Start.
+  // Takes the same arguments as Node::Start.
   NodeBase(const NodeOptions& options, InitialState initial, StableStore* store, Transport* transport,
            StateMachine* state_machine, std::function<void(absl::Status)> on_fatal);
 
-  // Deliver() for a caller that has no vector. Moves from `messages`.
+  // Like Deliver(), but takes a span. Moves from `messages`.
   void DeliverFrom(std::span<Message> messages);
 
-  // The calling thread has put something into the mailbox. A turn must follow.
+  // Called after this thread has posted to the mailbox. The subclass must arrange a call of Turn().
   virtual void OnArrival(ProducerThread producer) = 0;
 
-  // --- Turns: one at a time.
+  // --- Passes of the Raft loop. These calls must not overlap.
   void FirstTurn(absl::Time now);
-  // Empties the mailbox for the next Turn(). Returns the number of messages, proposals and reads.
+  // Moves the mailbox's contents to the next Turn()'s inbox. Returns the number of messages, proposals and reads.
   size_t CollectInputs();
   void Turn(absl::Time now, bool tick);
   // REQUIRES: the mailbox is closed.
@@ -65,11 +64,12 @@ class NodeBase : public Node, protected Driver::Host {
   // Copies the driver's state to where other threads read it.
   void Publish(bool ticked);
 
-  // --- Workers. The step of the log writer is WriteAndReport().
-  // Executes one group of entries or one install. Returns how many jobs are done; after a failure all are dropped.
+  // --- The workers' steps. The log writer's step is WriteAndReport().
+  // Applies one group of entries or installs one snapshot. Returns how many jobs it finished. After a failure it drops
+  // all jobs.
   size_t ApplyAndReport(std::span<ApplyJob> jobs);
   void FetchAndReport(const FetchWork& work);
-  // Whether the job is short enough for the thread that took the turn (StateMachine::IsQuick).
+  // Returns whether the job is short enough to run on the Raft loop's thread (StateMachine::IsQuick).
   bool IsQuick(const ApplyJob& job) const;
 
   void OnStatus(const CoreStatus& status) override;
@@ -82,13 +82,13 @@ class NodeBase : public Node, protected Driver::Host {
   Failure failure_;
   Mailbox mailbox_;
   AppliedWaiters waiters_;
-  Driver driver_;  // Used in turns only.
+  Driver driver_;  // Only the Raft loop uses the driver.
 
  private:
   template <typename Request>
   void PushRequest(Request request);
 
-  Inbox inbox_;  // Empty between turns; kept for its memory.
+  Inbox inbox_;  // Empty between passes of the Raft loop, and kept to reuse its memory.
   std::atomic<uint64_t> applied_;
   std::atomic<uint64_t> term_ = 0;
   std::atomic<uint64_t> leader_ = 0;
@@ -97,7 +97,7 @@ class NodeBase : public Node, protected Driver::Host {
   std::atomic<int64_t> ticks_ = 0;
   std::atomic<size_t> pending_proposals_ = 0;
   std::atomic<size_t> pending_proposal_bytes_ = 0;
-  std::atomic<size_t> pending_reads_ = 0;     // Without a read point yet.
+  std::atomic<size_t> pending_reads_ = 0;     // The reads that have no read index yet.
   std::atomic<size_t> pending_requests_ = 0;  // Membership changes and transfers without an answer.
   std::atomic<uint64_t> refused_messages_ = 0;
   mutable std::mutex status_mu_;

@@ -7,13 +7,13 @@
 
 namespace keel::raft {
 
-// The periods longer than an election timeout in which a member knew no leader or did not run, for example because its
-// process was paused. Pure.
+// Records outages: periods longer than an election timeout in which a member knew no leader or did not run, for example
+// because its process was paused. Does no I/O.
 class Outages {
  public:
   static constexpr size_t kRememberedMax = 64;
 
-  // The default has no outage, ever.
+  // A default-constructed object never reports an outage.
   Outages() = default;
   Outages(absl::Duration election_timeout, absl::Time start) : election_timeout_(election_timeout), led_at_(start) {}
 
@@ -22,7 +22,8 @@ class Outages {
 
   // Whether an outage has begun and not ended.
   bool IsOngoing(absl::Time now) const { return now - led_at_ > election_timeout_; }
-  // How much of the time from `from` to `now` belongs to the latest kRememberedMax outages or to the ongoing one.
+  // Returns the total outage time between `from` and `now`. Only the last kRememberedMax finished outages and the
+  // ongoing one count.
   absl::Duration Since(absl::Time from, absl::Time now) const;
 
  private:

@@ -17,7 +17,7 @@ namespace keel::raft {
 template <typename Job>
 class Worker {
  public:
-  // Works on the front of the jobs and returns how many of them are done.
+  // Processes jobs from the start of the span, and returns how many it finished.
   using Step = std::function<size_t(std::span<Job>)>;
 
   Worker(const char* name, Step step) : step_(std::move(step)) {
@@ -31,7 +31,7 @@ class Worker {
 
   void Push(Job job, DoneBy who = DoneBy::kItsThread) { queue_.Push(std::move(job), who); }
 
-  // Runs the queued jobs on the calling thread, if the worker's thread sleeps.
+  // Runs the queued jobs on the calling thread. Does nothing if the worker's own thread is busy.
   void Help() {
     std::vector<Job> jobs;
     if (!queue_.TryPopAll(&jobs)) return;

@@ -33,7 +33,7 @@ def summarize(cases: Iterable[ElementTree.Element]) -> list[str]:
         reasons = SKIP_REASON.findall(output)
         if case.get("status") == "run":
             passed += 1
-        # ctest also reports a test as skipped when its program is missing or its fixture has failed.
+        # Counts only deliberate skips. ctest also says "skipped" when a program is missing or a fixture has failed.
         elif any(skip.get("message", "").startswith("SKIP_") for skip in case.iter("skipped")):
             reasons = reasons[:1] or ["no reason given"]
         else:

@@ -19,7 +19,7 @@ from tidy_batches import Batch, make_batches
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "keel-lint")
 TIDY = Path(shutil.which("clang-tidy") or "clang-tidy").resolve()
-# At its default depth the analyzer spends seconds on each function, mostly inside libraries.
+# Limits the analyzer's depth. By default it spends seconds on each function, mostly inside libraries.
 ANALYZER = os.environ.get("KEEL_LINT_ANALYZER", "mode=shallow,max-nodes=5000,c++-stdlib-inlining=false")
 EXTRA_FLAGS = ["-Wno-unknown-warning-option", "-Qunused-arguments", "-Xclang", "-analyzer-config", "-Xclang", ANALYZER]
 PLANTED = "int Planted(bool b) { int* p = 0; return b ? *p : 0; }\n"
@@ -45,7 +45,7 @@ def findings_in(batch: Batch, checked: list[str], build: Path) -> str:
                               capture_output=True, text=True, check=False)
         if scan.returncode != 0:
             return f"lint: cannot preprocess the batch of {batch.files[0]}\n{scan.stderr}"
-        inputs = shlex.split(scan.stdout.replace("\\\n", " "))[2:]  # The rule starts with its target and the batch.
+        inputs = shlex.split(scan.stdout.replace("\\\n", " "))[2:]  # Skips the make target and the batch file.
         reported = sorted({os.path.relpath(file) for file in inputs}.intersection(checked))
         settings = ["--quiet", "--warnings-as-errors=*",
                     "--line-filter=" + json.dumps([{"name": file} for file in reported]), "--", *flags]
@@ -57,7 +57,7 @@ def findings_in(batch: Batch, checked: list[str], build: Path) -> str:
                              env=os.environ | {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"})
     if run.returncode != 0:
         return f"{run.stdout}{run.stderr}lint: clang-tidy fails on the batch of {batch.files[0]}\n"
-    if digest == digest_of(settings, inputs):  # A file may have been edited meanwhile.
+    if digest == digest_of(settings, inputs):  # Caches the result only if no file was edited during the run.
         CACHE.mkdir(parents=True, exist_ok=True)
         (CACHE / digest).touch()
     return ""

@@ -1,7 +1,7 @@
 #pragma once
 
-// The bytes in every part of a log segment that has not been written yet. A torn write leaves some of them in place,
-// which damage does not produce; zeroes could come from either. Data on disk depends on the value.
+// Filler is the byte pattern in the unwritten parts of a log segment. A torn write leaves some filler and damage leaves
+// none, so recovery can tell the two apart. Zeroes could come from either. The pattern is part of the disk format.
 
 #include <algorithm>
 #include <cstddef>
@@ -11,7 +11,7 @@
 
 namespace keel::storage {
 
-// The filler repeats this word from the start of a file. No UTF-8 text holds any of its bytes.
+// Unwritten space repeats these four bytes, aligned to the start of the file. None of them occurs in valid UTF-8.
 inline constexpr std::string_view kFillerWord = "\xf5\xc0\xfa\xc1";
 
 // Writes to `out` the `size` bytes of filler that belong at `offset` of a file.
@@ -23,7 +23,7 @@ inline void MakeFiller(uint64_t offset, size_t size, char* out) {
   for (; done < size; done *= 2) std::memcpy(out + done, out, std::min(done, size - done));
 }
 
-// Both REQUIRE that `bytes` begin at a multiple of four in their file.
+// The next two functions require that `bytes` start at a file offset that is a multiple of four.
 inline bool IsAllFiller(std::string_view bytes) {
   return bytes.starts_with(kFillerWord) && bytes.starts_with(bytes.substr(kFillerWord.size()));
 }

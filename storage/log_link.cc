@@ -55,7 +55,7 @@ absl::Status LinkLogDir(const std::string& data_dir, const std::string& wal_dir,
   KEEL_RETURN_IF_ERROR(CreateDirs(wal_dir));
   const std::string link = data_dir + "/log";
   std::error_code error;
-  std::filesystem::remove(link, error);  // It is an empty directory, or a link to one.
+  std::filesystem::remove(link, error);  // Removes the empty directory, or the link to one, that may be in the way.
   if (!error) std::filesystem::create_directory_symlink(ResolvedDir(wal_dir), link, error);
   if (error) return ErrnoStatus(error.value(), absl::StrCat("link ", link, " to --wal-dir"));
   return Disk::Real().SyncDir(data_dir);

@@ -7,8 +7,8 @@
 
 namespace keel::storage {
 
-// Says whether LinkLogDir() would succeed, and changes nothing. `has_run` is false for a new or restored member, which
-// must not take over a log that it finds.
+// Returns OK if LinkLogDir() would succeed, and changes nothing. `has_run` is false for a new or restored member, which
+// must not adopt an existing log.
 absl::Status CheckLogLink(const std::string& data_dir, const std::string& wal_dir, bool has_run);
 
 // Creates `wal_dir` and the link, unless `wal_dir` is empty or linked already. It never moves or deletes a log.

@@ -67,7 +67,8 @@ DiskReserve& MemberDisk::ReserveFor(const std::string& path) const {
 
 bool MemberDisk::IsLow() {
   bool is_low = false;
-  for (DiskReserve* reserve : Reserves()) is_low |= reserve->IsLow();  // Each has to look.
+  // Calls IsLow() on every reserve without stopping early, because the call also updates the reserve.
+  for (DiskReserve* reserve : Reserves()) is_low |= reserve->IsLow();
   return is_low;
 }
 
@@ -81,9 +82,10 @@ void MemberDisk::Keep() {
 }
 
 absl::Status MemberDisk::CheckStart() {
-  // A first start makes the directory.
+  // The directory does not exist before the first start.
   if (!FileSystemOf(parts_[0].dir).has_value()) return parts_[0].reserve->CheckStart(/*write=*/false);
-  // A directory that is no member's gets no file of ours before a bootstrap has looked at it.
+  // Allows a test write only if the directory has a member's identity file. Any other directory must stay untouched
+  // until the bootstrap has examined it.
   const bool is_members = ::access(absl::StrCat(parts_[0].dir, "/", kIdentityName).c_str(), F_OK) == 0;
   for (DiskReserve* reserve : Reserves()) KEEL_RETURN_IF_ERROR(reserve->CheckStart(is_members));
   return absl::OkStatus();
@@ -104,14 +106,14 @@ uint64_t MemberDisk::FreeBytes(const std::string& dir) const { return ReserveFor
 
 bool MemberDisk::MakeRoom(const std::string& path) {
   if (ReserveFor(path).RanOut()) {
-    KEEL_LOG_WARN("a write found no room on the disk, and gets that of the reserve", {{"path", path}});
+    KEEL_LOG_WARN("the disk is full; releasing the reserve file so that a write can finish", {{"path", path}});
     return true;
   }
   absl::MutexLock lock(&mu_);
   const absl::Time now = Clock::Real().Now();
   if (!stopped_ && now - told_at_ > kTellInterval) {
     told_at_ = now;
-    KEEL_LOG_WARN("no room on the disk; this member waits with its writes until there is some", {{"path", path}});
+    KEEL_LOG_WARN("the disk is full; the writes of this member wait until space is freed", {{"path", path}});
   }
   AwaitFor(&mu_, absl::Condition(&stopped_), kPause);
   return !stopped_;

@@ -16,25 +16,25 @@
 
 namespace keel::storage {
 
-// The machine's disk as one member uses it. A write that finds no room gets that of the member's reserve, then waits
-// until somebody frees some, so a full disk or a used-up quota ends no member.
+// The disk as one member uses it. A write that finds no free space first releases the reserve (space that the member
+// has set aside), and then waits until space is freed. So a full disk or an exhausted quota does not stop the member.
 //
 // The data directory, the log and the state may be on file systems of their own; each of those has a reserve.
 //
 // Thread-safe.
 class MemberDisk final : public Disk {
  public:
-  // Of the member whose data directory is `data_dir`, which need not exist yet.
+  // `data_dir` is the member's data directory, which need not exist yet.
   explicit MemberDisk(std::string data_dir);
 
-  // See DiskReserve. Of all file systems of the member: the one with the least room counts.
+  // These work as in DiskReserve, for whichever of the member's file systems has the least free space.
   bool IsLow();
   bool IsSpent() const;
   void Keep();
   absl::Status CheckStart();
   uint64_t BytesUntilLow() const;
 
-  // Writes that wait for room fail, now and later.
+  // Makes the writes that wait for free space fail, now and later.
   void StopWaiting();
 
   uint64_t FreeBytes(const std::string& dir) const override;
@@ -54,9 +54,9 @@ class MemberDisk final : public Disk {
     std::unique_ptr<DiskReserve> reserve;
   };
 
-  // Those that are on a file system which none before them is on.
+  // Returns one reserve for each distinct file system.
   std::vector<DiskReserve*> Reserves() const;
-  // The one on the file system of `path`, which is below the data directory.
+  // Returns the reserve on the file system of `path`, which is below the data directory.
   DiskReserve& ReserveFor(const std::string& path) const;
 
   Disk& real_ = Disk::Real();
@@ -64,7 +64,7 @@ class MemberDisk final : public Disk {
 
   absl::Mutex mu_;
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;
-  absl::Time told_at_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();  // That a write waits.
+  absl::Time told_at_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();  // When a waiting write was last logged.
 };
 
 }  // namespace keel::storage

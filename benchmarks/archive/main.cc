@@ -1,4 +1,4 @@
-// keel-measure archive: what archiving costs puts, and how long a restore takes.
+// keel-measure archive: measures how much archiving slows puts, and how long a restore takes.
 //
 //   keel-measure archive build/release/tools/keeld/keeld --rounds 5 --seconds 10
 
@@ -48,7 +48,7 @@ class ArchiveMeasurement : Rounds {
   }
 
  private:
-  // Restarts the first so many members with an archive.
+  // Restarts the first `members` members with archiving turned on.
   absl::Status StartArchiving(Cluster& cluster, int members) {
     for (int i = 0; i < members; ++i) {
       cluster.members.Signal(i, SIGTERM);
@@ -70,7 +70,7 @@ class ArchiveMeasurement : Rounds {
     return absl::OkStatus();
   }
 
-  // A new cluster for each figure, so that none has more data than another or works beside it.
+  // Measures puts with 0, 1 and 3 archiving members. Each run gets a new cluster, so that all start with the same data.
   absl::Status MeasurePuts(const std::string& server) {
     for (int round = 0; round < options_.rounds; ++round) {
       for (const int archiving : {round % 2 == 0 ? 0 : 3, 1, round % 2 == 0 ? 3 : 0}) {

@@ -2,7 +2,8 @@
 //
 //   keel-measure auth build/release/tools/keeld/keeld etcd --rounds 5
 //
-// The first program is measured with authentication on and off, and beside a storm of logins; all are asked for logins.
+// The first server is measured with authentication on and off, and during a storm of logins. The login rate is measured
+// for every server.
 
 #include <algorithm>
 #include <future>
@@ -57,7 +58,7 @@ class AuthComparison : Rounds {
     return load;
   }
 
-  // The load's user holds every role, and no two permissions merge.
+  // Creates the users and roles. The benchmark's user holds every role. Gaps keep the permitted ranges from merging.
   static absl::Status AddUsers(Auth& auth, int roles) {
     for (const char* user : {"root", kUser}) KEEL_RETURN_IF_ERROR(auth.AddUser(user, kPassword).status());
     for (int i = 0; i < roles; ++i) {
@@ -97,7 +98,7 @@ class AuthComparison : Rounds {
     return root.maintenance().MoveLeader(leader, successor).status();
   }
 
-  // One second of steady puts after a change of leader: alone, and while the logins come.
+  // Measures one second of steady puts after a change of leader, with and without concurrent logins.
   absl::Status MeasureStorm(Cluster& cluster) {
     WorkloadOptions steady = UserLoad(cluster, "put");
     steady.duration = absl::Seconds(1);
@@ -109,7 +110,7 @@ class AuthComparison : Rounds {
     storm.warm_up = steady.warm_up;
     storm.connections = 3;
     storm.rate = storm.clients = kStormLogins;
-    KEEL_RETURN_IF_ERROR(Load(cluster, storm).status());  // The clients have logged in before.
+    KEEL_RETURN_IF_ERROR(Load(cluster, storm).status());  // Warms up, so that no measured login is a first login.
     for (int round = 0; round < 2 * std::min(options_.rounds, 5); ++round) {
       KEEL_RETURN_IF_ERROR(ChangeLeader(*RootOf(cluster)));
       WorkloadResult puts;
@@ -129,7 +130,8 @@ class AuthComparison : Rounds {
     return absl::OkStatus();
   }
 
-  // Few clients: a server that runs bcrypt for each login would answer none of a hundred within a round.
+  // Measures the login rate with only 8 clients. With a hundred, a server that runs bcrypt for each login would answer
+  // none within a round.
   absl::Status Logins(Cluster& cluster) {
     WorkloadOptions load = UserLoad(cluster, "login");
     load.clients = 8;

@@ -12,7 +12,7 @@ _ERROR = re.compile(r"^\s*\[(\d+)\]\t(.*)$", re.MULTILINE)
 def arguments(load: Sequence[str], endpoints: Sequence[str], *, connections: int, keys: int, key_bytes: int,
               value_bytes: int, total: int) -> list[str]:
     """`load` starts with the subcommand. `connections` counts TCP connections."""
-    # Each of the generator's "connections" is a client that connects to every endpoint.
+    # --conns is divided by the number of endpoints, because each of its clients connects to every endpoint.
     result = [*load, "--precise", "--endpoints", ",".join(endpoints), "--total", str(total),
               "--conns", str(max(1, connections // len(endpoints)))]
     if load[0] == "put":

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 _SUCCEEDED = re.compile(r"^requests: .* (\d+) succeeded", re.MULTILINE)
-# Of PutRequest and RangeRequest.
+# The field numbers of PutRequest and RangeRequest.
 _KEY_FIELD, _VALUE_FIELD, _SERIALIZABLE_FIELD = 1, 2, 7
 
 

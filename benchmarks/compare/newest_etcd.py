@@ -11,7 +11,7 @@ from pathlib import Path
 class _Program:
     name: str
     module: str
-    package: str  # In the module.
+    package: str  # The package's path within the module.
     main: str  # The body of main(), which may use the package and "os".
 
     @property
@@ -25,7 +25,7 @@ _BENCHMARK = _Program("benchmark", "go.etcd.io/etcd/v3", "tools/benchmark/cmd",
 
 
 def build(folder: Path) -> Path | None:
-    """The server in `folder`. Without Go or a network: the one from an earlier run, or None; says why."""
+    """Builds the server in `folder`. Without Go or a network it says why, and returns an earlier build or None."""
     return _build(_SERVER, folder)
 
 
@@ -43,7 +43,7 @@ def _build(program: _Program, folder: Path) -> Path | None:
 
 
 def _compile(program: _Program, folder: Path) -> str:
-    """What went wrong; empty if nothing did."""
+    """Returns the error, or an empty string."""
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "main.go").write_text(program.source)
     (folder / "go.mod").write_text(f"module newest-{program.name}\n")

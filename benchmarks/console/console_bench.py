@@ -18,7 +18,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/cluster/cons
 from browser import Browser  # type: ignore[import-not-found]
 from members import Cluster  # type: ignore[import-not-found]
 
-# Notes when the page first has window.awaited.text, and the longest task that blocked it.
+# This script records when window.awaited.text first appears, and the longest task that blocked the page.
 PROBE = """
     window.awaited = {text: 'voters answer'};
     window.longestTask = 0;
@@ -49,7 +49,7 @@ class Bench:
         for _ in range(7):
             self.page.driver.get(f"{self.cluster.url}/version")
             before()
-            time.sleep(1)  # The member's cached overview expires.
+            time.sleep(1)  # Waits for the member's cached overview to expire.
             self.page.open(self.cluster.url)
             times.append(self.awaited_ms())
         print(f"first view, {name}: median {statistics.median(times):.0f} ms, best {min(times):.0f} ms")

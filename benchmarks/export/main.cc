@@ -33,7 +33,7 @@ class SnapshotComparison : Rounds {
       KEEL_ASSIGN_OR_RETURN(const auto client,
                             Client::Create({.endpoints = {cluster.members.endpoint(0)}, .timeout = absl::Minutes(1)}));
       KEEL_RETURN_IF_ERROR(Fill(*client));
-      // The first checkpoint flushes what Fill() has written.
+      // Takes an unmeasured snapshot first, which flushes what Fill() has written.
       KEEL_RETURN_IF_ERROR(client->maintenance().SaveSnapshot("", kNowhere).status());
       for (int round = 0; round < options_.rounds; ++round) {
         KEEL_ASSIGN_OR_RETURN(const absl::Duration keel, Save(cluster, *client, "Keel's", &Maintenance::SaveSnapshot));
@@ -47,7 +47,7 @@ class SnapshotComparison : Rounds {
   }
 
  private:
-  // The client checks the digest, and waits for no disk.
+  // Snapshots are discarded, so the time includes the client's checksum but no disk write.
   static constexpr char kNowhere[] = "/dev/null";
 
   absl::Status Fill(Client& client) const {

@@ -60,8 +60,8 @@ absl::StatusOr<std::unique_ptr<ChildProcess>> ChildProcess::Fork(const std::func
   if (child->pid_ > 0) return child;
 
   prctl(PR_SET_PDEATHSIG, SIGKILL);
-  if (getppid() == parent) body(to_parent);  // Otherwise the parent died before prctl().
-  _exit(0);                                  // Without destructors, which would kill the parent's other children.
+  if (getppid() == parent) body(to_parent);  // Skips the body if the parent died before prctl().
+  _exit(0);                                  // Skips destructors, which would kill the parent's other children.
 }
 
 ChildProcess::~ChildProcess() {

@@ -1,6 +1,6 @@
 #pragma once
 
-// A forked copy of this process, and the lines of text that parent and child exchange.
+// Forks a child process and exchanges lines of text with it.
 
 #include <sys/types.h>
 
@@ -22,9 +22,9 @@ class LineSocket {
   LineSocket(const LineSocket&) = delete;
   LineSocket& operator=(const LineSocket&) = delete;
 
-  // A closed peer is reported by the next Receive(). REQUIRES: `line` has no newline.
+  // Sends `line`. If the peer has closed the socket, the next Receive() reports it. REQUIRES: `line` has no newline.
   void Send(std::string line) const;
-  // Nullopt: the peer has closed the socket.
+  // Returns nullopt if the peer has closed the socket.
   std::optional<std::string> Receive();
 
   // Waits until one of `sockets` has input or a closed peer, and returns that socket's index.

@@ -23,7 +23,8 @@ using Children = std::vector<std::unique_ptr<ChildProcess>>;
 
 constexpr char kStageReached[] = "{}";
 
-// The first processes take the remainders, which matches the request numbers of Tally.
+// Returns one child's share of the workload. The first children take any remainder, to match how Tally numbers
+// requests.
 WorkloadOptions OptionsOfChild(WorkloadOptions options, int process) {
   const auto share = [&]<typename Count>(Count all) {
     const auto processes = static_cast<Count>(options.processes);
@@ -65,7 +66,7 @@ void AddResult(const Json& child, WorkloadResult* result) {
   result->latency.Merge({.buckets = child["buckets"], .sum_nanos = child["sum_ns"], .max_nanos = child["max_ns"]});
 }
 
-// The next line of every child, or the first failure.
+// Returns the next line from every child, or the first failure.
 absl::StatusOr<std::vector<Json>> ReceiveFromAll(const Children& children) {
   std::vector<LineSocket*> awaited;
   for (const auto& child : children) awaited.push_back(&child->socket());
@@ -106,7 +107,7 @@ absl::Status RunSplitWorkload(const WorkloadOptions& options, const std::functio
   Children children;
   for (int process = 0; process < options.processes; ++process) {
     const auto body = [&](LineSocket& parent) {
-      // A server's error text need not be UTF-8.
+      // Sends the result with invalid UTF-8 replaced, because a server's error text may hold any bytes.
       parent.Send(
           RunChild(OptionsOfChild(options, process), parent).dump(-1, ' ', false, Json::error_handler_t::replace));
     };
@@ -121,7 +122,7 @@ absl::Status RunSplitWorkload(const WorkloadOptions& options, const std::functio
   KEEL_RETURN_IF_ERROR(ReceiveFromAll(children).status());
   if (has_warm_up) about_to_start();
   KEEL_RETURN_IF_ERROR(ReceiveFromAll(children).status());
-  // After a warm-up, each child counts the answers of exactly `duration`.
+  // With a warm-up, each child measures for exactly `duration`, so that is the elapsed time.
   result->elapsed = has_warm_up ? options.duration : absl::FromChrono(Now() - released);
   ended();
 

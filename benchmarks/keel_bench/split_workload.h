@@ -9,11 +9,11 @@
 
 namespace keel::bench {
 
-// kInvalidArgument, in terms of keel-bench's flags, if the workload cannot run in `options.processes` processes.
+// Returns kInvalidArgument, naming the flags at fault, if the workload cannot run in `options.processes` processes.
 absl::Status CheckProcesses(const WorkloadOptions& options);
 
-// Like RunWorkload(), in child processes that share the clients, connections and requests. The load begins when all
-// children are connected. REQUIRES: CheckProcesses() has passed, and what ChildProcess::Fork() requires.
+// Like RunWorkload(), but divides the clients, connections and requests among child processes. The load begins when all
+// are connected. REQUIRES: CheckProcesses() has passed, and this process has one thread and has not used gRPC.
 absl::Status RunSplitWorkload(const WorkloadOptions& options, const std::function<void()>& about_to_start,
                               const std::function<void()>& ended, WorkloadResult* result);
 

@@ -1,4 +1,4 @@
-# The subcommands are one unit, because CLI11 and the client's headers take most of the time to compile.
+# The subcommands are compiled as one translation unit, because CLI11 and the client's headers dominate compile time.
 set(patterns measure rounds archive auth client_bench export failover list_bench locks services streams tls)
 list(TRANSFORM patterns REPLACE ".+" "${PROJECT_SOURCE_DIR}/benchmarks/\\0/*.cc")
 file(GLOB sources CONFIGURE_DEPENDS ${patterns})
@@ -8,4 +8,4 @@ target_include_directories(keel-measure SYSTEM PRIVATE ${KEEL_CLI11_INCLUDE} ${K
 target_link_libraries(keel-measure PRIVATE keel_bench_load keel_certificate keel_checkup keel_local_cluster
                                            keel_proto CURL::libcurl OpenSSL::SSL keel_warnings)
 keel_fast_malloc(keel-measure)
-add_dependencies(keel-measure keelctl)  # "archive" runs it.
+add_dependencies(keel-measure keelctl)  # The subcommand "archive" runs keelctl.

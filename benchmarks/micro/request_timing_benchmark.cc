@@ -1,4 +1,4 @@
-// What the slow log, traces and grpc_server_handling_seconds add to one put.
+// Measures the cost that the slow log, traces and grpc_server_handling_seconds add to one put.
 
 #include <benchmark/benchmark.h>
 
@@ -16,7 +16,7 @@
 namespace keel::server::request_timing {
 namespace {
 
-// The timestamps that a put takes only for its stages.
+// Takes the extra timestamps that are needed to time the stages of one put.
 RequestTimeline TimeOnePut(const ApplyTiming& applied) {
   RequestTimeline timeline;
   timeline.End(RequestTimeline::Stage::kAdmit, Clock::Real().Now());
@@ -35,7 +35,7 @@ void HandlingHistogram(benchmark::State& state) {
 }
 BENCHMARK(request_timing::HandlingHistogram);
 
-// On the member that takes the request.
+// Measures the cost per put with tracing off, on the member that receives the request.
 void TracingOffPerPut(benchmark::State& state) {
   const RequestObserver observer({}, "n1", nullptr);
   for ([[maybe_unused]] auto _ : state) {
@@ -46,7 +46,7 @@ void TracingOffPerPut(benchmark::State& state) {
 }
 BENCHMARK(request_timing::TracingOffPerPut);
 
-// On every member, for one log sync and one applied batch, however many puts they hold.
+// Measures the fixed cost that every member pays to time one log sync and one apply batch.
 void TracingOffPerBatch(benchmark::State& state) {
   const auto activity = std::make_unique<MemberActivity>();
   for ([[maybe_unused]] auto _ : state) {
@@ -78,13 +78,13 @@ SampledRequest SampleOnePut() {
                              nullptr)};
 }
 
-// On the thread that ends the request.
+// Measures the cost of reporting a sampled put, on the thread that finishes the request.
 void ReportSampledPut(benchmark::State& state) {
   for ([[maybe_unused]] auto _ : state) benchmark::DoNotOptimize(SampleOnePut());
 }
 BENCHMARK(request_timing::ReportSampledPut);
 
-// On the export thread.
+// Measures the cost of encoding sampled puts, on the export thread.
 void EncodeSampledPuts(benchmark::State& state) {
   const std::vector<SampledRequest> batch(256, SampleOnePut());
   Random ids(1);

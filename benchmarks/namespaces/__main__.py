@@ -98,7 +98,7 @@ class Bench:
 
 
 def alternate(cases: list[Any], number: int) -> list[Any]:
-    """Every second round goes the other way, so that a busy minute of the machine falls on all alike."""
+    """Every second round runs in reverse order, so that other load on the machine affects all cases alike."""
     return cases[::-1] if number % 2 else cases
 
 

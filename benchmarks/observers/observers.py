@@ -64,7 +64,7 @@ class Lab:
         wait_until(f"{endpoint} to serve", lambda: self.keelctl(endpoint, "get", "health")[0] == 0)
 
     def elsewhere(self) -> list[str]:
-        """The prefix of a process that would have its own machine."""
+        """Returns the command prefix for a process that would have its own machine in production."""
         return ["taskset", "--cpu-list", str(self.options.other_cpu)] if self.options.own_cpu else []
 
     @contextmanager
@@ -80,7 +80,7 @@ class Lab:
             try:
                 self.await_health(client)
                 yield client
-                self.await_health(client)  # It has kept up, or catches up.
+                self.await_health(client)  # Waits until the observer has caught up.
                 self.change_members("remove", name)
             finally:
                 processes.stop(process)
@@ -108,7 +108,7 @@ class Lab:
              "--duration=1h", "--clients=1", "--conns=10", f"--rate={puts_per_second}", "watch",
              f"--watchers={self.options.watchers}"], stdout=subprocess.DEVNULL)
         try:
-            # Their puts begin when all of them are there.
+            # Waits for the first put, which is sent only once all watchers exist.
             first_put = ("get", "--prefix", "--keys-only", "--limit=1", "keel-bench/watch/")
             wait_until("the watchers", lambda: self.keelctl(endpoint, *first_put)[1] != "")
             yield

@@ -1,6 +1,6 @@
 #pragma once
 
-// What programs share that start clusters of several servers and measure them in alternating rounds.
+// The common part of benchmarks that start one cluster for each server program and measure them in alternating rounds.
 
 #include <CLI/CLI.hpp>
 #include <functional>
@@ -23,7 +23,7 @@ struct RoundOptions {
   std::string dir;
 };
 
-// Members of one program, ready for requests.
+// A running cluster of one server program.
 struct Cluster {
   std::string server;
   bool tls = false;
@@ -42,16 +42,16 @@ class Rounds {
   Rounds(const RoundOptions& options, const std::string& dir) : certs_(dir + "/certs"), options_(options), dir_(dir) {}
 
   absl::StatusOr<Cluster> Start(const std::string& server, int members, bool tls);
-  // Puts of one client, for the length of a round.
+  // Returns a workload in which one client sends puts for the length of one round.
   WorkloadOptions LoadOf(const Cluster& cluster) const;
-  // Returns the CPU time of the members while it ran.
+  // Runs the load and returns the CPU time that the members used meanwhile.
   static absl::StatusOr<absl::Duration> Load(Cluster& cluster, const WorkloadOptions& load,
                                              WorkloadResult* result = nullptr);
-  // Runs `load` with all clients, and adds its rate and its CPU.
+  // Runs `load` with all clients, and adds its request rate and CPU use to the results.
   absl::Status Throughput(Cluster& cluster, WorkloadOptions load, const std::string& condition);
 
   void Add(const Cluster& cluster, const std::string& what, double figure);
-  // The rows that have come since the last time.
+  // Prints the rows that were added since the last call.
   void Print();
 
   const std::string certs_;  // Where a cluster with TLS finds ca.crt, n1.crt to n3.crt and client.crt.
@@ -60,11 +60,11 @@ class Rounds {
   const RoundOptions& options_;
   const std::string dir_;
   int clusters_ = 0;
-  std::vector<std::pair<std::string, std::string>> rows_;  // What, and of which program.
+  std::vector<std::pair<std::string, std::string>> rows_;  // Each row is (metric name, server program).
   std::map<std::pair<std::string, std::string>, std::vector<double>> figures_;
 };
 
-// Adds the flags of `options`, parses, and calls `run` with a directory that is removed afterwards. The exit code.
+// Adds the flags of `options` to `app`, parses them, calls `run` with a temporary directory, and returns the exit code.
 int RunRounds(CLI::App& app, int argc, char** argv, RoundOptions& options,
               const std::function<absl::Status(const std::string& dir)>& run);
 

@@ -1,9 +1,10 @@
-// keel-measure services: what registered instances cost three members, and how a mass expiry of all of them goes.
+// keel-measure services: measures the load that registered instances put on three members, and what happens when all
+// instances expire at once.
 //
 //   keel-measure services KEELD [INSTANCES=10000] [CONNECTIONS=300] [TTL_SECONDS=10]
 //
-// The instances belong to one service and live in a second process. They start evenly spread over the
-// renewal period; those that a member answers together then renew together.
+// The instances belong to one service and run in a child process. Their lease renewals start evenly staggered, but fall
+// into step when a member answers several in one batch.
 
 #include <signal.h>
 #include <unistd.h>
@@ -36,7 +37,7 @@ namespace keel::bench::services_command {
 namespace {
 
 constexpr absl::Duration kMeasuredTime = absl::Seconds(10);
-// gRPC's client probes the bandwidth of a new connection with pings, which become rare within that time.
+// The measurement waits this long, until gRPC's bandwidth pings on new connections have become rare.
 constexpr absl::Duration kSettlingTime = absl::Seconds(30);
 constexpr int kRegisteringThreads = 50;
 
@@ -46,7 +47,7 @@ struct Load {
   int ttl_seconds = 10;
 };
 
-// What a ServiceRegistration is made of, without its thread.
+// The parts of a ServiceRegistration, without its thread.
 struct Instance {
   std::optional<client::ServiceKeys> keys;
   std::unique_ptr<Session> session;
@@ -79,7 +80,8 @@ absl::Status RegisterForEver(const std::string& endpoints, const Load& load) {
   while (true) pause();
 }
 
-// Waits until all instances are listed with this mark. Prints how long that took, and the fewest that were listed.
+// Waits until all instances are listed and their `retained` flag (kept after lease expiry) equals the argument. Prints
+// how long that took, and the lowest instance count seen.
 absl::Status AwaitAll(Client& client, const Load& load, bool retained, const char* what) {
   const absl::Time start = Clock::Real().Now();
   size_t fewest = SIZE_MAX;
@@ -160,7 +162,7 @@ int Main(int argc, char** argv) {
   }
   absl::Status status = absl::InternalError("cannot make a temporary directory");
   std::string dir = std::filesystem::temp_directory_path() / "keel-services-XXXXXX";
-  if (args.size() == 5) {  // The second process.
+  if (args.size() == 5) {  // This is the child process that runs the instances.
     status = RegisterForEver(args[4], load);
   } else if (mkdtemp(dir.data()) != nullptr) {
     status = Measure(args[0], dir, load);

@@ -26,7 +26,7 @@ namespace {
 using SteadyClock = std::chrono::steady_clock;
 
 constexpr char kRequest[] = "GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
-constexpr int kLookMillis = 100;  // How often stalled connections see whether they have to end.
+constexpr int kLookMillis = 100;  // How often the stalling thread checks whether to stop.
 
 struct FreeContext {
   void operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
@@ -69,7 +69,7 @@ absl::Status ConnectOnce(SSL_CTX* context, uint16_t port) {
   KEEL_ASSIGN_OR_RETURN(const int fd, Connect(port));
   const int on = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  // No connection waits for its port: closed by the one who has no more to say, it would keep it for a minute.
+  // Closing with a reset avoids TIME_WAIT, which would occupy the local port for a minute.
   const linger at_once{.l_onoff = 1, .l_linger = 0};
   setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
   const std::unique_ptr<SSL, FreeContext> ssl(SSL_new(context));
@@ -99,7 +99,8 @@ class StalledImpl final : public StalledHandshakes {
 
  private:
   absl::StatusOr<int> Begin() const {
-    constexpr char kHalfAHello[] = "\x16\x03\x01\x02";  // A record of a handshake, of a size that is not said whole.
+    // A TLS handshake record that ends in the middle of its length field.
+    constexpr char kHalfAHello[] = "\x16\x03\x01\x02";
     KEEL_ASSIGN_OR_RETURN(const int fd, Connect(port_));
     if (send(fd, kHalfAHello, sizeof kHalfAHello - 1, MSG_NOSIGNAL) > 0) return fd;
     close(fd);
@@ -121,7 +122,7 @@ class StalledImpl final : public StalledHandshakes {
 
   const uint16_t port_;
   std::atomic<bool> stopping_ = false;
-  std::vector<pollfd> connections_;  // The keeper's once it runs.
+  std::vector<pollfd> connections_;  // Only the background thread uses these once it runs.
   std::thread keeper_;
 };
 
@@ -131,7 +132,7 @@ absl::Status CountConnections(const TlsTarget& target, int threads, absl::Durati
   const std::unique_ptr<SSL_CTX, FreeContext> context(SSL_CTX_new(TLS_client_method()));
   SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
   SSL_CTX_set_session_cache_mode(context.get(), SSL_SESS_CACHE_OFF);
-  // As most clients do, whatever this machine is configured for: the usual key exchange, and the chain of the file.
+  // Pins the key exchange groups and sends only the chain in `cert_file`, whatever the local OpenSSL configuration.
   SSL_CTX_set1_groups_list(context.get(), "X25519:P-256:P-384");
   SSL_CTX_set_mode(context.get(), SSL_MODE_NO_AUTO_CHAIN);
   if (SSL_CTX_load_verify_locations(context.get(), target.ca_file.c_str(), nullptr) != 1 ||

@@ -1,6 +1,6 @@
 #pragma once
 
-// Clients that do little but connect, and clients that never get there.
+// Generates load from clients that only connect, and from clients that never finish their handshake.
 
 #include <cstdint>
 #include <memory>
@@ -13,9 +13,9 @@
 namespace keel::bench {
 
 struct TlsTarget {
-  uint16_t port = 0;  // Of 127.0.0.1.
+  uint16_t port = 0;  // The server's port on 127.0.0.1.
   std::string ca_file;
-  std::string cert_file;  // The client's own.
+  std::string cert_file;  // The client's certificate.
   std::string key_file;
 };
 
@@ -24,12 +24,12 @@ struct ConnectionCount {
   Histogram latency;  // From the first packet to the end of the answer.
 };
 
-// `threads` clients that each connect, prove who they are by a whole handshake, ask for the server's version and start
-// again, for `duration`. The answer counts: without it a client of TLS 1.3 does not know whether it has been let in.
+// Runs `threads` clients for `duration`. Each repeatedly connects, makes a full handshake with its certificate, and
+// asks for the server's version. Under TLS 1.3, only the answer shows that the server has accepted the client's
+// certificate.
 absl::Status CountConnections(const TlsTarget& target, int threads, absl::Duration duration, ConnectionCount* count);
 
-// Connections that begin a handshake and never go on, opened again as the server gives them up. The destructor closes
-// them.
+// Keeps connections open that never finish their handshake, and reopens those that the server closes.
 class StalledHandshakes {
  public:
   // Returns when all are connected.

@@ -1,9 +1,9 @@
-// keel-measure tls: what TLS costs, and what clients cost that never finish their handshake.
+// keel-measure tls: measures the cost of TLS, and of clients that never finish their handshake.
 //
 //   keel-measure tls build/release/tools/keeld/keeld etcd --rounds 5
 //
-// Every program named is started on loopback with its own defaults; any that takes etcd's flags will do. Rounds take
-// turns, so that a busy minute of the machine falls on all alike.
+// Each named server program runs on loopback with its defaults, and must accept etcd's flags. The rounds alternate, so
+// that other load on the machine affects all programs alike.
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -59,7 +59,7 @@ class Comparison : Rounds {
     return IssueCertificate(certs_, {.name = "client", .is_client_only = true, .days = kDaysValid}).status();
   }
 
-  // On one member of each program.
+  // Measures how many TLS connections per second each server program accepts as a single member.
   absl::Status MeasureConnections() {
     std::vector<Cluster> clusters;
     for (const std::string& server : options_.servers) {
@@ -100,7 +100,7 @@ class Comparison : Rounds {
     return absl::OkStatus();
   }
 
-  // Puts that come whether the server keeps up or not.
+  // Sends puts at a fixed rate, whether the server keeps up or not.
   absl::Status Steady(Cluster& cluster, const std::string& what) {
     WorkloadOptions load = LoadOf(cluster);
     load.clients = kSteadyClients;
@@ -111,7 +111,7 @@ class Comparison : Rounds {
     return absl::OkStatus();
   }
 
-  // The same load from etcd's Go client, which has another TLS library and sends many requests in one record.
+  // Measures put throughput with etcd's Go client, which uses Go's TLS library and packs many requests per TLS record.
   absl::Status GoThroughput(const Cluster& cluster, const std::string& condition) {
     const WorkloadOptions load = LoadOf(cluster);
     tools::ChildProcess::Options command;
@@ -136,7 +136,7 @@ class Comparison : Rounds {
     return absl::OkStatus();
   }
 
-  // On three members of each program, once with TLS on every port and once without any.
+  // Measures puts on a three-member cluster of each server program, with and without TLS.
   absl::Status MeasurePuts() {
     std::vector<Cluster> clusters;
     for (const std::string& server : options_.servers) {

@@ -30,7 +30,7 @@ Response FromAuthProto(const Message& in) {
   return out;
 }
 
-// A server cannot parse a request whose strings are not UTF-8, and its error would not say why.
+// Refuses a request whose strings are not UTF-8. The server could not parse it, and would not say why.
 absl::Status CheckTexts(const google::protobuf::Message& request) {
   std::vector<const google::protobuf::FieldDescriptor*> fields;
   request.GetReflection()->ListFields(request, &fields);

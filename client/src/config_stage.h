@@ -1,6 +1,6 @@
 #pragma once
 
-// How a staged release is stored, and which instances it selects (docs/configuration.md, "Stored format"). Pure.
+// Encodes staged releases and decides which instances get them (docs/configuration.md, "Stored format"). Does no I/O.
 
 #include <map>
 #include <optional>
@@ -13,14 +13,14 @@
 
 namespace keel::client {
 
-// An instance is selected if it has all the labels and its name falls within the percentage.
+// An instance is selected if it has all the labels and the hash of its name falls within the percentage.
 struct StageSelector {
   double percent = 100;
   std::map<std::string, std::string> labels = {};
-  std::string seed = {};  // Hashed with the name, so that different configurations select different instances.
+  std::string seed = {};  // Salts the hash, so that different configurations select different instances.
 };
 
-// What the selected instances see in place of one key.
+// A change to one key, visible only to the instances that `selector` matches.
 struct StagedChange {
   StageSelector selector;
   std::optional<std::string> value;  // nullopt: the key is deleted.
@@ -30,13 +30,14 @@ inline constexpr std::string_view kStagedRoot = "/keel/config/staged/";
 inline std::string StagedKey(std::string_view key) { return std::string(kStagedRoot).append(key); }
 
 std::string EncodeStagedChange(const StagedChange& change);
-// nullopt: `stored` is no staged change.
+// Returns nullopt if `stored` is not a staged change.
 std::optional<StagedChange> DecodeStagedChange(std::string_view stored);
 
-// Raising the percentage keeps every instance that was selected before.
+// Returns whether the staged release applies to `instance`. Raising the percentage never deselects an instance.
 bool Selects(const StageSelector& selector, const ConfigOptions& instance);
 
-// Applies to `released` (in key order) those of the `staged` pairs that select `instance`. True: there was one.
+// Updates `released`, which is sorted by key, with each staged change whose selector matches `instance`. Returns
+// whether any matched.
 bool ApplyStage(const std::vector<KeyValue>& staged, const ConfigOptions& instance, std::vector<KeyValue>* released);
 
 }  // namespace keel::client

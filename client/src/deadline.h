@@ -1,6 +1,6 @@
 #pragma once
 
-// Until when a call or a wait may last.
+// The deadline of a call or a wait.
 
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
@@ -8,19 +8,19 @@
 
 namespace keel::client {
 
-// Applications say it in wall time, absl::Now() + timeout. It is turned into monotonic time once, where it comes in, so
-// that a wall clock that is set later makes nothing end sooner or later than was meant.
+// Applications give deadlines in wall time, as absl::Now() + timeout. The constructor converts them to monotonic time,
+// so that setting the wall clock later does not move them.
 class Deadline {
  public:
-  // Implicit: the functions of the public interface hand on what they are given.
+  // The conversion is implicit so that public functions can pass their argument on.
   Deadline(absl::Time wall_time)  // NOLINT(google-explicit-constructor)
       : at_(wall_time == absl::InfiniteFuture() ? wall_time : Clock::Real().Now() + (wall_time - absl::Now())) {}
   static Deadline In(absl::Duration left) { return Deadline(left); }
 
-  // Not positive once it has passed.
+  // Returns zero or less once the deadline has passed.
   absl::Duration left() const { return at_ - Clock::Real().Now(); }
   bool has_passed() const { return left() <= absl::ZeroDuration(); }
-  // For functions of the public interface.
+  // Converts the deadline to wall-clock time, for passing to the public API.
   absl::Time ToWallTime() const { return absl::Now() + left(); }
 
   friend bool operator<(Deadline a, Deadline b) { return a.at_ < b.at_; }
@@ -28,7 +28,7 @@ class Deadline {
  private:
   explicit Deadline(absl::Duration left) : at_(Clock::Real().Now() + left) {}
 
-  absl::Time at_;  // By Clock::Real().
+  absl::Time at_;  // The deadline on the monotonic Clock::Real().
 };
 
 }  // namespace keel::client

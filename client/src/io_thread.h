@@ -6,7 +6,7 @@
 
 namespace keel::client {
 
-// What a completion queue gives back. Done() runs on the I/O thread of that queue.
+// A tag in a gRPC completion queue. Done() runs on that queue's I/O thread.
 class QueueTag {
  public:
   virtual ~QueueTag() = default;

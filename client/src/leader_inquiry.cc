@@ -9,7 +9,7 @@
 namespace keel::client {
 namespace {
 
-// A member says at once whom it follows; one that takes longer is in no state to lead.
+// Each endpoint has this long to answer Status. A healthy member answers at once.
 constexpr absl::Duration kAnswerTimeout = absl::Milliseconds(500);
 
 std::string OneOrMore(const std::vector<std::string>& endpoints, const char* one, const char* more) {

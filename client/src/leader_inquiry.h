@@ -1,6 +1,6 @@
 #pragma once
 
-// Why calls get no answer, when the reason is that the members have no leader.
+// Finds out whether calls go unanswered because the cluster has no leader, and explains that.
 
 #include <memory>
 #include <string>
@@ -18,17 +18,17 @@ struct LeaderAnswer {
   absl::StatusOr<StatusResponse> status;
 };
 
-// "the cluster has no leader: ..." with what each endpoint answered and what to do; empty if one of them knows a
-// leader, or none answers, which is another matter. Pure.
+// Returns "the cluster has no leader: ..." with each endpoint's answer and advice. Returns an empty string if an
+// endpoint knows a leader or if none answered.
 std::string ExplainNoLeader(const std::vector<LeaderAnswer>& answers);
 
-// Asks every endpoint of a client whom it follows, and tells the Core what that explains. Thread-safe; kept alive by
-// the round that is under way. `core` outlives it.
+// Asks every endpoint who leads, and passes the result of ExplainNoLeader() to the Core, which must outlive this
+// object. Pending requests keep the object alive. Thread-safe.
 class LeaderInquiry final : public std::enable_shared_from_this<LeaderInquiry> {
  public:
   explicit LeaderInquiry(Core& core) : core_(core) {}
 
-  // Does not wait. Nothing is done while a round is under way.
+  // Starts asking all endpoints, unless that is already in progress. Does not block.
   void Begin();
 
  private:
@@ -36,7 +36,7 @@ class LeaderInquiry final : public std::enable_shared_from_this<LeaderInquiry> {
 
   Core& core_;
   absl::Mutex mu_;
-  size_t pending_ ABSL_GUARDED_BY(mu_) = 0;  // Answers of the round.
+  size_t pending_ ABSL_GUARDED_BY(mu_) = 0;  // The number of endpoints that have yet to answer.
   std::vector<LeaderAnswer> answers_ ABSL_GUARDED_BY(mu_);
 };
 

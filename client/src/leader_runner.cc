@@ -15,7 +15,7 @@ namespace keel {
 namespace client {
 namespace {
 
-// How soon it is noticed that leadership was lost while the session lives, as when somebody deleted the leader's key.
+// How often to check whether leadership was lost although the session is alive, as when the leader's key is deleted.
 constexpr absl::Duration kLook = absl::Milliseconds(500);
 
 }  // namespace
@@ -48,7 +48,7 @@ class LeaderRunnerCore {
       if (!leads_) candidate = session_;
     }
     cancel_.request_stop();
-    // Ends a campaign, and with it the place in the line.
+    // Closing the session cancels the campaign and removes this candidate from the election.
     if (candidate != nullptr) (void)candidate->Close();
     absl::MutexLock lock(&join_mu_);
     if (thread_.joinable()) thread_.join();
@@ -80,7 +80,7 @@ class LeaderRunnerCore {
     }
   }
 
-  // Until the function has returned, or an error of the session or the election.
+  // Campaigns and leads until the function returns, or the session or the election fails.
   absl::Status LeadOnce() {
     {
       absl::MutexLock lock(&mu_);
@@ -105,17 +105,17 @@ class LeaderRunnerCore {
     }
     Begin(nullptr);
     if (status.ok() && election.is_leader()) (void)election.Resign();
-    (void)session->Close();  // What is left goes with the lease.
+    (void)session->Close();  // Revokes the lease, which deletes any remaining election key.
     return status;
   }
 
-  // False: the runner is to stop, and nobody would end this session's campaign.
+  // Registers the session so that Stop() can close it. Returns false if the runner is stopping.
   bool Begin(std::shared_ptr<Session> session) {
     absl::MutexLock lock(&mu_);
     session_ = std::move(session);
     return !stopping_;
   }
-  // False: the runner is to stop.
+  // Sets `leads_` and returns its new value, which is always false once the runner is stopping.
   bool SetLeads(bool leads) {
     absl::MutexLock lock(&mu_);
     leads_ = leads && !stopping_;
@@ -125,15 +125,15 @@ class LeaderRunnerCore {
   Client& client_;
   const LeaderRunnerOptions options_;
   const std::function<void(Leadership&)> lead_;
-  std::stop_source cancel_;  // Of the opening of a session.
+  std::stop_source cancel_;  // Cancels the opening of a session.
 
   mutable absl::Mutex mu_;
-  std::shared_ptr<Session> session_ ABSL_GUARDED_BY(mu_);  // While it campaigns or leads.
+  std::shared_ptr<Session> session_ ABSL_GUARDED_BY(mu_);  // Set while the runner campaigns or leads.
   bool leads_ ABSL_GUARDED_BY(mu_) = false;
-  bool lost_ ABSL_GUARDED_BY(mu_) = false;  // The session.
+  bool lost_ ABSL_GUARDED_BY(mu_) = false;  // The session has been lost.
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
 
-  absl::Mutex join_mu_;  // Never held by the thread.
+  absl::Mutex join_mu_;  // The runner's own thread never takes this mutex.
   std::thread thread_ ABSL_GUARDED_BY(join_mu_);
 };
 

@@ -31,7 +31,8 @@ void FillNamespace(const NamespaceSettings& settings, api::Namespace* definition
   if (settings.requests_per_second) definition->set_requests_per_second(*settings.requests_per_second);
   if (settings.watches_per_second) definition->set_watches_per_second(*settings.watches_per_second);
   if (settings.history) {
-    const bool is_negative = *settings.history < absl::ZeroDuration();  // For the server to refuse, however short.
+    // Rounds away from zero, so that a negative duration stays negative and the server refuses it.
+    const bool is_negative = *settings.history < absl::ZeroDuration();
     const auto round = is_negative ? absl::Floor : absl::Ceil;
     definition->set_history_seconds(absl::ToInt64Seconds(round(*settings.history, absl::Seconds(1))));
   }

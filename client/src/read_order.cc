@@ -9,19 +9,19 @@
 namespace keel::client {
 namespace {
 
-// An endpoint is as near as the nearest if its round trip is at most half as long again, plus this.
+// An endpoint counts as equally near if its round-trip time is at most 1.5 * the shortest + this margin.
 constexpr absl::Duration kRoundTripNoise = absl::Milliseconds(2);
 
 }  // namespace
 
 bool ReadOrder::Note(const std::string& endpoint, const absl::StatusOr<StatusResponse>& status, absl::Duration took) {
-  // Revision 0: the member has just started, and lets reads wait.
+  // Drops an endpoint that cannot serve reads now. A member that reports revision 0 is still starting.
   if (!status.ok() || status->is_learner || status->leader == 0 || status->header.revision == 0) {
     known_.erase(endpoint);
     return false;
   }
   Known& known = known_.try_emplace(endpoint, Known{.round_trip = took}).first->second;
-  // One slow answer says little about the distance, so the figure falls at once and rises slowly.
+  // The round-trip estimate falls at once but rises slowly, because one slow answer says little about distance.
   known.round_trip = std::min(took, 1.5 * known.round_trip + absl::Microseconds(1));
   known.is_preferred = read_from_ != ReadFrom::kObservers || status->is_observer;
   return known.is_preferred;

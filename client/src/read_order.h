@@ -1,6 +1,6 @@
 #pragma once
 
-// In which order reads and watches try the endpoints under ClientOptions::read_from. Pure.
+// Decides in which order reads and watches try the endpoints, according to ClientOptions::read_from. Does no I/O.
 
 #include <cstdint>
 #include <map>
@@ -19,11 +19,11 @@ class ReadOrder {
   // `seed` decides among endpoints that are about equally near, so that clients spread over them.
   ReadOrder(ReadFrom read_from, uint64_t seed) : read_from_(read_from), seed_(seed) {}
 
-  // An endpoint's answer to Status. True: the endpoint is of the kind that `read_from` asks for.
+  // Records an endpoint's answer to Status. Returns whether the endpoint is of the kind that `read_from` asks for.
   bool Note(const std::string& endpoint, const absl::StatusOr<StatusResponse>& status, absl::Duration took);
   void KeepOnly(const std::vector<std::string>& endpoints);
 
-  // The endpoints that can serve, the best first.
+  // Returns the endpoints that can serve reads, best first.
   std::vector<std::string> Endpoints() const;
 
  private:

@@ -13,14 +13,14 @@
 
 namespace keel::client {
 
-// The server answers in the order of the requests. The stream is ended by the server, or cancelled: for a late answer,
-// for idleness or by the Core.
+// One LeaseKeepAlive stream, on which answers arrive in request order. It lasts until the server ends it, an answer is
+// late, it becomes idle, or the Core cancels it.
 class RenewalStreams::Stream final : public Activity, public std::enable_shared_from_this<Stream> {
  public:
   Stream(RenewalStreams* owner, Route route, TokenSource::Token token)
       : owner_(*owner), core_(owner->core_), route_(std::move(route)), token_(std::move(token)) {}
 
-  // After the stream has been registered with the Core.
+  // REQUIRES: the stream is registered with the Core.
   void Open() {
     context_.AddMetadata("hasleader", "true");  // Only a member that reaches the leader can renew.
     if (!token_->empty()) context_.AddMetadata("token", *token_);
@@ -28,10 +28,11 @@ class RenewalStreams::Stream final : public Activity, public std::enable_shared_
     self_ = shared_from_this();
     rpc_ = route_.connection->lease->PrepareAsyncLeaseKeepAlive(&context_, route_.connection->queue);
     rpc_->StartCall(&wrote_);
-    rpc_->Finish(&status_, &finished_);  // Asked for now, because an idle stream has no read that could fail.
+    // Calls Finish() now to learn when the stream ends, because an idle stream has no pending read that could fail.
+    rpc_->Finish(&status_, &finished_);
   }
 
-  // False: the stream is ending or has an outdated token, and `*done` is untouched.
+  // Queues a renewal. Returns false and leaves `*done` untouched if the stream is ending or has an outdated token.
   bool Add(LeaseId lease, absl::Duration timeout, absl::Duration keep_open, Completion* done) {
     const absl::Time now = Clock::Real().Now();
     const bool has_current_token = token_ == core_.tokens().Current();
@@ -62,7 +63,7 @@ class RenewalStreams::Stream final : public Activity, public std::enable_shared_
   struct Pending {
     LeaseId lease = 0;
     absl::Time deadline;
-    Completion done;  // Null after its timeout.
+    Completion done;  // Null once the renewal has timed out.
     std::optional<TimerThread::Id> timer;
   };
   using Tag = MethodTag<Stream>;
@@ -77,8 +78,8 @@ class RenewalStreams::Stream final : public Activity, public std::enable_shared_
     return number >= answered_ && number - answered_ < pending_.size() ? &pending_[number - answered_] : nullptr;
   }
 
-  // gRPC sends a window update with each read. Begun together with the request, the read wakes the member no second
-  // time.
+  // Sends the next renewal and starts reading its answer. gRPC sends a window update with each read, so starting both
+  // together wakes the member only once.
   void Continue() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
     if (ending_) return;
     if (const Pending* const next = Find(written_); next != nullptr && !writing_) {
@@ -137,7 +138,7 @@ class RenewalStreams::Stream final : public Activity, public std::enable_shared_
     EndIfQuiet();
   }
 
-  // Once no tag is left in the completion queue.
+  // Ends the stream if none of its gRPC operations is still pending.
   void EndIfQuiet() {
     std::shared_ptr<Stream> self;
     std::deque<Pending> unanswered;
@@ -156,7 +157,7 @@ class RenewalStreams::Stream final : public Activity, public std::enable_shared_
     core_.Unregister(this);
   }
 
-  // Later answers cannot overtake this one, so the stream is given up.
+  // Fails an overdue renewal and cancels the stream, because later answers would be stuck behind the missing one.
   void TimeOut(uint64_t number) {
     Completion done;
     {
@@ -166,7 +167,8 @@ class RenewalStreams::Stream final : public Activity, public std::enable_shared_
       done = std::exchange(pending->done, nullptr);
       ending_ = true;
     }
-    core_.Failed(route_);  // Before the cancellation, so that the other renewals are repeated elsewhere.
+    // Marks the endpoint as failed before cancelling, so that the other renewals are retried elsewhere.
+    core_.Failed(route_);
     context_.TryCancel();
     done(absl::UnavailableError(absl::StrCat("no answer from ", route_.connection->endpoint, " in time")));
   }
@@ -180,18 +182,18 @@ class RenewalStreams::Stream final : public Activity, public std::enable_shared_
   Tag finished_{this, &Stream::OnFinished};
   grpc::ClientContext context_;
   grpc::Status status_;
-  std::atomic<int64_t> idle_at_ = 0;  // By Clock::Real(); 0: no renewal yet.
+  std::atomic<int64_t> idle_at_ = 0;  // When the stream becomes idle, on Clock::Real(). Zero before the first renewal.
 
   absl::Mutex mu_;
-  std::shared_ptr<Stream> self_ ABSL_GUARDED_BY(mu_);  // While a tag is in the completion queue.
+  std::shared_ptr<Stream> self_ ABSL_GUARDED_BY(mu_);  // Keeps the stream alive while a tag is in the completion queue.
   std::unique_ptr<
       grpc::ClientAsyncReaderWriter<etcdserverpb::LeaseKeepAliveRequest, etcdserverpb::LeaseKeepAliveResponse>>
       rpc_ ABSL_GUARDED_BY(mu_);
   etcdserverpb::LeaseKeepAliveResponse response_ ABSL_GUARDED_BY(mu_);
   std::deque<Pending> pending_ ABSL_GUARDED_BY(mu_);  // At most one per session.
-  uint64_t written_ ABSL_GUARDED_BY(mu_) = 0;         // Renewals, since the stream was opened.
+  uint64_t written_ ABSL_GUARDED_BY(mu_) = 0;         // The number of renewals sent on this stream.
   uint64_t answered_ ABSL_GUARDED_BY(mu_) = 0;
-  bool writing_ ABSL_GUARDED_BY(mu_) = true;  // The headers, at first.
+  bool writing_ ABSL_GUARDED_BY(mu_) = true;  // Initially true, because the headers are being written.
   bool reading_ ABSL_GUARDED_BY(mu_) = false;
   bool ending_ ABSL_GUARDED_BY(mu_) = false;
   bool has_finished_ ABSL_GUARDED_BY(mu_) = false;
@@ -232,7 +234,7 @@ void RenewalStreams::RenewByOwnCall(LeaseId lease, absl::Duration timeout, Compl
         if (!status.ok()) return done(std::move(status));
         done(absl::Seconds(response.ttl()));
       });
-  call->Start();  // It owns itself from here.
+  call->Start();  // The call owns itself from here on.
 }
 
 }  // namespace keel::client

@@ -1,6 +1,7 @@
 #pragma once
 
-// Renewals of sessions, on one lasting stream per connection: opening a stream costs a member more than a renewal does.
+// Renews sessions' leases over one long-lived stream per connection, because opening a stream costs a member more than
+// a renewal does.
 
 #include <functional>
 #include <memory>
@@ -17,24 +18,25 @@ class Core;
 struct Connection;
 struct Route;
 
-// A stream serves only the case in which all goes well. Connecting, logging in and judging errors are left to a
-// KeepAliveCall, which renews whenever there is no stream to use, and repeats what a failed stream left unanswered.
+// The streams are only a fast path. If there is no stream, or it fails before answering, the renewal falls back to a
+// KeepAliveCall, which can connect, log in and interpret errors.
 //
 // Thread-safe. Owned by its Core.
 class RenewalStreams {
  public:
-  // The TTL from now on; zero: the lease is gone.
+  // Receives the renewed TTL, or zero if the lease is gone.
   using Completion = std::function<void(absl::StatusOr<absl::Duration>)>;
 
   explicit RenewalStreams(Core* core) : core_(*core) {}
 
-  // `done` is called once within `timeout`, here or on a thread of the Core. The stream stays open for `keep_open`.
+  // Renews the lease. Calls `done` once within `timeout`, either inline or on a client thread. The stream stays open
+  // for `keep_open`, so that the next renewal can reuse it.
   void Renew(LeaseId lease, absl::Duration timeout, absl::Duration keep_open, Completion done);
 
  private:
   class Stream;
 
-  // Null: the route has no connection yet, or the client has no token.
+  // Returns null if the route has no connection yet or the client has no token.
   std::shared_ptr<Stream> StreamOn(const Route& route);
   void Forget(const Connection* connection);
   void RenewByOwnCall(LeaseId lease, absl::Duration timeout, Completion done);

@@ -1,7 +1,7 @@
 #pragma once
 
-// gRPC's asynchronous API reports a response that does not parse like the end of the stream, and lets the call go on.
-// So streams read bytes, and parse them here.
+// When a response fails to parse, gRPC's asynchronous API reports the end of the stream but leaves the call open. To
+// tell a parse error from a real end, streams read raw bytes and parse them here.
 
 #include <google/protobuf/message_lite.h>
 #include <grpcpp/grpcpp.h>
@@ -16,7 +16,7 @@ namespace keel::client {
 template <typename Request>
 using UnparsedStream = grpc::ClientAsyncReaderWriter<Request, grpc::ByteBuffer>;
 
-// `method` is a literal, "/package.Service/Method". Prepares the call as generated stubs do, without starting it.
+// Prepares a call as generated stubs do, without starting it. `method` is a literal, "/package.Service/Method".
 template <typename Request>
 std::unique_ptr<UnparsedStream<Request>> PrepareUnparsedStream(const Connection& connection,
                                                                grpc::ClientContext* context, const char* method) {
@@ -26,12 +26,12 @@ std::unique_ptr<UnparsedStream<Request>> PrepareUnparsedStream(const Connection&
       Factory::Create(connection.channel.get(), connection.queue, rpc, context, /*start=*/false, /*tag=*/nullptr));
 }
 
-// Consumes `bytes`.
+// Parses `bytes` into `response` and clears the buffer. Returns false on a parse error.
 inline bool ParseResponse(grpc::ByteBuffer* bytes, google::protobuf::MessageLite* response) {
   return grpc::SerializationTraits<google::protobuf::MessageLite>::Deserialize(bytes, response).ok();
 }
 
-// INTERNAL, which the retry policy treats like a reset stream.
+// Returns an INTERNAL error, which the retry policy treats like a reset stream.
 inline grpc::Status MalformedResponse(const Connection& connection) {
   return {grpc::StatusCode::INTERNAL, absl::StrCat("endpoint ", connection.endpoint,
                                                    " sent a response that does not parse or is incomplete; "

@@ -1,6 +1,6 @@
 #pragma once
 
-// Which requests a member answers from its own state, however old, and how to make them wait for the cluster's.
+// Reads and sets whether a request is serializable, which means that it may read stale state.
 
 #include "proto/etcdserver_kv.pb.h"
 
@@ -13,7 +13,7 @@ bool IsSerializable(const Request& /*request*/) {
   return false;
 }
 
-// A transaction without operations has nowhere to say it, and stays serializable.
+// Sets `serializable` on each range in the request. An empty transaction always counts as serializable.
 void SetSerializable(bool serializable, etcdserverpb::RangeRequest* request);
 void SetSerializable(bool serializable, etcdserverpb::TxnRequest* request);
 template <typename Request>

@@ -13,7 +13,7 @@ using VerificationRequest = grpc::experimental::TlsCustomVerificationCheckReques
 
 bool IsForTarget(X509* certificate, std::string host) {
   if (const absl::StatusOr<Url> with_port = ParseEndpoint(host); with_port.ok()) host = with_port->host;
-  host = host.substr(0, host.find('%'));  // The rest is an IPv6 zone.
+  host = host.substr(0, host.find('%'));  // Removes an IPv6 zone.
   if (host.ends_with('.')) host.pop_back();
   constexpr int kNoAddress = -2;
   if (const int result = X509_check_ip_asc(certificate, host.c_str(), 0); result != kNoAddress) return result == 1;
@@ -33,7 +33,7 @@ class ServerVerifier final : public grpc::experimental::ExternalCertificateVerif
     const std::string fault = FaultOf({chain.begin(), chain.end()}, {target.begin(), target.end()});
     *result = fault.empty() ? grpc::Status::OK
                             : grpc::Status(grpc::StatusCode::UNAUTHENTICATED, "TLS: the server's certificate " + fault);
-    return true;  // The result is there at once.
+    return true;  // Tells gRPC that the check finished synchronously.
   }
   void Cancel(VerificationRequest*) override {}
 

@@ -26,7 +26,7 @@ constexpr int kDnsTtlSeconds = 5;
 constexpr int kServiceWriteAttemptsMax = 4;
 constexpr size_t kOwnLeasesMax = 8;
 
-// CoreDNS looks names up in lower case, and takes "any" for a wildcard.
+// Returns whether CoreDNS can serve `label`. CoreDNS looks names up in lower case, and treats "any" as a wildcard.
 bool IsDnsLabel(const std::string& label) {
   return !label.empty() && label.size() <= 63 && label.front() != '-' && label.back() != '-' && label != "any" &&
          label.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") == std::string::npos;
@@ -34,8 +34,8 @@ bool IsDnsLabel(const std::string& label) {
 
 std::vector<std::string> DnsLabels(const std::string& name) { return absl::StrSplit(name, '.'); }
 
-// CoreDNS makes the target of an SRV record from the key, so the key's last part has to be a DNS label. Empty: `host`
-// is neither an IP address nor a host name.
+// Returns a DNS label for the last part of the instance's key, from which CoreDNS builds the SRV target. Returns an
+// empty string if `host` is neither an IP address nor a host name.
 std::string InstanceLabel(const std::string& host, uint16_t port) {
   char bytes[16];
   if (inet_pton(AF_INET, host.c_str(), bytes) == 1) {
@@ -124,13 +124,14 @@ ServiceKeys::Values ServiceKeys::ValuesOf(const ServiceInstance& instance, std::
     }
   }
   RegisterOptions options = {.guard_share = options_.guard_share, .retain_max = options_.retain_max};
-  if (instance.report.health == InstanceHealth::kLeaving) options.guard_share = 1;  // Never retained.
+  // The server must not keep a leaving instance listed, even if many leases expire at once.
+  if (instance.report.health == InstanceHealth::kLeaving) options.guard_share = 1;
   values[catalog_key_] = CatalogToJson(service_, instance, options, keys);
   return values;
 }
 
 absl::Status ServiceKeys::Commit(const std::function<Values()>& values, LeaseId lease, CallOptions call) {
-  call.repeat = Repeat::kAlways;  // A repetition finds its own write, and adopts it.
+  call.repeat = Repeat::kAlways;  // Retrying is safe, because a retry recognises its own earlier write.
   if (lease != 0 && (own_leases_.empty() || own_leases_.back() != lease)) {
     if (own_leases_.size() == kOwnLeasesMax) own_leases_.erase(own_leases_.begin() + 1);
     own_leases_.push_back(lease);
@@ -142,7 +143,8 @@ absl::Status ServiceKeys::Commit(const std::function<Values()>& values, LeaseId 
     if (has_written_ && is_published_) txn.If(ModRevisionOf(catalog_key_) == catalog_revision_).Else(Get(catalog_key_));
     const Values wanted = values();
     const Values before = std::exchange(written_, {});
-    std::vector<std::pair<int64_t*, bool>> revisions;  // To be updated, and whether the key exists afterwards.
+    // Lists the cached revisions to update after the commit. The bool is true for a put and false for a delete.
+    std::vector<std::pair<int64_t*, bool>> revisions;
     for (const auto& [key, value] : wanted) {
       if (const auto known = before.find(key); known != before.end() && known->second == value) continue;
       txn.Then(value.has_value() ? Op(Put(key, *value).WithLease(lease)) : Op(Delete(key)));

@@ -11,8 +11,8 @@
 
 namespace keel::client {
 
-// Asks each endpoint for its status, all at once and each one time, and does not wait: `answered` gets each answer, on
-// any thread. These calls are the client's own, which do not count against ClientOptions::in_flight_max.
+// Sends Status to all endpoints in parallel, without retries, and returns at once. `answered` gets each result, on any
+// thread. The calls do not count against ClientOptions::in_flight_max.
 void AskForStatus(
     Core& core, const std::vector<std::string>& endpoints, absl::Duration timeout,
     const std::function<void(const std::string& endpoint, const absl::StatusOr<StatusResponse>& status)>& answered);

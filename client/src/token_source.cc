@@ -14,7 +14,7 @@ namespace {
 
 constexpr absl::Duration kLoginSlice = absl::Milliseconds(100);
 
-// gRPC ends the process over any other metadata.
+// Returns whether the token is printable ASCII. gRPC aborts the process on any other metadata.
 bool IsSendable(const std::string& token) { return std::all_of(token.begin(), token.end(), absl::ascii_isprint); }
 
 }  // namespace
@@ -38,7 +38,8 @@ TokenSource::Token TokenSource::Current() {
 }
 
 void TokenSource::AwaitLogin(std::function<void(const absl::Status&)> done) {
-  const std::shared_ptr<Core> core = core_.shared_from_this();  // `done` may end the caller on another thread.
+  // Keeps the Core alive, because `done` may destroy the caller on another thread.
+  const std::shared_ptr<Core> core = core_.shared_from_this();
   absl::ReleasableMutexLock lock(&mu_);
   if (token_ != nullptr || core->stopping()) {
     lock.Release();
@@ -77,7 +78,7 @@ void TokenSource::LoggedIn(absl::StatusOr<std::string> token) {
 
 bool TokenSource::Reject(const Token& used, std::string_view error) {
   if (fixed_ != nullptr || used == nullptr) return false;
-  // At the end, because the cancel reason of a watch has the code in front.
+  // Matches only the end of `error`, because a watch's cancel reason has the status code in front.
   if (!error.ends_with("invalid auth token") && !error.ends_with("revision of auth store is old") &&
       !error.ends_with("user name is empty")) {
     return false;

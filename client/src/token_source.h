@@ -14,22 +14,24 @@ namespace keel::client {
 
 class Core;
 
-// The token that calls carry. With a user, it logs in when a call finds none: once for all that wait. Thread-safe.
+// Provides the token that calls carry. If a user is configured and there is no token, it logs in once for all waiting
+// calls. Thread-safe.
 class TokenSource {
  public:
-  // Empty text: calls go without, as while authentication is disabled.
+  // An empty token means that calls carry none, as when authentication is disabled.
   using Token = std::shared_ptr<const std::string>;
 
-  // kInvalidArgument: the credentials do not go together.
+  // Returns kInvalidArgument if the credentials contradict each other.
   static absl::Status Check(const ClientOptions& options);
   TokenSource(Core* core, const ClientOptions& options);
 
-  // Null: AwaitLogin() has to come first.
+  // Returns null if the caller must call AwaitLogin() first.
   Token Current();
-  // Calls `done` with the result of the login, or with OK after a moment in which there was none, so that the caller
-  // can look at its own deadline and cancellation.
+  // Calls `done` with the result of the login. If the login is still running after a short time, calls `done` with OK
+  // anyway, so that the caller can check its deadline and cancellation before it waits again.
   void AwaitLogin(std::function<void(const absl::Status&)> done);
-  // A server has answered `error` to a call with `used`. True: nothing was executed, and a new token may help.
+  // Reports that a call with the token `used` failed with `error`. Returns true if nothing was executed and a new token
+  // may help.
   bool Reject(const Token& used, std::string_view error);
 
  private:
@@ -37,7 +39,7 @@ class TokenSource {
   void LoggedIn(absl::StatusOr<std::string> token);
 
   Core& core_;
-  const Token fixed_;  // Null: there is a user.
+  const Token fixed_;  // The configured token, or null if the client logs in as a user.
 
   absl::Mutex mu_;
   Token token_ ABSL_GUARDED_BY(mu_);
@@ -46,7 +48,7 @@ class TokenSource {
   std::map<uint64_t, std::function<void(const absl::Status&)>> waiters_ ABSL_GUARDED_BY(mu_);
 };
 
-// Whether a login that failed so may succeed later with the same password.
+// Whether a login that failed with `status` may succeed later with the same password.
 bool IsLoginWorthRepeating(const absl::Status& status);
 
 }  // namespace keel::client

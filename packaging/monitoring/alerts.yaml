@@ -59,7 +59,7 @@ groups:
 
   - name: keel-requests
     rules:
-      # A client that is refused for a limit of its namespace is no failure of the cluster.
+      # Requests that are refused by a namespace's limit do not count as failures.
       - alert: KeelRequestsFailing
         expr: |
           (sum by (job, instance) (rate(grpc_server_handled_total{job=~".*keel.*", grpc_type="unary",

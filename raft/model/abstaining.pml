@@ -27,12 +27,12 @@
 
 byte term[3], entries[3];
 bool leads[3];
-byte acknowledged[3]; /* A follower has stored this much of the leader's log, and says so on its way there. */
+byte acknowledged[3]; /* A follower has stored this much of the leader's log, and its acknowledgement is in flight. */
 
 /* The state of a member that abstains (Abstention). */
 bool abstains[3];
 byte since[3];
-byte target[3]; /* A leader's log when it answered the member's present repair id, or 0. */
+byte target[3]; /* The log that the member must regain, as a leader named it for this repair, or 0. */
 
 /* Only the bounds and the properties use these. */
 byte writes, losses;
@@ -87,7 +87,7 @@ inline lose(n) {
   target[m] = (MISTAKE_REPAIR_ID_REPEATS -> target[m] : 0)
 }
 
-/* EndAbstentionIfRepaired. */
+/* Models Core::Impl::EndAbstentionIfRepaired. */
 inline end_abstention() {
   abstains[m] && ((target[m] != 0 && HOLDS(entries[m], target[m])) || LAST_TERM(entries[m]) > since[m]) ->
   abstains[m] = false; since[m] = 0; target[m] = 0

@@ -12,7 +12,7 @@
  * Snapshots, changes of membership and reads at a deposed leader are left out.
  */
 
-#define ENTRIES 2 /* The calls of handle_heartbeat and deliver list each index and each round. */
+#define ENTRIES 2 /* If these bounds change, update the calls of handle_heartbeat and deliver. */
 #define ROUNDS 2
 #define LEADER 0 /* The followers are 1 and 2. */
 
@@ -32,7 +32,7 @@ byte round, round_index;
 bool round_under_way, echoed[3], unmet;
 
 /* The network holds sets of messages for each follower. Appends and acknowledgements need no set, because any index up
- * to the sender's current one may have been sent. A heartbeat of round 0 is a quiet one. */
+ * to the sender's current one may have been sent. Round 0 stands for Heartbeat::quiet. */
 short heartbeats[3];
 byte responses[3];
 #define HEARTBEAT(r, index) (1 << ((r) * (ENTRIES + 1) + (index)))
@@ -53,7 +53,7 @@ byte committed_before_round;
 #define CAN_WIN(m) IS_QUORUM(GRANTS(0, m) + GRANTS(1, m) + GRANTS(2, m) + 2 * five_voters)
 #define LOSES_NOTHING(m) (!CAN_WIN(m) || RANK(m) >= committed)
 
-/* Synced logs only grow within a term, so the moment of a commit is the worst one for a power cut. */
+/* Checks durability at each commit. That is the worst moment for a power cut, since synced logs only grow in a term. */
 inline note_commit(m, up_to) {
   committed = MAX(committed, up_to);
   assert(!diverged[m] && LOSES_NOTHING(0) && LOSES_NOTHING(1) && LOSES_NOTHING(2)) /* Durability. */
@@ -166,8 +166,8 @@ end:
   do
   :: d_step { handle_forward_proposal(f, 1) }
   :: d_step { handle_forward_proposal(f, 2) }
-  :: d_step { diverged[f] -> diverged[f] = false; last[f] = 0; stable[f] = 0 } /* An append cuts. */
-  :: d_step { !diverged[f] && last[f] < last[LEADER] -> last[f]++ }            /* An append extends. */
+  :: d_step { diverged[f] -> diverged[f] = false; last[f] = 0; stable[f] = 0 } /* An append truncates the log. */
+  :: d_step { !diverged[f] && last[f] < last[LEADER] -> last[f]++ }            /* An append adds an entry. */
   :: d_step { stable[f] < last[f] -> stable[f]++; commit_if_condition_met(f) }
   :: d_step { !diverged[f] && match[f] < stable[f] -> match[f]++; maybe_commit() } /* An acknowledgement. */
   :: deliver(f, 0)
@@ -185,7 +185,7 @@ init {
   atomic {
     if
     :: five_voters = true
-    :: diverged[1] = true; last[1] = 1; stable[1] = 1 /* One append later, these are three equal logs. */
+    :: diverged[1] = true; last[1] = 1; stable[1] = 1 /* This also covers three equal logs, one append later. */
     fi;
     run Leader(); run Follower(1); run Follower(2)
   }

@@ -28,7 +28,7 @@
 bool waits_for_all;
 byte losses;
 
-/* Each member's data directory. A charter and its founding are named by the ballot that drew them. */
+/* Each member's data directory. A cluster identity is modelled as the number of the ballot that created it. */
 byte directory[3] = 1;
 byte promised[3], accepted[3], charter[3];
 byte founding[3]; /* Zero until the directory is admitted. */
@@ -100,12 +100,12 @@ end_accept:
 
 inline meet(peer) {
   if
-  :: d_step { /* The peer reports this directory's seat. */
+  :: d_step { /* The peer reports that the cluster has recorded this directory. */
        IS_NEW_TO(peer) &&
        (SEAT(founding[peer], m) == directory[m] || (MISTAKE_VACANT_SEAT_ADMITS && SEAT(founding[peer], m) == 0)) ->
        admit(m, founding[peer])
      }
-  :: d_step { /* The cluster commits an enrolment. */
+  :: d_step { /* The cluster commits an entry that records this directory. */
        IS_NEW_TO(peer) && IS_MAJORITY(MEMBERS_OF(founding[peer])) && SEAT(founding[peer], m) == 0 ->
        SEAT(founding[peer], m) = directory[m]
      }

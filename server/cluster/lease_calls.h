@@ -1,6 +1,6 @@
 #pragma once
 
-// The two ends of the calls that members make to each other about leases.
+// The client and server interfaces of the lease calls between members.
 
 #include <cstdint>
 #include <vector>
@@ -14,24 +14,27 @@
 namespace keel::server {
 
 struct LeaseTimeToLive {
-  int64_t ttl = -1;         // Seconds left, truncated; -1: no such lease.
+  int64_t ttl = -1;         // The remaining seconds, rounded down, or -1 if the lease does not exist.
   int64_t granted_ttl = 0;  // Seconds.
 };
 
-// To a peer, instead of a renewed lease's TTL: it has expired, and its end is on the way; to be asked again.
+// A peer gets this instead of a TTL if the lease has expired but its revocation is not applied yet. The peer asks
+// again.
 inline constexpr int64_t kLeaseIsEnding = -1;
 
-// How a member reaches the leader, and the leader its voters; server/cluster/peer implements it.
+// Sends lease calls from a member to the leader, and from the leader to the voters. Implemented in server/cluster/peer.
 class LeaseForwarder {
  public:
   virtual ~LeaseForwarder() = default;
-  // TTLs in the order of the ids; 0: gone. Called back once, on any thread.
+  // The callback runs once, on any thread. It gets the TTLs in the order of the ids, with zero for a lease that is
+  // gone.
   virtual void Renew(raft::MemberId leader, std::vector<storage::LeaseId> ids, absl::Time deadline,
                      absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done) = 0;
   virtual void TimeToLive(raft::MemberId leader, storage::LeaseId id, absl::Time deadline,
                           absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) = 0;
 
-  // The service Renewals of member `to`. kUnimplemented: the member keeps no record of renewals.
+  // The following methods call the Renewals service of member `to`. They fail with kUnimplemented if it keeps no record
+  // of renewals.
   using Recorded = absl::AnyInvocable<void(absl::Status)>;
   using Recalled = absl::AnyInvocable<void(absl::StatusOr<peer::RecallRenewalsResponse>)>;
   virtual void RecordRenewals(raft::MemberId /*to*/, const peer::RecordRenewalsRequest& /*request*/,
@@ -44,7 +47,7 @@ class LeaseForwarder {
   }
 };
 
-// Serves the service Renewals.
+// Handles the RPCs of the Renewals service (proto/renewals.proto).
 class RenewalRecorder {
  public:
   virtual ~RenewalRecorder() = default;
@@ -56,8 +59,8 @@ class RenewalRecorder {
 class LeaseTarget {
  public:
   virtual ~LeaseTarget() = default;
-  // Both fail with errors::kLeaseLeaderElsewhere unless this member leads. A lease that has expired gets
-  // kLeaseIsEnding at once, so that it does not hold up the others.
+  // Both methods fail with errors::kLeaseLeaderElsewhere on a non-leader. For an expired lease they report
+  // kLeaseIsEnding without waiting for its revocation, which would delay the other leases in the batch.
   virtual void RenewAsLeader(std::vector<storage::LeaseId> ids, absl::Time deadline,
                              absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done) = 0;
   virtual void TimeToLiveAsLeader(storage::LeaseId id, absl::Time deadline,

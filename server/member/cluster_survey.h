@@ -1,6 +1,6 @@
 #pragma once
 
-// Asking the members of a cluster before one takes part in it.
+// Queries the other members before this member takes part in the cluster.
 
 #include <future>
 #include <memory>
@@ -14,10 +14,10 @@
 
 namespace keel::server {
 
-// How long a member gets to answer, the setup of the connection included.
+// Returns how long a member gets to answer, the setup of the connection included.
 absl::Duration AskTimeout(const Config& config);
 
-// Asks all at once and returns when all have been answered.
+// Calls `ask` for all questions in parallel, and waits for all answers.
 template <typename Question, typename Ask>
 auto AskAll(const std::vector<Question>& questions, Ask ask) {
   using Answer = decltype(ask(questions[0]));
@@ -34,12 +34,12 @@ auto AskAll(const std::vector<Question>& questions, Ask ask) {
   return answers;
 }
 
-// What the other members of --initial-cluster say of their cluster, the one that knows most first; those that know
-// nothing are left out. `errors`, unless null, gets the reason for each failed call.
+// Returns the member lists of the other members in --initial-cluster, newest first. Members without a list are left
+// out. `errors`, unless null, gets the reason for each failed call.
 std::vector<peer::ListResponse> AskMembers(const Config& config, std::vector<std::string>* errors = nullptr);
 
-// How their URLs are called that ask for TLS; null when the flags say nothing of it, or name files that cannot be read,
-// which the start of a member finds out before.
+// Returns the TLS settings for dialling peers, or null if TLS is not configured or its files are unreadable. Startup
+// has already reported unreadable files by then.
 std::shared_ptr<TlsSource> CallerTls(const Config& config);
 
 }  // namespace keel::server

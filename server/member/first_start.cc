@@ -16,12 +16,12 @@
 namespace keel::server {
 namespace {
 
-// Opens log and state of a directory that has no identity yet. What an interrupted first start left is removed; but
-// data that has been used is kept, since then it is the identity that got lost.
+// Opens the log and state of a directory without a MEMBER file, and cleans up after an interrupted first start. Fails
+// without deleting anything if the data shows that a member has already run here.
 absl::Status OpenFresh(const Config& config, storage::RaftLogObserver* observer, Bootstrapped* out) {
   KEEL_ASSIGN_OR_RETURN(out->log, OpenLog(config, *out->data_dir, observer));
   KEEL_ASSIGN_OR_RETURN(out->store, OpenStore(*out->data_dir));
-  // A bootstrap stands at index 1.
+  // A bootstrap writes nothing beyond index 1, so a higher index means that a member has run on this data.
   if (out->log->last_index().value() > 1 || out->store->applied().index > 1) {
     return absl::DataLossError(absl::StrCat("data directory ", out->data_dir->path(),
                                             " holds data but no file MEMBER that says whose; restore that file, or "
@@ -29,7 +29,7 @@ absl::Status OpenFresh(const Config& config, storage::RaftLogObserver* observer,
   }
   KEEL_RETURN_IF_ERROR(FoundingFile::Remove(&out->data_dir->disk(), out->data_dir->path()));
   if (!out->store->bootstrapped()) return absl::OkStatus();
-  // The log first: while it is there, the state says that there is something to remove.
+  // The log is removed first, so that after a crash the state still shows that a cleanup is needed.
   out->log.reset();
   KEEL_RETURN_IF_ERROR(storage::RaftLog::Remove(out->data_dir->log_dir()));
   KEEL_RETURN_IF_ERROR(out->store->Clear());
@@ -42,7 +42,7 @@ bool HasStarted(const peer::ListResponse& list, uint64_t member_id) {
                      [member_id](const auto& directory) { return directory.member_id() == member_id; });
 }
 
-// A new cluster must not be one that runs already: this member's promises of then would be forgotten.
+// Fails if a peer says that this member has started before. Bootstrapping again would forget its votes and entries.
 absl::Status CheckNotBootstrapped(const Config& config, const InitialIds& ids) {
   const uint64_t self = ids.self.value_or(0);
   for (const peer::ListResponse& list : AskMembers(config)) {
@@ -62,8 +62,8 @@ struct Joined {
   std::vector<PeerAddress> peers;
 };
 
-// Finds this member in the list of a running cluster by its peer URLs. --initial-cluster must be that list: a person
-// who has another cluster in mind should hear of it now.
+// Finds this member by its peer URLs in a running cluster's member list. --initial-cluster must match the list, so that
+// joining the wrong cluster fails early.
 absl::StatusOr<Joined> FindInCluster(const Config& config, const peer::ListResponse& list) {
   const auto mismatch = [](const std::string& why) {
     return absl::FailedPreconditionError(absl::StrCat("error validating peerURLs: ", why));
@@ -81,7 +81,7 @@ absl::StatusOr<Joined> FindInCluster(const Config& config, const peer::ListRespo
       return named == urls;
     });
   };
-  // Observers come and go in numbers, so they need not be named.
+  // --initial-cluster may omit observers, because there are many and they change often.
   const auto is_left_out = [&](const etcdserverpb::Member& member) {
     return member.isobserver() && find(member) == config.initial_cluster.end();
   };
@@ -205,7 +205,7 @@ FoundingService::Options FoundingOptionsOf(const Config& config, const Bootstrap
     options.peers.push_back({.id = raft::MemberId(record.id), .urls = UsableUrls(record.peer_urls)});
     options.names[record.id] = absl::StrJoin(record.peer_urls, "+");
   }
-  // The flags add the names, and the addresses of members that have moved since a restore.
+  // Adds the names and addresses from --initial-cluster. Members may have moved since a restore.
   for (const InitialMember& initial : config.initial_cluster) {
     if (initial.name == config.name) continue;
     const uint64_t id = ComputeMemberId(initial.peer_urls, config.initial_cluster_token);

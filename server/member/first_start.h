@@ -9,13 +9,12 @@
 
 namespace keel::server {
 
-// Makes config.data_dir a member's directory, and sets `data_dir`, `log`, `store` and `peers` of `out`. A mistake in
-// the flags leaves no trace on disk. The errors are those of Bootstrap().
-// REQUIRES: the directory holds no identity.
+// Initializes config.data_dir, and sets `data_dir`, `log`, `store` and `peers` of `out`. Writes nothing if the flags
+// are invalid. Returns the same errors as Bootstrap(). REQUIRES: the directory has no MEMBER file.
 absl::Status StartFirstTime(const Config& config, storage::RaftLogObserver* observer, Bootstrapped* out);
 
-// Sets out->founding at every start, after log and state have been recovered. A member that is alone, or is forced to
-// be, founds its cluster here.
+// Opens the FOUNDING file as out->founding. Called at every start, after the log and state are recovered. A sole
+// member, or one started with --force-new-cluster, forms its cluster here.
 absl::Status OpenFounding(const Config& config, Bootstrapped* out);
 
 FoundingService::Options FoundingOptionsOf(const Config& config, const Bootstrapped& member,

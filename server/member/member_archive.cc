@@ -18,7 +18,7 @@ absl::Status CheckAtLeast(const char* flag, absl::Duration value, absl::Duration
                                                  "; it must be at least ", absl::FormatDuration(least)));
 }
 
-// With a slash at its end. By the text alone, since the archive's file system may hang.
+// Returns the normalized path with a final slash. It does not touch the archive's file system, which may hang.
 std::string NormalDir(const std::string& dir) {
   std::error_code ignored;
   return (std::filesystem::absolute(dir, ignored) / "").lexically_normal().string();
@@ -55,7 +55,8 @@ archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrap
           .interval = config.archive_interval,
           .base_interval = config.archive_base_interval,
           .retention = config.archive_retention,
-          // Another member may have archived entries that this one never got; the newest base must be of this branch.
+          // Archives a new snapshot if this member may have lost entries. A restore must not replay those entries from
+          // another member's files.
           .base_at_start = config.force_new_cluster || data.damage.is_accepted,
           .backlog_bytes = config.archive_backlog_bytes,
           .cluster_id = data.identity.cluster_id,

@@ -1,6 +1,6 @@
 #pragma once
 
-// Archiving as a member's configuration and metrics see it.
+// Connects the archiver to a member's configuration and metrics.
 
 #include "absl/status/status.h"
 #include "server/member/bootstrap.h"
@@ -12,10 +12,10 @@ namespace keel::server {
 
 bool IsArchiving(const Config& config);
 
-// kInvalidArgument says which flag, which value and what to do. Touches nothing on disk.
+// Validates the archive flags without touching the disk. kInvalidArgument names the flag, its value and the fix.
 absl::Status CheckArchiveFlags(const Config& config);
 
-// All but `read_index`, which needs the node. `data` outlives the archiver.
+// Fills all options except `read_index`, which needs the node. `data` must outlive the archiver.
 archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrapped& data);
 
 void AddArchiveSeries(const archive::Archiver* archiver, Metrics* metrics);

@@ -1,6 +1,6 @@
 #pragma once
 
-// A member's authentication settings, out of its flags.
+// Reads a member's authentication settings from its flags.
 
 #include "absl/status/statusor.h"
 #include "server/member/config.h"
@@ -8,7 +8,7 @@
 
 namespace keel::server {
 
-// Reads the key files. `check_members` is left to the caller.
+// Builds the options from the flags and reads the JWT key files. The caller must set AuthOptions::check_members.
 absl::StatusOr<AuthOptions> ReadAuthOptions(const Config& config);
 
 }  // namespace keel::server

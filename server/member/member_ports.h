@@ -1,6 +1,6 @@
 #pragma once
 
-// Who is admitted at a member's ports, and what is recorded about them.
+// Sets up access rules and audit records for a member's ports.
 
 #include "server/frontend/ops/http_access.h"
 #include "server/member/config.h"
@@ -9,8 +9,8 @@
 
 namespace keel::server {
 
-// Returns the rules of --cors and --host-whitelist. Without the latter, a member whose plain client URLs are all on
-// loopback admits only local and advertised names.
+// Returns the rules of --cors and --host-whitelist. If no whitelist is set and all non-TLS client URLs are on loopback,
+// only local and advertised host names are accepted.
 HttpAccess HttpAccessOf(const Config& config);
 
 // Records a change of membership that was asked for at the peer port, with the caller's address and certificate.

@@ -67,8 +67,8 @@ absl::Status MemberTls::OpenPeerPort() {
   urls.insert(urls.end(), config_.initial_advertise_peer_urls.begin(), config_.initial_advertise_peer_urls.end());
   TlsConfig tls = config_.peer_tls;
   if (!config_.peer_accept_client_certificates) {
-    // With --peer-client-cert-file the members' own certificates look like clients', and a list of names says more than
-    // looks.
+    // Also refuses certificates that name no host and are not valid for a server, as they probably belong to clients.
+    // This heuristic is off with --peer-client-cert-file, where members use such certificates, or with allowed names.
     const bool goes_by_looks = tls.client_cert_file.empty() && !ListsNames(tls.files);
     tls.files.refused_clients = goes_by_looks ? RefusedClients::kLikely : RefusedClients::kMarked;
   }
@@ -112,7 +112,7 @@ absl::Status MemberTls::CheckPeerCertificates() const {
         file,
         "its extended key usage lacks clientAuth; add that, or name another certificate in --peer-client-cert-file");
   }
-  // A member's list may name only the others.
+  // Does not check this member's certificate against the allowed names, which may list only the other members.
   const absl::Status allowed =
       ListsNames(tls.files) && !HasClientMark(certificate) ? absl::OkStatus() : port->CheckPeer(certificate, 0);
   return allowed.ok() ? allowed : refused(file, allowed.message());

@@ -14,26 +14,26 @@
 
 namespace keel::server {
 
-// How a member's ports speak TLS, and how it calls the other members. Not thread-safe but for Facts().
+// The TLS settings of a member's ports and of its calls to peers. Only Facts() is thread-safe.
 class MemberTls {
  public:
   explicit MemberTls(const Config* config) : config_(*config) {}
 
-  // Reads the files that the flags name: broken ones are better known before anything is written.
+  // Reads the files that the flags name, so that a broken one is reported before anything is written.
   absl::Status ReadFiles();
   // Makes the certificates that --auto-tls and --peer-auto-tls ask for, in the data directory, which exists by now.
   absl::Status MakeCertificates();
 
-  // Of client and metrics URLs. Null: none of them asks for TLS.
+  // The TLS of the client and metrics URLs. Null if none of them uses TLS.
   const std::shared_ptr<TlsSource>& client_port() const { return client_port_; }
   const PeerTls& peers() const { return peers_; }
 
-  // Says how somebody who is no member could be admitted at a peer port with TLS. Empty if nobody could.
+  // Describes how a non-member could be admitted at the TLS peer port. Returns an empty string if that is impossible.
   std::string WhyPeerPortIsOpen() const;
   // Returns an error if members with these settings would refuse this member's certificates.
   absl::Status CheckPeerCertificates() const;
 
-  // Handshakes that came to nothing, by port.
+  // The number of failed handshakes at each port.
   struct Refused {
     uint64_t client = 0;
     uint64_t peer = 0;

@@ -1,6 +1,6 @@
 #pragma once
 
-// The questions of a VersionKeeper, over the peer port.
+// Asks peers for their versions, on behalf of a VersionKeeper.
 
 #include <cstdint>
 #include <memory>
@@ -11,7 +11,7 @@
 
 namespace keel::server {
 
-// As VersionKeeper::Options::ask. An answer for another cluster counts as none.
+// Asks `members` for their versions. Answers from another cluster are ignored.
 VersionKeeper::Answers AskVersions(const std::vector<storage::MemberRecord>& members, uint64_t cluster_id,
                                    const std::shared_ptr<TlsSource>& tls, absl::Duration election_timeout);
 

@@ -6,10 +6,10 @@
 
 namespace keel::server {
 
-// Those of a port's URLs at which other machines reach this one without TLS: whoever does may read and change all.
+// Returns the URLs that other machines can reach without TLS.
 std::vector<Url> PlainTextForOthers(const std::vector<Url>& urls);
 
-// One line of the log that names them all; none if there are none.
+// Logs one warning that names all such URLs, if there are any.
 void WarnOfPlainText(const std::vector<Url>& client_urls, const std::vector<Url>& peer_urls);
 
 }  // namespace keel::server

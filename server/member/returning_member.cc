@@ -10,7 +10,7 @@
 namespace keel::server {
 namespace {
 
-// This member's URLs as the state has them.
+// Returns this member's peer URLs from the stored member list.
 std::vector<Url> ListedUrls(const ReturningMember& member) {
   for (const storage::MemberRecord& record : member.members) {
     if (record.id == member.identity.member_id) return UsableUrls(record.peer_urls);
@@ -54,7 +54,8 @@ absl::Status CheckFlags(const Config& config, const ReturningMember& member) {
                                         "), but the flags name this one ", config.name));
   }
   if (!has_same_id && !member.has_outgrown_flags && !config.force_new_cluster) {
-    // The others know best. When none answers, it is enough that the token is the same.
+    // Asks the members in --initial-cluster whether they belong to this member's cluster. If none answers, a matching
+    // cluster token is enough.
     const std::vector<peer::ListResponse> lists = AskMembers(config);
     const bool others_are_ours = std::any_of(
         lists.begin(), lists.end(), [&identity](const auto& list) { return list.cluster_id() == identity.cluster_id; });
@@ -65,7 +66,7 @@ absl::Status CheckFlags(const Config& config, const ReturningMember& member) {
                                           ", but the flags describe cluster ", HexId(other)));
     }
   }
-  KEEL_LOG_INFO("going on with the cluster that there is; the flags for a first start describe another one",
+  KEEL_LOG_INFO("keeping the cluster in the data directory; the --initial-cluster flags describe another one",
                 {{"data-dir", config.data_dir}, {"cluster-id", HexId(identity.cluster_id)}});
   return absl::OkStatus();
 }
@@ -77,8 +78,8 @@ std::vector<PeerAddress> HintsOf(const Config& config, const ReturningMember& me
   if (!config.initial_cluster_given || as_founded) return hints;
   for (const storage::MemberRecord& record : member.members) {
     if (record.id == member.identity.member_id) continue;
-    // By its name. A state that was saved before the members had said theirs has none: then it may be anywhere, and
-    // whoever is there says who it is.
+    // Matches members by name. If the state has no names yet, every address is tried, and the peer handshake shows
+    // which member is there.
     const auto is_it = [&record](const InitialMember& initial) { return initial.name == record.name; };
     const bool is_named = std::any_of(config.initial_cluster.begin(), config.initial_cluster.end(), is_it);
     PeerAddress hint{.id = raft::MemberId(record.id), .urls = {}};

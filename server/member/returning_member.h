@@ -1,6 +1,7 @@
 #pragma once
 
-// A member that starts on data it has: its directory says who it is, its flags say where it and the others are now.
+// Checks the flags of a member that restarts with existing data. The data directory determines its identity, and the
+// flags give the current addresses of it and its peers.
 
 #include <string>
 #include <vector>
@@ -18,20 +19,21 @@ struct ReturningMember {
   storage::MemberIdentity identity;
   std::string data_dir;
   bool has_outgrown_flags = false;
-  std::vector<storage::MemberRecord> members;  // As the state has them; none: it has no state yet.
+  std::vector<storage::MemberRecord> members;  // The members in the state. Empty if there is no state yet.
 };
 
-// kFailedPrecondition: the flags describe a new cluster, and it is not only addresses that differ from this member's.
-// Asks the members that they name when that has to be known.
+// Returns kFailedPrecondition if the flags describe a different cluster than the data directory does. Changed addresses
+// are allowed. It may query the members in --initial-cluster.
 absl::Status CheckFlags(const Config& config, const ReturningMember& member);
 
-// Where --initial-cluster has the other members, if the state has them elsewhere: they may have moved together.
+// Returns the addresses in --initial-cluster that differ from the state's, because the other members may have moved
+// too.
 std::vector<PeerAddress> HintsOf(const Config& config, const ReturningMember& member);
 
-// See own_address.h.
+// Returns true if the member has moved to the peer URLs in its flags, so the member list is outdated (own_address.h).
 bool HasMoved(const Config& config, const ReturningMember& member);
 
-// As the list of members has them: sorted.
+// Returns the URLs sorted, as the member list stores them.
 std::vector<std::string> UrlTexts(const std::vector<Url>& urls);
 
 }  // namespace keel::server

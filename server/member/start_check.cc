@@ -21,7 +21,8 @@
 namespace keel::server {
 namespace {
 
-// Checks that the member could write to `path`, or create it. `makes_parents` says whether it would create those too.
+// Checks that the member could write to `path`, or create it. With `makes_parents`, parent directories may be missing
+// too.
 absl::Status CheckWritable(const char* flag, const std::string& path, bool is_directory, bool makes_parents) {
   if (path.empty() || FollowLinks(path).descriptor.has_value()) return absl::OkStatus();
   std::error_code error;
@@ -69,7 +70,7 @@ absl::Status CheckPorts(const Config& config) {
       }
       earlier.push_back(url);
       KEEL_RETURN_IF_ERROR(CheckWritable("socket", url.path, /*is_directory=*/false, /*makes_parents=*/false));
-      // A member that runs holds its own ports.
+      // Accepts a port that is in use if the member is running, because the member itself may hold it.
       absl::Status bound = CheckListenAddress(url);
       if (!bound.ok() && !(absl::IsAlreadyExists(bound) && storage::DataDir::IsInUse(config.data_dir))) return bound;
     }

@@ -5,10 +5,9 @@
 
 namespace keel::server {
 
-// What a start with this configuration would refuse before it serves, as far as the machine alone can tell: settings
-// that do not fit together, certificates that cannot be used, a data directory of another store or of a newer format.
-// Changes nothing, and the member that uses the directory may run meanwhile; so ports and room on the disk are not
-// looked at. The text says what to do.
+// Finds the errors that would stop a start with this configuration, such as conflicting settings, unusable
+// certificates, or a data directory of another store or a newer format. It changes nothing and asks no peer, so the
+// member may be running meanwhile.
 absl::Status CheckStart(Config config);
 
 }  // namespace keel::server

@@ -20,7 +20,8 @@ Needs NeedsToQueue(const std::string& name, int64_t lease) {
   needs.stores = true;
   const Needs::Keys queue = needs.keys.front();
   if (lease == 0) {
-    needs.keys.push_back({Access::kWrite, queue.key, queue.range_end});  // The key is yet to be chosen.
+    // Without a lease the key is not known yet, so the caller needs write access to the queue's whole range.
+    needs.keys.push_back({Access::kWrite, queue.key, queue.range_end});
   } else {
     needs.keys.push_back({Access::kWrite, needs.Keep(OwnershipKey(queue.key, lease))});
     needs.leases.push_back({Access::kWrite, lease});
@@ -32,7 +33,7 @@ Needs NeedsToCompareAndWrite(std::string_view key) {
   return {.who = Needs::Who::kKeyUser, .keys = {{Access::kRead, key}, {Access::kWrite, key}}};
 }
 
-// A completion with a value as one that fills `response`.
+// Returns a callback that stores its result in `response` and then calls `done`.
 template <typename Response>
 absl::AnyInvocable<void(absl::StatusOr<Response>)> Filling(Response* response, Done done) {
   return [response, done = std::move(done)](absl::StatusOr<Response> result) mutable {

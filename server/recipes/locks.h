@@ -7,7 +7,7 @@
 
 namespace keel::server {
 
-// A request needs the rights of the recipe that a client would run itself.
+// These requests need the same rights as a client that implements the lock or election with key requests.
 Needs NeedsOf(const v3lockpb::LockRequest& request);
 Needs NeedsOf(const v3lockpb::UnlockRequest& request);
 Needs NeedsOf(const v3electionpb::CampaignRequest& request);
@@ -18,7 +18,7 @@ Needs NeedsOf(const v3electionpb::LeaderRequest& request);
 // Serves locks and elections as Store::Execute() serves other requests. Thread-safe.
 class Locks {
  public:
-  // `store` outlives it.
+  // `store` must outlive this object.
   explicit Locks(Store* store) : store_(*store) {}
 
   void Execute(const Caller& caller, const v3lockpb::LockRequest& request, v3lockpb::LockResponse* response, Done done);
@@ -35,7 +35,7 @@ class Locks {
   // Observes an election. A slow reader skips values, but never the latest.
   void Execute(const Caller& caller, const v3electionpb::LeaderRequest& request, PieceSource* response, Done done);
 
-  // As OwnershipQueue::Stop().
+  // Fails all waiting and future calls with kUnavailable. See OwnershipQueue::Stop().
   void Stop() { queue_->Stop(); }
 
  private:

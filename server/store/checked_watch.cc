@@ -13,7 +13,8 @@ CheckedWatch::CheckedWatch(const StoreParts& parts, const Caller& caller, Hooks 
   if (!caller.is_internal) GuardAs(caller);
 }
 
-// The hub asks this guard when it creates a watcher, and for every watcher when users or roles have changed.
+// Installs the check of the caller's rights. The watch hub runs it for each new watcher, and for all watchers when
+// users or roles change.
 void CheckedWatch::GuardAs(const Caller& caller) {
   is_identified_ = caller.identity != nullptr;
   stream_->SetGuard([this, caller](std::string_view key, std::string_view range_end) {

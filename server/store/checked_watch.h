@@ -9,20 +9,20 @@
 
 namespace keel::server {
 
-// One caller's stream of watchers. Store::Execute() creates and cancels them, and their messages are taken here. A
-// watcher whose caller loses the right to its keys is cancelled before it can see a later change.
+// One caller's watch stream. Store::Execute() creates and cancels its watchers, and this class delivers their messages.
+// A watcher whose caller loses the right to its keys is cancelled before it can see a later change.
 class CheckedWatch {
  public:
   struct Hooks {
-    std::function<void()> ready;  // As in WatchHub::OpenStream().
-    // Words a refusal as a cancel reason, which must not be empty.
+    std::function<void()> ready;  // Called on any thread when a response is available. It must only schedule work.
+    // Converts a refusal to a cancel reason, which must not be empty.
     std::function<std::string(const absl::Status&)> reason = [](const absl::Status& why) { return why.ToString(); };
   };
 
-  // Store::OpenWatch() calls it. What `caller` refers to outlives the stream.
+  // Store::OpenWatch() calls this. The data that `caller` refers to must outlive the stream.
   CheckedWatch(const StoreParts& parts, const Caller& caller, Hooks hooks);
 
-  // These are as in WatchStream.
+  // These forward to the WatchStream methods of the same names, which deliver the stream's responses.
   WatchStream::Taken NextWire(absl::FunctionRef<uint8_t*(size_t bytes)> room);
   bool Next(etcdserverpb::WatchResponse* response) { return stream_->Next(response); }
   bool AwaitNext() { return stream_->AwaitNext(); }

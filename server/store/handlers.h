@@ -20,7 +20,8 @@ struct StoreParts;
 namespace pb = etcdserverpb;
 namespace healthpb = grpc::health::v1;
 
-// A response that is read piece by piece, so that a slow client has one piece in memory. The request outlives it.
+// A response that is read piece by piece, so that a slow client holds only one piece in memory. The request must
+// outlive the source.
 struct PieceSource {
   struct Piece {
     Payload message;
@@ -33,7 +34,7 @@ struct PieceSource {
 };
 
 enum class SnapshotFormat {
-  kKeel,  // The stream that followers get (storage/README.md).
+  kKeel,  // Keel's own format, which a leader sends to followers (storage/README.md).
   kEtcd,  // etcd's database file (storage/export/README.md).
 };
 
@@ -43,10 +44,10 @@ struct SnapshotSource : PieceSource {
 
 struct TxnReply {
   pb::TxnResponse response;
-  std::shared_ptr<ReplyShare> share;  // Counts the memory of a read-only transaction's response, and is null otherwise.
+  std::shared_ptr<ReplyShare> share;  // Reserves memory for the response. Null unless the transaction is read-only.
 };
 
-// Makes a MemberAddRequest add an observer.
+// Passing this reply type with a MemberAddRequest adds the member as an observer.
 struct ObserverAddReply {
   pb::MemberAddResponse response;
 };
@@ -58,7 +59,7 @@ void Handle(const StoreParts&, const Caller&, const pb::RangeRequest&, PieceSour
 void Handle(const StoreParts&, const Caller&, const pb::PutRequest&, pb::PutResponse*, Done);
 void Handle(const StoreParts&, const Caller&, const pb::DeleteRangeRequest&, pb::DeleteRangeResponse*, Done);
 void Handle(const StoreParts&, const Caller&, const pb::TxnRequest&, TxnReply*, Done);
-// A physical compaction may take as long as the caller waits.
+// A physical compaction is limited by the client's deadline, not by the server's request timeout.
 void Handle(const StoreParts&, const Caller&, const pb::CompactionRequest&, pb::CompactionResponse*, Done);
 
 // --- ../checked_watch.cc
@@ -71,7 +72,7 @@ void Handle(const StoreParts&, const Caller&, const pb::LeaseGrantRequest&, pb::
 void Handle(const StoreParts&, const Caller&, const pb::LeaseRevokeRequest&, pb::LeaseRevokeResponse*, Done);
 void Handle(const StoreParts&, const Caller&, const pb::LeaseTimeToLiveRequest&, pb::LeaseTimeToLiveResponse*, Done);
 void Handle(const StoreParts&, const Caller&, const pb::LeaseLeasesRequest&, pb::LeaseLeasesResponse*, Done);
-// The header is as of before the renewal, so that its revision never exceeds one at which the lease was revoked.
+// Fills the header before renewing, so that its revision is never later than the lease's revocation.
 void Handle(const StoreParts&, const Caller&, const pb::LeaseKeepAliveRequest&, pb::LeaseKeepAliveResponse*, Done);
 
 // --- cluster_handlers.cc
@@ -87,7 +88,8 @@ void Handle(const StoreParts&, const Caller&, const api::MemberReplaceRequest&, 
 // --- upgrade_handlers.cc
 
 void Handle(const StoreParts&, const Caller&, const api::UpgradeStatusRequest&, api::UpgradeStatusResponse*, Done);
-// Takes versions of Keel. The protocol's previous version passes VALIDATE, as with etcd, but cannot be enabled.
+// The downgrade target is a Keel version. For compatibility, VALIDATE also accepts etcd's previous minor version, but
+// ENABLE refuses it.
 void Handle(const StoreParts&, const Caller&, const pb::DowngradeRequest&, pb::DowngradeResponse*, Done);
 
 // --- maintenance_handlers.cc
@@ -135,7 +137,7 @@ constexpr auto OperationOf(const pb::AuthRoleDeleteRequest&) { return auth::Chan
 constexpr auto OperationOf(const pb::AuthRoleGrantPermissionRequest&) { return auth::Change::GRANT_PERMISSION; }
 constexpr auto OperationOf(const pb::AuthRoleRevokePermissionRequest&) { return auth::Change::REVOKE_PERMISSION; }
 
-// Hashes `password`, unless it is null, into the change, and sends that through the log.
+// Adds the hash of `password`, if not null, to `change`, and proposes the change.
 void ChangeAuth(const StoreParts& parts, const Caller& caller, auth::Change change, const std::string* password,
                 pb::ResponseHeader* header, Done done);
 
@@ -144,7 +146,7 @@ concept CarriesPassword = requires(Request request) {
   request.mutable_password();
 };
 
-// Handles every request that has an OperationOf().
+// Handles the auth requests for which OperationOf() is defined above.
 template <typename Request, typename Response>
 auto Handle(const StoreParts& parts, const Caller& caller, const Request& request, Response* response, Done done)
     -> std::void_t<decltype(OperationOf(request))> {
@@ -155,7 +157,7 @@ auto Handle(const StoreParts& parts, const Caller& caller, const Request& reques
   change.set_role(std::string(about.role));
   const std::string* password = nullptr;
   if constexpr (CarriesPassword<Request>) {
-    // Ignoring the hash would give the user an empty password.
+    // Refuses a request with only a hashed password. Ignoring the hash would give the user an empty password.
     if (request.password().empty() && !request.hashedpassword().empty()) return done(errors::kInvalidAuthManagement());
     password = &request.password();
   }

@@ -12,7 +12,7 @@ void StartParts(const ReplicatedParts& parts, LeaseForwarder* peers, StartGate* 
   parts.leases->Start();
   parts.watch->Start();
   if (KEEL_MUTANT(kServeBeforeReplay)) gate->Open();
-  // Not left to the first client, because /readyz depends on the gate too.
+  // Requests the read index that opens the gate now, because /readyz must not wait for a first client request.
   gate->Await(parts.node, absl::InfiniteFuture(), [](const absl::Status&) {});
 }
 

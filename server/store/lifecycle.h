@@ -22,8 +22,8 @@ struct ReplicatedParts {
 // Connects the parts to the node and starts them. `gate` opens when the member has replayed its log up to a read index.
 void StartParts(const ReplicatedParts& parts, LeaseForwarder* peers, StartGate* gate);
 
-// The voter that can take over soonest from a leader that stops; kNobody when this member does not lead or no voter
-// can.
+// Returns the voter that can take over leadership soonest, or kNobody if there is none or this member is not the
+// leader.
 raft::MemberId ChooseSuccessor(const raft::NodeStatus& status, absl::FunctionRef<bool(raft::MemberId)> is_connected);
 
 // Ends every call that waits for one of the parts. After a failed start, parts may be null.

@@ -10,7 +10,7 @@
 
 namespace keel::server {
 
-// Of a monotonic clock.
+// An interval of monotonic time.
 struct TimeInterval {
   absl::Time began;
   absl::Time ended;
@@ -30,7 +30,7 @@ class BusyIntervals {
     ring_[added_++ % kCapacity] = interval;
   }
 
-  // The parts of the remembered intervals that lie within `window`, oldest first.
+  // Returns the parts of the remembered intervals that lie within `window`, oldest first.
   std::vector<TimeInterval> Within(TimeInterval window) const;
 
  private:
@@ -39,7 +39,7 @@ class BusyIntervals {
   size_t added_ ABSL_GUARDED_BY(mu_) = 0;
 };
 
-// What this member did lately that a request may have waited for. By Clock::Real().
+// This member's recent work, which a request may have waited for. All are times of Clock::Real().
 struct MemberActivity {
   BusyIntervals log_syncs;  // Write and fdatasync of the Raft log.
   BusyIntervals apply_batches;

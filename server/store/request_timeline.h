@@ -11,8 +11,9 @@
 
 namespace keel::server {
 
-// When the stages of one request ended. A stage begins where the previous stage ended, the first one when the request
-// was received. Filled for every unary request, so it allocates nothing. Thread-compatible.
+// A timeline records when the stages of one request ended. The first stage begins when the request is received, and
+// each other one where the previous one ended. It allocates nothing, because every unary request has one.
+// Thread-compatible.
 struct RequestTimeline {
   enum class Stage : uint8_t {
     kAdmit,       // Parsing, admission, authentication and authorization.
@@ -28,7 +29,7 @@ struct RequestTimeline {
     Stage stage = Stage::kAdmit;
   };
 
-  // When all slots are taken, the last slot is reused and its time counts for the new stage.
+  // Records that `stage` ended at `now`. If `slots` is full, the previous stage is merged into this one.
   void End(Stage stage, absl::Time now) {
     if (size < slots.size()) ++size;
     slots[size - 1] = {.ended = now, .stage = stage};
@@ -36,7 +37,7 @@ struct RequestTimeline {
 
   std::span<const Mark> marks() const { return {slots.data(), size}; }
 
-  // Whether the last stage is one that a handler follows with work of its own.
+  // Returns true if the request is in its handler, which runs after kAdmit or kReadIndex.
   bool is_handling() const {
     return size > 0 && (slots[size - 1].stage == Stage::kAdmit || slots[size - 1].stage == Stage::kReadIndex);
   }

@@ -10,23 +10,22 @@
 
 namespace keel::server {
 
-// Holds back what a member could answer from its own state before that state is as new as it was when the member last
-// ran. A start finds the state as of its last flush; what came after is replayed from the log once a leader has told
-// how much of it is committed. Until then a local read would show clients the past, and a watch from now on would
-// deliver old changes as new.
+// Holds back local reads until a restarted member's state is as new as before the restart. The member starts from the
+// last flushed state, and replays later entries once a leader has said how much of the log is committed. Until then a
+// local read would go back in time, and a new watch would deliver old changes as new.
 //
-// The gate opens, for good, once the member has applied something from after its start: an entry of its own, or all up
-// to a read point. Thread-safe.
+// The gate opens for good once the member has applied an entry that it proposed after its start, or all entries up to a
+// read index. Thread-safe.
 class StartGate {
  public:
   bool is_open() const { return state_->load(std::memory_order_acquire); }
-  // The member has applied something from after its start.
+  // Call this when the member has applied an entry that was proposed after its start.
   void Open() {
     if (!is_open()) state_->store(true, std::memory_order_release);
   }
 
-  // `done` gets OK once the gate is open: at once on the calling thread if it is, else by a read point, with the errors
-  // and on the threads of Node::ReadIndex.
+  // Calls `done` with OK at once if the gate is open. Otherwise it waits for a read index, with the errors and on the
+  // threads of Node::ReadIndex.
   template <typename Done>
   void Await(raft::Node* node, absl::Time deadline, Done done) {
     if (is_open()) return done(absl::OkStatus());
@@ -37,7 +36,7 @@ class StartGate {
   }
 
  private:
-  // Shared with reads that may end after the gate's owner.
+  // Shared with pending reads, which may outlive the gate.
   const std::shared_ptr<std::atomic<bool>> state_ = std::make_shared<std::atomic<bool>>(false);
 };
 

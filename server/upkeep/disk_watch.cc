@@ -8,7 +8,8 @@ SpaceAlarm::DiskState DiskWatch::Poll() {
   const raft::Room room = look_();
   if (room != room_) node_.ReportRoom(room);
   room_ = room;
-  // As of the raft thread's last turn, which may have been before the report.
+  // `need` says whether a quorum depends on this member despite its low disk space. It is ignored once there is enough
+  // space, because Raft may not have processed ReportRoom() yet.
   const raft::Need need = room == raft::Room::kEnough ? raft::Need::kUnsaid : node_.status().core.need;
   NoteNeed(need);
   if (room == raft::Room::kEnough) return SpaceAlarm::DiskState::kHasRoom;
@@ -17,17 +18,20 @@ SpaceAlarm::DiskState DiskWatch::Poll() {
 
 void DiskWatch::NoteNeed(raft::Need need) {
   if (room_ == noted_room_ && need == noted_need_) return;
-  if (room_ != raft::Room::kEnough && need == raft::Need::kUnsaid) return;  // The leader has yet to say.
+  // A shortage is logged only once it is known whether the cluster needs this member.
+  if (room_ != raft::Room::kEnough && need == raft::Need::kUnsaid) return;
   if (room_ == raft::Room::kEnough) {
-    KEEL_LOG_INFO("this member has room on its disk again, and takes part in everything");
+    KEEL_LOG_INFO("the disk has free space again; this member is back in full service");
   } else if (need == raft::Need::kNeeded) {
     KEEL_LOG_WARN(
-        "the disk is nearly full, and the cluster cannot do without this member: only what frees room is taken");
+        "the disk is nearly full and the cluster needs this member: puts are refused, deletes and compactions are "
+        "accepted; free disk space or compact the history");
   } else if (room_ == raft::Room::kLow) {
-    KEEL_LOG_WARN("the disk is nearly full; the cluster does not wait for this member, which leaves leading to others");
+    KEEL_LOG_WARN(
+        "the disk is nearly full; this member gives up leadership, and commits do not wait for it; free disk space");
   } else {
     KEEL_LOG_WARN(
-        "the disk is full; the cluster goes on without this member, which gets no more writes until there is room");
+        "the disk is full; the cluster goes on without this member, which gets no more writes; free disk space");
   }
   noted_room_ = room_;
   noted_need_ = need;

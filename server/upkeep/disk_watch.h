@@ -11,13 +11,13 @@
 
 namespace keel::server {
 
-// Tells Raft how much room the member's disk has, and the log what follows from it. Owned by one thread.
+// Reports the member's free disk space to Raft, and logs the consequences. Owned by one thread.
 class DiskWatch {
  public:
-  // `look` says what is left. `node` outlives it.
+  // `look` measures the free space. `node` must outlive this object.
   DiskWatch(std::function<raft::Room()> look, raft::Node* node) : look_(std::move(look)), node_(*node) {}
 
-  // Several times a second.
+  // The owner calls this several times a second.
   SpaceAlarm::DiskState Poll();
 
  private:
@@ -26,13 +26,13 @@ class DiskWatch {
   const std::function<raft::Room()> look_;
   raft::Node& node_;
   raft::Room room_ = raft::Room::kEnough;
-  // What was last said in the log.
+  // The state that was last logged.
   raft::Room noted_room_ = raft::Room::kEnough;
   raft::Need noted_need_ = raft::Need::kUnsaid;
 };
 
-// The members that the group goes on without, because they are away or their disks are full; nullopt: `self` does not
-// lead.
+// Returns the members that are down or out of disk space while a majority can continue without them. Returns nullopt if
+// `self` is not the leader.
 std::optional<std::vector<uint64_t>> SparedMembers(const raft::Node& node, uint64_t self);
 
 }  // namespace keel::server

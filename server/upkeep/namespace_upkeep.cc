@@ -21,7 +21,8 @@ std::optional<command::NamespaceChange> NamespaceUpkeep::Poll(absl::Time now, bo
   std::erase_if(compactors_, [&lengths](const auto& compactor) { return !lengths.contains(compactor.first); });
 
   command::NamespaceChange change;
-  // The longest history first: it is due least often.
+  // Each call returns one compaction. The longest retention period goes first, so that shorter ones, which are due more
+  // often, cannot starve it.
   for (auto it = compactors_.rbegin(); it != compactors_.rend(); ++it) {
     const std::optional<storage::Revision> target = it->second.Poll(now, store_.current_revision(), is_leader);
     if (!target.has_value()) continue;

@@ -1,7 +1,7 @@
 #pragma once
 
-// What the leader proposes for namespaces without being asked: the next step of counting the keys of a new one, and the
-// compaction of those that say how long they keep their history.
+// The leader's background work for namespaces: counting the keys of a new one, and compacting those that have a history
+// limit.
 
 #include <cstdint>
 #include <map>
@@ -14,21 +14,21 @@
 
 namespace keel::server {
 
-// The policy alone: no thread, clock or I/O. Every member samples the revision, as AutoCompactor does, once for each
-// length of history that is in use. Owned by one thread.
+// Decides which namespace command to propose next, without a thread, clock or I/O. Namespaces with the same history
+// retention period share an AutoCompactor. Owned by one thread.
 class NamespaceUpkeep {
  public:
-  // `store` outlives it.
+  // `store` must outlive this object.
   explicit NamespaceUpkeep(const storage::StateStore* store) : store_(*store) {}
 
-  // Nullopt: nothing is due. A change that is returned is to be proposed, and answered with Applied() if that succeeds,
-  // before the next call.
+  // Returns the change that is due, if any. The caller proposes it and, on success, calls Applied() before the next
+  // Poll().
   std::optional<command::NamespaceChange> Poll(absl::Time now, bool is_leader);
   void Applied(const command::NamespaceChange& change);
 
  private:
   const storage::StateStore& store_;
-  std::map<int64_t, AutoCompactor> compactors_;  // By seconds of history.
+  std::map<int64_t, AutoCompactor> compactors_;  // The key is the history retention period in seconds.
 };
 
 }  // namespace keel::server

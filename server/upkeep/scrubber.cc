@@ -27,7 +27,7 @@ Scrubber::Scrubber(const Options& options, Data data, Metrics* metrics) : option
                       .help = "When a scrub last found all data of this member sound; 0: not since its start.",
                       .value = [this] { return static_cast<double>(sound_at_); }});
   if (options_.interval > absl::ZeroDuration()) {
-    // The random share keeps members that start together from scrubbing together.
+    // Adds jitter, so that members that start together do not scrub together.
     next_pass_ = Clock::Real().Now() +
                  std::min(options_.interval, kFirstPassWithin) * Random(Random::EntropySeed()).Between(50, 100) / 100;
   }

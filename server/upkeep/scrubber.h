@@ -1,7 +1,7 @@
 #pragma once
 
 // Reads all of a member's data at a limited rate, so that damage is found while the other members' copies are sound.
-// The log and the state keep the damage that a scrub meets, and the Repairer acts on it.
+// The log and the state remember any damage that a scrub finds, and the Repairer acts on it.
 
 #include <atomic>
 #include <cstdint>
@@ -23,7 +23,7 @@ namespace keel::server {
 class Scrubber {
  public:
   struct Options {
-    absl::Duration interval;        // From the end of one pass to the start of the next. Zero: only on request.
+    absl::Duration interval;        // The pause between passes. If zero, passes run only on request.
     uint64_t bytes_per_second = 0;  // Zero: no limit.
   };
 
@@ -41,7 +41,7 @@ class Scrubber {
 
   // `done` gets the result of a pass that begins after this call. Requests that wait together share one pass.
   void Request(ScrubDone done);
-  // Ends the pass under way and all requests. Idempotent; by one thread at a time.
+  // Ends the running pass and all requests. Idempotent. Only one thread may call it at a time.
   void Stop();
 
  private:
@@ -51,7 +51,7 @@ class Scrubber {
 
   const Options options_;
   const Data data_;
-  absl::Time next_pass_ = absl::InfiniteFuture();  // The job's.
+  absl::Time next_pass_ = absl::InfiniteFuture();  // Only the job uses this.
   std::atomic<uint64_t> bytes_ = 0;
   std::atomic<int64_t> sound_at_ = 0;  // The end of the last pass that found no damage, in Unix seconds.
 

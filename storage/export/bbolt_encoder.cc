@@ -12,19 +12,19 @@ namespace {
 
 constexpr uint64_t kFreelistPage = 2;
 constexpr uint64_t kFirstTreePage = 3;
-// bbolt panics when it rebalances below a branch with fewer.
+// Every branch page gets at least this many children. With fewer, bbolt panics when it rebalances.
 constexpr size_t kChildrenMin = 2;
 
 size_t PagesOf(size_t node_bytes) { return (node_bytes + kBboltPageBytes - 1) / kBboltPageBytes; }
 
-// Whether a leaf of `bytes` ends before a pair that takes `more`. A leaf that would leave over an eighth of its pages
-// unused takes further pages instead, so values of just over half a page do not double the file.
+// Returns whether to close a leaf of size `bytes` before adding a pair of size `more`. A leaf that would waste over an
+// eighth of its pages grows instead, so that values of just over half a page do not double the file.
 bool EndsLeaf(size_t bytes, size_t more) {
   const size_t capacity = PagesOf(bytes) * kBboltPageBytes;
   return bytes + more > capacity && capacity - bytes <= capacity / 8;
 }
 
-// Little-endian. Returns what follows.
+// Writes the number in little-endian order and returns the position after it.
 template <typename Number>
 char* PutNumber(Number number, char* to) {
   std::memcpy(to, &number, sizeof number);
@@ -51,7 +51,7 @@ void BboltEncoder::WriteMeta(uint64_t page, const BboltLayout& layout) {
   AppendLittleEndian64(0, &meta);  // The root bucket's sequence.
   AppendLittleEndian64(kFreelistPage, &meta);
   AppendLittleEndian64(layout.pages, &meta);
-  AppendLittleEndian64(page, &meta);  // The transaction: bbolt writes transaction n to page n % 2.
+  AppendLittleEndian64(page, &meta);  // The transaction id. bbolt writes transaction n to page n % 2.
   AppendLittleEndian64(bbolt::Fnv1a(meta), &meta);
   meta.copy(BeginNode(bbolt::kMeta, 0, bbolt::kPageHeaderBytes + meta.size()), meta.size());
 }
@@ -115,7 +115,7 @@ void BboltEncoder::AddChild(size_t level, Child child) {
   const bool is_full = bbolt::kPageHeaderBytes + open.bytes > kBboltPageBytes;
   open.bytes += bbolt::kElementBytes + child.first_key.size();
   open.children.push_back(std::move(child));
-  // The child that did not fit and this one stay, so that the level's last branch has enough children too.
+  // Writes a full branch but holds back kChildrenMin children, so that the level's last branch has enough.
   if (is_full && open.children.size() >= 2 * kChildrenMin) WriteBranch(level, open.children.size() - kChildrenMin);
 }
 
@@ -141,7 +141,7 @@ void BboltEncoder::WriteBranch(size_t level, size_t count) {
 }
 
 uint64_t BboltEncoder::EndTree() {
-  WriteLeaf();  // Empty only for an empty bucket: a leaf is written when the pair after it comes.
+  WriteLeaf();  // The leaf is empty only in an empty bucket, because a full leaf is written when the next pair arrives.
   for (size_t level = 0; levels_[level].children.size() > 1; ++level) {
     WriteBranch(level, levels_[level].children.size());
   }
@@ -156,7 +156,7 @@ BboltLayout BboltEncoder::Finish() {
   for (const auto& [name, root] : roots_) {
     std::string bucket;
     AppendLittleEndian64(root, &bucket);
-    AppendLittleEndian64(0, &bucket);  // Its sequence.
+    AppendLittleEndian64(0, &bucket);  // The bucket's sequence.
     Add(name, bucket);
   }
   const uint64_t root = EndTree();

@@ -31,19 +31,22 @@ struct BboltLayout {
   friend bool operator==(const BboltLayout&, const BboltLayout&) = default;
 };
 
-// Holds one leaf, and one branch for each level of the tree. Owned by one thread.
+// Keeps only one leaf page and one branch page per tree level in memory. Owned by one thread.
 class BboltEncoder {
  public:
-  // Only measures.
+  // Makes an encoder that computes the file's layout without producing output.
   BboltEncoder();
-  // Appends the file to `*out`, which outlives the encoder. The file is valid if Finish() returns `layout`.
+  // Makes an encoder that appends the file to `*out`, which must outlive it. `layout` comes from the measuring pass,
+  // and the file is valid only if Finish() returns the same layout.
   BboltEncoder(const BboltLayout& layout, std::string* out);
 
-  // Ends the bucket before. Buckets come in any order. REQUIRES: the name is new and not empty.
+  // Ends the previous bucket and begins another. Buckets may come in any order. REQUIRES: the name is new and not
+  // empty.
   void BeginBucket(std::string_view name);
-  // REQUIRES: a bucket has begun; `key` is not empty, and above the bucket's key before; the pair is below 2 GiB.
+  // REQUIRES: a bucket has begun, `key` is not empty and is greater than that bucket's previous key, and the pair is
+  // below 2 GiB.
   void Add(std::string_view key, std::string_view value);
-  // No calls afterwards.
+  // This must be the last call.
   BboltLayout Finish();
 
  private:
@@ -55,37 +58,37 @@ class BboltEncoder {
     std::string first_key;
     uint64_t page = 0;
   };
-  // The children of one level that no branch page names yet.
+  // Holds the pages of one tree level that have no parent page yet.
   struct Level {
     std::vector<Child> children;
-    size_t bytes = 0;  // Of their elements and keys.
+    size_t bytes = 0;  // The size of the children's elements and keys.
   };
 
   void WriteMeta(uint64_t page, const BboltLayout& layout);
   void WriteLeaf();
   void AddChild(size_t level, Child child);
-  // Of the level's first `count` children.
+  // Writes a branch page for the level's first `count` children.
   void WriteBranch(size_t level, size_t count);
   // Returns the root page of the pairs that were added since the last call.
   uint64_t EndTree();
   void EndBucket();
-  // Takes the next pages for a node of `bytes`, and writes its header. Returns where the elements go, zeroed; null when
-  // measuring.
+  // Allocates pages for a node of size `bytes`, and writes its header. Returns the zeroed space for the elements, or
+  // null if the encoder only measures.
   char* BeginNode(uint16_t flags, size_t count, size_t bytes);
 
-  std::string* const out_ = nullptr;  // Null: measuring.
+  std::string* const out_ = nullptr;  // This is null if the encoder only measures.
   uint64_t next_page_ = 0;
-  std::optional<std::string> bucket_;      // The one that has begun.
-  std::map<std::string, uint64_t> roots_;  // Of the buckets that have ended.
+  std::optional<std::string> bucket_;      // The name of the current bucket.
+  std::map<std::string, uint64_t> roots_;  // The root pages of the finished buckets.
 
   // The leaf that is being filled.
   uint32_t element_flags_ = 0;
   std::vector<PairSize> pairs_;
   std::string first_key_;
   std::string pair_bytes_;  // Empty when measuring.
-  size_t leaf_bytes_ = 0;   // Of elements and pairs.
+  size_t leaf_bytes_ = 0;   // The size of the leaf's elements and pairs.
 
-  std::vector<Level> levels_;  // The children of the first are leaves.
+  std::vector<Level> levels_;  // The unfinished branch page of each tree level, from the bottom up.
 };
 
 }  // namespace keel::storage

@@ -17,7 +17,7 @@
 namespace keel::storage {
 namespace {
 
-// Buckets that hold the entries of `meta` with a prefix, under the rest of their keys.
+// An etcd bucket that is filled from the `meta` entries whose keys start with `prefix`. The prefix is removed.
 struct ListBucket {
   std::string_view name;
   std::string_view prefix;
@@ -25,7 +25,8 @@ struct ListBucket {
 constexpr std::array<ListBucket, 3> kListBuckets = {
     {{"lease", kLeasePrefix}, {"authRoles", kRolePrefix}, {"authUsers", kUserPrefix}}};
 
-// main:u64 "_" sub:u64, big-endian; then "t" for a tombstone. On the stack, since every record needs one.
+// etcd's key of a revision: main:u64 "_" sub:u64 in big-endian order, and "t" for a tombstone. It allocates nothing,
+// because every record needs one.
 class EtcdRevision {
  public:
   explicit EtcdRevision(ChangeId change) {
@@ -44,7 +45,8 @@ class EtcdRevision {
   std::array<char, 8 + 1 + 8 + 1> bytes_;
 };
 
-// leasepb.Lease with ID and TTL. Without a remaining TTL the lease begins anew, as after a restore of Keel's.
+// Encodes a leasepb.Lease with ID and TTL. It has no remaining TTL, so the lease starts anew, as after a restore in
+// Keel.
 std::string EncodeEtcdLease(const LeaseRecord& lease) {
   std::string bytes = "\x08";
   AppendVarint(static_cast<uint64_t>(lease.id.value()), &bytes);
@@ -87,7 +89,8 @@ void EtcdBuckets::Add(std::string_view key, std::string_view value) {
 absl::Status EtcdBuckets::AddSettings() {
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> point, state_.GetMeta(kPointKey));
   KEEL_ASSIGN_OR_RETURN(point_, ParsePoint(point.value_or(""), "the checkpoint"));
-  // etcd has one compact revision for all keys, and finishes the compaction up to the highest of ours.
+  // Exports the highest compact revision of any range, because etcd has only one for all keys. At startup, etcd
+  // compacts the remaining keys up to that revision.
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> stored_ranges, state_.GetMeta(kCompactRangesKey));
   const std::optional<RevisionMap> ranges = RevisionMap::Decode(stored_ranges.value_or(""));
   if (!ranges.has_value()) return DamagedEntry(kCompactRangesKey);
@@ -99,7 +102,7 @@ absl::Status EtcdBuckets::AddSettings() {
   AuthBook auth;
   if (settings.has_value() && auth.Load(kAuthKey, *settings) != true) return DamagedEntry(kAuthKey);
 
-  // These belong to a cluster, and a restore makes a new one.
+  // These buckets stay empty, because they describe a cluster and a restore makes a new one.
   for (const char* name : {"alarm", "cluster", "members", "members_removed"}) encoder_.BeginBucket(name);
 
   encoder_.BeginBucket("auth");
@@ -108,7 +111,7 @@ absl::Status EtcdBuckets::AddSettings() {
   AppendBigEndian64(auth.revision(), &auth_revision);
   Add("authRevision", auth_revision);
 
-  // Where the two differ, etcd finishes the compaction when it starts.
+  // If finishedCompactRev is below scheduledCompactRev, etcd resumes the compaction at startup.
   encoder_.BeginBucket("meta");
   if (progress->finished.value() >= 0)
     Add("finishedCompactRev", EtcdRevision({.revision = progress->finished}).plain());
@@ -153,7 +156,7 @@ absl::Status EtcdBuckets::AddRecord(const RecordCursor& at) {
     Add(EtcdRevision(change).plain(), record.kv);
     return absl::OkStatus();
   }
-  // etcd's tombstone holds the key alone, and HashKV covers its bytes.
+  // Writes a tombstone with only the key, exactly as etcd does, because HashKV hashes these bytes.
   const std::optional<KeyValueFields> fields = DecodeKeyValue(record.kv);
   if (!fields.has_value()) return DamagedEntry(absl::StrCat("revision ", change.revision.value()));
   Add(EtcdRevision(change).tombstone(), EncodeKeyValue({.key = fields->key}));
@@ -162,12 +165,14 @@ absl::Status EtcdBuckets::AddRecord(const RecordCursor& at) {
 
 absl::Status EtcdBuckets::EndHistory() {
   if (last_revision_ == point_.current) return absl::OkStatus();
-  // Only a restore with --bump-revision moves the revision without a change, and compacts up to there.
+  // The history may end before the current revision only after a restore with --bump-revision, which also compacts up
+  // to that revision. Any other mismatch is damage.
   if (last_revision_ > point_.current || point_.compact != point_.current) {
     return absl::DataLossError(absl::StrCat("state: the history ends at revision ", last_revision_.value(),
                                             " but the applied state is at ", point_.current.value()));
   }
-  // etcd's tools take the last key for the revision. A tombstone of no key, unlike a put, is left out of HashKV.
+  // Adds a tombstone without a key at the current revision, because etcd's tools read the revision from the last
+  // record. HashKV ignores this tombstone.
   Add(EtcdRevision({.revision = point_.current}).tombstone(), "");
   return absl::OkStatus();
 }

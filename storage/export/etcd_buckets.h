@@ -1,6 +1,6 @@
 #pragma once
 
-// A state as the buckets and pairs of etcd's database. README.md lists them.
+// Converts a state into the buckets and pairs of etcd's database. README.md lists them.
 
 #include <cstddef>
 #include <cstdint>
@@ -16,19 +16,19 @@
 
 namespace keel::storage {
 
-// One pass over a state, in steps. The same state gives the same pairs every time. Owned by one thread.
+// Converts a state in one pass, step by step. The same state always gives the same pairs. Owned by one thread.
 class EtcdBuckets {
  public:
-  // Both outlive it; nobody writes to `state` meanwhile.
+  // `state` and `encoder` must outlive this object, and nobody may write to `state` meanwhile.
   EtcdBuckets(const Engine* state, BboltEncoder* encoder) : state_(*state), encoder_(*encoder) {}
 
-  // Adds pairs of about `bytes` to the encoder. True: more to do. No calls after false or an error. kDataLoss: the
-  // state is damaged.
+  // Adds about `bytes` of pairs to the encoder, and returns whether more remain. It must not be called after false or
+  // an error. kDataLoss means that the state is damaged.
   absl::StatusOr<bool> Step(size_t bytes);
 
  private:
   absl::Status AddSettings();
-  // Adds the next lease, role or user, or begins the next of their buckets.
+  // Adds the next lease, role or user. When one kind is exhausted, begins the bucket for the next kind.
   absl::Status AddListed();
   absl::Status AddRecord(const RecordCursor& at);
   absl::Status EndHistory();
@@ -40,8 +40,8 @@ class EtcdBuckets {
   StatePoint point_;
   std::unique_ptr<EngineIterator> meta_;  // Null before the first step.
   size_t lists_begun_ = 0;
-  std::optional<RecordCursor> history_;  // Set after the last list.
-  Revision last_revision_{1};            // Of the records so far.
+  std::optional<RecordCursor> history_;  // Set once the leases, roles and users have been added.
+  Revision last_revision_{1};            // The highest revision of the records so far.
 };
 
 }  // namespace keel::storage

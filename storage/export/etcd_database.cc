@@ -66,7 +66,7 @@ class TwoPassDatabase final : public EtcdDatabase {
   bool is_measured_ = false;
   BboltLayout layout_;
   std::string encoded_;
-  size_t taken_ = 0;  // Of `encoded_`.
+  size_t taken_ = 0;  // The bytes of `encoded_` that have been returned.
 };
 
 }  // namespace

@@ -1,6 +1,6 @@
 #pragma once
 
-// A checkpoint of the state as the database file of etcd, in pieces (README.md).
+// Streams a checkpoint of the state as etcd's database file (README.md).
 //
 //   auto database = EtcdDatabase::Open(checkpoint_dir);
 //   while (*database->MeasureStep()) {}
@@ -18,12 +18,12 @@ namespace keel::storage {
 // a multiple of kSnapshotBlockBytes. Owned by one thread; no calls after an error.
 class EtcdDatabase : public SnapshotReader {
  public:
-  // Nobody changes `dir` while the result lives. kFailedPrecondition: the state is of a newer format. kDataLoss, here
-  // and later: it is damaged.
+  // Nobody may change `dir` while the result lives. Returns kFailedPrecondition for a newer format. All methods return
+  // kDataLoss for a damaged state.
   static absl::StatusOr<std::unique_ptr<EtcdDatabase>> Open(const std::string& dir);
 
-  // Reads a few megabytes of the first pass, which finds the file's length. True: more to do. Next() and total_bytes()
-  // require that it has returned false.
+  // Advances the first pass, which computes the file's length, by a few megabytes. Call it until it returns false
+  // before using Next() or total_bytes().
   virtual absl::StatusOr<bool> MeasureStep() = 0;
 };
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// The numbers of bbolt's file format (bbolt_image.h has its grammar), for the reader and the writer.
+// The constants of bbolt's file format, for the reader and the writer. bbolt_image.h has the grammar.
 
 #include <cstdint>
 #include <string_view>
@@ -10,7 +10,7 @@ namespace keel::storage::bbolt {
 inline constexpr uint64_t kPageHeaderBytes = 16;
 inline constexpr uint64_t kMetaBytes = 64;
 inline constexpr uint64_t kBucketBytes = 16;
-inline constexpr uint64_t kElementBytes = 16;  // Of a branch as of a leaf.
+inline constexpr uint64_t kElementBytes = 16;  // Branch and leaf elements have the same size.
 inline constexpr uint32_t kMagic = 0xED0CDAED;
 inline constexpr uint32_t kVersion = 2;
 
@@ -22,7 +22,7 @@ inline constexpr uint16_t kFreelist = 16;
 // Flag of a leaf's element.
 inline constexpr uint32_t kBucketElement = 1;
 
-// The checksum of a meta page.
+// Computes the checksum of a meta page.
 inline uint64_t Fnv1a(std::string_view bytes) {
   uint64_t hash = 0xcbf29ce484222325u;
   for (const char c : bytes) hash = (hash ^ static_cast<uint8_t>(c)) * 0x100000001b3u;

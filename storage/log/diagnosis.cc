@@ -15,7 +15,7 @@ LogPosition EndOf(const RecoveredLog& log) {
   return {.sequence = log.segments.active().header.sequence, .offset = log.segments.active().end};
 }
 
-// Replaces the damaged `log` by a reading that begins behind the damage, if the state holds all entries before that.
+// Rereads `log` from a segment after the damage, provided that all skipped entries are already applied.
 absl::Status SkipAppliedDamage(Disk& disk, const std::string& dir, raft::Index applied, RecoveredLog* log) {
   const std::vector<uint64_t> sequences = log->sequences;
   for (const uint64_t first : sequences) {
@@ -27,7 +27,7 @@ absl::Status SkipAppliedDamage(Disk& disk, const std::string& dir, raft::Index a
   return absl::OkStatus();
 }
 
-// Says why the last writes may be missing from `log`. Empty: they are there.
+// Returns why the last writes may be missing from `log`, or an empty string if the log is complete.
 std::string WhyEndIsDoubtful(const RecoveredLog& log, const std::optional<VoteRecord>& copy,
                              const RaftLogOptions& options) {
   if (!log.damage.ok()) return std::string(log.damage.message());
@@ -59,7 +59,8 @@ absl::StatusOr<LogDiagnosis> DiagnoseLog(Disk& disk, const RaftLogOptions& optio
   const bool has_gap = applied < log.facts.start.index;
 
   if (const std::string why = WhyEndIsDoubtful(log, copy, options); !why.empty()) {
-    // A version that does not keep the vote file may have run, and voted, since the file was written.
+    // Trusts the vote file only if the member's latest run wrote it. An older version may have voted without updating
+    // it.
     const bool knows_vote = copy && copy->start >= options.starts;
     found.damage = {.loss = knows_vote ? LogDamage::Loss::kEntries : LogDamage::Loss::kVote,
                     .what = why + DoubtfulEntries(has_gap ? applied : std::max(applied, log.facts.last), copy)};

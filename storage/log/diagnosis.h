@@ -1,7 +1,7 @@
 #pragma once
 
-// Decides whether a log still holds all that its member has promised, from its segments, the vote file and the position
-// of the state. The rules are in storage/README.md, "Damage".
+// Decides whether a log still holds every entry and vote that its member has acknowledged, by comparing the segments,
+// the vote file and the applied index. The rules are in storage/README.md, "Damage".
 
 #include <optional>
 #include <string>
@@ -15,14 +15,14 @@
 namespace keel::storage {
 
 struct LogDiagnosis {
-  // The longest run of sound records that continues the state. After damage, its hard state has the newest term and
-  // vote that either copy holds, and its next sequence is beyond every segment that ever existed.
+  // The longest run of intact records that follows on from the applied state. If damage was found, the term and vote
+  // are the newest from the log or the vote file, and `next_sequence` is a segment number that was never used.
   RecoveredLog log;
   std::optional<LogDamage> damage;
   std::vector<std::string> to_set_aside;  // The paths of the segments that the damage has made useless.
 };
 
-// Changes no segment.
+// Examines the log for damage, without changing any segment.
 absl::StatusOr<LogDiagnosis> DiagnoseLog(Disk& disk, const RaftLogOptions& options);
 
 }  // namespace keel::storage

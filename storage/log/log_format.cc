@@ -20,7 +20,7 @@ absl::Status CheckLogFormat(const std::string& log_dir) {
     if (!SequenceOfName(name).has_value()) continue;
     const std::string path = absl::StrCat(log_dir, "/", name);
     const absl::StatusOr<std::unique_ptr<DiskFile>> file = disk.Open(path);
-    if (absl::IsNotFound(file.status())) continue;  // The member has just removed it.
+    if (absl::IsNotFound(file.status())) continue;  // The running member has just removed the segment.
     KEEL_RETURN_IF_ERROR(file.status());
     std::string bytes(kSegmentHeaderBytes, '\0');
     KEEL_ASSIGN_OR_RETURN(const size_t got, (*file)->Read(0, bytes.size(), bytes.data()));

@@ -6,8 +6,9 @@
 
 namespace keel::storage {
 
-// Whether this version reads the segments in `log_dir`, by their headers; OK where there are none. Changes nothing, and
-// a member may use the log meanwhile. kFailedPrecondition: one has a newer format; kDataLoss: a damaged header.
+// Checks by their headers that this version can read the segments in `log_dir`, if there are any. It changes nothing,
+// and a member may use the log meanwhile. Returns kFailedPrecondition for a newer format, and kDataLoss for a damaged
+// header.
 absl::Status CheckLogFormat(const std::string& log_dir);
 
 }  // namespace keel::storage

@@ -40,7 +40,7 @@ std::optional<VoteRecord> DecodeVoteRecord(std::string_view bytes) {
 absl::StatusOr<std::optional<VoteRecord>> VoteFile::Read() const {
   if (path_.empty()) return std::nullopt;
   absl::StatusOr<std::string> bytes = ReadWhole(disk_, path_);
-  if (IsDeviceError(bytes.status())) bytes = ReadWhole(disk_, path_);  // Only a lasting error is damage.
+  if (IsDeviceError(bytes.status())) bytes = ReadWhole(disk_, path_);  // Retries once, in case the error is transient.
   if (absl::IsNotFound(bytes.status()) || IsDeviceError(bytes.status())) return std::nullopt;
   KEEL_RETURN_IF_ERROR(bytes.status());
   return DecodeVoteRecord(*bytes);
@@ -56,7 +56,7 @@ absl::Status VoteFile::Write(const VoteRecord& record) {
   } else if ((is_same_vote || KEEL_MUTANT(kVoteKeptOnce)) && record.synced.sequence == durable_.synced.sequence) {
     return WithRoom(disk_, path_, [&] { return file_->Write(0, bytes); });
   } else {
-    // The record lies within one sector, which a crash leaves either old or new.
+    // Overwrites the record in place. That is atomic in a crash, because the record lies within one sector.
     const absl::Status synced = WithRoom(disk_, path_, [&]() -> absl::Status {
       KEEL_RETURN_IF_ERROR(file_->Write(0, bytes));
       return file_->Sync();

@@ -1,8 +1,7 @@
 #pragma once
 
-// The second copy of a member's term and vote, and of how far its log has been synced. It lies outside the log's
-// directory, so that it shows the loss of a log, of its newest segment or of its last writes. Format:
-// storage/README.md.
+// Stores a second copy of the term and vote, and the log's last synced position. The file is outside the log directory,
+// so recovery can detect a lost log, segment or tail. storage/README.md has the format.
 
 #include <cstdint>
 #include <memory>
@@ -17,7 +16,7 @@
 
 namespace keel::storage {
 
-// A place in the log's files. The end of a log only ever moves forward, also when entries are replaced.
+// A segment number and a byte offset in it. The log's end position only grows, even when entries are overwritten.
 struct LogPosition {
   uint64_t sequence = 0;
   uint64_t offset = 0;
@@ -28,7 +27,7 @@ struct LogPosition {
 };
 
 struct VoteRecord {
-  uint64_t start = 0;  // The number of the member's start that wrote the record.
+  uint64_t start = 0;  // The member's start count when it wrote the record.
   raft::Term term;
   raft::MemberId vote = raft::kNobody;
   LogPosition synced;  // The log was durable up to here before the record was written.
@@ -47,8 +46,8 @@ class VoteFile {
 
   // Returns nullopt when the file is missing or damaged.
   absl::StatusOr<std::optional<VoteRecord>> Read() const;
-  // The first record is durable on return, as is one with a new term, vote or segment. Any other goes to the system's
-  // cache without a sync, and a power cut may take it back.
+  // Writes the record, and syncs it if it is the first or has a new term, vote or segment. Other records may be lost in
+  // a power cut.
   absl::Status Write(const VoteRecord& record);
 
  private:

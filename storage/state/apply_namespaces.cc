@@ -14,14 +14,15 @@
 namespace keel::storage {
 namespace {
 
-// One step of a count ends after so many bytes: it may have to read them. Part of what a log entry means.
+// One step of counting a namespace's keys covers about this many bytes, which bounds its disk reads. Changing the value
+// changes the meaning of log entries.
 constexpr int64_t kCountStepBytes = 4 << 20;
 
 std::string NamespaceKey(std::string_view kind, std::string_view prefix) { return std::string(kind).append(prefix); }
 
 int64_t PairBytes(std::string_view key, size_t value_bytes) { return static_cast<int64_t>(key.size() + value_bytes); }
 
-// By how much `growth` takes `use` over `limit`; 0: it does not grow, or fits.
+// Returns by how much `growth` takes `use` over `limit`. Zero if it fits or does not grow.
 int64_t ExcessOf(int64_t use, int64_t growth, int64_t limit) {
   return limit == 0 || growth <= 0 ? 0 : std::max<int64_t>(use + growth - limit, 0);
 }
@@ -31,7 +32,7 @@ bool GrowthFits(const Namespace& space, const NamespaceUse& use, const Namespace
          ExcessOf(use.keys, growth.keys, space.definition().max_keys()) == 0;
 }
 
-// The keys of `space` that `writes` delete, as ascending [first, end) without overlaps.
+// Returns the ranges of `space` that `writes` delete, as sorted, disjoint [first, end) pairs.
 std::vector<std::pair<std::string, std::string>> DeletedRangesIn(const Namespace& space,
                                                                  std::span<const KeyWrite> writes) {
   const KeyInterval all = space.keys();
@@ -69,7 +70,7 @@ absl::Status ApplyBatch::Impl::PutNamespace(const api::Namespace& definition) {
   const std::string stored = definition.SerializeAsString();
   writes_->PutMeta(key, stored);
   Hash('n', key, stored);
-  // An older version would ignore the limits, and show history that has been removed.
+  // Raises the format to lock out older versions, which would ignore the limits and show removed history.
   writes_->PutMeta(kFormatKey, EncodeFormat(kFormatWithAuth));
   return absl::OkStatus();
 }
@@ -94,7 +95,7 @@ void ApplyBatch::Impl::UseReleasedFormat() {
   writes_->PutMeta(kFormatKey, EncodeFormat(kFormat));
 }
 
-// --- Use.
+// --- Usage.
 
 NamespaceUse ApplyBatch::Impl::UseOf(const Namespace& space) const {
   if (const auto own = uses_.find(space.prefix()); own != uses_.end()) return own->second;
@@ -182,7 +183,7 @@ absl::Status ApplyBatch::Impl::CountNamespace(std::string_view prefix, int64_t k
       use.bytes += bytes;
       return true;
     }
-    // Only the record can say whether the index tells its size.
+    // Reads the record, which is the only way to learn whether the index has the value's exact size.
     absl::StatusOr<Record> record = Load(entry.mod, Caching::kBypass);
     if (!record.ok()) return MustExist(record.status());
     KEEL_ASSIGN_OR_RETURN(const KeyValueFields fields, PairOf(entry.mod, *record->kv));
@@ -198,7 +199,7 @@ absl::Status ApplyBatch::Impl::CountNamespace(std::string_view prefix, int64_t k
 // --- Limits.
 
 absl::Status ApplyBatch::Impl::CheckLimits(std::span<const KeyWrite> writes) const {
-  // At first as if every put made a new key. Most writes fit even so, and need no look at the index.
+  // The first estimate assumes that every put makes a new key. Most writes fit even then, and need no index lookup.
   std::map<std::string_view, NamespaceGrowth> at_most;
   for (const KeyWrite& write : writes) {
     const Namespace* const space = namespaces_->Containing(write.keys.first);
@@ -224,7 +225,7 @@ absl::Status ApplyBatch::Impl::CheckLimits(std::span<const KeyWrite> writes) con
 
 absl::StatusOr<NamespaceGrowth> ApplyBatch::Impl::GrowthOf(const Namespace& space, const NamespaceUse& use,
                                                            std::span<const KeyWrite> writes) const {
-  std::map<std::string_view, int64_t> written;  // The pairs that are there afterwards, and their bytes.
+  std::map<std::string_view, int64_t> written;  // The keys that exist after the writes, and their sizes.
   for (const KeyWrite& write : writes) {
     const std::string_view first = write.keys.first;
     if (write.value_bytes.has_value()) {
@@ -272,7 +273,7 @@ absl::Status ApplyBatch::Impl::CompactNamespaces(int64_t history_seconds, Revisi
 }
 
 absl::Status ApplyBatch::Impl::CompactAutomatically(Revision revision_to) {
-  std::vector<KeyInterval> ranges;  // Between the namespaces that have a history of their own.
+  std::vector<KeyInterval> ranges;  // The ranges between the namespaces that have their own history limit.
   std::string_view from;
   for (const auto& [prefix, space] : namespaces_->all()) {
     if (space->definition().history_seconds() == 0) continue;
@@ -325,7 +326,7 @@ void ApplyBatch::Impl::PublishNamespaces(PublishedState* state) {
   }
 }
 
-// --- The public face.
+// --- Public methods.
 
 const NamespaceBook& ApplyBatch::namespaces() const { return impl_->namespaces(); }
 absl::Status ApplyBatch::PutNamespace(const api::Namespace& definition) { return impl_->PutNamespace(definition); }

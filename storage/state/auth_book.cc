@@ -113,7 +113,7 @@ void AuthBook::DeleteRole(const std::string& name) {
 
 std::vector<MetaWrite> AuthBook::TakeWrites() {
   std::vector<MetaWrite> writes;
-  // An older version would ignore these entries and let everybody in.
+  // Stores the format with each change. kFormatWithAuth locks out older versions, which would ignore authentication.
   if (!unwritten_.empty()) {
     unwritten_[std::string(kFormatKey)] = EncodeFormat(settings_.retired() ? kFormat : kFormatWithAuth);
   }

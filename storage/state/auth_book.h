@@ -1,7 +1,7 @@
 #pragma once
 
-// Users, roles and authentication settings. A value: an apply batch changes a copy, which is published with the batch
-// and never changes afterwards. Copies share their records.
+// Users, roles and authentication settings. An apply batch changes a copy, which is published with the batch and is
+// immutable from then on. Copies share their records.
 
 #include <functional>
 #include <map>
@@ -44,11 +44,11 @@ class AuthBook {
   bool in_use() const { return revision() > 1 && !settings_.retired(); }
   bool empty() const { return accounts_.empty() && roles_.empty(); }
 
-  // Null: there is none.
+  // These return null for an unknown name.
   const authpb::User* FindUser(std::string_view name) const;
   const authpb::Role* FindRole(std::string_view name) const;
   const Grants* GrantsOf(std::string_view user) const;
-  // Sorted.
+  // These return the names in sorted order.
   std::vector<std::string> UserNames() const;
   std::vector<std::string> RoleNames() const;
 
@@ -56,21 +56,22 @@ class AuthBook {
   void PutUser(authpb::User user);
   void DeleteUser(const std::string& name);
   void PutRole(authpb::Role role);
-  // Also takes the role from its holders.
+  // Deletes the role and revokes it from every user.
   void DeleteRole(const std::string& name);
-  // Returns the state to the format that version 0.1 opens. The revision is kept, so that no old token becomes valid
-  // for a later user of the same name. The next SetSettings() undoes it. REQUIRES: empty().
+  // Marks auth as unused until the next SetSettings(), so that version 0.1 can open the state. Keeps the auth revision,
+  // so that no old token becomes valid for a later user of the same name. REQUIRES: empty() && !enabled().
   void Retire();
   // Makes every simple token invalid.
   void ForgetTokenKeys();
-  // What to store for the changes since the last call, so that Load() comes back to this book; by key.
+  // Returns the writes, sorted by key, that store the changes since the last call.
   std::vector<MetaWrite> TakeWrites();
 
-  // Takes in one stored entry; nullopt: not an entry of this book. False: damaged.
+  // Loads one stored entry. Returns nullopt if it does not belong to this class, and false if it is damaged.
   std::optional<bool> Load(std::string_view key, std::string_view value);
 
  private:
-  // Replaced whenever the user or one of the user's roles changes, so `grants` hold in every book that shares it.
+  // A user and its cached permissions. An Account is replaced when the user or one of its roles changes, so copies of
+  // the AuthBook can share it.
   struct Account {
     explicit Account(authpb::User stored) : user(std::move(stored)) {}
 

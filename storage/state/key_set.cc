@@ -32,7 +32,8 @@ const KeySet::Span* KeySet::Find(std::string_view key) const {
   const auto holds = [key](const Span& span) {
     return span.first <= key && (!span.end.has_value() || key < *span.end);
   };
-  // Successive requests mostly fall into one span, and each step of a search misses the cache. Any value is safe.
+  // Tries the span of this thread's last lookup first, which usually saves the binary search and its cache misses. A
+  // stale hint is harmless.
   thread_local size_t hint = 0;
   if (hint < spans_.size() && holds(spans_[hint])) return &spans_[hint];
   const auto after =

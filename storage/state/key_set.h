@@ -15,11 +15,11 @@ class KeySet {
   KeySet() = default;
   explicit KeySet(std::vector<KeyInterval> intervals);
 
-  // Whether every possible key of `interval` is in the set. An empty interval counts as its first key.
+  // Returns true if the set contains all of `interval`. For an empty interval it checks only `interval.first`.
   bool Covers(const KeyInterval& interval) const;
 
-  // Whether the set holds every key of the sorted container `keys` for which counts(key) is true. Takes a step for each
-  // of the set's intervals, not for each key.
+  // Returns whether the set holds every key of the sorted container `keys`, ignoring keys for which counts(key) is
+  // false. One lookup skips all the keys within one of the set's intervals.
   template <typename Keys, typename Counts>
   bool CoversAll(const Keys& keys, Counts counts) const {
     for (auto key = keys.begin(); key != keys.end();) {
@@ -40,7 +40,7 @@ class KeySet {
 
   const Span* Find(std::string_view key) const;
 
-  std::vector<Span> spans_;  // Ascending, with a gap between any two.
+  std::vector<Span> spans_;  // The spans are sorted, and neither overlap nor touch.
 };
 
 }  // namespace keel::storage

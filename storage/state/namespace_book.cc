@@ -16,7 +16,7 @@ constexpr size_t kNamespaceTextBytesMax = 256;
 constexpr int64_t kNamespaceRateMax = 1'000'000'000;
 constexpr int64_t kNamespaceHistorySecondsMax = int64_t{366} * 24 * 3600;
 
-// Prefixes and owners appear in errors and in the labels of metrics.
+// Returns whether a prefix or an owner is fit to appear in errors and in metric labels.
 bool IsShortPrintableText(std::string_view text) {
   const auto is_control = [](unsigned char c) { return c < 0x20 || c == 0x7f; };
   return text.size() <= kNamespaceTextBytesMax && IsUtf8(text) && std::ranges::none_of(text, is_control);
@@ -31,7 +31,7 @@ absl::Status CheckLimitWithin(const char* name, int64_t value, int64_t max) {
 }  // namespace
 
 Namespace::Namespace(api::Namespace definition) : definition_(std::move(definition)), end_(definition_.prefix()) {
-  ++end_.back();  // UTF-8 has no byte 0xff.
+  ++end_.back();  // This cannot overflow, because UTF-8 has no byte 0xff.
 }
 
 absl::Status CheckDefinition(const api::Namespace& definition) {

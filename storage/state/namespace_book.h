@@ -1,6 +1,6 @@
 #pragma once
 
-// Namespaces in the state: their definitions, and what they hold.
+// The definitions of namespaces in the state, and their usage.
 
 #include <cstdint>
 #include <functional>
@@ -32,11 +32,11 @@ class Namespace {
   std::string end_;
 };
 
-// kInvalidArgument names the field that no namespace may have.
+// Validates the definition. kInvalidArgument names the invalid field.
 absl::Status CheckDefinition(const api::Namespace& definition);
 
-// The definitions, none of which overlaps another. A value: an apply batch changes a copy, which is published with the
-// batch and never changes afterwards. Const methods are thread-safe.
+// The definitions of all namespaces, which never overlap. An apply batch changes a copy, which is published with the
+// batch and is immutable from then on. Const methods are thread-safe.
 class NamespaceBook {
  public:
   using ByPrefix = std::map<std::string, std::shared_ptr<const Namespace>, std::less<>>;
@@ -44,14 +44,14 @@ class NamespaceBook {
 
   bool empty() const { return all_.empty(); }
   const ByPrefix& all() const { return all_; }
-  // Null: there is none.
+  // Returns null if there is no such namespace.
   const Namespace* Find(std::string_view prefix) const;
   const Namespace* Containing(std::string_view key) const;
-  // Ascending.
+  // Visits the namespaces in ascending order.
   void ForEachOverlapping(const KeyInterval& keys, absl::FunctionRef<void(const Namespace&)> visit) const;
 
-  // Adds or replaces. Errors as CheckDefinition(), and kFailedPrecondition: it overlaps another one, or there are too
-  // many.
+  // Adds or replaces a namespace. Besides the errors of CheckDefinition(), it returns kFailedPrecondition for an
+  // overlap or for too many namespaces.
   absl::Status Put(api::Namespace definition);
   void Remove(const std::string& prefix) { all_.erase(prefix); }
 
@@ -63,18 +63,18 @@ class NamespaceBook {
 struct NamespaceUse {
   int64_t bytes = 0;
   int64_t keys = 0;
-  // Keys from this one on are not counted yet; empty: all are.
+  // The first key that is not counted yet. Empty once all keys are counted.
   std::string uncounted_from = {};
-  // Local to this member: the index does not tell the size of every value, so records have to be read
-  // (ValueBytesOf() in record.h).
+  // If true, value sizes must be read from disk, because this member's key index lacks some exact sizes (see
+  // ValueBytesOf() in record.h).
   bool sizes_from_records = false;
-  // The bytes that changes have turned into history since the state was opened. They are neither stored nor hashed.
+  // The bytes overwritten or deleted since the state was opened. This counter is neither stored nor hashed.
   int64_t superseded_bytes = 0;
 
   bool is_counting() const { return !uncounted_from.empty(); }
   bool Covers(std::string_view key) const { return !is_counting() || key < uncounted_from; }
 };
-using NamespaceUses = std::map<std::string, NamespaceUse, std::less<>>;  // By prefix.
+using NamespaceUses = std::map<std::string, NamespaceUse, std::less<>>;  // The key is the namespace's prefix.
 
 std::string EncodeUse(const NamespaceUse& use);
 std::optional<NamespaceUse> DecodeUse(std::string_view value);

@@ -9,7 +9,7 @@
 namespace keel::storage {
 namespace {
 
-// The payload is the limit, then the prefix.
+// Names the status payload that holds one byte for the kind of limit, followed by the namespace's prefix.
 constexpr char kExceededLimitPayload[] = "keel/namespace-limit";
 
 std::string DescribeExcess(const api::Namespace& limits, NamespaceLimit limit, int64_t excess) {
@@ -36,7 +36,8 @@ absl::Status OverLimitError(const Namespace& space, NamespaceLimit limit, int64_
   absl::Status status = absl::ResourceExhaustedError(absl::StrCat("keel: namespace \"", space.prefix(), "\" ", owner,
                                                                   DescribeExcess(definition, limit, excess),
                                                                   " or have the limit raised"));
-  // As a view: Clang and GCC mangle the constructor from std::string differently, and the fuzz build links both.
+  // The payload is passed as a view, because Clang and GCC mangle the constructor from std::string differently and the
+  // fuzz build links both.
   const std::string payload = static_cast<char>(limit) + space.prefix();
   status.SetPayload(kExceededLimitPayload, absl::Cord(absl::string_view(payload)));
   return status;

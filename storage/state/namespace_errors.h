@@ -1,6 +1,6 @@
 #pragma once
 
-// What a client is told about namespaces.
+// The errors that clients get about namespaces.
 
 #include <cstdint>
 #include <optional>
@@ -14,14 +14,14 @@ class Namespace;
 
 enum class NamespaceLimit : char { kBytes, kKeys, kRequests, kWatches, kHistory };
 
-// kResourceExhausted, with a text that names the namespace, its owner, the limit and `excess`.
+// Returns kResourceExhausted, with a text that names the namespace, its owner, the limit and `excess`.
 absl::Status OverLimitError(const Namespace& space, NamespaceLimit limit, int64_t excess);
 
 struct ExceededLimit {
   std::string prefix;
   NamespaceLimit limit;
 };
-// Of a status that OverLimitError() made in this process; nullopt for any other.
+// Returns the limit in a status that OverLimitError() made in this process, or nullopt for any other status.
 std::optional<ExceededLimit> ExceededLimitOf(const absl::Status& status);
 inline bool IsOverLimit(const absl::Status& status) { return ExceededLimitOf(status).has_value(); }
 

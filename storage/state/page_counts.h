@@ -1,8 +1,8 @@
 #pragma once
 
-// Every page of a list carries the count of all keys that are left, at the list's revision. Counting visits each leaf
-// of the index that has changed since that revision, so a list of a busy keyspace would take quadratic time. With the
-// count of the previous page at hand, only the keys between the two pages are counted.
+// Caches key counts for paginated Range requests, in which every page reports how many keys remain. Counting visits
+// each index leaf changed since the request's revision, so listing a busy keyspace would take quadratic time. With the
+// previous page's count, only the keys between the two pages need counting.
 
 #include <array>
 #include <cstddef>
@@ -17,7 +17,7 @@
 
 namespace keel::storage {
 
-// The most recent counts of intervals at committed revisions. Thread-safe.
+// Caches how many keys recently listed ranges had at a given revision. Thread-safe.
 class PageCounts {
  public:
   struct Known {
@@ -25,9 +25,9 @@ class PageCounts {
     int64_t count = 0;
   };
 
-  // Of the intervals that end as `interval` does and do not begin after it, the shortest.
+  // Finds the shortest remembered interval that contains `interval` and has the same end.
   std::optional<Known> Find(const KeyInterval& interval, Revision at) const;
-  // Intervals with very long keys are not kept.
+  // Caches the count, unless the interval's keys are very long.
   void Remember(const KeyInterval& interval, Revision at, int64_t count);
 
  private:
@@ -35,8 +35,8 @@ class PageCounts {
   static constexpr size_t kKeyBytesMax = 2048;
 
   struct Entry {
-    Revision at{0};   // 0: unused.
-    std::string end;  // Empty: unbounded.
+    Revision at{0};   // Zero marks an unused entry.
+    std::string end;  // Empty if the range has no upper bound.
     Known known;
   };
 

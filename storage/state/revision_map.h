@@ -1,6 +1,6 @@
 #pragma once
 
-// Revisions by key range: how far parts of the keyspace are compacted beyond the whole.
+// Records the compact revisions of key ranges that are compacted further than the rest of the store.
 
 #include <algorithm>
 #include <functional>
@@ -16,7 +16,7 @@
 
 namespace keel::storage {
 
-// A revision for every key; 0 at first. A value.
+// Maps every key to a revision, which is 0 at first. Copyable.
 class RevisionMap {
  public:
   struct Range {
@@ -30,14 +30,14 @@ class RevisionMap {
   void ForgetUpTo(Revision revision);
 
   Revision At(std::string_view key) const;
-  // Over `keys`. Of an empty interval: the revision of its first key.
+  // These return the highest and the lowest revision in `keys`. For an empty interval they return At(keys.first).
   Revision Highest(const KeyInterval& keys = kAllKeys) const;
   Revision Lowest(const KeyInterval& keys = kAllKeys) const;
-  // Those with a revision above 0, ascending.
+  // Returns the ranges with a revision above 0, in ascending order.
   std::vector<Range> Ranges() const;
   bool empty() const { return steps_.empty(); }
 
-  // (key-bytes:varint key revision:varint)*, ascending: from `key` on the revision is `revision`.
+  // Encodes the map as (key-length:varint key revision:varint)* in key order. Each revision applies from its key on.
   std::string Encode() const;
   static std::optional<RevisionMap> Decode(std::string_view bytes);
 
@@ -47,16 +47,16 @@ class RevisionMap {
   static constexpr KeyInterval kAllKeys = {.first = {}, .end = {}, .unbounded = true};
   using Steps = std::map<std::string, Revision, std::less<>>;
 
-  // Removes the steps of [first, last) that repeat the revision before them.
+  // Merges adjacent ranges in [first, last) that have the same revision.
   void Merge(Steps::iterator first, Steps::iterator last);
 
-  Steps steps_;  // Each holds up to the next one, and differs from the one before.
+  Steps steps_;  // Maps the first key of each range to its revision. Adjacent ranges have different revisions.
 };
 
-// The oldest revision that can still be read, by key.
+// Gives the oldest revision that can still be read for each key.
 struct CompactRevisions {
-  Revision store{-1};                              // Of all keys; -1 before the first compaction.
-  std::shared_ptr<const RevisionMap> ranges = {};  // Of ranges that are compacted further; null: none is.
+  Revision store{-1};  // The compact revision of all keys. It is -1 before the first compaction.
+  std::shared_ptr<const RevisionMap> ranges = {};  // The ranges that are compacted further, or null if there are none.
 
   Revision Of(const KeyInterval& keys) const { return ranges == nullptr ? store : Above(ranges->Highest(keys)); }
   Revision Highest() const { return ranges == nullptr ? store : Above(ranges->Highest()); }

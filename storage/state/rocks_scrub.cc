@@ -35,7 +35,7 @@ class PacedFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
   const ScrubPace& pace_;
 };
 
-// Reads through it are direct, so that they see the device and push nothing out of the cache.
+// A file system that reads with direct I/O, so that a scrub checks the device and evicts nothing from the page cache.
 class ScrubFiles final : public rocksdb::FileSystemWrapper {
  public:
   explicit ScrubFiles(const ScrubPace* pace) : FileSystemWrapper(rocksdb::FileSystem::Default()), pace_(pace) {}
@@ -66,7 +66,7 @@ absl::Status ScrubTable(const std::string& path, const ScrubPace& pace) {
   read.readahead_size = kScrubReadBytes;
   rocksdb::Status status = reader.Open(path);
   if (status.ok()) status = reader.VerifyChecksum(read);
-  KEEL_RETURN_IF_ERROR(pace(0));  // RocksDB may report a read that the pace has ended as corruption.
+  KEEL_RETURN_IF_ERROR(pace(0));  // Checks for cancellation first, because RocksDB may report it as corruption.
   return FromOwnFiles(status, absl::StrCat("scrub of ", path));
 }
 
@@ -107,7 +107,7 @@ absl::Status CheckLiveFiles(rocksdb::DB* db,
 
 absl::Status FromOwnFiles(const rocksdb::Status& status, std::string_view what) {
   const absl::Status converted = FromRocks(status, what);
-  // RocksDB calls it corruption when it cannot look at a table, whatever the reason.
+  // Does not treat these errors as damage, although RocksDB reports any failure to open a table as corruption.
   for (const char* reason : {"Permission denied", "Too many open files", "Cannot allocate memory"}) {
     if (absl::StrContains(converted.message(), reason)) return absl::InternalError(converted.message());
   }

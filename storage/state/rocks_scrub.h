@@ -11,17 +11,16 @@
 
 namespace keel::storage {
 
-// Like FromRocks(), for the opening of files that a member has written itself: that one is missing, or seems to be of
-// an unknown kind, is damage too.
+// Like FromRocks(), but also reports a missing or unrecognised file as damage. Use it for files that the member wrote.
 absl::Status FromOwnFiles(const rocksdb::Status& status, std::string_view what);
 
-// Runs before the database in `dir` is opened. RocksDB would take tables without a CURRENT for leftovers, and remove
-// them.
+// Fails if the manifest or the CURRENT file in `dir` is lost. Call it before opening the database, or RocksDB would
+// delete the tables as leftovers.
 absl::Status CheckManifestExists(const std::string& dir);
 
-// The two checks below may overlap any work of `db`.
+// The two checks below may run while `db` is in use.
 absl::Status CheckFilesExist(rocksdb::DB* db);
-// Reads the manifest and every block of every table, past the system's cache where the file system allows that.
+// Reads the manifest and every block of every table, bypassing the page cache where the file system allows that.
 absl::Status ScrubDatabase(rocksdb::DB* db, const ScrubPace& pace);
 
 }  // namespace keel::storage

@@ -13,16 +13,16 @@ using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 
-// With every error that means a lack of room as RocksDB's own for it.
+// Converts every error that means a lack of space into RocksDB's NoSpace.
 IOStatus WithNoSpace(IOStatus status) {
   if (status.ok() || status.IsNoSpace() || !status.IsIOError()) return status;
-  // The number of the error is gone; its words are at the end.
+  // Recognises EDQUOT by the end of the error text, because the status does not keep the errno.
   const std::string text = status.ToString();
   if (!text.ends_with(std::generic_category().message(EDQUOT))) return status;
   return IOStatus::NoSpace(text);
 }
 
-// `step` must do the same when it is repeated.
+// Runs `step`, and retries it after a full-disk error once space is freed. `step` must be idempotent.
 template <typename Step>
 IOStatus Patiently(Disk& disk, const std::string& path, const Step& step) {
   IOStatus status = WithNoSpace(step());
@@ -30,11 +30,10 @@ IOStatus Patiently(Disk& disk, const std::string& path, const Step& step) {
   return status;
 }
 
-// Written from its start to its end, as all files of RocksDB are. Every write says where it goes, so that one of which
-// a part is there can be repeated.
+// A file that RocksDB appends to. Every write names its offset, so that a partial write can be repeated.
 class StateFile final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  // `disk` null: a lack of room is an error at once.
+  // If `disk` is null, a write fails at once when there is no free space.
   StateFile(std::unique_ptr<rocksdb::FSWritableFile> file, Disk* disk, std::string path)
       : FSWritableFileOwnerWrapper(std::move(file)), disk_(disk), path_(std::move(path)) {}
 
@@ -52,7 +51,7 @@ class StateFile final : public rocksdb::FSWritableFileOwnerWrapper {
     end_ = size;
     return target()->Truncate(size, options, context);
   }
-  // What a failed sync has left on the disk nobody knows, so it is not repeated.
+  // A failed sync is not repeated, because the state of the file is unknown afterwards.
   IOStatus Sync(const IOOptions& options, IODebugContext* context) override {
     return WithNoSpace(target()->Sync(options, context));
   }

@@ -1,10 +1,10 @@
 #pragma once
 
-// The file system as RocksDB uses it for the state: the machine's own, but for what happens where there is no room.
+// The file system that RocksDB uses for the state. It differs from the default only on a full disk.
 //
-// RocksDB knows one error of that kind, ENOSPC, and ends its work at it. Here a used-up quota (EDQUOT) counts as well,
-// and a write is repeated when the disk has made room for it (Disk::MakeRoom), so that a flush does not fail. A
-// compaction is not worth the last room: its writes fail at once, and it is tried again later.
+// RocksDB recognises a full disk only by ENOSPC, and stops writing after that error. This file system treats an
+// exhausted quota (EDQUOT) as a full disk too, and repeats the write once Disk::MakeRoom() has freed space, so that a
+// flush does not fail. A compaction must not take the last free space, so it fails at once and is retried later.
 
 #include <memory>
 #include <set>
@@ -20,10 +20,10 @@ namespace keel::storage {
 // Thread-safe.
 class StateFiles final : public rocksdb::FileSystemWrapper {
  public:
-  // `disk` outlives it.
+  // `disk` must outlive this object.
   explicit StateFiles(Disk* disk) : FileSystemWrapper(rocksdb::FileSystem::Default()), disk_(*disk) {}
 
-  // The table `path` is about to be created by a compaction.
+  // Notes that a compaction is about to create the table `path`, so that its writes fail at once on a full disk.
   void ExpectCompacted(const std::string& path);
 
   const char* Name() const override { return "KeelStateFiles"; }
@@ -46,7 +46,7 @@ class StateFiles final : public rocksdb::FileSystemWrapper {
  private:
   Disk& disk_;
   absl::Mutex mu_;
-  std::set<std::string> compacted_ ABSL_GUARDED_BY(mu_);  // Not created yet.
+  std::set<std::string> compacted_ ABSL_GUARDED_BY(mu_);  // The tables that a compaction is about to create.
 };
 
 }  // namespace keel::storage

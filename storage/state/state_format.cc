@@ -14,14 +14,14 @@
 namespace keel::storage {
 namespace {
 
-// A member that compacts removes files between a look at their names and a look into them; hardly twice in a row.
+// A running member may remove files while they are being opened, so the check is retried.
 constexpr int kAttempts = 5;
 
 absl::Status TryStateFormat(const std::string& state_dir) {
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> database, CurrentGeneration(state_dir));
   if (!database.has_value()) return absl::OkStatus();
   KEEL_ASSIGN_OR_RETURN(const bool is_whole, ManifestTail::IsWhole(*database));
-  if (!is_whole) return absl::OkStatus();  // Nothing yet, or for a start to mend.
+  if (!is_whole) return absl::OkStatus();  // There is no state yet, or the next start will repair it.
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> stored, ReadRocksMeta(*database, kFormatKey));
   return stored.has_value() ? CheckFormat(*database, *stored) : absl::OkStatus();
 }

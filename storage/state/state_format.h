@@ -6,12 +6,12 @@
 
 namespace keel::storage {
 
-// Whether this version reads a database whose entry kFormatKey is `stored`; `dir` names the database in errors.
-// kFailedPrecondition: of a newer format; kDataLoss: no format at all.
+// Checks that this version supports the format `stored`, which is the value of kFormatKey. Returns kFailedPrecondition
+// for a newer format, and kDataLoss for an invalid one. Errors name `dir`.
 absl::Status CheckFormat(const std::string& dir, const std::string& stored);
 
-// The same of the state in `state_dir`; OK where there is none. Changes nothing, and a member may use the state
-// meanwhile. Also not OK where this version's RocksDB cannot open the database.
+// Checks that this version and its RocksDB can open the state in `state_dir`, if there is one. It changes nothing, and
+// a member may use the state meanwhile.
 absl::Status CheckStateFormat(const std::string& state_dir);
 
 }  // namespace keel::storage

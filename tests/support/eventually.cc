@@ -15,7 +15,7 @@ bool Eventually(const std::function<bool()>& holds, absl::Duration timeout) {
     const steady_clock::time_point asked = steady_clock::now();
     if (holds()) return true;
     if (absl::FromChrono(asked - begin) >= timeout) return false;
-    // An expensive condition is polled less often, which leaves the processor to the work that it waits for.
+    // Poll an expensive condition less often, to leave the processor to the work that will make the condition true.
     std::this_thread::sleep_for(std::clamp(10 * (steady_clock::now() - asked), kPauseMin, kPauseMax));
   }
 }

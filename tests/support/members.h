@@ -17,7 +17,7 @@ namespace keel {
 // Asks the member at `endpoint` once whether it serves. The usual probe is in read_probe.h.
 using MemberProbe = std::function<absl::Status(const std::string& endpoint)>;
 
-// Reserves ports and starts nothing. An empty `options.keeld` means the keeld of this build.
+// Creates a cluster and reserves its ports, without starting it. If `options.keeld` is empty, this build's is used.
 tools::LocalCluster NewCluster(tools::LocalCluster::Options options);
 
 // Waits up to a minute until `probe` succeeds, and gives up at once if the member exits. An error includes the logs.

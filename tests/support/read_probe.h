@@ -8,8 +8,8 @@
 
 namespace keel {
 
-// Succeeds when the member answers a linearizable read in plain text, for which it needs a leader. The function is
-// inline so that only its callers link the client library.
+// The probe succeeds when the member answers a linearizable read without TLS, which proves that there is a leader. The
+// function is inline so that only its callers link the client library.
 inline MemberProbe ReadProbe() {
   return [](const std::string& endpoint) -> absl::Status {
     KEEL_ASSIGN_OR_RETURN(const auto client, Client::Create({.endpoints = {endpoint}}));

@@ -9,7 +9,7 @@ class TempDir {
  public:
   enum class Medium {
     kDisk,    // The directory is below TMPDIR.
-    kMemory,  // Syncs cost nothing there. A machine with little shared memory uses the disk instead.
+    kMemory,  // The directory is on tmpfs, where fsync is free. It falls back to disk if tmpfs is too small.
   };
 
   TempDir() : TempDir(Medium::kDisk) {}

@@ -1,4 +1,4 @@
-# keeld reads YAML alone. keelctl also checks documents against schemas.
+# The YAML reader is a separate library, because keeld needs only that. keelctl also needs the schema checks.
 add_library(keel_yaml STATIC yaml.cc)
 target_link_libraries(keel_yaml PUBLIC keel_base PRIVATE PkgConfig::FYAML keel_warnings)
 keel_room(keel_document UNITY EXCEPT yaml.cc PUBLIC keel_yaml PRIVATE PkgConfig::PCRE2)

@@ -15,7 +15,7 @@ bool IsYamlName(const std::string& name) {
   return absl::EndsWithIgnoreCase(name, ".yaml") || absl::EndsWithIgnoreCase(name, ".yml");
 }
 
-// Returns at least one document.
+// Parses the file as YAML or JSON, and returns at least one document.
 absl::StatusOr<std::vector<Json>> ReadDocuments(const NamedText& file) {
   std::vector<Json> documents;
   if (IsYamlName(file.name)) {
@@ -23,7 +23,7 @@ absl::StatusOr<std::vector<Json>> ReadDocuments(const NamedText& file) {
   } else {
     KEEL_ASSIGN_OR_RETURN(documents.emplace_back(), ReadJson(file.text));
   }
-  while (documents.size() > 1 && documents.back().is_null()) documents.pop_back();  // The file ends with "---".
+  while (documents.size() > 1 && documents.back().is_null()) documents.pop_back();  // Ignores a trailing "---".
   if (documents.empty()) documents.emplace_back();
   return documents;
 }

@@ -14,7 +14,7 @@ struct NamedText {
   std::string text;
 };
 
-// Returns true if the name ends with .json, .yaml or .yml, in any case.
+// Returns true if the name ends with .json, .yaml or .yml, ignoring case.
 bool IsDocumentName(const std::string& name);
 
 // Checks that `file` is well-formed and, unless `schema` is null, that each of its documents is valid. kInvalidArgument

@@ -38,7 +38,7 @@ bool IsDate(const std::string& text) {
 bool IsTime(const std::string& text) {
   if (!Matches<kTime>(text)) return false;
   if (NumberAt(text, 6) < 60) return true;
-  // A leap second belongs to the last minute of a day in UTC.
+  // Accepts a leap second only at 23:59 UTC.
   const auto minutes_at = [&](size_t offset) { return NumberAt(text, offset) * 60 + NumberAt(text, offset + 3); };
   const size_t sign = text.find_first_of("+-");
   const int ahead = sign == std::string::npos ? 0 : minutes_at(sign + 1) * (text[sign] == '+' ? 1 : -1);

@@ -72,7 +72,7 @@ absl::Status Convert(const YamlNode& node, Json* json) {
   return absl::OkStatus();
 }
 
-// A magnitude of `digits` times ten to the power of `exponent`. The digits do not end with a zero.
+// Represents the absolute value `digits` * 10^`exponent`. `digits` has no trailing zeros.
 struct Decimal {
   uint64_t digits = 0;
   int exponent = 0;
@@ -81,7 +81,7 @@ struct Decimal {
 Decimal DecimalOf(const Json& number) {
   Decimal decimal;
   if (number.is_number_float()) {
-    char text[32] = {};  // It gets the shortest form that reads back as the same double, such as 1.999e+01.
+    char text[32] = {};  // Holds the shortest form that reads back as the same double, such as 1.999e+01.
     std::to_chars(text, text + sizeof text - 1, std::fabs(number.get<double>()), std::chars_format::scientific);
     const char* c = text;
     for (; *c != 'e'; ++c) {
@@ -100,7 +100,7 @@ Decimal DecimalOf(const Json& number) {
 }  // namespace
 
 absl::StatusOr<Json> ReadJson(const std::string& text) {
-  std::vector<std::set<std::string>> keys;  // Each open object has an element.
+  std::vector<std::set<std::string>> keys;  // The keys seen so far in each object that is still open.
   const auto check = [&](int depth, Json::parse_event_t event, Json& parsed) {
     if (depth > kNestingMax) throw std::runtime_error(absl::StrCat("nested deeper than ", kNestingMax, " levels"));
     if (event == Json::parse_event_t::object_start) keys.emplace_back();
@@ -153,7 +153,7 @@ std::string Excerpt(const Json& value) {
   std::string text = value.dump(-1, ' ', false, Json::error_handler_t::replace);
   size_t size = 100;
   if (text.size() <= size) return text;
-  while ((text[size] & 0xc0) == 0x80) --size;  // The cut does not split a character.
+  while ((text[size] & 0xc0) == 0x80) --size;  // Backs up to the start of a UTF-8 character.
   return text.substr(0, size) + "...";
 }
 

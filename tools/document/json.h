@@ -13,19 +13,19 @@ namespace keel::document {
 
 using Json = nlohmann::json;
 
-// Both functions refuse duplicate keys and deep nesting with kInvalidArgument.
+// ReadJson() and ReadYaml() return kInvalidArgument for duplicate keys and for nesting that is too deep.
 absl::StatusOr<Json> ReadJson(const std::string& text);
 // Returns one value for each document. Scalars get the types of YAML 1.2's core schema.
 absl::StatusOr<std::vector<Json>> ReadYaml(const std::string& text);
 
 // Returns a number's value. The type holds every 64-bit integer and every double exactly.
 long double NumberOf(const Json& number);
-// Divides the numbers as the decimals that they were written as, so that 19.99 is a multiple of 0.01.
+// Returns whether `number` is a multiple of `divisor`. It uses decimal arithmetic, so 19.99 is a multiple of 0.01.
 // REQUIRES: `divisor` is positive and finite.
 bool IsMultiple(const Json& number, const Json& divisor);
-// Returns a text that is the same for two values exactly if JSON Schema calls them equal, as it does 1 and 1.0.
+// Returns a canonical form. Two values have the same one exactly if JSON Schema treats them as equal, like 1 and 1.0.
 std::string CanonicalText(const Json& value);
-// Returns the value for a message, shortened if it is long.
+// Formats the value for an error message, shortened if it is long.
 std::string Excerpt(const Json& value);
 
 }  // namespace keel::document

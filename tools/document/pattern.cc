@@ -17,7 +17,7 @@ constexpr char kSpaces[] = R"(\t-\r \xa0\u1680\u2000-\u200a\u2028\u2029\u202f\u2
 constexpr char kNonSpaces[] = R"(\x00-\x08\x0e-\x1f!-\x9f\xa1-\u167f\u1681-\u1fff\u200b-\u2027\u202a-\u202e)"
                               R"(\u2030-\u205e\u2060-\u2fff\u3001-\ufefe\uff00-\u{10ffff})";
 
-// PCRE2 knows Unicode's general categories only by their short names.
+// Returns the short name of a Unicode general category, because PCRE2 does not know the long names.
 std::string ShortProperty(absl::string_view name) {
   constexpr char kCategories[] =
       "Letter=L Cased_Letter=L& Uppercase_Letter=Lu Lowercase_Letter=Ll Titlecase_Letter=Lt Modifier_Letter=Lm "
@@ -34,7 +34,7 @@ std::string ShortProperty(absl::string_view name) {
   return std::string(name);
 }
 
-// Returns the UTF-16 code unit that `text` begins with as \uXXXX, or zero.
+// Returns the value of the \uXXXX escape at the start of `text`, or zero if there is none.
 uint32_t CodeUnit(absl::string_view text) {
   uint32_t unit = 0;
   return text.size() >= 6 && absl::StartsWith(text, "\\u") && absl::SimpleHexAtoi(text.substr(2, 4), &unit) ? unit : 0;
@@ -66,7 +66,7 @@ std::string TakeEscape(absl::string_view* rest, bool is_in_class) {
   return escape;
 }
 
-// Rewrites the constructs that PCRE2 understands differently and has no option for.
+// Translates an ECMA-262 pattern to PCRE2. It rewrites only the differences that no PCRE2 option covers.
 std::string ToPcre(absl::string_view rest) {
   std::string pcre;
   bool is_in_class = false;
@@ -80,13 +80,14 @@ std::string ToPcre(absl::string_view rest) {
     }
     rest.remove_prefix(1);
     if (is_in_class && c == '-' && (follows_class_escape || BeginsWithClassEscape(rest))) {
-      pcre += "\\-";  // The hyphen in [\w-.] makes no range.
+      pcre += "\\-";  // Escapes a hyphen that is literal, as in [\w-.].
     } else if (!is_in_class && c == '.') {
       pcre += R"([^\n\r\u2028\u2029])";
     } else {
       pcre += c;
     }
-    // A POSIX class such as [:alpha:] is not ECMA-262, but Keel 0.2 accepts it. Its bracket ends nothing.
+    // Copies a POSIX class such as [:alpha:] whole, so that its "]" does not close the outer class. ECMA-262 has no
+    // such classes, but Keel 0.2 accepts them.
     if (is_in_class && c == '[' && absl::StartsWith(rest, ":")) {
       const size_t end = rest.find_first_not_of("abcdefghijklmnopqrstuvwxyz", 1);
       if (end != absl::string_view::npos && absl::StartsWith(rest.substr(end), ":]")) {

@@ -17,7 +17,7 @@
 namespace keel::document {
 namespace {
 
-// What a keyword takes as its value.
+// The kinds of value that a keyword takes.
 enum class Shape : uint8_t {
   kAnnotation,
   kAny,
@@ -91,7 +91,7 @@ bool IsTypeName(const Json& value) {
   return std::ranges::any_of(names, [&](const char* name) { return value == name; });
 }
 
-// Returns what the value should have been, or null if it has the shape.
+// Returns null if `value` has `shape`. Otherwise describes the expected shape, for an error message.
 const char* MissingShape(Shape shape, const Json& value, Draft draft) {
   const auto all = [&](auto holds) { return std::all_of(value.begin(), value.end(), holds); };
   const auto need = [](bool holds, const char* what) { return holds ? nullptr : what; };
@@ -188,7 +188,7 @@ const Json* FollowPointer(const Json* json, const std::string& pointer) {
 
 class SchemaCompiler {
  public:
-  // kUnimplemented means that a keyword belongs to a later draft.
+  // Compiles the schema. Returns kUnimplemented if a keyword belongs to a later draft.
   absl::StatusOr<Schema> Compile(const Json& json, Draft assumed) {
     if (!IsSchema(json)) return absl::InvalidArgumentError("a schema must be an object, true or false");
     schema_.root = std::make_unique<const Json>(json);
@@ -229,7 +229,7 @@ class SchemaCompiler {
     return absl::OkStatus();
   }
 
-  // Registers the names of `json`, and replaces `*resource` if `json` begins a new one.
+  // Registers the id and anchors of `json`. If its id starts a new resource, points `*resource` to that resource.
   absl::Status AddIdentifiers(const Json& json, SchemaResource** resource) {
     const auto [uri, fragment] =
         ResolveUri((*resource)->uri, StringAt(json, (*resource)->draft == Draft::k4 ? "id" : "$id"));
@@ -305,7 +305,8 @@ class SchemaCompiler {
     subschema->references.push_back({.target = target,
                                      .is_dynamic = keyword != "$ref" && resource.dynamic_anchors.contains(fragment),
                                      .anchor = fragment});
-    return Add(*target, &resource);  // A pointer may lead below a keyword that holds no subschemas by itself.
+    // Compile the target, because a JSON pointer may name a value that has not been visited as a subschema.
+    return Add(*target, &resource);
   }
 
   Schema schema_;

@@ -22,18 +22,18 @@ struct SchemaResource {
   Draft draft = Draft::k7;
   const Json* root = nullptr;
   std::map<std::string, const Json*> anchors;
-  std::map<std::string, const Json*> dynamic_anchors;  // "$recursiveAnchor" has the empty name.
+  std::map<std::string, const Json*> dynamic_anchors;  // "$recursiveAnchor" is stored under the empty name.
 };
 
 struct Subschema {
   struct Reference {
     const Json* target = nullptr;
-    // A dynamic reference leads to the outermost resource in the evaluation that has this dynamic anchor.
+    // If true, the reference resolves to `anchor` in the outermost resource of the dynamic scope that defines it.
     bool is_dynamic = false;
     std::string anchor;
   };
 
-  // Returns the value of a keyword that is in force, or null.
+  // Returns the keyword's value, or null if the keyword is absent or has no effect.
   const Json* Find(const std::string& keyword) const {
     const auto found = keywords.find(keyword);
     return found == keywords.end() ? nullptr : found->second;
@@ -44,18 +44,18 @@ struct Subschema {
   std::vector<Reference> references;
 };
 
-// All pointers lead into `root` or `resources`.
+// A compiled schema. All its raw pointers point into `root` or `resources`.
 struct Schema {
   std::unique_ptr<const Json> root;
   std::map<std::string, SchemaResource> resources;
   std::map<const Json*, Subschema> subschemas;
   std::map<std::string, Pattern> patterns;
-  // Each sentence names something that looks like a rule but has no effect.
+  // Warnings about parts of the schema that look like rules but have no effect.
   std::set<std::string> unchecked;
 };
 
-// A schema without "$schema" is of draft 7, or of 2020-12 if it has keywords that draft 7 lacks. kInvalidArgument names
-// a malformed keyword, an unknown draft, or a reference to another document, which is never fetched.
+// Compiles `json`. Without "$schema" it assumes draft 7, or 2020-12 if there are newer keywords. Returns
+// kInvalidArgument for a malformed keyword, an unknown draft, or a reference to another document (never fetched).
 absl::StatusOr<Schema> CompileSchema(const Json& json);
 
 }  // namespace keel::document

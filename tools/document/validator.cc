@@ -16,19 +16,19 @@ constexpr size_t kFindingsMax = 20;
 constexpr size_t kEvaluationDepthMax = 1200;
 constexpr absl::Duration kValidationTimeMax = absl::Seconds(20);
 
-// What all evaluations of one validation share.
+// The state that all evaluations of one validation share.
 struct Validation {
   const Schema& schema;
   absl::Time deadline = absl::Now() + kValidationTimeMax;
-  std::vector<const SchemaResource*> dynamic_scope = {};  // Each evaluation in progress has an element.
+  std::vector<const SchemaResource*> dynamic_scope = {};  // The resource of each evaluation in progress.
   absl::Status failure = absl::OkStatus();
 };
 
 struct Verdict {
   bool is_valid() const { return findings.empty(); }
 
-  std::vector<std::string> findings;  // Their paths are relative to the value.
-  std::set<const Json*> evaluated;    // A keyword has looked at these items or properties.
+  std::vector<std::string> findings;  // The violations, with paths relative to the value.
+  std::set<const Json*> evaluated;    // The items or properties that some keyword has evaluated.
 };
 
 Verdict Evaluate(Validation* validation, const Json& schema, const Json& value);
@@ -104,7 +104,7 @@ class Evaluation {
   }
 
   void CheckTypeAndValue() {
-    // Iterating over a single type name visits that name.
+    // "type" is a list or a single name. The JSON library iterates over a single name like a list of one.
     const Json* const types = rules_.Find("type");
     if (types != nullptr &&
         std::none_of(types->begin(), types->end(), [this](const Json& type) { return HasType(type); })) {
@@ -155,7 +155,7 @@ class Evaluation {
 
   // `sign` is 1 for the lower bound and -1 for the upper one. Not-a-number is outside every bound.
   void CheckBound(const Json* inclusive, const Json* exclusive, int sign) {
-    if (exclusive != nullptr && exclusive->is_boolean()) {  // Draft 4 makes the other keyword exclusive in this way.
+    if (exclusive != nullptr && exclusive->is_boolean()) {  // In draft 4, a boolean makes the bound exclusive.
       exclusive = exclusive->get<bool>() ? std::exchange(inclusive, nullptr) : nullptr;
     }
     const long double number = sign * NumberOf(value_);

@@ -77,7 +77,7 @@ class TreeBuilder {
   const std::vector<YamlNode::Ptr>& documents() const { return documents_; }
 
  private:
-  // The size and height are those of the node with its aliases expanded.
+  // A node, with the size and height that it would have if its aliases were expanded.
   struct Subtree {
     std::shared_ptr<YamlNode> node;
     size_t bytes = kBytesPerNode;
@@ -160,7 +160,7 @@ class TreeBuilder {
   std::vector<YamlNode::Ptr> documents_;
 };
 
-// The parser takes some bad bytes for the end of its input, which would drop the rest without a word.
+// Refuses invalid characters before parsing, because the parser stops silently at some, ignoring the remaining text.
 absl::Status CheckCharacters(std::string_view text) {
   for (int number = 1; !text.empty(); ++number) {
     const std::string_view line = text.substr(0, text.find('\n'));
@@ -221,8 +221,8 @@ absl::StatusOr<std::vector<YamlNode::Ptr>> ParseYaml(std::string_view text) {
   KEEL_RETURN_IF_ERROR(CheckCharacters(text));
   if (text.empty()) return std::vector<YamlNode::Ptr>();
   absl::StatusOr<std::vector<YamlNode::Ptr>> strict = Parse(text, /*flags=*/0);
-  // People close a bracket in the column of its key. YAML 1.2 forbids that, but the common parsers accept it. The same
-  // leniency must not extend to quotes, because one that is left open would swallow the settings below it.
+  // Retries with lenient indentation, to accept a closing bracket in the column of its key, as common parsers do.
+  // Errors about quotes are not retried, because an unclosed quote would swallow the settings below it.
   const absl::string_view error = strict.status().message();
   if (strict.ok() || (absl::StrContains(error, "quoted") && !absl::StrContains(error, "flow"))) return strict;
   return Parse(text, FYPCF_SLOPPY_FLOW_INDENTATION);

@@ -24,18 +24,18 @@ struct YamlNode {
 
   Kind kind = Kind::kScalar;
   int line = 0;
-  // A scalar's type, such as "str" or "int", if a standard tag or quotes fix it. Otherwise the text decides.
+  // A scalar's type, such as "str" or "int", as set by a standard tag or quotes. If empty, it is inferred from `text`.
   std::string type;
   std::string text;
   std::vector<Ptr> items;
   std::vector<std::pair<Ptr, Ptr>> entries;  // These are in the file's order, and a key may appear twice.
 };
 
-// Returns the documents of `text`. kInvalidArgument names the line at which the text is malformed, is nested too
-// deeply, or grows by more than 64 MiB through its aliases.
+// Returns the documents of `text`. Returns kInvalidArgument with a line number if the text is malformed, is nested too
+// deeply, or grows by more than 64 MiB when its aliases are expanded.
 absl::StatusOr<std::vector<YamlNode::Ptr>> ParseYaml(std::string_view text);
 
-// Returns kInvalidArgument with the line in front of `problem`.
+// Returns kInvalidArgument with the message `problem`, prefixed by the line number.
 absl::Status ErrorAtLine(int line, const std::string& problem);
 
 }  // namespace keel::document

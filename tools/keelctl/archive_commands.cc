@@ -30,7 +30,7 @@ struct ArchiveRestoreFlags {
   NewClusterFlags cluster;
 };
 
-// A time without a zone is refused: members in different zones would restore different states from the same flags.
+// Parses a time, which must name its zone. Otherwise members in different zones would restore different states.
 std::optional<absl::Time> ParseTargetTime(std::string text) {
   if (text.ends_with(" UTC")) text.replace(text.size() - 4, 4, "Z");
   absl::Time time;
@@ -45,7 +45,7 @@ Outcome ResolveTarget(const ArchiveRestoreFlags& flags, server::ArchiveRestoreOp
   if (flags.to_time->count() + flags.to_revision->count() + flags.to_before_delete->count() > 1) {
     return Outcome::BadArguments("name only one of --to-time, --to-revision and --to-before-delete");
   }
-  // Given but empty, as from an unset variable, is an error and never means the end of the archive.
+  // An empty flag value, as from an unset shell variable, is an error. It must not restore the latest state instead.
   if (flags.to_time->count() > 0) {
     const std::optional<absl::Time> time = ParseTargetTime(flags.time);
     if (!time.has_value()) {
@@ -71,7 +71,7 @@ Outcome RunArchiveRestore(Context& context, const ArchiveRestoreFlags& flags) {
   server::ArchiveRestoreOptions options{.archive_dir = flags.from, .selection = flags.selection};
   if (Outcome refused = ResolveTarget(flags, &options); refused.code != kExitOk) return refused;
   if (Outcome refused = flags.cluster.Resolve(&options.member); refused.code != kExitOk) return refused;
-  // The replay would log the old cluster's alarms and changes of members as if they happened now.
+  // Logs only errors, because the replay would log old alarms and membership changes as if they happened now.
   if (!context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
   absl::StatusOr<server::RestoredFromArchive> restored;
   {
@@ -96,10 +96,10 @@ struct ArchiveFlags {
   bool quick = false;
   std::string retention;
 
-  // The archive is an argument, or the value of --from as with `restore`.
+  // Lets the command take the archive's directory as an argument or, like `restore`, with --from.
   void AddDirTo(CLI::App* command) {
     command->add_option("archive", dir, kArchiveHelp);
-    command->add_option("--from", from, "the same, as a flag");
+    command->add_option("--from", from, "the archive's directory, in place of the argument");
   }
   Outcome CheckDir() const {
     return dir.empty() != from.empty() ? Outcome::Ok() : Outcome::BadArguments("name the directory of one archive");
@@ -136,9 +136,9 @@ Outcome RunArchivePrune(Context& context, const ArchiveFlags& flags) {
 
 void AddArchiveCommands(CLI::App& app, Context& context, Outcome& outcome) {
   auto restoring = std::make_shared<ArchiveRestoreFlags>();
-  CLI::App* restore =
-      AddCommand(app, "restore", "make a member's data directory of a new cluster out of an archive", Formats::kIgnored,
-                 context, outcome, [&context, restoring] { return RunArchiveRestore(context, *restoring); });
+  CLI::App* restore = AddCommand(app, "restore", "restore an archive into the data directory of a new cluster's member",
+                                 Formats::kIgnored, context, outcome,
+                                 [&context, restoring] { return RunArchiveRestore(context, *restoring); });
   restore->add_option("--from", restoring->from, kArchiveHelp)->required();
   restoring->to_time = restore->add_option("--to-time", restoring->time, "the state at this time, with its zone");
   restoring->to_revision = restore->add_option("--to-revision", restoring->revision, "the state at this revision");

@@ -14,13 +14,13 @@ namespace {
 namespace archive = server::archive;
 
 struct ArchiveGap {
-  std::optional<archive::Moment> after;  // nullopt: there is no base.
-  std::optional<archive::Moment> until;  // nullopt: no base closes the gap.
+  std::optional<archive::Moment> after;  // The gap's start, or nullopt if the archive has no base snapshot.
+  std::optional<archive::Moment> until;  // The gap's end, or nullopt if no base snapshot follows it.
 };
 
 struct HistorySummary {
   std::vector<archive::Window> windows;
-  std::vector<ArchiveGap> gaps;  // The n-th follows the n-th window.
+  std::vector<ArchiveGap> gaps;  // gaps[i] is the unrestorable span after the restorable windows[i].
   std::vector<const archive::ArchiveFile*> unusable;
   int64_t bases = 0;
   int64_t pieces = 0;

@@ -1,6 +1,6 @@
 #pragma once
 
-// What `archive status` says of an archive. Pure.
+// Formats the output of `archive status`. Pure.
 
 #include <string>
 
@@ -9,10 +9,11 @@
 namespace keel::ctl {
 
 std::string ArchiveStatusText(const server::archive::Catalog& catalog);
-// One line.
+// Returns one line of JSON.
 std::string ArchiveStatusJson(const server::archive::Catalog& catalog);
 
-// "1 gap and 2 files that cannot be used"; empty: all of the archive can be restored.
+// Returns a text such as "1 gap and 2 files that cannot be used", or an empty string if all of the archive can be
+// restored.
 std::string ArchiveProblems(const server::archive::Catalog& catalog);
 
 }  // namespace keel::ctl

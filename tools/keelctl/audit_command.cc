@@ -35,7 +35,7 @@ struct AuditFilter {
   absl::Time until = absl::InfiniteFuture();
 };
 
-// Empty: the record has no such field.
+// Returns an empty string if the record has no such field.
 std::string AuditField(const AuditRecord& record, const std::string& name) {
   if (const auto plain = record.find(name); plain != record.end() && plain->is_primitive()) {
     return plain->is_string() ? plain->get<std::string>() : plain->dump();
@@ -62,7 +62,7 @@ std::string AuditMethod(const AuditRecord& record) {
   return rpc.substr(rpc.rfind('/') + 1);
 }
 
-// "1h" is an hour ago. Empty text leaves `time` as it is.
+// Parses a time, or a duration such as "1h", which means an hour ago. Empty text leaves `time` unchanged.
 bool ReadAuditTime(const std::string& text, absl::Time* time) {
   if (absl::Duration ago; absl::ParseDuration(text, &ago)) {
     *time = absl::Now() - ago;
@@ -73,7 +73,8 @@ bool ReadAuditTime(const std::string& text, absl::Time* time) {
 }
 
 bool PassesFilter(const AuditFilter& filter, const AuditRecord& record) {
-  if (record.contains("dropped")) return true;  // Any of those records might have matched.
+  // A notice about dropped records passes every filter, because any of those records might have matched.
+  if (record.contains("dropped")) return true;
   if (!filter.user.empty() && AuditField(record, "user") != filter.user) return false;
   if (!filter.outcome.empty() && AuditField(record, "outcome") != filter.outcome) return false;
   if (!filter.rpc.empty() && !absl::EqualsIgnoreCase(AuditMethod(record), filter.rpc) &&
@@ -87,7 +88,7 @@ bool PassesFilter(const AuditFilter& filter, const AuditRecord& record) {
   });
 }
 
-// Clients choose names and keys: none may pass for several words, or steer the terminal.
+// Quotes a user name or key unless it is printable ASCII without spaces or quotes. Empty text becomes "-".
 std::string AuditWord(const std::string& text) {
   if (text.empty()) return "-";
   const bool plain = std::all_of(text.begin(), text.end(), [](char c) { return absl::ascii_isgraph(c) && c != '"'; });
@@ -109,7 +110,7 @@ std::string AuditText(const AuditRecord& record) {
   return text;
 }
 
-// Prints what passes; an error names the first line that is no record.
+// Prints the records that pass the filter. An error names the first line that is not a record.
 Outcome FilterAudit(Context& context, const AuditFilter& filter, const std::string& name, std::istream& in) {
   Outcome outcome;
   std::string line;
@@ -156,7 +157,7 @@ void AddAuditCommand(CLI::App& app, Context& context, Outcome& outcome) {
   CLI::App* const command =
       AddCommand(app, "audit", "filter the audit logs of members", Formats::kTextOrJson, context, outcome,
                  [&context, &app, filter] {
-                   // The global flag, which would silently filter nothing.
+                   // Refuses --user, which looks like a filter but is the global login flag.
                    if (app.count("--user") > 0)
                      return Outcome::BadArguments("audit does not log in; filter by user with --by NAME");
                    return RunAudit(context, *filter);

@@ -1,4 +1,4 @@
-// auth, user and role.
+// The commands `auth`, `user` and `role`.
 
 #include <map>
 #include <memory>
@@ -15,7 +15,7 @@
 namespace keel::ctl {
 namespace {
 
-// The arguments of the one command that runs, and a method for each command.
+// Holds the parsed arguments, and has a method for each command.
 struct AuthCommands {
   Outcome Enable(Auth& auth) {
     absl::StatusOr<AuthResponse> done = auth.Enable();
@@ -110,7 +110,7 @@ struct AuthCommands {
   }
 
   Outcome DescribeRoles(Auth& auth, const std::vector<std::string>& names) {
-    // The role root may be held without having been made.
+    // Describes the role root without asking the server, because a user may hold it although it was never created.
     const RoleResponse root{.permissions = {{Permission::Type::kReadWrite, "", std::string(1, '\0')}}};
     for (const std::string& name : names) {
       const absl::StatusOr<RoleResponse> found = name == "root" ? root : auth.GetRole(name);
@@ -180,7 +180,7 @@ void AddAuthCommands(CLI::App& app, Context& context, Outcome& outcome) {
       prompting(of_user(add(user, "add", "make a user: NAME, or NAME:PASSWORD", &AuthCommands::AddUser)));
   add_user->add_option("--new-user-password", commands->password, "the password, instead of being asked for it");
   add_user->add_flag("--allow-empty-password", commands->allows_empty_password,
-                     "accept NAME: although anybody can then log in");
+                     "accept 'NAME:' with an empty password, although anybody can then log in");
   add_user->add_flag("--no-password", commands->no_password, "the user is identified by a client certificate only");
   of_user(add(user, "delete", "delete a user and end the user's tokens", &AuthCommands::DeleteUser));
   of_user(add(user, "get", "show a user's roles", &AuthCommands::GetUser))

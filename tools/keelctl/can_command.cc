@@ -1,4 +1,4 @@
-// can: may a user read or write these keys, and through which roles?
+// The command `can` tells whether a user may read or write some keys, and through which roles.
 
 #include <memory>
 
@@ -28,7 +28,7 @@ storage::KeyInterval KeysOf(const Permission& permission) {
   return storage::IntervalOf(permission.key, permission.range_end);
 }
 
-// The user's permissions that give some of `wanted`.
+// Returns the user's permissions that grant at least a part of `wanted`.
 absl::StatusOr<std::vector<RolePermission>> FindPermissions(Auth& auth, const std::string& user,
                                                             const Permission& wanted) {
   KEEL_ASSIGN_OR_RETURN(const NamesResponse roles, auth.GetUser(user));
@@ -56,7 +56,7 @@ Outcome RunCan(Context& context, const CanArguments& arguments) {
   if (!wanted.ok()) return Outcome::Of(wanted.status(), kExitBadArguments);
   if (wanted->key.empty() || KeysOf(*wanted).empty())
     return Outcome::BadArguments("KEY is empty, or END is not after it");
-  // Exit status 1 is the answer "no".
+  // Errors exit with kExitBadConnection, because exit status 1 means "no".
   const auto client = context.client();
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
   const auto found = FindPermissions((*client)->auth(), arguments.user, *wanted);

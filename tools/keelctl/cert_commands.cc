@@ -30,7 +30,7 @@ Outcome CheckDays(int64_t days) {
   return Outcome::BadArguments(absl::StrCat("--days=", days, " must be 1 to ", kDaysMax));
 }
 
-// What has been made, or why it has not. `if_there`: what to do when there are such files.
+// Prints the issued files or the error. `if_there` is the advice for files that exist already.
 Outcome SayMade(Context& context, const CertArguments& arguments, const absl::StatusOr<Issued>& issued,
                 const char* if_there) {
   const absl::Status& status = issued.status();
@@ -101,15 +101,16 @@ void AddFlags(CLI::App* command, CertArguments* arguments, int days) {
   command->add_option("--dir", arguments->dir, "the authority's directory, where the files go")
       ->capture_default_str()
       ->type_name("DIR");
-  command->add_option("--days", arguments->days, "how long it is good for")->capture_default_str();
+  command->add_option("--days", arguments->days, "days for which the certificate is valid")->capture_default_str();
 }
 
 void AddPairCommand(CLI::App& cert, Context& context, Outcome& outcome, bool is_client_only) {
   auto arguments = std::make_shared<CertArguments>();
   CLI::App* command = AddCommand(
       cert, is_client_only ? "client" : "member",
-      is_client_only ? "make a client's certificate and key, NAME.crt and NAME.key"
-                     : "make a member's certificate and key, NAME.crt and NAME.key, good for both of its ports",
+      is_client_only
+          ? "make a client's certificate and key, NAME.crt and NAME.key"
+          : "make a member's certificate and key, NAME.crt and NAME.key, valid for its client and peer ports",
       Formats::kTextOrJson, context, outcome,
       [&context, arguments, is_client_only] { return RunPair(context, *arguments, is_client_only); });
   command->add_option("name", arguments->name, "the common name: whom the certificate is for")->required();
@@ -118,7 +119,8 @@ void AddPairCommand(CLI::App& cert, Context& context, Outcome& outcome, bool is_
                                      : "host names and IP addresses at which clients and members reach it, beside "
                                        "localhost, 127.0.0.1 and ::1");
   AddFlags(command, arguments.get(), kPairDays);
-  command->add_flag("--renew", arguments->renew, "replace the pair; without addresses, for the same ones as before");
+  command->add_flag("--renew", arguments->renew,
+                    "replace the existing pair; it keeps its hosts unless others are given");
 }
 
 }  // namespace
@@ -138,7 +140,7 @@ void AddCertCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddPairCommand(*cert, context, outcome, /*is_client_only=*/true);
 
   auto files = std::make_shared<std::vector<std::string>>();
-  AddCommand(*cert, "show", "say whose certificates are, what for and until when; status 1: there is a warning",
+  AddCommand(*cert, "show", "show the owner, purpose and expiry of certificates; status 1: there is a warning",
              Formats::kTextOrJson, context, outcome, [&context, files] { return RunShow(context, *files); })
       ->add_option("file", *files, "certificates in PEM format")
       ->required();

@@ -1,6 +1,6 @@
 #pragma once
 
-// What `cert show` says of a file of certificates.
+// Formats the output of `cert show` for a certificate file.
 
 #include <nlohmann/json.hpp>
 #include <string>
@@ -15,10 +15,10 @@ namespace keel::ctl {
 
 struct CertificateFile {
   std::string file;
-  std::vector<CertificateFacts> certificates;  // At least one; the first one's owner has the key.
-  std::string key_file;                        // That lies beside it; empty: none does.
-  absl::Status key;          // Whether it belongs to the first; kPermissionDenied: only its owner knows.
-  bool key_is_open = false;  // Everybody on the machine can read it.
+  std::vector<CertificateFacts> certificates;  // Never empty. The key is checked against the first certificate.
+  std::string key_file;                        // The key file beside the certificate, or empty if there is none.
+  absl::Status key;          // OK if the key matches the first certificate. kPermissionDenied if it cannot be read.
+  bool key_is_open = false;  // Everybody on the machine can read the key.
 };
 
 // Reads the file, and the key beside it: n1.key for n1.crt, key.pem for cert.pem, n1-key.pem for n1.pem. The error
@@ -27,11 +27,11 @@ absl::StatusOr<CertificateFile> ReadCertificateFile(const std::string& file);
 
 // The functions below are pure.
 
-// What should not stay as it is, each with what to do.
+// Returns the file's problems, each with advice.
 std::vector<std::string> WarningsOf(const CertificateFile& file, absl::Time now);
-// A block of lines for a person.
+// Returns the report as readable lines.
 std::string ReportText(const CertificateFile& file, absl::Time now);
-// An object for each certificate, added to the array `rows`.
+// Appends an object for each certificate to the JSON array `rows`.
 void AddReportJson(const CertificateFile& file, absl::Time now, nlohmann::ordered_json* rows);
 
 }  // namespace keel::ctl

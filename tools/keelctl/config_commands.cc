@@ -23,7 +23,7 @@ struct ConfigFlags {
   std::string prefix;
   bool dry_run = false;
   bool force = false;
-  // Options, not empty strings: `--percent "$UNSET"` must not release to all.
+  // The CLI::Option pointers tell an empty flag from an absent one: `--percent "$UNSET"` must not release to everyone.
   CLI::Option* percent_option = nullptr;
   std::string percent;
   std::vector<std::string> labels;
@@ -42,7 +42,7 @@ std::string AudienceText(const client::StageSelector& selector) {
 
 std::string CountText(size_t count, const char* noun) { return absl::StrCat(count, " ", noun, count == 1 ? "" : "s"); }
 
-// One command on one configuration. Owned by one thread.
+// Runs one `config` subcommand on one configuration. Owned by one thread.
 class ConfigCommand {
  public:
   ConfigCommand(Context& context, const ConfigFlags& flags) : context_(context), flags_(flags) {}
@@ -116,7 +116,7 @@ class ConfigCommand {
   }
 
  private:
-  // nullopt: the release is for all instances.
+  // Returns nullopt if the release is for all instances.
   absl::StatusOr<std::optional<client::StageSelector>> Selector() const {
     client::StageSelector selector;
     KEEL_ASSIGN_OR_RETURN(selector.labels, ParseLabels("--label", flags_.labels));

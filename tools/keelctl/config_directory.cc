@@ -18,7 +18,7 @@
 namespace keel::ctl {
 namespace {
 
-// Far more than a release may change; these only stop a walk through the wrong directory.
+// These limits stop the scan if the user names a wrong, huge directory. They are far above the limits of a release.
 constexpr size_t kConfigEntriesMax = 10000;
 constexpr uintmax_t kConfigBytesMax = 64U << 20U;
 
@@ -31,14 +31,15 @@ bool IsLeftover(const std::string& name) {
          std::ranges::any_of(endings, [&](const char* ending) { return lower.ends_with(ending); });
 }
 
-// A bare schema.yaml is an ordinary file, because many programs keep their own settings under that name.
+// Returns whether the file is schema.json or NAME.schema.*. A bare schema.yaml does not count, because many programs
+// keep their own settings under that name.
 bool IsSchemaFile(const std::string& path) {
   const std::string lower = absl::AsciiStrToLower("/" + path);
   return lower.ends_with("/schema.json") ||
          (document::IsDocumentName(path) && lower.substr(0, lower.rfind('.')).ends_with(".schema"));
 }
 
-// Follows symbolic links. Owned by one thread.
+// Reads a directory tree, following symbolic links. Owned by one thread.
 class ConfigWalk {
  public:
   absl::Status Visit(const std::filesystem::path& path, const std::string& name) {
@@ -137,7 +138,7 @@ absl::StatusOr<ConfigDirectory> ReadConfigDirectory(const std::string& dir) {
                                                          schema.has_value() ? &*schema : nullptr, &found.unchecked);
     if (!checked.ok()) findings.emplace_back(checked.message());
   }
-  // Otherwise a misspelt name would switch the check off unnoticed.
+  // Reports unused schemas, because a misspelt file name would otherwise disable validation unnoticed.
   for (const auto& [name, text] : schemas) {
     if (!used.contains(name)) findings.push_back(name + " applies to no JSON or YAML file; rename or remove it");
   }

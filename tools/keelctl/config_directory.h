@@ -12,13 +12,13 @@
 namespace keel::ctl {
 
 struct ConfigDirectory {
-  std::map<std::string, std::string> files;  // By path below the directory; without the schemas.
+  std::map<std::string, std::string> files;  // Maps each relative path to its contents. Schemas are left out.
   std::vector<std::string> skipped;          // Hidden files and editors' backups.
-  int validated = 0;                         // Files that have a schema.
-  std::set<std::string> unchecked;           // Each sentence names a part of a schema that had no effect.
+  int validated = 0;                         // The number of files checked against a schema.
+  std::set<std::string> unchecked;           // Warnings about parts of a schema that had no effect.
 };
 
-// kInvalidArgument lists every file that is malformed or does not match its schema.
+// Reads and validates the files below `dir`. Returns kInvalidArgument, listing every malformed or invalid file.
 absl::StatusOr<ConfigDirectory> ReadConfigDirectory(const std::string& dir);
 
 }  // namespace keel::ctl

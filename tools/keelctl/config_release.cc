@@ -15,7 +15,7 @@
 namespace keel::ctl {
 namespace {
 
-// The servers' default limits. Two operations of a release are its own bookkeeping.
+// A release must fit the servers' default transaction limits. It uses two of the operations for bookkeeping.
 constexpr size_t kReleaseOpsMax = 128;
 constexpr size_t kReleaseChangesMax = kReleaseOpsMax - 2;
 constexpr size_t kReleaseBytesMax = 1572864 - 1024;
@@ -23,7 +23,7 @@ constexpr size_t kReleaseBytesPerOp = 32;
 
 std::string PreviousConfigKey(const std::string& prefix) { return "/keel/config/previous/" + prefix; }
 
-// An upper bound of the encoded size.
+// Returns an upper bound on the transaction's encoded size.
 size_t ReleaseBytes(const Txn& txn) {
   size_t bytes = 0;
   for (const Compare& compare : txn.compares())
@@ -48,8 +48,9 @@ absl::Status CheckFits(size_t changes, const Txn& txn) {
   return absl::OkStatus();
 }
 
-// A range comparison sees created and changed keys, but not deleted ones, so keys are also compared one by one as far
-// as there is room. A deletion that goes unnoticed has the same result as one just before or after the release.
+// Returns a transaction that fails if the configuration has changed. Range comparisons miss deleted keys, so it also
+// checks that each key still exists, up to the limit on comparisons. Missing the deletion of a further key is harmless:
+// the result is as if it had happened just before or after the release.
 Txn IfConfigUnchanged(const StoredConfig& stored) {
   Txn txn;
   txn.If((ModRevisionOf(stored.prefix) < stored.revision + 1).ForPrefix(),
@@ -62,7 +63,7 @@ Txn IfConfigUnchanged(const StoredConfig& stored) {
   return txn;
 }
 
-// A line with the revision, then each key and value as "LENGTH:BYTES".
+// Encodes the revision on one line, followed by each key and value as "LENGTH:BYTES".
 std::string EncodePreviousConfig(const StoredConfig& stored) {
   std::string saved = absl::StrCat(stored.revision, "\n");
   for (const KeyValue& kv : stored.released)
@@ -93,8 +94,8 @@ std::optional<std::string> ValueOf(const ConfigValues& values, const std::string
   return found == values.end() ? std::nullopt : std::optional(found->second);
 }
 
-// Returns what each key that has been edited since `revision` was then. Where the history is compacted, a deleted key
-// cannot be seen, a key that was created later counts as absent, and `unknown` gets the other edited keys.
+// Finds the keys edited after `revision`, and returns the values that they had then. If `revision` is compacted, it
+// cannot find deleted keys, returns nullopt for new keys, and adds the other edited keys to `unknown`.
 absl::StatusOr<ConfigChanges> ValuesBeforeEdits(Kv& kv, const StoredConfig& stored, int64_t revision,
                                                 std::set<std::string>* unknown) {
   const absl::StatusOr<ConfigValues> then = ReadConfigAt(kv, stored.prefix, revision);
@@ -253,7 +254,8 @@ absl::StatusOr<Txn> ReleaseTxn(const StoredConfig& stored, const ConfigChanges& 
 }
 
 absl::StatusOr<Txn> StageTxn(const StoredConfig& stored, const ConfigStage& stage) {
-  KEEL_RETURN_IF_ERROR(ReleaseTxn(stored, stage.changes).status());  // What is staged can be promoted.
+  // Checks now that the staged changes will fit into one transaction when they are promoted.
+  KEEL_RETURN_IF_ERROR(ReleaseTxn(stored, stage.changes).status());
   Txn txn = IfConfigUnchanged(stored);
   size_t changes = stage.changes.size();
   for (const KeyValue& kv : stored.staged) {

@@ -14,7 +14,7 @@
 
 namespace keel::ctl {
 
-using ConfigValues = std::map<std::string, std::string>;                  // By key.
+using ConfigValues = std::map<std::string, std::string>;                  // Maps each key to its value.
 using ConfigChanges = std::map<std::string, std::optional<std::string>>;  // nullopt deletes the key.
 
 // A configuration as read at one revision.
@@ -23,44 +23,48 @@ struct StoredConfig {
   int64_t revision = 0;
   std::vector<KeyValue> released;
   std::vector<KeyValue> staged;
-  std::optional<KeyValue> previous;  // The record that a rollback uses.
+  std::optional<KeyValue> previous;  // Records the configuration before the last release, for a rollback.
 };
 
-// `prefix` with a final slash. kInvalidArgument: it is empty, or includes Keel's own keys.
+// Returns `prefix` with a final slash, or kInvalidArgument if it is empty or covers Keel's own keys.
 absl::StatusOr<std::string> ConfigPrefix(std::string prefix);
 absl::StatusOr<StoredConfig> ReadStoredConfig(Kv& kv, const std::string& prefix);
-// kOutOfRange says that the revision is compacted or not reached.
+// Reads the values at `revision`. Returns kOutOfRange if that revision is compacted or in the future.
 absl::StatusOr<ConfigValues> ReadConfigAt(Kv& kv, const std::string& prefix, int64_t revision);
-// What the keys were before the last release. kNotFound: there was no earlier release. kOutOfRange: the earlier one was
-// too large to be saved, and is compacted.
+// Returns the values from before the last release. Returns kNotFound if there was no earlier release, and kOutOfRange
+// if the values were too large for the rollback record and their revision is compacted.
 absl::StatusOr<ConfigValues> ReadPreviousConfig(Kv& kv, const StoredConfig& stored);
 
 ConfigValues ReleasedValues(const StoredConfig& stored);
 ConfigChanges ChangesTo(const StoredConfig& stored, const ConfigValues& wanted);
 
-// What a promotion or a rollback would change.
+// The changes that a promotion or a rollback would make.
 struct ConfigPlan {
   ConfigChanges changes;
-  std::vector<std::string> overwritten;  // These keys were edited after the stage or release, and would lose that edit.
+  // The keys edited since the staging or the last release, whose edits the plan would overwrite.
+  std::vector<std::string> overwritten;
 };
-// Both functions read the history, and judge by the keys' revisions alone where it is compacted.
+// Plans the release of the staged changes to all instances. It and PlanRollback() detect `overwritten` keys by reading
+// the old revision or, if that is compacted, by comparing mod revisions.
 absl::StatusOr<ConfigPlan> PlanPromotion(Kv& kv, const StoredConfig& stored);
-// The plan leaves alone the keys that the last release did not change. The errors are those of ReadPreviousConfig().
+// Plans to undo the last release, touching only the keys that it changed. Fails like ReadPreviousConfig().
 absl::StatusOr<ConfigPlan> PlanRollback(Kv& kv, const StoredConfig& stored);
 
 struct ConfigStage {
   client::StageSelector selector;
   ConfigChanges changes;
 };
-// kNotFound: nothing is staged. kFailedPrecondition: the staged keys are malformed, or belong to another prefix.
+// Returns the staged release, or kNotFound if there is none. Returns kFailedPrecondition if the staged keys are
+// malformed or belong to another prefix.
 absl::StatusOr<ConfigStage> StageOf(const StoredConfig& stored);
 
-// These transactions fail if the configuration has changed since `stored` was read. kResourceExhausted: the changes do
-// not fit into one transaction. kFailedPrecondition: a key to be changed is attached to a lease.
+// The next two functions build transactions that fail if the configuration has changed since `stored` was read. They
+// return kResourceExhausted if the changes exceed one transaction, and kFailedPrecondition if a changed key has a
+// lease.
 
-// Releases `changes` to all instances, and ends the stage.
+// Returns a transaction that releases `changes` to all instances and removes the staged release.
 absl::StatusOr<Txn> ReleaseTxn(const StoredConfig& stored, const ConfigChanges& changes);
-// Replaces the stage.
+// Returns a transaction that replaces the staged release with `stage`.
 absl::StatusOr<Txn> StageTxn(const StoredConfig& stored, const ConfigStage& stage);
 
 }  // namespace keel::ctl

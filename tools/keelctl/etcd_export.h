@@ -1,6 +1,6 @@
 #pragma once
 
-// A backup of Keel's as the snapshot file that etcd's tools restore, offline.
+// Converts a Keel backup, offline, into a snapshot file that etcd's tools restore.
 
 #include <cstdint>
 #include <string>
@@ -11,14 +11,14 @@
 namespace keel::ctl {
 
 struct EtcdExportOptions {
-  std::string backup;  // "-": standard input.
+  std::string backup;  // The backup's path, or "-" for standard input.
   std::string file;
   bool skip_hash_check = false;
 };
 
-// Writes the file as Maintenance::SaveSnapshot() does, and returns its size. Unpacks the backup in the system's
-// directory for temporary files, which needs as much space as the backup, and twice as much for a pipe.
-//   kInvalidArgument  the backup is none of Keel's, or is the file to write
+// Converts `options.backup` to etcd's format, writes `options.file` as Maintenance::SaveSnapshot() does, and returns
+// its size. It needs temporary space of the backup's size, or twice that if the backup comes from a pipe.
+//   kInvalidArgument  the input is not a Keel backup, or is the same file as the output
 //   kDataLoss         the backup is damaged
 absl::StatusOr<uint64_t> ExportToEtcd(const EtcdExportOptions& options, const Maintenance::SnapshotProgress& progress);
 

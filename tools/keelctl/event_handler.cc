@@ -10,7 +10,7 @@ namespace keel::ctl {
 
 absl::StatusOr<CommandEnd> RunEventCommand(const std::vector<std::string>& command, const ResponseHeader& header,
                                            const Event& event, std::ostream& err) {
-  constexpr size_t kVariableBytesMax = (size_t{128} << 10) - 1;  // Linux refuses to start a program with a longer one.
+  constexpr size_t kVariableBytesMax = (size_t{128} << 10) - 1;  // Linux's limit on one environment variable.
   const std::string type = event.type == Event::Type::kPut ? "PUT" : "DELETE";
   std::vector<std::string> environment = {
       absl::StrCat("ETCD_WATCH_REVISION=", header.revision), "ETCD_WATCH_EVENT_TYPE=" + GoQuote(type),
@@ -20,7 +20,7 @@ absl::StatusOr<CommandEnd> RunEventCommand(const std::vector<std::string>& comma
     for (const int file : files) close(file);
   };
   for (const auto& [part, bytes] : {std::pair("KEY", &event.kv.key), std::pair("VALUE", &event.kv.value)}) {
-    const int file = memfd_create("keel-watch", 0);  // The command inherits it, and it never reaches a disk.
+    const int file = memfd_create("keel-watch", 0);  // Creates an in-memory file that the command inherits.
     if (file >= 0) files.push_back(file);
     if (file < 0 || write(file, bytes->data(), bytes->size()) != static_cast<ssize_t>(bytes->size())) {
       return absl::ErrnoToStatus(errno, "cannot pass the event to the command");

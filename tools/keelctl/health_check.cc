@@ -25,7 +25,7 @@ constexpr size_t kCheckOutputBytesMax = 400;
 constexpr size_t kGrpcFrameHeaderBytes = 5;
 
 struct CheckAnswer {
-  std::string body;  // Its beginning.
+  std::string body;  // The first bytes of the response.
   std::string grpc_status;
 };
 
@@ -82,7 +82,7 @@ absl::Status JudgeGrpcAnswer(const CheckAnswer& answer) {
   return CheckFailed("not serving", Response::ServingStatus_Name(response.status()));
 }
 
-// A unary gRPC call is one HTTP/2 POST, and a TCP check is a transfer that stops after connecting.
+// Runs an HTTP, gRPC or TCP check with libcurl. A gRPC check is one HTTP/2 POST, and a TCP check only connects.
 absl::Status CheckOverNetwork(const HealthCheck& check, const CheckLimits& limits, const std::stop_token& cancel) {
   static const CURLcode initialised = curl_global_init(CURL_GLOBAL_DEFAULT);
   const std::unique_ptr<curl_slist, void (*)(curl_slist*)> grpc_headers(
@@ -118,7 +118,8 @@ absl::Status CheckOverNetwork(const HealthCheck& check, const CheckLimits& limit
   const CURLcode code = curl_easy_perform(curl);
   if (code == CURLE_OPERATION_TIMEDOUT) return CheckTimedOut(limits);
   if (code != CURLE_OK && answer.grpc_status.empty()) {
-    // libcurl's detailed text includes the elapsed time, so each check would rewrite the catalog record.
+    // Reports a fixed error text. libcurl's detailed text includes the elapsed time, so every failed check would
+    // rewrite the instance's catalog record.
     long error = 0;
     curl_easy_getinfo(curl, CURLINFO_OS_ERRNO, &error);
     return CheckFailed(error != 0 ? strerror(static_cast<int>(error)) : curl_easy_strerror(code));
@@ -159,7 +160,7 @@ absl::Status CheckByCommand(const HealthCheck& check, const CheckLimits& limits,
   return end->exit_code == 0 ? absl::OkStatus() : CheckFailed(absl::StrCat("exit status ", end->exit_code), output);
 }
 
-// The URL of a check without its user and password, because the text goes into the catalog.
+// Returns the URL without its user and password, because the text is published in the service catalog.
 std::string WithoutLogin(std::string url) {
   const size_t host = url.find("://") + 3;
   const size_t at = url.rfind('@', url.find('/', host));
@@ -201,7 +202,7 @@ absl::Status RunHealthCheck(const HealthCheck& check, const CheckLimits& limits,
   const bool is_command = check.kind == HealthCheck::Kind::kCommand;
   absl::Status status = is_command ? CheckByCommand(check, limits, cancel) : CheckOverNetwork(check, limits, cancel);
   if (status.ok()) return status;
-  // A command's arguments may be secret, too.
+  // Names the check without its arguments or login, which may be secret.
   const std::string name = is_command ? check.text.substr(0, check.text.find_first_of(" =")) : WithoutLogin(check.text);
   return absl::UnavailableError(absl::StrCat(name, ": ", status.message()));
 }

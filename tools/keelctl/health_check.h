@@ -15,23 +15,24 @@ struct HealthCheck {
   enum class Kind { kHttp, kTcp, kGrpc, kCommand };
   Kind kind = Kind::kCommand;
   std::string text = {};  // As the user wrote it: a URL, or a command for sh.
-  std::string url = {};   // What libcurl is given.
+  std::string url = {};   // The URL for libcurl.
   std::string grpc_service = {};
 };
 
-// http://, https://, tcp://HOST:PORT, grpc://HOST:PORT[/SERVICE] or grpcs://. kInvalidArgument names the forms.
+// Parses http://, https://, tcp://HOST:PORT, grpc://HOST:PORT[/SERVICE] or grpcs://. Other text is kInvalidArgument.
 absl::StatusOr<HealthCheck> ParseCheckUrl(const std::string& text);
 
 struct CheckLimits {
   absl::Duration timeout = absl::Seconds(2);
-  std::string ca_file = {};  // Empty: the system's roots.
+  std::string ca_file = {};  // If empty, the system's root certificates are used.
   bool skip_verify = false;
 };
 
-// OK: passing. Otherwise the message says why not. Returns by the timeout, and within a second of `cancel`.
+// Returns OK if the check passes, or else the reason. It blocks for at most `limits.timeout`, and returns within a
+// second of a cancellation.
 absl::Status RunHealthCheck(const HealthCheck& check, const CheckLimits& limits, const std::stop_token& cancel = {});
 
-// Turns the results of checks into a health that does not flap. Starts as failing. Pure.
+// Changes an instance's health only after enough equal results in a row, to prevent flapping. Starts as failing.
 class HealthThresholds {
  public:
   HealthThresholds(int passes, int failures) : passes_(passes), failures_(failures) {}

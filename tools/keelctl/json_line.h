@@ -5,7 +5,7 @@
 
 namespace keel::ctl {
 
-// `json` as one line. Bytes that are not UTF-8 are replaced; without that, the JSON library throws an exception.
+// Formats `json` as one line. Replaces invalid UTF-8, on which the JSON library would throw.
 inline std::string JsonLine(const nlohmann::ordered_json& json) {
   return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
 }

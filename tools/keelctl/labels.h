@@ -10,7 +10,7 @@
 
 namespace keel::ctl {
 
-// The NAME=VALUE words of a repeated `flag`, such as --tag. kInvalidArgument names the word that is not one.
+// Parses the NAME=VALUE arguments of a repeated `flag`, such as --tag. kInvalidArgument names a malformed argument.
 inline absl::StatusOr<std::map<std::string, std::string>> ParseLabels(const char* flag,
                                                                       const std::vector<std::string>& words) {
   std::map<std::string, std::string> labels;

@@ -26,7 +26,7 @@ bool IsLoopback(const Url& url) {
   return url.host == "localhost" || url.host == "::1" || absl::StartsWith(url.host, "127.");
 }
 
-// What can be listened on: an address. A name may stand for any of the machine's.
+// Returns a URL to listen on. A host name becomes 0.0.0.0, because it may resolve to any of the machine's addresses.
 Url ListenOn(Url url) {
   const bool is_address =
       url.host.find_first_not_of("0123456789.") == std::string::npos || url.host.find(':') != std::string::npos;
@@ -34,7 +34,7 @@ Url ListenOn(Url url) {
   return url;
 }
 
-// By how much the client ports of the members that run are below their peer ports; usually 1.
+// Returns peer port minus client port for the running members, which is usually 1.
 int PortsApart(const MembersResponse& response) {
   for (const Member& member : response.members) {
     if (member.client_urls.empty() || member.peer_urls.empty()) continue;
@@ -45,8 +45,8 @@ int PortsApart(const MembersResponse& response) {
   return 1;
 }
 
-// "n1=http://a:2380,n2=...": it needs a name for every member, and no two the same; who has none, or another's, goes by
-// its id: members know each other by their URLs.
+// Returns "n1=http://a:2380,n2=...". The flag needs unique names, so a member whose name is empty or taken is named by
+// its id. That is harmless, because members match each other by URL.
 std::string InitialCluster(const std::string& name, const MembersResponse& response) {
   std::set<std::string> taken = {name};
   std::vector<std::string> cluster;
@@ -76,7 +76,7 @@ std::string MemberEnvironment(std::string name, const MembersResponse& response)
   std::vector<std::string> advertise_client;
   for (const std::string& text : response.member->peer_urls) {
     const auto peer = ParseUrl(text);
-    if (!peer.ok()) continue;  // Another server's idea of a URL; the member will say what it thinks of it.
+    if (!peer.ok()) continue;  // Skip an invalid URL. The new member reports it at startup.
     AddOnce(ListenOn(*peer), &listen_peer);
     if (peer->is_unix()) continue;
     Url client = *peer;
@@ -84,14 +84,14 @@ std::string MemberEnvironment(std::string name, const MembersResponse& response)
     client.port = static_cast<uint16_t>(port > 0 && port <= kPortMax ? port : kClientPort);
     AddOnce(client, &advertise_client);
     AddOnce(ListenOn(client), &listen_client);
-    // Whoever works on the machine itself asks there.
+    // The member also listens on loopback, for local clients.
     if (IsLoopback(client) || ListenOn(client).host == "0.0.0.0") continue;
     client.host = kLoopback;
     AddOnce(client, &listen_client);
   }
   std::string text;
   const auto line = [&text](std::string_view variable, const std::string& value) {
-    // A shell reads these lines, and the other members have chosen their own names.
+    // Escapes the value, because a shell reads these lines and member names may hold any character.
     const std::string quoted = absl::StrReplaceAll(value, {{"\\", "\\\\"}, {"\"", "\\\""}, {"$", "\\$"}, {"`", "\\`"}});
     if (!value.empty()) absl::StrAppend(&text, "ETCD_", std::string(variable), "=\"", quoted, "\"\n");
   };
@@ -112,7 +112,7 @@ std::string UnreachableMembers(const MembersResponse& response) {
       return url.ok() && (url->is_unix() || IsLoopback(*url));
     });
   };
-  if (is_local(*response.member)) return "";  // On the same machine, as all of them then.
+  if (is_local(*response.member)) return "";  // The new member is on the same machine as all others.
   std::vector<std::string> unreachable;
   for (const Member& member : response.members) {
     if (member.id == response.member->id || !is_local(member)) continue;

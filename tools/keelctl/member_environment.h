@@ -6,13 +6,13 @@
 
 namespace keel::ctl {
 
-// The environment that a member is started with once `response` has made it one: etcd's variables, a line each. It
-// listens on the address that the others reach it at, or on all of its machine's where that is a name. For its clients
-// that is the host of its peer URL, and the port as far from the peer port as those of the members that run.
-// `name`: empty stands for its id. REQUIRES: response.member.
+// Returns the ETCD_* variables, one per line, that start the member added in `response`. The member listens on its peer
+// address, or on 0.0.0.0 if that is a host name. Its client URL has the same host, with the port offset that the
+// running members use. If `name` is empty, the member id is used. REQUIRES: `response.member` is set.
 std::string MemberEnvironment(std::string name, const MembersResponse& response);
 
-// What keeps the new member from reaching another one, such as a URL that leads every machine to itself; or nothing.
+// Returns a warning if the new member cannot reach some peer, for example because that peer has a loopback URL.
+// Otherwise returns an empty string.
 std::string UnreachableMembers(const MembersResponse& response);
 
 }  // namespace keel::ctl

@@ -14,7 +14,7 @@ bool HasId(const std::vector<Member>& members, uint64_t id) {
   return std::any_of(members.begin(), members.end(), [id](const Member& member) { return member.id == id; });
 }
 
-// "n1 (8211f1d0f64f3269, http://10.0.0.1:2380), unstarted (91bc3c398fb3c146, http://10.0.0.2:2380)"
+// Returns "n1 (8211f1d0f64f3269, http://10.0.0.1:2380), unstarted (91bc3c398fb3c146, http://10.0.0.2:2380)".
 std::string Listed(const std::vector<Member>& members) {
   return absl::StrJoin(members, ", ", [](std::string* out, const Member& member) {
     absl::StrAppend(out, member.is_started() ? member.name : "unstarted", " (", absl::Hex(member.id), ", ",
@@ -43,7 +43,7 @@ absl::StatusOr<NamedMember> FindMember(const std::string& word, const std::vecto
 
 absl::StatusOr<NamedMember> AskForMember(Client& client, const std::string& word) {
   if (const absl::StatusOr<uint64_t> id = ParseHexId(word); id.ok()) {
-    // An id never comes to mean another member, so it does not matter how old the answer is.
+    // Looks for the id with a serializable read first. A stale list is safe, because ids are never reused.
     KEEL_ASSIGN_OR_RETURN(const MembersResponse seen, client.cluster().List({.linearizable = false}));
     if (HasId(seen.members, *id)) return NamedMember{.id = *id};
   }

@@ -1,6 +1,6 @@
 #pragma once
 
-// Which member is meant by a word on the command line.
+// Finds the member that a word on the command line names.
 
 #include <cstdint>
 #include <string>
@@ -14,16 +14,15 @@ namespace keel::ctl {
 
 struct NamedMember {
   uint64_t id = 0;
-  // Why the cluster may refuse the id: no member has it, and who the members are. Empty: one has it.
+  // If no member has `id`, this message says so and lists the members. Otherwise it is empty.
   std::string doubt = {};
 };
 
-// By its id in hexadecimal, else by its name. An id that nobody has is returned, with a doubt: the cluster answers it
-// in etcd's words. kInvalidArgument: no member is called so, or several are; the text lists the members. Pure.
+// Finds a member by its hexadecimal id, or else by its name. An unknown id is returned with `doubt` set, so that the
+// caller can still send it and get etcd's error text. An unknown or ambiguous name is kInvalidArgument. Pure.
 absl::StatusOr<NamedMember> FindMember(const std::string& word, const std::vector<Member>& members);
 
-// The same for the members of the cluster that `client` speaks to. An id that the asked member knows is found without a
-// leader.
+// Fetches the member list and calls FindMember(). It works without a leader if `word` is an id that the endpoint knows.
 absl::StatusOr<NamedMember> AskForMember(Client& client, const std::string& word);
 
 }  // namespace keel::ctl

@@ -15,7 +15,7 @@ namespace {
 
 constexpr absl::Duration kNamespaceCountPoll = absl::Milliseconds(200);
 
-// As typed; nullopt: not given.
+// The flags as they were typed. An absent flag is nullopt.
 struct NamespaceFlags {
   std::string prefix;
   std::optional<std::string> owner;
@@ -123,23 +123,23 @@ void AddNamespaceCommands(CLI::App& app, Context& context, Outcome& outcome) {
         name, [value](const std::string& text) { *value = text; }, help);
   };
   add_flag("--owner", &flags->owner, "user:NAME or role:NAME, who may see the namespace's use; or none");
-  add_flag("--max-bytes", &flags->max_bytes, "of its keys and values, such as 500MB; 0: no limit");
+  add_flag("--max-bytes", &flags->max_bytes, "total size of its keys and values, such as 500MB; 0: no limit");
   add_flag("--max-keys", &flags->max_keys, "how many keys it may hold; 0: no limit");
-  add_flag("--requests-per-second", &flags->requests_per_second, "at each member; 0: no limit");
-  add_flag("--watches-per-second", &flags->watches_per_second, "new watches, at each member; 0: no limit");
+  add_flag("--requests-per-second", &flags->requests_per_second, "requests per second at each member; 0: no limit");
+  add_flag("--watches-per-second", &flags->watches_per_second, "new watches per second at each member; 0: no limit");
   add_flag("--history", &flags->history,
            "how long old revisions are kept, such as 10m; 0: as in the rest of the store");
 
   CLI::App* const show =
-      AddCommand(*group, "show", "one namespace's use against its limits", Formats::kTextOrJson, context, outcome,
+      AddCommand(*group, "show", "show one namespace's use against its limits", Formats::kTextOrJson, context, outcome,
                  [&context, flags] { return RunNamespaceShow(context, flags->prefix); });
-  AddCommand(*group, "list", "every namespace's use against its limits", Formats::kTextOrJson, context, outcome,
+  AddCommand(*group, "list", "show every namespace's use against its limits", Formats::kTextOrJson, context, outcome,
              [&context] { return RunNamespaceList(context); });
   CLI::App* const remove =
       AddCommand(*group, "remove", "take a namespace's owner and limits away; its keys stay", Formats::kIgnored,
                  context, outcome, [&context, flags] { return RunNamespaceRemove(context, flags->prefix); });
   for (CLI::App* command : {set, show, remove}) {
-    command->add_option("prefix", flags->prefix, "what the namespace's keys begin with")->required();
+    command->add_option("prefix", flags->prefix, "the prefix of the namespace's keys")->required();
   }
 }
 

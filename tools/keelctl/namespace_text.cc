@@ -18,7 +18,7 @@ using NamespaceUse = NamespaceStatus::Use;
 
 std::string ShareOfLimit(const std::string& used_text, const std::string& limit_text, double used, double limit) {
   if (limit <= 0) return used_text;
-  // A namespace that is over its limit never shows 100%, nor does one that has room.
+  // Rounds away from 100%, so that 100% appears only for a namespace that is exactly at its limit.
   const double percent = 100 * used / limit;
   return absl::StrFormat("%s of %s (%.0f%%)", used_text, limit_text,
                          percent > 100 ? std::ceil(percent) : std::floor(percent));
@@ -59,7 +59,8 @@ std::optional<int64_t> ParseByteSize(std::string_view text) {
     return std::nullopt;
   }
   value *= std::pow(rest == "ib" ? 1024.0 : 1000.0, static_cast<double>(power + 1));
-  if (value > 9e18 || (value > 0 && value < 1)) return std::nullopt;  // 0 would take the limit away.
+  // Refuses sizes that overflow, and fractions of a byte, which could round to 0 and so remove the limit.
+  if (value > 9e18 || (value > 0 && value < 1)) return std::nullopt;
   return std::llround(value);
 }
 

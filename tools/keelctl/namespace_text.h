@@ -1,6 +1,6 @@
 #pragma once
 
-// How keelctl reads the limits of namespaces, and shows their use. Pure.
+// Parses the limits of namespaces and formats their usage. Pure.
 
 #include <cstdint>
 #include <optional>
@@ -12,20 +12,20 @@
 
 namespace keel::ctl {
 
-// "1000", "10kB", "1.5GiB": decimal or binary units up to tera. Nullopt: no size.
+// Parses "1000", "10kB" or "1.5GiB", with decimal or binary units up to tera. Returns nullopt for other text.
 std::optional<int64_t> ParseByteSize(std::string_view text);
 
-// "250 of 1000 (25%)", or "250" where the limit is 0.
+// Returns a text such as "250 of 1000 (25%)", or just "250" if the limit is 0.
 std::string CountAgainstLimit(double used, double limit);
-// The same in bytes: "25 kB of 1.0 MB (3%)".
+// Like CountAgainstLimit(), but for bytes: "250 kB of 1.0 MB (25%)".
 std::string BytesAgainstLimit(double used, double limit);
 
-// Lines that end in "\n".
+// These return whole lines that end in "\n".
 std::string NamespaceTable(const std::vector<NamespaceStatus>& namespaces);
 std::string NamespaceDetails(const NamespaceStatus& status);
-// A line for each limit of bytes or keys that the namespace is over.
+// Returns a warning line for each byte or key limit that the namespace exceeds.
 std::string OverLimitWarnings(const NamespaceStatus& status);
-// One line: {"namespaces": [...]}.
+// Returns one line of JSON: {"namespaces": [...]}.
 std::string NamespacesJson(const std::vector<NamespaceStatus>& namespaces);
 
 }  // namespace keel::ctl

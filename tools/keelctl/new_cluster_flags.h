@@ -9,7 +9,7 @@
 
 namespace keel::ctl {
 
-// The flags, as given, by which every restoring command describes the member and the cluster that it makes.
+// The flags that all restore commands share, as typed. They describe the new member and its cluster.
 struct NewClusterFlags {
   std::string data_dir;
   std::string name = "default";
@@ -19,13 +19,13 @@ struct NewClusterFlags {
   int64_t bump_revision = 0;
   bool mark_compacted = false;
 
-  // This object must outlive the parsing.
+  // Adds the flags to `command`. This object must stay alive until they are parsed.
   void AddTo(CLI::App* command);
-  // Fills all of `options` that is not about the backup.
+  // Fills all fields of `options` except those about the backup.
   Outcome Resolve(server::RestoreOptions* options) const;
 };
 
-// "restored 3 keys and 0 leases at revision 4 into ...", on standard error.
+// Prints "restored 3 keys and 0 leases at revision 4 into ..." on standard error.
 void ReportRestored(Context& context, const server::RestoreOptions& options, const server::Restored& restored);
 
 }  // namespace keel::ctl

@@ -18,7 +18,7 @@ termios terminal_with_echo;
 
 bool IsKeyboard(const std::istream& in) { return &in == &std::cin && isatty(STDIN_FILENO) == 1; }
 
-// The terminal does not echo while this lives, and echoes again if a signal ends the program meanwhile.
+// Turns off the terminal's echo until this object is destroyed or a signal ends the program.
 class EchoOff {
  public:
   EchoOff() {
@@ -53,7 +53,7 @@ absl::StatusOr<std::string> ReadPassword(const std::string& prompt, std::istream
   }
   std::string line;
   if (!std::getline(in, line)) return absl::InvalidArgumentError("failed to read password: the input has ended");
-  // What editors on Windows put around the line of a password file.
+  // Removes the byte-order mark and carriage return that Windows editors add to a password file.
   if (line.starts_with("\xEF\xBB\xBF")) line.erase(0, 3);
   if (line.ends_with('\r')) line.pop_back();
   return line;

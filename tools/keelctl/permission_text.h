@@ -1,6 +1,6 @@
 #pragma once
 
-// The keys of a permission, as they are typed and printed.
+// Parses and formats the key range of a permission.
 
 #include <CLI/CLI.hpp>
 #include <string>
@@ -10,7 +10,7 @@
 
 namespace keel::ctl {
 
-// KEY [END] [--prefix | --from-key]
+// Holds the arguments KEY [END] [--prefix | --from-key].
 struct KeyArguments {
   std::string key;
   std::string end;
@@ -22,9 +22,9 @@ struct KeyArguments {
 };
 
 bool Includes(const Permission& permission, Permission::Type type);
-// "k", "[a, b)" or "[a, <open ended>".
+// Formats the permission's keys as "k", "[a, b)" or "[a, <open ended>".
 std::string IntervalText(const Permission& permission);
-// The same, with " (prefix a)" where that applies.
+// Like IntervalText(), but appends " (prefix a)" if the keys are those of a prefix.
 std::string PermissionText(const Permission& permission);
 
 }  // namespace keel::ctl

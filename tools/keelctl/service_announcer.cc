@@ -11,7 +11,7 @@
 namespace keel::ctl {
 namespace {
 
-// Between looks at the registration, and between checks until the first one passes.
+// The registration is verified at this interval. Health checks also run this often until they first pass.
 constexpr absl::Duration kAnnouncerTick = absl::Seconds(1);
 
 }  // namespace

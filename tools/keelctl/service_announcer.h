@@ -20,26 +20,26 @@ struct Announcement {
   std::vector<HealthCheck> checks;  // All must pass.
   CheckLimits limits;
   absl::Duration interval;
-  int passes = 1;    // In a row, to become passing.
-  int failures = 2;  // In a row, to become failing.
+  int passes = 1;    // This many passes in a row make the instance passing.
+  int failures = 2;  // This many failures in a row make the instance failing.
 };
 
-// Runs an instance's checks on a thread and keeps its registration in step with them, however long the cluster is away.
-// Thread-safe.
+// Runs an instance's health checks on a thread and updates its registration with the results. Keeps retrying while the
+// cluster is unreachable. Thread-safe.
 class ServiceAnnouncer {
  public:
-  // `say` is told every change of state, on the announcer's thread.
+  // `say` is called on the announcer's thread with a message for every change of state.
   ServiceAnnouncer(Client& client, Announcement announcement, std::function<void(const std::string&)> say);
   ~ServiceAnnouncer();
 
   // Deregisters for good, without waiting for a running check. Idempotent.
   void Stop();
-  // Not OK: the cluster has refused the first registration in a way that another try would not change.
+  // Returns the error if the first registration failed with a non-retryable error, and OK otherwise.
   absl::Status refusal() const;
 
  private:
   void Run();
-  // Returns what to tell the user.
+  // Publishes `report` in the registration, and returns a message for the user.
   std::string Announce(const HealthReport& report);
 
   ServiceRegistry registry_;

@@ -26,7 +26,7 @@ struct ServiceQuery {
   std::vector<std::string> tags;
 };
 
-// Text from the store must not control the terminal.
+// Quotes text that has control characters or invalid UTF-8, so that stored data cannot control the terminal.
 std::string ServiceText(const std::string& text) {
   const bool is_plain = IsUtf8(text) && text.find("\xc2\x9b") == std::string::npos &&
                         std::ranges::none_of(text, [](unsigned char c) { return c < 0x20 || c == 0x7f; });
@@ -64,7 +64,7 @@ void PrintServicesJson(Context& context, const ServiceList& services) {
   context.out << JsonLine(all);
 }
 
-// The instances that have all the query's tags. A service without any is left out.
+// Returns the instances that have all the query's tags. Services with no such instance are left out.
 absl::StatusOr<ServiceList> FindInstances(Context& context, const ServiceQuery& query) {
   KEEL_ASSIGN_OR_RETURN(const auto tags, ParseLabels("--tag", query.tags));
   KEEL_ASSIGN_OR_RETURN(Client* const connected, context.client());
@@ -161,7 +161,8 @@ class InstanceChangePrinter {
   }
 
   Context& context_;
-  std::map<std::pair<std::string, std::string>, std::string> lines_;  // By service and address.
+  // The last line printed for each service and address.
+  std::map<std::pair<std::string, std::string>, std::string> lines_;
 };
 
 Outcome WatchServices(Context& context, const ServiceQuery& query) {
@@ -181,7 +182,7 @@ Outcome WatchServices(Context& context, const ServiceQuery& query) {
   InstanceChangePrinter printer(context);
   bool was_away = false;
   do {
-    // Without a connection, the failing read says why, and whether that is final.
+    // List again after a change. Also do so while disconnected, to find out whether the error is permanent.
     if (!has_changed.exchange(false) && caches.front()->connection().status.ok()) continue;
     const auto services = FindInstances(context, query);
     const absl::Status& status = services.status();

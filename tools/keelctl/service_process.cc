@@ -25,12 +25,13 @@ constexpr int kStoppingSignals[] = {SIGINT, SIGTERM, SIGQUIT};
 constexpr int kPassedSignals[] = {SIGHUP, SIGUSR1, SIGUSR2};
 constexpr int kWatchdogTickMs = 50;
 
-std::atomic<unsigned> g_pending_signals = 0;  // One bit for each.
+std::atomic<unsigned> g_pending_signals = 0;  // Each pending signal is one bit.
 
 void CatchSignal(int signal) {
   struct sigaction action = {};
   sigaction(signal, nullptr, &action);
-  if (signal == SIGHUP && action.sa_handler == SIG_IGN) return;  // Started by nohup.
+  // SIGHUP stays ignored if nohup has started this process.
+  if (signal == SIGHUP && action.sa_handler == SIG_IGN) return;
   action = {};
   action.sa_handler = [](int caught) { g_pending_signals |= 1U << caught; };
   action.sa_flags = SA_RESTART;
@@ -39,8 +40,8 @@ void CatchSignal(int signal) {
 
 bool TakeSignal(int signal) { return (g_pending_signals.fetch_and(~(1U << signal)) >> signal & 1U) != 0; }
 
-// A process that ends a process group when this process dies. The kernel's parent-death signal reaches only the group's
-// leader, which may ignore it.
+// Starts a watchdog process that ends a process group when keelctl dies. The kernel's parent-death signal would reach
+// only the group's leader, which may ignore it.
 class GroupWatchdog {
  public:
   GroupWatchdog(pid_t group, absl::Duration grace) {
@@ -59,7 +60,7 @@ class GroupWatchdog {
   GroupWatchdog& operator=(const GroupWatchdog&) = delete;
 
  private:
-  // Forked from a process with threads: system calls only.
+  // This runs in a fork of a threaded process, so it may only make system calls.
   [[noreturn]] static void Watch(int read_end, int write_end, pid_t group, int64_t grace_ms) {
     sigset_t all;
     sigfillset(&all);
@@ -84,7 +85,7 @@ class GroupWatchdog {
   int lifeline_ = -1;
 };
 
-// Decides, a few times a second, what becomes of the program. Owned by one thread.
+// Decides a few times a second whether to leave the program running, signal it or kill it. Owned by one thread.
 class ServiceSupervisor {
  public:
   explicit ServiceSupervisor(const ServiceProcess& process) : process_(process) {}
@@ -100,8 +101,8 @@ class ServiceSupervisor {
   }
 
   Verdict Ask() {
-    if (pid_ == 0 || Clock::Real().Now() >= kill_at_) return Verdict::kKill;  // Without a pid, exec has failed.
-    if (has_exited_) return Verdict::kEnd;                                    // For what it has left running.
+    if (pid_ == 0 || Clock::Real().Now() >= kill_at_) return Verdict::kKill;  // A pid of 0 means that exec failed.
+    if (has_exited_) return Verdict::kEnd;  // Ends any children that the program has left running.
     for (const int signal : kPassedSignals) {
       if (TakeSignal(signal)) kill(pid_, signal);
     }
@@ -118,7 +119,7 @@ class ServiceSupervisor {
   }
 
  private:
-  // A second signal cuts the drain short.
+  // Deregisters the instance, and schedules `signal` for after the drain time. A second call skips that wait.
   void BeginStop(int signal) {
     process_.withdraw();
     signal_ = signal;

@@ -12,17 +12,18 @@
 namespace keel::ctl {
 
 struct ServiceProcess {
-  std::vector<std::string> argv;   // Empty: there is no program, only the wait for a signal.
-  absl::Duration drain;            // From the deregistration to the signal that stops the program.
-  absl::Duration grace;            // From that signal to SIGKILL.
-  std::function<void()> announce;  // Once the program has started.
-  std::function<void()> withdraw;  // Before the program is stopped, or as soon as it has ended; perhaps both.
+  std::vector<std::string> argv;   // If empty, keelctl runs no program and only waits for a signal.
+  absl::Duration drain;            // The time between deregistering and sending the stop signal.
+  absl::Duration grace;            // The time between the stop signal and SIGKILL.
+  std::function<void()> announce;  // Called once the program has started.
+  // Called before the program is stopped and when it has ended, so it must be idempotent.
+  std::function<void()> withdraw;
   std::function<bool()> must_stop;
 };
 
-// Returns the program's exit code, or 128 plus the signal that ended it, once its whole process group has ended.
-// SIGINT, SIGTERM and SIGQUIT stop it; SIGHUP, SIGUSR1 and SIGUSR2 are only passed on. If this process is killed, a
-// watchdog process ends the group. kNotFound: the program cannot be executed. Once per process.
+// Runs the program until its whole process group has ended, and returns its exit code, or 128 plus the fatal signal.
+// SIGINT, SIGTERM and SIGQUIT stop it; SIGHUP, SIGUSR1 and SIGUSR2 are only forwarded. If this process is killed, a
+// watchdog ends the group. Returns kNotFound if the program cannot be executed. Call it at most once per process.
 absl::StatusOr<int> RunServiceProcess(const ServiceProcess& process);
 
 }  // namespace keel::ctl

@@ -42,7 +42,7 @@ struct ServiceRunFlags {
   std::string retain = "10m";
 };
 
-// A bare number is seconds, as in the --ttl of `lock`.
+// Parses a duration flag. A bare number means seconds, as in the --ttl of `lock`.
 absl::StatusOr<absl::Duration> ServiceDuration(const char* flag, const std::string& text, absl::Duration least) {
   absl::Duration duration;
   if ((absl::ParseDuration(text, &duration) || absl::ParseDuration(text + "s", &duration)) && duration >= least &&
@@ -53,7 +53,8 @@ absl::StatusOr<absl::Duration> ServiceDuration(const char* flag, const std::stri
       absl::StrCat(flag, ": '", text, "' is not a duration from ", absl::FormatDuration(least), " to 24h, such as 5s"));
 }
 
-// The address from which this machine would reach `endpoint`; empty if unknown. Connecting a UDP socket sends nothing.
+// Returns the local address from which this machine would reach `endpoint`, or an empty string if it is unknown. It
+// connects a UDP socket to find out, which sends no packet.
 std::string SourceAddressFor(const std::string& endpoint) {
   const absl::StatusOr<Url> url = ParseEndpoint(endpoint);
   addrinfo hints = {};
@@ -160,7 +161,7 @@ Outcome RunService(Context& context, const ServiceRunFlags& flags) {
           },
       .must_stop = [&] { return !announcer->refusal().ok(); },
   });
-  if (!code.ok()) return Outcome::Of(code.status(), 127);  // As a shell does.
+  if (!code.ok()) return Outcome::Of(code.status(), 127);  // Like a shell that cannot run a command.
   const absl::Status refusal = announcer->refusal();
   if (!absl::IsPermissionDenied(refusal)) return refusal.ok() ? Outcome{.code = *code} : Outcome::Of(refusal);
   return {kExitError,

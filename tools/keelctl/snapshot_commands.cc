@@ -188,7 +188,8 @@ Outcome RunFileStatus(Context& context, const std::string& file) {
 void AddRestoreFlags(CLI::App* command, RestoreFlags* flags) {
   command->add_option("file", flags->file, kBackupHelp)->required();
   flags->cluster.AddTo(command);
-  command->add_flag("--skip-hash-check", flags->skip_hash_check, "take a file without a digest");
+  command->add_flag("--skip-hash-check", flags->skip_hash_check,
+                    "accept a file that has no SHA-256 checksum at its end");
 }
 
 }  // namespace
@@ -224,7 +225,8 @@ void AddSnapshotCommands(CLI::App& app, Context& context, Outcome& outcome) {
   export_etcd->add_option("backup", exporting->backup, "the backup, which is unpacked in $TMPDIR; -: standard input")
       ->required();
   export_etcd->add_option("file", exporting->file, kOutputHelp)->required();
-  export_etcd->add_flag("--skip-hash-check", exporting->skip_hash_check, "take a backup without a digest");
+  export_etcd->add_flag("--skip-hash-check", exporting->skip_hash_check,
+                        "accept a backup that has no SHA-256 checksum at its end");
 }
 
 }  // namespace keel::ctl

@@ -13,7 +13,7 @@ namespace {
 
 using Words = std::vector<std::string>;
 
-// What the same is called in etcd's version 2 and elsewhere; of several, the first that the group has is meant.
+// Maps command names of etcd v2 and other tools to keelctl's. The first match in the command group is suggested.
 constexpr struct {
   const char* typed;
   const char* meant;
@@ -24,10 +24,10 @@ constexpr struct {
 
 std::string SuggestCommand(const CLI::App& parent, const std::string& word) {
   Words names;
-  Words begun;    // Cut short, but not only one command begins so.
-  Words further;  // Of that name, a level down.
+  Words begun;    // The commands that begin with the typed word.
+  Words further;  // The subcommands, one level down, whose name is the typed word.
   std::vector<const CLI::App*> commands = CommandsOf(parent);
-  // Only the first few are named, and the commands that etcdctl has too are the likeliest.
+  // Sorts etcdctl's commands to the front, because they are the likeliest and only a few are suggested.
   if (parent.get_parent() == nullptr) std::ranges::stable_sort(commands, {}, GenerationOf);
   for (const CLI::App* command : commands) {
     names.push_back(command->get_name());
@@ -56,7 +56,7 @@ std::string SuggestFlag(const CLI::App& command, const std::string& flag) {
   Words nearest = NearestWords(name, names);
   for (std::string& each : nearest) each.insert(0, "--");
   for (const CLI::App* below : CommandsOf(command)) {
-    if (nearest.empty() && below->get_name() == name) nearest = {name};  // --version
+    if (nearest.empty() && below->get_name() == name) nearest = {name};  // Suggests `version` for --version.
   }
   return DidYouMean(nearest);
 }

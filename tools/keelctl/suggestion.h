@@ -1,7 +1,6 @@
 #pragma once
 
-// What a word that names no command, or a flag that a command lacks, was probably meant to be. CLI11 has nothing for
-// it.
+// Suggests the command or flag that an unknown one was probably meant to be. CLI11 has no such feature.
 
 #include <CLI/CLI.hpp>
 #include <cstddef>
@@ -10,11 +9,11 @@
 
 namespace keel::ctl {
 
-// ` (did you mean "put"?)` for a word that should have named a command below `parent`, also one that is a level further
-// down ("health" is "endpoint health") or that other stores have ("set"). Empty: nothing is near.
+// Returns ` (did you mean "put"?)` for an unknown command below `parent`, or an empty string. It also finds commands
+// one level down ("endpoint health" for "health") and translates other tools' commands ("put" for "set").
 std::string SuggestCommand(const CLI::App& parent, const std::string& word);
 
-// The same for a flag as it was typed, with dashes and perhaps "=value", among those that `command` takes.
+// Like SuggestCommand(), for a flag of `command` as it was typed, with dashes and perhaps "=value".
 std::string SuggestFlag(const CLI::App& command, const std::string& flag);
 
 }  // namespace keel::ctl

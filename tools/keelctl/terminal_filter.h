@@ -13,7 +13,7 @@ class TerminalFilter final : private std::streambuf, public std::ostream {
  public:
   TerminalFilter(std::ostream& target, bool is_terminal) : std::ostream(this), target_(target), escapes_(is_terminal) {}
 
-  // Returns the stream behind the filter. Whoever writes colours to it passes users' text through Printable().
+  // Returns the stream behind the filter. A caller that writes colours to it must pass users' text through Printable().
   std::ostream& raw() { return target_; }
   // Passes everything on unchanged from now on.
   void Disable() { escapes_ = false; }

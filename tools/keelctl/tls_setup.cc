@@ -28,10 +28,10 @@ void SetPem(CURL* curl, CURLoption option, std::string pem) {
 }  // namespace
 
 void SetUpOpenSsl() {
-  // gRPC's threads may still be connecting when the process ends, so OpenSSL must not free its tables then.
+  // Disables OpenSSL's cleanup at exit, because gRPC's threads may still be connecting then.
   OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
-  // gRPC offers only the curve P-256 and has no option for it. Under TLS 1.2 that rules out every server whose key is
-  // on another curve. OpenSSL calls this for each new connection.
+  // Makes each new connection offer more curves. gRPC offers only P-256 and has no option for others, which under TLS
+  // 1.2 rules out every server whose key is on another curve.
   const auto offer_curves = [](void* ssl, void*, CRYPTO_EX_DATA*, int, long, void*) {
     SSL_set1_groups_list(static_cast<SSL*>(ssl), "P-256:X25519:P-384:P-521");
   };
@@ -53,7 +53,8 @@ absl::StatusOr<std::shared_ptr<void>> UseTls(CURL* curl, const TlsOptions& tls) 
   if (tls.skip_verify || tls.ca_file.empty()) return std::shared_ptr<void>();
   KEEL_ASSIGN_OR_RETURN(const std::string bundle, ReadPemFile(tls.ca_file));
   KEEL_ASSIGN_OR_RETURN(std::vector<OpenSslPtr<X509>> authorities, ParseCertificates(bundle));
-  SetPem(curl, CURLOPT_CAINFO_BLOB, PemOf(authorities.front().get()));  // Otherwise libcurl would load the system's.
+  // Give libcurl one CA certificate, only to keep it from loading the system's. InstallTrust() sets the real ones.
+  SetPem(curl, CURLOPT_CAINFO_BLOB, PemOf(authorities.front().get()));
   const std::shared_ptr<void> trust = std::make_shared<TrustStore>(std::move(authorities));
   curl_easy_setopt(curl, CURLOPT_SSL_CTX_FUNCTION, InstallTrust);
   curl_easy_setopt(curl, CURLOPT_SSL_CTX_DATA, trust.get());

@@ -7,10 +7,12 @@
 
 namespace keel::ctl {
 
-// Changes OpenSSL's behaviour for the whole process. main() calls it first.
+// Disables OpenSSL's cleanup at exit, and enables more TLS curves than the P-256 that gRPC offers. Both changes are
+// process-wide. Call it first in main().
 void SetUpOpenSsl();
 
-// Makes a transfer read the files and judge the server's chain as the client library does. The result must outlive it.
+// Makes `curl` load the TLS files and verify the server as the client library does. Keep the result alive until the
+// transfer has ended.
 absl::StatusOr<std::shared_ptr<void>> UseTls(CURL* curl, const TlsOptions& tls);
 
 }  // namespace keel::ctl

@@ -9,7 +9,7 @@ namespace {
 
 using ByNamespace = std::map<std::string, double>;
 
-// The samples of `name`, by prefix; with `limit`, those that have this label.
+// Returns the samples of metric `name` by namespace prefix. If `limit` is given, only samples with that label count.
 ByNamespace SamplesByNamespace(const MetricsPage& page, const std::string& name, const char* limit = nullptr) {
   ByNamespace values;
   for (const MetricsPage::Sample& sample : page.samples(name)) {
@@ -21,7 +21,7 @@ ByNamespace SamplesByNamespace(const MetricsPage& page, const std::string& name,
   return values;
 }
 
-// Of a counter at one member. A namespace without an earlier sample has none.
+// Returns one member's per-second rate of counter `name` for each namespace. Namespaces not in `before` are omitted.
 ByNamespace RatesByNamespace(const MemberSample& before, const MemberSample& now, const std::string& name,
                              const char* limit = nullptr) {
   const double seconds = absl::ToDoubleSeconds(now.taken - before.taken);

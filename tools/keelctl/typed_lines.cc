@@ -21,8 +21,8 @@ constexpr std::string_view kUtf8Mark = "\xef\xbb\xbf";
 constexpr std::string_view kLittleEndianMark = "\xff\xfe";
 constexpr std::string_view kBigEndianMark = "\xfe\xff";
 
-// nullptr: UTF-8, or whatever else its bytes mean to the one who wrote them. Without a mark, a text in UTF-16 gives
-// itself away by the zero half of its first character: no text that is typed in here begins with another one.
+// Returns the text's encoding, or null if it needs no conversion. UTF-16 without a byte-order mark is recognised by the
+// zero byte in its first character, which is ASCII in any valid input.
 const char* EncodingOf(std::string_view text) {
   if (text.starts_with(kLittleEndianMark)) return "UTF-16LE";
   if (text.starts_with(kBigEndianMark)) return "UTF-16BE";
@@ -57,8 +57,8 @@ absl::StatusOr<std::string> ToUtf8(std::string text, const char* encoding) {
 }  // namespace
 
 absl::Status TypedLines::Decode(std::string* line) {
-  // An empty first line of little-endian UTF-16 is a line feed whose other half is still to come. Only what is there
-  // already is looked at, so that nobody at a terminal is waited for.
+  // Detects UTF-16LE that starts with an empty line, by the unread zero byte after the line feed. Only buffered input
+  // is examined, so that reading from a terminal does not block.
   const bool is_cut = line->empty() && in_->good() && in_->rdbuf()->in_avail() > 0 && in_->peek() == '\0';
   std::string text = in_->eof() ? *line : *line + '\n';
   const char* const encoding = is_cut ? "UTF-16LE" : EncodingOf(text);
@@ -82,7 +82,7 @@ absl::StatusOr<bool> TypedLines::Next(std::string* line) {
   const size_t cr = line->find('\r');
   if (cr == std::string::npos) return true;
   if (is_last && !has_lf_) {
-    // As computers before 2001 wrote it, and some exports still do.
+    // Splits the line at a lone CR, which some programs still write as a line ending.
     std::string rest = line->substr(cr + 1);
     line->resize(cr);
     if (rest.empty()) return true;

@@ -8,20 +8,20 @@
 
 namespace keel::ctl {
 
-// The lines of a text that a person types or has saved with any editor, as UTF-8: a byte-order mark is dropped, UTF-16
-// is converted, and a line ends with LF, CR LF or, in a text that has no LF, CR. Never reads beyond the line that is
-// asked for, so that it can be used on a terminal, except in UTF-16, which no terminal sends. Owned by one thread.
+// Reads lines from a terminal or file as UTF-8. It drops a byte-order mark and converts UTF-16. Lines end in LF or CR
+// LF, or in CR if the text has no LF. It reads ahead only for UTF-16, so it works on a terminal. Owned by one thread.
 class TypedLines {
  public:
   explicit TypedLines(std::istream& in) : in_(&in) {}
   TypedLines(const TypedLines&) = delete;
   TypedLines& operator=(const TypedLines&) = delete;
 
-  // The next line without its end; false: there is none. kInvalidArgument: the text is not in the encoding it claims.
+  // Reads the next line without its terminator. Returns false at EOF, and kInvalidArgument if the text is invalid in
+  // its detected encoding.
   absl::StatusOr<bool> Next(std::string* line);
 
  private:
-  // Continues with the converted text if `line`, the first one, begins a text that is not UTF-8.
+  // Detects the encoding from the first `line`, and converts the whole input if it is not UTF-8.
   absl::Status Decode(std::string* line);
 
   std::istream* in_;

@@ -1,4 +1,4 @@
-// upgrade status, and downgrade validate | enable | cancel.
+// The commands `upgrade status` and `downgrade validate | enable | cancel`.
 
 #include <memory>
 
@@ -17,7 +17,7 @@ struct UpgradeReport {
   UpgradeStatusResponse status;
 };
 
-// From the first endpoint that can tell: members of version 0.1 cannot.
+// Returns the upgrade status from the first endpoint that supports the call. Version 0.1 does not.
 absl::StatusOr<UpgradeReport> AskUpgradeStatus(Client& client) {
   absl::Status failure = absl::UnimplementedError(
       "no endpoint runs Keel 0.2 or newer; name a member that has been upgraded with --endpoints");
@@ -92,7 +92,7 @@ Outcome RunUpgradeStatus(Context& context) {
 Outcome RunDowngrade(Context& context, const char* what, DowngradeAction action, const std::string& version) {
   const auto client = context.client();
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
-  // A member of version 0.1 confirms a cancellation without any effect, so a newer one is preferred.
+  // Prefers an endpoint newer than version 0.1, because 0.1 reports success for `downgrade cancel` but does nothing.
   const absl::StatusOr<UpgradeReport> report = AskUpgradeStatus(**client);
   if (!report.ok() && !absl::IsUnimplemented(report.status())) return Outcome::Of(report.status());
   CallOptions call;
@@ -107,7 +107,7 @@ Outcome RunDowngrade(Context& context, const char* what, DowngradeAction action,
 
 void AddUpgradeCommands(CLI::App& app, Context& context, Outcome& outcome) {
   CLI::App* const upgrade = AddGroup(app, "upgrade", "the versions of the members");
-  AddCommand(*upgrade, "status", "which version each member runs, and which features that holds back",
+  AddCommand(*upgrade, "status", "show which version each member runs, and which features that holds back",
              Formats::kTextOrJson, context, outcome, [&context] { return RunUpgradeStatus(context); });
 
   CLI::App* const downgrade = AddGroup(app, "downgrade", "prepare the cluster for the previous version");

@@ -19,7 +19,7 @@ namespace {
 
 absl::Status NotWhole() { return absl::InvalidArgumentError("parse error: not a whole number"); }
 
-// Digits of one base; `text` is not empty.
+// Parses `text` as digits in `base`. REQUIRES: `text` is not empty.
 absl::StatusOr<uint64_t> ReadDigits(std::string_view text, uint64_t base) {
   uint64_t value = 0;
   for (const char c : text) {
@@ -35,9 +35,9 @@ absl::StatusOr<uint64_t> ReadDigits(std::string_view text, uint64_t base) {
   return value;
 }
 
-// A number with a point or an exponent, as programs that write YAML make out of large ones.
+// Reads a number with a point or an exponent, as YAML writers emit for large integers.
 absl::StatusOr<uint64_t> ReadScientific(const std::string& text) {
-  constexpr double kExactMax = 9007199254740992;  // 2^53; beyond it not every whole number has a double of its own.
+  constexpr double kExactMax = 9007199254740992;  // Above 2^53 a double cannot hold every integer.
   double value = 0;
   const bool is_decimal = text.find_first_not_of("0123456789.eE+-") == std::string::npos;
   if (!is_decimal || !absl::SimpleAtod(text, &value) || value != std::floor(value)) return NotWhole();
@@ -50,7 +50,7 @@ absl::StatusOr<uint64_t> ReadScientific(const std::string& text) {
 std::string_view Unwrap(std::string_view text) {
   text = ToStd(absl::StripAsciiWhitespace(ToAbsl(text)));
   for (const char quote : {'"', '\''}) {
-    // One that comes again in between is not around the whole.
+    // Removes a pair of enclosing quotes, unless the same quote also appears between them.
     const bool is_quoted = text.size() >= 2 && text.front() == quote && text.find(quote, 1) == text.size() - 1;
     if (is_quoted) return text.substr(1, text.size() - 2);
   }
@@ -107,7 +107,7 @@ absl::StatusOr<WholeNumber> ReadWholeNumber(std::string_view text) {
 }
 
 std::optional<absl::Duration> ReadDuration(std::string_view text) {
-  // Both letters that look like it: the micro sign and the Greek one.
+  // Both the micro sign and the Greek letter mu are accepted.
   const std::string ascii = absl::StrReplaceAll(ToAbsl(Unwrap(text)), {{"\u00b5s", "us"}, {"\u03bcs", "us"}});
   absl::Duration duration;
   if (!absl::ParseDuration(ascii, &duration)) return std::nullopt;
@@ -124,7 +124,7 @@ absl::StatusOr<std::string> DecodeTextFile(std::string bytes) {
     for (size_t i = 0; i + 1 < bytes.size(); i += 2) {
       units += static_cast<char16_t>(is_little ? byte(i) | byte(i + 1) << 8 : byte(i) << 8 | byte(i + 1));
     }
-    try {  // Boost reports a broken pair of units by throwing; the exception stops here.
+    try {  // Boost throws on a broken surrogate pair.
       bytes = boost::locale::conv::utf_to_utf<char>(units, boost::locale::conv::stop);
     } catch (const boost::locale::conv::conversion_error&) {
       return absl::InvalidArgumentError("looks like UTF-16 but is damaged; save it as UTF-8");
@@ -132,7 +132,7 @@ absl::StatusOr<std::string> DecodeTextFile(std::string bytes) {
   }
   if (absl::StartsWith(bytes, "\xef\xbb\xbf")) bytes.erase(0, 3);
   bytes = absl::StrReplaceAll(bytes, {{"\r\n", "\n"}, {"\r", "\n"}, {"\u00a0", " "}});
-  // A comment in another encoding does no harm, but the YAML parser would refuse it.
+  // Removes comments that are not UTF-8. They are harmless, but the YAML parser would refuse them.
   std::vector<std::string> lines = absl::StrSplit(bytes, '\n');
   for (std::string& line : lines) {
     if (!IsUtf8(line)) line = line.substr(0, line.starts_with('#') ? 0 : line.find(" #"));

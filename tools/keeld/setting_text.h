@@ -1,7 +1,7 @@
 #pragma once
 
-// The values of settings as people write them, read the same way from the command line, the environment and a
-// configuration file: what Go's flag package or YAML 1.1 understands is understood here.
+// Parses the values of settings in the same way for flags, environment variables and files. It accepts the spellings of
+// Go's flag package and of YAML 1.1.
 
 #include <cstdint>
 #include <optional>
@@ -14,29 +14,28 @@
 
 namespace keel::keeld {
 
-// Without white space around it, nor the quotes that a shell takes away but `docker --env-file` leaves.
+// Removes surrounding white space, and the quotes that a shell would remove but `docker --env-file` keeps.
 std::string_view Unwrap(std::string_view text);
 
-// The items of a comma-separated list, each unwrapped, without empty ones.
+// Splits a comma-separated list, applies Unwrap() to each item, and drops empty items.
 std::vector<std::string> SplitList(std::string_view text);
 
-// true, yes, on, t, y, 1 and their opposites, in any case; nullopt: neither.
+// Parses true, yes, on, t, y, 1 and their opposites, ignoring case. Returns nullopt for other text.
 std::optional<bool> ReadBool(std::string_view text);
 
-// 4294967296, 4_294_967_296, 0x100000000, 0o17, 017 (octal), 0b11, 4.294967296e+09. kInvalidArgument: no whole number;
-// kOutOfRange: beyond 64 bits.
+// An integer written as 4294967296, 4_294_967_296, 0x100000000, 0o17, 017 (octal), 0b11 or 4.294967296e+09. Parsing
+// returns kInvalidArgument for other text, and kOutOfRange beyond 64 bits.
 struct WholeNumber {
   bool negative = false;
   uint64_t magnitude = 0;
 };
 absl::StatusOr<WholeNumber> ReadWholeNumber(std::string_view text);
 
-// Go's notation: 300ms, 1h30m, 1.5s, 20µs. nullopt: none, or endless.
+// Parses Go's notation, such as 300ms, 1h30m, 1.5s or 20µs. Returns nullopt for other text and for infinity.
 std::optional<absl::Duration> ReadDuration(std::string_view text);
 
-// What an editor has saved, as UTF-8 whose lines end with LF: a byte-order mark goes, UTF-16 is converted, CR LF and CR
-// become LF, and the no-break spaces of text that was copied from a page become spaces. kInvalidArgument: it begins as
-// UTF-16 but is none.
+// Converts a text file to UTF-8 with LF line endings. It drops a byte-order mark, converts UTF-16, and turns no-break
+// spaces into spaces. Returns kInvalidArgument for invalid UTF-16.
 absl::StatusOr<std::string> DecodeTextFile(std::string bytes);
 
 }  // namespace keel::keeld

@@ -25,16 +25,17 @@ namespace client {
 class Core;
 }  // namespace client
 
-// Keys are those of the whole keyspace: ClientOptions::key_prefix does not apply.
+// A permission names full keys: ClientOptions::key_prefix does not apply.
 struct Permission {
   enum class Type { kRead = 0, kWrite = 1, kReadWrite = 2 };
 
-  // An empty prefix is every key.
+  // An empty prefix matches every key.
   static Permission OnPrefix(std::string_view prefix, Type type = Type::kReadWrite);
 
   Type type = Type::kRead;
   std::string key = {};
-  std::string range_end = {};  // Exclusive. Empty: `key` alone; one zero byte: every key from `key` on.
+  // The exclusive end of the range. An empty string selects only `key`, and "\0" selects all keys from `key` on.
+  std::string range_end = {};
 
   friend bool operator==(const Permission&, const Permission&) = default;
 };
@@ -64,48 +65,48 @@ struct RoleResponse {
   std::vector<Permission> permissions = {};  // Sorted by key.
 };
 
-// Thread-safe; valid as long as its Client. Codes as for Kv, and kFailedPrecondition for a user or role that is missing
-// or exists already. While authentication is enabled, calls need the role "root" unless they say otherwise: else
-// kPermissionDenied.
+// Thread-safe, and valid as long as its Client. Errors have the same codes as in Kv, and kFailedPrecondition means that
+// a user or role is missing or exists already. While authentication is enabled, a call without the role "root" fails
+// with kPermissionDenied, unless its comment says otherwise.
 class Auth {
  public:
   explicit Auth(client::Core& core) : core_(core) {}
   Auth(const Auth&) = delete;
   Auth& operator=(const Auth&) = delete;
 
-  // kFailedPrecondition: there is no user "root" with the role "root".
+  // Enables authentication. Returns kFailedPrecondition if there is no user "root" with the role "root".
   absl::StatusOr<AuthResponse> Enable(const CallOptions& call = {});
   absl::StatusOr<AuthResponse> Disable(const CallOptions& call = {});
-  // Anybody may ask.
+  // This call needs no role.
   absl::StatusOr<AuthStatusResponse> Status(const CallOptions& call = {});
-  // A token for ClientOptions::token or an HTTP header. kInvalidArgument: wrong user or password.
+  // Returns a token for ClientOptions::token or an HTTP header, or kInvalidArgument for a wrong user or password.
   absl::StatusOr<AuthenticateResponse> Authenticate(std::string_view user, std::string_view password,
                                                     const CallOptions& call = {});
   // Without a password the user is identified by a client certificate only.
   absl::StatusOr<AuthResponse> AddUser(std::string_view user, std::optional<std::string_view> password,
                                        const CallOptions& call = {});
-  // Each of these two invalidates the user's tokens.
+  // Deleting a user or changing the password invalidates the user's tokens.
   absl::StatusOr<AuthResponse> DeleteUser(std::string_view user, const CallOptions& call = {});
   absl::StatusOr<AuthResponse> ChangePassword(std::string_view user, std::string_view password,
                                               const CallOptions& call = {});
-  // The user's roles. Users may ask for their own.
+  // Returns the user's roles. Any user may ask for their own roles.
   absl::StatusOr<NamesResponse> GetUser(std::string_view user, const CallOptions& call = {});
   absl::StatusOr<NamesResponse> ListUsers(const CallOptions& call = {});
   absl::StatusOr<AuthResponse> GrantRole(std::string_view user, std::string_view role, const CallOptions& call = {});
   absl::StatusOr<AuthResponse> RevokeRole(std::string_view user, std::string_view role, const CallOptions& call = {});
   absl::StatusOr<AuthResponse> AddRole(std::string_view role, const CallOptions& call = {});
   absl::StatusOr<AuthResponse> DeleteRole(std::string_view role, const CallOptions& call = {});
-  // Users may ask for the roles that they hold.
+  // Returns the role's permissions. Any user may ask about a role that they hold.
   absl::StatusOr<RoleResponse> GetRole(std::string_view role, const CallOptions& call = {});
   absl::StatusOr<NamesResponse> ListRoles(const CallOptions& call = {});
-  // Replaces a permission of the role on exactly the same keys.
+  // Adds the permission to the role, replacing any permission on exactly the same keys.
   absl::StatusOr<AuthResponse> GrantPermission(std::string_view role, const Permission& permission,
                                                const CallOptions& call = {});
   // Removes the permission on exactly these keys, whatever its type.
   absl::StatusOr<AuthResponse> RevokePermission(std::string_view role, const Permission& permission,
                                                 const CallOptions& call = {});
 
-  // The same without waiting; see Callback. `done` may run before the call returns.
+  // These are the asynchronous forms of the calls above; see Callback. `done` may run before the call returns.
   void EnableAsync(const CallOptions& call, Callback<AuthResponse> done);
   void DisableAsync(const CallOptions& call, Callback<AuthResponse> done);
   void StatusAsync(const CallOptions& call, Callback<AuthStatusResponse> done);

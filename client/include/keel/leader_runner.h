@@ -25,15 +25,14 @@ namespace client {
 class LeaderRunnerCore;
 }  // namespace client
 
-// One time of leading, for the function that leads. Thread-safe.
+// Represents one period of leadership. LeaderRunner passes it to the `lead` callback. Thread-safe.
 class Leadership {
  public:
-  // False from the moment when another process may be elected, or when the runner is to stop: the function then
-  // returns.
+  // Returns false once leadership may have been lost or the runner is stopping. The `lead` callback must then return.
   bool holds() const;
-  // Blocks for `timeout`, or until it does not hold any more. True if it holds.
+  // Blocks for `timeout` or until the leadership ends, and returns holds().
   bool Pause(absl::Duration timeout);
-  // For its fencing token, for guarded transactions, and to proclaim another value.
+  // The election provides the fencing token, fenced transactions and Proclaim().
   Election& election() { return election_; }
 
  private:
@@ -45,29 +44,29 @@ class Leadership {
 };
 
 struct LeaderRunnerOptions {
-  std::string name;                         // Of the election; see Election.
-  std::string value;                        // Who this process is, for those who observe the election.
-  absl::Duration ttl = absl::Seconds(10);   // How long the others wait when this process dies.
-  absl::Duration pause = absl::Seconds(1);  // Before another attempt when the cluster could not be reached.
-  // Told, on the runner's thread, why an attempt to lead has failed; the runner tries again.
+  std::string name;                         // The election's name; see Election.
+  std::string value;                        // Identifies this process to those who observe the election.
+  absl::Duration ttl = absl::Seconds(10);   // The lease's TTL, which bounds the failover time after a crash.
+  absl::Duration pause = absl::Seconds(1);  // The pause between attempts while the cluster cannot be reached.
+  // Called on the runner's thread when an attempt to lead fails. The runner then tries again.
   std::function<void(const absl::Status&)> on_error = nullptr;
 };
 
-// Campaigns, calls the function when elected, resigns when it returns, and campaigns again; all on a thread of its own.
-// `client` must outlive it. Thread-safe.
+// Runs a loop on its own thread: it campaigns, calls `lead` when elected, and resigns when `lead` returns. `client`
+// must outlive the runner. Thread-safe.
 class LeaderRunner {
  public:
   LeaderRunner(Client& client, const LeaderRunnerOptions& options, std::function<void(Leadership&)> lead);
-  // Stop().
+  // Calls Stop().
   ~LeaderRunner();
   LeaderRunner(const LeaderRunner&) = delete;
   LeaderRunner& operator=(const LeaderRunner&) = delete;
 
-  // The function runs just now.
+  // Returns whether the `lead` callback is running now.
   bool is_leader() const;
-  // Blocks until it does, or for `timeout`; false if it does not.
+  // Blocks until this process leads. Returns false if `timeout` passes first.
   bool AwaitLeadership(absl::Duration timeout);
-  // Ends for good: waits for the function to return, then lets the next process lead. Not from within the function.
+  // Stops campaigning, waits for the `lead` callback to return, and resigns. Must not be called from that callback.
   void Stop();
 
  private:

@@ -62,7 +62,8 @@ Founder::Round Founder::Begin(absl::Time now) {
   request.set_member_id(options_.member_id);
   request.set_directory_id(options_.directory_id);
   request.set_origin(record_.origin());
-  Answer(request, now);  // The proposer is an acceptor too, and its saved promise keeps it from reusing a ballot.
+  // Answers its own request as an acceptor. The saved promise keeps this member from reusing a ballot.
+  Answer(request, now);
   return round_;
 }
 
@@ -119,7 +120,7 @@ void Founder::End(const std::vector<Response>& responses, absl::Time now) {
   if (is_outbid || heard.size() < Quorum(heard)) return BackOff(now);
   if (kind == Request::PREPARE) return EndPrepare(heard);
 
-  // The charter is chosen. If it is an earlier proposer's, it may have no seat for this directory.
+  // Paxos has chosen the charter. It may be an earlier proposer's charter, so it need not list this directory.
   const std::optional<uint64_t> directory = DirectoryOf(round_.request.charter(), options_.member_id);
   if (directory == options_.directory_id) return Admit(round_.request.charter(), Admission::kFounded);
   if (directory.has_value()) return RefuseDirectory();
@@ -154,7 +155,7 @@ bool Founder::HeedMembers(const Responses& responses) {
     members_seen_.erase(id);
     if (!IsMember(response)) continue;
     const bool is_foreign = !CanBelongTo(response.charter().id());
-    // A leftover of the cluster that is being restored must not stop the restore.
+    // Ignores a leaderless member left over from the old cluster, so that it cannot block the restore.
     if (is_foreign && options_.is_restored && !response.has_leader()) continue;
     if (response.standing() == Response::ADMITTED) members_seen_.insert(id);
     const uint64_t directory = DirectoryOf(response.charter(), options_.member_id).value_or(0);
@@ -188,8 +189,8 @@ bool Founder::Enrol(const Responses& responses) {
   return true;
 }
 
-// A released member takes the fingerprint of its initial state for the identity, and asks nobody. This member does the
-// same, unless an identity may have been drawn already.
+// Handles peers of an older release, which lack this protocol and identify the cluster by the hash of its initial
+// state. This member adopts that hash as the id too, unless Paxos may already have chosen a random id.
 bool Founder::HeedReleased(const Responses& responses) {
   founding::Charter charter;
   charter.set_id(record_.origin());

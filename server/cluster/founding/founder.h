@@ -25,12 +25,12 @@ struct FounderOptions {
   uint64_t cluster_id = 0;
   uint64_t member_id = 0;
   uint64_t directory_id = 0;
-  std::set<uint64_t> listed;  // The initial members, this one included. Empty for a member without a state.
+  std::set<uint64_t> listed;  // The initial voters, including this one. Empty if this member is joining.
   bool is_restored = false;   // The initial state came from a backup.
-  bool has_entries = false;   // The log holds entries of a founding that this member has forgotten.
+  bool has_entries = false;   // The Raft log has entries, although the state store is empty.
   bool waits_for_all = false;
-  absl::Duration grace = absl::Seconds(2);    // How long a majority waits for the silent members.
-  absl::Duration backoff = absl::Seconds(1);  // How long, at most, another proposer is left undisturbed.
+  absl::Duration grace = absl::Seconds(2);    // How long to wait for the rest once a majority has answered.
+  absl::Duration backoff = absl::Seconds(1);  // The longest wait for a competing proposer to finish.
   uint64_t seed = 0;
 };
 
@@ -39,7 +39,7 @@ class Founder {
  public:
   struct Round {
     founding::Request request;
-    std::set<uint64_t> to;  // Empty for a survey, which goes to every known address.
+    std::set<uint64_t> to;  // The recipients' ids. Empty for a SURVEY request, which goes to every known address.
   };
   struct Refusal {
     bool is_removed = false;
@@ -56,12 +56,12 @@ class Founder {
   founding::Response Answer(const founding::Request& request, absl::Time now);
 
   const founding::Record& record() const { return record_; }
-  // Set when this directory can never take part.
+  // Returns why this data directory is permanently refused, or nullopt if it is not.
   const std::optional<Refusal>& refusal() const { return refusal_; }
   // REQUIRES: record().admitted().
   Admission admission() const { return admission_; }
   absl::Duration pause() const;
-  // Says what the last survey found missing.
+  // Returns a log message that says why this member is not admitted yet.
   const std::string& waits_for() const { return waits_for_; }
 
  private:
@@ -95,22 +95,23 @@ class Founder {
   absl::Time began_;                 // When the round in progress began.
   absl::Time majority_since_ = absl::InfiniteFuture();
   absl::Time backoff_until_ = absl::InfinitePast();
-  int64_t surveys_ = 0;  // Counts the surveys since the last proposal.
+  int64_t surveys_ = 0;  // The number of SURVEY rounds (status polls) since the last Paxos proposal.
   std::string waits_for_;
 };
 
-// Returns the directory that `charter` records for the member, which may be zero, or nullopt if it has no seat.
+// Returns the id of the member's data directory in `charter`. Returns 0 if the member has no directory recorded yet,
+// and nullopt if the member is not listed.
 std::optional<uint64_t> DirectoryOf(const founding::Charter& charter, uint64_t member_id);
 void AddSeat(uint64_t member_id, uint64_t directory_id, founding::Charter* charter);
 
-// Draws a founding's identity, which is neither zero nor `origin`. Its lower half is that of `origin`, so that a member
-// that starts late can tell whether the cluster began with the same state as it does.
+// Generates a new cluster's random id, which is neither zero nor `origin`, the hash of the initial state. The low 32
+// bits come from `origin`, so that a member that starts late can check that it has the same initial state.
 uint64_t DrawFoundingId(uint64_t origin, Random* random);
 
-// Returns true if the two values, each an identity or a fingerprint, stem from the same initial state.
+// Returns true if `a` and `b` derive from the same initial state. Each is a founding id or a hash of an initial state.
 bool HaveSameOrigin(uint64_t a, uint64_t b);
 
-// The error for an empty directory whose member id has been used with another directory.
+// Returns the error for an empty directory whose member id has been used with another directory.
 std::string LostDirectoryText(uint64_t member_id, uint64_t cluster_id);
 
 }  // namespace keel::server

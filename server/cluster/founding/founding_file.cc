@@ -23,7 +23,8 @@ bool RecordsDirectories(const storage::StateStore& store) {
   return std::ranges::any_of(store.members(), [](const auto& member) { return member.directory.id != 0; });
 }
 
-// Returns false for an initial state, empty or restored, whose member has never voted or taken an entry.
+// Returns true if the store or log proves that this directory was admitted to a cluster. A newly bootstrapped or
+// restored store counts only after the member has voted or appended an entry.
 bool ShowsAdmission(const storage::StateStore& store, const raft::InitialState& log) {
   if (!store.bootstrapped()) return false;
   return store.beginning() == 0 || log.last.value() > store.membership().index ||
@@ -102,7 +103,8 @@ absl::Status FoundingFile::Read() {
 
 absl::Status FoundingFile::UpdateState() {
   if (id() == 0 || !store_->bootstrapped() || store_->beginning() == id()) return absl::OkStatus();
-  // A record that was rebuilt after its loss does not know the whole fingerprint of the initial state.
+  // Checks whether the store still holds the initial state's hash (`origin`) instead of the cluster's id. A rebuilt
+  // record has no `origin`, so the check then uses the 32 bits of that hash that are part of the id.
   const bool precedes_founding =
       store_->beginning() == record_.origin() ||
       (record_.origin() == 0 && HaveSameOrigin(store_->beginning(), id()) && !RecordsDirectories(*store_));

@@ -1,7 +1,7 @@
 #pragma once
 
-// The file FOUNDING of a data directory: the CRC-32C of the rest as eight hexadecimal digits, then a founding::Record.
-// The state holds a second copy of the founding's identity, and each copy restores the other.
+// Reads and writes a data directory's FOUNDING file: a CRC-32C in eight hexadecimal digits, then a founding::Record.
+// The state store also holds the cluster's random id, so a lost copy can be restored from the other.
 
 #include <cstdint>
 #include <string>
@@ -20,21 +20,21 @@ class FoundingFile {
  public:
   static absl::Status Remove(storage::Disk* disk, const std::string& data_dir);
 
-  // Reads the file, and completes what a crash or damage has left unfinished. `log` is the recovered log.
-  // kFailedPrecondition: the file and the state belong to different foundings.
+  // Reads the file, and repairs it or the state store after a crash or corruption. `log` is the recovered Raft log.
+  // Returns kFailedPrecondition if the file and the store belong to different clusters.
   static absl::StatusOr<FoundingFile> Open(storage::Disk* disk, std::string data_dir, storage::StateStore* store,
                                            const raft::InitialState& log);
 
   const founding::Record& record() const { return record_; }
-  // Returns the founding's identity, or zero while the directory is not admitted.
+  // Returns the cluster's random id, or zero if this data directory has not been admitted yet.
   uint64_t id() const { return record_.admitted() ? record_.charter().id() : 0; }
-  // Returns `options` with the fields that log and state determine.
+  // Fills in the fields of `options` that depend on the log and the state, and returns the result.
   FounderOptions Complete(FounderOptions options) const;
 
-  // Makes `record` durable if it has changed. An admission is also written to the state.
-  // REQUIRES for both: nothing is being applied.
+  // Makes `record` durable if it has changed. Once the directory is admitted, also writes the cluster's id to the state
+  // store. Neither Save() nor FoundAlone() may run while entries are being applied.
   absl::Status Save(const founding::Record& record);
-  // Starts a new founding of this member alone, from its present state.
+  // Forms a new single-member cluster, with a new random id, from this member's current state.
   absl::Status FoundAlone(uint64_t member_id, uint64_t directory_id, uint64_t seed);
 
  private:

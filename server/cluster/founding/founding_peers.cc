@@ -71,9 +71,10 @@ absl::StatusOr<founding::Response> FoundingPeers::AskReleased(const Address& add
 }
 
 void FoundingPeers::NoteFailure(uint64_t self, Address* address) {
-  address->channel = nullptr;  // A stalled connection would fail the next call too.
+  address->channel = nullptr;  // Drops the connection, which may have stalled.
   const absl::Status& status = address->response.status();
-  // The text of a network error changes with each attempt, so only refusals are logged again when they change.
+  // Logs an error only if it differs from the last one. All network errors count as equal, because their text changes
+  // with each attempt.
   const bool is_refusal = absl::IsFailedPrecondition(status) || absl::IsUnauthenticated(status);
   const std::string error = is_refusal ? std::string(status.message()) : "unreachable";
   if (std::exchange(address->logged_error, error) == error) return;

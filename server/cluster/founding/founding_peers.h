@@ -1,6 +1,6 @@
 #pragma once
 
-// Carries the rounds of a Founder over the network.
+// Sends a Founder's requests to the peers and collects their responses.
 
 #include <cstdint>
 #include <map>

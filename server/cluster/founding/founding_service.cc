@@ -51,7 +51,8 @@ class FoundingServiceImpl final : public FoundingService {
   }
 
  private:
-  // A promise waits for the disk on the peer port's thread, which has little else to do before the admission.
+  // Answers a peer's request. Syncing the Paxos state blocks the peer port's thread, which is acceptable because that
+  // thread is nearly idle until this member is admitted.
   void Answer(const founding::Request& request, absl::Time deadline, const PeerAnswer<founding::Response>& answer) {
     if (absl::Status same = CheckCluster(request.cluster_id(), options_.founder.cluster_id); !same.ok()) {
       return answer(std::move(same));
@@ -75,7 +76,7 @@ class FoundingServiceImpl final : public FoundingService {
     answer(std::move(response));
   }
 
-  // A failure is final, because the disk may hold either record afterwards.
+  // Saves the founder's record. A failed save is never retried, because the disk may hold the old or the new record.
   bool Save() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
     if (saved_.ok()) saved_ = file_.Save(founder_->record());
     return saved_.ok();
@@ -121,7 +122,7 @@ class FoundingServiceImpl final : public FoundingService {
     return true;
   }
 
-  // Names the other initial members that are not among `present`, whose elements have a member_id().
+  // Returns the names of the other initial members missing from `present`. Its elements must have a member_id().
   template <typename Range>
   std::string NamesMissingFrom(const Range& present) const {
     std::set<std::string> names;
@@ -164,8 +165,9 @@ class FoundingServiceImpl final : public FoundingService {
   absl::Mutex mu_;
   FoundingFile& file_ ABSL_GUARDED_BY(mu_);
   absl::Status saved_ ABSL_GUARDED_BY(mu_);
-  std::unique_ptr<Founder> founder_ ABSL_GUARDED_BY(mu_);              // Null if an earlier start was admitted.
-  std::map<uint64_t, std::vector<Url>> callers_ ABSL_GUARDED_BY(mu_);  // Where initial members say that they are.
+  std::unique_ptr<Founder> founder_ ABSL_GUARDED_BY(mu_);  // Null if the directory was admitted at an earlier start.
+  // The URLs that initial members sent in their requests.
+  std::map<uint64_t, std::vector<Url>> callers_ ABSL_GUARDED_BY(mu_);
   const raft::Node* node_ ABSL_GUARDED_BY(mu_) = nullptr;
   FoundingPeers* peers_ ABSL_GUARDED_BY(mu_) = nullptr;  // Set during Run().
   absl::Time logged_at_ ABSL_GUARDED_BY(mu_) = Clock::Real().Now();

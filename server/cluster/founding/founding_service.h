@@ -1,7 +1,7 @@
 #pragma once
 
-// The shell around Founder and Sponsor. It serves the founding call on the peer port, and runs a thread until this
-// member's data directory is admitted.
+// Runs the protocol that admits new data directories to a cluster. It answers peers' requests on the peer port, and
+// sends its own from a thread until this member's directory is admitted.
 
 #include <cstdint>
 #include <functional>
@@ -26,21 +26,22 @@ class FoundingService {
  public:
   struct Options {
     FounderOptions founder;
-    std::vector<PeerAddress> peers;         // Where the other members may be.
-    std::map<uint64_t, std::string> names;  // The initial members' names by id, for the log.
-    std::vector<std::string> peer_urls;     // This member's.
-    uint32_t version = 0;                   // This member's.
+    std::vector<PeerAddress> peers;         // The candidate addresses of the other members.
+    std::map<uint64_t, std::string> names;  // Maps the initial members' ids to names, for log messages.
+    std::vector<std::string> peer_urls;     // This member's peer URLs.
+    uint32_t version = 0;                   // This member's version.
     std::shared_ptr<TlsSource> tls;
     absl::Duration call_timeout = absl::Seconds(1);
   };
-  // At most one of these is called, and none if the directory was admitted before. They must not block.
+  // At most one callback runs, and none if the cluster has already admitted this member's data directory. Callbacks
+  // must not block.
   struct Events {
     std::function<void(uint64_t founding_id)> admitted;
     std::function<void()> removed;
     std::function<void(absl::Status)> failed;
   };
 
-  // The three parts outlive the service.
+  // `file`, `store` and `proposer` must outlive the service.
   static std::unique_ptr<FoundingService> Create(Options options, FoundingFile* file, const storage::StateStore* store,
                                                  Proposer* proposer);
   virtual ~FoundingService() = default;

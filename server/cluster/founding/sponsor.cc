@@ -17,7 +17,8 @@ founding::Response StandingOf(const Sponsor& sponsor, uint64_t caller) {
   for (const storage::MemberRecord& member : sponsor.store->members()) {
     AddSeat(member.id, member.directory.id, response.mutable_charter());
   }
-  // A member that joined through released members has learned the identity from its first snapshot.
+  // Falls back to the cluster's id in the state store. A member that joined through peers of an older release learns
+  // that id only from its first snapshot.
   response.mutable_charter()->set_id(sponsor.founding_id != 0 ? sponsor.founding_id : sponsor.store->beginning());
   return response;
 }
@@ -31,8 +32,8 @@ void AnswerAsSponsor(const Sponsor& sponsor, const founding::Request& request, a
   const bool enrols = request.kind() == founding::Request::ENROL && sponsor.has_leader && request.directory_id() != 0 &&
                       request.charter().id() == standing.charter().id() && DirectoryOf(standing.charter(), caller) == 0;
   if (!enrols) return done(std::move(standing));
-  // Every version applies this command, and the first directory wins. A duplicate that arrives after the member's own
-  // announcement fails, because it counts zero starts.
+  // Records the caller's directory id with a command that every version can apply. The first id recorded wins. The
+  // command leaves the member's start counter at zero, so a delayed duplicate is rejected after the member has started.
   command::Command command;
   command.mutable_member_attributes()->set_member_id(caller);
   command.mutable_member_attributes()->set_directory_id(request.directory_id());

@@ -1,6 +1,6 @@
 #pragma once
 
-// How an admitted member answers one that is not admitted yet.
+// Lets a cluster member (the sponsor) answer a peer that asks to be admitted.
 
 #include <cstdint>
 #include <functional>
@@ -20,8 +20,8 @@ struct Sponsor {
   Proposer* proposer = nullptr;  // Used only if there is a leader.
 };
 
-// Tells the caller which directories the cluster has recorded. An enrolment is proposed first, and is answered when it
-// has been applied or has failed. Does not block; `done` is called once, on any thread.
+// Answers with each member's recorded data directory id. For an ENROL request, first proposes the caller's directory id
+// through Raft and waits for the result. Does not block; `done` is called once, on any thread.
 void AnswerAsSponsor(const Sponsor& sponsor, const founding::Request& request, absl::Time deadline,
                      std::function<void(founding::Response)> done);
 

@@ -38,7 +38,8 @@ class AddressKeeperImpl final : public AddressKeeper {
     const absl::Time now = clock_.Now();
     const bool has_leader = node_.leader() != raft::kNobody;
     if (!has_leader && now >= report_at_) {
-      if (peers_.is_admitted()) Report();  // Until then, the founding service says what is missing.
+      // Until this member is admitted to the cluster, FoundingService logs why it has no leader.
+      if (peers_.is_admitted()) Report();
       report_pause_ = std::min(2 * report_pause_, absl::Minutes(1));
       report_at_ = now + report_pause_;
     }
@@ -46,7 +47,7 @@ class AddressKeeperImpl final : public AddressKeeper {
     return is_settled_ && has_leader ? Job::kUntilWoken : options_.poll;
   }
 
-  // True once there is nothing more to do about the address.
+  // Takes the next step of `move`. Returns true once the address needs no more work.
   bool Advance(AddressMove* move, absl::Time now, bool has_leader) {
     const Contacts contacts = Look();
     const size_t own_vote = store_.membership().IsObserver(options_.member_id) ? 0 : 1;
@@ -55,7 +56,7 @@ class AddressKeeperImpl final : public AddressKeeper {
       case AddressMove::Step::kWait:
         return false;
       case AddressMove::Step::kAnnounce:
-        KEEL_LOG_WARN("no leader finds this member; telling the others where it is",
+        KEEL_LOG_WARN("no leader reaches this member; announcing its peer URLs to the others",
                       {{"peer-urls", absl::StrJoin(options_.urls, ",")}});
         peers_.SetMoved(options_.urls);
         return false;
@@ -66,8 +67,9 @@ class AddressKeeperImpl final : public AddressKeeper {
         break;
     }
     if (const PeerUrls listed = Listed(); !listed.empty() && listed != options_.urls) {
-      KEEL_LOG_INFO("the others find this member where the list of members has it; its flags say otherwise",
-                    {{"listed", absl::StrJoin(listed, ",")}, {"flags", absl::StrJoin(options_.urls, ",")}});
+      KEEL_LOG_INFO(
+          "keeping the listed peer URLs, which differ from the flags, because the others reach this member there",
+          {{"listed", absl::StrJoin(listed, ",")}, {"flags", absl::StrJoin(options_.urls, ",")}});
     }
     peers_.SetMoved({});
     settled_();
@@ -121,7 +123,7 @@ class AddressKeeperImpl final : public AddressKeeper {
     for (const storage::MemberRecord& member : store_.members()) {
       contacts.voters += member.votes() ? 1 : 0;
     }
-    // One that joins knows only whom it has asked.
+    // A joining member has no member list yet, so the peers that it has asked count as the voters.
     if (contacts.voters == 0) contacts.voters = counters.size();
     return contacts;
   }
@@ -140,7 +142,7 @@ class AddressKeeperImpl final : public AddressKeeper {
   PeerNetwork& peers_;
   MemberChanger& changer_;
   const std::function<void()> settled_;
-  // The job's.
+  // Only the job uses these fields.
   AddressMove move_{options_.has_moved, options_.patience};
   absl::Duration report_pause_ = options_.patience;
   absl::Time report_at_ = clock_.Now() + report_pause_;

@@ -18,7 +18,8 @@ std::string SettledPath(const std::string& data_dir) { return absl::StrCat(data_
 bool HasMoved(const OwnAddress& address) {
   if (address.flags.empty() || address.flags == address.listed) return false;
   if (address.settled.has_value()) return *address.settled != address.flags;
-  // Data of a version that did not note the flags.
+  // Older versions did not save the flags. Assumes a move if the flags differ from the member's original URLs, and
+  // either the list still has the originals or this is the only voter.
   return !address.flags_are_first && (address.listed_are_first || address.alone);
 }
 

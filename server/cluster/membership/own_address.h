@@ -1,9 +1,8 @@
 #pragma once
 
-// Where the other members reach this one: the list of members says it, and so do the flags of this process. When they
-// differ, one of them is out of date. Flags that are others than before say where the member is now, and the list has
-// to follow. A list that was changed while the flags stayed was changed on purpose (`member update`): it is right,
-// unless nobody reaches the member there.
+// Decides which of this member's peer URLs are right: those in the flags or those in the member list. If the flags
+// changed since the last start, the member has moved and the list must follow. If only the list changed, that was done
+// by `member update`, and the list is right unless nobody reaches the member there.
 
 #include <optional>
 #include <string>
@@ -17,40 +16,40 @@ namespace keel::server {
 using PeerUrls = std::vector<std::string>;
 
 struct OwnAddress {
-  PeerUrls flags;                   // --initial-advertise-peer-urls; empty: not given.
-  PeerUrls listed;                  // By the list of members.
-  std::optional<PeerUrls> settled;  // The flags for which the list was last known to be right; nullopt: not known.
-  // The member's id was made out of these URLs when the cluster was founded.
+  PeerUrls flags;                   // The value of --initial-advertise-peer-urls, or empty if it is unset.
+  PeerUrls listed;                  // The URLs in the member list.
+  std::optional<PeerUrls> settled;  // The value of `flags` when the member list was last confirmed, if recorded.
+  // These say whether `flags` and `listed` are the member's original URLs, from which its id was computed.
   bool flags_are_first = false;
   bool listed_are_first = false;
-  bool alone = false;  // Nobody else votes.
+  bool alone = false;  // This member is the only voter.
 };
 
-// Whether the flags are right for sure, so that the list has to follow. Pure.
+// Returns true if the member has moved to the URLs in its flags, so that the member list must be updated.
 bool HasMoved(const OwnAddress& address);
 
-// What `settled` was when the process before ended. It is kept in a file ADVERTISED of the data directory.
+// Reads OwnAddress::settled, which an earlier run saved in the data directory's ADVERTISED file.
 std::optional<PeerUrls> ReadSettledUrls(const std::string& data_dir);
 absl::Status WriteSettledUrls(const std::string& data_dir, const PeerUrls& urls);
 
-// What to do about the address from the start of the process until flags and list are settled. A list that is not known
-// to be wrong is taken for right, also when it is not that of the flags, until members that could have a leader seem to
-// have none: they have one that does not find this member. Not thread-safe.
+// Decides at startup whether to replace this member's URLs in the member list with those from its flags. It does so if
+// the member has moved. It also does so if the member reaches a quorum but hears from no leader, which suggests that
+// the leader dials a wrong address. Not thread-safe.
 class AddressMove {
  public:
   struct Facts {
-    bool has_leader = false;  // So some member reaches this one.
-    bool can_elect = false;   // This member reaches so many that they could have a leader.
-    bool published = false;   // The list has been changed, as kPublish asked for.
+    bool has_leader = false;  // Knowing a leader proves that another member reaches this one.
+    bool can_elect = false;   // This member reaches enough members for a quorum.
+    bool published = false;   // The member list now holds the URLs from the flags.
   };
   enum class Step {
     kWait,
-    kAnnounce,  // Tell the peers that this member is where the flags say; once.
-    kPublish,   // Have the list say so.
+    kAnnounce,  // Tell the peers the URLs from the flags. Returned only once.
+    kPublish,   // Write the flags' URLs into the member list.
     kSettled,   // Nothing more to do.
   };
 
-  // `patience`: how long members that could have a leader may be without one.
+  // `patience` is how long to wait for a leader while a quorum is reachable.
   AddressMove(bool has_moved, absl::Duration patience) : has_moved_(has_moved), patience_(patience) {}
 
   Step Next(absl::Time now, const Facts& facts);

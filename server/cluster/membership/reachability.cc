@@ -18,7 +18,7 @@ std::string UrlList(const std::vector<Url>& urls) {
 
 bool IsAnyAddress(const Url& url) { return url.host == "0.0.0.0" || url.host == "::"; }
 
-// Whether a connection to `url` that comes to this machine finds `listen` there.
+// Returns whether a socket bound to `listen` accepts connections to `url`, assuming that they reach this machine.
 bool Hears(const Url& listen, const Url& url) {
   if (listen.is_unix() || url.is_unix()) return listen == url;
   if (listen.port != url.port) return false;

@@ -1,6 +1,6 @@
 #pragma once
 
-// What keeps others from reaching a member, said in words that name the setting to change. Pure.
+// Explains why others cannot reach a member, and names the setting to change.
 
 #include <string>
 #include <vector>
@@ -9,28 +9,29 @@
 
 namespace keel::server {
 
-// Whether the host is a loopback address or "localhost"; a name that has to be looked up is not.
+// Returns whether the host is a loopback address or "localhost". Does no DNS lookup.
 bool IsLoopback(const Url& url);
 
-// Why no other member can come to `advertised`, as far as this machine can tell; empty: nothing speaks against it.
+// The local settings that WhyUnreachable() checks for mistakes.
 struct PeerPortFacts {
   std::vector<Url> listen;                 // --listen-peer-urls
   std::vector<Url> advertised;             // --initial-advertise-peer-urls
-  std::vector<Url> others;                 // Where the other members are.
-  std::vector<std::string> own_addresses;  // Of this machine's network interfaces.
+  std::vector<Url> others;                 // The peer URLs of the other members.
+  std::vector<std::string> own_addresses;  // The addresses of this machine's network interfaces.
 };
+// Returns why other members cannot reach this one, or an empty string if no reason is found.
 std::string WhyUnreachable(const PeerPortFacts& port);
 
-// Why a member has no leader some time after its start.
+// The facts that explain why a member has no leader some time after its start.
 struct Contacts {
-  size_t voters = 0;    // This member among them, if it votes.
+  size_t voters = 0;    // The number of voters, including this member if it votes.
   size_t reached = 0;   // Others that this member has reached.
   size_t callers = 0;   // Others that have reached this member.
-  std::string address;  // Where they look for it.
+  std::string address;  // The address at which the others dial this member.
 };
 std::string WhyNoLeader(const Contacts& contacts);
 
-// Addresses of this machine's network interfaces, as URLs write them.
+// Returns the IP addresses of this machine's network interfaces, in the format of Url::host.
 std::vector<std::string> InterfaceAddresses();
 
 }  // namespace keel::server

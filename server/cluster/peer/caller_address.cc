@@ -44,13 +44,14 @@ bool IsFoundAt(const std::string& host, const std::string& address) {
   return false;
 }
 
-// "*.example.org" stands for hosts whose first label is any: the address has to tell its name.
+// Returns true if a reverse lookup of `address` gives a name that matches `pattern`, such as "*.example.org". A
+// wildcard cannot be resolved forward.
 bool IsOneOfThemAt(const std::string& pattern, const std::string& address) {
   const Addresses given = LookUp(address, AI_NUMERICHOST);
   if (given == nullptr) return false;
   const auto matches = [wanted = absl::AsciiStrToLower(pattern.substr(1))](const std::string& name) {
     const std::string rest = absl::AsciiStrToLower(name.substr(std::min(name.find('.'), name.size())));
-    // Names inside a cluster are often told with its domain behind them.
+    // Also accepts further labels after the pattern, because a reverse lookup often appends the cluster's domain.
     return rest == wanted || rest.starts_with(wanted + ".");
   };
   return matches(TextOf(*given, NI_NAMEREQD)) || AnyNameOf(address, matches);

@@ -6,10 +6,10 @@
 
 namespace keel::server {
 
-// Whether a caller may show a certificate for `names` at `address` ("10.0.0.1", "::1"): one of them is that address, or
-// a host that is found there. A certificate for no host at all is good everywhere. A stolen key is of less use so.
+// Both functions check that a certificate for `names` matches the caller's IP `address`, which makes a stolen key less
+// useful. A certificate that names no host matches any address.
 //
-// The first answers by addresses alone, the second also by names, and blocks for as long as the name server takes.
+// IsForAddress() compares only IP addresses. IsForHostAt() also resolves host names, and may block.
 bool IsForAddress(const CertificateNames& names, const std::string& address);
 bool IsForHostAt(const CertificateNames& names, const std::string& address);
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// Which members the words of --replicate-from stand for. Pure.
+// Matches the values of --replicate-from to members. Does no I/O.
 
 #include <string>
 #include <vector>
@@ -13,15 +13,16 @@ namespace keel::server {
 
 struct NamedFeeder {
   std::string word;  // A member's name, its id in hexadecimal, or one of its peer URLs.
-  // The word as a URL, or where --initial-cluster has a member of that name: a member that joins knows no names yet.
+  // Holds `word` itself if it is a URL, or else the named member's URLs from --initial-cluster. A joining member
+  // matches by URL, because it knows no member names yet.
   std::vector<Url> urls;
 };
 
-// As raft::FeederHint::preference. `name` is empty while it is not known.
+// Returns the member's 1-based position in `feeders`, or 0 if it is not listed. `name` is empty if unknown.
 int PreferenceOf(const std::vector<NamedFeeder>& feeders, raft::MemberId id, const std::string& name,
                  const std::vector<Url>& urls);
 
-// The words that stand for none of the other `members`, joined by commas. Empty unless `self` is an observer.
+// Returns the --replicate-from values that match no other member, joined by commas. Empty unless `self` is an observer.
 std::string UnknownFeeders(const std::vector<NamedFeeder>& feeders, raft::MemberId self,
                            const std::vector<storage::MemberRecord>& members);
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// The URLs at which one peer is dialled, by where they are known from.
+// The URLs at which one peer is dialled, grouped by their source.
 
 #include <algorithm>
 #include <vector>
@@ -10,20 +10,21 @@
 namespace keel::server {
 
 struct PeerAddresses {
-  std::vector<Url> moved_to;  // Where it says that it is, if that is not what the list of members says.
-  std::vector<Url> listed;    // By the list of members, and by entries that are not applied yet.
-  std::vector<Url> hints;     // Where it may be, by the flags of this process; until it has called.
-  std::vector<Url> reported;  // Where another member dials the peer; until the peer or the list has news.
+  std::vector<Url> moved_to;  // The URLs that the peer announces, if they differ from the member list.
+  std::vector<Url> listed;    // The URLs from the member list and from entries that are not applied yet.
+  std::vector<Url> hints;     // The URLs from this process's flags. They are dropped once the peer connects.
+  // The peer's URLs according to a third member. Newer URLs from the peer or the member list clear them.
+  std::vector<Url> reported;
 
-  // Takes another member's word. A peer that is listed with TLS only is never dialled in plain text because of it.
+  // Records URLs that another member reported. Drops plain-text URLs if the peer is listed only with TLS.
   void Report(std::vector<Url> urls) {
     const auto is_plain = [](const Url& url) { return !url.is_tls(); };
     if (std::none_of(listed.begin(), listed.end(), is_plain)) std::erase_if(urls, is_plain);
-    // A report that only repeats the list must not displace one that knew more.
+    // Keeps the previous report if the new one is empty or only repeats the member list.
     if (!urls.empty() && urls != listed) reported = std::move(urls);
   }
 
-  // Each once, the likeliest first.
+  // Returns all URLs without duplicates, starting with those most likely to work.
   std::vector<Url> All() const {
     std::vector<Url> all;
     for (const std::vector<Url>* urls : {&moved_to, &listed, &reported, &hints}) {

@@ -16,7 +16,7 @@ void PeerCalls::Ask(RpcChannel* channel, const std::string& method, std::string 
       channel->Ask(method, std::move(request), deadline,
                    [this, id, done = std::move(done)](absl::StatusOr<std::string> answer) mutable {
                      done(std::move(answer));
-                     done = nullptr;  // What it holds must go before a stop returns.
+                     done = nullptr;  // The callback's captures must be destroyed before Stop() returns.
                      std::shared_ptr<ClientCall> ended;
                      absl::MutexLock lock(&mu_);
                      const auto found = calls_.find(id);
@@ -25,7 +25,7 @@ void PeerCalls::Ask(RpcChannel* channel, const std::string& method, std::string 
                    });
   absl::MutexLock lock(&mu_);
   const auto found = calls_.find(id);
-  if (found == calls_.end()) return;  // It has been answered already.
+  if (found == calls_.end()) return;  // The call has been answered already.
   if (stopped_) call->Cancel();
   found->second = std::move(call);
 }

@@ -18,7 +18,7 @@
 
 namespace keel::server {
 
-// Calls under way, which end when this is stopped. Deadlines are of Clock::Real(). Thread-safe.
+// Tracks the calls in progress, so that Stop() can end them. Deadlines are times of Clock::Real(). Thread-safe.
 class PeerCalls {
  public:
   PeerCalls() = default;
@@ -26,7 +26,7 @@ class PeerCalls {
   PeerCalls(const PeerCalls&) = delete;
   PeerCalls& operator=(const PeerCalls&) = delete;
 
-  // `done` gets the answer on the channel's I/O thread; at once, and kUnavailable, after Stop().
+  // `done` gets the answer on the channel's I/O thread. After Stop() it gets kUnavailable at once.
   using Done = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
   void Ask(RpcChannel* channel, const std::string& method, std::string request, absl::Time deadline, Done done);
 
@@ -42,7 +42,7 @@ class PeerCalls {
         });
   }
 
-  // Blocks until the answer is there. Not from an I/O thread.
+  // Blocks until the answer arrives. An I/O thread must not call this.
   template <typename Response, typename Request>
   absl::StatusOr<Response> AskAndWait(RpcChannel* channel, const std::string& method, const Request& request,
                                       absl::Time deadline) {
@@ -56,14 +56,15 @@ class PeerCalls {
     return answer;
   }
 
-  // Cancels them all and blocks until each has called its `done`. Idempotent; not from an I/O thread.
+  // Cancels all calls and blocks until each has called its `done`. Idempotent. An I/O thread must not call this.
   void Stop();
 
  private:
   absl::Mutex mu_;
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;
   uint64_t last_ ABSL_GUARDED_BY(mu_) = 0;
-  std::map<uint64_t, std::shared_ptr<ClientCall>> calls_ ABSL_GUARDED_BY(mu_);  // Null: about to begin.
+  // Maps ids to pending calls. The pointer is null while Ask() is still starting the call.
+  std::map<uint64_t, std::shared_ptr<ClientCall>> calls_ ABSL_GUARDED_BY(mu_);
 };
 
 }  // namespace keel::server

@@ -16,15 +16,15 @@
 
 namespace keel::server {
 
-// Ends a call; once, on any thread.
+// Sends the answer. It must be called once, on any thread.
 template <typename Response>
 using PeerAnswer = std::function<void(absl::StatusOr<Response>)>;
 
-// Hears who has called a method, and how the call has ended.
+// A callback that receives the headers and the outcome of each call.
 using PeerCallObserver = std::function<void(const RpcHeaders& headers, const absl::Status& outcome)>;
 
-// Has `method` of `service` served by serve(request, deadline, answer), which must not block. The deadline is of
-// Clock::Real(), at most a day ahead. A caller that has gone is not listened to, the answer goes nowhere.
+// This registers serve(request, deadline, answer) for a method. `serve` must not block. The deadline is a time of
+// Clock::Real(), at most a day ahead. Cancellation is not reported; the answer to a cancelled call is dropped.
 template <typename Request, typename Response, typename Serve>
 void AddPeerMethod(RpcMethods* methods, const char* service, const char* method, Serve serve,
                    const PeerCallObserver& observer = nullptr) {

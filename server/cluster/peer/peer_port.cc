@@ -25,12 +25,12 @@ namespace {
 
 namespace asio = boost::asio;
 
-// A connection that says nothing, or not enough to tell what it is, is closed.
+// A new connection is closed unless it sends enough bytes within this time to identify its protocol.
 constexpr auto kFirstBytesTimeout = std::chrono::seconds(10);
 constexpr size_t kArrivalsMax = 1024;
-// Of the process's last file descriptors some stay for the log.
+// This many of the process's file descriptors are kept for the Raft log.
 constexpr int kReservedDescriptors = 20;
-// What a peer may send ahead: networks between members may be long.
+// The flow-control window is large, because round trips between members may be long.
 constexpr uint32_t kPeerWindowBytes = 16u << 20;
 
 constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -38,7 +38,7 @@ constexpr std::string_view kNotForClients =
     "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\r\n"
     "this port is for the members of the cluster; clients use that of --listen-client-urls\n";
 
-// "10.0.0.1" of "10.0.0.1:4711", "::1" of "[::1]:4711"; an IPv4 address as such, also on a socket for both.
+// Returns "10.0.0.1" for "10.0.0.1:4711" and "::1" for "[::1]:4711". An IPv4-mapped address is returned as IPv4.
 std::string HostOf(const std::string& address) {
   constexpr std::string_view kMapped = "::ffff:";
   std::string host = address.substr(0, address.rfind(':'));
@@ -49,7 +49,7 @@ std::string HostOf(const std::string& address) {
 
 }  // namespace
 
-// A connection of which nothing is known yet.
+// A new connection whose first bytes have yet to show whether it carries Raft messages or other RPCs.
 class PeerPort::Arrival : public std::enable_shared_from_this<Arrival> {
  public:
   Arrival(PeerPort* port, Connection connection)
@@ -61,7 +61,7 @@ class PeerPort::Arrival : public std::enable_shared_from_this<Arrival> {
     timer_.async_wait([self = shared_from_this()](boost::system::error_code error) {
       if (!error) self->Close();
     });
-    Read();  // What came with a TLS handshake has left the socket already.
+    Read();  // Reads before waiting, because the TLS handshake may have buffered some bytes.
   }
 
   void Close() {
@@ -71,7 +71,7 @@ class PeerPort::Arrival : public std::enable_shared_from_this<Arrival> {
     port_.Forget(this);
   }
 
-  // What it is has been seen; another reads on.
+  // Releases the connection, so that an RPC server can take it over.
   Connection Leave() {
     timer_.cancel();
     closed_ = true;
@@ -90,7 +90,7 @@ class PeerPort::Arrival : public std::enable_shared_from_this<Arrival> {
     if (size < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) return Await();
     if (size <= 0) return Close();
     read_.append(buffer.data(), static_cast<size_t>(size));
-    // Told by what has been read so far.
+    // Keeps reading while the bytes so far are an incomplete prefix of the Raft stream's preface.
     const std::string_view marked = ClientSession::MarkedFirstBytes();
     const std::string_view begin = std::string_view(read_).substr(0, marked.size());
     const bool is_undecided = begin.size() < marked.size() && marked.starts_with(begin);
@@ -202,7 +202,7 @@ void PeerPort::OnTlsAccepted(Connection connection) {
 }
 
 void PeerPort::OnAccepted(Connection connection) {
-  if (arrivals_.size() >= kArrivalsMax) return;  // Which closes it.
+  if (arrivals_.size() >= kArrivalsMax) return;  // Dropping the connection closes it.
   auto arrival = std::make_shared<Arrival>(this, std::move(connection));
   arrivals_.insert(arrival);
   arrival->Start();

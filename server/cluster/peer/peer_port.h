@@ -17,40 +17,39 @@
 
 namespace keel::server {
 
-// The peer port: accepts connections, lets in those of members, and has them served, with the same methods, on one of
-// two threads: what a peer's stream of Raft messages brings may have to wait for the disk, and must not hold up other
-// calls.
+// Accepts the connections of other members and serves them on two threads. Streams of Raft messages have their own
+// thread, because they may wait for the disk and must not delay other calls.
 //
-// Everything runs on the I/O thread but for the construction, Bind(), Start() and Stop().
+// All methods run on the I/O thread, except the constructor, Bind(), Start() and Stop().
 class PeerPort {
  public:
   struct Options {
     size_t message_bytes_max = 64u << 20;
-    std::shared_ptr<TlsSource> tls;  // For URLs that ask for it.
-    // Whoever calls has to do so from where its certificate is for.
+    std::shared_ptr<TlsSource> tls;  // The URLs that ask for TLS use these settings.
+    // Whether a caller's certificate must be valid for the caller's address.
     bool checks_addresses = true;
     absl::Duration election_timeout = absl::Seconds(1);  // A caller gets at least this long to answer a ping.
   };
 
-  // `io` outlives this. `methods` are complete when it starts, and outlive it, too.
+  // `io` and `methods` must outlive the port. All methods must be added before Start().
   PeerPort(ClientIo* io, const Options& options, const RpcMethods* methods);
   // REQUIRES: stopped, or never started.
   ~PeerPort();
 
-  // kUnavailable "listen tcp ADDRESS: bind: address already in use" and the like.
+  // Fails with kUnavailable and a text such as "listen tcp ADDRESS: bind: address already in use".
   absl::Status Bind(const std::vector<Url>& urls);
   void Start();
-  // Closes the listeners and all connections. Idempotent, blocks; not from the I/O thread.
+  // Closes the listeners and all connections. It blocks and is idempotent. The I/O thread must not call it.
   void Stop();
 
-  // TLS connections that came to nothing.
+  // The number of failed TLS handshakes.
   uint64_t refused_handshakes() const { return handshakes_ == nullptr ? 0 : handshakes_->failed(); }
 
  private:
   class Arrival;
 
   void OnAccepted(Connection connection);
-  // The same after a TLS handshake.
+  // Takes a connection that has completed its TLS handshake.
   void OnTlsAccepted(Connection connection);
   void OnFirstBytes(Arrival* arrival);
   void Refuse(int fd, std::string_view why);
@@ -60,15 +59,15 @@ class PeerPort {
   ClientIo& io_;
   const Options options_;
   const RpcMethods& methods_;
-  std::vector<ListenSocket> bound_;  // Until they have an acceptor.
+  std::vector<ListenSocket> bound_;  // Holds the sockets between Bind() and Start().
   std::vector<std::unique_ptr<Acceptor>> acceptors_;
-  std::unique_ptr<TlsHandshakes> handshakes_;  // Null: nobody speaks TLS here.
+  std::unique_ptr<TlsHandshakes> handshakes_;  // Null if no URL uses TLS.
   std::set<std::shared_ptr<Arrival>> arrivals_;
   RefusalLog refusals_{"peer"};
-  std::unique_ptr<RpcServer> streams_;  // Of Raft messages.
-  std::unique_ptr<RpcServer> calls_;    // All else.
-  bool closed_ = false;                 // The I/O thread's.
-  bool stopped_ = false;                // The caller of Stop()'s.
+  std::unique_ptr<RpcServer> streams_;  // Serves the streams of Raft messages.
+  std::unique_ptr<RpcServer> calls_;    // Serves all other calls.
+  bool closed_ = false;                 // Only the I/O thread uses this.
+  bool stopped_ = false;                // Only the caller of Stop() uses this.
 };
 
 }  // namespace keel::server

@@ -32,7 +32,7 @@ bool SnapshotUpload::Write(const raftpb::SnapshotChunk& chunk) {
   {
     absl::MutexLock lock(&mu_);
     call = call_;
-    writing_ = true;  // Before the write, which may be done before it returns.
+    writing_ = true;  // Set first, because the completion callback may run before Write() returns.
   }
   const ClientCall::Written written = call->Write(Payload(chunk.SerializeAsString()), chunk.last());
   absl::MutexLock lock(&mu_);

@@ -13,14 +13,14 @@
 
 namespace keel::server {
 
-// One call of InstallSnapshot, for a thread that may block. Begin(), Write() and Finish() are that thread's, Cancel()
-// is anybody's.
+// One blocking call of InstallSnapshot. A single thread calls Begin(), Write() and Finish(), and any thread may call
+// Cancel().
 class SnapshotUpload {
  public:
   void Begin(RpcChannel* channel);
-  // Blocks until the peer's connection has taken it. False: the call has ended, and Finish() says why.
+  // Blocks until the connection has taken the chunk. Returns false if the call has ended; Finish() says why.
   bool Write(const raftpb::SnapshotChunk& chunk);
-  // Blocks until the call has ended: with the peer's receipt, or with what went wrong. To be called if it has begun.
+  // Blocks until the call has ended, and returns the peer's receipt. Every call that has begun must be finished.
   absl::StatusOr<raftpb::SnapshotReceipt> Finish();
 
   // Ends the call, or keeps it from beginning.

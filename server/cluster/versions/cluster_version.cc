@@ -16,7 +16,8 @@ namespace {
 constexpr uint32_t kMinorsPerMajor = 1000;
 constexpr VersionedFeature kVersionedFeatures[] = {kUsersAndRoles, kObservers, kNamespaces};
 
-// A member that was added and never started begins with a snapshot, whose format an older version checks by itself.
+// Returns whether the member affects the cluster version. A non-voter that has never started does not: if its binary is
+// too old, it will refuse its first snapshot.
 bool CountsForVersion(const MemberVersion& member) {
   const storage::MemberRecord& record = member.record;
   return member.answer.has_value() || !record.name.empty() || record.votes();

@@ -1,8 +1,7 @@
 #pragma once
 
-// The cluster version: the newest version of Keel that every member runs, or the target of a downgrade. A feature that
-// an older member could not apply is refused until the cluster version has reached it. Pure; docs/upgrades.md is the
-// operator's page.
+// Computes the cluster version: the lowest version that any member runs, or the target of a downgrade. A feature is
+// refused until the cluster version supports it (docs/upgrades.md). Does no I/O.
 
 #include <cstdint>
 #include <optional>
@@ -17,9 +16,9 @@
 namespace keel::server {
 
 // A version is major * 1000 + minor. Releases that differ only in the third number have the same features.
-inline constexpr uint32_t kFirstVersion = 1;  // 0.1, which does not tell its version.
+inline constexpr uint32_t kFirstVersion = 1;  // Encodes 0.1, which is assumed for members that report no version.
 uint32_t OwnVersion();
-// Of "0.1", "0.1.3" or "0.1.3-rc.1+build". nullopt: not a version; 0: numbers beyond any version's.
+// Parses "0.1", "0.1.3" or "0.1.3-rc.1+build". Returns nullopt for other text, and zero if the numbers are too large.
 std::optional<uint32_t> ParseVersion(std::string_view text);
 std::string FormatVersion(uint32_t version);  // "0.1"
 
@@ -31,32 +30,33 @@ inline constexpr VersionedFeature kUsersAndRoles = {.name = "users and roles", .
 inline constexpr VersionedFeature kObservers = {.name = "observers", .since = 2};
 inline constexpr VersionedFeature kNamespaces = {.name = "namespaces", .since = 2};
 
-// What is known of one member's version.
+// The known facts about one member's version.
 struct MemberVersion {
-  // What the member has answered just now.
+  // The member's answer to the latest version query.
   struct Answer {
-    std::string release;  // Empty: version 0.1.
+    std::string release;  // Empty if the member runs version 0.1.
     uint32_t downgrade_target = 0;
   };
 
-  // By the answer, else by the record. 0: not known.
+  // Returns the version in the member's answer, or else the one recorded in the state. Zero if neither is known.
   uint32_t version() const;
 
   storage::MemberRecord record;
   std::optional<Answer> answer;
 };
 
-// A member whose version is not known counts as running the first one.
+// Computes the cluster version. A member whose version is unknown counts as running kFirstVersion.
 uint32_t ClusterVersion(std::span<const MemberVersion> members);
 
-// kFailedPrecondition names the member or the downgrade that holds `feature` back.
+// Checks that `feature` may be used. A kFailedPrecondition error names the member or the downgrade that prevents it.
 absl::Status CheckFeature(std::span<const MemberVersion> members, const VersionedFeature& feature);
-// Whether a downgrade to `target` may be enabled; etcd's errors where etcd has one.
+// Checks that a downgrade to `target` may be enabled. Uses etcd's errors where they exist.
 absl::Status CheckDowngrade(std::span<const MemberVersion> members, uint32_t target);
-// Whether the downgrade may be cancelled: a member that runs version 0.1 would not learn of that.
+// Checks that the downgrade may be cancelled. A member on version 0.1 prevents that, because it would miss the
+// cancellation.
 absl::Status CheckCancel(std::span<const MemberVersion> members);
 
-// Everything but the header.
+// Fills all fields of the response except the header.
 void DescribeUpgrade(std::span<const MemberVersion> members, api::UpgradeStatusResponse* response);
 
 }  // namespace keel::server

@@ -34,7 +34,7 @@ void VersionKeeper::Survey(SurveyDone done) {
 }
 
 absl::Status VersionKeeper::Require(const VersionedFeature& feature) const {
-  // The records of a member that has just started may be older than a change of versions.
+  // Trusts the recorded versions only after this member has caught up. Until then they may be stale.
   if (options_.has_caught_up() && CheckFeature(Recorded(), feature).ok()) return absl::OkStatus();
   return CheckFeature(Ask(), feature);
 }
@@ -92,7 +92,7 @@ void VersionKeeper::RecordMissingVersions() const {
     change.mutable_observed()->set_member_id(member.record.id);
     change.mutable_observed()->set_starts(member.record.directory.starts);
     change.mutable_observed()->set_version(member.version());
-    // The next check repeats a proposal that is lost.
+    // Ignores the result. If the proposal is lost, the next check repeats it.
     proposer_.Submit(VersionCommand(change), clock_.Now() + options_.request_timeout,
                      [](const absl::StatusOr<ApplyResult>& /*result*/) {});
   }

@@ -1,9 +1,9 @@
 #pragma once
 
-// Asks the members which versions they run, and completes the versions in the state.
+// Asks the members which versions they run, and adds the missing versions to the state.
 //
-// A member records its version when it starts, but members of version 0.1 do not store that. So after a rolling upgrade
-// the member that was upgraded last lacks the others' versions. It asks for them and proposes what it hears.
+// Each member publishes its version through Raft at startup, but version 0.1 discards that field. After a rolling
+// upgrade, the last member upgraded therefore lacks the others' versions. It queries them and proposes the results.
 
 #include <cstdint>
 #include <functional>
@@ -28,26 +28,26 @@ class VersionKeeper {
   using Answers = std::vector<std::optional<MemberVersion::Answer>>;
   struct Options {
     uint64_t member_id = 0;
-    // Asks all of them at once, and blocks for a bounded time. One answer each, in order.
+    // Asks the members in parallel and returns one answer for each, in order. It blocks for a bounded time.
     std::function<Answers(const std::vector<storage::MemberRecord>&)> ask;
-    absl::Duration interval = absl::Seconds(5);  // Between attempts while a version is missing.
+    absl::Duration interval = absl::Seconds(5);  // The pause between attempts while a version is missing.
     absl::Duration request_timeout = absl::Seconds(7);
     std::function<bool()> has_caught_up = [] { return true; };
   };
 
-  // Starts the job. The arguments outlive it.
+  // Starts the background job. The pointers must outlive the keeper.
   VersionKeeper(Options options, const Clock* clock, const storage::StateStore* store, Proposer* proposer);
   ~VersionKeeper() { Stop(); }
 
-  // `done` runs in the keeper's job; calls that wait together share one round of questions. kResourceExhausted: too
-  // many wait; kUnavailable: stopped.
+  // Asks all members for their versions, then calls `done` in the keeper's job. Waiting calls share one survey. Fails
+  // with kResourceExhausted if too many calls wait, and with kUnavailable after Stop().
   using SurveyDone = absl::AnyInvocable<void(absl::StatusOr<std::vector<MemberVersion>>)>;
   void Survey(SurveyDone done);
 
-  // As CheckFeature(). Blocks, and asks the members, only when the recorded versions are not enough.
+  // Returns OK if `feature` may be used. If the stored versions do not prove that, blocks to query the members.
   absl::Status Require(const VersionedFeature& feature) const;
 
-  // Idempotent; by one thread.
+  // Idempotent. Only one thread may call it.
   void Stop();
 
  private:
@@ -60,14 +60,14 @@ class VersionKeeper {
   const Clock& clock_;
   const storage::StateStore& store_;
   Proposer& proposer_;
-  absl::Time next_check_ = clock_.Now() + options_.interval;  // The job's.
+  absl::Time next_check_ = clock_.Now() + options_.interval;  // Only the job uses this.
   absl::Mutex mu_;
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
   std::vector<SurveyDone> waiting_ ABSL_GUARDED_BY(mu_);
   Job job_{"versions", [this] { return Step(); }};
 };
 
-// A command that version 0.1 applies as a no-op.
+// Wraps `change` in a command that version 0.1 applies as a no-op.
 command::Command VersionCommand(const command::VersionChange& change);
 
 }  // namespace keel::server

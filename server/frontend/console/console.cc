@@ -32,11 +32,11 @@ namespace {
 // However many pages are open, the members are sampled no more often than this.
 constexpr absl::Duration kOverviewLifetime = absl::Milliseconds(900);
 constexpr absl::Duration kRevisionSampleInterval = absl::Seconds(1);
-constexpr int kQueuedRequestsMax = 64;  // For each worker.
+constexpr int kQueuedRequestsMax = 64;  // The limit applies to each worker.
 constexpr size_t kLockNamesMax = 100;
 constexpr size_t kRevisionsMax = 500;
 
-// Trusted Types without a policy make every assignment of a string to innerHTML and its like an error.
+// Requires Trusted Types but allows no policy, so assigning a string to innerHTML or a similar property is an error.
 constexpr char kContentSecurityPolicy[] =
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
     "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
@@ -55,11 +55,11 @@ HttpResponse JsonResponse(std::string body) {
   return {.headers = {{"Content-Type", "application/json"}, {"Cache-Control", "no-store"}}, .body = std::move(body)};
 }
 
-// What a request asks of the store.
+// Describes the etcd RPC as which a console request is authorized and audited.
 struct ConsoleRead {
   RpcName name = {"etcdserverpb.Maintenance", "Status"};
   RequestTerms terms = {.needs = NeedsOf(etcdserverpb::StatusRequest()), .call_class = CallClass::kLearnersToo};
-  bool shows_keys = false;  // It then waits until the member has caught up after its start.
+  bool shows_keys = false;  // If true, the read waits until the member has caught up after its start.
 };
 
 // A serial queue, and the number of requests in it.
@@ -80,7 +80,7 @@ class ConsoleImpl final : public Console {
       plain(WithSecurityHeaders(std::move(response)));
     };
     if (request.method != "GET" && request.method != "HEAD") return done(MethodNotAllowed());
-    // Relative, as all addresses of the console are, so that a proxy may serve it below a path of its own.
+    // The redirect is relative, like all addresses of the console, so that a proxy may serve it below another path.
     if (!request.path.starts_with(kConsoleRoot)) return done({.status = 302, .headers = {{"Location", "ui/"}}});
     if (!request.path.starts_with(kConsoleApiRoot)) {
       return done(StaticFile(std::string_view(request.path).substr(kConsoleRoot.size()), request));
@@ -113,7 +113,7 @@ class ConsoleImpl final : public Console {
   }
 
  private:
-  // One request that the store has been asked for.
+  // The state of one console request while the store handles it.
   struct Reading {
     RpcHeaders headers;
     ConsoleRead read;
@@ -122,7 +122,7 @@ class ConsoleImpl final : public Console {
     HttpResponse response = {};
   };
 
-  // Runs `answer` on `worker`, if the store allows `read`.
+  // Authorizes the request as the RPC that `read` describes, then runs `answer` on `worker`.
   void Answer(const HttpRequest& request, const ConsoleRead& read, RequestWorker* worker, HttpDone done,
               std::function<HttpResponse(const storage::StateStore&)> answer) {
     const absl::Time now = store_.clock().Now();
@@ -184,7 +184,7 @@ class ConsoleImpl final : public Console {
     return JsonResponse(JsonText(json));
   }
 
-  // Lease ids only: the page asks the gateway for their keys.
+  // Returns the lease ids of the locks whose names contain `text`. The page gets their keys from the gateway.
   static HttpResponse LeasesOfLocks(const storage::StateStore& state, const std::string& text) {
     const LockLeases found = FindLockLeases(state, text, kLockNamesMax);
     nlohmann::json json = {{"leases", nlohmann::json::array()}, {"names", found.names}};
@@ -192,7 +192,7 @@ class ConsoleImpl final : public Console {
     return JsonResponse(JsonText(json));
   }
 
-  // Seconds, not times of day: the browser's clock may differ from the member's.
+  // Returns how many seconds ago each revision was applied. Ages stay right even if the browser's clock is off.
   HttpResponse Ages(const std::vector<std::string>& revisions) {
     if (revisions.size() > kRevisionsMax) {
       return ErrorResponse(absl::InvalidArgumentError(absl::StrCat("ask for at most ", kRevisionsMax, " revisions")));
@@ -223,7 +223,7 @@ class ConsoleImpl final : public Console {
   }
 
   absl::Duration SampleRevision() {
-    // What a member applies after a start or a partition may have happened at any time while it was away.
+    // Skips sampling while the member is partitioned or catching up, because old revisions would be dated too late.
     if (!store_.IsFollowing()) return kRevisionSampleInterval;
     const int64_t revision = (*store_.Read(Caller::Internal(), {}))->current_revision().value();
     absl::MutexLock lock(&times_mu_);
@@ -233,7 +233,7 @@ class ConsoleImpl final : public Console {
 
   Store& store_;
 
-  // The gatherer's.
+  // Only gatherer_ uses these fields.
   const std::unique_ptr<ClusterSampler> sampler_;
   Overview overview_;
   std::string overview_json_;
@@ -242,7 +242,7 @@ class ConsoleImpl final : public Console {
   absl::Mutex times_mu_;
   RevisionTimes times_ ABSL_GUARDED_BY(times_mu_);
 
-  RequestWorker gatherer_;  // Waits for peers.
+  RequestWorker gatherer_;  // Runs the requests that wait for peers.
   RequestWorker searcher_;
   Job revision_sampler_{"console-times", [this] { return SampleRevision(); }};
 };

@@ -1,7 +1,7 @@
 #pragma once
 
-// The console: its files below /ui/, and below /ui/api/ the few answers that the JSON gateway cannot give
-// (docs/console.md).
+// Serves the web console (docs/console.md): static files at /ui/, and at /ui/api/ the queries that the JSON gateway
+// lacks.
 
 #include <memory>
 
@@ -12,15 +12,16 @@ namespace keel::server {
 class ClusterSampler;
 class Store;
 
-// A request to /ui/api/ needs the rights of an RPC that reveals at least as much, and is audited as that RPC.
+// Each /ui/api/ request is authorized and audited as an equivalent etcd RPC. For example, the overview counts as
+// Status.
 //
-// Thread-safe. Answers only what IsConsolePath.
+// Serves the paths for which IsConsolePath() is true. Thread-safe.
 class Console : public HttpHandler {
  public:
-  // `store` outlives it.
+  // `store` must outlive the console.
   static std::unique_ptr<Console> Start(Store* store, std::unique_ptr<ClusterSampler> sampler);
 
-  // After the node has stopped, and before the state is closed. Idempotent, blocks.
+  // Must be called after the node has stopped and before the state is closed. Idempotent; blocks.
   virtual void Stop() = 0;
 };
 

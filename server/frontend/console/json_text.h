@@ -5,7 +5,7 @@
 
 namespace keel::server {
 
-// Names and error texts may hold any bytes; what is not UTF-8 is replaced.
+// Serializes `json`. Replaces invalid UTF-8, because names and error texts may hold any bytes.
 std::string JsonText(const nlohmann::json& json);
 
 }  // namespace keel::server

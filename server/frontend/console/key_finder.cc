@@ -11,7 +11,7 @@
 namespace keel::server {
 namespace {
 
-// Finds one text in many, whatever the case of ASCII letters.
+// Searches many strings for one text, ignoring the case of ASCII letters.
 class TextMatcher {
  public:
   explicit TextMatcher(std::string_view text) : text_(absl::AsciiStrToLower(ToAbsl(text))) {}
@@ -55,7 +55,7 @@ std::optional<std::string_view> LockNameOf(std::string_view key, int64_t lease) 
   if (slash == std::string_view::npos || lease == 0) return std::nullopt;
   const std::string_view folder = key.substr(0, slash);
   const std::string_view last = key.substr(slash + 1);
-  // The library numbers further places of one session: "LEASE-2".
+  // Accepts the lease id, alone or with a suffix such as "-2". A session that queues more than once adds the suffix.
   const std::string own = OwnershipKey("", lease);
   if (last == own || last.starts_with(own + "-")) return folder;
   if (last.empty() || last.find_first_not_of("0123456789") != std::string_view::npos) return std::nullopt;

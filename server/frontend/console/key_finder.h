@@ -1,6 +1,6 @@
 #pragma once
 
-// Searches that would take a browser too many requests. They check no rights.
+// Searches that run on the member, because a browser would need too many requests for them. They check no rights.
 
 #include <cstddef>
 #include <cstdint>
@@ -15,13 +15,13 @@
 namespace keel::server {
 
 struct KeySearch {
-  std::string key;  // With `range_end` as in a RangeRequest.
+  std::string key;  // `key` and `range_end` mean the same as in a RangeRequest.
   std::string range_end;
-  std::string text;  // What a key must contain; ASCII letters match in either case.
+  std::string text;  // A key must contain this text. The case of ASCII letters is ignored.
   size_t skip = 0;   // Bytes at the start of each key that are not searched.
   size_t matches_max = 100;
   size_t matches_bytes_max = 1u << 20;
-  int64_t keys_max = 100'000;  // To look at.
+  int64_t keys_max = 100'000;  // The most keys to examine.
 };
 
 struct KeyMatches {
@@ -32,22 +32,23 @@ struct KeyMatches {
 
   std::vector<Match> matches;
   int64_t examined = 0;
-  std::optional<std::string> next;  // The first key that was not examined; nullopt: the range has ended.
+  std::optional<std::string> next;  // The key at which to resume, or nullopt if the whole range was searched.
 };
 
-// Reads the index only, no value.
+// Finds the keys that match `search`. Reads only the index, not the values.
 absl::StatusOr<KeyMatches> SearchKeys(const storage::KeyspaceReader& keys, const KeySearch& search);
 
-// The name of the lock, election, read-write lock or semaphore in which `key`, attached to `lease`, is a place;
-// nullopt: none of their recipes makes such a key. A part of `key`.
+// Returns the name of the lock, election, read-write lock or semaphore that `key` belongs to, as a view into `key`.
+// Returns nullopt if `key` and `lease` match none of their key formats.
 std::optional<std::string_view> LockNameOf(std::string_view key, int64_t lease);
 
 struct LockLeases {
-  std::vector<int64_t> leases;  // Their keys include a place in each of the first `names_max` locks by name.
-  size_t names = 0;             // Of all locks that were found.
+  // Holds one lease for each of the first `names_max` locks in name order, without duplicates.
+  std::vector<int64_t> leases;
+  size_t names = 0;  // The total number of matching locks, which may exceed `names_max`.
 };
 
-// Of the locks whose names contain `text`.
+// Finds the leases of the locks whose names contain `text`.
 LockLeases FindLockLeases(const storage::StateStore& store, std::string_view text, size_t names_max);
 
 }  // namespace keel::server

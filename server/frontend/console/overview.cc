@@ -12,10 +12,10 @@
 namespace keel::server {
 namespace {
 
-// Over a longer time an average is no longer the present rate.
+// No rates are computed from samples further apart than this, because the average would not be current.
 constexpr absl::Duration kRateIntervalMax = absl::Seconds(30);
 
-// Without the samples of some members the checks would count them as failed, and give advice about a lost quorum.
+// Runs the `keelctl doctor` checks, unless a member is too old to report its metrics and would appear to be down.
 std::vector<Finding> FindingsOf(const ClusterFacts& facts) {
   std::vector<std::string> older;
   for (const MemberFacts& member : facts.members) {
@@ -36,7 +36,7 @@ const char* RoleOf(const storage::MemberRecord& record, const MemberFacts& facts
   return facts.status->is_leader() ? "leader" : "follower";
 }
 
-// 64-bit integers are text, as in the gateway's JSON.
+// Describes one member. 64-bit integers become strings, as in the gateway's JSON.
 nlohmann::json MemberJson(const storage::MemberRecord& record, const MemberFacts& facts, const MemberRates& rates) {
   nlohmann::json json = {{"id", absl::StrCat(absl::Hex(record.id))},
                          {"name", facts.name},

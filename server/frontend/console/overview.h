@@ -10,15 +10,15 @@
 
 namespace keel::server {
 
-// Turns one gathering of facts after the other into the JSON of /ui/api/overview. Pure; thread-compatible.
+// Turns successive samples of the members' metrics into the JSON of /ui/api/overview. Does no I/O. Thread-compatible.
 class Overview {
  public:
-  // `facts.members` are in the order of `members`; `taken` is of a monotonic clock. Rates cover the time since the call
-  // before, and are left out when that is long ago.
+  // `facts.members` are in the order of `members`, and `taken` is monotonic time. Rates cover the time since the
+  // previous call, and are left out if that was long ago.
   std::string Render(const std::vector<storage::MemberRecord>& members, const ClusterFacts& facts, absl::Time taken);
 
  private:
-  std::vector<MemberSample> before_;  // Each `endpoint` is a member id.
+  std::vector<MemberSample> before_;  // The previous samples. Their `endpoint` field is reused for the member id.
 };
 
 }  // namespace keel::server

@@ -20,9 +20,9 @@ std::optional<RevisionTimes::Interval> RevisionTimes::Find(int64_t revision) con
   return found->applied;
 }
 
-// Neighbours are merged while their interval stays a small share of its age, so that the relative error is about the
-// same at every age. The share doubles until a quarter of the table is free. The first entry has no beginning, and
-// stays.
+// Frees a quarter of the table by merging adjacent entries. A merged interval may span only a fraction (`share`) of its
+// age, so recent entries stay precise. The fraction doubles with each pass. The first entry has no start time and is
+// never merged.
 void RevisionTimes::MergeOldEntries() {
   for (double share = 1.0 / 4096; entries_.size() > entries_max_ / 4 * 3; share *= 2) {
     size_t kept = 1;

@@ -35,7 +35,7 @@ HttpResponse StaticFile(std::string_view name, const HttpRequest& request) {
   for (const EmbeddedFile& file : kEmbeddedFiles) {
     if (file.name != name) continue;
     const std::string tag = absl::StrCat("\"", ToAbsl(file.digest), "\"");
-    // Browsers ask every time, so that an upgraded member never runs with scripts of the version before.
+    // Browsers revalidate every time, so that they never use old scripts with an upgraded member.
     HttpResponse response{.headers = {{"ETag", tag}, {"Cache-Control", "no-cache"}}};
     if (absl::StrContains(HeaderOf(request, "If-None-Match"), tag)) {
       response.status = 304;

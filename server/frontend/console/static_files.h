@@ -8,7 +8,7 @@
 
 namespace keel::server {
 
-// Answers a GET of `name` ("app.js"; empty: the page itself) with the file, 304 or 404.
+// Serves the embedded file `name`, such as "app.js", with status 200, 304 or 404. An empty name means the index page.
 HttpResponse StaticFile(std::string_view name, const HttpRequest& request);
 
 }  // namespace keel::server

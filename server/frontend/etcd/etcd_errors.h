@@ -6,9 +6,9 @@
 
 namespace keel::server {
 
-// Gives an error of base/errors.h the text by which etcd's clients know it. Any other status is returned as it is.
+// Rewrites an error of base/errors.h with the text that etcd's clients expect. Returns any other status unchanged.
 absl::Status InEtcdWords(const absl::Status& status);
-// Does the same for the bare text of such an error.
+// Like InEtcdWords(), but takes and returns only the error's text.
 std::string EtcdTextOf(std::string_view text);
 
 }  // namespace keel::server

@@ -10,16 +10,16 @@
 
 namespace keel::server {
 
-// Serves etcd's protocol: `methods` are for an RpcServer and the JSON gateway. Thread-safe.
+// Implements the etcd API. The gRPC server and the JSON gateway both dispatch to `methods`. Thread-safe.
 struct EtcdFrontend {
-  // The pointers outlive it.
+  // The pointers must outlive this object.
   EtcdFrontend(Store* data, Locks* recipes, Metrics* counters, const TraceOptions& trace,
                const std::string& member_name)
       : store(*data), locks(*recipes), metrics(*counters), observer(trace, member_name, counters) {
     for (const EtcdMethod& row : EtcdMethods()) methods.Add(row.name.service, row.name.method, row.serve(this, &row));
   }
 
-  // Hands a request to the recipe that knows it, or else to the store.
+  // Passes lock and election requests to Locks, and all other requests to the store.
   template <typename Request, typename Response>
   void Execute(const Caller& caller, const Request& request, Response* response, Done done) {
     if constexpr (requires { locks.Execute(caller, request, response, Done()); }) {
@@ -29,7 +29,7 @@ struct EtcdFrontend {
     }
   }
 
-  // Call it when the connections have ended.
+  // Must be called after the connections have ended.
   void Stop() {
     senders.Stop();
     observer.Stop();
@@ -39,7 +39,8 @@ struct EtcdFrontend {
   Locks& locks;
   Metrics& metrics;
   RequestObserver observer;
-  RunQueue senders{"watch-send"};  // Serial, so that a batch of streams that the hub calls costs one wake-up.
+  // A serial queue, so that the watch hub can notify many streams with one thread wake-up.
+  RunQueue senders{"watch-send"};
   RpcMethods methods;
 };
 

@@ -10,13 +10,13 @@ namespace keel::server {
 
 struct EtcdFrontend;
 
-// One method of etcd's protocol, or of Keel's additions to it. Its gRPC path, its JSON routes and its metrics follow
-// from this row, and its access rules from the type of its request.
+// Describes one RPC of the etcd API or of Keel's extensions. It defines the gRPC path, JSON routes and metrics. The
+// request's type determines the access rules.
 struct EtcdMethod {
   enum class Shape {
-    kUnary,    // It ends within the server's request timeout.
-    kPatient,  // It is unary, and may last as long as its caller waits.
-    kWaiting,  // It is patient, and waits by design, so its duration says nothing about the member.
+    kUnary,    // Unary, limited by the server's request timeout.
+    kPatient,  // Unary, limited only by the caller's deadline.
+    kWaiting,  // Like kPatient, but expected to block, so a long call does not mean a slow member.
     kServerStream,
     kBidiStream,
   };

@@ -20,7 +20,7 @@ bool CountUntilSent(ReplyBudget* answers, Payload* answer) {
 }
 
 // Tells the store that the client of a unary call has left.
-struct Patience final : CallHandler {
+struct CancelOnClose final : CallHandler {
   void OnClosed() override { cancellation.Cancel(); }
 
   Cancellation cancellation;
@@ -59,9 +59,9 @@ void ExchangeBase::Run(std::unique_ptr<ExchangeBase> exchange, std::string* byte
   caller.timeline = &self.timeline_;
   caller.waits = self.shared_.method->shape != EtcdMethod::Shape::kUnary;
   if (caller.waits) {
-    const auto patience = std::make_shared<Patience>();
-    caller.cancellation = {patience, &patience->cancellation};
-    self.call_->Listen(patience);
+    const auto on_close = std::make_shared<CancelOnClose>();
+    caller.cancellation = {on_close, &on_close->cancellation};
+    self.call_->Listen(on_close);
   }
   self.record_.Received(bytes->size());
   if (const absl::Status status = self.Parse(bytes); !status.ok()) return self.Fail(status);

@@ -12,15 +12,15 @@
 namespace keel::server {
 namespace {
 
-// The members get an election timeout to answer, within these bounds. The lower one exceeds a read that `doctor` calls
-// slow, and the upper one is below the timeout of the page's request.
+// Members get one election timeout to answer, clamped to these bounds. The minimum is above `doctor`'s threshold for a
+// slow read, and the maximum is below the console's request timeout.
 constexpr absl::Duration kGatherTimeoutMin = absl::Milliseconds(1500);
 constexpr absl::Duration kGatherTimeoutMax = absl::Seconds(10);
 constexpr size_t kSampleBytesMax = 4u << 20;
 
 struct TimedSample {
   absl::StatusOr<console::SampleResponse> sample = absl::NotFoundError("the member has no usable peer URL");
-  absl::Time answered;  // By the wall clock.
+  absl::Time answered;  // A wall-clock time.
 };
 
 StatusResponse StatusFromWire(const etcdserverpb::StatusResponse& wire) {
@@ -94,7 +94,7 @@ ClusterFacts ClusterSampler::Gather(const std::vector<storage::MemberRecord>& me
           pending.DecrementCount();
         });
   }
-  // While the others take theirs, so that the log positions can be compared.
+  // This member takes its sample while the others take theirs, so that the log positions can be compared.
   if (own != nullptr) *own = {.sample = SampleOf(member_), .answered = absl::Now()};
   pending.Wait();
 

@@ -13,15 +13,15 @@
 
 namespace keel::server {
 
-// Gathers what `doctor` judges, from inside the cluster: every member's sample over the peer ports, and one
-// linearizable read. Gather() is for one thread; Stop() for any.
+// Collects the input of the `keelctl doctor` checks on a member. It fetches all members' status and metrics over the
+// peer ports, and tries one linearizable read. One thread calls Gather(), and any may call Stop().
 class ClusterSampler {
  public:
-  // `member` outlives it. `tls` is for peer URLs that ask for TLS.
+  // `member` must outlive the sampler. `tls` is used for peer URLs that ask for TLS.
   ClusterSampler(const Member* member, std::shared_ptr<TlsSource> tls) : member_(*member), tls_(std::move(tls)) {}
 
-  // Asks all of `members` at once, and blocks for at most 1.5 s. The facts are in the order of `members`; the status of
-  // a member whose version gives no samples is kUnimplemented.
+  // Asks all `members` in parallel, and blocks for at most an election timeout, clamped to between 1.5 and 10 s. The
+  // facts are in the order of `members`. A member too old to send samples gets the status kUnimplemented.
   ClusterFacts Gather(const std::vector<storage::MemberRecord>& members);
 
   // Ends the calls that are under way; later ones fail at once.
@@ -33,7 +33,7 @@ class ClusterSampler {
     std::unique_ptr<RpcChannel> channel;
   };
 
-  // Null: the member has no usable peer URL.
+  // Returns null if the member has no usable peer URL.
   RpcChannel* ChannelTo(const storage::MemberRecord& peer);
 
   const Member& member_;

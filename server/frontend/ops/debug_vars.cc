@@ -25,7 +25,7 @@ Json CommandLine() {
   for (size_t at = 0; at < text.size();) {
     const size_t end = std::min(text.find('\0', at), text.size());
     std::string word = text.substr(at, end - at);
-    // This page needs no login, and a command may hold credentials.
+    // Hides the values of flags that may hold credentials, because this page needs no login.
     const std::string flag = word.substr(0, word.find('='));
     const bool is_secret = flag.starts_with('-') && (flag.ends_with("-command") || flag.ends_with("-password") ||
                                                      flag.ends_with("discovery-proxy"));
@@ -45,7 +45,8 @@ uint64_t DescriptorLimit() {
   return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : 0;
 }
 
-// The names are those of Go's runtime. What is shared is the program's own code, above all.
+// Reports memory use under the field names of Go's runtime. The heap figures exclude shared pages, which are mostly the
+// program's own code.
 Json Memory() {
   std::ifstream statm("/proc/self/statm");
   uint64_t all = 0;
@@ -113,7 +114,7 @@ std::string DebugVars(const Member& member) {
                      {"file_descriptor_limit", DescriptorLimit()},
                      {"memstats", Memory()},
                      {"raft.status", Raft(member.node->status())}};
-  // Words of the command line need not be UTF-8.
+  // Replaces invalid UTF-8, which the command line may contain.
   return vars.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 

@@ -6,8 +6,8 @@
 
 namespace keel::server {
 
-// The answer of /debug/vars: this process and its place in Raft, as JSON, under the names that monitoring for stores of
-// this kind reads (docs/compatibility.md, "HTTP endpoints").
+// Returns the JSON of /debug/vars, which describes this process and its Raft state under etcd's names
+// (docs/compatibility.md, "HTTP endpoints").
 std::string DebugVars(const Member& member);
 
 }  // namespace keel::server

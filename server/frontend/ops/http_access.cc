@@ -14,7 +14,7 @@ std::string HostNameOf(absl::string_view host) {
   return absl::AsciiStrToLower(absl::StripSuffix(host, "."));
 }
 
-// Browsers write an origin in lower case and without the default port.
+// Normalizes an origin as browsers do: lower case, without the default port.
 std::string NormalOrigin(absl::string_view origin) {
   const std::string lower = absl::AsciiStrToLower(origin);
   return std::string(absl::StripSuffix(lower, lower.starts_with("https://") ? ":443" : ":80"));
@@ -32,8 +32,9 @@ bool HasLocalHost(const HttpRequest& request) {
          (request.origin != nullptr && request.origin->address == "@");
 }
 
-// Behind a proxy the page may have TLS although this request has none, or another name. A page cannot set
-// Sec-Fetch-Site.
+// Returns true if the request comes from a page that this member served. A proxy may terminate TLS, so an https origin
+// is accepted on a plain connection. A proxy may also change the host name, so "Sec-Fetch-Site: same-origin" is
+// accepted too. A page cannot forge that header.
 bool IsSameOrigin(const HttpRequest& request) {
   const std::string origin = NormalOrigin(HeaderOf(request, "Origin"));
   const std::string host = HeaderOf(request, "Host");
@@ -57,7 +58,8 @@ std::optional<HttpResponse> HttpAccess::Refusal(const HttpRequest& request) cons
 
 std::string HttpAccess::AllowedOrigin(const HttpRequest& request) const {
   const std::string origin = HeaderOf(request, "Origin");
-  // A request without an origin is no foreign page's script, and gets the headers that etcd sends by default.
+  // Like etcd, answers "*" by default if there is no Origin header. That is safe, because cross-origin scripts send
+  // one.
   if (Lists(origins, "*", NormalOrigin) || (origins.empty() && origin.empty())) return "*";
   return Lists(origins, origin, NormalOrigin) ? origin : "";
 }

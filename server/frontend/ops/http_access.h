@@ -7,19 +7,19 @@
 
 namespace keel::server {
 
-// Which web pages may use the client port. "*" in a list admits everybody.
+// Holds the client port's allowlists for the Origin and Host headers. "*" in a list allows any value.
 struct HttpAccess {
-  // Returns the answer for a request that is not admitted.
+  // Returns the error response if the request is refused, or nullopt if it is admitted.
   std::optional<HttpResponse> Refusal(const HttpRequest& request) const;
-  // Returns the value of Access-Control-Allow-Origin for an admitted request, or an empty text for none.
+  // Returns the Access-Control-Allow-Origin value for an allowed request, or an empty string to omit the header.
   std::string AllowedOrigin(const HttpRequest& request) const;
 
-  // Pages of these origins, such as "https://host:port", are admitted beside the member's own.
+  // The allowed CORS origins, such as "https://host:port". Same-origin requests need not be listed.
   std::vector<std::string> origins = {};
-  // Requests without TLS must have one of these names in their Host header, if there are any. This stops a page that
+  // If this list is not empty, a request without TLS must have a listed name in its Host header. This stops a page that
   // makes its own name resolve to the member (DNS rebinding).
   std::vector<std::string> hosts = {};
-  // IP addresses, localhost and Unix sockets are admitted too, because no stranger's DNS server can stand behind them.
+  // Also admits IP addresses, localhost and Unix sockets as hosts, because DNS rebinding cannot use them.
   bool admits_local_hosts = false;
 };
 

@@ -10,22 +10,22 @@
 
 namespace keel::server {
 
-// What `member` says of itself now. Takes about as long as a scrape of /metrics.
+// Returns the member's current status and metrics. This takes about as long as a scrape of /metrics.
 console::SampleResponse SampleOf(const Member& member);
 
-// Gives peers this member's sample, also when its own console is switched off. Thread-safe.
+// Serves this member's status and metrics to its peers, even if its own web console is disabled. Thread-safe.
 class SampleService {
  public:
-  // Outlives the methods.
+  // The service must outlive `methods`.
   void AddTo(RpcMethods* methods);
-  // Until then callers get kUnavailable. `member` is complete, and usable until Stop().
+  // Callers get kUnavailable until this is called. `member` must be fully built, and stay usable until Stop().
   void Serve(const Member* member) { member_.store(member, std::memory_order_release); }
-  // Blocks.
+  // Blocks until the worker has stopped.
   void Stop() { worker_.Stop(); }
 
  private:
   std::atomic<const Member*> member_ = nullptr;
-  RunQueue worker_{"samples"};  // The threads of the peer port carry heartbeats.
+  RunQueue worker_{"samples"};  // Keeps the slow sampling off the peer port's threads.
 };
 
 }  // namespace keel::server

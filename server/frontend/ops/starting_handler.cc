@@ -28,7 +28,7 @@ void StartingHandler::Open(HttpHandler* handler, TakeHttp2 take_http2) {
 }
 
 void StartingHandler::WhenOpen(absl::AnyInvocable<void(bool)> work) {
-  constexpr size_t kWaitingMax = 4096;  // The kernel's backlog is as long.
+  constexpr size_t kWaitingMax = 4096;  // Matches the kernel's listen backlog.
   absl::MutexLock lock(&mu_);
   if (handler_ != nullptr || waiting_.size() >= kWaitingMax) return work(handler_ != nullptr);
   waiting_.push_back(std::move(work));

@@ -14,29 +14,31 @@ namespace keel::server {
 
 struct DamageNote {
   enum class Kind : uint8_t {
-    kAbstaining,    // The member waits for a leader to repair it. The log says so too; the note has the reason.
+    kAbstaining,    // The member must not vote until a leader repairs it. The note only records why.
     kReplaceState,  // The next start sets the state aside.
-    kHalted,        // The state of the only voter is damaged. It starts only with the override.
-    kForgotten,     // A peer has shown that the directory is older than what the member has promised.
+    kHalted,        // The only voter's state is damaged. It starts only with --accept-data-loss.
+    kForgotten,     // A peer has shown that the directory is an outdated copy.
   };
   Kind kind = Kind::kAbstaining;
-  uint64_t start = 0;  // The member's count of starts when it found the damage.
+  uint64_t start = 0;  // How many times the member had started when it found the damage.
   std::string what;
 
-  // The value of --accept-data-loss for this incident. A flag that is left in a unit file accepts no later loss.
+  // Returns the value that --accept-data-loss needs for this incident. Each incident has its own value, so a flag left
+  // in the configuration cannot accept a later loss.
   std::string Token() const;
   // Tells an operator how to use Token().
   std::string OverrideAdvice() const;
 };
 
-// Returns nullopt when there is no note. An unreadable one counts as none, since the damage will be met again.
+// Returns nullopt if the note is missing or unreadable. The member will detect the damage again.
 absl::StatusOr<std::optional<DamageNote>> ReadDamageNote(const std::string& data_dir);
 absl::Status WriteDamageNote(storage::DataDir& dir, const DamageNote& note);
-// Keeps the member out at its later starts too, when the peer that knows may be away. Logs a failure.
+// Records that the data directory is an outdated copy, so that later starts fail even if the peer that detected this is
+// down. A write error is only logged.
 void NoteForgotten(storage::DataDir& dir, std::string what);
 absl::Status RemoveDamageNote(const std::string& data_dir);
 
-// The bytes of all damaged files that have been set aside in the data directory.
+// Returns the bytes of all damaged files that have been set aside in the data directory.
 uint64_t SetAsideBytes(const std::string& data_dir);
 
 }  // namespace keel::server

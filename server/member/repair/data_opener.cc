@@ -59,7 +59,8 @@ absl::Status DataOpener::FollowNote(const DamageNote& note) {
   return config_.force_new_cluster ? absl::OkStatus() : absl::FailedPreconditionError(note.what);
 }
 
-// The log will not continue the empty state, and that makes the member abstain.
+// Moves the damaged state aside. The member must not vote until repaired, because its log does not match the new, empty
+// state.
 absl::Status DataOpener::ReplaceState(const std::string& what) {
   KEEL_RETURN_IF_ERROR(storage::SetStateAside(dir_.state_dir()));
   return Abstain(what);
@@ -74,7 +75,7 @@ absl::StatusOr<std::unique_ptr<storage::RaftLog>> DataOpener::OpenLog(const stor
   KEEL_ASSIGN_OR_RETURN(std::unique_ptr<storage::RaftLog> log, storage::RaftLog::Open(options));
 
   raft::HardState hard_state = log->recovered().hard_state;
-  // An observer's log keeps the mark beyond its repair, in case the observer is promoted.
+  // An observer never votes, so its log keeps `abstains` after a repair in case it is promoted. That is not damage.
   const bool observes = store.membership().IsObserver(dir_.identity()->member_id) && !config_.force_new_cluster;
   if (hard_state.abstains && (damage_.doubt || !observes)) {
     if (!damage_.doubt) KEEL_RETURN_IF_ERROR(Abstain("the repair of earlier damage has not been completed"));
@@ -99,7 +100,8 @@ absl::Status DataOpener::OnLogDamage(const storage::LogDamage& damage, const sto
     damage_.is_repaired = true;
     return absl::OkStatus();
   }
-  if (damage_.is_accepted) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir_.path()));  // The flag names one loss at a time.
+  // Discards an earlier acceptance, because --accept-data-loss covers one loss and this is another.
+  if (damage_.is_accepted) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir_.path()));
   damage_.is_accepted = false;
   if (IsAlone(&store)) {
     if (!store.bootstrapped()) return absl::DataLossError(absl::StrCat(damage.what, ". ", kAloneAdvice));
@@ -132,7 +134,8 @@ DamageNote DataOpener::NoteOf(std::string what) const {
   return {.start = dir_.identity()->starts, .what = std::move(what)};
 }
 
-// The state alone does not tell: members may have joined since its last flush.
+// Returns true if the member has no peers. Also checks the PEERS file, because members may have joined since the
+// state's last flush.
 bool DataOpener::IsAlone(const storage::StateStore* store) const {
   if (config_.force_new_cluster) return true;
   const size_t members =

@@ -1,8 +1,8 @@
 #pragma once
 
 // Opens a member's state and log at a start, and decides what becomes of damage (docs/damage.md). A member with peers
-// sets the damaged part aside and abstains. A member without peers, or without its vote, changes nothing and refuses to
-// start, unless the operator has accepted the loss.
+// sets the damaged part aside and abstains. A member that has no peers, or has lost the record of its vote, changes
+// nothing and refuses to start, unless the operator has accepted the loss.
 
 #include <memory>
 #include <optional>
@@ -17,20 +17,20 @@
 
 namespace keel::server {
 
-// The damage that a start has dealt with.
+// Describes the damage found at startup and how it was handled.
 struct StartDamage {
-  std::optional<DamageNote> doubt;  // The reason why the member abstains.
-  bool is_repaired = false;         // The start has repaired something from the member's own files.
-  bool is_accepted = false;         // --accept-data-loss has named it.
+  std::optional<DamageNote> doubt;  // If set, the member must not vote until this damage is repaired.
+  bool is_repaired = false;         // Damage was repaired at startup without help from a peer.
+  bool is_accepted = false;         // The operator has accepted the damage with --accept-data-loss.
 };
 
 class DataOpener {
  public:
-  // All outlive the opener; `observer` may be null. REQUIRES: `dir` has an identity.
+  // The arguments must outlive the opener; `observer` may be null. REQUIRES: `dir` has an identity.
   DataOpener(const Config* config, storage::DataDir* dir, storage::RaftLogObserver* observer)
       : config_(*config), dir_(*dir), observer_(observer) {}
 
-  // Call them in this order. Their errors say what to do.
+  // Call OpenState() before OpenLog(). Their errors tell the operator what to do.
   absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenState();
   absl::StatusOr<std::unique_ptr<storage::RaftLog>> OpenLog(const storage::StateStore& store);
 
@@ -44,7 +44,7 @@ class DataOpener {
   absl::Status Abstain(const std::string& what);
   // Returns an error unless the operator has accepted this loss.
   absl::Status RequireOverride(const DamageNote& note, const std::string& advice);
-  // `store` is null when the state cannot be read.
+  // Returns true if the member has no peers to repair it. `store` is null if the state cannot be read.
   bool IsAlone(const storage::StateStore* store) const;
 
   const Config& config_;
@@ -54,7 +54,7 @@ class DataOpener {
   std::string found_;  // The damage that this start has found so far.
 };
 
-// These open the parts of a data directory as they are. Damage is an error.
+// These serve to open the log and the state without any repair, so damage causes an error.
 storage::RaftLogOptions LogOptionsOf(const Config& config, storage::DataDir& dir, storage::RaftLogObserver* observer);
 absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenStore(storage::DataDir& dir);
 

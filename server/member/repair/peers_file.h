@@ -1,7 +1,7 @@
 #pragma once
 
-// The file PEERS in a data directory: the last start of each peer that this member has seen. With it, a member that has
-// been restarted itself still recognises a peer that returns on an older copy of its directory.
+// The PEERS file in the data directory records the latest known start of each peer. It lets a member detect, even after
+// its own restart, that a peer has been rolled back to an older copy of its data.
 
 #include <string>
 #include <vector>
@@ -11,7 +11,7 @@
 
 namespace keel::server {
 
-// A missing or damaged file names no peer.
+// Returns an empty list if the file is missing or damaged.
 std::vector<PeerStart> ReadPeersFile(const std::string& data_dir);
 absl::Status WritePeersFile(const std::string& data_dir, const std::vector<PeerStart>& peers);
 

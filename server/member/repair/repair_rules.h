@@ -1,6 +1,6 @@
 #pragma once
 
-// What a running member does once it has found damage in its own data. Pure.
+// Decides what a running member does once it has found damage in its own data. Pure.
 
 #include <cstdint>
 
@@ -11,10 +11,10 @@
 namespace keel::server {
 
 enum class RepairStep : uint8_t {
-  kWait,      // The member stays in the quorum, and is not ready.
-  kHandOver,  // It leads, and another member must.
-  kRestart,   // The next start sets the damaged part aside.
-  kHalt,      // It is the only voter, so no leader will ever repair it.
+  kWait,      // Stay in the quorum for now, but report not ready.
+  kHandOver,  // Transfer leadership to another member.
+  kRestart,   // Restart, which sets the damaged part aside.
+  kHalt,      // Stop, because the only voter has no peer to repair it.
 };
 
 // `has_failed` says that the damage has already stopped the member's log or apply.
@@ -24,11 +24,12 @@ inline RepairStep NextRepairStep(const raft::CoreStatus& status, bool has_failed
   if (raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id == status.id; })) return RepairStep::kHalt;
   if (has_failed || status.abstains || !members.IsVoter(status.id)) return RepairStep::kRestart;
   if (status.role == raft::Role::kLeader) return RepairStep::kHandOver;
-  // Without a leader, this member's data may be the best that is left.
+  // Waits while there is no leader, because this member's data may be the best copy left.
   if (status.leader == raft::kNobody) return RepairStep::kWait;
   // One member is repaired at a time, so that enough others can vote if the leader fails.
   if (status.leader_repairs_another) return RepairStep::kWait;
-  // The repair should cost the cluster no quorum. Between two voters it always does.
+  // Restarts only when the other connected voters form a quorum, or when no quorum is possible without this member, as
+  // in a cluster of two.
   const bool can_be_spared = raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id != status.id; });
   const bool is_spared =
       raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id != status.id && is_connected(id); });

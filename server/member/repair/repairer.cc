@@ -17,10 +17,11 @@ namespace keel::server {
 namespace {
 
 constexpr absl::Duration kRepairPoll = absl::Milliseconds(100);
-// A member that abstains complains after so many election timeouts without a leader, and then at this interval.
+// A member that awaits repair logs that it has no leader after this many election timeouts, and then once every
+// kComplaintInterval.
 constexpr int kTimeoutsUntilComplaint = 3;
 constexpr absl::Duration kComplaintInterval = absl::Seconds(30);
-// An attempt to hand over may hold writes up for an election timeout, so attempts are so many timeouts apart.
+// The election timeouts between attempts to transfer leadership. Each attempt may block writes for one timeout.
 constexpr int kTimeoutsBetweenAttempts = 2;
 
 }  // namespace
@@ -73,7 +74,7 @@ void Repairer::OnFailure(const absl::Status& why) {
   if (why == raft::DivergedError()) data_.store->NoteIfDamage(absl::DataLossError(why.message())).IgnoreError();
   if (!Damage().ok()) return has_failed_.store(true);
   if (!absl::IsDataLoss(why)) return options_.end(why);
-  // The checksums hold, so every member may have the same bad data, and none sets its copy aside.
+  // The data is bad although its checksums are valid. Every peer may have the same data, so no repair is tried.
   options_.end(absl::DataLossError(absl::StrCat(why.message(), ". ", storage::kLostMemberAdvice)));
 }
 
@@ -88,7 +89,7 @@ absl::Status Repairer::Damage() const {
   return damage;
 }
 
-// Anybody may ask for a member's health, so the answer names no files.
+// The errors name no files, because anybody may ask for a member's health.
 absl::Status Repairer::Health() const {
   if (awaits_repair_)
     return absl::DataLossError("the member has lost data and abstains until a leader has repaired it; see its log");
@@ -115,7 +116,7 @@ void Repairer::WatchAbstention(const raft::CoreStatus& status) {
   const DamageNote& doubt = *data_.damage.doubt;
   const absl::Time now = member_->clock->Now();
   if (!status.abstains && member_->HasCaughtUp()) {
-    RemoveDamageNote(data_.data_dir->path()).IgnoreError();  // The next start removes it too.
+    RemoveDamageNote(data_.data_dir->path()).IgnoreError();  // If this fails, the next start removes the note.
     KEEL_LOG_WARN("this member has been repaired from its peers; check its disk, then remove the files named damaged-*",
                   {{"damage", doubt.what}, {"set-aside-bytes", SetAsideBytes(data_.data_dir->path())}});
     repaired_at_ = absl::ToUnixSeconds(absl::Now());
@@ -130,7 +131,8 @@ void Repairer::WatchAbstention(const raft::CoreStatus& status) {
   }
 }
 
-// The leader raises the alarm for a member whose state differs from the majority's (integrity_checker.h).
+// Handles the CORRUPT alarm that the leader raises if this member's state differs from the majority's
+// (integrity_checker.h). Marks the state as damaged, or disarms the alarm if the state has been replaced.
 void Repairer::WatchOwnAlarm() {
   if (data_.store->AlarmRaisedBy(member_->member_id, etcdserverpb::CORRUPT) != storage::RaisedBy::kMember) {
     has_new_state_ = false;
@@ -160,7 +162,7 @@ void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
   const bool has_failed = has_failed_;
   const RepairStep step = NextRepairStep(status.core, has_failed, is_connected);
   const absl::Time now = member_->clock->Now();
-  // The pause after a hand-over also lets the new leader learn which of its followers abstain.
+  // Waiting after a leadership transfer also lets the new leader learn which followers are being repaired.
   if (step == RepairStep::kWait || (now < next_attempt_ && !has_failed)) return;
   if (step == RepairStep::kHandOver) {
     const raft::MemberId successor = ChooseSuccessor(status, is_connected);
@@ -168,10 +170,11 @@ void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
     next_attempt_ = now + kTimeoutsBetweenAttempts * options_.election_timeout;
     return member_->node->TransferLeadership(successor, next_attempt_, [](const absl::Status&) {});
   }
-  // The operator who has accepted the damage gets to read whatever is still sound.
+  // Keeps running if the operator has accepted the damage, so that the intact data can be read.
   if (step == RepairStep::kHalt && data_.damage.is_accepted && !has_failed) return;
   has_ended_ = true;
-  // A start reads the whole log, but not the whole state.
+  // Leaves a note if the state is damaged, because the next start does not read the whole state and could miss the
+  // damage. Log damage needs no note, since a start reads the whole log.
   const absl::Status state_damage = data_.store->damage();
   const DamageNote note{.kind = step == RepairStep::kHalt ? DamageNote::Kind::kHalted : DamageNote::Kind::kReplaceState,
                         .start = data_.identity.starts,

@@ -23,7 +23,7 @@ class Repairer {
  public:
   struct Options {
     absl::Duration election_timeout;
-    // Ends the member, with an error or with RestartRequest().
+    // Shuts the member down. The status is a fatal error, or RestartRequest() to restart it for a repair.
     std::function<void(absl::Status)> end;
   };
 
@@ -35,15 +35,15 @@ class Repairer {
 
   // Adds the metrics and starts the job. The arguments stay valid until Stop().
   void Start(const Member* member, Store* store, PeerNetwork* peers);
-  // Idempotent; by one thread at a time.
+  // Idempotent. Only one thread may call it at a time.
   void Stop();
 
-  // A part of the member has stopped for good. Damage leads to a repair, and anything else ends the member.
+  // Handles the permanent failure of a component. Damage leads to a repair, and any other error stops the member.
   void OnFailure(const absl::Status& why);
-  // A peer has shown that the directory is older than what the member has promised. The member ends, and stays out.
+  // Stops the member and blocks later starts. Called when a peer shows that the data directory is an outdated copy.
   void OnForgotten(const absl::Status& why) const;
 
-  // Says why the member must not count as ready, or is OK.
+  // Returns the reason why the member is not ready, or OK.
   absl::Status Health() const;
 
  private:
@@ -60,16 +60,16 @@ class Repairer {
   const Member* member_ = nullptr;
   Store* store_ = nullptr;
   PeerNetwork* peers_ = nullptr;
-  std::atomic<bool> awaits_repair_;  // The start has left a doubt, and the member has not caught up since.
+  std::atomic<bool> awaits_repair_;  // The member started with lost data, and a leader has not repaired it yet.
   std::atomic<bool> has_failed_ = false;
   std::atomic<int64_t> repaired_at_ = 0;  // In Unix seconds.
 
-  // The job's.
+  // Only the background job uses these fields.
   std::vector<PeerStart> recorded_peers_;
-  bool has_new_state_;  // The state is a peer's, so a CORRUPT alarm in it is about the one that was set aside.
+  bool has_new_state_;  // The state was empty at startup, so an existing CORRUPT alarm is about the old state.
   bool has_logged_damage_ = false;
   bool has_ended_ = false;
-  absl::Time next_attempt_ = absl::InfinitePast();  // To hand over, or to disarm the alarm.
+  absl::Time next_attempt_ = absl::InfinitePast();  // When to retry a leadership transfer or disarming the alarm.
   absl::Time next_complaint_;
 
   Job job_{"repair", [this] { return Step(); }};

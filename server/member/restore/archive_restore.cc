@@ -10,8 +10,9 @@
 namespace keel::server {
 namespace {
 
-// Whether a request deletes a key depends on the state, so the archive is replayed: from the newest base to the end,
-// then from each earlier base to the one after it. The search ends at a gap, which might hide a later delete.
+// Finds the revision before the last deletion of `key`. Whether a request deletes a key depends on the state, so the
+// archive is replayed: from the newest base to the end, then from each earlier base to the one after it. The search
+// stops at a gap in the archive, because the last deletion might lie in the gap.
 absl::StatusOr<archive::ToRevision> FindDelete(const std::string& key, archive::Plan plan, ReplayOptions replay,
                                                archive::Planner* planner) {
   replay.watched_key = key;

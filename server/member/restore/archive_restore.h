@@ -15,7 +15,7 @@
 
 namespace keel::server {
 
-// Everything before the last change that deleted this key: by itself, in a range or transaction, or with its lease.
+// Restores everything before the last deletion of this key, whether by a delete, a transaction or the end of its lease.
 struct ToBeforeDelete {
   std::string key;
 };
@@ -24,19 +24,20 @@ struct ArchiveRestoreOptions {
   std::string archive_dir;
   archive::Selection selection;
   std::variant<archive::ToEnd, archive::ToTime, archive::ToRevision, ToBeforeDelete> target;
-  RestoreOptions member;  // Without a file.
-  // Of the current replay; the search for a delete takes one or more before the last. May be null.
+  RestoreOptions member;  // Configures the restored member. The backup file option is ignored.
+  // This callback reports the progress of the current replay, and may be null. The search for a delete runs one or more
+  // replays before the final one.
   std::function<void(uint64_t entries_done, uint64_t entries)> progress;
 };
 
 struct RestoredFromArchive {
   Restored member;
-  archive::Moment reached;  // In the old cluster; the time is that of its last restored entry.
-  std::string warning;      // See archive::Plan.
+  archive::Moment reached;  // The position in the old cluster, and the time of the last restored entry.
+  std::string warning;      // Set if the target time could not be located exactly.
 };
 
-// As RestoreSnapshot(), with the errors of archive::Planner and kNotFound when the key was not deleted. After an error
-// the data directory is as it was.
+// Works like RestoreSnapshot(), but can also return the errors of archive::Planner, or kNotFound if the key of a
+// ToBeforeDelete target was never deleted. An error leaves the data directory unchanged.
 absl::StatusOr<RestoredFromArchive> RestoreFromArchive(const ArchiveRestoreOptions& options);
 
 }  // namespace keel::server

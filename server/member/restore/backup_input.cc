@@ -24,7 +24,7 @@ namespace fs = std::filesystem;
 constexpr char kStandardInput[] = "-";
 constexpr size_t kCopyBytes = 1 << 20;
 
-// A new file that nobody else finds; -1 and errno.
+// Creates an unnamed temporary file. Returns -1 and sets errno on failure.
 int OpenNameless(const std::string& dir) {
   const int fd = open(dir.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
   if (fd >= 0 || (errno != EOPNOTSUPP && errno != EISDIR)) return fd;
@@ -60,7 +60,7 @@ absl::StatusOr<std::unique_ptr<storage::MappedFile>> OpenBackup(const std::strin
       path == kStandardInput ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0) : open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (from < 0) return storage::ErrnoStatus(errno, absl::StrCat("open ", name));
   const absl::Cleanup close_from = [from] { close(from); };
-  // The descriptor's name, so that what was looked at is what is mapped.
+  // Mapping by descriptor ensures that the mapped file is the one that was checked.
   const auto map = [](int fd) { return storage::MappedFile::Open(absl::StrCat("/proc/self/fd/", fd)); };
   struct stat found = {};
   if (fstat(from, &found) != 0) return storage::ErrnoStatus(errno, absl::StrCat("stat ", name));

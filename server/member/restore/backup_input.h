@@ -8,12 +8,11 @@
 
 namespace keel::server {
 
-// The backup at `path`; "-" is standard input. A plain file is mapped as it is. Anything else comes but once, and a
-// backup is read in several passes: a pipe is copied to a file without a name below `spool_dir`, or above it when that
-// does not exist yet, which is gone with the process.
+// Opens the backup at `path`, where "-" is standard input. A backup is read in several passes, so a pipe is first
+// copied to an unnamed temporary file in `spool_dir`, or in a parent directory if `spool_dir` does not exist yet.
 absl::StatusOr<std::unique_ptr<storage::MappedFile>> OpenBackup(const std::string& path, const std::string& spool_dir);
 
-// How messages speak of `path`.
+// Returns the name that messages use for `path`.
 std::string BackupName(const std::string& path);
 
 }  // namespace keel::server

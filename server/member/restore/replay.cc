@@ -35,7 +35,7 @@ bool IsCompaction(const raft::Entry& entry) {
          (command.has_compaction() || command.namespace_change().has_compaction());
 }
 
-// A state with the applier of a member that has no clients: nobody waits for an answer, watches or lets leases expire.
+// Applies entries to a state as a member does, but without answers, watches or lease expiry.
 class Replayer {
  public:
   Replayer(const archive::Plan& plan, const ReplayOptions& options, storage::StateStore* store)
@@ -55,7 +55,7 @@ class Replayer {
       if (has_ended_) break;
       const absl::StatusOr<archive::Piece> piece = archive::ReadPiece(options_.archive_dir, header);
       KEEL_RETURN_IF_ERROR(InArchiveFile(header, piece.ok() ? ReplayPiece(*piece) : piece.status()));
-      // Without it the state would grow by all the history that the cluster compacted.
+      // Finishes pending compactions, or the state would keep all the history that the cluster compacted.
       while (store_.HasToCompact()) KEEL_RETURN_IF_ERROR(store_.CompactStep(kReplayCompactionStep).status());
       if (options_.progress) options_.progress(applied() - first, plan_.last_index - first);
     }
@@ -82,7 +82,7 @@ class Replayer {
     for (auto moment = piece.moments.begin(); moment != piece.moments.end() && !has_ended_; ++moment) {
       const uint64_t index = moment->position.index;
       if (index <= applied()) continue;
-      // Only the last moment of a group is compared; the running hash covers the earlier ones.
+      // Applies entries in groups and verifies only each group's last position, whose running hash covers the others.
       const auto next = moment + 1;
       if (next != piece.moments.end() && next->position.index > index && !PassesRevision(*next) &&
           next->position.index <= std::min(applied() + kReplayGroupEntries, plan_.last_index)) {
@@ -102,7 +102,7 @@ class Replayer {
     while (!entries.empty()) {
       std::span<const raft::Entry> group = entries.first(std::min<size_t>(entries.size(), kReplayGroupEntries));
       if (options_.watched_key.has_value()) {
-        // A compaction would remove the changes before it from the history that is searched.
+        // Ends the group before the next compaction, which could remove deletes before NoteDeletes() sees them.
         group = {group.begin(), std::find_if(group.begin() + 1, group.end(), IsCompaction)};
       }
       const storage::Revision before = store_.current_revision();
@@ -124,7 +124,7 @@ class Replayer {
     return absl::OkStatus();
   }
 
-  // Executes the entry in a batch that is never committed.
+  // Tests whether the entry changes keys, by executing it in a batch that is never committed.
   absl::StatusOr<bool> WouldChangeKeys(const raft::Entry& entry) {
     command::Command command;
     if (entry.type != raft::EntryType::kCommand || !ParseCommand(entry.payload.view(), &command)) return false;

@@ -16,19 +16,19 @@ namespace keel::server {
 struct ReplayOptions {
   std::string archive_dir;
   std::string work_dir;        // Must not exist; it is removed afterwards.
-  std::string checkpoint_dir;  // Not empty: gets the resulting state, as StateStore::Checkpoint() makes it.
+  std::string checkpoint_dir;  // If set, this directory gets a checkpoint of the resulting state.
   std::optional<std::string> watched_key;
   std::function<void(uint64_t entries_done, uint64_t entries)> progress;  // May be null.
 };
 
 struct Replayed {
-  archive::Moment reached;  // The time is that of the last entry, or of the base.
+  archive::Moment reached;  // The position and time of the last replayed entry, or of the base snapshot if none.
   // The last revision that deleted the watched key.
   std::optional<int64_t> delete_revision;
 };
 
-// The revision and the running hash are compared with those that the archiving member had, after the base and after
-// each group of entries. kDataLoss: they differ, or a file is damaged.
+// Replays `plan`. After the base and after each group of entries, compares the revision and the running hash with the
+// archived values. Returns kDataLoss if they differ or a file is damaged.
 absl::StatusOr<Replayed> ReplayArchive(const archive::Plan& plan, const ReplayOptions& options);
 
 }  // namespace keel::server

@@ -9,16 +9,17 @@
 namespace keel::server {
 namespace {
 
-// The upper half of a retention lease's id: "kept". A new leader finds these leases without reading any key.
+// The upper half of a retention lease's id is "kept" in ASCII, so a new leader finds these leases without reading any
+// key.
 constexpr int64_t kRetentionTag = 0x6b657074;
-// One instance that dies is no mass expiry, even when it is the only instance of its service.
+// A mass expiry needs at least this many missing instances, however small the service is.
 constexpr size_t kMissingInstancesMin = 2;
-// Bounds the work of one decision, during which no renewal is served.
+// Limits the records handled in one pass, because lease renewals wait meanwhile.
 constexpr size_t kRecordsPerDecisionMax = 2000;
 constexpr size_t kGuardTxnBytesMax = 65536;
 constexpr absl::Duration kGuardReviewInterval = absl::Seconds(1);
 constexpr absl::Duration kGuardWindowMax = absl::Hours(1);
-// Stands for the instances' TTL under a new leader, which does not know the TTL of leases that have ended.
+// A new leader uses this in place of the instances' TTL, because it does not know the TTL of leases that have ended.
 constexpr absl::Duration kInheritedGuardWindow = absl::Seconds(10);
 
 bool IsRetentionLease(storage::LeaseId id) { return id.value() >> 32 == kRetentionTag; }
@@ -55,7 +56,8 @@ void MoveToRetentionLease(ServiceRecord record, storage::LeaseId lease, std::vec
   }
 }
 
-// A transaction must not write a key twice, which records that name each other's keys would cause.
+// Adds the record's keys to `claimed`, and returns false if one is already there. Records may share keys, but a
+// transaction must not write a key twice.
 bool ClaimKeys(const ServiceRecord& record, std::set<std::string>* claimed) {
   return std::ranges::all_of(record.keys, [&](const auto& key) { return claimed->insert(key.key).second; });
 }
@@ -141,9 +143,10 @@ void ServiceGuard::Review(const std::string& name, Service* service, absl::Time 
   std::erase_if(service->retention_leases, [&](storage::LeaseId id) { return !state_.Lease(id).has_value(); });
   if (service->retention_leases.empty()) return;
   if (IsShareExceeded(name, service, now)) service->exceeded_at = now;
-  // Instances come back one by one, so the rest stay until none has come back for one TTL.
+  // Instances return one by one, so the retained records stay until a whole TTL has passed with no mass expiry and no
+  // returning instance.
   if (now - std::max(service->exceeded_at, service->returned_at) <= service->ttl) return;
-  service->retained = 0;  // The deletions below are no returns.
+  service->retained = 0;  // The deletions below must not count as instances that came back.
   size_t room = kRecordsPerDecisionMax;
   for (const storage::LeaseId lease : service->retention_leases) {
     if (state_.LeaseKeys(lease).empty()) AddGuardCommand(commands).mutable_lease_revoke()->set_id(lease.value());
@@ -157,7 +160,7 @@ void ServiceGuard::Review(const std::string& name, Service* service, absl::Time 
 
 bool ServiceGuard::IsShareExceeded(const std::string& name, Service* service, absl::Time now) const {
   std::string end = name;
-  ++end.back();  // The name ends with a slash.
+  ++end.back();  // Makes the end of the prefix range. The name ends with a slash, so this cannot overflow.
   std::vector<storage::LeaseId> leases;
   const absl::Status read = state_.View().ForEach(name, end, [&](std::string_view key, const storage::KeyFacts& facts) {
     if (!service->vanished.empty()) service->vanished.erase(std::string(key));
@@ -168,8 +171,8 @@ bool ServiceGuard::IsShareExceeded(const std::string& name, Service* service, ab
   const auto retained = static_cast<size_t>(std::ranges::count_if(leases, IsRetentionLease));
   if (retained < std::exchange(service->retained, retained)) service->returned_at = now;
   std::erase_if(service->vanished, [&](const auto& entry) { return now - entry.second > service->ttl; });
-  // Instances that are cut off together expire up to a third of their TTL apart. Counting those that have missed a
-  // renewal saves the first of them, too.
+  // An instance counts as missing after half its TTL without a renewal. In a partition, leases expire within a third of
+  // a TTL of each other, so all affected instances count as missing by the first expiry.
   const auto is_missing = [this](storage::LeaseId id) {
     if (IsRetentionLease(id)) return true;
     const std::optional<LeaseTable::Facts> facts = find_lease_(id);

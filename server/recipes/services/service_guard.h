@@ -15,14 +15,15 @@
 
 namespace keel::server {
 
-// The leader's guard against the mass expiry of a service (docs/services.md).
+// Keeps a service's instances registered when too many of their leases expire at once, by moving their keys to new
+// leases (retention leases). It runs on the leader (docs/services.md).
 class ServiceGuard final : public ExpiryHook {
  public:
   explicit ServiceGuard(Store* store) : state_(**store->Read(Caller::Internal(), {})) { store->SetExpiryHook(this); }
 
-  // Takes over the retention leases among `leases`.
+  // Resumes tracking the leases that earlier leaders created to keep expired registrations alive.
   void OnLeading(const std::vector<storage::LeaseRecord>& leases, FindLease find, absl::Time now) override;
-  // Retains the records of services that are in a mass expiry.
+  // Moves expiring registrations to new leases if too many instances of their service are missing.
   std::vector<command::Command> BeforeExpiry(const std::vector<LeaseTable::Expired>& expired, absl::Time now) override;
   // Deletes the retained records of services that have recovered.
   std::vector<command::Command> BetweenExpiries(absl::Time now) override;
@@ -30,15 +31,16 @@ class ServiceGuard final : public ExpiryHook {
  private:
   struct Service {
     double share = 1;
-    absl::Duration ttl;                             // Of the instance that expired last.
-    std::map<std::string, absl::Time> vanished;     // Catalog keys that expired unretained within `ttl`.
+    absl::Duration ttl;  // The TTL of the instance that expired last.
+    // The catalog keys that expired in the last `ttl` and were not retained.
+    std::map<std::string, absl::Time> vanished;
     absl::Time exceeded_at = absl::InfinitePast();  // When too many instances were last seen missing.
-    size_t retained = 0;                            // Instances, at the last count.
-    absl::Time returned_at = absl::InfinitePast();  // When that number last fell.
+    size_t retained = 0;                            // The number of retained instances at the last count.
+    absl::Time returned_at = absl::InfinitePast();  // When `retained` last fell.
     std::vector<storage::LeaseId> retention_leases;
   };
 
-  // Counts the instances of the service with the catalog prefix `name`. True: more than its share are missing.
+  // Returns true if the missing fraction of the service's instances exceeds its `share`. `name` is its catalog prefix.
   bool IsShareExceeded(const std::string& name, Service* service, absl::Time now) const;
   void Review(const std::string& name, Service* service, absl::Time now, std::vector<command::Command>* commands) const;
   storage::LeaseId NewRetentionLease();

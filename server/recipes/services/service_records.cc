@@ -10,10 +10,10 @@
 namespace keel::server {
 namespace {
 
-// A client with a key prefix puts that prefix in front, so the catalog may begin anywhere in a key.
+// This path may occur anywhere in a key, because a client can prepend its own key prefix.
 constexpr std::string_view kCatalogPath = "/keel/services/";
-constexpr size_t kServiceKeyBytesMax = 32768;  // Key and value.
-constexpr size_t kServiceKeysMax = 4;          // Of one registration.
+constexpr size_t kServiceKeyBytesMax = 32768;  // The limit applies to key and value together.
+constexpr size_t kServiceKeysMax = 4;          // The most keys of one registration.
 constexpr double kRetainSecondsMax = 86400;
 
 const google::protobuf::Value& JsonMember(const google::protobuf::Struct& object, const char* name) {

@@ -14,8 +14,8 @@
 
 namespace keel::server {
 
-// Every value of a registration contains one of these. A key without the mark is never moved or deleted by the guard,
-// so only a writer of the key can put the key under the guard.
+// Every value of a registration contains one of these JSON fields. ServiceGuard moves or deletes only keys that have
+// one, so a client cannot make it change a key that the client may not write.
 inline constexpr std::string_view kNotRetainedMark = R"("retained":false)";
 inline constexpr std::string_view kRetainedMark = R"("retained":true)";
 
@@ -26,23 +26,23 @@ struct ServiceRecord {
     int64_t mod_revision = 0;
   };
   std::string service;  // The common prefix of the service's catalog keys.
-  double share = 1;     // Of the service's instances that may vanish without being retained.
+  double share = 1;     // If more than this fraction of the instances is missing, expiring records are retained.
   int64_t retain_seconds = 0;
-  std::vector<Key> keys;  // The catalog key first.
+  std::vector<Key> keys;  // The catalog key comes first.
 };
 
-// What the value of a catalog key asks of the guard.
+// The settings for mass-expiry protection, parsed from the JSON value of an instance's catalog key.
 struct GuardRequest {
-  double share = 0;               // In [0, 1).
+  double share = 0;               // The fraction of instances that may expire normally, in [0, 1).
   int64_t retain_seconds = 1;     // At least 1.
   std::vector<std::string> keys;  // The registration's other keys, without the client's key prefix.
 };
 
-// nullopt: the value is malformed or does not ask for the guard.
+// Returns nullopt if the value is malformed or does not ask for the guard.
 std::optional<GuardRequest> ParseGuardRequest(const std::string& catalog_value);
 
-// At most `max` registrations on `lease` that ask for the guard, each with those of its keys that are on the same lease
-// and contain `mark`. Malformed, oversized and unreadable records are skipped.
+// Returns at most `max` registrations on `lease` that ask for the guard. Each includes only the keys that are on that
+// lease and contain `mark`. Skips malformed, oversized and unreadable records.
 std::vector<ServiceRecord> ReadServiceRecords(const storage::StateStore& store, storage::LeaseId lease,
                                               std::string_view mark, size_t max);
 

@@ -1,4 +1,4 @@
-// The commands about namespaces.
+// Applies the commands that change namespaces.
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
@@ -8,9 +8,10 @@
 namespace keel::server {
 
 absl::Status CommandExecutor::NamespaceChange(const command::NamespaceChange& change, Step* step) {
-  // Refused during a downgrade, unless proposed just before it. Version 0.1 could not replay this entry.
+  // Cancels any downgrade, because version 0.1 could not replay this entry. A downgrade can have been enabled just
+  // after the entry was proposed.
   SetDowngradeTarget(0, step);
-  // The leader would repeat a refused count for as long as the alarm stands.
+  // Entries that count a namespace's existing keys ignore alarms, or the leader would propose them again and again.
   if (!change.has_count()) step->result->status = alarms_.Gate(-1);
   if (!step->result->status.ok()) return absl::OkStatus();
   storage::ApplyBatch& batch = *step->batch;

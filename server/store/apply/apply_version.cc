@@ -1,4 +1,4 @@
-// The commands about versions: what members run, and downgrades.
+// Applies the commands that record members' versions and downgrades.
 
 #include <optional>
 
@@ -21,11 +21,13 @@ absl::Status CommandExecutor::VersionChange(const command::VersionChange& change
     return absl::OkStatus();
   }
   if (change.downgrade_target() != 0) {
-    // Added since the downgrade was checked. No member runs version 0.1 while there is an observer.
+    // Checks again for observers, since one may have been added after the proposal. Version 0.1 lacks this check, but
+    // no member runs 0.1 while an observer exists, so apply stays deterministic.
     for (const storage::MemberRecord& member : step->batch->Members()) {
       if (member.observer) return absl::FailedPreconditionError("the cluster has observers; remove or promote them");
     }
-    // No member runs version 0.1 while users, roles or namespaces are in use, so all members decide alike.
+    // Refuses the downgrade while users, roles or namespaces exist. Version 0.1 lacks this check, but no member runs
+    // 0.1 while they exist, so apply stays deterministic.
     KEEL_RETURN_IF_ERROR(CheckNamespacesAllowDowngrade(step->batch->namespaces(), step->batch->compact_revisions()));
     if (step->batch->auth().in_use()) {
       if (!step->batch->auth().empty()) return UsersPreventDowngradeError();

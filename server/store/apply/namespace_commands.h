@@ -1,6 +1,6 @@
 #pragma once
 
-// What those who propose commands about namespaces share with apply.
+// Definitions that apply shares with the code that proposes namespace commands.
 
 #include <cstdint>
 
@@ -10,10 +10,11 @@
 
 namespace keel::server {
 
-// Keys that one log entry counts. It may have to read as many records from the disk while other writes wait.
+// A new namespace's existing keys are counted in steps of this many per log entry. Other writes wait during a step.
 inline constexpr uint32_t kNamespaceCountKeys = 2048;
 
-// kFailedPrecondition says what version 0.1 could not take over, and how to remove that.
+// Returns kFailedPrecondition if there is namespace data that version 0.1 cannot handle. The error says how to remove
+// it.
 absl::Status CheckNamespacesAllowDowngrade(const storage::NamespaceBook& book,
                                            const storage::CompactRevisions& compacted);
 

@@ -23,12 +23,12 @@
 namespace keel::server {
 namespace {
 
-// Of names and keys in the line of a refusal, which anybody can cause.
+// Limits the bytes of names and keys logged for a refused request, because anybody can send such requests.
 constexpr size_t kDeniedBytesMax = 4096;
 // A longer key, name or error is cut off.
 constexpr size_t kTextBytesMax = 1024;
 constexpr size_t kFieldOverheadBytes = 64;
-// Entries gather for so long, so that the job is not woken for each request.
+// Entries are batched for this long, so that the job is not woken for each request.
 constexpr absl::Duration kWriteInterval = absl::Milliseconds(20);
 
 std::string TimeText(absl::Time time) { return absl::FormatTime("%Y-%m-%dT%H:%M:%E6SZ", time, absl::UTCTimeZone()); }
@@ -58,7 +58,8 @@ void AuditLog::Close() {
   if (fd_ >= 0) close(std::exchange(fd_, -1));
 }
 
-// It goes by the text, because the lock and election services change the code, and a leader's answer has no type.
+// Recognizes a denial by its text, because the lock and election services change the code, and an error forwarded from
+// the leader has lost its type.
 bool AuditLog::IsDenial(const absl::Status& status) const {
   if (status.ok()) return false;
   const absl::Status worded = options_.word_error(status);
@@ -169,7 +170,7 @@ absl::Status AuditLog::Append(std::string_view* lines) {
 }
 
 void AuditLog::Write(const std::vector<Entry>& entries) {
-  absl::Status status = Reopen();  // If that fails, the moved file takes the lines.
+  absl::Status status = Reopen();  // If reopening after a log rotation fails, the old file is used.
   std::string text;
   for (const Entry& entry : entries) {
     text += LineOf(entry);

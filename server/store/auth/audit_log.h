@@ -13,13 +13,14 @@
 
 namespace keel::server {
 
-// One JSON line for each decision that matters, written in the background; docs/auth.md has the fields. No request
-// waits for the file: what does not fit the queue or the disk is dropped, counted, and noted in the file. Thread-safe.
+// Writes one JSON line for each audited request, in the background; docs/auth.md has the fields. No request waits for
+// the file. A record that does not fit into the queue or onto the disk is dropped, counted, and noted in the file.
+// Thread-safe.
 class AuditLog {
  public:
   struct Options {
-    std::string path;    // Opened anew when the file has been moved away.
-    bool reads = false;  // Also reads that were allowed.
+    std::string path;    // The file is reopened if it has been moved away.
+    bool reads = false;  // Whether allowed reads are recorded too.
     size_t queue_bytes_max = 32u << 20;
     ErrorWording word_error = KeepWords;
   };
@@ -36,7 +37,7 @@ class AuditLog {
   static absl::StatusOr<std::unique_ptr<AuditLog>> Open(const Options& options);
   ~AuditLog() { Close(); }
 
-  // Writes what is queued; later records are dropped. Idempotent; by one thread.
+  // Writes the queued records and drops later ones. Idempotent. Only one thread may call it.
   void Close();
 
   bool Wants(const Needs& needs, const absl::Status& status) const;
@@ -47,7 +48,7 @@ class AuditLog {
   struct Entry {
     absl::Time time;
     Decision decision;
-    Needs needs;  // Owns its text.
+    Needs needs;  // This copy owns its strings.
     bool truncated = false;
     size_t bytes = 0;
   };
@@ -56,7 +57,7 @@ class AuditLog {
   bool IsDenial(const absl::Status& status) const;
   std::string LineOf(const Entry& entry) const;
   absl::Status Reopen();
-  // Takes what has been written off the front of `lines`.
+  // Writes `lines` and removes the written part from its front.
   absl::Status Append(std::string_view* lines);
   void Write(const std::vector<Entry>& entries);
   absl::Duration Step();
@@ -69,9 +70,9 @@ class AuditLog {
   std::atomic<size_t> queued_bytes_ = 0;
   std::atomic<uint64_t> dropped_ = 0;
 
-  // The job's.
+  // Only the background job uses these fields.
   int fd_ = -1;
-  bool torn_ = false;  // The file ends within a line.
+  bool torn_ = false;  // The file ends with a partly written line.
   uint64_t dropped_noted_ = 0;
   absl::Time warned_at_ = absl::InfinitePast();
   Job job_{"audit", [this] { return Step(); }};

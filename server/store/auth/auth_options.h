@@ -11,7 +11,7 @@ namespace keel::server {
 struct AuthOptions {
   TokenOptions tokens;
   int bcrypt_cost = kBcryptCostDefault;
-  // Asked before the first user or role is made: whether every member can apply such changes. May block.
+  // Checks, before the first user or role is made, that every member can apply such changes. It may block.
   std::function<absl::Status()> check_members = [] { return absl::OkStatus(); };
 };
 

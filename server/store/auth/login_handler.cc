@@ -79,7 +79,8 @@ void LoginHandler::IssueToken(Login login) {
   const std::shared_ptr<const storage::AuthBook> book = member.state->auth();
   const authpb::User* const user = book->FindUser(login.request->name());
   if (!book->enabled() || user == nullptr || user->password_revision() != login.password_revision) {
-    return CheckPassword(std::move(login));  // Changed during the check.
+    // Starts over. Since the check, the password was changed, the user was deleted or authentication was disabled.
+    return CheckPassword(std::move(login));
   }
   absl::StatusOr<std::string> token = parts_.tokens->Issue(user->name(), book->revision(), member.state->beginning());
   if (!token.ok()) return login.done(token.status());

@@ -10,12 +10,12 @@
 
 namespace keel::server {
 
-// Authenticate: a token for a password. Only the first login through a process writes to the log. Logins that come in
-// quick succession go in batches that share a read point and the writes to their sockets, so that a storm of logins
-// leaves the processors to other requests. Thread-safe.
+// Handles Authenticate, which exchanges a password for a token. Only a process's first login writes to the log. Logins
+// in quick succession are batched and share a read index and their socket writes, so that a storm of logins leaves CPU
+// for other requests. Thread-safe.
 class LoginHandler {
  public:
-  // `parts` outlives it.
+  // `parts` must outlive the handler.
   LoginHandler(const StoreParts* parts, int bcrypt_cost)
       : parts_(*parts), passwords_(bcrypt_cost, parts->member->clock) {}
 
@@ -32,23 +32,24 @@ class LoginHandler {
     etcdserverpb::AuthenticateResponse* response;
     std::string address;
     Done done;
-    uint64_t password_revision = 0;  // Of the password that was checked.
+    uint64_t password_revision = 0;  // The revision of the password that was checked.
   };
 
-  // Starts the logins that have arrived, and holds the next batch back for a moment.
+  // Starts all queued logins with one read index, then waits 5 ms so that the next batch can accumulate.
   void StartBatch();
   void CheckPassword(Login login);
   void IssueToken(Login login);
-  // Has the public key of this process's tokens replicated, once for all logins that wait for it.
+  // Proposes the public key that verifies this process's tokens. Concurrent logins share one proposal.
   void PublishKey(const std::string& key, Done done);
 
   const StoreParts& parts_;
   absl::Mutex mu_;
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;
-  std::vector<Login> arrived_ ABSL_GUARDED_BY(mu_);  // Bounded as the open calls are.
+  // The list needs no cap, because each entry is an open RPC and the transport limits those.
+  std::vector<Login> arrived_ ABSL_GUARDED_BY(mu_);
   std::vector<Done> awaiting_key_ ABSL_GUARDED_BY(mu_);
   PasswordChecker passwords_;
-  RunQueue worker_{"logins"};  // Hashes and signs, which the threads of Raft must not.
+  RunQueue worker_{"logins"};  // Keeps hashing and signing off Raft's threads.
   RunQueue batcher_{"login-batches"};
 };
 

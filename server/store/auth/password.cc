@@ -13,11 +13,11 @@ namespace {
 
 constexpr size_t kPasswordBytesMax = 72;
 
-// Empty: `setting` is none of bcrypt's.
+// Returns the hash, or an empty string if `setting` does not begin with a bcrypt version, cost and salt.
 std::string Bcrypt(const std::string& password, const std::string& setting) {
   if (!setting.starts_with("$2")) return "";
   const auto scratch = std::make_unique<crypt_data>();
-  // Older releases of etcd accepted longer passwords, and hashed this much of them.
+  // Truncates the password, as did older releases of etcd that accepted longer ones.
   password.copy(scratch->input, kPasswordBytesMax);
   const char* const result = crypt_r(scratch->input, setting.c_str(), scratch.get());
   std::string hash = result == nullptr || result[0] == '*' ? "" : result;

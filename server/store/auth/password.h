@@ -1,6 +1,6 @@
 #pragma once
 
-// bcrypt, by libcrypt. Both directions take tens of milliseconds at the default cost.
+// Hashes and verifies passwords with libcrypt's bcrypt. Each takes tens of milliseconds at the default cost.
 
 #include <string>
 
@@ -12,7 +12,8 @@ inline constexpr int kBcryptCostMin = 4;
 inline constexpr int kBcryptCostMax = 31;
 inline constexpr int kBcryptCostDefault = 10;
 
-// kUnknown: longer than 72 bytes; kInvalidArgument: holds a zero byte. bcrypt would ignore the rest of either.
+// Returns kUnknown for a password of more than 72 bytes, and kInvalidArgument for one with a zero byte. bcrypt would
+// ignore the rest of either.
 absl::StatusOr<std::string> HashPassword(const std::string& password, int cost);
 bool MatchesHash(const std::string& password, const std::string& hash);
 

@@ -17,8 +17,8 @@ namespace {
 constexpr int kFailuresWithoutPause = 3;
 constexpr absl::Duration kFirstPause = absl::Milliseconds(125);
 constexpr int kPauseDoublingsMax = 4;
-// How long a password is remembered after its last use, and failures after the last one. Each entry of either kind has
-// cost a bcrypt, which bounds their number.
+// A verified password is forgotten this long after its last use, and a failure count this long after the last failure.
+// Adding an entry takes one bcrypt run, so only a bounded number can be added in this time.
 constexpr absl::Duration kRetention = absl::Minutes(10);
 constexpr absl::Duration kForgetInterval = absl::Minutes(1);
 constexpr size_t kWaitingPerSourceMax = 16384;
@@ -102,7 +102,7 @@ bool PasswordChecker::Poll() {
   Source& source = sources_[name];
   source.active = !source.waiting.empty();
   if (source.active) {
-    // Who has brought the same password meanwhile does not wait for a round of bcrypts.
+    // Puts the source at the front of the queue if its next password is already verified, because that needs no bcrypt.
     const bool is_cheap = answer.ok() && verified_.contains(Fingerprint(source.waiting.front()));
     turns_.insert(is_cheap ? turns_.begin() : turns_.end(), name);
   } else if (source.failures == 0) {

@@ -13,45 +13,46 @@
 
 namespace keel::server {
 
-// Checks passwords in a job that nothing else waits for. A verified password is remembered as a keyed hash, so
-// repeated logins cost no bcrypt.
+// Checks passwords in a dedicated job, so that bcrypt blocks no other work. A verified password is remembered as a
+// keyed hash, so repeated logins cost no bcrypt.
 //
-// Attempts of one source (user and address) are answered in order, with a pause that grows with the failures. That
-// holds for remembered passwords too: else the speed of an answer would confirm a guess without any bcrypt. Sources
-// take turns. Thread-safe.
+// Attempts from one source (user and address) are answered in order, with a delay that grows with each failure. Cached
+// passwords are delayed too, or an attacker could test guesses by the response time. Sources are served round robin.
+// Thread-safe.
 class PasswordChecker {
  public:
   struct Attempt {
     std::string user;
-    std::string hash;  // Empty: there is no such user. All unknown users of an address are one source.
+    std::string hash;  // Empty for an unknown user. All unknown users at one address count as one source.
     std::string address;
     const std::string* password = nullptr;  // Valid until `done`.
-    absl::Time deadline =
-        absl::InfiniteFuture();  // The server's own: one that the client chose would let guesses skip the pause.
-    // OK, errors::kLoginFailed, kTooManyRequests or kStopped; on any thread.
+    // This must not be the client's deadline, or an attacker could use a short one to skip the delay after failures.
+    absl::Time deadline = absl::InfiniteFuture();
+    // Called on any thread with OK, errors::kLoginFailed, kTooManyRequests or kStopped.
     absl::AnyInvocable<void(absl::Status)> done;
   };
 
-  // `cost`: what the check of an unknown user costs.
+  // `cost` is the bcrypt cost of the dummy check for an unknown user.
   PasswordChecker(int cost, const Clock* clock, Scheduler* scheduler = &Scheduler::Real());
   ~PasswordChecker() { Stop(); }
 
   void Check(Attempt attempt);
-  // Refuses what waits. Idempotent; by one thread.
+  // Refuses the waiting attempts. Idempotent. Only one thread may call it.
   void Stop();
 
  private:
   struct Source {
     std::deque<Attempt> waiting;
-    bool active = false;  // In `turns_`, or being checked.
+    bool active = false;  // The source is in `turns_` or is being checked.
     int failures = 0;
     absl::Time not_before = absl::InfinitePast();
-    std::string last_wrong;  // Its fingerprint. A client that repeats one wrong password delays nobody.
+    // The fingerprint of the last wrong password. Repeating that password costs no bcrypt and adds no pause.
+    std::string last_wrong;
   };
 
   std::string Fingerprint(const Attempt& attempt) const;
   bool Recall(const std::string& fingerprint) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  // Releases the lock during bcrypt.
+  // Checks the attempt's password. Releases the lock during bcrypt.
   absl::Status Decide(const std::string& source, const Attempt& attempt) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void ForgetOld() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Answers one attempt whose turn has come. Returns false if there is none.
@@ -63,10 +64,12 @@ class PasswordChecker {
   const std::string key_;
 
   absl::Mutex mu_;
-  absl::flat_hash_map<std::string, Source> sources_ ABSL_GUARDED_BY(mu_);  // Those that wait or have failed.
+  // The sources that are waiting or have failed.
+  absl::flat_hash_map<std::string, Source> sources_ ABSL_GUARDED_BY(mu_);
   std::list<std::string> turns_ ABSL_GUARDED_BY(mu_);
   size_t waiting_bytes_ ABSL_GUARDED_BY(mu_) = 0;
-  absl::flat_hash_map<std::string, absl::Time> verified_ ABSL_GUARDED_BY(mu_);  // Last use, by fingerprint.
+  // Maps the keyed hash of each verified password to the time of its last use.
+  absl::flat_hash_map<std::string, absl::Time> verified_ ABSL_GUARDED_BY(mu_);
   absl::Time forgot_at_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;
   Job job_;

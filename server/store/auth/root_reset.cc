@@ -23,7 +23,7 @@ namespace {
 constexpr char kResetFile[] = "/RESET_ROOT";
 constexpr size_t kBcryptHashBytes = 60;
 
-// Removes the request before it is proposed, so that no later start sets the password back.
+// Reads the new hash and deletes its file before the proposal, so that a later start cannot reset the password again.
 absl::StatusOr<std::string> TakeRequestedHash(const std::string& data_dir) {
   storage::Disk& disk = storage::Disk::Real();
   KEEL_ASSIGN_OR_RETURN(const auto file, disk.Open(data_dir + kResetFile));
@@ -53,7 +53,8 @@ absl::Status RequestRootReset(const std::string& data_dir, const std::string& pa
   }
   KEEL_ASSIGN_OR_RETURN(const std::string hash, HashPassword(password, kBcryptCostDefault));
   const std::string path = data_dir + kResetFile;
-  // The machine's root may run this in a directory of the service's user: no link there is followed.
+  // Creates the file anew without following symbolic links, because root may run this in a directory that the service's
+  // user controls.
   unlink(path.c_str());
   const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (fd < 0) return storage::ErrnoStatus(errno, "create " + path);
@@ -69,7 +70,7 @@ void ProposeRootReset(const std::string& data_dir, const Member& member) {
   const absl::StatusOr<std::string> hash = TakeRequestedHash(data_dir);
   if (absl::IsNotFound(hash.status())) return;
   if (!hash.ok()) return ReportReset(member, hash.status());
-  // Not left to apply: a cluster without users may have members that do not know the command.
+  // Checks that root exists before proposing, because a cluster without users may have members too old for the command.
   if (member.state->auth()->FindUser(storage::kRootName) == nullptr)
     return ReportReset(member, errors::kUserNotFound());
   command::Command command;

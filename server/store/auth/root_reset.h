@@ -1,7 +1,7 @@
 #pragma once
 
-// The way back in when root's password is lost: a new hash is left in a member's data directory, and that member
-// proposes it at its next start.
+// Resets a lost root password. The operator leaves a new hash in a member's data directory, and that member proposes it
+// at its next start.
 
 #include <string>
 
@@ -13,8 +13,7 @@ struct Member;
 
 absl::Status RequestRootReset(const std::string& data_dir, const std::string& password);
 
-// Carries out the request, if there is one, without waiting; the log says how it ended. REQUIRES: `member` has caught
-// up.
+// Proposes the requested reset, if any, without waiting, and logs the outcome. REQUIRES: `member` has caught up.
 void ProposeRootReset(const std::string& data_dir, const Member& member);
 
 }  // namespace keel::server

@@ -41,7 +41,7 @@ bool FitsMethod(const EVP_PKEY* key, const std::string& method) {
   return EVP_PKEY_is_a(key, "EC") == 1 && absl::StrCat(EVP_PKEY_get_bits(key)) == curve_bits;
 }
 
-// Null: the key is of no use for the method.
+// Returns null if the key does not fit the method.
 DigestContext BeginDigest(const std::string& method, EVP_PKEY* key, bool signs) {
   DigestContext context(EVP_MD_CTX_new(), &EVP_MD_CTX_free);
   const EVP_MD* const digest = method == kEdDsa ? nullptr : EVP_get_digestbyname(("SHA" + method.substr(2)).c_str());
@@ -56,7 +56,7 @@ DigestContext BeginDigest(const std::string& method, EVP_PKEY* key, bool signs) 
   return context;
 }
 
-// OpenSSL has the two numbers of an ECDSA signature in DER; JWS has them side by side, each of this size.
+// OpenSSL encodes the two numbers of an ECDSA signature in DER. JWS concatenates them, each padded to this size.
 int NumberBytes(const EVP_PKEY* key) { return (EVP_PKEY_get_bits(key) + 7) / 8; }
 
 std::string EcdsaFromDer(std::string_view der, int size) {

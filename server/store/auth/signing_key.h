@@ -13,11 +13,12 @@ namespace keel::server {
 // A key that signs and verifies by one algorithm of JSON Web Signature (RFC 7518, RFC 8037). Immutable.
 class SigningKey {
  public:
-  // `method`: HS, RS, PS or ES with 256, 384 or 512, or EdDSA. Keys are in PEM format, the public one perhaps as a
-  // certificate; one of them may be empty. For HS the private one is the secret. kInvalidArgument says what is wrong.
+  // `method` is EdDSA, or HS, RS, PS or ES followed by 256, 384 or 512. The keys are in PEM format, and one may be
+  // empty. `public_key` may be a certificate. For HS, `private_key` is the shared secret. Bad input returns
+  // kInvalidArgument.
   static absl::StatusOr<SigningKey> Parse(const std::string& method, const std::string& private_key,
                                           const std::string& public_key);
-  // EdDSA: a new pair, and the key that verifies for the pair whose RawPublicKey() is `raw`.
+  // Generate() makes a new EdDSA key pair. FromRawPublicKey() makes a verify-only key from a RawPublicKey() result.
   static SigningKey Generate();
   static SigningKey FromRawPublicKey(std::string_view raw);
 
@@ -25,12 +26,12 @@ class SigningKey {
   bool can_sign() const { return can_sign_; }
   std::string RawPublicKey() const;
 
-  // Empty: the key cannot sign.
+  // Returns an empty string if the key cannot sign.
   std::string Sign(std::string_view message) const;
   bool Verify(std::string_view message, std::string_view signature) const;
 
  private:
-  // Takes `key`.
+  // Takes ownership of `key`.
   SigningKey(std::string method, evp_pkey_st* key, bool can_sign);
 
   std::string method_;

@@ -17,7 +17,7 @@ constexpr size_t kUserOffset = kKeyIdBytes + 16;
 constexpr size_t kSignatureBytes = 64;
 constexpr int64_t kClaimMax = int64_t{1} << 53;
 
-// Empty: not base64url in its one canonical spelling.
+// Returns an empty string unless `text` is canonical base64url.
 std::string FromBase64Url(std::string_view text) {
   std::string bytes;
   return absl::WebSafeBase64Unescape(ToAbsl(text), &bytes) && absl::WebSafeBase64Escape(bytes) == text ? bytes : "";
@@ -36,7 +36,7 @@ nlohmann::ordered_json DecodeJwtPart(std::string_view part) {
   return nlohmann::ordered_json::parse(FromBase64Url(part), nullptr, /*allow_exceptions=*/false);
 }
 
-// nullopt: the claim is there, and no number from 0 on.
+// Returns nullopt if the claim is present but is not a non-negative number.
 std::optional<int64_t> NumericClaim(const nlohmann::ordered_json& claims, const char* name, int64_t if_absent) {
   const auto claim = claims.find(name);
   if (claim == claims.end()) return if_absent;
@@ -80,7 +80,7 @@ std::string EncodeJwt(const Claims& claims, const SigningKey& key) {
 std::optional<Claims> DecodeJwt(std::string_view token, const SigningKey& key) {
   if (token.size() > kTokenBytesMax || std::count(token.begin(), token.end(), '.') != 2) return std::nullopt;
   const std::string_view text = token.substr(0, token.rfind('.'));
-  // First, so that only JSON from a holder of the key is parsed.
+  // The signature is checked first, so that only JSON from a holder of the key is parsed.
   if (!key.Verify(text, FromBase64Url(token.substr(text.size() + 1)))) return std::nullopt;
   nlohmann::ordered_json header = DecodeJwtPart(text.substr(0, text.find('.')));
   nlohmann::ordered_json claims = DecodeJwtPart(text.substr(text.find('.') + 1));

@@ -1,6 +1,6 @@
 #pragma once
 
-// Tokens as text. Pure: whether a token has expired is the caller's question.
+// Encodes and decodes tokens. Pure: the caller checks whether a token has expired.
 
 #include <cstdint>
 #include <optional>
@@ -20,7 +20,7 @@ struct Claims {
   uint64_t revision = 0;   // The auth revision at the login.
   int64_t expires = 0;     // Unix seconds.
   int64_t not_before = 0;  // Only other issuers of JWTs set it.
-  uint64_t founding = 0;   // The founding in which a member issued the JWT. Other issuers leave it out.
+  uint64_t founding = 0;   // The identity of the cluster that issued the JWT. External issuers omit it.
 };
 
 // A simple token is signed by a key that exists in one process's memory only, and verified by the public half in
@@ -28,8 +28,8 @@ struct Claims {
 std::string EncodeSimpleToken(const Claims& claims, uint64_t cluster_id, const SigningKey& key);
 std::optional<Claims> DecodeSimpleToken(std::string_view token, uint64_t cluster_id, const auth::Settings& settings);
 
-// Only the algorithm of `key` is accepted, whatever the token's header says.
 std::string EncodeJwt(const Claims& claims, const SigningKey& key);
+// Only the algorithm of `key` is accepted, whatever the token's header says.
 std::optional<Claims> DecodeJwt(std::string_view token, const SigningKey& key);
 
 }  // namespace keel::server

@@ -10,12 +10,12 @@
 namespace keel::server {
 
 struct TokenOptions {
-  std::optional<SigningKey> jwt_key;  // nullopt: simple tokens.
+  std::optional<SigningKey> jwt_key;  // If unset, simple tokens are used.
   absl::Duration ttl = absl::Minutes(5);
-  bool accepts_foreign = false;  // A JWT may be of a future auth revision, or of another founding.
+  bool accepts_foreign = false;  // Accepts JWTs with a future auth revision or another cluster's identity.
 };
 
-// Of --auth-token and --auth-token-ttl; reads the key files. kInvalidArgument says what is wrong.
+// Parses --auth-token and --auth-token-ttl, and reads the key files. kInvalidArgument says what is wrong.
 absl::StatusOr<TokenOptions> ReadTokenOptions(const std::string& flag, absl::Duration simple_ttl);
 
 }  // namespace keel::server

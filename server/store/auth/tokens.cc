@@ -60,7 +60,8 @@ std::shared_ptr<const auth::Identity> Tokens::Identify(std::string_view token, c
       is_jwt_ ? DecodeJwt(token, key_) : DecodeSimpleToken(token, cluster_id_, book.settings());
   const int64_t seconds = absl::ToUnixSeconds(now);
   if (!claims || seconds >= claims->expires || seconds < claims->not_before) return nullptr;
-  // This member lags, or the cluster was restored to a state from before the login.
+  // Detects a token with a future auth revision or another cluster identity. Either this member lags, or the cluster
+  // was restored from a backup.
   const bool is_foreign =
       claims->revision > book.revision() || (claims->founding != 0 && claims->founding != founding());
   if (is_foreign && !accepts_foreign_) return nullptr;

@@ -17,21 +17,23 @@
 
 namespace keel::server {
 
-// Issues tokens and says whose they are. A signature is verified once, and the result is cached. Thread-safe.
+// Issues tokens and maps them back to users. A signature is verified once, and the result is cached. Thread-safe.
 class Tokens {
  public:
-  // Lifetimes go by the wall clock, the only one that members and other issuers share.
+  // Lifetimes use the wall clock, the only clock that members and other issuers share.
   Tokens(
       const TokenOptions& options, uint64_t cluster_id, std::function<absl::Time()> now = [] { return absl::Now(); });
 
-  // The public key that has to be added to `book` before this member's tokens are valid; nullopt: none.
+  // Returns the public key that must be added to `book` to make this member's tokens valid, or nullopt if none is
+  // missing.
   std::optional<std::string> MissingKey(const storage::AuthBook& book) const;
 
-  // `founding` is the cluster's StateStore::beginning(), which changes with each restore.
+  // Returns a new token for `user`. `founding` identifies this incarnation of the cluster, and changes with each
+  // restore (StateStore::beginning()).
   absl::StatusOr<std::string> Issue(const std::string& user, uint64_t revision, uint64_t founding = 0);
 
-  // Null: invalid or expired. Use extends the life of a simple token on this member. Whether user and password are
-  // still the same is for Authorize() to say.
+  // Returns null for an invalid or expired token. Using a simple token extends its life on this member. Authorize()
+  // checks whether the user and the password are still the same.
   std::shared_ptr<const auth::Identity> Identify(
       std::string_view token, const storage::AuthBook& book,
       absl::FunctionRef<uint64_t()> founding = [] { return uint64_t{0}; });
@@ -49,7 +51,7 @@ class Tokens {
   const bool is_jwt_;
   const bool accepts_foreign_;
   const SigningKey key_;
-  const std::string public_key_;  // Of simple tokens.
+  const std::string public_key_;  // Verifies this process's simple tokens.
   const absl::Duration ttl_;
   const uint64_t cluster_id_;
   const std::function<absl::Time()> now_;

@@ -4,7 +4,7 @@
 
 namespace keel::server {
 
-// How many things the clients of one member may hold together. Zero means no limit.
+// Limits on the resources that all clients of one member hold together. Zero means no limit.
 struct ClientLimits {
   uint32_t connections = 50'000;
   uint32_t streams = 80'000;

@@ -26,7 +26,7 @@ std::string ClientShares::HolderOf(const auth::Identity* identity, const ClientO
 
 void ClientShares::KeepForLease(storage::LeaseId id, FairShare::Ticket ticket) {
   absl::MutexLock lock(&mu_);
-  SweepLeases(2);  // So the sweep keeps up with any rate of grants.
+  SweepLeases(2);  // Checks two leases for each one added, so that the sweep keeps up.
   granted_[id] = std::move(ticket);
 }
 
@@ -48,7 +48,7 @@ void ClientShares::SweepLeases(size_t count) {
 void AddShareSeries(const FairShare* share, Metrics* metrics) {
   const std::string& things = share->things();
   metrics->AddSeries({.name = "keel_client_" + things,
-                      .help = "What counts against --max-" + things + " now.",
+                      .help = "The current use of the limit --max-" + things + ".",
                       .value = [share] { return static_cast<double>(share->held()); }});
   metrics->AddSeries({.name = "keel_client_" + things + "_refused_total",
                       .help = "Refusals of clients that had used up their share of --max-" + things + ".",

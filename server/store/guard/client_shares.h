@@ -12,12 +12,13 @@
 
 namespace keel::server {
 
-// The shares of what clients hold beyond one request (docs/protocol.md, "Limits"). Thread-safe.
+// Limits each client's share of the resources that outlast a request (docs/protocol.md, "Limits"). Thread-safe.
 class ClientShares {
  public:
   ClientShares(const ClientLimits& limits, const Member* member);
 
-  // Returns whose share a caller uses: its user's, or its address's while authentication is off. Both may be null.
+  // Returns the name that a caller's usage is charged to: its user, or its address while authentication is off. Both
+  // arguments may be null.
   std::string HolderOf(const auth::Identity* identity, const ClientOrigin* origin) const;
 
   FairShare& streams() { return streams_; }
@@ -25,10 +26,10 @@ class ClientShares {
   FairShare& waiters() { return waiters_; }
   FairShare& leases() { return leases_; }
 
-  // Keeps the ticket until the lease has ended. The state does not say whose a lease is, so one that was granted
-  // through another member, or before a restart, counts only towards the total.
+  // Keeps the ticket until the lease ends. The state does not record a lease's owner, so a lease granted through
+  // another member, or before a restart, counts only towards the total.
   void KeepForLease(storage::LeaseId id, FairShare::Ticket ticket);
-  // Returns the tickets of some ended leases. The owner calls it several times a second.
+  // Releases the tickets of some ended leases. The owner calls this several times a second.
   void Refresh(int64_t leases_in_store);
 
  private:
@@ -44,10 +45,11 @@ class ClientShares {
   storage::LeaseId last_swept_ ABSL_GUARDED_BY(mu_);
 };
 
-// Returns the units that something takes which keeps `bytes` of its request in memory.
+// Returns the units to charge for keeping `bytes` of a request in memory: one, plus one per KiB.
 inline int64_t UnitsFor(size_t bytes) { return 1 + static_cast<int64_t>(bytes / 1024); }
 
-// Adds keel_client_THINGS and keel_client_THINGS_refused_total. `share` outlives the last scrape.
+// Registers usage and refusal metrics, such as keel_client_leases and keel_client_leases_refused_total. `share` must
+// outlive the last scrape.
 void AddShareSeries(const FairShare* share, Metrics* metrics);
 
 }  // namespace keel::server

@@ -23,15 +23,15 @@ class DelayedRefusals {
     size_t request_bytes_max = 64u << 20;  // A call keeps its request in memory until it is answered.
   };
 
-  // `clock` outlives it.
+  // `clock` must outlive this object.
   DelayedRefusals(const Options& options, const Clock* clock) : options_(options), clock_(*clock) {
     job_.Start(Job::kUntilWoken);
   }
   ~DelayedRefusals() { Stop(); }
 
-  // Calls done(refusal) at `due`; at once beyond the limits of Options, and after Stop().
+  // Calls done(refusal) at `due`. It does so at once if the limits in Options are reached, or after Stop().
   void Add(absl::Time due, size_t request_bytes, absl::Status refusal, Done done);
-  // Answers all that wait. Idempotent; by one thread.
+  // Sends all waiting refusals. Idempotent. Only one thread may call it.
   void Stop();
 
  private:

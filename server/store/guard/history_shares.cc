@@ -16,17 +16,18 @@ int64_t SupersededBytes(const storage::StateStore& store, const std::string& pre
 }  // namespace
 
 void HistoryEstimate::Observe(int64_t superseded, int64_t revision, int64_t compacted) {
-  if (superseded < last_observed()) *this = {};  // A snapshot has replaced the state, and the count has begun anew.
+  if (superseded < last_observed()) *this = {};  // Starts over, because a snapshot has reset the count.
   if (superseded > last_observed()) samples_.push_back({revision, superseded});
   if (compacted > compacted_) {
     compacted_ = compacted;
-    // The first sample at or after the compaction is taken, so the estimate errs in the tenant's favour.
+    // Drops the samples before the compaction. Counting from the next sample underestimates the history, in the
+    // tenant's favour.
     samples_.erase(samples_.begin(),
                    std::ranges::lower_bound(samples_.begin(), samples_.end() - 1, compacted, {}, &Sample::revision));
     compacted_bytes_ = samples_.front().superseded;
   }
   if (samples_.size() < kHistorySamplesMax) return;
-  // The samples that remain lie evenly over the bytes.
+  // Thins out the samples, keeping one for every `step` bytes.
   const int64_t step = Bytes(superseded) / static_cast<int64_t>(kHistorySamplesMax / 2) + 1;
   const auto are_close = [step](const Sample& a, const Sample& b) {
     return a.superseded / step == b.superseded / step;
@@ -80,7 +81,8 @@ int64_t HistoryShares::Excess(const storage::StateStore& store, const std::strin
   const Account& account = *AccountOf(prefix);
   const int64_t superseded = account.bytes_in_flight.load() + SupersededBytes(store, prefix);
   const int64_t free = limit_bytes_ - in_use_bytes_ - (superseded - account.history.last_observed());
-  // A store that is full already refuses everybody with etcd's error.
+  // Reports no excess if over a quarter of the store is free. A full store reports none either, because it already
+  // refuses all puts with etcd's error.
   if (limit_bytes_ <= in_use_bytes_ || free > limit_bytes_ / 4) return 0;
   return account.history.Bytes(superseded) - free;
 }

@@ -13,12 +13,13 @@
 
 namespace keel::server {
 
-// Estimates how much history one namespace has, from a running count of the bytes that its changes have superseded.
+// Estimates the size of one namespace's uncompacted history from a running total of overwritten and deleted bytes.
 class HistoryEstimate {
  public:
-  // Notes that the count was `superseded` at `revision`, and that the history before `compacted` is gone.
+  // Records a sample: `superseded` bytes had been overwritten or deleted by `revision`. `compacted` is the compact
+  // revision.
   void Observe(int64_t superseded, int64_t revision, int64_t compacted);
-  // Returns the bytes of history for a later value of the count.
+  // Returns the bytes of history, given the current count of superseded bytes.
   int64_t Bytes(int64_t superseded) const { return superseded - compacted_bytes_; }
   int64_t last_observed() const { return samples_.back().superseded; }
 
@@ -38,11 +39,11 @@ class HistoryEstimate {
 // Thread-safe.
 class HistoryShares {
  public:
-  // The owner calls it several times a second. `limit_bytes` is Member::SizeLimit().
+  // Updates the history estimates. Call it several times a second. `limit_bytes` is the store's size limit.
   void Refresh(const storage::StateStore& store, int64_t in_use_bytes, int64_t limit_bytes);
 
-  // Returns OverLimitError(), or a handle. The request counts as history until the handle is destroyed, so that many
-  // requests at once cannot pass the bound together.
+  // Admits a write and returns a handle, or fails with OverLimitError(). The request counts as history until the handle
+  // is destroyed, so that concurrent requests cannot exceed the limit together.
   absl::StatusOr<std::shared_ptr<void>> Admit(const storage::StateStore& store, const storage::NamespaceBook& book,
                                               const Needs& needs, int64_t request_bytes);
   bool Refuses(const storage::StateStore& store, const std::string& prefix);
@@ -54,7 +55,7 @@ class HistoryShares {
   };
 
   const std::shared_ptr<Account>& AccountOf(const std::string& prefix) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  // Returns a positive number if the namespace's puts are refused.
+  // Returns the bytes by which the namespace's history exceeds its allowance. Puts are refused if this is positive.
   int64_t Excess(const storage::StateStore& store, const std::string& prefix) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
   absl::Mutex mu_;

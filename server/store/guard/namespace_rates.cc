@@ -11,8 +11,8 @@ namespace {
 
 using TouchedNamespaces = absl::InlinedVector<const storage::Namespace*, 4>;
 
-// Each once, in the order of the request. A range that reaches beyond a namespace is not the tenant's alone, and must
-// not be refused for the tenant's flood.
+// Returns the namespaces that the request touches, each once and in order. A range that extends beyond a namespace is
+// not charged to it, so that one busy tenant cannot block requests that span several namespaces.
 TouchedNamespaces NamespacesTouchedBy(const storage::NamespaceBook& book, const Needs& needs) {
   TouchedNamespaces spaces;
   for (const Needs::Keys& keys : needs.keys) {
@@ -94,7 +94,8 @@ void NamespaceRates::CountAnswer(const absl::Status& answer, absl::Time now) {
   if (!exceeded.has_value()) return;
   absl::MutexLock lock(&mu_);
   const auto found = meters_.find(exceeded->prefix);
-  if (found == meters_.end()) return;  // The namespace is newer than the request.
+  // There is no meter yet, because the namespace was created after this request passed Admit().
+  if (found == meters_.end()) return;
   Meter& meter = found->second;
   if (exceeded->limit == storage::NamespaceLimit::kHistory) ++meter.refused_for_history;
   const bool is_for_bytes = exceeded->limit == storage::NamespaceLimit::kBytes;

@@ -1,6 +1,6 @@
 #pragma once
 
-// The limits of requests and watches per second at this member, and its counts of each namespace's traffic.
+// Limits each namespace's requests and watches per second at this member, and counts its traffic.
 
 #include <cstdint>
 #include <functional>
@@ -18,22 +18,24 @@
 
 namespace keel::server {
 
-// A token bucket for each rate, which holds one second's worth. No clock or thread of its own. Thread-safe.
+// Keeps a token bucket for each rate limit. A bucket holds one second's worth of tokens. The class has no clock or
+// thread of its own. Thread-safe.
 class NamespaceRates {
  public:
-  // A client that is refused at once only asks again sooner. So the refusals of one limit are due at least this far
-  // apart, but none later than kRefusalDelayMax.
+  // Refusals are delayed to slow down retries. For one limit they are sent at least kRefusalSpacing apart, but none
+  // waits longer than kRefusalDelayMax.
   static constexpr absl::Duration kRefusalSpacing = absl::Milliseconds(20);
   static constexpr absl::Duration kRefusalDelayMax = absl::Seconds(1);
 
   struct Refusal {
-    absl::Status status;  // OverLimitError().
+    absl::Status status;  // The kResourceExhausted error for the client.
     absl::Time due;       // When to tell the client.
   };
 
-  // Takes one token from each namespace that contains a key or range of `needs`, or none if one of them has none.
+  // Takes a token from each namespace that contains a key or range of `needs`. If any of them is out of tokens, takes
+  // nothing and returns a refusal.
   std::optional<Refusal> Admit(const storage::NamespaceBook& book, const Needs& needs, absl::Time now);
-  // Counts `answer` if it refuses a write for bytes, keys or history.
+  // Counts `answer` if it is a refusal for exceeding a limit on bytes, keys or history.
   void CountAnswer(const absl::Status& answer, absl::Time now);
 
   api::NamespaceTraffic TrafficOf(const std::string& prefix, absl::Time now) const;
@@ -41,12 +43,12 @@ class NamespaceRates {
  private:
   class Rate {
    public:
-    // How long until there is a token; zero or less: there is one.
+    // Returns the time until there is a token, or zero or less if there is one now.
     absl::Duration Wait(int64_t limit, absl::Time now) const;
     void Take(int64_t limit, absl::Time now);
-    // Returns when the refusal is due.
+    // Counts a refusal and returns when to send it. Refusals are delayed to slow down retries.
     absl::Time Refuse(absl::Duration wait, absl::Time now);
-    // Admitted and refused, estimated from the counts of two whole seconds.
+    // Estimates the requests of the last second, admitted or not, from the current and the previous second's counts.
     int64_t LastSecond(absl::Time now) const;
 
     int64_t admitted() const { return admitted_; }
@@ -78,7 +80,7 @@ class NamespaceRates {
   Meter& MeterOf(const storage::NamespaceBook& book, const std::string& prefix) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
   mutable absl::Mutex mu_;
-  std::map<std::string, Meter, std::less<>> meters_ ABSL_GUARDED_BY(mu_);  // By prefix.
+  std::map<std::string, Meter, std::less<>> meters_ ABSL_GUARDED_BY(mu_);  // The key is the namespace's prefix.
 };
 
 }  // namespace keel::server

@@ -17,7 +17,7 @@
 namespace keel::server {
 namespace {
 
-// Null: there is neither token nor certificate.
+// Returns null if the caller has neither a token nor a certificate.
 absl::StatusOr<std::shared_ptr<const auth::Identity>> Identify(const StoreParts& parts, const Caller& caller,
                                                                const storage::AuthBook& book) {
   if (!caller.token.empty()) {
@@ -35,7 +35,7 @@ absl::StatusOr<std::shared_ptr<const auth::Identity>> Identify(const StoreParts&
   return identity;
 }
 
-// Takes one request through its steps, which follow each other in the order of the methods.
+// Runs the checks and the work of one request. The methods below are in the order in which they run.
 class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
  public:
   RequestGuard(const StoreParts& parts, Caller caller, RequestTerms terms, RequestWork work, Done done)
@@ -58,7 +58,8 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
  private:
   absl::Status CheckRights() {
     if (needs_.who == Needs::Who::kAnybody) return absl::OkStatus();
-    // A member that is starting may yet replay the entry that enables authentication.
+    // Never skips the check before the member has caught up, because the member may still replay the entry that enables
+    // authentication.
     const bool may_skip = member_.audit == nullptr && member_.HasCaughtUp();
     if (may_skip && !member_.state->may_have_rules()) return absl::OkStatus();
     book_ = member_.state->auth();
@@ -67,15 +68,15 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
     return Authorize(*book_, *member_.state, caller_.who(), needs_);
   }
 
-  // The member catches up with the leader before it refuses, since the login or the grant may have been made through
-  // another member a moment ago.
+  // Catches up with the leader and checks the rights again before refusing. The login or grant may just have been made
+  // through another member.
   void ConfirmRefusal(const absl::Status& refusal) {
-    // A stranger is not kept waiting for an election.
+    // A caller without credentials is refused at once, instead of waiting for an election.
     if (refusal == errors::kUserNameEmpty() && member_.node->leader() == raft::kNobody) return Refuse(Phrase(refusal));
     const Caller waiting{.client_deadline = caller_.client_deadline, .deadline = caller_.deadline};
     AwaitReadable(member_, waiting, [this, self = shared_from_this()](const absl::Status& readable) {
       if (!readable.ok()) return Refuse(readable);
-      // Off the threads of Raft: a signature may have to be verified.
+      // Moves from Raft's thread to a reader thread, because verifying a signature is slow.
       parts_.readers->Run([this, self] {
         const absl::Status allowed = CheckRights();
         allowed.ok() ? Limit() : Refuse(Phrase(allowed));
@@ -88,14 +89,14 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
     std::optional<NamespaceRates::Refusal> refusal = TakeToken();
     if (!refusal.has_value()) return Work();
     if (caller_.timeline != nullptr) caller_.timeline->was_delayed = true;
-    // The client must hear the reason before it gives up.
+    // Delays by at most half the client's remaining time, so that the refusal arrives before its deadline.
     const absl::Time now = member_.clock->Now();
     parts_.refusals->Add(std::min(refusal->due, now + (caller_.client_deadline - now) / 2), caller_.request_bytes,
                          std::move(refusal->status), std::bind_front(&RequestGuard::Refuse, shared_from_this()));
   }
 
   std::optional<NamespaceRates::Refusal> TakeToken() {
-    // Others name keys only for the audit log.
+    // Limits only key requests. Other requests name keys just for the audit log.
     if (needs_.who != Needs::Who::kKeyUser || !member_.state->may_have_rules()) return std::nullopt;
     const std::shared_ptr<const storage::NamespaceBook> namespaces = member_.state->namespaces();
     if (namespaces->empty()) return std::nullopt;
@@ -143,14 +144,15 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
     const size_t named = needs_.keys.size();
     const int64_t revision = status.ok() && terms_.examine ? terms_.examine(&needs_) : 0;
     if (needs_.keys.size() > named) book_ = nullptr;
-    // An error, too, may tell something of the state.
+    // Rights are checked for errors too, because an error may reveal something about the state.
     if (absl::Status allowed = CheckAgain(); !allowed.ok()) status = std::move(allowed);
     if (!status.ok()) parts_.rates->CountAnswer(status, member_.clock->Now());
     if (terms_.source != nullptr) GuardPieces();
     Answer(std::move(status), revision);
   }
 
-  // The rights may have changed while a read waited. Apply checks a change, and the hub checks a watcher.
+  // Checks a read's rights again, since they may have changed while it waited. Writes are checked at apply instead, and
+  // watchers by the watch hub.
   absl::Status CheckAgain() const {
     if (needs_.kind == Needs::Kind::kChange || needs_.creates_watch || needs_.who == Needs::Who::kAnybody)
       return absl::OkStatus();
@@ -189,7 +191,7 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
                                 .revision = revision,
                                 .status = outcome};
     if (needs_.who != Needs::Who::kAnybody) return log->Record(std::move(decision), needs_);
-    // A login. A name that is no user's may be a password in the wrong field.
+    // This is a login. An unknown name is not recorded, because it may be a password in the wrong field.
     decision.caller.set_proof(auth::Identity::PASSWORD);
     if (member_.state->auth()->FindUser(needs_.user) != nullptr) decision.caller.set_user(std::string(needs_.user));
     log->Record(std::move(decision), {});
@@ -207,7 +209,7 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
   RequestWork work_;
   Done done_;
   std::shared_ptr<const storage::AuthBook> book_;  // The users and roles of the last check. Null if none was needed.
-  std::shared_ptr<void> write_in_flight_;          // See HistoryShares.
+  std::shared_ptr<void> write_in_flight_;          // Counts this write as namespace history while it runs.
   FairShare::Ticket waiter_;
 };
 

@@ -1,6 +1,7 @@
 #pragma once
 
-// Every request passes here: admission, rights, rates and shares before its work, and rights and audit after it.
+// Wraps every request. Checks admission, rights, rate limits and client limits before the work, then rechecks rights
+// and writes the audit log.
 
 #include <functional>
 #include <memory>
@@ -11,17 +12,18 @@
 
 namespace keel::server {
 
-// What the guard must know of a request. It refers to the request and its response.
+// The facts about a request that the checks need. The fields hold references into the request and its response.
 struct RequestTerms {
   Needs needs;
   CallClass call_class = CallClass::kOrdinary;
-  int64_t stored_bytes = 0;  // They must fit in the quota.
-  bool makes_lease = false;  // A waiter needs a lease of its own.
-  // Returns what is wrong with the request's form, which is reported before a lack of rights.
+  int64_t stored_bytes = 0;  // The bytes to be stored, which must fit in the quota.
+  bool makes_lease = false;  // The request creates its own lease to wait for a lock or election.
+  // Returns an error if the request is malformed. That error takes precedence over a permission error.
   std::function<absl::Status(const Limits&)> check_form = nullptr;
-  // Adds the keys that only the response names, and returns the response's revision or 0.
+  // Adds the keys listed in the response (as by LeaseTimeToLive) to the rights to check. Returns the response's
+  // revision, or 0 if it has none.
   std::function<int64_t(Needs*)> examine = nullptr;
-  PieceSource* source = nullptr;  // If the response is one, the rights are checked again before each piece.
+  PieceSource* source = nullptr;  // Set for a streamed response. Rights are checked again before each piece.
 };
 
 template <typename Request, typename Response>
@@ -41,19 +43,19 @@ RequestTerms TermsOf(Needs&& needs, const Request& request, Response* response) 
   return terms;
 }
 
-// Carries a request out. The caller now has its identity and its deadline.
+// Executes a request after the checks, which have filled in the Caller's identity and deadline.
 using RequestWork = absl::AnyInvocable<void(const Caller&, Done)>;
 
-// Implements Store::Guard().
+// Runs `work` if the request passes the admission, permission and limit checks. Implements Store::Guard().
 void RunGuarded(const StoreParts& parts, const Caller& caller, RequestTerms terms, RequestWork work, Done done);
 
-// Returns whose share the caller uses (ClientShares).
+// Returns the name that the caller's usage is charged to (ClientShares).
 std::string HolderOfCall(const StoreParts& parts, const Caller& caller);
 
 // Checks whether a caller whose request or stream is under way has these rights now.
 absl::Status AuthorizeRunning(const StoreParts& parts, const Caller& caller, const Needs& needs);
 
-// Takes the code from an error, as RpcName::hides_codes asks. A refusal for a limit of a namespace keeps it.
+// Returns the error with code kUnknown and the same text. Errors for exceeding a namespace limit keep their code.
 absl::Status AsUnknown(const absl::Status& status);
 
 }  // namespace keel::server

@@ -25,7 +25,8 @@ bool MaySeeNamespace(const storage::AuthBook& auth, const std::string& caller, c
          (owner.starts_with(kRole) && storage::HasRole(*user, owner.substr(kRole.size())));
 }
 
-// Linearizable, so that a downgrade and the namespaces are known when `done` decides.
+// Checks that the cluster version allows namespaces. Waits for a read index first, to see the current namespaces and
+// any downgrade.
 void AwaitNamespacesAvailable(const Member& member, const Caller& caller, Done done) {
   AwaitReadable(member, caller, [&member, done = std::move(done)](absl::Status readable) mutable {
     if (!readable.ok() || member.versions == nullptr || !member.state->namespaces()->empty()) {
@@ -63,7 +64,7 @@ bool DescribeNamespace(const StoreParts& parts, const storage::Namespace& space,
   *status->mutable_traffic() = parts.rates->TrafficOf(space.prefix(), member.clock->Now());
   const api::Namespace& limits = space.definition();
   std::string& refusing = *status->mutable_traffic()->mutable_refusing();
-  // A recent refusal no longer counts once the limit has been removed, or is twice the use.
+  // Stops reporting a recent refusal if the limit has been removed, or usage is at most half of it.
   if (refusing == "keys" && (limits.max_keys() == 0 || use->keys <= limits.max_keys() / 2)) refusing.clear();
   if (refusing == "bytes" && (limits.max_bytes() == 0 || use->bytes <= limits.max_bytes() / 2)) refusing.clear();
   if (limits.max_keys() != 0 && use->keys >= limits.max_keys()) refusing = "keys";
@@ -122,7 +123,7 @@ void Handle(const StoreParts& parts, const Caller& caller, const api::NamespaceL
   AwaitReadable(*parts.member, caller,
                 [&parts, list = std::move(list), done = std::move(done)](absl::Status readable) mutable {
                   if (!readable.ok()) return done(std::move(readable));
-                  // Off the threads of Raft: there may be a thousand.
+                  // Moves from Raft's thread to a reader thread, because there may be a thousand namespaces to list.
                   parts.readers->Run([list = std::move(list), done = std::move(done)]() mutable { done(list()); });
                 });
 }

@@ -19,8 +19,8 @@ namespace {
 using etcdserverpb::DowngradeRequest;
 
 struct DowngradePlan {
-  uint32_t version = 0;            // For the response.
-  std::optional<uint32_t> target;  // What to propose; nullopt: nothing.
+  uint32_t version = 0;            // The version to put into the response.
+  std::optional<uint32_t> target;  // The downgrade target to propose, if any.
 };
 
 bool KnowsOfDowngrade(const MemberVersion& member) {

@@ -8,8 +8,8 @@
 
 namespace keel::server {
 
-// Lets a recipe act before leases expire. It returns ordinary commands, and can neither prevent nor delay an expiry.
-// The leader's lease keeper calls one method at a time.
+// Lets a feature such as service discovery propose commands before leases expire. A hook can neither prevent nor delay
+// an expiry. The leader's LeaseKeeper calls one method at a time.
 class ExpiryHook {
  public:
   // Returns what the leader knows of a lease now.
@@ -17,12 +17,12 @@ class ExpiryHook {
 
   virtual ~ExpiryHook() = default;
 
-  // A term of leadership starts with these leases. Only the two methods that return commands may use `find`.
+  // Called with all leases when this member becomes leader. Only BeforeExpiry() and BetweenExpiries() may call `find`.
   virtual void OnLeading(const std::vector<storage::LeaseRecord>& leases, FindLease find, absl::Time now) = 0;
   // Returns the commands to apply, in order, before the leases end.
   virtual std::vector<command::Command> BeforeExpiry(const std::vector<LeaseTable::Expired>& expired,
                                                      absl::Time now) = 0;
-  // Returns further commands. It is called often, but only while no expiry is under way.
+  // Returns commands for periodic cleanup. It is called often, but never while leases are being expired.
   virtual std::vector<command::Command> BetweenExpiries(absl::Time now) = 0;
 };
 

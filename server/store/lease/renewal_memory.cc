@@ -27,7 +27,8 @@ absl::Status RenewalMemory::Record(const peer::RecordRenewalsRequest& request) {
   KEEL_RETURN_IF_ERROR(CheckAddressee(request.to()));
   const peer::RenewalHorizon& horizon = request.horizon();
   absl::MutexLock lock(&mutex_);
-  // Checked under the lock: a Recall() of a later term either sees these renewals or has made this check fail.
+  // Refuses a leader of an old term. The lock ensures that a later term's Recall() either sees these renewals or makes
+  // this check fail.
   if (node_->term().value() > horizon.term()) return errors::kLeaseLeaderElsewhere();
   const absl::Time now = clock_.Now();
   if (std::pair(horizon.term(), horizon.membership_index()) > std::pair(horizon_.term(), horizon_.membership_index())) {
@@ -66,7 +67,7 @@ absl::StatusOr<peer::RecallRenewalsResponse> RenewalMemory::Recall(const peer::R
     if (heard.grant_index != 0) lease->set_grant_age(age(heard.granted));
   }
   lock.Release();
-  // The order of a hash map differs from run to run, and a simulation must repeat itself byte for byte.
+  // Sorts by id, because a hash map's order varies between runs and simulations must be deterministic.
   std::sort(response.mutable_leases()->pointer_begin(), response.mutable_leases()->pointer_end(),
             [](const auto* a, const auto* b) { return a->id() < b->id(); });
   return response;

@@ -14,27 +14,29 @@
 
 namespace keel::server {
 
-// An age on the wire, and back. Both round towards `now`, which can only make a lease live longer.
+// These convert between a time and an age on the wire. Both round towards `now`, which can only make a lease live
+// longer.
 uint64_t AgeOf(absl::Time time, absl::Time now);
 absl::Time TimeOfAge(uint64_t age, absl::Time now);
 
-// When this member last heard of each lease, in memory only. Every member keeps one for the next leader to ask
-// (README.md). Thread-safe.
+// Remembers, in memory only, when each lease was granted and last renewed. A new leader collects these times from the
+// members (README.md). Thread-safe.
 class RenewalMemory final : public RenewalRecorder {
  public:
-  // With more leases than this, everything is forgotten and a change of leader restarts the TTLs. Bounds the memory,
-  // and keeps the answer of Recall() at about 10 MB.
+  // With more leases than this, everything is forgotten and a change of leader restarts the TTLs. The limit bounds
+  // memory use, and keeps the answer of Recall() at about 10 MB.
   static constexpr size_t kLeasesMax = 400000;
 
   RenewalMemory(raft::MemberId self, const Clock* clock, const storage::StateStore* store)
       : self_(self), clock_(*clock), store_(*store), since_(clock->Now()) {}
-  // Before Record() and Recall().
+  // Must be called before Record() and Recall().
   void Attach(const raft::Node* node) { node_ = node; }
 
-  // OK also confirms that this member had not voted in a later term when the renewals were recorded.
+  // Records the renewals. OK also confirms that this member had not voted in a later term when the renewals were
+  // recorded.
   absl::Status Record(const peer::RecordRenewalsRequest& request) override;
-  // After an answer, every Record() of an earlier term is refused, also after a restart. The ages leave out this
-  // member's outages, in which a holder may have been unable to renew.
+  // Returns the age of each lease's last renewal. From then on, Record() refuses earlier terms, even after a restart.
+  // The ages exclude this member's outages, in which a client may have been unable to renew.
   absl::StatusOr<peer::RecallRenewalsResponse> Recall(const peer::RecallRenewalsRequest& request) const override;
 
   void OnGranted(const storage::LeaseRecord& lease);
@@ -44,7 +46,7 @@ class RenewalMemory final : public RenewalRecorder {
     absl::Time renewed = absl::InfinitePast();
     absl::Time granted;
     uint64_t grant_index = 0;
-    uint64_t commit = 0;  // Until this index is applied, a lease that the state lacks may still exist.
+    uint64_t commit = 0;  // The entry is kept until this index is applied, because the grant may still be pending.
   };
 
   absl::Status CheckAddressee(uint64_t to) const;

@@ -9,9 +9,10 @@
 namespace keel::server {
 namespace {
 
-// A survey that has a quorum waits this long for the other voters, which may know more than a restarted one.
+// Once a quorum has answered, the survey waits this long for the other voters. They may remember renewals that a
+// restarted voter has lost.
 constexpr absl::Duration kSurveyPatience = absl::Milliseconds(40);
-// Unanswered calls to one voter. A voter that lags by more is left out of the round.
+// The most unanswered calls to one voter. A voter that lags by more is left out of the round.
 constexpr int kRecordsInFlightMax = 16;
 
 std::set<raft::MemberId> AllVoters(const raft::Membership& membership) {
@@ -37,8 +38,8 @@ RenewalQuorum::RenewalQuorum(const Parts& parts, raft::Term term, absl::Time sta
       started_(parts.clock->Now()),
       survey_(std::in_place, LeaderStatus(), state_loaded) {}
 
-// The core knows the index of an applied membership entry only if this process has seen the entry. The state's index is
-// the same on all members.
+// Returns Raft's status, with the index of an applied membership taken from the state, where all members agree on it.
+// Raft knows that index only if it has seen the entry since the last restart.
 raft::CoreStatus RenewalQuorum::LeaderStatus() const {
   raft::CoreStatus status = parts_.node->status().core;
   if (status.membership_index <= status.applied)
@@ -54,7 +55,7 @@ std::optional<RenewalSurvey> RenewalQuorum::PollSurvey(const std::function<void(
     absl::MutexLock lock(&mutex_);
     self = survey_->leader().id;
     missing = AllVoters(survey_->leader().membership);
-    if (missing == std::set{self}) missing.clear();  // The only voter records nothing.
+    if (missing == std::set{self}) missing.clear();  // A sole voter records no renewals, so there is nobody to ask.
     std::erase_if(missing, [this](raft::MemberId id) { return survey_->HasAnswered(id); });
     if (missing.empty() || now - started_ >= (survey_->HasQuorum() ? kSurveyPatience : timeout_)) {
       horizon_ = std::min(survey_->horizon(), now);
@@ -91,7 +92,8 @@ std::optional<RenewalSurvey> RenewalQuorum::PollSurvey(const std::function<void(
 void RenewalQuorum::Record(const std::vector<storage::LeaseId>& ids, absl::AnyInvocable<void(Outcome)> done) {
   raft::CoreStatus status = LeaderStatus();
   const std::set<raft::MemberId> voters = AllVoters(status.membership);
-  // No other member can succeed this leader without a change of membership, which moves the horizon.
+  // A sole voter records nothing. Another member can lead only after a membership change, which invalidates earlier
+  // records.
   if (voters.size() == voters.count(status.id)) return done(Outcome::kRecorded);
   const absl::Time now = parts_.clock->Now();
   if (std::exchange(horizon_membership_, status.membership_index) != status.membership_index) horizon_ = now;
@@ -132,8 +134,8 @@ void RenewalQuorum::OnRecorded(Round* round, raft::MemberId member, const absl::
   absl::ReleasableMutexLock lock(&mutex_);
   --in_flight_[member];
   if (round->done == nullptr) return;
-  // A member of the released version counts like one that restarts at once: it tells every survey that it knows
-  // nothing.
+  // A member of version 0.1 records no renewals, but counts for the quorum. That is safe, because the next leader
+  // treats it like a restarted member, which may have forgotten renewals.
   const bool keeps_no_record = absl::IsUnimplemented(status);
   if (keeps_no_record) round->confirms = false;
   round->answers[member] = status.ok() || keeps_no_record;

@@ -15,8 +15,9 @@
 
 namespace keel::server {
 
-// A leader's calls to the RenewalMemory of the voters, for one term: first the survey, then rounds that record
-// renewals. The methods are called by the lease keeper's thread; answers arrive on any thread.
+// Shares lease renewal times with the voters during one leader's term. It first collects the times that they remember
+// (the survey), then records new renewals on a quorum. LeaseKeeper's thread calls the methods; responses arrive on any
+// thread.
 class RenewalQuorum : public std::enable_shared_from_this<RenewalQuorum> {
  public:
   struct Parts {
@@ -24,24 +25,26 @@ class RenewalQuorum : public std::enable_shared_from_this<RenewalQuorum> {
     const raft::Node* node = nullptr;
     const storage::StateStore* store = nullptr;
     LeaseForwarder* peers = nullptr;
-    RenewalMemory* memory = nullptr;  // The leader's own.
+    RenewalMemory* memory = nullptr;  // The leader's own memory of renewals.
   };
 
   // REQUIRES: the leader of `term` has applied an entry of that term. `timeout` limits the survey and each call.
   RenewalQuorum(const Parts& parts, raft::Term term, absl::Time state_loaded, absl::Duration timeout);
 
-  // Asks the voters that have not answered. To be repeated every few milliseconds, and after `on_answer`, until it
-  // returns the survey.
+  // Asks the voters for the renewals that they remember, and returns nullopt while answers are pending. Call it every
+  // few milliseconds and after each `on_answer`, until it returns a result.
   std::optional<RenewalSurvey> PollSurvey(const std::function<void()>& on_answer);
 
   enum class Outcome {
-    kConfirmed,  // Recorded on a quorum that has not voted in a later term.
-    kRecorded,   // Leadership has yet to be confirmed: the quorum includes members that keep no record.
+    kConfirmed,  // A quorum recorded the renewals and has not voted in a later term.
+    kRecorded,   // The caller must still confirm leadership, because some voters do not record renewals.
     kFailed,
   };
-  // Records the renewals of `ids`, and the horizon, on a quorum. REQUIRES: the survey is over.
+  // Records the renewals of `ids` on a quorum. Also sends the horizon, the time since which all renewals have been
+  // recorded. REQUIRES: PollSurvey() has returned a result.
   void Record(const std::vector<storage::LeaseId>& ids, absl::AnyInvocable<void(Outcome)> done);
-  // Records the horizon unless a quorum has it, so that leases that are never renewed keep their time too.
+  // Records the horizon on a quorum if not done yet, so that even leases that are never renewed keep their remaining
+  // TTL under the next leader.
   void AnnounceHorizon();
 
  private:
@@ -53,15 +56,16 @@ class RenewalQuorum : public std::enable_shared_from_this<RenewalQuorum> {
   const raft::Term term_;
   const absl::Duration timeout_;
   const absl::Time started_;
-  // The keeper's thread's.
+  // Only the lease keeper's job uses these fields.
   absl::Time horizon_;
   raft::Index horizon_membership_;
 
   absl::Mutex mutex_;
-  std::optional<RenewalSurvey> survey_ ABSL_GUARDED_BY(mutex_);  // Until it is over.
+  std::optional<RenewalSurvey> survey_ ABSL_GUARDED_BY(mutex_);  // Set until the survey is over.
   std::set<raft::MemberId> surveying_ ABSL_GUARDED_BY(mutex_);
   std::map<raft::MemberId, int> in_flight_ ABSL_GUARDED_BY(mutex_);
-  std::optional<raft::Index> announced_ ABSL_GUARDED_BY(mutex_);  // The membership whose horizon a quorum has.
+  // The membership index for which a quorum has recorded the horizon.
+  std::optional<raft::Index> announced_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace keel::server

@@ -8,7 +8,9 @@
 namespace keel::server {
 
 void RenewalSurvey::Add(raft::MemberId member, const peer::RecallRenewalsResponse& response, absl::Time now) {
-  // Any other horizon leaves room for a leader that recorded nothing, or for quorums that miss those of today.
+  // The horizon is the time since which a leader recorded all renewals. It is valid only from the previous term,
+  // because a leader in between may have recorded nothing. It must also be from the current membership, so that the
+  // quorums overlap.
   const peer::RenewalHorizon& horizon = response.horizon();
   if (horizon.term() == leader_.previous_term.value() &&
       horizon.membership_index() == leader_.membership_index.value()) {
@@ -19,7 +21,7 @@ void RenewalSurvey::Add(raft::MemberId member, const peer::RecallRenewalsRespons
   for (const peer::RecallRenewalsResponse::Lease& lease : response.leases()) {
     if (lease.has_renewal_age()) answer.renewed[storage::LeaseId(lease.id())] = TimeOfAge(lease.renewal_age(), now);
     if (lease.grant_index() == 0) continue;
-    // Every member applies a grant after the request, so the earliest time is a bound.
+    // Keeps the earliest time at which a member applied the grant. The client's request cannot be later than that.
     absl::Time& granted = granted_.try_emplace(lease.grant_index(), now).first->second;
     granted = std::min(granted, TimeOfAge(lease.grant_age(), now));
   }
@@ -32,8 +34,10 @@ bool RenewalSurvey::HasQuorum() const {
 }
 
 absl::Time RenewalSurvey::LastRequest(const storage::LeaseRecord& lease) const {
-  if (lease.grant_index > leader_.applied.value()) return absl::InfiniteFuture();  // Granted during the survey.
-  // Every quorum holds a member that recorded the last acknowledged renewal, so the quorum with the oldest news counts.
+  // The survey knows nothing of a lease that was granted after it began.
+  if (lease.grant_index > leader_.applied.value()) return absl::InfiniteFuture();
+  // Uses the quorum whose latest renewal is oldest. Any quorum is safe, because each includes a member that recorded
+  // the last acknowledged renewal.
   const uint64_t age = raft::QuorumValue(leader_.membership, [&](raft::MemberId id) -> uint64_t {
     const auto answer = answers_.find(id);
     if (answer == answers_.end()) return 0;

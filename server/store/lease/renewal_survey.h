@@ -11,12 +11,12 @@
 
 namespace keel::server {
 
-// What a new leader concludes from the members' RenewalMemory. Every time is an upper bound on the leader's clock;
-// InfiniteFuture means that nothing is known. Pure.
+// Merges the lease renewal times that the voters report to a new leader. Times use the leader's clock and are never
+// earlier than the real event. InfiniteFuture means unknown. The class does no I/O.
 class RenewalSurvey {
  public:
-  // `leader`: the new leader's status. Every lease without a known grant was granted before `state_loaded`, when the
-  // leader read its state from its disk or from a snapshot.
+  // `leader` is the new leader's status. `state_loaded` is when it loaded its state from disk or a snapshot, which is
+  // the latest possible grant time of a lease whose grant nobody remembers.
   RenewalSurvey(raft::CoreStatus leader, absl::Time state_loaded)
       : leader_(std::move(leader)), state_loaded_(state_loaded) {}
 
@@ -26,9 +26,10 @@ class RenewalSurvey {
   const raft::CoreStatus& leader() const { return leader_; }
   bool HasAnswered(raft::MemberId member) const { return answers_.contains(member); }
   bool HasQuorum() const;
-  // Renewals from before this time may be recorded nowhere.
+  // Returns the time since which the record of renewals is complete.
   absl::Time horizon() const { return horizon_; }
-  // No grant or renewal of `lease` that a former leader has acknowledged, or still can, was requested after this time.
+  // Returns the latest time at which `lease` may have been granted or renewed. This includes requests that a former
+  // leader has acknowledged or may yet acknowledge.
   absl::Time LastRequest(const storage::LeaseRecord& lease) const;
 
  private:
@@ -42,7 +43,7 @@ class RenewalSurvey {
   absl::Time last_answer_;
   absl::Time horizon_ = absl::InfiniteFuture();
   std::map<raft::MemberId, Answer> answers_;
-  absl::flat_hash_map<uint64_t, absl::Time> granted_;  // By grant index.
+  absl::flat_hash_map<uint64_t, absl::Time> granted_;  // Maps a lease grant's log index to its time.
 };
 
 }  // namespace keel::server

@@ -1,6 +1,6 @@
 #pragma once
 
-// The hashes of revisions that HashKV has told lately.
+// Remembers the hashes that HashKV has returned recently.
 
 #include <algorithm>
 #include <cstddef>
@@ -12,13 +12,12 @@
 
 namespace keel::server {
 
-// A compaction at a revision removes records that its hash was made of. Who asks for that hash before and after, to see
-// whether the state is still the same, is given the first one again, as other servers of this protocol do.
-//
-// Thread-safe. Lost with the process: then the hash is that of what is left, with its own compact revision.
+// Gives the same hash for a revision before and after a compaction at that revision, as etcd does, although the
+// compaction removes records that the hash covered. Thread-safe. A restart forgets the earlier answers, so HashKV
+// hashes the remaining records and reports the new compact revision.
 class AnsweredHashes {
  public:
-  // What to answer where the state gives `hash` now.
+  // Returns `hash`, or the earlier answer if the store has since been compacted at that revision.
   storage::HashResult Answer(const storage::HashResult& hash) {
     absl::MutexLock lock(&mu_);
     const auto known = std::find_if(hashes_.begin(), hashes_.end(), [&hash](const storage::HashResult& before) {

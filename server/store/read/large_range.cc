@@ -18,9 +18,9 @@ namespace keel::server {
 namespace {
 
 constexpr size_t kLargeRangePartBytes = size_t{1} << 20;
-// Measured at a time, before other reads get the reader thread.
+// This many bytes are measured at a time, before other reads get the reader thread.
 constexpr size_t kMeasuredSliceBytes = size_t{4} << 20;
-// Leaves room for the header.
+// Protobuf's size limit, minus space for the response header.
 constexpr size_t kLargeRangeBytesMax = std::numeric_limits<int32_t>::max() - 1024;
 
 // Adds up the wire size of one slice.
@@ -41,14 +41,14 @@ class MeasuringSink final : public storage::RangeSink {
   std::string next_key;  // Set when the slice is full.
 };
 
-// What is left of a request after `pairs` pairs, up to `next_key`. A slice stops only in front of a pair that is within
-// the limit, so the limit never reaches 0, which would mean none.
+// Advances a request past `pairs` pairs to `next_key`. A slice stops early only if the limit allows another pair, so
+// the limit never drops to 0, which would mean "no limit".
 void SkipSlice(int64_t pairs, std::string next_key, etcdserverpb::RangeRequest* rest) {
   rest->set_key(std::move(next_key));
   if (rest->limit() > 0) rest->set_limit(rest->limit() - pairs);
 }
 
-// One thread at a time uses it: each slice is started by the end of the previous one.
+// Measures and sends a large range in slices. Needs no lock, because each slice starts when the previous one ends.
 class LargeRange final : public PayloadTail, public std::enable_shared_from_this<LargeRange> {
  public:
   LargeRange(const StoreParts* parts, const Caller& caller, const etcdserverpb::RangeRequest& request, int64_t revision)
@@ -57,7 +57,7 @@ class LargeRange final : public PayloadTail, public std::enable_shared_from_this
     unmeasured_ = unsent_;
   }
 
-  // size() is valid when `done` has got OK.
+  // Computes the reply's size slice by slice. size() is valid once `done` gets OK.
   void Measure(Done done) {
     parts_.readers->Run([self = shared_from_this(), done = std::move(done)]() mutable {
       const absl::StatusOr<bool> complete = self->MeasureSlice();
@@ -76,7 +76,7 @@ class LargeRange final : public PayloadTail, public std::enable_shared_from_this
  private:
   size_t part_bytes() const { return std::min(kLargeRangePartBytes, parts_.replies->options().request_bytes); }
 
-  // True: it was the last slice.
+  // Measures the next slice. Returns true if it was the last.
   absl::StatusOr<bool> MeasureSlice() {
     if (parts_.member->clock->Now() >= client_deadline_)
       return absl::DeadlineExceededError("context deadline exceeded");
@@ -112,7 +112,8 @@ class LargeRange final : public PayloadTail, public std::enable_shared_from_this
       part.PutTotals(more_, count_);
     }
     sent_ += part.size();
-    // History does not change, unless the state was replaced by a damaged or foreign one.
+    // Fails if the bytes sent disagree with the measured size. That happens only if a damaged or foreign state has
+    // replaced the member's state since the measurement.
     if (part.size() == 0 || (totals.stopped ? sent_ >= size_ : sent_ != size_)) {
       return errors::kRangeChanged(
           absl::StrCat(unsent_.revision(), " changed while it was sent; compare the members with endpoint hashkv"));

@@ -1,8 +1,8 @@
 #pragma once
 
-// The reply to a Range that is larger than --max-reply-bytes. The range is read twice at one revision, in slices: first
-// to learn the length of the message, which gRPC sends ahead of it, then part by part as the client takes the parts.
-// Like RangeStream it holds no view between slices, so a compaction past its revision ends the call.
+// Serves a Range whose reply exceeds --max-reply-bytes. The range is read twice at one revision, in slices: first to
+// compute gRPC's length prefix, then to send the data at the client's pace. No read view is held between slices, so a
+// compaction past that revision fails the call.
 
 #include "proto/etcdserver_kv.pb.h"
 #include "server/store/read/wire_reply.h"
@@ -10,11 +10,12 @@
 
 namespace keel::server {
 
-// Whether `request` can be answered so: it is in key order, and the transport sends a message in parts.
+// Whether the reply can be sent in parts, which needs key order and a transport that supports it.
 bool MaySendInParts(const Caller& caller, const etcdserverpb::RangeRequest& request);
 
-// Makes `reply` a header and a tail. The call has passed its read gate; `parts` outlives the tail. Errors are those of
-// Range; kResourceExhausted if the message would exceed 2 GiB, which no protocol buffer may.
+// Fills `reply` with the response header and a tail that reads the keys on demand. The caller must already have waited
+// for any read index, and `parts` must outlive the tail. Fails like Range, or with kResourceExhausted above protobuf's
+// limit of 2 GiB.
 void ReadLargeRange(const StoreParts* parts, const Caller& caller, const etcdserverpb::RangeRequest& request,
                     WireReply* reply, Done done);
 

@@ -11,8 +11,8 @@
 
 namespace keel::server {
 
-// Reads one piece of a reply that is sent in several: waits in line for a share of `bytes`, then calls read(share) on a
-// reader thread. Every piece may wait for the server's request timeout anew. `parts` outlives the call.
+// Reads one part of a reply. It waits for `bytes` of reply memory, then calls read(share) on a reader thread. Each part
+// gets the server's request timeout anew. `parts` must outlive the call.
 template <typename Piece, typename Read>
 void ReadPiece(const StoreParts& parts, Caller caller, size_t bytes, Read read,
                absl::AnyInvocable<void(absl::StatusOr<Piece>)> done) {
@@ -22,7 +22,7 @@ void ReadPiece(const StoreParts& parts, Caller caller, size_t bytes, Read read,
     if (!share.ok()) return done(std::move(share).status());
     parts.readers->Run([read = std::move(read), share = *std::move(share), done = std::move(done)]() mutable {
       absl::StatusOr<Piece> piece = read(share);
-      share.reset();  // The piece holds what it needs of the share.
+      share.reset();  // `piece` keeps as much of the reply memory as it needs.
       done(std::move(piece));
     });
   };

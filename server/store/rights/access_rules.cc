@@ -16,7 +16,7 @@ Needs NeedsToRead(std::string_view key, std::string_view range_end) {
 }
 
 Needs NeedsOf(const etcdserverpb::WatchRequest& request) {
-  // The others are about watchers that the stream has been granted already.
+  // Only creating a watcher needs rights. Other requests concern watchers that were already authorized.
   if (!request.has_create_request()) return {.who = Needs::Who::kAnybody, .kind = Needs::Kind::kRead};
   Needs needs = NeedsToRead(request.create_request().key(), request.create_request().range_end());
   needs.creates_watch = true;

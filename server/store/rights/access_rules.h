@@ -1,7 +1,7 @@
 #pragma once
 
-// The rights that each request of a client needs, beside those of server/store/rights/needs.h. Store::Execute() does
-// not compile for a request that has no NeedsOf().
+// NeedsOf() overloads for the client requests that needs.h does not cover. Store::Execute() does not compile for a
+// request that has no NeedsOf().
 
 #include "proto/etcdserver_auth.pb.h"
 #include "proto/etcdserver_watch.pb.h"
@@ -69,7 +69,7 @@ inline Needs NeedsOf(const grpc::health::v1::HealthListRequest&) {
 
 Needs NeedsOf(const api::NamespaceSetRequest& request);
 Needs NeedsOf(const api::NamespaceRemoveRequest& request);
-// The answer holds only what the caller may see.
+// Any user may list namespaces. The answer includes only those that the user may see.
 inline Needs NeedsOf(const api::NamespaceListRequest&) {
   return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
 }
@@ -117,7 +117,7 @@ inline Needs NeedsOf(const etcdserverpb::AuthRoleAddRequest& request) {
 inline Needs NeedsOf(const etcdserverpb::AuthRoleDeleteRequest& request) {
   return {.who = Needs::Who::kRoot, .role = request.role()};
 }
-// These two name the keys for the audit log.
+// These two include the permission's key range, only so that the audit log records it.
 Needs NeedsOf(const etcdserverpb::AuthRoleGrantPermissionRequest& request);
 Needs NeedsOf(const etcdserverpb::AuthRoleRevokePermissionRequest& request);
 
@@ -127,7 +127,7 @@ inline CallClass ClassOf(const google::protobuf::MessageLite&) { return CallClas
 inline CallClass ClassOf(const etcdserverpb::StatusRequest&) { return CallClass::kLearnersToo; }
 inline CallClass ClassOf(const api::UpgradeStatusRequest&) { return CallClass::kLearnersToo; }
 inline CallClass ClassOf(const etcdserverpb::SnapshotRequest&) { return CallClass::kLearnersToo; }
-// The streams that carry these two have been admitted as a whole.
+// Watch and keep-alive messages pass on any member, because their stream was checked when it opened.
 inline CallClass ClassOf(const etcdserverpb::WatchRequest&) { return CallClass::kLearnersToo; }
 inline CallClass ClassOf(const etcdserverpb::LeaseKeepAliveRequest&) { return CallClass::kLearnersToo; }
 inline CallClass ClassOf(const api::ScrubRequest&) { return CallClass::kLearnersToo; }
@@ -135,7 +135,7 @@ inline CallClass ClassOf(const etcdserverpb::RangeRequest& request) {
   return request.serializable() ? CallClass::kLearnersToo : CallClass::kOrdinary;
 }
 
-// What the protocol reports of a malformed request before it looks at rights.
+// Checks for the kinds of malformed request that etcd's protocol reports ahead of missing rights.
 inline absl::Status CheckForm(const google::protobuf::MessageLite&, const Limits&) { return absl::OkStatus(); }
 inline absl::Status CheckForm(const etcdserverpb::RangeRequest& request, const Limits&) { return CheckRange(request); }
 inline absl::Status CheckForm(const etcdserverpb::PutRequest& request, const Limits&) { return CheckPut(request); }

@@ -10,7 +10,7 @@ namespace {
 
 using storage::kRootName;
 
-// Each process of a member adds one. A member whose key has been displaced adds it again.
+// The most public keys kept for verifying tokens. Each member process adds one, and adds it again if it is evicted.
 constexpr int kTokenKeysMax = 64;
 
 class AuthEditor {
@@ -166,7 +166,7 @@ class AuthEditor {
   const auth::Change& change_;
   storage::AuthBook& book_;
   auth::Settings settings_;
-  // Those that the change names, as they were before it; null: none.
+  // The user and role that the change names, as they were before it. Null if they do not exist.
   const authpb::User* const user_;
   const authpb::Role* const role_;
 };
@@ -210,7 +210,7 @@ absl::Status ApplyAuthChange(const auth::Change& change, storage::AuthBook* book
 
 bool MayRevoke(const auth::Change& change) {
   const auth::Change::Operation operation = change.operation();
-  // A grant replaces the permission on the same interval.
+  // A grant of less than READWRITE can revoke a right, because it replaces the permission on the same range.
   if (operation == auth::Change::GRANT_PERMISSION)
     return change.permission().permtype() != authpb::Permission::READWRITE;
   return operation != auth::Change::ADD_USER && operation != auth::Change::ADD_ROLE &&

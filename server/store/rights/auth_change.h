@@ -5,11 +5,11 @@
 
 namespace keel::server {
 
-// Executes one change of users, roles or settings. Pure. An error is the caller's answer, and `book` is unchanged then.
-// kInternal: this version does not know the operation.
+// Applies one change of users, roles or settings. Pure. On an error, which is meant for the client, `book` is
+// unchanged. kInternal means that this version does not know the operation.
 absl::Status ApplyAuthChange(const auth::Change& change, storage::AuthBook* book);
 
-// False: the change takes no right from anybody.
+// Returns true if the change may take a right away from any user.
 bool MayRevoke(const auth::Change& change);
 
 }  // namespace keel::server

@@ -6,7 +6,7 @@
 namespace keel::server {
 namespace {
 
-// OK: the caller is an existing user, and the proof of that still holds.
+// Checks that the caller is an existing user whose credentials are still valid.
 absl::Status CheckIdentity(const storage::AuthBook& book, const auth::Identity& caller, Needs::Who who,
                            CallStage stage) {
   if (caller.user().empty()) return errors::kUserNameEmpty();

@@ -10,13 +10,13 @@
 
 namespace keel::server {
 
-// A JWT goes stale with every change of users and roles. That refuses new requests, but does not end running ones.
+// Every change of users or roles makes existing JWTs stale. A stale JWT fails new key requests, but not running ones.
 enum class CallStage { kNew, kRunning };
 
-// OK, or an error of base/errors.h. `book` is one of `store`.
+// Returns OK if `caller` has the rights in `needs`, or else an error of base/errors.h. `book` must come from `store`.
 absl::Status Authorize(const storage::AuthBook& book, const storage::StateStore& store, const auth::Identity& caller,
                        const Needs& needs, CallStage stage = CallStage::kNew);
-// The same at the command's position in the log.
+// Checks the rights of a command against the state at its position in the log.
 absl::Status Authorize(const storage::ApplyBatch& batch, const command::Command& command);
 
 }  // namespace keel::server

@@ -94,7 +94,7 @@ Needs NeedsOf(const command::Command& command) {
     case Command::kLeaseExpire:
     case Command::kLeaseCheckpoint:
     case Command::kMemberAttributes:
-      return {.who = Needs::Who::kAnybody};  // No request of a client becomes one of these.
+      return {.who = Needs::Who::kAnybody};  // Clients cannot cause these commands.
     case Command::kAuth:
     case Command::kNamespaceChange:
     case Command::BODY_NOT_SET:

@@ -1,7 +1,7 @@
 #pragma once
 
-// The rights that a request needs, as a pure function of the request. Here: requests that travel through the log. All
-// others: server/store/rights/access_rules.h.
+// The rights that a request needs, as a pure function of the request. This file covers the requests that go through the
+// log, and access_rules.h all others.
 
 #include <cstdint>
 #include <memory>
@@ -16,19 +16,19 @@ namespace keel::server {
 
 enum class Access { kRead, kWrite };
 
-// Holds views into its request.
+// The rights that one request needs. Holds views into the request.
 struct Needs {
   enum class Who {
     kAnybody,
     kAnyUser,
-    kKeyUser,     // Any user, but not with a JWT from before the last change of users and roles.
+    kKeyUser,     // Any user. A JWT is refused if users or roles have changed since it was issued.
     kNamedUser,   // `user`, or root.
     kRoleHolder,  // A holder of `role`, or root.
     kRoot,
   };
   enum class Kind {
-    kRead,    // Checked again before the answer leaves; audited on request.
-    kChange,  // Checked again where it is executed; always audited.
+    kRead,    // Rights are checked again before the response. It is audited if read auditing is on.
+    kChange,  // Rights are checked again when the change is executed. It is always audited.
     kExport,  // A read that is always audited.
   };
   struct Keys {
@@ -36,13 +36,13 @@ struct Needs {
     std::string_view key;
     std::string_view range_end = {};
   };
-  // Every key that is attached to a lease.
+  // Requires `access` to every key that is attached to the lease.
   struct Lease {
     Access access;
     int64_t id;
   };
 
-  // A view of `text` that is valid as long as these needs are.
+  // Stores `text` and returns a view that is valid as long as this object.
   std::string_view Keep(std::string text) { return *kept.emplace_back(std::make_shared<std::string>(std::move(text))); }
 
   Who who = Who::kRoot;
@@ -51,19 +51,19 @@ struct Needs {
   absl::InlinedVector<Lease, 1> leases = {};
   bool reads_all_leases = false;
   bool stores = false;         // The request may put a key, as opposed to only deleting.
-  bool creates_watch = false;  // Of `keys`: namespaces count it as a watch, not as a request.
-  std::string_view user = {};  // Whom the request is about.
+  bool creates_watch = false;  // The request watches `keys`, so namespaces count it against their rate of watches.
+  std::string_view user = {};  // The user that the request is about.
   std::string_view role = {};
   std::vector<std::shared_ptr<const std::string>> kept = {};
 };
 
-// The first key that does not begin with `prefix`; "\0", everything, when there is none.
+// Returns the range end that covers all keys with `prefix`, or "\0" if that range is unbounded.
 std::string PrefixEnd(std::string_view prefix);
 
 Needs NeedsOf(const etcdserverpb::RangeRequest& request);
 Needs NeedsOf(const etcdserverpb::PutRequest& request);
 Needs NeedsOf(const etcdserverpb::DeleteRangeRequest& request);
-// Every compare, and every operation of both branches at any depth.
+// A transaction needs the rights of every compare, and of every operation in both branches at any depth.
 Needs NeedsOf(const etcdserverpb::TxnRequest& request);
 Needs NeedsOf(const etcdserverpb::CompactionRequest& request);
 Needs NeedsOf(const etcdserverpb::LeaseGrantRequest& request);

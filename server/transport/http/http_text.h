@@ -1,6 +1,6 @@
 #pragma once
 
-// Headers of requests, and answers in plain text.
+// Helpers that read request headers and build plain-text responses.
 
 #include <string>
 
@@ -9,11 +9,11 @@
 
 namespace keel::server {
 
-// Empty when absent.
+// Returns the header's value, or an empty string if it is absent.
 std::string HeaderOf(const HttpRequest& request, absl::string_view name);
 
 HttpResponse Text(int status, std::string body);
-// As Go's http.Error writes them, which scripts compare.
+// Formats an error exactly as Go's http.Error does, because scripts compare the text.
 HttpResponse ErrorText(int status, absl::string_view body);
 HttpResponse NotFound();
 HttpResponse MethodNotAllowed();

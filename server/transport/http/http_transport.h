@@ -24,8 +24,8 @@
 
 namespace keel::server {
 
-// A connection as Beast reads and writes it, with time limits. Lives on one I/O thread; one read and one write may be
-// under way at once. Movable only between them.
+// Adapts a connection to Beast's stream interface, with timeouts. It lives on one I/O thread. One read and one write
+// may be in progress at once, and it may be moved only while neither is.
 class HttpTransport {
  public:
   using executor_type = boost::asio::any_io_executor;
@@ -40,7 +40,7 @@ class HttpTransport {
   const std::shared_ptr<const ClientOrigin>& origin() { return state_->stream.origin(); }
   int fd() { return state_->stream.fd(); }
 
-  // For each operation that begins from now on. When the time is over, all that are under way end.
+  // Sets the deadline for the operations that begin from now on. When it passes, all operations in progress fail.
   void expires_after(Clock::duration time) { state_->limit = Clock::now() + time; }
   void expires_never() { state_->limit = std::nullopt; }
 
@@ -74,7 +74,7 @@ class HttpTransport {
     std::optional<Clock::time_point> limit;
   };
 
-  // One buffer at a time: there is hardly ever another one.
+  // Reads only into one buffer of a sequence, because there is rarely more than one.
   struct Reading {
     template <typename Buffers>
     explicit Reading(const Buffers& buffers) {
@@ -91,7 +91,7 @@ class HttpTransport {
     boost::asio::mutable_buffer buffer;
   };
 
-  // The head of an answer and its body leave together.
+  // Writes all buffers at once, so that an answer's headers and body leave together.
   struct Writing {
     template <typename Buffers>
     explicit Writing(const Buffers& buffers) {
@@ -126,7 +126,8 @@ class HttpTransport {
       if (count < 0 && (errno == EAGAIN || errno == EINTR)) {
         begun = true;
         LimitTime();
-        ByteStream& stream = state->stream;  // `self` takes this operation along.
+        // The reference is taken first, because moving `self` moves this operation.
+        ByteStream& stream = state->stream;
         return Task::Await(stream, std::move(self));
       }
       performed = true;
@@ -138,7 +139,7 @@ class HttpTransport {
         size = static_cast<size_t>(count);
       }
       if (begun) return End(self);
-      // Who has just begun it does not expect its end yet.
+      // The completion is posted, because it must not run inside the call that began the operation.
       const executor_type executor = state->timer.get_executor();
       boost::asio::post(executor, std::move(self));
     }
@@ -161,7 +162,7 @@ class HttpTransport {
 
     std::shared_ptr<State> state;
     Task task;
-    bool begun = false;  // It has waited, so it does not run within the call that began it.
+    bool begun = false;  // The operation has waited once, so it is no longer inside the call that began it.
     bool performed = false;
     bool limited = false;
     boost::system::error_code result;

@@ -6,8 +6,8 @@
 namespace keel::server {
 namespace {
 
-// Beast 1.74 asserts when it is given an incomplete last chunk a second time, and still has fewer bytes than the
-// shortest complete one. No valid request ends sooner, so the parser can wait for that many.
+// Returns true if `bytes` may be a partial last chunk. Such input is held back until more arrives, because Beast 1.74
+// asserts if it gets it twice. Waiting is safe, since no complete last chunk is shorter than kShortest.
 bool MayBeIncompleteLastChunk(std::string_view bytes) {
   constexpr std::string_view kShortest = "0\r\n\r\n";
   return bytes.starts_with('0') && bytes.size() < kShortest.size();

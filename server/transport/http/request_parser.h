@@ -7,15 +7,15 @@
 
 namespace keel::server {
 
-// Beast's parser of HTTP/1.1 requests, guarded against the input on which Beast throws or asserts. Trailer fields are
-// dropped: they must not count as headers (RFC 9110, section 6.5.1).
+// Beast's parser of HTTP/1.1 requests, protected against the input on which Beast throws or asserts. Trailer fields are
+// dropped, because they must not count as headers (RFC 9110, section 6.5.1).
 class RequestParser final : public boost::beast::http::request_parser<boost::beast::http::string_body> {
  public:
-  // Of a header's name, and of its value: Beast keeps each length, plus 2, in 16 bits. More is error::header_limit.
+  // A longer header name or value fails with error::header_limit, because Beast stores length + 2 in 16 bits.
   static constexpr size_t kFieldBytesMax = 65533;
 
-  // Parses and consumes what `buffer` has of a chunked body; error::need_more until the request is complete. Beast's
-  // own read operations must not be used for such a body. REQUIRES: chunked().
+  // Consumes the part of a chunked body that is in `buffer`. Returns error::need_more until the request is complete. Do
+  // not use Beast's read operations for such a body. REQUIRES: chunked().
   boost::system::error_code PutChunks(boost::beast::flat_buffer* buffer);
 
  private:

@@ -55,8 +55,7 @@ bool AnyNameOf(const std::string& address, const std::function<bool(const std::s
   std::string hosts;
   std::getline(std::ifstream("/etc/hosts"), hosts, '\0');
   if (std::ranges::any_of(NamesInHostsFile(hosts, address), matches)) return true;
-  if (address.starts_with("127.") || address == "::1")
-    return false;  // DNS knows nothing about this machine's loopback.
+  if (address.starts_with("127.") || address == "::1") return false;  // Skips DNS for loopback addresses.
   std::string response(NS_MAXMSG, '\0');
   const int size =
       res_query(question.c_str(), ns_c_in, ns_t_ptr, reinterpret_cast<unsigned char*>(response.data()), NS_MAXMSG);

@@ -14,7 +14,7 @@ bool AnyNameOf(const std::string& address, const std::function<bool(const std::s
 
 // Returns the names and aliases on all lines for `address` in the text of a hosts file.
 std::vector<std::string> NamesInHostsFile(const std::string& text, const std::string& address);
-// Returns the name under which DNS keeps an address's PTR records, or an empty text if it is no address.
+// Returns the DNS name for a reverse (PTR) lookup of `address`, or an empty string if it is not an IP address.
 std::string ReverseDnsName(const std::string& address);
 // Returns the targets of the PTR records in a DNS response.
 std::vector<std::string> NamesInDnsResponse(std::string_view response);

@@ -17,8 +17,8 @@
 
 namespace keel::server {
 
-// The bytes of a connection, whether or not TLS is beneath them, for the owner of an I/O thread. Reading and writing
-// never block; one thread may read while another one writes. Everything else is the I/O thread's.
+// A non-blocking connection, with or without TLS. One thread may read while another writes. All other methods belong to
+// the I/O thread.
 class ByteStream {
  public:
   ByteStream(boost::asio::io_context& context, Connection connection)
@@ -29,7 +29,7 @@ class ByteStream {
     if (error) close(fd);
   }
 
-  // False: there is no room for another one, or it has been closed.
+  // Returns false if the socket could not be registered or has been closed.
   bool is_open() const { return descriptor_.is_open(); }
   bool is_tls() const { return tls_ != nullptr; }
   int fd() { return descriptor_.native_handle(); }
@@ -37,11 +37,11 @@ class ByteStream {
     if (origin_ == nullptr) origin_ = std::make_shared<ClientOrigin>(OriginOf(fd(), tls_.get()));
     return origin_;
   }
-  // What TLS says of a Read() that has failed; empty: nothing, see errno.
+  // Returns the TLS error of a failed Read(). If it is empty, errno has the reason.
   std::string error() const { return tls_ == nullptr ? "" : tls_->error(); }
 
-  // Like recv() and send(), errno included. A Read() that does not fill `out` has left nothing behind, so that
-  // AwaitInput() tells of what comes next. Once Write() has failed with EAGAIN, the same bytes have to come again.
+  // These work like recv() and send(), including errno. A Read() that does not fill `out` leaves nothing buffered, so
+  // AwaitInput() can follow. After EAGAIN, Write() must be called with the same bytes again.
   ssize_t Read(char* out, size_t size) {
     return tls_ == nullptr ? recv(fd(), out, size, MSG_DONTWAIT) : tls_->Read(out, size);
   }
@@ -50,7 +50,7 @@ class ByteStream {
     const iovec part = {.iov_base = const_cast<char*>(bytes), .iov_len = size};
     return tls_->Write({&part, 1});
   }
-  // Several pieces at once, none of them empty.
+  // Writes several buffers at once. None may be empty.
   ssize_t Write(std::span<const iovec> parts) {
     if (tls_ != nullptr) return tls_->Write(parts);
     msghdr message{};
@@ -59,7 +59,7 @@ class ByteStream {
     return sendmsg(fd(), &message, MSG_DONTWAIT | MSG_NOSIGNAL);
   }
 
-  // `ready` gets an error code: not OK when the stream has been closed meanwhile, or Cancel() was called.
+  // Calls `ready` when input is available, or with an error code if the stream is closed or Cancel() is called.
   template <typename Ready>
   void AwaitInput(Ready ready) {
     descriptor_.async_wait(boost::asio::posix::stream_descriptor::wait_read, std::move(ready));
@@ -73,7 +73,7 @@ class ByteStream {
     descriptor_.cancel(ignored);
   }
 
-  // Nothing more will be written, and the client is told so.
+  // Shuts down the sending side.
   void EndWrites() {
     if (tls_ != nullptr) tls_->SayGoodbye();
     shutdown(fd(), SHUT_WR);
@@ -83,7 +83,7 @@ class ByteStream {
     descriptor_.close(ignored);
     ticket_ = nullptr;
   }
-  // For another owner, on another thread. This one is closed then.
+  // Hands the connection to a new owner, and leaves this stream closed.
   Connection Release() {
     Connection connection(descriptor_.release(), std::move(tls_));
     connection.ticket() = std::move(ticket_);
@@ -91,7 +91,7 @@ class ByteStream {
   }
 
  private:
-  std::unique_ptr<TlsSession> tls_;  // Null: plain.
+  std::unique_ptr<TlsSession> tls_;  // Null for plain text.
   boost::asio::posix::stream_descriptor descriptor_;
   std::shared_ptr<void> ticket_;
   std::shared_ptr<const ClientOrigin> origin_;

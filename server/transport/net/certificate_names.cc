@@ -36,7 +36,7 @@ CertificateNames NamesOf(const X509* certificate) {
 }
 
 bool IsFor(const X509* certificate, const std::string& host) {
-  auto* const changed = const_cast<X509*>(certificate);  // OpenSSL may note what it has parsed.
+  auto* const changed = const_cast<X509*>(certificate);  // OpenSSL may cache parsed fields in the certificate.
   return X509_check_ip_asc(changed, host.c_str(), 0) == 1 ||
          X509_check_host(changed, host.data(), host.size(), kHostFlags, nullptr) == 1;
 }

@@ -1,6 +1,6 @@
 #pragma once
 
-// Whom a certificate is for.
+// Reads and matches the hosts that a certificate is valid for.
 
 #include <string>
 #include <vector>
@@ -9,7 +9,7 @@ using X509 = struct x509_st;
 
 namespace keel::server {
 
-// How names are compared with those of a certificate: as programs do today, which ignore the common name.
+// Ignores the common name when matching host names, as current clients do.
 inline constexpr unsigned int kHostFlags = 0x20 | 0x04;  // X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, _NO_PARTIAL_WILDCARDS
 
 struct CertificateNames {
@@ -17,14 +17,14 @@ struct CertificateNames {
   std::vector<std::string> addresses;  // "10.0.0.1", "::1"
 
   bool empty() const { return hosts.empty() && addresses.empty(); }
-  std::string ToString() const;  // "db1.example.org, 10.0.0.1"; "no host"
+  std::string ToString() const;  // Returns a list such as "db1.example.org, 10.0.0.1", or "no host" if empty.
 };
 
-// Of the subject's alternative names.
+// Returns the subject's alternative names.
 CertificateNames NamesOf(const X509* certificate);
-// Whether it is for `host`, a name or an address.
+// Whether the certificate is valid for `host`, a name or an IP address.
 bool IsFor(const X509* certificate, const std::string& host);
-// Returns the subject's last common name in UTF-8, or an empty text.
+// Returns the subject's last common name in UTF-8, or an empty string if it has none.
 std::string CommonNameOf(const X509* certificate);
 
 }  // namespace keel::server

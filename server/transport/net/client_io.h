@@ -8,21 +8,21 @@
 
 namespace keel::server {
 
-// What connections share that this process makes to others: the thread that dials and reads them, and name lookups. Its
-// context takes work from any thread.
+// The thread that dials and reads outgoing connections, and their name lookups. Any thread may post work to its
+// context.
 class ClientIo {
  public:
-  // `name` is the thread's, a literal.
+  // `name` names the thread, and must be a string literal.
   explicit ClientIo(const char* name);
   ~ClientIo() { Stop(); }
   ClientIo(const ClientIo&) = delete;
   ClientIo& operator=(const ClientIo&) = delete;
 
   boost::asio::io_context& context() { return context_; }
-  // They report to the context.
+  // Runs DNS lookups, which post their results to context().
   DetachedTasks& lookups() { return lookups_; }
 
-  // What is still waiting is dropped. Idempotent; not from the thread itself.
+  // Drops the pending work. Idempotent. The I/O thread itself must not call this.
   void Stop();
 
  private:

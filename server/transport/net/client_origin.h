@@ -6,13 +6,13 @@ namespace keel::server {
 
 class TlsSession;
 
-// What a connection tells of its client.
+// The facts that a connection reveals about its client.
 struct ClientOrigin {
-  std::string address;      // As RemoteAddress() has it.
-  std::string common_name;  // Of the verified client certificate; empty: none.
+  std::string address;      // The client's IP address and port, or "@" for a Unix socket.
+  std::string common_name;  // The common name of the verified client certificate, or empty.
 };
 
-// Of a connected socket, after the handshake. `tls` is null for plain text.
+// Returns the origin of a connected socket after its handshake. `tls` is null for plain text.
 ClientOrigin OriginOf(int fd, TlsSession* tls);
 
 }  // namespace keel::server

@@ -9,7 +9,7 @@
 
 namespace keel::server {
 
-// A connected socket that does not block, and how it speaks TLS if it does, on the way from one owner to the next.
+// Carries a connected, non-blocking socket and its TLS session, if any, from one owner to the next.
 class Connection {
  public:
   explicit Connection(int fd, std::unique_ptr<TlsSession> tls = nullptr) : fd_(fd), tls_(std::move(tls)) {}
@@ -22,13 +22,13 @@ class Connection {
 
   int fd() const { return fd_; }
   bool is_tls() const { return tls_ != nullptr; }
-  // Of the other side; null: it has shown none.
+  // Returns the other side's certificate, or null if it has shown none.
   const X509* peer_certificate() const { return tls_ == nullptr ? nullptr : tls_->peer_certificate(); }
 
-  // The caller's from now on.
+  // The caller takes ownership of the socket.
   int ReleaseSocket() { return std::exchange(fd_, -1); }
   std::unique_ptr<TlsSession> ReleaseTls() { return std::move(tls_); }
-  // The ticket counts the connection against a FairShare, and stays with it until it closes.
+  // The ticket counts this connection against the client's connection limit until it closes.
   std::shared_ptr<void>& ticket() { return ticket_; }
 
  private:

@@ -10,9 +10,8 @@
 
 namespace keel::server {
 
-// Tasks that may block for long and that nobody waits for, not even a stop: a name lookup takes the time it takes, and
-// cannot be called off. Each task has a thread to itself, so that none holds up another; the thread may outlive
-// everything else.
+// Runs tasks that may block for long and cannot be cancelled, such as name lookups. Nobody waits for them, not even
+// Stop(). Each task has its own thread, which may outlive everything else.
 //
 // Thread-safe.
 class DetachedTasks {
@@ -22,11 +21,11 @@ class DetachedTasks {
   DetachedTasks(const DetachedTasks&) = delete;
   DetachedTasks& operator=(const DetachedTasks&) = delete;
 
-  // Calls `task`, which must own what it touches, and then `report`, which need not: it is gone when Stop() returns.
-  // False: neither is called, because too many tasks are under way, or they have been stopped.
+  // Calls `task` and then `report`. `task` must own all that it uses. `report` need not, because it never runs after
+  // Stop(). Returns false and calls neither if too many tasks are running, or after Stop().
   bool Run(std::function<void()> task, std::function<void()> report);
 
-  // Drops the reports of tasks that are under way; blocks for those that are being called. Idempotent.
+  // Drops the `report` callbacks of running tasks, and waits for callbacks that have begun. Idempotent.
   void Stop();
 
  private:
@@ -38,7 +37,7 @@ class DetachedTasks {
     int being_called ABSL_GUARDED_BY(mu) = 0;
   };
 
-  const std::shared_ptr<Reports> reports_ = std::make_shared<Reports>();  // The threads hold it, too.
+  const std::shared_ptr<Reports> reports_ = std::make_shared<Reports>();  // Shared with the tasks' threads.
 };
 
 }  // namespace keel::server

@@ -59,7 +59,7 @@ class DiallingImpl final : public Dialling, public std::enable_shared_from_this<
   }
 
  private:
-  // Takes its time with a name server that is dead, and always ends.
+  // Resolves the host name. A dead name server makes that slow, but it always ends.
   void LookUp() {
     struct Found {
       boost::system::error_code error;
@@ -67,7 +67,7 @@ class DiallingImpl final : public Dialling, public std::enable_shared_from_this<
     };
     auto found = std::make_shared<Found>();
     const auto look_up = [found, url = url_] {
-      asio::io_context context;  // The other one may be gone before this is over.
+      asio::io_context context;  // The lookup has its own context, because it may outlive the shared one.
       for (const auto& entry : asio::ip::tcp::resolver(context).resolve(
                url.host, std::to_string(url.port), asio::ip::resolver_base::numeric_service, found->error)) {
         found->addresses.emplace_back(entry.endpoint());
@@ -84,14 +84,14 @@ class DiallingImpl final : public Dialling, public std::enable_shared_from_this<
     if (!lookups_.Run(look_up, report)) End(Unreachable("too many names are being looked up"));
   }
 
-  // Tries the addresses in turn, each for its time: one may drop packets. REQUIRES: not empty.
+  // Tries the addresses in order. Each gets its own timeout, because one may drop packets. REQUIRES: not empty.
   void Connect(std::vector<Protocol::endpoint> addresses) {
     if (Drop()) return;
     const Protocol::endpoint address = addresses.front();
     addresses.erase(addresses.begin());
     timer_.expires_after(absl::ToChronoNanoseconds(options_.timeout));
     timer_.async_wait([self = shared_from_this()](boost::system::error_code error) {
-      if (!error && !self->over_) self->socket_.cancel(error);  // Which ends the attempt at this address.
+      if (!error && !self->over_) self->socket_.cancel(error);  // Cancelling ends the attempt at this address.
     });
     socket_.async_connect(address,
                           [self = shared_from_this(), left = std::move(addresses)](boost::system::error_code error) {
@@ -108,7 +108,7 @@ class DiallingImpl final : public Dialling, public std::enable_shared_from_this<
   }
 
   void OnConnected() {
-    boost::system::error_code error;  // By Unix sockets, which do not have it.
+    boost::system::error_code error;  // Unix sockets lack the option, so the error is ignored.
     socket_.set_option(asio::ip::tcp::no_delay(true), error);
     socket_.native_non_blocking(true, error);
     const int fd = socket_.release(error);
@@ -147,7 +147,7 @@ class DiallingImpl final : public Dialling, public std::enable_shared_from_this<
     });
   }
 
-  // True: it is over, or has been cancelled, and everything is closed.
+  // Returns true if the attempt has ended or was cancelled. Closes the socket after a cancellation.
   bool Drop() {
     if (!over_ && cancelled_.load()) {
       done_ = nullptr;
@@ -177,8 +177,8 @@ class DiallingImpl final : public Dialling, public std::enable_shared_from_this<
   const DialOptions options_;
   std::function<void(absl::StatusOr<Connection>)> done_;
   asio::steady_timer timer_;
-  Protocol::socket socket_;  // Until it is connected.
-  Descriptor descriptor_;    // During the handshake.
+  Protocol::socket socket_;  // Holds the socket until it is connected.
+  Descriptor descriptor_;    // Holds the socket during the TLS handshake.
   std::unique_ptr<TlsSession> tls_;
   bool over_ = false;
   std::atomic<bool> cancelled_{false};

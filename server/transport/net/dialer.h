@@ -1,6 +1,6 @@
 #pragma once
 
-// Connecting to where a URL says.
+// Connects to the server at a URL.
 
 #include <functional>
 #include <memory>
@@ -15,23 +15,22 @@
 namespace keel::server {
 
 struct DialOptions {
-  absl::Duration timeout = absl::Seconds(1);            // For each address of the host, until it answers.
-  absl::Duration handshake_timeout = absl::Seconds(5);  // For all of a TLS handshake.
-  std::shared_ptr<TlsSource> tls = nullptr;             // A client's; needed for URLs that ask for TLS.
+  absl::Duration timeout = absl::Seconds(1);            // The connect timeout for each address of the host.
+  absl::Duration handshake_timeout = absl::Seconds(5);  // The timeout of the whole TLS handshake.
+  std::shared_ptr<TlsSource> tls = nullptr;             // A URL that asks for TLS needs these client settings.
 };
 
-// One attempt. Thread-safe.
+// One attempt to connect. Thread-safe.
 class Dialling {
  public:
   virtual ~Dialling() = default;
-  // `done` is not called any more, unless it is being called. Idempotent.
+  // Cancels the attempt. Dial()'s callback will not run, unless it has already started. Idempotent.
   virtual void Cancel() = 0;
 };
 
-// Looks up the host's name, tries its addresses in turn, and shakes hands if the URL asks for TLS. `done` is called on
-// the I/O thread, not before this returns; it gets a connection whose small packets are not held back.
-//   kUnavailable       nobody answers, in words for the log
-//   kUnauthenticated   the TLS handshake has failed: the other side is not trusted, or does not trust this one
+// Resolves the host, tries its addresses in order, and makes a TLS handshake if the URL asks for one. `done` runs later
+// on the I/O thread and gets a connection with TCP_NODELAY. It gets kUnavailable if nobody answers, and
+// kUnauthenticated if the TLS handshake fails.
 std::shared_ptr<Dialling> Dial(ClientIo* io, const Url& url, const DialOptions& options,
                                std::function<void(absl::StatusOr<Connection>)> done);
 

@@ -9,20 +9,20 @@
 
 namespace keel::server {
 
-// Bounds how many things of one kind a member's clients hold. Nobody may hold more than remains free. So the first
-// holder can take half of the limit, the next one half of the rest, and something is always left for a newcomer.
-// Thread-safe.
+// Limits how much of one resource a member's clients hold. No client may hold more than remains free. So the first can
+// take half of the limit, the next half of the rest, and some is always left for a new client. Thread-safe.
 class FairShare {
  public:
-  // The units are returned when the last copy is destroyed, which may be after the FairShare.
+  // A ticket releases its units when its last copy is destroyed. It may outlive the FairShare.
   using Ticket = std::shared_ptr<void>;
 
-  // `things` is the plural for messages, and the flag that sets the limit is --max-`things`. A limit of zero is none.
+  // `things` names the resource, such as "leases", in messages and in the flag --max-THINGS. A `limit` of 0 means
+  // unlimited.
   FairShare(std::string things, int64_t limit) : things_(std::move(things)), limit_(limit) {}
 
-  // `holder` is a phrase such as "user ann". kResourceExhausted says what it holds and what to do.
+  // Reserves `units` for `holder`, such as "user ann". A kResourceExhausted error gives the holder's usage and advice.
   absl::StatusOr<Ticket> Take(const std::string& holder, int64_t units = 1);
-  // Sets how many units are in use in total, for things of which some have no ticket.
+  // Sets the total number of units in use, including those without a ticket.
   void SetTotal(int64_t units);
 
   const std::string& things() const { return things_; }
@@ -43,7 +43,7 @@ class FairShare {
   const std::shared_ptr<Counts> counts_ = std::make_shared<Counts>();
 };
 
-// Returns the holder for a client of which only "HOST:PORT" is known.
+// Returns the name that an anonymous client's usage is charged to. For "HOST:PORT" that is "address HOST".
 inline std::string HolderAt(const std::string& address) { return "address " + address.substr(0, address.rfind(':')); }
 
 }  // namespace keel::server

@@ -12,7 +12,7 @@
 namespace keel::server {
 namespace {
 
-constexpr int kGzipWindowBits = 15 + 16;  // The largest window, and gzip's header (zlib.h, inflateInit2).
+constexpr int kGzipWindowBits = 15 + 16;  // Selects the largest window and the gzip header (zlib.h, inflateInit2).
 constexpr int kMemoryLevel = 8;           // zlib's default.
 constexpr size_t kFirstRoomBytes = 4u << 10;
 
@@ -34,7 +34,7 @@ absl::StatusOr<std::string> Gunzip(std::string_view packed, size_t bytes_max) {
   std::string bytes;
   size_t size = 0;
   while (true) {
-    // One byte more than there may be, by which it is known that there are too many.
+    // The buffer grows to one byte over the limit, which detects output that is too large.
     if (size == bytes.size()) bytes.resize(std::min(std::max(2 * size, kFirstRoomBytes), bytes_max + 1));
     stream.next_out = BytesOf(bytes) + size;
     stream.avail_out = static_cast<uInt>(bytes.size() - size);

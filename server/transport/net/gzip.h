@@ -8,12 +8,11 @@
 
 namespace keel::server {
 
-// Unpacks what gzip has packed, also several such pieces one behind the other.
-//   kInvalidArgument    it is damaged, or not whole
-//   kResourceExhausted  it becomes larger than `bytes_max`; known before more than that has been unpacked
+// Decompresses one or more concatenated gzip streams. Returns kInvalidArgument for damaged or truncated input, and
+// kResourceExhausted as soon as the output exceeds `bytes_max`.
 absl::StatusOr<std::string> Gunzip(std::string_view packed, size_t bytes_max);
 
-// Packs quickly rather than tightly.
+// Compresses for speed rather than size.
 std::string Gzip(std::string_view bytes);
 
 }  // namespace keel::server

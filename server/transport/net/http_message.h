@@ -1,6 +1,6 @@
 #pragma once
 
-// A request of plain HTTP and its answer, whichever version of the protocol they travel by.
+// A plain HTTP request and its response, independent of the HTTP version.
 
 #include <functional>
 #include <memory>
@@ -14,34 +14,35 @@
 
 namespace keel::server {
 
-// Who asked, as far as an answer that takes long needs to know. Thread-safe.
+// Lets a long-running handler learn that its client has disconnected. Thread-safe.
 class HttpCaller {
  public:
-  // Runs `gone` once when the client has gone, on the thread that notices; at once when it has already. One at a time.
+  // Runs `gone` once when the client disconnects, on the thread that notices, or at once if it already has. Only one
+  // callback can be set.
   virtual void OnGone(std::function<void()> gone) = 0;
 
  protected:
   ~HttpCaller() = default;
 };
 
-// An answer that comes in pieces.
+// A response body that is sent in parts.
 class HttpStream {
  public:
   virtual ~HttpStream() = default;
-  // `piece` is called once with the next one, on any thread, perhaps before this returns; with nothing at the end. Not
-  // to be called again before that. A client that goes is told through HttpCaller.
+  // Calls `piece` once with the next part, or with nullopt at the end. That happens on any thread, possibly before
+  // Next() returns, and Next() must not be called again until then. HttpCaller reports a disconnect.
   virtual void Next(absl::AnyInvocable<void(std::optional<std::string>)> piece) = 0;
 };
 
-// What a client sends after the body that its request began with. Thread-safe.
+// The input that a client sends after the initial body of its request. Thread-safe.
 class HttpInput {
  public:
   using Text = absl::AnyInvocable<void(std::optional<std::string>)>;
   virtual ~HttpInput() = default;
-  // `text` is called once with the next piece, on any thread; with nothing when none will come. Not to be called again
-  // before that.
+  // Calls `text` once, on any thread, with the next part or with nullopt at the end. Next() must not be called again
+  // until then.
   virtual void Next(Text text) = 0;
-  // Nobody will ask for more.
+  // Drops all further input.
   virtual void Discard() = 0;
 };
 
@@ -49,22 +50,22 @@ using HttpHeaders = std::vector<std::pair<std::string, std::string>>;
 
 struct HttpRequest {
   std::string method;
-  std::string path;   // Without the query; "/v3/kv/put", however the client has written it (RequestTarget).
+  std::string path;   // The normalized path without the query, such as "/v3/kv/put" (RequestTarget).
   std::string query;  // Without '?'.
   HttpHeaders headers;
   std::string body;
-  bool is_tls = false;                         // The client has seen who answers, whatever name it came by.
-  std::shared_ptr<HttpCaller> caller;          // Null: nobody will tell.
-  std::shared_ptr<HttpInput> input;            // Null: the body is all.
-  std::shared_ptr<const ClientOrigin> origin;  // Null: not known.
+  bool is_tls = false;                         // Whether the request arrived over TLS.
+  std::shared_ptr<HttpCaller> caller;          // Null if disconnects are not reported.
+  std::shared_ptr<HttpInput> input;            // The client's later WebSocket messages. Null for plain HTTP.
+  std::shared_ptr<const ClientOrigin> origin;  // Null if the client's address is unknown.
 };
 
 struct HttpResponse {
   int status = 200;
   HttpHeaders headers;
   std::string body;
-  std::shared_ptr<const void> held = nullptr;  // Let go of when the body has been written.
-  std::shared_ptr<HttpStream> rest = nullptr;  // Instead of a body.
+  std::shared_ptr<const void> held = nullptr;  // Keeps a resource alive until the body has been written.
+  std::shared_ptr<HttpStream> rest = nullptr;  // If set, this stream replaces the body.
 };
 
 using HttpDone = absl::AnyInvocable<void(HttpResponse)>;

@@ -4,7 +4,7 @@
 
 namespace keel::server {
 
-// Of the other side of a connected socket, as "10.0.0.1:4711"; "@" for a Unix socket, empty when it has gone.
+// Returns the other side's address, such as "10.0.0.1:4711". It is "@" for a Unix socket, and empty after a disconnect.
 std::string RemoteAddress(int fd);
 
 }  // namespace keel::server

@@ -19,7 +19,8 @@ int HexDigit(char c) {
   return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-// Removes the scheme and the host, which are there when a client takes this member for a proxy.
+// Strips the scheme and host from `target` and returns the host. Clients send them when they treat this member as a
+// proxy.
 std::string TakeHost(std::string_view* target) {
   for (const std::string_view scheme : {"http://", "https://"}) {
     if (!absl::StartsWithIgnoreCase(ToAbsl(*target), ToAbsl(scheme))) continue;
@@ -75,7 +76,7 @@ RequestTarget ParseRequestTarget(std::string_view target) {
   const std::string_view path = target.substr(0, question);
   parsed.path = DecodeUrl(path, UrlPart::kPath).value_or(std::string(path));
   if (parsed.path.empty() && !parsed.host.empty()) parsed.path = "/";
-  // Anything else names nothing that is here, and stays as it is: no rule may take it for what it is not.
+  // A target without a leading slash stays unchanged, so that it cannot match any route.
   if (parsed.path.starts_with('/')) parsed.path = CleanPath(parsed.path);
   return parsed;
 }

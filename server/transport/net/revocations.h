@@ -12,7 +12,7 @@ namespace keel::server {
 // The contents of a file of certificate revocation lists. Immutable.
 class Revocations {
  public:
-  // `bytes` are PEM or DER. The error continues a sentence that begins with the file's name.
+  // Parses PEM or DER. The caller puts the file's name in front of an error's text.
   static absl::StatusOr<std::shared_ptr<const Revocations>> Parse(const std::string& bytes, const TrustStore& trust);
 
   bool Contains(X509* certificate) const;
@@ -20,12 +20,12 @@ class Revocations {
  private:
   struct List {
     OpenSslPtr<X509_CRL> list;
-    bool is_issuer_trusted = false;  // Any other issuer's list is matched by the serial number alone.
+    bool is_issuer_trusted = false;  // If false, certificates are matched by serial number alone.
   };
   std::vector<List> lists_;
 };
 
-// The revocations that are in force on one port. All its contexts share this, so that open connections see a change.
+// Holds one port's current revocation lists. Old and new TlsContexts share it, so a reload affects open connections.
 class CurrentRevocations {
  public:
   void Set(std::shared_ptr<const Revocations> revocations);

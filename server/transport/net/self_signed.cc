@@ -17,7 +17,7 @@ namespace keel::server {
 namespace {
 
 constexpr absl::Duration kRenewBefore = absl::Hours(24 * 30);
-constexpr absl::Duration kClockSkew = absl::Hours(1);  // Of clients whose clock is behind.
+constexpr absl::Duration kClockSkew = absl::Hours(1);  // A client's clock may be behind by this much.
 constexpr absl::Duration kYear = absl::Hours(24 * 365);
 
 bool IsStillGood(const std::string& path) {

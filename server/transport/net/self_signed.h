@@ -7,9 +7,8 @@
 
 namespace keel::server {
 
-// Puts a certificate that nobody has signed into `dir`/cert.pem and its key into `dir`/key.pem, for the given names and
-// addresses. What is there already stays, unless it has expired or will do so within a month: whoever trusts it should
-// not have to look again after every start.
+// Writes a self-signed certificate for `hosts` to `dir`/cert.pem and its key to `dir`/key.pem. An existing pair is kept
+// unless it expires within a month, so that clients that trust it survive a restart.
 absl::Status EnsureSelfSigned(const std::string& dir, const std::vector<std::string>& hosts, int years);
 
 }  // namespace keel::server

@@ -30,12 +30,12 @@
 namespace keel::server {
 namespace {
 
-// HTTP/2 wants these of TLS 1.2 (RFC 9113, section 9.2.2); the others are for old clients of HTTP/1.1.
+// HTTP/2 requires the AEAD suites under TLS 1.2 (RFC 9113, section 9.2.2). The others are for old HTTP/1.1 clients.
 constexpr char kCiphers[] = "ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES:!aNULL";
 constexpr char kTls13Ciphers[] = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
-// A client that comes again within that time need not prove again who it is.
+// A client can resume its session for this long, without a full handshake.
 constexpr long kSessionSeconds = 3600;
-constexpr long kCachedSessionsMax = 2048;  // Of some 8 KB each.
+constexpr long kCachedSessionsMax = 2048;  // A session takes about 8 KB.
 constexpr unsigned char kSessionContext[] = "keel";
 
 using Certificate = OpenSslPtr<X509>;
@@ -44,7 +44,7 @@ absl::Status Refused(absl::string_view file, absl::string_view why) {
   return absl::InvalidArgumentError(absl::StrCat(file, ": ", why));
 }
 
-// All certificates in the bytes of the file `path`, at least one.
+// Parses the content of the file `path`, which must hold at least one certificate.
 absl::StatusOr<std::vector<Certificate>> CertificatesOf(const std::string& path, const std::string& bytes) {
   absl::StatusOr<std::vector<Certificate>> certificates = FindCertificates(bytes);
   if (!certificates.ok()) return Refused(path, certificates.status().message());
@@ -54,8 +54,9 @@ absl::StatusOr<std::vector<Certificate>> CertificatesOf(const std::string& path,
 
 std::string Day(absl::Time time) { return absl::FormatTime("%Y-%m-%d %H:%M UTC", time, absl::UTCTimeZone()); }
 
-// To seal a session into a ticket, OpenSSL parses the client's certificate once more, which is a quarter of the
-// handshake. A ticket of TLS 1.3 can name a cached session instead; some clients of TLS 1.2 resume sealed ones only.
+// Makes TLS 1.3 clients resume from the session cache instead of stateless tickets. For such a ticket OpenSSL parses
+// the client's certificate again, which costs a quarter of the handshake. TLS 1.2 keeps tickets, because some clients
+// resume no other way.
 int CacheTls13Sessions(SSL* ssl, int*, void*) {
   const unsigned char* versions = nullptr;
   size_t size = 0;
@@ -83,7 +84,7 @@ int ProtocolOf(TlsVersion version) {
   return 0;
 }
 
-// OpenSSL's cipher for an IANA name; null: none.
+// Returns OpenSSL's cipher for an IANA name, or null if there is none.
 const SSL_CIPHER* FindCipher(const std::string& name) {
   static SSL_CTX* const all = [] {
     SSL_CTX* made = SSL_CTX_new(TLS_method());
@@ -96,7 +97,7 @@ const SSL_CIPHER* FindCipher(const std::string& name) {
   for (int i = 0; i < sk_SSL_CIPHER_num(ciphers); ++i) {
     const SSL_CIPHER* const cipher = sk_SSL_CIPHER_value(ciphers, i);
     const char* const standard = SSL_CIPHER_standard_name(cipher);
-    // Two have had an older name, too.
+    // The two ChaCha20 suites also have an older name without the suffix.
     const bool older = absl::EndsWith(name, "_CHACHA20_POLY1305") && standard == name + "_SHA256";
     if (standard != nullptr && (name == standard || older)) return cipher;
   }
@@ -122,19 +123,19 @@ TlsContext::TlsContext(const TlsOptions& options)
   SSL_CTX_set_default_passwd_cb(context_, &RefusePassphrase);
   SSL_CTX_set_options(context_, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                                     SSL_OP_PRIORITIZE_CHACHA | SSL_OP_IGNORE_UNEXPECTED_EOF);
-  // The chain is that of the file. Else it would be made anew for each connection, out of the trusted authorities.
+  // NO_AUTO_CHAIN sends the chain as it is in the file. OpenSSL would otherwise build it for each connection.
   SSL_CTX_set_mode(context_, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_read_ahead(context_, 1);
   SSL_CTX_set_alpn_select_cb(context_, &TlsSession::ChooseProtocol, nullptr);
   SSL_CTX_set_ciphersuites(context_, kTls13Ciphers);
-  // Tickets and cached sessions end with this context: whoever was verified by older files is verified anew.
+  // Tickets and cached sessions end with this context, so every client is verified again after the files change.
   SSL_CTX_set_session_cache_mode(context_, SSL_SESS_CACHE_OFF);
   if (options.role == TlsRole::kServer && options.asks_for_certificate() && options.max_version != TlsVersion::k12) {
     SSL_CTX_set_session_cache_mode(context_, SSL_SESS_CACHE_SERVER);
     SSL_CTX_sess_set_cache_size(context_, kCachedSessionsMax);
     SSL_CTX_set_client_hello_cb(context_, &CacheTls13Sessions, nullptr);
   }
-  // Not for clients: the verification of a server also depends on the host that was dialled.
+  // A client does not cache verified chains, because the verification of a server also depends on the dialled host.
   if (options.role == TlsRole::kServer) verified_ = std::make_unique<VerifiedChains>();
   if (options.asks_for_certificate()) SSL_CTX_set_cert_verify_callback(context_, &VerifyChain, verified_.get());
   SSL_CTX_set_session_id_context(context_, kSessionContext, sizeof kSessionContext - 1);
@@ -154,7 +155,7 @@ absl::Status TlsContext::Load() {
 absl::StatusOr<std::string> TlsContext::ReadFile(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   if (!file) return Refused(path, absl::StrCat("cannot be read: ", std::strerror(errno)));
-  std::ostringstream text;  // Where `path` is a folder, this fails and an iterator throws.
+  std::ostringstream text;  // A stream iterator would throw if `path` is a directory.
   if (!(text << file.rdbuf())) return Refused(path, "is empty, or cannot be read");
   std::string bytes = text.str();
   fingerprint_ = std::hash<std::string>()(absl::StrCat(fingerprint_, "/", bytes));
@@ -198,7 +199,7 @@ absl::Status TlsContext::LoadAuthorities() {
     KEEL_ASSIGN_OR_RETURN(const std::string bytes, ReadFile(options_.trusted_ca_file));
     KEEL_ASSIGN_OR_RETURN(authorities, CertificatesOf(options_.trusted_ca_file, bytes));
   }
-  // By their names the client finds the certificate that it is asked for.
+  // Sends the authorities' names to clients, so that they can choose the right certificate.
   for (const Certificate& authority : authorities) SSL_CTX_add_client_CA(context_, authority.get());
   trust_ = std::make_unique<TrustStore>(std::move(authorities));
   return absl::OkStatus();
@@ -220,7 +221,7 @@ absl::Status TlsContext::LimitVersionsAndCiphers() {
   for (const std::string& name : options_.cipher_suites) {
     KEEL_RETURN_IF_ERROR(CheckCipherSuite(name));
     const SSL_CIPHER* const cipher = FindCipher(name);
-    // Those of TLS 1.3 are all good, and always on.
+    // Skips TLS 1.3 suites, which are all safe and always enabled.
     if (absl::string_view(SSL_CIPHER_get_version(cipher)) != "TLSv1.3")
       ciphers.emplace_back(SSL_CIPHER_get_name(cipher));
   }

@@ -1,6 +1,6 @@
 #pragma once
 
-// How one port, or who calls others, speaks TLS: with which certificate, whom it trusts, and what it negotiates.
+// The TLS settings of one port or of outgoing calls: the certificate, the trusted authorities, and what is negotiated.
 
 #include <cstdint>
 #include <memory>
@@ -28,34 +28,35 @@ enum class TlsRole { kServer, kClient };
 // Which certificates a peer port refuses because they belong to clients of the store.
 enum class RefusedClients {
   kNone,
-  kMarked,  // `keelctl cert client` has made them.
-  kLikely,  // These also include certificates that name no host and cannot serve.
+  kMarked,  // Certificates made by `keelctl cert client`.
+  kLikely,  // As kMarked, plus certificates that name no host and are not valid for a server.
 };
 
 struct TlsOptions {
   TlsRole role = TlsRole::kServer;
   // Files in PEM format.
-  std::string cert_file;  // With the chain behind it, if there is one. A client may do without.
+  std::string cert_file;  // The certificate, followed by its chain if it has one. It is optional for a client.
   std::string key_file;
-  // Who signs the certificates of the other side. A server demands one of them as soon as it is set; to a client that
-  // has none the system's authorities are good.
+  // The authorities that sign the other side's certificates. If this is set, a server demands a client certificate. If
+  // it is not, a client trusts the system's authorities.
   std::string trusted_ca_file;
-  std::string crl_file;  // Which of those are revoked; PEM, several one behind the other, or one as DER.
+  std::string crl_file;  // The revocation lists: any number in PEM format, or one in DER.
 
-  bool client_cert_auth = false;  // Demands a certificate; without trusted_ca_file, of one of the system's authorities.
-  bool accepts_any_server = false;  // A client's: certificates that nobody has signed are good, too.
-  // The certificate of the other side has to be for one of these names or addresses, or to have one of these common
-  // names. Empty: it does not matter.
+  // Demands a client certificate. Without trusted_ca_file, the system's authorities are trusted.
+  bool client_cert_auth = false;
+  bool accepts_any_server = false;  // A client with this set does not verify the server's certificate.
+  // The other side's certificate must be valid for one of these hosts, and must have one of these common names. An
+  // empty list imposes no condition.
   std::vector<std::string> allowed_hostnames;
   std::vector<std::string> allowed_common_names;
 
   RefusedClients refused_clients = RefusedClients::kNone;
-  bool keeps_connections =
-      false;  // A connection outlives the expiry and the revocation of the other side's certificate.
+  bool keeps_connections = false;  // Connections stay open when the other side's certificate expires or is revoked.
 
   TlsVersion min_version = TlsVersion::k12;
   TlsVersion max_version = TlsVersion::kDefault;
-  std::vector<std::string> cipher_suites;  // By their IANA names; those of TLS 1.2. Empty: a good choice.
+  // The IANA names of the TLS 1.2 suites to allow. Empty selects safe defaults.
+  std::vector<std::string> cipher_suites;
 
   bool asks_for_certificate() const {
     return role == TlsRole::kClient ? !accepts_any_server : client_cert_auth || !trusted_ca_file.empty();
@@ -65,11 +66,11 @@ struct TlsOptions {
 class CurrentRevocations;
 class VerifiedChains;
 
-// Immutable; sessions keep the one they began with. Thread-safe.
+// A context is immutable, and a session keeps the one that it began with. Thread-safe.
 class TlsContext {
  public:
-  // Reads the files. The error names the one that is at fault.
-  // The new revocations also apply to the connections of `previous`.
+  // Loads the TLS files, and names the bad file in any error. The new revocation lists also apply to connections that
+  // were opened with `previous`.
   static absl::StatusOr<std::shared_ptr<const TlsContext>> Create(const TlsOptions& options,
                                                                   const TlsContext* previous = nullptr);
   ~TlsContext();
@@ -77,9 +78,9 @@ class TlsContext {
   TlsContext& operator=(const TlsContext&) = delete;
 
   SSL_CTX* ssl_context() const { return context_; }
-  // Until when the own certificate is valid, or the first one of the chain behind it that ends sooner.
+  // Returns the earliest expiry time in this side's certificate chain.
   absl::Time expires() const { return expires_; }
-  // Differs when the files have.
+  // A hash of the files' content.
   uint64_t fingerprint() const { return fingerprint_; }
 
   // REQUIRES: asks_for_certificate().
@@ -88,11 +89,9 @@ class TlsContext {
   bool keeps_connections() const { return options_.keeps_connections; }
   TlsRole role() const { return options_.role; }
   bool asks_for_certificate() const { return options_.asks_for_certificate(); }
-  // Whether the other side is refused although a trusted authority has signed its certificate. `depth` is 0 for its own
-  // certificate, and greater for those of the authorities.
-  //   kPermissionDenied  revoked
-  //   kNotFound          for none of the allowed names, or with none of the allowed common names, or a client's at a
-  //   peer port
+  // Checks a certificate that a trusted authority has signed. `depth` is 0 for the other side's own certificate, and
+  // greater for its authorities. Returns kPermissionDenied if it is revoked. Returns kNotFound if it has no allowed
+  // host or common name, or is a client's certificate at a peer port.
   absl::Status CheckPeer(X509* certificate, int depth) const;
 
  private:
@@ -108,14 +107,14 @@ class TlsContext {
   SSL_CTX* const context_;
   std::unique_ptr<const TrustStore> trust_;
   std::shared_ptr<CurrentRevocations> revocations_;
-  std::unique_ptr<VerifiedChains> verified_;  // A server's.
+  std::unique_ptr<VerifiedChains> verified_;  // Only a server has this cache.
   absl::Time expires_ = absl::InfiniteFuture();
   uint64_t fingerprint_ = 0;
 };
 
-// "TLS1.2", "TLS1.3", or empty.
+// Parses "TLS1.2", "TLS1.3", or an empty string for the default.
 absl::StatusOr<TlsVersion> ParseTlsVersion(std::string_view text);
-// kInvalidArgument: no cipher suite of that name is there.
+// Returns kInvalidArgument if no cipher suite has this name.
 absl::Status CheckCipherSuite(const std::string& name);
 
 }  // namespace keel::server

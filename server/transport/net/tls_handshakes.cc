@@ -25,13 +25,14 @@ namespace {
 namespace asio = boost::asio;
 using Descriptor = asio::posix::stream_descriptor;
 
-// For the client to read why it was refused: closing over what it still sends would take that from it.
+// A refused connection stays open this long. Closing it with unread input would reset it before the client reads the
+// reason.
 constexpr auto kRefusalLinger = std::chrono::milliseconds(500);
 constexpr auto kBetweenLooks = std::chrono::seconds(1);
 
 constexpr absl::string_view kPlainText = "this port speaks TLS; use https:// and the certificate of its authority";
 
-// What somebody who speaks HTTP to a TLS port is told, in the version that it has begun with.
+// Returns the answer to a client that speaks plain HTTP to a TLS port, in the client's HTTP version.
 std::string PlainAnswer(std::string_view first_bytes) {
   if (!first_bytes.starts_with("PRI ")) {
     return absl::StrCat("HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\r\n", kPlainText,
@@ -66,7 +67,7 @@ class TlsHandshakes::Thread : public std::enable_shared_from_this<Thread> {
   }
 
   void Begin(int fd, bool allows_plain_text) {
-    // Owned by what is posted: one that comes too late is closed.
+    // The posted task owns the socket, so a task that never runs closes it.
     auto connection = std::make_shared<Connection>(fd);
     loop_.Post([self = shared_from_this(), connection, allows_plain_text] {
       if (!self->stopping_) self->Add(std::move(*connection), allows_plain_text);
@@ -178,7 +179,7 @@ class TlsHandshakes::Thread::Handshake : public std::enable_shared_from_this<Han
   }
 
   void Refuse() {
-    // Whoever only looks whether the port is open says nothing.
+    // A probe that only checks whether the port is open sends nothing, and is not counted.
     if (!tls_->first_bytes().empty()) {
       const bool plain = !tls_->speaks_tls();
       thread_.Refused(socket_.native_handle(), plain ? "the client speaks plain text to a TLS port" : tls_->error());

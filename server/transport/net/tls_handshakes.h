@@ -13,22 +13,22 @@
 
 namespace keel::server {
 
-// Makes TLS connections out of accepted sockets, on threads of their own: a handshake costs more than most requests,
-// and who never finishes one holds up nobody. Who takes too long is sent away, and who is at it for longest when there
-// are too many. The files behind TLS are looked at now and then also when nobody comes.
+// Runs the TLS handshakes of accepted sockets on separate threads, because a handshake costs more than most requests. A
+// handshake is dropped when it takes too long, and the oldest is dropped when there are too many. The certificate files
+// are checked for changes periodically, even without connections.
 //
 // Thread-safe.
 class TlsHandshakes {
  public:
   struct Options {
-    std::string endpoint;  // "client", "peer": for the log.
+    std::string endpoint;  // Names the port in the log: "client" or "peer".
     absl::Duration timeout = absl::Seconds(10);
-    size_t handshakes_max = 1000;  // At once, on each thread.
+    size_t handshakes_max = 1000;  // The most concurrent handshakes on each thread.
     int threads = 1;
-    bool http2 = true;  // Whoever gets the connections takes it.
+    bool http2 = true;  // Whether to offer HTTP/2.
   };
 
-  // `done` gets the connections, on one of the threads.
+  // `done` gets each established connection, on a handshake thread.
   TlsHandshakes(const Options& options, const std::shared_ptr<TlsSource>& source,
                 const std::function<void(Connection)>& done);
   ~TlsHandshakes();
@@ -36,10 +36,10 @@ class TlsHandshakes {
   // Takes over a connected socket that does not block. If `allows_plain_text`, a client whose first byte is not TLS
   // gets a plain connection.
   void Begin(int fd, bool allows_plain_text = false);
-  // Ends those that are under way. Idempotent, blocks.
+  // Ends the handshakes in progress. Idempotent; blocks.
   void Stop();
 
-  // How many have failed since the start.
+  // The number of failed handshakes since the start.
   uint64_t failed() const { return failed_->load(std::memory_order_relaxed); }
 
  private:

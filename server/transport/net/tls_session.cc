@@ -24,12 +24,12 @@
 namespace keel::server {
 namespace {
 
-// Encrypted at once: some records, which then share a system call.
+// This many bytes are encrypted at a time, so that several records share a system call.
 constexpr size_t kWriteBytes = 64u << 10;
 constexpr size_t kOutKeptBytes = 256u << 10;
 constexpr unsigned char kHttp2Only[] = "\x02h2";
 
-// Where a thread gathers what it encrypts. Only what the socket does not take is kept with its session.
+// Returns the thread's buffer for encrypted output. A session keeps only the bytes that its socket did not take.
 std::string* Out() {
   thread_local std::string out;
   if (out.capacity() > kOutKeptBytes) out = std::string();
@@ -37,14 +37,14 @@ std::string* Out() {
   return &out;
 }
 
-// Looking costs a fraction of clearing, and there is hardly ever anything.
+// Clears OpenSSL's error queue. Peeks first, which is much cheaper, because the queue is nearly always empty.
 void ClearStaleErrors() {
   if (ERR_peek_error() != 0) ERR_clear_error();
 }
 
 }  // namespace
 
-// What OpenSSL calls, on its own terms.
+// The callbacks that OpenSSL calls.
 struct TlsSession::Hooks {
   static TlsSession& Of(BIO* bio) { return *static_cast<TlsSession*>(BIO_get_data(bio)); }
 
@@ -155,7 +155,8 @@ std::unique_ptr<TlsSession> TlsSession::ForClient(std::shared_ptr<const TlsConte
 }
 
 TlsSession::~TlsSession() {
-  SSL_set_shutdown(ssl_, SSL_SENT_SHUTDOWN);  // Else OpenSSL drops the session of a broken connection from its cache.
+  // Marks the connection as shut down, or OpenSSL would drop a broken connection's session from its cache.
+  SSL_set_shutdown(ssl_, SSL_SENT_SHUTDOWN);
   SSL_free(ssl_);
 }
 
@@ -173,7 +174,7 @@ int TlsSession::ChooseProtocol(SSL* ssl, const unsigned char** chosen, unsigned 
   const int result = SSL_select_next_proto(&found, chosen_size, kProtocols + skipped, sizeof kProtocols - 1 - skipped,
                                            offered, offered_size);
   *chosen = found;
-  // Who offers none of them may mean one nevertheless: the first bytes will tell.
+  // Accepts a client that offers no known protocol. Its first bytes then determine the protocol.
   return result == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
@@ -188,7 +189,7 @@ bool TlsSession::IsStillValid() {
   bool is_revoked = false;
   const auto examine = [&](X509* certificate) {
     is_revoked = is_revoked || context_->revocations().Contains(certificate);
-    // An issuer that had expired before the handshake was no part of the verified chain.
+    // Ignores issuers that have already expired. The peer sent them, but they cannot be part of the verified chain.
     const int64_t expires = absl::ToUnixSeconds(TimeOf(X509_get0_notAfter(certificate)));
     if (certificate == own || expires > now) valid_until_ = std::min(valid_until_, expires);
   };
@@ -222,12 +223,12 @@ TlsSession::Progress TlsSession::Handshake() {
   ERR_clear_error();
   const int result = SSL_do_handshake(ssl_);
   const int error = result == 1 ? SSL_ERROR_NONE : SSL_get_error(ssl_, result);
-  // A resumed session brings the certificate of its first handshake, which nobody has examined since.
+  // Checks expiry and revocation here, because a resumed session skips certificate verification.
   if (result == 1 && !IsStillValid()) return Progress::kFailed;
   if (error != SSL_ERROR_NONE && error != SSL_ERROR_WANT_READ) {
     const std::string why = TakeOpenSslErrors();
     if (error_.empty()) error_ = at_end_ ? "the other side closed the connection" : why;
-    if (!at_end_ && speaks_tls()) Flush();  // The other side is told why.
+    if (!at_end_ && speaks_tls()) Flush();  // Sends the alert that tells the other side why.
     return Progress::kFailed;
   }
   if (!Flush()) return errno == EAGAIN ? Progress::kWantsWrite : Progress::kFailed;
@@ -249,7 +250,7 @@ ssize_t TlsSession::Read(char* out, size_t size) {
     if (result != 1) error = SSL_get_error(ssl_, result);
     if (result == 1 && drained_ && SSL_has_pending(ssl_) == 0) break;
   }
-  // Reading may have something to answer, a change of keys. It leaves at the latest with the next write.
+  // Sends any output that the read produced, such as the answer to a key update. The next write sends what remains.
   if (!out_->empty()) Flush();
   if (total > 0) return static_cast<ssize_t>(total);
   if (error == SSL_ERROR_WANT_READ) {

@@ -13,13 +13,13 @@
 namespace keel::server {
 namespace {
 
-// The clock of file times stands still for some milliseconds at a time: what is written twice within one of them looks
-// the same. A file that is younger than this when it is read is read again the next time.
+// File timestamps are coarse, so two quick writes can look like one. A file that was modified less than this long
+// before a read is reloaded at the next check.
 constexpr int64_t kSettledNs = 100'000'000;
 
 int64_t Nanoseconds(const timespec& time) { return int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec; }
 
-int64_t NowNs() { return absl::ToUnixNanos(absl::Now()); }  // As file times are.
+int64_t NowNs() { return absl::ToUnixNanos(absl::Now()); }  // File times are wall-clock times.
 
 }  // namespace
 
@@ -70,16 +70,18 @@ void TlsSource::Reload() {
   absl::StatusOr<std::shared_ptr<const TlsContext>> context = TlsContext::Create(options_, context_.get());
   if (!context.ok()) {
     const std::string error(context.status().message());
-    // The files of a pair are never replaced at the same time, so this may last for a moment only.
+    // Keeps the previous context and warns once per error. The error may be temporary, because a certificate and its
+    // key are replaced one after the other.
     if (error != file_error_) {
-      KEEL_LOG_WARN("changed TLS files cannot be used; those read before stay in force",
+      KEEL_LOG_WARN("changed TLS files cannot be used; the previous files stay in force",
                     {{"endpoint", endpoint_}, {"error", error}});
     }
     file_error_ = error;
     return;
   }
   const bool same = (*context)->fingerprint() == context_->fingerprint();
-  if (same && file_error_.empty()) return;  // Touched only. Clients' sessions go on with the old context.
+  // The old context stays if the content is unchanged, so that clients can resume their sessions.
+  if (same && file_error_.empty()) return;
   file_error_.clear();
   if (!same) {
     context_ = *std::move(context);

@@ -13,34 +13,34 @@
 
 namespace keel::server {
 
-// Gives new connections the TLS context of the files as they are now. Files that have changed and are no good change
-// nothing: the context before them stays in force, and the log says why, once for each attempt. Thread-safe.
+// Gives new connections a TLS context of the current files. If changed files are unusable, the previous context stays
+// in force and the log says why. Thread-safe.
 class TlsSource {
  public:
-  // Fails as TlsContext::Create. `endpoint` is "client", "peer": for the log.
+  // Fails as TlsContext::Create() does. `endpoint` names the port in the log: "client" or "peer".
   static absl::StatusOr<std::shared_ptr<TlsSource>> Create(std::string endpoint, const TlsOptions& options);
 
-  // Looks at the files, which takes some microseconds.
+  // Returns the context, reloaded if the files have changed. The check takes a few microseconds.
   std::shared_ptr<const TlsContext> Current();
 
-  // Makes Current() look at the files of `other` too, which has no port that would. Call it before the source is
-  // shared.
+  // Makes Current() also reload `other`, a source for outgoing connections that nothing else checks periodically. Call
+  // this before sharing this object between threads.
   void SetCompanion(std::shared_ptr<TlsSource> other) { companion_ = std::move(other); }
 
   struct Facts {
-    absl::Time expires;      // Of the certificate in force.
-    uint64_t reloads = 0;    // Since the start.
-    std::string file_error;  // What is wrong with the files as they are now; empty: nothing.
+    absl::Time expires;      // The expiry of the certificate in force.
+    uint64_t reloads = 0;    // The number of reloads since the start.
+    std::string file_error;  // Why the files on disk could not be loaded, or empty if they were.
   };
   Facts facts() const;
 
  private:
-  // By which a file is known to have changed.
+  // The metadata that shows whether a file has changed.
   struct FileState {
     int64_t modified_ns = 0;
     int64_t changed_ns = 0;
     uint64_t inode = 0;
-    int64_t size = -1;  // There is none.
+    int64_t size = -1;  // -1 if the file does not exist.
     friend bool operator==(const FileState&, const FileState&) = default;
   };
   using FileStates = std::array<FileState, 4>;
@@ -54,7 +54,7 @@ class TlsSource {
   std::shared_ptr<TlsSource> companion_;
   mutable absl::Mutex mu_;
   std::shared_ptr<const TlsContext> context_ ABSL_GUARDED_BY(mu_);
-  FileStates files_ ABSL_GUARDED_BY(mu_);  // As they were when they were read last.
+  FileStates files_ ABSL_GUARDED_BY(mu_);  // The files' metadata at the last read.
   uint64_t reloads_ ABSL_GUARDED_BY(mu_) = 0;
   std::string file_error_ ABSL_GUARDED_BY(mu_);
 };

@@ -18,7 +18,7 @@ namespace keel::server {
 // make a verified chain invalid. Thread-safe.
 class VerifiedChains {
  public:
-  static constexpr size_t kChainsMax = 16384;  // Of about 130 bytes each. A full cache is emptied.
+  static constexpr size_t kChainsMax = 16384;  // An entry takes about 130 bytes. A full cache is emptied.
 
   // Calls `verify`, unless the same certificates have passed it before and are valid at `now`.
   bool Verify(X509_STORE_CTX* store, absl::Time now, int (*verify)(X509_STORE_CTX*) = X509_verify_cert);

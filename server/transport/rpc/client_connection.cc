@@ -138,7 +138,7 @@ bool ClientConnection::Flush() {
 void ClientConnection::GatherNews(std::vector<News>* news) {
   std::vector<ClientSession::Event> events;
   session_.TakeEvents(&events);
-  // Writes that were left for later may be done by now.
+  // Reports the deferred writes that have completed.
   if (writing_ > 0 && output_.empty()) {
     for (auto& [id, call] : calls_) {
       if (!call.is_writing || !session_.has_sent_all(id)) continue;
@@ -177,7 +177,7 @@ void ClientConnection::OnDialled(absl::StatusOr<Connection> connection) {
     if (!error && !self->over_ && !self->answered_) self->End(Lost("no answer in time"));
   });
   Turn();
-  OnReadable();  // The server may have spoken during the TLS handshake.
+  OnReadable();  // The server may have sent data together with the TLS handshake.
 }
 
 void ClientConnection::AwaitInput() {
@@ -188,7 +188,7 @@ void ClientConnection::AwaitInput() {
 }
 
 void ClientConnection::OnReadable() {
-  // One thread reads for all connections.
+  // All connections of the I/O thread share this buffer.
   thread_local std::vector<char> buffer(kReadAtOnceBytes);
   while (!over_) {
     const ssize_t size = stream_->Read(buffer.data(), buffer.size());

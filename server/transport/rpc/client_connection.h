@@ -26,37 +26,39 @@ namespace keel::server {
 
 class ClientCall;
 
-// One connection to a gRPC server, and the calls on it, which may begin before anybody has answered, and wait then.
+// One connection to a gRPC server, and its calls. A call may begin before the connection is established, and then waits
+// for it.
 //
-// A message is written by the thread that has it; one thread reads for all connections and calls back, one event after
-// the other. No callback may block.
+// Messages are written on the caller's thread. One I/O thread reads from all connections and runs the callbacks in
+// order, so no callback may block.
 //
 // Thread-safe.
 class ClientConnection : public std::enable_shared_from_this<ClientConnection> {
  public:
   struct Options {
-    size_t message_bytes_max = 64u << 20;  // Of a received one; a larger one ends its call.
+    size_t message_bytes_max = 64u << 20;  // A larger received message ends its call.
     DialOptions dial;
-    absl::Duration answer_timeout = absl::Seconds(1);  // From then until the server's first byte of HTTP/2.
-    absl::Duration ping_interval = absl::Seconds(2);   // While there are calls: after as much silence the server is
-    absl::Duration ping_timeout = absl::Seconds(2);    // asked to answer, and given so long.
-    bool is_marked = false;                            // ClientSession::Options
+    absl::Duration answer_timeout = absl::Seconds(1);  // The timeout for the server's first HTTP/2 byte.
+    // While calls are open, the server is pinged after this much silence.
+    absl::Duration ping_interval = absl::Seconds(2);
+    absl::Duration ping_timeout = absl::Seconds(2);  // The server must answer a ping within this time.
+    bool is_marked = false;                          // Identifies the connection as a Raft message stream.
 
     // Returns these options with no timeout shorter than `least`, for a server that may be far away.
     Options WithTimeoutsOfAtLeast(absl::Duration least) const;
   };
   struct CallEvents {
     std::function<void(std::string message)> message;
-    // A write that was not done at once is done; not ok: it never will be. May be empty.
+    // Reports that a deferred write has completed or failed. May be null.
     std::function<void(bool ok)> written;
-    // Nothing comes after it. The server's status, or kUnavailable with what broke.
+    // The call's last event. It has the server's status, or kUnavailable if the connection broke.
     std::function<void(const absl::Status& status)> ended;
   };
 
-  // `io` outlives the connection, which is a shared one.
+  // `io` must outlive the connection, and a shared_ptr must own the connection.
   ClientConnection(ClientIo* io, const Url& url, const Options& options);
   ~ClientConnection();
-  // Begins to dial. Once; calls that have begun before are sure to hear how it ends.
+  // Starts dialling, and must be called only once. Calls that began earlier wait for the connection or fail with it.
   void Start();
   static std::shared_ptr<ClientConnection> Dial(ClientIo* io, const Url& url, const Options& options) {
     auto connection = std::make_shared<ClientConnection>(io, url, options);
@@ -64,16 +66,16 @@ class ClientConnection : public std::enable_shared_from_this<ClientConnection> {
     return connection;
   }
 
-  // Begins a call of `method`, "/package.Service/Method", whose owner keeps it until it has ended; null: the connection
-  // takes no calls any more. After `timeout` it ends with kDeadlineExceeded.
+  // Begins a call of `method`, "/package.Service/Method". The caller keeps it until it has ended. After `timeout` it
+  // ends with kDeadlineExceeded. Returns null if the connection takes no more calls.
   std::shared_ptr<ClientCall> Begin(const std::string& method, std::optional<absl::Duration> timeout,
                                     CallEvents events);
 
-  // Whether it may still take calls.
+  // Whether the connection still takes calls.
   bool is_usable() const;
   // Ends the connection, and with it all calls.
   void Close();
-  // The same once the last call has ended.
+  // Ends the connection once its last call has ended.
   void CloseWhenIdle();
 
  private:
@@ -82,14 +84,14 @@ class ClientConnection : public std::enable_shared_from_this<ClientConnection> {
 
   struct Call {
     std::shared_ptr<const CallEvents> events;
-    bool is_writing = false;                         // Events::written follows.
-    std::optional<boost::asio::steady_timer> timer;  // The I/O thread's.
+    bool is_writing = false;                         // A write is pending, and CallEvents::written will report it.
+    std::optional<boost::asio::steady_timer> timer;  // Only the I/O thread uses this.
   };
-  // What is to be told when no lock is held any more.
+  // A callback to run after the lock has been released.
   struct News {
     std::shared_ptr<const CallEvents> events;
     ClientSession::Event event;
-    std::optional<bool> written;  // Instead of `event`; or before it.
+    std::optional<bool> written;  // If set, this is reported before any `event`.
   };
 
   Written Write(int32_t call, Payload message, bool is_last);
@@ -100,7 +102,7 @@ class ClientConnection : public std::enable_shared_from_this<ClientConnection> {
   void AwaitInput();
   void OnReadable();
   void AwaitRoom();
-  // Takes what has come, sends what can be sent, and tells all that is new.
+  // Processes received bytes, sends pending output, and runs the callbacks that are due.
   void Turn(std::string_view bytes = {});
   void LimitTime(int32_t call, absl::Duration timeout);
   void WatchSilence();
@@ -109,7 +111,7 @@ class ClientConnection : public std::enable_shared_from_this<ClientConnection> {
 
   // --- Any thread
   void PostTurn();
-  // Sends what can be sent now. False: the connection is lost. REQUIRES: there is one.
+  // Sends as much as the socket takes. Returns false if the connection is lost. REQUIRES: it is established.
   bool Flush() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   bool HasSentAll(int32_t call) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void GatherNews(std::vector<News>* news) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
@@ -118,38 +120,39 @@ class ClientConnection : public std::enable_shared_from_this<ClientConnection> {
   const Url url_;
   const Options options_;
 
-  // The I/O thread's.
+  // Only the I/O thread uses these fields.
   std::shared_ptr<Dialling> dialling_;
   boost::asio::steady_timer timer_;
-  std::optional<std::chrono::steady_clock::time_point> asked_;  // For a sign of life.
-  bool heard_ = false;                                          // Since the timer was set.
-  bool answered_ = false;                                       // The server has spoken.
+  std::optional<std::chrono::steady_clock::time_point> asked_;  // When the unanswered ping was sent.
+  bool heard_ = false;                                          // Bytes have arrived since the timer was set.
+  bool answered_ = false;                                       // The server has sent its first byte.
   bool over_ = false;
 
   mutable absl::Mutex mu_;
-  std::optional<ByteStream> stream_;  // Set, written and closed under the lock; else the I/O thread's.
+  // The stream is set, written and closed under the lock. All other uses are on the I/O thread.
+  std::optional<ByteStream> stream_;
   ClientSession session_ ABSL_GUARDED_BY(mu_);
   absl::flat_hash_map<int32_t, Call> calls_ ABSL_GUARDED_BY(mu_);
-  int writing_ ABSL_GUARDED_BY(mu_) = 0;  // Calls that are.
+  int writing_ ABSL_GUARDED_BY(mu_) = 0;  // The number of calls with a write in progress.
   std::string output_ ABSL_GUARDED_BY(mu_);
   size_t output_sent_ ABSL_GUARDED_BY(mu_) = 0;
   bool awaits_room_ ABSL_GUARDED_BY(mu_) = false;
   bool broken_ ABSL_GUARDED_BY(mu_) = false;   // Nothing can be sent any more.
-  bool closed_ ABSL_GUARDED_BY(mu_) = false;   // Nothing is done any more.
-  bool leaving_ ABSL_GUARDED_BY(mu_) = false;  // When the last call has ended.
+  bool closed_ ABSL_GUARDED_BY(mu_) = false;   // The connection is closed for good.
+  bool leaving_ ABSL_GUARDED_BY(mu_) = false;  // The connection closes when its last call has ended.
   bool turn_posted_ ABSL_GUARDED_BY(mu_) = false;
 };
 
-// One call of ours. Thread-safe.
+// One outgoing call. Thread-safe.
 class ClientCall {
  public:
   using Written = ClientConnection::Written;
   ClientCall(std::shared_ptr<ClientConnection> connection, int32_t id) : connection_(std::move(connection)), id_(id) {}
 
-  // kDone: the kernel has it. kLater: CallEvents::written follows. kFailed: the call has ended, or is about to.
-  // `is_last`: the server is told that no more come. REQUIRES: no write is under way.
+  // Returns kDone if the message was written to the socket, kLater if CallEvents::written will report the result, and
+  // kFailed if the call is ending. `is_last` closes the sending side. REQUIRES: no write is in progress.
   Written Write(Payload message, bool is_last = false) { return connection_->Write(id_, std::move(message), is_last); }
-  // Ends it with kCancelled, unless it has ended.
+  // Ends the call with kCancelled, unless it has ended already.
   void Cancel() { connection_->Cancel(id_, absl::CancelledError("cancelled")); }
 
  private:

@@ -18,15 +18,15 @@ namespace keel::server {
 namespace {
 
 constexpr int32_t kWideWindowBytes = 1 << 30;
-// Output is taken in pieces, so that a large message is not there twice.
+// Output is taken in parts, so that a large message is not in memory twice.
 constexpr size_t kPieceBytes = 256u << 10;
-// Of the settings that HTTP/2 leaves free.
+// An unassigned HTTP/2 setting id, used to mark a connection (see MarkedFirstBytes()).
 constexpr int32_t kMark = 0x4b4c;
 constexpr absl::Duration kDeadlineMax = absl::Hours(24);
 
 std::string_view View(const uint8_t* bytes, size_t size) { return {reinterpret_cast<const char*>(bytes), size}; }
 
-// Digits, at most eight, and a unit.
+// Formats a grpc-timeout header, which has at most eight digits and a unit.
 std::string TimeoutText(absl::Duration timeout) {
   const absl::Duration left = std::clamp(timeout, absl::Milliseconds(1), kDeadlineMax);
   return absl::StrCat(absl::ToInt64Milliseconds(left), "m");
@@ -42,13 +42,13 @@ struct ClientSession::Call {
   std::string http_status;
   std::string grpc_status;
   std::string grpc_message;
-  bool has_ended = false;  // Nothing that comes matters any more.
+  bool has_ended = false;  // Further input for this call is ignored.
 
   OutgoingBytes outgoing;
   bool sends_no_more = false;
 };
 
-// What nghttp2 calls, on its own terms.
+// The callbacks that nghttp2 calls.
 struct ClientSession::Callbacks {
   static ClientSession& Of(void* user) { return *static_cast<ClientSession*>(user); }
 
@@ -80,7 +80,7 @@ struct ClientSession::Callbacks {
     return 0;
   }
 
-  // A call that has never left: the server has said goodbye before.
+  // Ends a call that was never sent, because the server sent GOAWAY first.
   static int OnFrameNotSent(nghttp2_session*, const nghttp2_frame* frame, int error, void* user) {
     if (frame->hd.type != NGHTTP2_HEADERS) return 0;
     ClientSession& self = Of(user);
@@ -139,7 +139,7 @@ ClientSession::ClientSession(const Options& options) : options_(options) {
   static const nghttp2_session_callbacks* const callbacks = Callbacks::Make();
   KEEL_CHECK_EQ(nghttp2_session_client_new(&session_, callbacks, this), 0);
   const nghttp2_settings_entry settings[] = {
-      {kMark, 1},  // First: see MarkedFirstBytes().
+      {kMark, 1},  // The mark must come first; see MarkedFirstBytes().
       {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, static_cast<uint32_t>(kWideWindowBytes)},
       {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, 1},
       {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
@@ -153,7 +153,7 @@ ClientSession::ClientSession(const Options& options) : options_(options) {
 ClientSession::~ClientSession() { nghttp2_session_del(session_); }
 
 std::string_view ClientSession::MarkedFirstBytes() {
-  // The preface; the header of a SETTINGS frame, whose first three bytes are its length; its first entry.
+  // The bytes are the preface, the header of a SETTINGS frame, and the frame's first entry.
   static const std::string* const bytes = new std::string(std::string(NGHTTP2_CLIENT_MAGIC, NGHTTP2_CLIENT_MAGIC_LEN) +
                                                           std::string("\x00\x00\x18\x04\x00\x00\x00\x00\x00", 9) +
                                                           std::string("\x4b\x4c\x00\x00\x00\x01", 6));
@@ -189,7 +189,7 @@ void ClientSession::Send(int32_t call, Payload message, bool is_last) {
   if (sender == nullptr || sender->has_ended || sender->sends_no_more) return;
   sender->outgoing.Add(std::move(message));
   sender->sends_no_more = is_last;
-  nghttp2_session_resume_data(session_, call);  // Fails while the stream does not wait for data, which is well.
+  nghttp2_session_resume_data(session_, call);  // This fails harmlessly if the stream is not waiting for data.
 }
 
 bool ClientSession::has_sent_all(int32_t call) const {
@@ -242,7 +242,7 @@ void ClientSession::OnData(Call* call, std::string_view bytes) {
 
 void ClientSession::OnEndOfStream(Call* call) {
   int code = 0;
-  // A server that ends a call early does not listen any more.
+  // If this side is still sending, the stream is reset below, because the server has stopped reading.
   const bool still_sends = !call->sends_no_more || !call->outgoing.empty();
   if (call->http_status != "200") {
     End(call, absl::UnavailableError(absl::StrCat("HTTP status ", call->http_status)));

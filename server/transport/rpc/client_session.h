@@ -17,22 +17,22 @@ struct nghttp2_session;
 
 namespace keel::server {
 
-// The protocol of one connection to a gRPC server, as a client speaks it: calls and messages in, bytes out, and back
-// (nghttp2 for HTTP/2, gRPC's framing here). What comes is handed over as it comes, so windows are wide.
+// The client side of one gRPC connection: it turns calls and messages into bytes and back, using nghttp2 for HTTP/2.
+// Received data is handed over at once, so the flow-control windows are wide.
 //
-// Knows no sockets and no clock. Thread-compatible.
+// It uses no sockets and no clock. Thread-compatible.
 class ClientSession {
  public:
   struct Options {
-    std::string authority;  // Whom it calls: "10.0.0.1:2380".
+    std::string authority;  // The server's host and port, such as "10.0.0.1:2380".
     bool is_tls = false;
-    size_t message_bytes_max = 64u << 20;  // Of a received one; a larger one ends its call.
-    bool is_marked = false;                // Its output begins with MarkedFirstBytes().
+    size_t message_bytes_max = 64u << 20;  // A larger received message ends its call.
+    bool is_marked = false;                // The output begins with MarkedFirstBytes().
   };
   struct Event {
     enum class Kind {
       kMessage,
-      kEnded,  // The last one of its call. `status`: what the server says, or kUnavailable with what broke.
+      kEnded,  // The last event of a call. `status` is the server's, or kUnavailable if the connection broke.
     };
     Kind kind;
     int32_t call;
@@ -45,35 +45,35 @@ class ClientSession {
   ClientSession(const ClientSession&) = delete;
   ClientSession& operator=(const ClientSession&) = delete;
 
-  // By which the server can tell some connections from others before it speaks: HTTP/2's preface and a setting that
-  // nobody else knows or minds (RFC 9113, section 6.5.2).
+  // Returns the first bytes that a session with `is_marked` sends, by which the peer port recognises a Raft message
+  // stream. They are the HTTP/2 preface and a custom setting that other servers ignore (RFC 9113, section 6.5.2).
   static std::string_view MarkedFirstBytes();
 
-  // Begins a call of `method`, "/package.Service/Method", and names it. REQUIRES: accepts_calls().
+  // Begins a call of `method`, "/package.Service/Method", and returns its id. REQUIRES: accepts_calls().
   int32_t Begin(const std::string& method, std::optional<absl::Duration> timeout);
-  // False: the server has said goodbye, or the connection has served its time.
+  // Returns false after GOAWAY, or when the stream ids are used up.
   bool accepts_calls() const;
-  // `is_last`: the server is told that no more come. Calls that are over are ignored, here and below.
+  // `is_last` closes the sending side. This method and the following ones ignore calls that have ended.
   void Send(int32_t call, Payload message, bool is_last);
-  // Whether everything that was sent has become output.
+  // Returns true if TakeOutput() has returned all of the call's messages.
   bool has_sent_all(int32_t call) const;
-  // Ends it now, with this status, whatever the server does.
+  // Ends the call with `status`, without waiting for the server.
   void Cancel(int32_t call, const absl::Status& status);
 
-  // Not OK: the server does not speak HTTP/2; nothing more can be done.
+  // Processes bytes from the server. An error means that the server does not speak HTTP/2, and the session is unusable.
   absl::Status Receive(std::string_view bytes);
-  // What has happened since the last call of it is added to `events`.
+  // Appends the events since the last call to `events`.
   void TakeEvents(std::vector<Event>* events);
   bool has_events() const { return !events_.empty(); }
 
-  // Asks a silent server for a sign of life.
+  // Queues an HTTP/2 PING.
   void Ping();
 
-  // Appends what is to be sent now, or a good piece of it: all is taken when nothing is added. Not OK: nothing more can
-  // be.
+  // Appends some pending output to `out`. The caller repeats this until nothing is added. After an error the session is
+  // unusable.
   absl::Status TakeOutput(std::string* out);
-  // When everything taken has been sent, the connection is to be closed: the server has said goodbye and nothing is
-  // left to do, or it does not speak HTTP/2.
+  // Returns true if the connection should close after the remaining output is sent. That is so after GOAWAY once no
+  // call is left, or if the server does not speak HTTP/2.
   bool is_over() const;
 
  private:
@@ -85,17 +85,17 @@ class ClientSession {
   void OnHeader(Call* call, std::string_view name, std::string_view value);
   void OnEndOfStream(Call* call);
   void End(Call* call, absl::Status status);
-  // Of a call that the server does not answer, unless it has said why.
+  // Returns the status for a call that the server will not answer. It prefers the reason in a GOAWAY.
   absl::Status Unanswered(std::string_view what, const char* why) const;
   void Reset(const Call& call, uint32_t error);
 
   const Options options_;
   nghttp2_session* session_ = nullptr;
   absl::flat_hash_map<int32_t, std::unique_ptr<Call>> calls_;
-  absl::Status goodbye_;           // Why the server takes no calls any more, if it says so.
-  std::vector<std::string> read_;  // Used while data are taken.
+  absl::Status goodbye_;           // The reason that the server gave in GOAWAY, if any.
+  std::vector<std::string> read_;  // A buffer for the messages being received.
   std::vector<Event> events_;
-  std::string* out_ = nullptr;  // While output is taken.
+  std::string* out_ = nullptr;  // Set during TakeOutput().
 };
 
 }  // namespace keel::server

@@ -1,6 +1,6 @@
 #pragma once
 
-// Headers as nghttp2 takes them. It changes none, whatever its types say.
+// Makes header fields for nghttp2. It does not modify them, although its types are not const.
 
 #include <nghttp2/nghttp2.h>
 
@@ -14,7 +14,7 @@ inline nghttp2_nv Field(std::string_view name, std::string_view value, uint8_t f
   return {const_cast<uint8_t*>(reinterpret_cast<const uint8_t*>(name.data())),
           const_cast<uint8_t*>(reinterpret_cast<const uint8_t*>(value.data())), name.size(), value.size(), flags};
 }
-// Both of them live for ever.
+// The name and the value are not copied, so both must be static.
 inline nghttp2_nv FixedField(std::string_view name, std::string_view value) {
   return Field(name, value, NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE);
 }

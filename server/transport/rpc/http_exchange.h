@@ -11,8 +11,8 @@
 
 namespace keel::server {
 
-// A request of plain HTTP that came between the calls of a connection, and its answer. The I/O thread's. Its call keeps
-// it until one of them has gone.
+// Serves one plain HTTP request on a gRPC connection. Only the I/O thread uses it. The ConnectionCall keeps it alive
+// until the response is complete or the call ends.
 class HttpExchange final : public CallHandler, public std::enable_shared_from_this<HttpExchange> {
  public:
   explicit HttpExchange(std::shared_ptr<ConnectionCall> call) : call_(std::move(call)) {}
@@ -29,7 +29,7 @@ class HttpExchange final : public CallHandler, public std::enable_shared_from_th
   const std::shared_ptr<ConnectionCall> call_;
   const std::shared_ptr<GoneCaller> caller_ = std::make_shared<GoneCaller>();
   std::shared_ptr<HttpStream> rest_;
-  bool is_head_ = false;  // The body stays here.
+  bool is_head_ = false;  // The response to a HEAD request is sent without its body.
   bool awaits_room_ = false;
   bool closed_ = false;
 };

@@ -9,7 +9,7 @@
 namespace keel::server {
 namespace {
 
-constexpr size_t kHeaderBytes = 9;  // Of a frame (RFC 9113, section 4.1).
+constexpr size_t kHeaderBytes = 9;  // The size of a frame header (RFC 9113, section 4.1).
 constexpr uint8_t kHeadersFrame = 0x1;
 constexpr uint8_t kResetFrame = 0x3;
 constexpr size_t kResetBytes = 4;
@@ -18,10 +18,10 @@ constexpr uint8_t kEndHeaders = 0x4;
 constexpr uint8_t kPadded = 0x8;
 constexpr uint8_t kHasPriority = 0x20;
 constexpr size_t kPriorityBytes = 5;
-constexpr size_t kFramePayloadMax = 16u << 10;  // Which every receiver takes.
+constexpr size_t kFramePayloadMax = 16u << 10;  // Every receiver accepts frames of this size.
 
-// What nghttp2 takes of one value (NGHTTP2_HD_MAX_NV), and what is left of a longer one: still more than fits in
-// HPACK's table, which the client has emptied when it sent the value.
+// Header values above kValueBytesMax (NGHTTP2_HD_MAX_NV) are cut to kValueBytesKept. That still overflows and clears
+// the HPACK dynamic table, as the full value did at the client, so the two tables stay in sync.
 constexpr uint64_t kValueBytesMax = 64u << 10;
 constexpr size_t kValueBytesKept = 8u << 10;
 
@@ -34,7 +34,7 @@ struct Frame {
 
 uint8_t ByteAt(std::string_view bytes, size_t at) { return static_cast<uint8_t>(bytes[at]); }
 
-// REQUIRES: kHeaderBytes are there.
+// REQUIRES: `bytes` holds at least kHeaderBytes.
 Frame ReadFrame(std::string_view bytes) {
   return {.length = static_cast<size_t>(ByteAt(bytes, 0) << 16 | ByteAt(bytes, 1) << 8 | ByteAt(bytes, 2)),
           .type = ByteAt(bytes, 3),
@@ -44,8 +44,8 @@ Frame ReadFrame(std::string_view bytes) {
 
 bool GoesOnInOthers(const Frame& frame) { return frame.type == kHeadersFrame && (frame.flags & kEndHeaders) == 0; }
 
-// Keeps `last_stream` up to date. True: the frame resets a stream that has not begun. Only a client's stream, which is
-// odd, and only a well-formed frame count: nghttp2 is to refuse any other.
+// Updates `last_stream`, and returns true if the frame resets a client stream (odd id) that has not begun. Returns
+// false for a malformed frame, so that nghttp2 refuses it.
 bool TrackStreams(const Frame& frame, uint32_t* last_stream) {
   if (frame.type == kHeadersFrame) *last_stream = std::max(*last_stream, frame.stream);
   return frame.type == kResetFrame && frame.length == kResetBytes && frame.stream % 2 == 1 &&
@@ -56,11 +56,11 @@ void AppendFrame(std::string_view header, uint8_t type, uint8_t flags, std::stri
   for (const int shift : {16, 8, 0}) out->push_back(static_cast<char>(payload.size() >> shift));
   out->push_back(static_cast<char>(type));
   out->push_back(static_cast<char>(flags));
-  out->append(header.substr(5, 4));  // The stream.
+  out->append(header.substr(5, 4));  // The stream id.
   out->append(payload);
 }
 
-// Walks through a header block as HPACK writes it (RFC 7541, section 6), without unpacking anything.
+// Walks through an HPACK header block (RFC 7541, section 6) without decompressing it.
 class BlockReader {
  public:
   explicit BlockReader(std::string_view block) : rest_(block) {}
@@ -68,7 +68,7 @@ class BlockReader {
   bool AtEnd() const { return rest_.empty(); }
   size_t Left() const { return rest_.size(); }
 
-  // An integer behind `prefix_bits` of the first byte. nullopt here and below: the block is broken.
+  // Reads an integer with a prefix of `prefix_bits`. These methods return nullopt if the block is malformed.
   std::optional<uint64_t> TakeInteger(int prefix_bits) {
     if (rest_.empty()) return std::nullopt;
     const uint64_t all = (1u << prefix_bits) - 1;
@@ -105,7 +105,8 @@ void AppendPlainText(std::string_view text, std::string* out) {
   out->append(text);
 }
 
-// The block with what is too long cut short; nullopt: nothing is, or the block is broken, which nghttp2 says better.
+// Returns the block with its overlong values shortened. Returns nullopt if it has none, or is malformed, which nghttp2
+// will report.
 std::optional<std::string> Shorten(std::string_view block) {
   BlockReader reader(block);
   std::string shorter;
@@ -132,7 +133,7 @@ std::optional<std::string> Shorten(std::string_view block) {
   return shorter;
 }
 
-// Frames of one request's headers, which are whole.
+// Returns one request's header frames with any overlong values shortened.
 std::string Rewrite(std::string frames) {
   const std::string_view header = std::string_view(frames).substr(0, kHeaderBytes);
   const Frame first = ReadFrame(header);
@@ -219,7 +220,7 @@ std::string_view LongHeaders::CompleteFrameHeader(std::string_view* bytes) {
 
 std::string_view LongHeaders::Collect(std::string_view* bytes) {
   while (true) {
-    // Up to the end of a frame's header, then to that of the frame.
+    // This collects up to the end of a frame's header first, and then up to the end of the frame.
     size_t wanted = next_frame_ + kFrameHeaderBytes;
     if (frames_.size() >= wanted) wanted += ReadFrame(std::string_view(frames_).substr(next_frame_)).length;
     const size_t count = std::min(wanted - frames_.size(), bytes->size());

@@ -21,7 +21,7 @@ RpcChannel::~RpcChannel() {
 std::shared_ptr<ClientConnection> RpcChannel::Usable() {
   absl::MutexLock lock(&mu_);
   if (connection_ == nullptr || !connection_->is_usable()) {
-    // Its last calls may still be answered.
+    // Lets the old connection finish its calls, which may still be answered.
     if (connection_ != nullptr) connection_->CloseWhenIdle();
     connection_ = ClientConnection::Dial(&io_, urls_[next_], options_);
     next_ = (next_ + 1) % urls_.size();
@@ -34,7 +34,7 @@ std::shared_ptr<ClientCall> RpcChannel::Begin(const std::string& method, absl::T
   std::optional<absl::Duration> timeout;
   if (deadline != absl::InfiniteFuture()) timeout = deadline - Clock::Real().Now();
   while (true) {
-    // One that breaks in between is found unusable the next time.
+    // If the connection has just broken, the next iteration replaces it.
     if (std::shared_ptr<ClientCall> call = Usable()->Begin(method, timeout, events)) return call;
   }
 }
@@ -57,7 +57,8 @@ std::shared_ptr<ClientCall> RpcChannel::Ask(const std::string& method, std::stri
                    if (!asked->answer.has_value()) return asked->done(absl::InternalError("the call has no answer"));
                    asked->done(*std::move(asked->answer));
                  }});
-  call->Write(Payload(std::move(request)), /*is_last=*/true);  // If it fails, `ended` says so.
+  // The result is ignored, because `ended` reports any failure.
+  call->Write(Payload(std::move(request)), /*is_last=*/true);
   return call;
 }
 

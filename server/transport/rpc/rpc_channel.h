@@ -15,8 +15,8 @@
 
 namespace keel::server {
 
-// Calls to one server, at whichever of its URLs it answers: over one connection, which is made when the first call
-// needs it, and anew, to the next URL, when it has broken. Calls that have begun go on when the channel is gone.
+// Makes calls to one server over one connection. The first call opens the connection, and a broken one is replaced
+// using the server's next URL. Calls in progress outlive the channel.
 //
 // Thread-safe.
 class RpcChannel {
@@ -27,12 +27,12 @@ class RpcChannel {
   RpcChannel(const RpcChannel&) = delete;
   RpcChannel& operator=(const RpcChannel&) = delete;
 
-  // A call of `method` ("/package.Service/Method"), whose owner keeps it until it has ended. Its deadline is of
-  // Clock::Real(); InfiniteFuture: none.
+  // Begins a call of `method` ("/package.Service/Method"). The caller keeps it until it has ended. The deadline is a
+  // time of Clock::Real(), or InfiniteFuture.
   std::shared_ptr<ClientCall> Begin(const std::string& method, absl::Time deadline,
                                     const ClientConnection::CallEvents& events);
 
-  // One request and one answer, which `done` gets on the I/O thread. To be kept as above.
+  // Makes a unary call and runs `done` on the I/O thread. The caller must keep the returned object until the call ends.
   std::shared_ptr<ClientCall> Ask(const std::string& method, std::string request, absl::Time deadline,
                                   absl::AnyInvocable<void(absl::StatusOr<std::string>)> done);
 
@@ -43,7 +43,7 @@ class RpcChannel {
   const std::vector<Url> urls_;
   const ClientConnection::Options options_;
   absl::Mutex mu_;
-  size_t next_ ABSL_GUARDED_BY(mu_) = 0;  // Of urls_, for the next connection.
+  size_t next_ ABSL_GUARDED_BY(mu_) = 0;  // The index in urls_ for the next connection.
   std::shared_ptr<ClientConnection> connection_ ABSL_GUARDED_BY(mu_);
 };
 

@@ -1,4 +1,4 @@
-// The part of a session that knows requests of plain HTTP.
+// The part of RpcSession that handles plain HTTP requests.
 
 #include <nghttp2/nghttp2.h>
 
@@ -17,7 +17,7 @@
 namespace keel::server {
 namespace {
 
-// Of a request that has been refused, so much more is taken in, as a multiple of what a body may have.
+// After a refusal, input is discarded up to this multiple of the largest allowed body.
 constexpr size_t kIgnoredBodies = 16;
 
 }  // namespace
@@ -59,8 +59,8 @@ void RpcSession::OnHttpEnd(Stream* stream) {
   CountPart(stream);
 }
 
-// The client has its answer before it has sent all of its request. Some (curl 7.88) lose the answer when the stream is
-// reset while they send, so it ends with their request, or when they reset it themselves.
+// Keeps an answered stream open until the client has sent its whole request. Some clients (curl 7.88) lose the answer
+// if the stream is reset while they send.
 void RpcSession::AwaitHttpEnd(Stream* stream) {
   stream->http_answered = true;
   GiveBack(stream);
@@ -76,7 +76,8 @@ void RpcSession::Respond(int32_t call, const HttpResponse& response) {
   Stream* const stream = Find(call);
   if (stream == nullptr || stream->answering || stream->finish.has_value()) return;
   static const RpcMethod request_of_stream{.client_streams = true, .lasts = true};
-  // Who follows a stream may leave it unread for a while, as watchers do.
+  // Treats a streamed response as a long-lived call, because its client may leave it unread for a while, as watchers
+  // do.
   if (response.rest != nullptr) stream->method = &request_of_stream;
   stream->answering = true;
   const std::string status = absl::StrCat(response.status);
@@ -89,7 +90,7 @@ void RpcSession::RefuseHttp(Stream* stream, int http_status, absl::string_view w
   stream->ended = true;
   DropPart(stream);
   Charge(stream, why.size());
-  // By the length, a client that sends no more knows that it has all of the answer: the stream stays open.
+  // The stream stays open, so the client needs Content-Length to know that the answer is complete.
   Respond(stream->id,
           {.status = http_status,
            .headers = {{"content-type", "text/plain; charset=utf-8"}, {"content-length", absl::StrCat(why.size())}}});

@@ -89,7 +89,8 @@ class ArchiverImpl final : public Archiver {
   }
 
   ArchiveStats stats() const override {
-    // In the order in which a change passes these stages, so that none is missed on its way.
+    // Finds the oldest change that is not archived yet. Reads the stages in pipeline order, so that a change that moves
+    // on meanwhile is not missed.
     absl::Time oldest = timeline_->oldest_change();
     oldest = std::min(oldest, sealer_.without_base_since());
     const Uploader::Backlog backlog = uploader_->backlog();
@@ -109,8 +110,8 @@ class ArchiverImpl final : public Archiver {
     ReportLag();
   }
 
-  // A member that is cut off or catching up applies entries long after they were committed. Read points tell the two
-  // cases apart.
+  // Confirms by a read index that the member is up to date. A member that is cut off or catching up applies entries
+  // long after their commit.
   void Confirm() {
     const absl::Time now = options_.clock->Now();
     if (now - confirm_asked_ < kConfirmInterval || is_confirming_->exchange(true)) return;
@@ -163,7 +164,7 @@ class ArchiverImpl final : public Archiver {
   const std::shared_ptr<BaseWriter> base_writer_ = std::make_shared<BaseWriter>(options_);
   const std::shared_ptr<std::atomic<bool>> is_confirming_ = std::make_shared<std::atomic<bool>>(false);
 
-  // The sealing job's.
+  // Only the sealing job uses these fields.
   Sealer sealer_;
   absl::Time confirm_asked_ = absl::InfinitePast();
   absl::Time lag_reported_ = absl::InfinitePast();

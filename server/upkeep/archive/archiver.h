@@ -18,33 +18,33 @@
 
 namespace keel::server::archive {
 
-// REQUIRES: no batch is being applied.
+// Returns the store's applied position. REQUIRES: no batch is being applied.
 Position PositionOf(const storage::StateStore& store);
 
 struct ArchiveStats {
-  // The age of the oldest applied change that cannot be restored from the archive yet; zero: there is none.
+  // The age of the oldest applied change that cannot be restored from the archive yet, or zero if all can.
   absl::Duration lag;
   absl::Duration lag_limit;  // A greater lag is logged as an error.
   uint64_t failures = 0;
-  absl::Time last_base;  // When the newest base in the archive was taken; the epoch: there is none.
+  absl::Time last_base;  // When the archive's newest base was taken, or the epoch if it has none.
   uint64_t backlog_bytes = 0;
 };
 
-// The member's state machine with two additions: it notes when entries are applied, and keeps the log from being
-// truncated before they are in a piece. Neither waits for a disk, and no failure of archiving reaches the member.
-// Thread-safe.
+// Wraps the member's state machine. Records when entries are applied, and keeps them in the Raft log until they are
+// copied to a piece. Apply never waits for archiving and never fails because of it. Thread-safe.
 class Archiver : public raft::StateMachine {
  public:
-  // Before anything is applied. What is borrowed outlives the archiver.
+  // Must be called before anything is applied. The pointers must outlive the archiver.
   static std::unique_ptr<Archiver> Create(ArchiverOptions options, storage::StateStore* store,
                                           const storage::RaftLog* log, raft::StateMachine* state_machine);
 
-  // Starts the threads; `read_index` is not called before.
+  // Starts the background jobs. ArchiverOptions::read_index is never called before this.
   virtual void Start() = 0;
-  // Without Start(): one round of what the threads would do.
+  // Poll() runs one round of the background jobs, for callers that do not use Start().
   virtual void Poll() = 0;
-  // After the node has stopped. Seals what is left and gives the archive five seconds to take it; the rest waits in
-  // the spool for the next start. Idempotent. A thread that hangs in the archive's file system is left behind.
+  // Must be called after the node has stopped. It seals the remaining entries and gives the archive five seconds to
+  // take them; the rest waits in the spool for the next start. A thread that hangs in the archive's file system is
+  // abandoned. Idempotent.
   virtual void Stop() = 0;
 
   virtual ArchiveStats stats() const = 0;

@@ -57,13 +57,14 @@ void BaseWriter::Poll() {
   outcome_ = std::move(outcome);
 }
 
-// Beforehand, because a base that fills the disk and then fails takes the room of pieces, or of the member, meanwhile.
+// Checks that a base of `bytes` fits into `dir`. On the member's own disk it may take only half of `disk_room`, to
+// leave space for pieces and the member.
 absl::Status BaseWriter::CheckRoom(const std::string& dir, uint64_t bytes, uint64_t disk_room) const {
   uint64_t room = options_.disk->FreeBytes(dir);
   if (IsOnSameFileSystem(dir, options_.data_dir)) room = std::min(room, disk_room / 2);
   if (bytes <= room) return absl::OkStatus();
   return absl::ResourceExhaustedError(
-      absl::StrCat("a base snapshot takes ", bytes, " bytes, and ", dir, " has room for ", room));
+      absl::StrCat("a base snapshot takes ", bytes, " bytes, and ", dir, " can take only ", room));
 }
 
 absl::StatusOr<FileHeader> BaseWriter::Write(const Base& base) const {

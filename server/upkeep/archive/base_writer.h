@@ -13,15 +13,16 @@
 
 namespace keel::server::archive {
 
-// Does the slow work of archiving, one job at a time, so that pieces need not wait for it: writes a checkpoint as a
-// base, and applies the retention rule. A base goes straight into an archive directory; for a command, into the spool.
-// Thread-safe; Poll() belongs to one thread. Uses nothing of the member but the checkpoint and the spool.
+// Writes checkpoints as bases and applies retention, one job at a time, so that this slow work does not delay pieces. A
+// base goes straight into the archive directory, or into the spool with --archive-command. Touches nothing in the
+// member's data directory except the checkpoint and the spool. Thread-safe, but only one thread may call Poll().
 class BaseWriter {
  public:
   struct Base {
     std::string checkpoint_dir;  // Removed when the job is done.
     FileHeader header;           // Without the size and checksum of the body.
-    uint64_t disk_room = 0;      // On the member's disk, of which a base takes at most half.
+    // The member's disk can take this many bytes before writes are refused. A base on that disk may use half of them.
+    uint64_t disk_room = 0;
   };
   struct Job {
     std::optional<Base> base;
@@ -38,7 +39,7 @@ class BaseWriter {
   void Enqueue(Job job);
   std::optional<Outcome> TakeOutcome();
 
-  // Does the job, if there is one; blocks as long as the archive does.
+  // Runs the queued job, if any. Blocks while the archive's storage does not respond.
   void Poll();
   // Abandons the base that is being written.
   void Cancel() { cancelled_ = true; }

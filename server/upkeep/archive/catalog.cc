@@ -14,7 +14,7 @@
 namespace keel::server::archive {
 namespace {
 
-// Disjoint sets of data directories, each named by cluster id and its own id.
+// A union-find structure over data directories, keyed by cluster id and directory id.
 class DirectorySets {
  public:
   using Key = std::pair<uint64_t, uint64_t>;
@@ -99,7 +99,7 @@ absl::StatusOr<Catalog> ScanArchive(const std::string& dir, absl::FunctionRef<Ch
     }
     ArchiveFile file{.name = *name};
     const absl::Status checked = CheckFile(dir, depth(*name), &file);
-    if (absl::IsNotFound(checked)) continue;  // Expired since the listing.
+    if (absl::IsNotFound(checked)) continue;  // Retention has removed the file since the listing.
     KEEL_RETURN_IF_ERROR(checked);
     files.push_back(std::move(file));
   }

@@ -19,7 +19,7 @@ namespace {
 
 constexpr uint64_t kChunkBytes = 1u << 20;
 constexpr uint64_t kUnsyncedBytesMax = 32u << 20;
-// Nearly every header fits.
+// Nearly every header fits into a first read of this size.
 constexpr uint64_t kUsualHeaderBytes = 1024;
 
 // Reads at most `bytes_max` bytes; returns the size of the whole file.
@@ -109,7 +109,7 @@ PartialFile::PartialFile(storage::Disk* disk, std::string dir, std::string path,
 absl::StatusOr<std::unique_ptr<PartialFile>> PartialFile::Create(storage::Disk* disk, const std::string& dir,
                                                                  const std::string& owner) {
   std::string path = absl::StrCat(dir, "/.", owner, ".partial");
-  disk->Remove(path).IgnoreError();  // Create() reports a file that is still there.
+  disk->Remove(path).IgnoreError();  // If the removal fails, Create() reports the error.
   KEEL_ASSIGN_OR_RETURN(std::unique_ptr<storage::DiskFile> file, disk->Create(path));
   return std::unique_ptr<PartialFile>(new PartialFile(disk, dir, std::move(path), std::move(file)));
 }
@@ -121,7 +121,7 @@ PartialFile::~PartialFile() {
 absl::Status PartialFile::Append(std::string_view bytes) {
   KEEL_RETURN_IF_ERROR(file_->Write(bytes_, bytes));
   bytes_ += bytes.size();
-  // One sync of gigabytes would hold up those of the Raft log, if the disk is the same.
+  // Syncs every kUnsyncedBytesMax, because one huge sync would stall the Raft log on the same disk.
   const bool is_sync_due = bytes_ / kUnsyncedBytesMax != (bytes_ - bytes.size()) / kUnsyncedBytesMax;
   return is_sync_due ? file_->Sync() : absl::OkStatus();
 }

@@ -1,7 +1,7 @@
 #pragma once
 
-// Reading and writing the files of an archive. Nothing is mapped into memory: a network file system that fails would
-// end the process.
+// Reads and writes the files of an archive. Avoids mmap, with which a failing network file system would crash the
+// process.
 
 #include <cstdint>
 #include <memory>
@@ -18,22 +18,24 @@ namespace keel::server::archive {
 
 using ChunkSink = absl::FunctionRef<absl::Status(std::string_view chunk)>;
 
-// Passes the file to `sink` in chunks, from `offset` to its end. Needs no right to write. Errors as of storage/disk.h.
+// Passes the file to `sink` in chunks, from `offset` to its end. It needs only read permission, and fails as
+// storage/disk.h describes.
 absl::Status ReadChunks(const std::string& path, uint64_t offset, ChunkSink sink);
 absl::StatusOr<std::string> ReadFileBytes(const std::string& path);
 
-// The header of the file `name` in `dir`, compared with the name and the size of the file.
-// kDataLoss: damaged. kUnimplemented: of a newer version.
+// Reads a file's header and checks it against the file's name and size. Returns kDataLoss for damage, and
+// kUnimplemented for a newer version.
 absl::StatusOr<FileHeader> ReadHeader(const std::string& dir, const FileName& name);
-// Passes the body to `sink`. kDataLoss, after the last chunk: the checksum does not match.
+// Passes the body to `sink`. Returns kDataLoss after the last chunk if the checksum does not match.
 absl::Status ReadBody(const std::string& dir, const FileHeader& header, ChunkSink sink);
 absl::StatusOr<Piece> ReadPiece(const std::string& dir, const FileHeader& header);
 
-// A file, with mode 0600, that gets its name when it is complete and durable. Without Publish() the destructor removes
+// Writes a file with mode 0600 under a temporary name. Publish() syncs and renames it; otherwise the destructor removes
 // it. Owned by one thread.
 class PartialFile {
  public:
-  // `owner` tells the writers in `dir` apart; what the same owner left there earlier is replaced.
+  // The temporary name is derived from `owner`, which must be unique in `dir`. A leftover file of that name is
+  // replaced.
   static absl::StatusOr<std::unique_ptr<PartialFile>> Create(storage::Disk* disk, const std::string& dir,
                                                              const std::string& owner);
   ~PartialFile();

@@ -34,7 +34,8 @@ std::string Frame(std::string_view magic, std::string_view payload) {
   return frame;
 }
 
-// The checksum is compared before the version is read, so that damage is never taken for a newer version.
+// Takes one frame from the front of `bytes`. The checksum is compared before the version is read, so that damage is
+// never taken for a newer version.
 absl::StatusOr<std::string_view> TakeFrame(std::string_view magic, std::string_view* bytes) {
   if (bytes->size() < kFrameHeadBytes) return absl::DataLossError("the header is cut short");
   if (!bytes->starts_with(magic)) return absl::DataLossError("the file does not begin with an archive header");
@@ -62,7 +63,7 @@ void AppendText(std::string_view text, std::string* out) {
   out->append(text);
 }
 
-// Reads fields one after the other. After the first one that is not there, all are zero and ok() is false.
+// Reads fields in order. Once one is missing, all further fields are zero and ok() is false.
 class FieldReader {
  public:
   explicit FieldReader(std::string_view bytes) : bytes_(bytes) {}
@@ -101,7 +102,7 @@ class FieldReader {
   bool ok_ = true;
 };
 
-// As differences from `before`, which keeps a moment at about 16 bytes.
+// Encodes the differences from `before`, which keeps a moment at about 16 bytes.
 void AppendMoment(const Moment& moment, const Moment& before, std::string* out) {
   AppendVarint(moment.position.index - before.position.index, out);
   AppendVarint(moment.position.term - before.position.term, out);
@@ -231,7 +232,7 @@ std::string PieceBuilder::Finish(FileHeader* header) const {
   header->last = moments_.back();
   header->earliest = header->latest = moments_.front().time;
   for (size_t i = 1; i < moments_.size(); ++i) {
-    // When between two moments the clock was set is not known.
+    // Widens the bounds for a clock step, which may have happened at any time between the two moments.
     const Moment& moment = moments_[i];
     header->earliest = std::min({header->earliest, moment.time, moments_[i - 1].time + moment.clock_step});
     header->latest = std::max({header->latest, moment.time, moment.time - moment.clock_step});

@@ -1,6 +1,6 @@
 #pragma once
 
-// The names and bytes of archive files. README.md in this folder has the grammar. Pure.
+// Encodes and decodes the names and contents of archive files, without I/O. README.md in this folder has the format.
 
 #include <cstdint>
 #include <optional>
@@ -29,30 +29,32 @@ struct Position {
   friend bool operator==(const Position&, const Position&) = default;
 };
 
-// For Moment::unconfirmed: the member had not heard from a quorum since its start.
+// The value of Moment::unconfirmed if the member has not heard from a quorum since it started.
 inline constexpr absl::Duration kNeverConfirmed = absl::Hours(24 * 365 * 10);
-// A member whose last confirmation is no older counts as up to date.
+// A member counts as up to date for this long after a read index has confirmed it.
 inline constexpr absl::Duration kUpToDate = absl::Seconds(1);
 
-// At `time`, by its wall clock, a member began to apply the entries since the previous moment and reached `position`.
-// A moment with the position of its predecessor says that nothing had changed by then.
+// A timestamp for a log position. At wall-clock `time`, the member began to apply the entries between the previous
+// Moment and `position`. If the position is unchanged, the member was idle until `time`.
 struct Moment {
   Position position;
   absl::Time time;  // Whole microseconds.
-  // Everything committed before `time - unconfirmed` belongs to earlier moments. Whole milliseconds.
+  // An upper bound on the member's lag, in whole milliseconds. Entries committed more than this long before `time` had
+  // already been applied.
   absl::Duration unconfirmed;
-  // How far the wall clock was set since the previous moment; forward is positive. Whole milliseconds.
+  // How far the wall clock jumped since the previous moment, in whole milliseconds. A forward jump is positive.
   absl::Duration clock_step;
 
   friend bool operator==(const Moment&, const Moment&) = default;
 };
 
-// Who wrote a file.
+// Identifies the member that wrote a file.
 struct Origin {
   uint64_t cluster_id = 0;
-  uint64_t directory_id = 0;  // Of the member's data directory; random, so a restored cluster never repeats one.
+  // The id of the member's data directory. It is random, so a restored cluster never repeats one.
+  uint64_t directory_id = 0;
   std::string member_name;
-  std::vector<uint64_t> member_directories;  // Those of all members at the time.
+  std::vector<uint64_t> member_directories;  // The directory ids of all members when the file was written.
 
   friend bool operator==(const Origin&, const Origin&) = default;
 };
@@ -62,44 +64,44 @@ enum class FileKind { kBase = 1, kPiece = 2 };
 struct FileHeader {
   FileKind kind = FileKind::kPiece;
   Origin origin;
-  uint64_t sequence = 0;  // Counts the files of one origin.
+  uint64_t sequence = 0;  // Numbers the files that one member writes, in order.
   // A piece holds the entries after `first` up to and including `last`. For a base the two are equal.
   Moment first;
   Moment last;
-  // The member's wall clock stayed within these, both inclusive, from `first` to `last`.
+  // The lowest and the highest wall-clock time between `first` and `last`, allowing for clock jumps.
   absl::Time earliest;
   absl::Time latest;
-  absl::Duration running;  // How long the member had archived in total, by its monotonic clock.
+  absl::Duration running;  // The member's total uptime with archiving enabled, by its monotonic clock.
   uint64_t body_bytes = 0;
   uint32_t body_checksum = 0;
 
   friend bool operator==(const FileHeader&, const FileHeader&) = default;
 };
 
-// What the name of a file says, which is all that is known of a damaged one.
+// The fields in a file's name. They are all that is known about a damaged file.
 struct FileName {
   FileKind kind = FileKind::kPiece;
   uint64_t cluster_id = 0;
   uint64_t directory_id = 0;
   uint64_t sequence = 0;
   uint64_t last_index = 0;
-  uint32_t checksum = 0;  // Of the header, so that different contents never share a name.
+  uint32_t checksum = 0;  // The header's checksum, so that different contents never share a name.
 
   static FileName Of(const FileHeader& header);
-  // nullopt: not the name of an archive file.
+  // Returns nullopt if `name` is not that of an archive file.
   static std::optional<FileName> Parse(std::string_view name);
-  // The names of one origin sort by sequence.
+  // Returns the file name. One member's names sort by sequence number.
   std::string ToString() const;
 
   friend bool operator==(const FileName&, const FileName&) = default;
 };
 
-// The length does not depend on `body_bytes` and `body_checksum`, so a writer may fill those in last.
+// Encodes a header. The length does not depend on `body_bytes` and `body_checksum`, so a writer may fill those in last.
 std::string EncodeHeader(const FileHeader& header);
-// Takes the header from the front of `bytes`. kDataLoss: damaged. kUnimplemented: of a newer version.
+// Takes the header from the front of `bytes`. Returns kDataLoss for damage, and kUnimplemented for a newer version.
 absl::StatusOr<FileHeader> TakeHeader(std::string_view* bytes);
 
-// Builds one piece.
+// Builds a piece, which is an archive file of consecutive log entries and their apply times.
 class PieceBuilder {
  public:
   explicit PieceBuilder(const Moment& first) : moments_{first} {}
@@ -112,33 +114,34 @@ class PieceBuilder {
   size_t bytes() const { return entries_.size(); }
   const Moment& last() const { return moments_.back(); }
 
-  // The file, which ends with the last moment; entries after that are left out. Completes `header`, of which origin,
-  // sequence and running are the caller's.
+  // Returns the encoded file, omitting entries added after the last AddMoment(). The caller sets `origin`, `sequence`
+  // and `running` in `header`, and this fills in the rest.
   std::string Finish(FileHeader* header) const;
 
  private:
   std::vector<Moment> moments_;
   std::string entries_;
-  size_t complete_bytes_ = 0;  // Of `entries_`, through the last moment.
+  size_t complete_bytes_ = 0;  // The size of `entries_` up to the last moment.
 };
 
 struct Piece {
-  std::vector<Moment> moments;       // From the header's first to its last; indexes do not decrease.
-  std::vector<raft::Entry> entries;  // Those after the first moment.
+  std::vector<Moment> moments;  // The moments from the header's `first` to its `last`. Their indexes do not decrease.
+  std::vector<raft::Entry> entries;  // The entries after the first moment.
 };
-// kDataLoss: `body` is not that of a piece with this header.
+// Returns kDataLoss if `body` does not match the header.
 absl::StatusOr<Piece> DecodePiece(const FileHeader& header, std::string_view body);
 
-// What a member remembers of its archiving from one start to the next.
+// The archiver's state that survives a restart.
 struct Progress {
   uint64_t directory_id = 0;
-  uint32_t destination = 0;  // Checksum of the directory's path or the command.
+  uint32_t destination = 0;  // A checksum of the archive's path or command, to detect a change.
   uint64_t next_sequence = 1;
-  std::optional<Moment> sealed;  // Where the next piece begins; nullopt: with the next base.
-  bool needs_base = true;        // No base lies before the newest pieces.
-  absl::Duration running;        // As in FileHeader.
+  // The position up to which entries have been written to files. If unset, archiving resumes at the next snapshot.
+  std::optional<Moment> sealed;
+  bool needs_base = true;  // The newest pieces have no base to be replayed from.
+  absl::Duration running;  // The member's total uptime with archiving enabled.
   absl::Duration running_at_base;
-  absl::Time base_taken;   // Of the newest base; the epoch: none.
+  absl::Time base_taken;   // The time of the newest base, or the epoch if there is none.
   absl::Time base_stored;  // When the newest base that has reached the archive was taken.
 
   friend bool operator==(const Progress&, const Progress&) = default;
@@ -146,14 +149,14 @@ struct Progress {
 std::string EncodeProgress(const Progress& progress);
 absl::StatusOr<Progress> DecodeProgress(std::string_view bytes);
 
-// A block of the journal of moments that are in no piece yet.
+// Encodes one block of the TIMES journal, which holds the apply times that are not in an archive file yet.
 std::string EncodeJournalBlock(std::span<const Moment> moments);
-// The moments of all blocks before the first one that is cut off or damaged.
+// Returns the moments of all blocks before the first one that is cut off or damaged.
 std::vector<Moment> DecodeJournal(std::string_view bytes);
 
-// "2026-03-01T12:00:04.250113Z", which --to-time accepts.
+// Returns a text such as "2026-03-01T12:00:04.250113Z", which --to-time accepts.
 std::string TimeText(absl::Time time);
-// Sixteen hexadecimal digits, as in the names of files.
+// Returns sixteen hexadecimal digits, as in the names of files.
 std::string IdText(uint64_t id);
 
 }  // namespace keel::server::archive

@@ -11,37 +11,37 @@
 
 namespace keel::server::archive {
 
-// Where finished files wait for the archive, below the data directory.
+// The spool is the subdirectory of the data directory in which finished files wait to be archived.
 inline constexpr char kSpoolName[] = "archive";
 
 struct ArchiverOptions {
-  // The archive: one of the two.
+  // Exactly one of `dir` and `command` must be set.
   std::string dir;
   std::string command;
-  absl::Duration command_timeout = absl::Minutes(5);  // And a second for each MiB of the file.
+  absl::Duration command_timeout = absl::Minutes(5);  // The timeout grows by a second for each MiB of the file.
 
-  absl::Duration interval = absl::Seconds(10);  // Between two pieces, at most.
+  absl::Duration interval = absl::Seconds(10);  // The longest time between two pieces.
   absl::Duration base_interval = absl::Hours(24);
-  absl::Duration retention = absl::Hours(24 * 7);  // Of a directory; zero: nothing is removed.
+  absl::Duration retention = absl::Hours(24 * 7);  // Zero keeps everything. It is ignored with `command`.
   bool base_at_start = false;
 
-  uint64_t piece_bytes = 16u << 20;            // A piece is sealed early when it has so many.
-  uint64_t backlog_bytes = uint64_t{1} << 30;  // Of pieces that wait in the spool.
-  uint64_t log_hold_bytes = 256u << 20;        // Of the Raft log that is kept because no piece has it yet.
+  uint64_t piece_bytes = 16u << 20;            // A file of entries (piece) is finished early at this size.
+  uint64_t backlog_bytes = uint64_t{1} << 30;  // The most bytes of pieces that may wait in the spool.
+  uint64_t log_hold_bytes = 256u << 20;  // The most Raft log bytes kept from truncation while they await archiving.
 
   uint64_t cluster_id = 0;
   uint64_t directory_id = 0;
   std::string member_name;
   std::string data_dir;
-  std::string scratch_dir;  // For checkpoints; on the file system of the state, emptied at start.
+  std::string scratch_dir;  // Holds checkpoints. It is on the state's file system, and is emptied at start.
 
-  // Bytes that the member's disk takes before writes are refused.
+  // Returns the bytes that the member's disk can take before writes are refused.
   std::function<uint64_t()> disk_room = [] { return std::numeric_limits<uint64_t>::max(); };
-  // Asks for a read point. `done` is called once, with true when all that was committed before the call is applied.
+  // Asks for a read index. `done` is called once, with true when all that was committed before the call is applied.
   std::function<void(std::function<void(bool ok)> done)> read_index;
 
   const Clock* clock = &Clock::Real();
-  std::function<absl::Time()> time_of_day;  // Null: the machine's.
+  std::function<absl::Time()> time_of_day;  // Null selects the machine's wall clock.
   storage::Disk* disk = &storage::Disk::Real();
 
   std::string spool_dir() const { return data_dir + "/" + kSpoolName; }

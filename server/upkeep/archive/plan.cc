@@ -32,7 +32,7 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const std::string& wanted
   const bool is_id = absl::SimpleHexAtoi(wanted, &id);
   std::vector<History*> fitting;
   for (History& history : catalog.histories) {
-    // Any member's id will do, since the one that names the history changes as files expire.
+    // Accepts any member's directory id, because the id that names a history changes as its files expire.
     const bool is_named =
         is_id && std::any_of(history.files.begin(), history.files.end(), [id](const ArchiveFile& file) {
           return file.name.directory_id == id || file.name.cluster_id == id;
@@ -63,7 +63,7 @@ absl::Status KeepMember(const std::string& member, History* history) {
   return absl::OkStatus();
 }
 
-// Chooses files by their headers alone, except that the times within pieces are read.
+// Chooses the files for a restore by their headers. Reads a piece's body only to search for a time.
 class Router {
  public:
   Router(const std::string& dir, const History& history)
@@ -147,13 +147,14 @@ class Router {
     return Chain(NewestBase([index](const Position& base) { return base.index <= index; }), index);
   }
 
-  // REQUIRES: the oldest base fits.
+  // Returns the newest base that `fits` accepts. REQUIRES: it accepts the oldest base.
   const ArchiveFile& NewestBase(absl::FunctionRef<bool(const Position&)> fits) const {
     return **std::find_if(bases_.rbegin(), bases_.rend(),
                           [&](const ArchiveFile* base) { return fits(base->header.first.position); });
   }
 
-  // Stays with the pieces of one member as long as it has any, since those follow each other without overlap.
+  // Chooses the pieces from `base` to `last_index`. Stays with one member's pieces as long as possible, because they do
+  // not overlap.
   absl::StatusOr<Plan> Chain(const ArchiveFile& base, uint64_t last_index) const {
     Plan plan{.base = base.header, .last_index = last_index};
     uint64_t directory_id = base.name.directory_id;
@@ -177,7 +178,7 @@ class Router {
     return plan;
   }
 
-  // "; FILE is damaged: why" of the first damaged file that reaches beyond `index`, or nothing.
+  // Returns "; FILE is damaged: why" for the first damaged file that reaches beyond `index`, or an empty string.
   std::string DamageAfter(uint64_t index) const {
     for (const ArchiveFile& file : history_.files) {
       if (file.problem.ok() || file.name.last_index <= index) continue;
@@ -220,7 +221,7 @@ class Router {
   const std::vector<const ArchiveFile*> pieces_;
 };
 
-// Compares the checksums of the files that are `wanted`; true if all of them are intact.
+// Verifies the checksums of the files that `wanted` selects. Returns true if all are intact.
 absl::StatusOr<bool> CheckContents(const std::string& dir, absl::FunctionRef<bool(const ArchiveFile&)> wanted,
                                    History* history) {
   bool are_intact = true;
@@ -236,7 +237,7 @@ absl::StatusOr<bool> CheckContents(const std::string& dir, absl::FunctionRef<boo
 
 absl::StatusOr<Planner> Planner::Open(const std::string& dir, const Selection& selection) {
   KEEL_ASSIGN_OR_RETURN(Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
-  // Which history such a file belongs to cannot be read.
+  // A newer version's file stops the restore, because it could belong to any history.
   for (const History& history : catalog.histories) {
     for (const ArchiveFile& file : history.files) {
       if (!absl::IsUnimplemented(file.problem)) continue;

@@ -1,6 +1,6 @@
 #pragma once
 
-// From what a person asks for to the files that restore it.
+// Selects the archive files that restore the point that a user asks for.
 
 #include <cstdint>
 #include <optional>
@@ -16,15 +16,15 @@
 namespace keel::server::archive {
 
 struct ToEnd {};
-// Everything that was applied at or before this time.
+// Restores everything that was applied at or before this time.
 struct ToTime {
   absl::Time time;
 };
-// Everything before the entry that made the next revision.
+// Restores up to `revision`, including any later entries that leave the revision unchanged.
 struct ToRevision {
   int64_t revision = 0;
 };
-// The stretch that ends at the base with this index, from the newest base before it.
+// Replays the entries between two consecutive base snapshots. `index` is the log index of the later one.
 struct ToEarlierStretch {
   uint64_t index = 0;
 };
@@ -34,25 +34,27 @@ struct Plan {
   FileHeader base;
   std::vector<FileHeader> pieces;  // Each begins at or before the end of its predecessor.
   uint64_t last_index = 0;
-  std::optional<int64_t> last_revision;  // The replay ends earlier, before an entry that would pass this revision.
-  std::string warning;                   // Not empty: the time of the target is not exact.
+  std::optional<int64_t> last_revision;  // If set, the replay stops before an entry that would exceed this revision.
+  std::string warning;                   // Set if the target's time could not be determined exactly.
 };
 
-// Which files to use.
+// Restricts the files that a plan may use.
 struct Selection {
-  std::string history;  // The id of a history or of a cluster, in hexadecimal; empty: the archive has only one.
-  std::string member;   // Empty: the files of all members.
+  std::string history;  // A history or cluster id in hexadecimal. May be empty if the archive has one history.
+  std::string member;   // If empty, the files of all members are used.
 };
 
-// Plans restores from one history. Every file of a plan has had its checksum compared; a damaged one is replaced by
-// those of other members, or by an older base, where that is possible. Owned by one thread.
+// Plans restores from one history. Verifies the checksum of every file in a plan. Where possible, replaces a damaged
+// file with other members' files or an older base. Owned by one thread.
 class Planner {
  public:
-  // kFailedPrecondition: the archive is empty, has files of a newer version, or `selection` fits no history or several.
+  // Returns kFailedPrecondition if the archive is empty or has files of a newer version, or if `selection` does not
+  // match exactly one history.
   static absl::StatusOr<Planner> Open(const std::string& dir, const Selection& selection);
 
-  // kOutOfRange: the target is before or after what the archive holds. kDataLoss: it is in a gap, or beyond a damaged
-  // file. kFailedPrecondition: the time occurred twice. Each message says what can be restored instead.
+  // Returns kOutOfRange if the target is outside the archived range, and kDataLoss if it is in a gap or after a damaged
+  // file. Returns kFailedPrecondition if a backward clock jump makes the time ambiguous. Each error says what can be
+  // restored instead.
   absl::StatusOr<Plan> PlanFor(const Target& target);
 
   const std::string& dir() const { return dir_; }

@@ -17,7 +17,8 @@ bool IsCurrentMember(const Origin& origin, uint64_t directory_id) {
   return std::find(members.begin(), members.end(), directory_id) != members.end();
 }
 
-// Bases first: pieces without a base before them promise nothing, while a base without its pieces looks like a gap.
+// Returns the files that `base` makes obsolete, bases first. If the removal is interrupted, leftover pieces are
+// harmless, but a base without its pieces looks like a gap.
 std::vector<const ArchiveFile*> FilesBefore(const History& history, const FileName& base, const Origin& origin) {
   std::vector<const ArchiveFile*> files;
   for (const ArchiveFile& file : history.files) {
@@ -38,12 +39,12 @@ absl::Status PruneHistory(const std::string& dir, const RetentionRule& rule, His
     if (base->header.first.time > rule.taken_by || base->header.running > rule.running_by) continue;
     const std::vector<const ArchiveFile*> expired = FilesBefore(*history, base->name, rule.origin);
     if (expired.empty()) break;
-    // The whole window will depend on this base.
+    // Verifies this base before removing older files, because restores will depend on it.
     KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &*base));
     if (!base->is_usable()) continue;
     for (const ArchiveFile* file : expired) {
       const absl::Status removed = storage::Disk::Real().Remove(absl::StrCat(dir, "/", file->name.ToString()));
-      if (absl::IsNotFound(removed)) continue;  // Another member was quicker.
+      if (absl::IsNotFound(removed)) continue;  // Another member has removed the file.
       KEEL_RETURN_IF_ERROR(removed);
       ++pruned->files;
     }
@@ -56,10 +57,10 @@ absl::Status PruneHistory(const std::string& dir, const RetentionRule& rule, His
 
 absl::StatusOr<Pruned> PruneMember(const std::string& dir, const RetentionRule& rule) {
   absl::StatusOr<Catalog> catalog = ScanArchive(dir, [&](const FileName& name) {
-    // Most files are pieces of current members, whose names say enough.
+    // Skips the headers of current members' pieces, which are most of the files, and of other clusters' files.
     const bool is_known = name.kind == FileKind::kPiece && IsCurrentMember(rule.origin, name.directory_id);
     if (is_known || name.cluster_id != rule.origin.cluster_id) return Checked::kName;
-    // Members that run as different users cannot read each other's files.
+    // Judges an unreadable file by its name alone. It may belong to a member that runs as a different user.
     const bool is_readable = name.directory_id == rule.origin.directory_id ||
                              access(absl::StrCat(dir, "/", name.ToString()).c_str(), R_OK) == 0;
     return is_readable ? Checked::kHeader : Checked::kName;

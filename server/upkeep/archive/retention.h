@@ -12,24 +12,25 @@
 
 namespace keel::server::archive {
 
-// For the files of one member. Its newest intact base that is old enough stays, with everything after it. What lies
-// before that base is removed, also the files of former members, which nobody else would remove. Files of the other
-// current members, of other histories and of newer versions stay.
+// Selects one member's expired files: those before its newest intact base snapshot that is old enough. Former members'
+// files expire too, because nobody else would remove them. Files of other current members, other clusters and newer
+// versions are kept.
 struct RetentionRule {
   Origin origin;
-  // A base is old enough if it is no newer than both. The second guards against a wall clock that jumps forward.
+  // A base snapshot is old enough if it was taken by wall-clock time `taken_by` and by archiving uptime `running_by`.
+  // The second limit protects against forward clock jumps.
   absl::Time taken_by;
   absl::Duration running_by = absl::InfiniteDuration();
 };
 
 struct Pruned {
   bool has_base = false;  // The archive holds a base of this member.
-  uint64_t files = 0;     // Removed.
+  uint64_t files = 0;     // The number of removed files.
 };
 
 absl::StatusOr<Pruned> PruneMember(const std::string& dir, const RetentionRule& rule);
 
-// The same for every member of every history, by the wall clock alone; returns how many files were removed.
+// Removes, for every member, the files that precede its newest base snapshot taken by `taken_by`. Returns their number.
 absl::StatusOr<uint64_t> PruneArchive(const std::string& dir, absl::Time taken_by);
 
 }  // namespace keel::server::archive

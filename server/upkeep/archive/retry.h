@@ -9,10 +9,10 @@
 
 namespace keel::server::archive {
 
-// Paces, counts and logs the attempts at one step of archiving. Owned by one thread, but for failures().
+// Paces, counts and logs the attempts at one step of archiving. Only failures() is thread-safe.
 class Retry {
  public:
-  // The pause after a failure doubles, from a sixty-fourth of `pause_max` up to all of it.
+  // The pause doubles with each failure, from `pause_max` / 64 up to `pause_max`.
   Retry(std::string step, absl::Duration pause_max);
 
   bool IsDue(absl::Time now) const { return now >= next_; }

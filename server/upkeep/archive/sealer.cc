@@ -19,7 +19,8 @@ namespace {
 
 constexpr uint64_t kNothingHeld = std::numeric_limits<uint64_t>::max();
 constexpr size_t kLogReadBytes = 1u << 20;
-// 10 MB of memory. Beyond it, which takes an archive that is down, neighbouring stamps are merged.
+// This many stamps take 10 MB. Beyond that, which happens only while the archive is down, neighbouring stamps are
+// merged.
 constexpr size_t kPendingStampsMax = 1u << 17;
 
 uint32_t DestinationOf(const ArchiverOptions& options) {
@@ -61,7 +62,7 @@ uint64_t Sealer::failures() const {
 void Sealer::Prepare() {
   seal_retry_.Record(Open(), options_.clock->Now());
   if (!is_open_) return;
-  // On a full disk a checkpoint may wait for room.
+  // Skips the checkpoint on a full disk, where it could block until space is free.
   if (progress_.needs_base && options_.disk_room() > 0) TakeCheckpointIfPossible();
   Publish();
 }
@@ -123,7 +124,7 @@ Progress Sealer::Current() const {
 
 void Sealer::Publish() {
   held_after_ = progress_.sealed.has_value() ? progress_.sealed->position.index : kNothingHeld;
-  // On a disk that is nearly full the member needs the room more.
+  // Less of the log is held on a nearly full disk, because the member needs the space.
   held_bytes_max_ = std::clamp(options_.disk_room(), options_.log_hold_bytes / 8, options_.log_hold_bytes);
   if (!parts_.uploader->backlog().has_base) progress_.base_stored = progress_.base_taken;
   {
@@ -161,7 +162,7 @@ void Sealer::TakeStamps() {
   for (const Stamp& stamp : parts_.timeline->Take()) {
     const uint64_t sealed = progress_.sealed.has_value() ? progress_.sealed->position.index : 0;
     const uint64_t known = pending_.empty() ? sealed : pending_.back().moment.position.index;
-    // After a start the member applies entries again whose times are known from before.
+    // Skips the stamps of entries that are replayed after a restart, because their original times are already known.
     const uint64_t index = stamp.moment.position.index;
     if (stamp.is_idle ? index != known : index <= known) continue;
     pending_.push_back(stamp);
@@ -190,9 +191,10 @@ bool Sealer::HasPendingChanges() const {
 void Sealer::Seal(bool everything) {
   const absl::Time now = options_.clock->Now();
   if (!progress_.sealed.has_value() || (!everything && !seal_retry_.IsDue(now))) return;
-  // A tenth early, so that the piece is in the archive when the interval is over.
+  // Seals after 90% of the interval, so that the piece reaches the archive before the interval ends.
   everything = everything || now - sealed_at_ >= options_.interval * 0.9;
-  // Pieces without entries only show that the archive is current; they need not queue up.
+  // Records the current time even without writes, to show that the archive is up to date. Skips that if it would add a
+  // file without entries to an upload backlog.
   if (everything && HasRoomForPiece() && (HasPendingChanges() || parts_.uploader->backlog().files == 0)) {
     parts_.timeline->MarkIdle();
   }
@@ -208,7 +210,8 @@ void Sealer::Seal(bool everything) {
   }
 }
 
-// The spool takes at most half of what is free on the member's disk, but always one piece.
+// Returns true if the spool may take another piece. The spool may use up to half of the disk's free space, and can
+// always hold one piece.
 bool Sealer::HasRoomForPiece() const {
   const uint64_t waiting = parts_.uploader->backlog().piece_bytes;
   return waiting == 0 || waiting < std::min(options_.backlog_bytes, options_.disk_room());
@@ -233,7 +236,8 @@ absl::Status Sealer::FillPiece(PieceBuilder* piece, size_t* stamps) const {
       piece->AddEntry(read[used]);
       reached = read[used++].id;
     }
-    // Until the log is reset after a snapshot, it may hold uncommitted entries at these indexes.
+    // A different term means that the entries just read were never committed. A snapshot has superseded them, but the
+    // log has not been reset yet.
     if (reached.term.value() != position.term) return absl::NotFoundError("a snapshot has replaced the log");
     piece->AddMoment(stamp.moment);
     ++*stamps;
@@ -291,9 +295,9 @@ void Sealer::StartJob() {
   BaseWriter::Job job{.base = std::exchange(checkpoint_, std::nullopt)};
   if (job.base.has_value()) {
     job.base->header.origin = OwnOrigin();
-    Seal(/*everything=*/true);  // Without the pieces up to it, a base looks like the end of a gap.
+    Seal(/*everything=*/true);  // Seals the entries before the base, or the archive would seem to have a gap.
   }
-  // Also without a retention period, to notice a directory that has lost its bases.
+  // Schedules retention even if nothing expires, because it also detects a directory that has lost its bases.
   const bool expires = options_.retention > absl::ZeroDuration();
   const absl::Duration period = expires ? std::min(options_.retention / 10, absl::Minutes(10)) : absl::Minutes(10);
   if (!options_.dir.empty() && now - pruned_at_ >= period && retention_retry_.IsDue(now)) {
@@ -309,7 +313,8 @@ void Sealer::StartJob() {
 void Sealer::TakeCheckpointIfPossible() {
   if (checkpoint_.has_value() || parts_.uploader->backlog().has_base) return;
   if (!base_retry_.IsDue(options_.clock->Now())) return;
-  // After a crash the state may be older than the last piece, which this archive need not have.
+  // Waits until all entries already written to archive files are applied. After a crash the state may be older, and a
+  // snapshot of it would depend on entries that the archive may lack.
   const uint64_t least = progress_.sealed.has_value() ? progress_.sealed->position.index : 1;
   if (parts_.store->applied().index < least) return;
   absl::StatusOr<BaseWriter::Base> base = TakeCheckpoint();
@@ -333,7 +338,8 @@ absl::StatusOr<BaseWriter::Base> Sealer::TakeCheckpoint() {
   const auto later = std::find_if(pending_.begin(), pending_.end(), [&](const Stamp& stamp) {
     return stamp.moment.position.index > taken.position.index;
   });
-  // The checkpoint may hold entries that were applied after it was asked for.
+  // Clamps the snapshot's time between the apply times before and after its index, because the checkpoint may include
+  // entries applied after it was requested.
   if (later != pending_.begin()) taken.time = std::max(taken.time, (later - 1)->moment.time);
   if (later != pending_.end()) taken.time = std::min(taken.time, later->moment.time);
 
@@ -389,12 +395,12 @@ void Sealer::BaseWritten(const FileHeader& header) {
   if (!options_.command.empty()) {
     parts_.uploader->Add({.name = name, .bytes = header.body_bytes, .oldest_change = without_base_since()});
   }
-  // A gap that opened while this base was written needs a newer one.
+  // Another base snapshot is needed if log entries were lost to the archive while this one was being written.
   progress_.needs_base = !progress_.sealed.has_value();
   progress_.running_at_base = header.running;
   progress_.base_taken = header.first.time;
   Publish();
-  spool_.Save(Current()).IgnoreError();  // The next piece saves the progress, too, and reports a failure.
+  spool_.Save(Current()).IgnoreError();  // If this fails, the next piece saves the progress and reports any error.
 }
 
 }  // namespace keel::server::archive

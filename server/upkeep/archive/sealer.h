@@ -19,9 +19,9 @@
 
 namespace keel::server::archive {
 
-// Decides what is archived when: seals applied entries from the Raft log into pieces in the spool, and takes a
-// checkpoint when a base is due or a gap needs one. Touches only the member's own disk, never the archive.
-// Owned by one thread, but for the accessors.
+// Copies applied Raft entries into archive files (pieces) in a local directory (the spool). Also takes checkpoints for
+// full snapshots (bases), periodically and after a gap in the entries. It never accesses the archive itself. Only the
+// accessors are thread-safe.
 class Sealer {
  public:
   // Borrowed; all outlive the sealer.
@@ -35,29 +35,30 @@ class Sealer {
 
   Sealer(ArchiverOptions options, const Parts& parts);
 
-  // Before the member applies anything: takes the checkpoint for a base that the archive lacks, so that the window
-  // begins before the first write.
+  // Must be called before the member applies anything. If the archive lacks a base snapshot, this takes a checkpoint,
+  // so that even the state before the first write can be restored.
   void Prepare();
   void Poll();
-  // Seals whatever is left, for a member that stops.
+  // Writes the remaining applied entries to archive files at shutdown.
   void Finish();
-  // Takes note of a job of the base writer that has ended. False: one is still running.
+  // Collects the outcome of the base writer's job. Returns false if the job is still running.
   bool CollectJob();
 
   // The log may be truncated through this index.
   raft::Index truncatable() const;
-  // Since when the newest pieces lack a base, by the monotonic clock; InfiniteFuture: they have one.
+  // Returns the monotonic time since which new entries have had no base snapshot to be replayed from, or InfiniteFuture
+  // if they have one.
   absl::Time without_base_since() const;
-  absl::Time last_base_time() const;  // Of the newest base that the archive has; the epoch: none.
-  uint64_t failures() const;          // Failed attempts, and gaps.
+  absl::Time last_base_time() const;  // The time of the archive's newest base, or the epoch if it has none.
+  uint64_t failures() const;          // Counts failed attempts and gaps.
 
  private:
   absl::Status Open();
-  // The progress as of now, to be changed and saved.
+  // Returns an up-to-date copy of the progress, for the caller to change and save.
   Progress Current() const;
   void Publish();
-  // Whether the state lists this member's data directory. Only then are files written: of any two members the later
-  // one then names the other, which is how their files are known to be of one history.
+  // Returns true once the replicated state lists this member's data directory id. Archiving waits for that, so that the
+  // files of members that join later name this member, and a restore can tell that they are from one cluster.
   bool IsAnnounced();
   Origin OwnOrigin() const;
 
@@ -65,11 +66,13 @@ class Sealer {
   std::vector<Moment> PendingMoments() const;
   bool HasPendingChanges() const;
 
-  // Seals pieces while one is due; with `everything`, until now.
+  // Writes applied entries to archive files (pieces) once `piece_bytes` have accumulated or the interval is nearly
+  // over. With `everything`, it writes them without waiting.
   void Seal(bool everything);
   bool HasRoomForPiece() const;
   absl::Status SealPiece();
-  // Adds as many pending stamps as fit, with their entries, and counts them. An error: the log cannot give the rest.
+  // Adds as many pending timestamps and their log entries to `piece` as fit, and counts the timestamps in `*stamps`.
+  // Fails if the remaining entries are unreadable, truncated from the log, or too large for one file.
   absl::Status FillPiece(PieceBuilder* piece, size_t* stamps) const;
   void BreakChain(const absl::Status& why);
 
@@ -88,15 +91,15 @@ class Sealer {
 
   bool is_open_ = false;
   Progress progress_;
-  absl::Time running_since_;    // When Progress::running was zero, had the member never stopped.
-  std::vector<Stamp> pending_;  // After progress_.sealed; indexes do not decrease.
+  absl::Time running_since_;    // The start of archiving, shifted to exclude the member's downtime.
+  std::vector<Stamp> pending_;  // The apply timestamps that are not in an archive file yet, in index order.
   bool is_announced_ = false;
-  std::optional<BaseWriter::Base> checkpoint_;  // Not given to the base writer yet.
+  std::optional<BaseWriter::Base> checkpoint_;  // A checkpoint that the base writer has not been given yet.
   bool has_job_ = false;
   absl::Time sealed_at_ = absl::InfinitePast();
   absl::Time pruned_at_ = absl::InfinitePast();
 
-  // The log is kept after this index, while that takes no more than so many bytes.
+  // Raft log entries after this index are protected from truncation, up to a total of held_bytes_max_.
   std::atomic<uint64_t> held_after_ = 0;
   std::atomic<uint64_t> held_bytes_max_;
   std::atomic<uint64_t> gaps_ = 0;

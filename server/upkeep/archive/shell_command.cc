@@ -23,14 +23,14 @@ namespace {
 constexpr size_t kOutputBytesKept = 1000;
 constexpr int kWaitSliceMs = 10;
 
-// posix_spawn, because fork would copy the page tables of the member and stall it meanwhile.
+// This uses posix_spawn, because fork would stall the member while it copies the page tables.
 absl::StatusOr<pid_t> SpawnShell(const ShellCommand& command, int output_fd) {
   posix_spawn_file_actions_t actions;
   posix_spawn_file_actions_init(&actions);
   posix_spawn_file_actions_adddup2(&actions, output_fd, STDOUT_FILENO);
   posix_spawn_file_actions_adddup2(&actions, output_fd, STDERR_FILENO);
   posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  // A command that outlives a killed member must not keep the member's ports or its lock.
+  // Closes inherited descriptors, so that a command that outlives a killed member does not hold its ports or lock.
   posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
   posix_spawn_file_actions_addchdir_np(&actions, command.working_dir.c_str());
 
@@ -55,10 +55,10 @@ absl::StatusOr<pid_t> SpawnShell(const ShellCommand& command, int output_fd) {
   return pid;
 }
 
-// Waits at most `wait_ms` for output and keeps the end of it. At the end of the output, `source` is switched off.
+// Waits at most `wait_ms` for output and keeps its tail in `output`. Disables `source` at end of file.
 void CollectOutput(pollfd* source, int wait_ms, std::string* output) {
   if (poll(source, 1, wait_ms) <= 0) return;
-  char buffer[64 << 10];  // All that a pipe holds.
+  char buffer[64 << 10];  // The buffer is as large as a pipe's.
   const ssize_t got = read(source->fd, buffer, sizeof buffer);
   if (got == 0) source->fd = -1;
   if (got <= 0) return;
@@ -116,7 +116,7 @@ absl::Status RunShellCommand(const ShellCommand& command, const std::atomic<bool
   CollectOutput(&source, 0, &output);
   if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return absl::OkStatus();
   if (WIFEXITED(status)) return CommandFailed(absl::StrCat("ended with status ", WEXITSTATUS(status)), output);
-  // What a killed shell had started must not run beside the next attempt.
+  // Kills the process group, so that the shell's children do not overlap with the next attempt.
   kill(-pid, SIGKILL);
   return CommandFailed(killed.empty() ? absl::StrCat("was ended by signal ", WTERMSIG(status)) : killed, output);
 }

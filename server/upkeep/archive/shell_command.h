@@ -1,6 +1,6 @@
 #pragma once
 
-// The operator's --archive-command.
+// Runs the operator's --archive-command.
 
 #include <atomic>
 #include <string>
@@ -12,7 +12,7 @@
 
 namespace keel::server::archive {
 
-// `pattern` with `path` for %p, `name` for %f and % for %%. kInvalidArgument: any other %.
+// Replaces %p with `path`, %f with `name` and %% with %. Any other % is kInvalidArgument.
 absl::StatusOr<std::string> ExpandCommand(std::string_view pattern, std::string_view path, std::string_view name);
 
 struct ShellCommand {
@@ -21,9 +21,9 @@ struct ShellCommand {
   absl::Duration timeout;
 };
 
-// Runs the command by /bin/sh, in a process group of its own and without this process's files. OK only for exit status
-// 0; an error has the status or signal and the end of the output, but not the command, which may hold a secret. At the
-// timeout, or once `cancelled` is true, the group is killed.
+// Runs the command with /bin/sh in a new process group, without inheriting file descriptors. Returns OK if it exits
+// with status 0. An error includes the exit status or signal and the end of the output, but not the command, which may
+// contain a secret. The group is killed on timeout or when `cancelled` becomes true.
 absl::Status RunShellCommand(const ShellCommand& command, const std::atomic<bool>& cancelled);
 
 }  // namespace keel::server::archive

@@ -56,7 +56,7 @@ absl::Status Spool::RecoverFiles(bool has_progress, Recovered* recovered) {
 }
 
 absl::Status Spool::Write(const std::string& name, std::string_view bytes) {
-  KEEL_RETURN_IF_ERROR(disk_.CreateDir(dir_));  // Somebody may have removed it to make room.
+  KEEL_RETURN_IF_ERROR(disk_.CreateDir(dir_));  // Recreates the directory if it was removed to free space.
   KEEL_ASSIGN_OR_RETURN(const auto file, PartialFile::Create(&disk_, dir_, "sealer"));
   KEEL_RETURN_IF_ERROR(file->Append(bytes));
   return file->Publish(name);

@@ -18,27 +18,28 @@ namespace keel::server::archive {
 //   TIMES              the moments that are in no piece yet; appended to and never synced
 //   *.piece, *.base    finished files that the archive does not have yet
 //
-// A file counts once PROGRESS has a higher sequence number, so a crash between the two leaves neither. Owned by one
-// thread; the uploader removes the files that it has stored.
+// A file is committed once the next sequence number in PROGRESS exceeds its own. Recovery discards uncommitted files.
+// One thread owns this object, but the uploader removes the files that it has archived.
 class Spool {
  public:
   struct Recovered {
     Progress progress;
     std::vector<Moment> moments;
-    std::vector<FileHeader> files;  // In order.
+    std::vector<FileHeader> files;  // Sorted by sequence.
   };
 
   Spool(storage::Disk* disk, std::string dir);
 
-  // Creates the directory when missing and removes what is unfinished. Where something is damaged, or is not of the
-  // data directory with this id, the progress asks for a new base.
+  // Creates the directory if it is missing, and removes unfinished files. If anything is damaged or belongs to another
+  // data directory, the returned progress asks for a new base.
   absl::StatusOr<Recovered> Recover(uint64_t directory_id);
 
   absl::Status Save(const Progress& progress) { return Write(kProgressName, EncodeProgress(progress)); }
-  // After an error the same entries are to be saved again, in a piece that takes the place of this one.
+  // Saves a piece and the progress. After an error the caller must save the same entries again, in a piece that
+  // replaces this one.
   absl::Status SavePiece(const FileName& name, std::string_view bytes, const Progress& progress);
 
-  // A failure only makes times less precise after a crash, so none is reported.
+  // These write the TIMES file. They ignore errors, which only make times less precise after a crash.
   void AppendMoments(std::span<const Moment> moments);
   void ReplaceMoments(std::span<const Moment> moments);
 
@@ -52,7 +53,7 @@ class Spool {
 
   storage::Disk& disk_;
   const std::string dir_;
-  std::string unconfirmed_piece_;               // Whether PROGRESS counts it is not known.
+  std::string unconfirmed_piece_;               // The file whose save failed. It may or may not be committed.
   std::unique_ptr<storage::DiskFile> journal_;  // Null after a failure.
   uint64_t journal_bytes_ = 0;
 };

@@ -6,9 +6,10 @@
 namespace keel::server::archive {
 namespace {
 
-// Between two calls of Take(), which come ten times a second unless the disk stalls.
+// Beyond this many buffered stamps, new ones are merged. Take() runs ten times a second unless the disk stalls.
 constexpr size_t kUntakenStampsMax = 1u << 16;
-// Less is what a thread may lose between reading the two clocks.
+// The wall clock counts as having jumped if it moves this much relative to the monotonic clock. A smaller difference
+// may just be the delay between reading the two clocks.
 constexpr absl::Duration kSmallestClockStep = absl::Seconds(1);
 
 absl::Duration WholeMilliseconds(absl::Duration unconfirmed) {

@@ -13,35 +13,35 @@ namespace keel::server::archive {
 
 struct Stamp {
   Moment moment;
-  absl::Time at;         // By the monotonic clock.
+  absl::Time at;         // A monotonic time.
   bool is_idle = false;  // Nothing was applied.
 };
 
-// Makes one stamp of two that follow each other. The entries of the earlier one then seem later than they were, never
-// earlier, and `unconfirmed` says by how much.
+// Merges two consecutive stamps into one with the later wall-clock time. The resulting timing error for the entries of
+// `earlier` is added to Moment::unconfirmed.
 Stamp MergeStamps(const Stamp& earlier, const Stamp& later);
 
-// Notes when the member applied what. Log entries carry no time, so this is the archive's only source of it.
-// Thread-safe; no call waits for anything but the others, which only touch memory.
+// Records when the member applied each entry. Log entries carry no time, so this is the archive's only source of it.
+// Thread-safe, and no call does I/O.
 class Timeline {
  public:
-  // The first stamp is that of `start`.
+  // Records a first stamp with the position `start` and the current time.
   Timeline(const Clock* clock, std::function<absl::Time()> time_of_day, const Position& start);
 
-  // Around each change of the state, by one thread at a time. The time is taken before, so that it is earlier than any
-  // answer to a client.
+  // Call these before and after each apply, from one thread at a time. BeginApply() takes the timestamp, so that it
+  // precedes any response to a client.
   void BeginApply();
   void EndApply(const Position& reached);
 
-  // Everything that was committed before `asked`, by the monotonic clock, has been applied.
+  // Records that everything committed before the monotonic time `asked` has been applied.
   void Confirm(absl::Time asked);
   // Adds a stamp that says that nothing has changed until now, if the member is up to date and is not applying.
   void MarkIdle();
 
-  // Hands over the stamps since the last call. They count for oldest_change() until SetOldestTaken().
+  // Removes and returns the recorded stamps. They still count for oldest_change() until SetOldestTaken() is called.
   std::vector<Stamp> Take();
   void SetOldestTaken(absl::Time at);
-  // Of the changes that are in no piece yet; InfiniteFuture: there is none.
+  // Returns when the oldest change not yet written to an archive file was applied, or InfiniteFuture if there is none.
   absl::Time oldest_change() const;
 
  private:

@@ -82,14 +82,14 @@ absl::Status Uploader::Store(const File& file) {
   if (options_.command.empty()) {
     KEEL_RETURN_IF_ERROR(MoveToDirectory(name));
   } else {
-    // A relative path needs no quoting, whatever the data directory is called.
+    // Passes a relative path, which needs no shell quoting whatever the data directory is called.
     KEEL_ASSIGN_OR_RETURN(std::string text, ExpandCommand(options_.command, absl::StrCat(kSpoolName, "/", name), name));
     KEEL_RETURN_IF_ERROR(RunShellCommand({.text = std::move(text),
                                           .working_dir = options_.data_dir,
                                           .timeout = options_.command_timeout + absl::Seconds(file.bytes >> 20)},
                                          cancelled_));
   }
-  // Synced, so that a power failure does not offer the archive files that it has had for long.
+  // The removal is synced, so that old files are not uploaded again after a power failure.
   const absl::Status removed = options_.disk->Remove(path);
   return removed.ok() || absl::IsNotFound(removed) ? options_.disk->SyncDir(options_.spool_dir()) : removed;
 }
@@ -97,7 +97,7 @@ absl::Status Uploader::Store(const File& file) {
 absl::Status Uploader::MoveToDirectory(const std::string& name) {
   KEEL_RETURN_IF_ERROR(storage::CreateDirs(options_.dir));
   const std::string path = absl::StrCat(options_.spool_dir(), "/", name);
-  // On one file system nothing has to be written a second time.
+  // Tries a rename first, which avoids the copy within one file system.
   if (options_.disk->Rename(path, absl::StrCat(options_.dir, "/", name)).ok()) {
     return options_.disk->SyncDir(options_.dir);
   }

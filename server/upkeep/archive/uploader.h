@@ -14,20 +14,21 @@
 
 namespace keel::server::archive {
 
-// Moves finished files from the spool into the archive: one at a time, in order, each until it succeeds.
-// Thread-safe; Poll() belongs to one thread. Uses nothing of the member but the spool.
+// Moves finished files from the spool into the archive in order, retrying each until it succeeds. Touches nothing in
+// the member's data directory except the spool. Thread-safe, but only one thread may call Poll().
 class Uploader {
  public:
   struct File {
     FileName name;
     uint64_t bytes = 0;
-    // Of the changes that reach the archive with this file, by the monotonic clock; InfiniteFuture: none.
+    // This is the monotonic time of the oldest change that the file makes restorable, or InfiniteFuture if there is
+    // none.
     absl::Time oldest_change = absl::InfiniteFuture();
   };
 
   struct Backlog {
     size_t files = 0;
-    uint64_t piece_bytes = 0;  // On disk, in whole blocks.
+    uint64_t piece_bytes = 0;  // The disk space of the pieces, in whole blocks.
     bool has_base = false;
     absl::Time oldest_change = absl::InfiniteFuture();
   };
@@ -36,17 +37,17 @@ class Uploader {
 
   // REQUIRES: the file is durable in the spool.
   void Add(const File& file);
-  // Files with a higher sequence number wait until ResumeAll(), for a base that is to be added before them.
+  // Holds back the files after `sequence` until ResumeAll(), so that a base can be added before them.
   void PauseAfter(uint64_t sequence);
   void ResumeAll() { PauseAfter(std::numeric_limits<uint64_t>::max()); }
-  // Stores files until none is left or one fails; blocks as long as the archive does.
+  // Stores files until none is left or one fails. Blocks while the archive's storage does not respond.
   void Poll();
-  // Kills a command that runs; nothing is stored from now on.
+  // Kills any running archive command and stops all further uploads.
   void Cancel() { cancelled_ = true; }
 
   Backlog backlog() const;
   uint64_t failures() const { return retry_.failures(); }
-  // True once after a file has vanished from the spool without reaching the archive.
+  // Returns true if, since the last call, a file has vanished from the spool without reaching the archive.
   bool TakeLoss() { return lost_.exchange(false); }
 
  private:
@@ -63,7 +64,7 @@ class Uploader {
   uint64_t paused_after_ ABSL_GUARDED_BY(mu_) = std::numeric_limits<uint64_t>::max();
   uint64_t piece_bytes_ ABSL_GUARDED_BY(mu_) = 0;
   int bases_ ABSL_GUARDED_BY(mu_) = 0;
-  std::multiset<absl::Time> changes_ ABSL_GUARDED_BY(mu_);  // File::oldest_change of each.
+  std::multiset<absl::Time> changes_ ABSL_GUARDED_BY(mu_);  // The oldest_change of each file.
 };
 
 }  // namespace keel::server::archive

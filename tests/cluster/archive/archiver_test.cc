@@ -1,4 +1,4 @@
-// What reaches the archive, whatever happens to the member, the archive and the command.
+// Tests that changes reach the archive despite failures of the member, the archive and the command.
 
 #include <filesystem>
 #include <fstream>
@@ -85,14 +85,14 @@ TEST_F(ArchiverTest, AKillLosesNeitherEntriesNorTheirTimes) {
   EXPECT_THAT(Files(".base"), SizeIs(1));
 }
 
-// One round for every change that the archiver makes to a disk, from its first start on.
+// Each round kills the archiver after a different number of disk changes, counted from its first start.
 class KillSweepTest : public ::testing::TestWithParam<bool> {
  protected:
   class Round : public ArchiveTest {
    public:
     void TestBody() override {}
 
-    // False: the archiver was done before the kill.
+    // Returns false if the archiver finished before the kill.
     bool KillAfter(int changes, bool through_command) {
       if (through_command) {
         fs::create_directory(archive_);
@@ -244,7 +244,7 @@ TEST_F(ArchiverTest, ASnapshotLeavesAGapThatANewBaseCloses) {
   leader.Start();
   StartWithBase();
   const uint64_t before = Write("before");
-  // A deposed leader's entries, at indexes that the snapshot covers.
+  // Append a deposed leader's uncommitted entries, at indexes that the snapshot will cover.
   for (uint64_t index = before + 1; index < before + 10; ++index) {
     ASSERT_OK(n1_.log->Append({.entries = {{.id = {raft::Term(world_.term), raft::Index(index)},
                                             .type = raft::EntryType::kCommand,
@@ -328,7 +328,7 @@ class RetentionTest : public ArchiveTest {
     n1_.options.retention = absl::Seconds(150);
   }
 
-  // Writes every ten seconds, and notes the index for a time in between.
+  // Commits a put every ten seconds. `index_at_` maps the time five seconds after each put to that put's index.
   void RunFor(int steps, const std::vector<TestMember*>& members) {
     for (int i = 0; i < steps; ++i) {
       index_at_[world_.time_of_day() + absl::Seconds(5)] = world_.Commit(PutOf("k", absl::StrCat(i)));

@@ -27,7 +27,8 @@ std::string SamplePiece(FileHeader* header) {
   Moment last = MomentAt(9, -4);
   last.clock_step = absl::Seconds(-5);
   piece.AddMoment(last);
-  piece.AddEntry({.id = {raft::Term(2), raft::Index(10)}, .type = raft::EntryType::kNoop});  // No moment ends it.
+  // The last entry has no timestamp record (a "moment") after it.
+  piece.AddEntry({.id = {raft::Term(2), raft::Index(10)}, .type = raft::EntryType::kNoop});
   *header = {.origin = {.cluster_id = 0xc1, .directory_id = 0xd1, .member_name = "n1", .member_directories = {0xd1}},
              .sequence = 3,
              .running = absl::Seconds(1)};
@@ -86,7 +87,7 @@ TEST(ArchiveFormatTest, EveryFlippedBitAndEveryCutIsDamage) {
   }
 }
 
-// What a checksum does not catch: a writer that is wrong.
+// The decoder must validate the body, because a faulty writer still produces a correct checksum.
 TEST(ArchiveFormatTest, AMalformedBodyIsRefusedOrHasTheEntriesOfItsHeader) {
   const uint64_t seed = Random::EntropySeed();
   SCOPED_TRACE(seed);
@@ -123,7 +124,8 @@ TEST(TimelineTest, MergedStampsAreNeverEarlierThanTheirEntries) {
   const Moment& last = stamps.back().moment;
   EXPECT_EQ(last.position.index, 100'000u);
   EXPECT_EQ(last.time, clock.Now());
-  EXPECT_EQ(last.time - last.unconfirmed, absl::FromUnixMillis(65'535));  // When the first merged entry was applied.
+  // The buffer overflowed, so the last stamp covers all later entries. `unconfirmed` spans back to the first of them.
+  EXPECT_EQ(last.time - last.unconfirmed, absl::FromUnixMillis(65'535));
 }
 
 TEST(ShellCommandTest, PlaceholdersAreReplacedOnce) {

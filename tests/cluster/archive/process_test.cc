@@ -1,4 +1,4 @@
-// keeld and keelctl as they ship, with the machine's clocks.
+// Tests archiving with the real keeld and keelctl, and the machine's clocks.
 
 #include <gmock/gmock.h>
 #include <signal.h>
@@ -37,7 +37,7 @@ class ArchivingClusterTest : public ClusterTest {
   double Metric(int member, const char* name) {
     return tools::ReadMetric(cluster_->endpoint(member), name).value_or(-1);
   }
-  // Until every member that runs has applied what is committed, and has archived it.
+  // Waits until every running member has applied and archived all that is committed.
   void AwaitArchived() {
     for (int i = 0; i < cluster_->size(); ++i) {
       if (!cluster_->Running(i)) continue;
@@ -100,7 +100,8 @@ TEST_F(ArchivingClusterTest, IsRestoredToTheSecondBeforeAMistakenDelete) {
   KillAll();
   const std::string history = Histories().at(0)["id"];
 
-  // The second restore finds the history of the first one in the same directory.
+  // Restore twice.
+  // The second restore needs --history, because the first restored cluster has written to the same archive.
   for (const std::vector<std::string>& target :
        {std::vector<std::string>{"--to-time", server::archive::TimeText(second)},
         std::vector<std::string>{"--to-before-delete", "leased", "--history", history}}) {
@@ -125,7 +126,7 @@ TEST_F(ArchivingClusterTest, LosesNothingWhenTheMemberAndItsCommandAreKilled) {
   SCOPED_TRACE(seed);
   Random random(seed);
   fs::create_directory(archive_);
-  // Every third call is killed when half of the file is written.
+  // Every third run of the archive command kills itself after copying only the first 100 bytes.
   StartArchiving(
       1,
       "--archive-command=echo >> ../calls; head -c 100 %p > ../archive/.$$; "

@@ -1,4 +1,4 @@
-// What a restore makes of an archive, and what it refuses.
+// Tests the results of restores from an archive, and their refusals.
 
 #include <filesystem>
 #include <fstream>
@@ -80,7 +80,8 @@ command::Command RandomCommand(Random& random, int64_t revision) {
   }
 }
 
-// Two members that group entries differently, seal at different times and take bases at different entries.
+// The two members batch entries differently, finish archive files at different times, and take snapshots at different
+// indexes.
 TEST_F(ArchiveRestoreTest, EveryKindOfEntryIsRestoredToAnyTimeAndRevision) {
   const uint64_t seed = Random::EntropySeed();
   SCOPED_TRACE(seed);
@@ -111,7 +112,7 @@ TEST_F(ArchiveRestoreTest, EveryKindOfEntryIsRestoredToAnyTimeAndRevision) {
   }
 }
 
-// A write that takes a member over its quota is carried out; the alarm's entry is what refuses the following ones.
+// The write that exceeds the quota succeeds. Writes are refused only after the alarm's log entry.
 TEST_F(ArchiveRestoreTest, WritesThatWereRefusedForSpaceStayRefused) {
   n1_.quota_bytes = 5000;
   StartWithBase();
@@ -132,7 +133,8 @@ TEST_F(ArchiveRestoreTest, FindsTheLastDeleteOfAKeyHoweverItWasDeleted) {
   for (const char* key : {"plain", "range/a", "range/b"}) Write(key);
   Write(PutOf("leased", "v", 5));
   Write(DeleteOf("plain"));
-  // All in one batch, which ends with a compaction of what the search looks for.
+  // These commands are applied as one batch. A restore must find the batch's deletes, although its last command
+  // compacts them away.
   world_.Commit(PutOf("plain", "again"));
   const uint64_t before_plain = world_.Commit(GrantOf(6));
   world_.Commit(DeleteOf("plain"));
@@ -216,7 +218,7 @@ TEST_F(ArchiveRestoreTest, TheTimesOfAMemberThatWasCutOffCountLastAndWithAWarnin
   EXPECT_THAT(Restore(ToTime{meanwhile}, {.member = "n1"})->warning, HasSubstr("n1 was down or behind its cluster"));
 }
 
-// A base, then a piece with one put in each of three periods of ten seconds.
+// The archive holds a base snapshot, followed by three log pieces that each cover ten seconds and one put.
 class BadArchiveTest : public ArchiveTest {
  protected:
   void SetUp() override {
@@ -251,7 +253,7 @@ class BadArchiveTest : public ArchiveTest {
     return {code, out.str(), err.str()};
   }
 
-  TestMember n2_{&world_, 2, 0xd2};  // With an archive of its own.
+  TestMember n2_{&world_, 2, 0xd2};  // This member has its own archive.
   std::vector<absl::Time> times_;
   std::vector<uint64_t> indexes_;
   std::vector<std::string> pieces_;
@@ -322,7 +324,7 @@ TEST_F(BadArchiveTest, ANewerFormatIsRefused) {
   EXPECT_THAT(Keelctl({"archive", "status", archive_}).out, HasSubstr("  newer    "));
 }
 
-// The same cluster id and the same indexes, as after a restore with the old flags.
+// A second cluster archives under the same cluster id and indexes, as after a restore with the old flags.
 TEST_F(BadArchiveTest, AnotherHistoryInTheSamePlaceMustBeChosen) {
   World other_world;
   other_world.clock.Advance(absl::Hours(1));

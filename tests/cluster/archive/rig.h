@@ -42,14 +42,15 @@ std::string ErrorOf(const T& result) {
 command::Command PutOf(const std::string& key, const std::string& value, int64_t lease = 0);
 command::Command DeleteOf(const std::string& key, const std::string& range_end = "");
 
-// The real disk as the archiver sees it. Nothing is synced: no test here loses power.
+// Wraps the real disk to inject faults for the archiver. It skips syncs, because no test here loses power.
 class ArchiveDisk final : public storage::Disk {
  public:
-  // After so many more changes nothing has an effect any more, as for a process that was killed. A write is cut short.
+  // The number of modifying operations that the disk still performs before it acts as if the process was killed. The
+  // last write is torn.
   int changes_left = std::numeric_limits<int>::max();
   bool is_dead() const { return changes_left < 0; }
-  std::string other_file_system;  // Files cannot be moved into this directory.
-  std::string full_dir;           // Writes below it find no room.
+  std::string other_file_system;  // Renames into this directory fail, as they do across file systems.
+  std::string full_dir;           // Writes below this directory fail with a disk-full error.
 
   absl::Status CreateDir(const std::string& path) override;
   absl::StatusOr<std::vector<std::string>> List(const std::string& dir) const override { return Real().List(dir); }
@@ -69,7 +70,7 @@ class ArchiveDisk final : public storage::Disk {
 
 // A state and its applier.
 struct Replica {
-  // Founds a cluster of the members 1 to 3 in `dir`, unless there is one.
+  // Opens the state in `dir`. If there is none, it first bootstraps a cluster of members 1 to 3.
   Replica(const std::string& dir, int64_t quota_bytes);
 
   std::unique_ptr<storage::StateStore> store;
@@ -79,14 +80,14 @@ struct Replica {
   std::unique_ptr<Applier> applier;
 };
 
-// What the cluster has committed, and the state after each entry.
+// The cluster's committed entries, and the state after each.
 class World {
  public:
   static constexpr uint64_t kClusterId = 0xc1;
 
   World();
 
-  // Returns the index of the entry.
+  // Appends `command` as a committed entry, and returns its index.
   uint64_t Commit(const command::Command& command);
   void NewTerm();
   void RemoveThirdMember();
@@ -102,7 +103,7 @@ class World {
 
   TempDir dir;
   ManualClock clock;
-  std::vector<raft::Entry> entries;  // From index 2 on.
+  std::vector<raft::Entry> entries;  // The committed entries, starting at index 2.
   std::map<uint64_t, State> states;
   uint64_t term = 2;
 
@@ -114,29 +115,29 @@ class World {
 
 class TestMember {
  public:
-  // Not started yet. Its archive is the world's directory "archive".
+  // Creates a member without starting it. It archives to the subdirectory "archive" of `world->dir`.
   TestMember(World* world, uint64_t id, uint64_t directory_id);
 
-  // Applies what its log holds beyond its state, as a member does, and announces itself.
+  // Starts the member. It replays its unapplied log entries, and commits an entry with its member attributes.
   void Start();
   void Stop();
-  // The state goes back to what it was at the start; the log stays.
+  // Simulates a crash: the state reverts to what it was at Start(), and the log is kept.
   void Kill();
 
-  // Applies what the world has committed, so many entries at a time.
+  // Applies all committed entries, in batches of `group` entries.
   void CatchUp(size_t group = 1000);
   void InstallSnapshotOf(TestMember* other);
   // Makes the state durable, and truncates the log as far as the state machine allows.
   void TruncateLog();
   void Poll() { archiver->Poll(); }
-  // Lets so much time pass, and polls ten times a second.
+  // Advances the clock by `duration`, and polls ten times a second.
   void Run(absl::Duration duration);
 
   ArchiverOptions options;
   ArchiveDisk disk;
   int64_t quota_bytes = 0;
-  bool is_connected = true;    // Read points succeed, if the member has caught up.
-  absl::Duration clock_error;  // Of its wall clock.
+  bool is_connected = true;    // If false, ReadIndex never succeeds, as in a partition.
+  absl::Duration clock_error;  // The offset of the member's wall clock from the true time.
   std::unique_ptr<Replica> replica;
   std::unique_ptr<storage::RaftLog> log;
   std::unique_ptr<Archiver> archiver;
@@ -153,24 +154,24 @@ class ArchiveTest : public ::testing::Test {
  protected:
   using RestoreTarget = decltype(ArchiveRestoreOptions::target);
 
-  // Commits, and has n1 apply it. Returns the index.
+  // Commits `command`, applies it on n1, and returns its index.
   uint64_t Write(const command::Command& command);
   uint64_t Write(const std::string& key, const std::string& value = "v") { return Write(PutOf(key, value)); }
-  // Starts n1 and waits for its first base.
+  // Starts n1 and waits until it has archived its first base snapshot.
   void StartWithBase();
-  // Lets time pass for all of `members`, which apply what is committed.
+  // Advances the clock by `duration`, while all `members` apply the committed entries.
   void RunAll(const std::vector<TestMember*>& members, absl::Duration duration);
 
   absl::StatusOr<RestoredFromArchive> Restore(const RestoreTarget& target, const Selection& selection = {});
-  // The restored data directory holds the state after this entry.
+  // Expects that the restored data directory holds the state after entry `index`.
   void ExpectRestores(const RestoreTarget& target, uint64_t index, const Selection& selection = {});
-  // The error, after a check that the restore has left nothing behind.
+  // Returns the error of a restore, and checks that it has left nothing behind.
   std::string Refusal(const RestoreTarget& target, const Selection& selection = {});
 
   History OnlyHistory() const;
-  // Paths, in the order of their names.
+  // Returns the paths of the files with this suffix, sorted by name.
   std::vector<std::string> Files(const std::string& suffix) const;
-  static void FlipByte(const std::string& path, int64_t offset);  // Negative: from the end.
+  static void FlipByte(const std::string& path, int64_t offset);  // A negative offset counts from the end.
 
   World world_;
   TestMember n1_{&world_, 1, 0xd1};

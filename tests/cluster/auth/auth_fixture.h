@@ -40,7 +40,7 @@ class AuthTest : public ClusterTest {
                   int member = 0) const {
     return OutcomeOf(To(member).Call(token, method, request));
   }
-  // As root; must succeed. The response as text.
+  // Makes a call as root, which must succeed, and returns the response as text.
   std::string Admin(const std::string& method, const std::string& request = "", int member = 0) const {
     const Answer answer = To(member).Call(root_, method, request);
     EXPECT_EQ(OutcomeOf(answer), kAllowed) << method << " " << request;
@@ -79,7 +79,7 @@ class AuthTest : public ClusterTest {
     args.insert(args.begin(), {KEELCTL_PATH, "--command-timeout=30s", "--endpoints=" + cluster_->endpoint(0)});
     return Execute(std::move(args), input);
   }
-  // Makes member 0's data anew out of `file`, by "restore" or "import-etcd".
+  // Recreates member 0's data directory from `file`. `how` is "restore" or "import-etcd".
   void Restore(const std::string& how, const std::string& file) const {
     std::filesystem::remove_all(cluster_->data_dir(0));
     const auto made = Keelctl({"snapshot", how, file, "--name=n1", "--data-dir=" + cluster_->data_dir(0),
@@ -88,7 +88,7 @@ class AuthTest : public ClusterTest {
     ASSERT_EQ(made.exit_code, 0) << made.err;
   }
 
-  std::string root_;  // Tokens.
+  std::string root_;  // The auth tokens of the users root and ann.
   std::string ann_;
 };
 

@@ -123,7 +123,7 @@ TEST_F(AuthTest, B101_B110_StaleAndExpiredJwtsAreRenewed) {
   EXPECT_TRUE(later->kv().Put("a/1", "v").ok());
 }
 
-// At the default cost, a bcrypt for each would take ten minutes.
+// The test uses the default bcrypt cost, at which hashing for every login would take ten minutes.
 TEST_F(AuthTest, S15_TenThousandLoginsNeedNoLogEntries) {
   StartCluster(1);
   EnableAuth();

@@ -8,8 +8,8 @@
 
 namespace keel::test {
 
-// Where Debian's etcd 3.4 is known to answer otherwise than Keel: the reason, or nothing. `outcome` is the model's.
-// Such a step is sent to neither server, since their states would differ afterwards.
+// Returns why Debian's etcd 3.4 is known to answer `step` differently, or an empty string if it should agree. `outcome`
+// is the model's prediction. A differing step is sent to neither server, because their states would diverge.
 inline std::string KnownEtcdDifference(const Model& model, const Step& step, const std::string& outcome) {
   const auto has = [&](const char* text) { return absl::StrContains(step.request, text); };
   const bool refused = outcome == kDenied || outcome == kNoUser || outcome == kBadToken;

@@ -16,7 +16,7 @@ constexpr char kUnknownUser[] = "9 etcdserver: user name not found";
 constexpr char kUnknownRole[] = "9 etcdserver: role name not found";
 constexpr char kUnknownLease[] = "5 etcdserver: requested lease not found";
 
-// Fields by name; the default where the message has none of that name.
+// These read a field by name, and return the default if the message has no such field.
 std::string TextField(const Message& message, const char* name) {
   const auto* field = message.GetDescriptor()->FindFieldByName(name);
   return field == nullptr ? "" : message.GetReflection()->GetString(message, field);
@@ -65,7 +65,7 @@ bool Model::May(const User& user, const std::string& access, const std::string& 
     }
     return false;
   };
-  // A key's successor stands for all keys up to the next one that can be named.
+  // Check each model key, and that key plus a zero byte, which stands for all keys up to the next model key.
   for (const std::string& named : ModelKeys()) {
     for (const std::string& probe : {named, named + '\0'}) {
       if (InRange(probe, key, end) && !is_granted(probe)) return false;
@@ -187,7 +187,7 @@ std::string Model::OnKeys(const std::string& method, const Message& request, con
   return kAllowed;
 }
 
-// Every compare asks whether its keys are absent.
+// Executes `txn`. Every compare is read as "these keys are absent", the only kind that the test generates.
 std::string Model::OnTxn(const etcdserverpb::TxnRequest& txn, const Model& before, Expected* out) {
   bool holds = true;
   for (const etcdserverpb::Compare& compare : txn.compare()) {

@@ -1,7 +1,7 @@
 #pragma once
 
-// A store with users and roles, as naive as can be, and without any code of the server's. A range is allowed when each
-// key of a small universe that lies in it is in some permission of some role.
+// A naive model of a store with users and roles, which shares no code with the server. It allows a range if each key of
+// a small universe within that range is covered by some permission of the user.
 
 #include <map>
 #include <set>
@@ -14,13 +14,13 @@
 
 namespace keel::test {
 
-// The only keys and ends of ranges that requests may name.
+// Returns the fixed set of strings that requests may use as keys and range ends.
 const std::vector<std::string>& ModelKeys();
 bool InRange(const std::string& key, const std::string& first, const std::string& end);
-// As a string of protobuf's text format.
+// Quotes bytes for protobuf's text format.
 std::string Quoted(const std::string& bytes);
 
-// A value: a request can be tried on a copy.
+// The model is copyable, so a request can be tried on a copy.
 class Model {
  public:
   static constexpr int kNoToken = -1;
@@ -32,12 +32,13 @@ class Model {
     std::vector<std::pair<std::string, std::string>> events = {};  // Key, and the event in text format.
   };
 
-  // Tokens are numbered in the order of successful logins.
+  // Applies a request and returns the expected result. `token` is the 0-based number of a successful login, kNoToken or
+  // kGarbageToken.
   Expected Execute(int token, const std::string& method, const google::protobuf::Message& request);
-  // The outcome of a read, or a watch, of these keys.
+  // Returns the outcome that a read or a watch of this range would have.
   std::string ReadOutcome(int token, const std::string& key, const std::string& end) const;
 
-  // Whether the role holds this interval, and another one with the same start.
+  // Returns whether the role has a permission for [key, end), and another with the same key but a different end.
   bool HoldsWithSibling(const std::string& role, const std::string& key, const std::string& end) const;
 
   bool enabled() const { return enabled_; }
@@ -53,7 +54,8 @@ class Model {
     std::string password;
     std::set<std::string> roles;
   };
-  using Role = std::map<std::pair<std::string, std::string>, std::string>;  // "READ", "WRITE" or "READWRITE".
+  // Maps (key, range end) to "READ", "WRITE" or "READWRITE".
+  using Role = std::map<std::pair<std::string, std::string>, std::string>;
   struct Pair {
     std::string value;
     int64_t lease = 0;
@@ -65,7 +67,7 @@ class Model {
   bool Allows(const std::string& name, const std::string& method, const google::protobuf::Message& request) const;
   std::string Gate(int token, const std::string& method, const google::protobuf::Message& request) const;
 
-  // Each returns the outcome.
+  // Each of these executes one group of methods, and returns the outcome (kAllowed or an error).
   std::string OnKeys(const std::string& method, const google::protobuf::Message& request, const Model& before,
                      Expected* out);
   std::string OnTxn(const etcdserverpb::TxnRequest& txn, const Model& before, Expected* out);
@@ -82,7 +84,7 @@ class Model {
   int requests_ = 0;
   std::map<std::string, User> users_;
   std::map<std::string, Role> roles_;
-  std::vector<std::string> tokens_;  // The user of each; empty: it has ended.
+  std::vector<std::string> tokens_;  // The user of each token. Empty if the token is no longer valid.
   std::map<std::string, Pair> pairs_;
   std::set<int64_t> leases_;
 };

@@ -1,5 +1,5 @@
-// Random requests against members and against the model: every outcome, pair, key name and event must be the model's.
-// KEEL_AUTH_SECONDS makes a run longer, KEEL_AUTH_SEED says which seed is the first.
+// Sends random requests to real members and to the model, and expects the same responses and events. KEEL_AUTH_SECONDS
+// sets the length of the run, and KEEL_AUTH_SEED its first seed.
 
 #include "tests/cluster/auth/model.h"
 
@@ -70,13 +70,13 @@ std::string CancelText(const std::string& outcome) {
                       " desc =", outcome.substr(outcome.find(' ')), "'");
 }
 
-// One new cluster, and the traffic of one seed.
+// Runs the requests of one seed against a new cluster.
 class Episode {
  public:
   struct Options {
     std::string server = KEELD_PATH;
     int members = 3;
-    bool as_etcd = false;  // Leaves out what etcd 3.4 is known to do otherwise.
+    bool as_etcd = false;  // Skips the steps that etcd 3.4 is known to answer differently.
   };
 
   Episode(const Options& options, uint64_t seed, Tally* tally)
@@ -89,7 +89,7 @@ class Episode {
                              .members = options.members,
                              .extra_flags = {"--bcrypt-cost=4"}})) {}
 
-  // False: a request timed out, so that the model cannot know the state any more.
+  // Returns false if a request timed out, so that the model no longer knows the state.
   bool Run() {
     KEEL_CHECK_OK(cluster_.StartAll());
     AwaitMembers();
@@ -152,7 +152,8 @@ class Episode {
     Wire& wire = *wires_[random_.Below(wires_.size())];
     recent_.push_back(absl::StrCat("token ", step.token, ": ", step.method, " ", step.request));
     if (recent_.size() > 10) recent_.pop_front();
-    // These take the member's state as it is. All others must be right also on a member that lags.
+    // Let the member catch up before a request that reads its local state.
+    // All other requests must get the right answer even from a lagging member.
     const std::set<std::string> local = {"Watch", "LeaseKeepAlive", "LeaseLeases", "LeaseTimeToLive"};
     if (local.contains(step.method) || absl::StrContains(step.request, "serializable")) CatchUp(wire);
     if (timed_out_) return;
@@ -164,7 +165,8 @@ class Episode {
     const auto is_revoked = [&](const OpenWatch& watch) {
       return next.ReadOutcome(watch.token, watch.keys.key(), watch.keys.range_end()) != kAllowed;
     };
-    if (options_.as_etcd && std::ranges::any_of(watches_, is_revoked)) CloseWatches(0);  // etcd would let it run.
+    // Close all watches if one is about to lose its permission, because etcd would keep it running.
+    if (options_.as_etcd && std::ranges::any_of(watches_, is_revoked)) CloseWatches(0);
     const Answer answer = wire.Call(TokenText(step.token), step.method, step.request);
     timed_out_ = IsTimeout(answer);
     if (timed_out_) return;
@@ -175,7 +177,7 @@ class Episode {
     model_ = std::move(next);
     if (step.method == "Authenticate") tokens_.push_back(TokenIn(answer));
     ExpectMessage(answer.messages.at(0), expected.response);
-    // A member ignores tokens until it has heard of this.
+    // Wait until every member has applied AuthEnable, because a member ignores tokens until then.
     for (size_t i = 0; step.method == "AuthEnable" && i < wires_.size(); ++i) CatchUp(*wires_[i]);
     for (OpenWatch& watch : watches_) Follow(watch, expected);
   }
@@ -215,7 +217,8 @@ class Episode {
     ExpectMessage(watch.stream->messages()[watch.seen - 1], text);
   }
 
-  // The answer to one more request shows that nothing else was on its way.
+  // Closes all but the newest `kept` watches. To detect stray events, it first sends a request on each stream and
+  // expects the answer to be the next message.
   void CloseWatches(size_t kept) {
     for (; watches_.size() > kept; watches_.pop_front()) {
       OpenWatch& watch = watches_.front();

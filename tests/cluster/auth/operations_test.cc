@@ -31,7 +31,7 @@ class AuthOperationsTest : public AuthTest {
   }
 };
 
-// All writable memory of a process: what a core dump would hold. Empty: it may not be read.
+// Returns all writable memory of a process, as a core dump would hold it, or an empty string if it cannot be read.
 std::string MemoryOf(pid_t pid) {
   std::ifstream maps(absl::StrCat("/proc/", pid, "/maps"));
   const int fd = open(absl::StrCat("/proc/", pid, "/mem").c_str(), O_RDONLY);
@@ -41,7 +41,8 @@ std::string MemoryOf(pid_t pid) {
   for (std::string line; std::getline(maps, line);) {
     const uint64_t begin = std::stoull(line, nullptr, 16);
     const uint64_t end = std::stoull(line.substr(line.find('-') + 1), nullptr, 16);
-    if (!absl::StrContains(line, " rw") || end - begin > uint64_t{1} << 32) continue;  // Larger: a sanitizer's.
+    // Skip mappings that are not writable, and those over 4 GiB, which belong to a sanitizer.
+    if (!absl::StrContains(line, " rw") || end - begin > uint64_t{1} << 32) continue;
     for (uint64_t at = begin; at < end; at += page.size()) {
       if (pread(fd, page.data(), page.size(), static_cast<off_t>(at)) > 0 && page != zeros) memory += page;
     }
@@ -184,7 +185,7 @@ TEST_F(AuthOperationsTest, TheFirstUserWaitsForTheUpgradeOfEveryMember) {
   Start(2);
   EnableAuth();
   ExpectTheSameRights(2);
-  // The old version would let everybody in.
+  // The old version must refuse to start on this data, because it would not enforce authentication.
   Stop(2);
   cluster_->SetProgram(2, *old);
   ASSERT_TRUE(cluster_->Start(2).ok());

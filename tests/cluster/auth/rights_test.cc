@@ -1,4 +1,5 @@
-// What each request needs. S: a public failure of another store (README.md); B: a behaviour of etcd's own tests.
+// Tests the rights that each request needs. Cases with the prefix S reproduce published failures of other stores
+// (README.md). Cases with the prefix B come from etcd's own tests.
 
 #include <set>
 
@@ -146,7 +147,7 @@ TEST_F(AuthTest, B116_LocksAndElectionsStayWithinAPrefix) {
   EXPECT_EQ(Try(ann_, "Lock", "name:'a/l' lease:2"), denied);
   EXPECT_EQ(Try(ann_, "Lock", "name:'a/l'"), kAllowed);
 
-  // A waiter that has lost its rights still leaves the queue.
+  // A waiter's key must be removed from the lock's queue even if the waiter has lost its permissions.
   Wire wire = To();
   const auto waiting = wire.Open(ann_, "Lock", "name:'a/l' lease:1");
   const auto is_queued = [&] { return absl::StrContains(Admin("Range", "key:'a/l/1'"), "count: 1"); };

@@ -16,7 +16,7 @@ Step AuthTraffic::Next(const Model& model) {
   }
   const std::string user = Pick({"root", "ann", "bob"});
   const bool lacks_tokens = model.enabled() && (roots.empty() || others.empty());
-  // Seldom as an unknown user: members slow such logins down.
+  // Logins of unknown users are rare, because members slow them down.
   if (random_.Chance(model.PasswordOf(user).empty() ? 0.005 : lacks_tokens ? 0.4 : 0.04)) {
     const std::string password = random_.Chance(0.9) ? model.PasswordOf(user) : "wrong";
     return {"Authenticate", absl::StrCat("name:", Quoted(user), " password:", Quoted(password))};
@@ -81,7 +81,7 @@ Step AuthTraffic::Use() {
                      {"Leader", "name:" + Quoted(Pick({"a", "b"}))}});
 }
 
-// One key, an interval, or all from a key on.
+// Returns a random key range: a single key, an interval, or all keys from some key on.
 std::string AuthTraffic::Range() {
   if (random_.Chance(0.3)) return Key();
   const size_t first = random_.Below(ModelKeys().size());
@@ -97,7 +97,7 @@ std::string AuthTraffic::Put() {
   return put + Maybe(absl::StrCat("lease:", random_.Between(1, 2)));
 }
 
-// With one write at most, so that no two collide.
+// Returns a transaction with at most one write, so that no two writes collide.
 std::string AuthTraffic::Txn(int depth, bool* may_write) {
   std::string txn = Maybe("compare{target:VERSION version:0 " + Range() + "}");
   for (int64_t ops = random_.Between(1, 2); ops > 0; --ops) {

@@ -14,7 +14,7 @@ struct Step {
   int token = Model::kNoToken;
 };
 
-// Random requests of users and administrators. It looks at the model only so that most of them get somewhere.
+// Generates random requests of users and administrators. It consults the model only so that most requests succeed.
 class AuthTraffic {
  public:
   explicit AuthTraffic(uint64_t seed) : random_(seed) {}

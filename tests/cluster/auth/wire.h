@@ -1,6 +1,6 @@
 #pragma once
 
-// Any RPC of the client port by its name, with requests in protobuf's text format.
+// Calls any client RPC by its name, with the request in protobuf's text format.
 
 #include <map>
 #include <memory>
@@ -13,11 +13,11 @@ namespace keel::test {
 using differential::Answer;
 using differential::MessagePtr;
 
-// Every method that the proto files define for clients, by "Put"; those of the health service by "Health/Check".
+// Returns every method that the proto files define for clients. The keys are names such as "Put" and "Health/Check".
 const std::map<std::string, differential::Method>& ClientMethods();
 
 MessagePtr RequestOf(const std::string& method, const std::string& text);
-// "ok", or code and text: "7 etcdserver: permission denied".
+// Returns "ok", or the status code and message, such as "7 etcdserver: permission denied".
 std::string OutcomeOf(const Answer& answer);
 
 inline constexpr char kAllowed[] = "ok";
@@ -32,7 +32,7 @@ class Wire {
  public:
   explicit Wire(const std::string& endpoint) : connection_(endpoint) {}
 
-  // Of a stream: its first message, or its end.
+  // For a streaming method, this returns the first message or the final status.
   Answer Call(const std::string& token, const std::string& method, const std::string& request = "");
   std::unique_ptr<differential::Stream> Open(const std::string& token, const std::string& method,
                                              const std::string& request);
@@ -42,9 +42,9 @@ class Wire {
   differential::Connection connection_;
 };
 
-// False: the stream has ended with fewer, or they have not come within half a minute.
+// Waits for `count` messages. Returns false if the stream ends first, or after 30 seconds.
 bool AwaitMessages(differential::Stream& stream, size_t count);
-// Of an answer to Authenticate; empty: it was refused.
+// Returns the token in an answer to Authenticate, or an empty string if the login was refused.
 std::string TokenIn(const Answer& answer);
 
 }  // namespace keel::test

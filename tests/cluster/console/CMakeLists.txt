@@ -1,4 +1,4 @@
-# Debian's Python, which has Debian's Selenium. Without Selenium or Chromium the browser tests say so and are skipped.
+# Prefer the system's Python, which finds Debian's Selenium. The browser tests skip without Selenium or Chromium.
 find_program(KEEL_SYSTEM_PYTHON3 python3 HINTS /usr/bin REQUIRED)
 foreach(suite http views failures)
   add_test(NAME Console.${suite} COMMAND ${KEEL_SYSTEM_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)

@@ -21,7 +21,7 @@ if webdriver is None or not shutil.which("chromium") or not shutil.which("chrome
     print("Skipped: the console's browser tests need the packages chromium, chromium-driver and python3-selenium")
     sys.exit(SKIPPED)
 
-# The page changes while it is used.
+# Selenium raises these exceptions when the page is redrawn during an action.
 CHANGING = (exceptions.StaleElementReferenceException, exceptions.ElementNotInteractableException,
             exceptions.ElementClickInterceptedException)
 
@@ -30,8 +30,8 @@ FIND_CONTROL = """
     return [...scope.querySelectorAll('a, button, label')].find((element) => element.checkVisibility() &&
         (element.textContent.trim() === arguments[0] || element.ariaLabel === arguments[0]));"""
 
-# The driver clicks where a control was a moment ago. A click that misses because the page has moved does nothing, and
-# leaves `clickTarget` set.
+# This script cancels a click that misses its control because the layout has moved. `clickTarget` then stays set, which
+# tells the caller of the miss.
 AIM_AT = """
     window.clickTarget = arguments[0];
     window.checkClick ??= (event) => {
@@ -65,7 +65,7 @@ class Browser:
     def open(self, url, view="", **parameters):
         """Loads the page anew."""
         query = "&".join(f"{name.rstrip('_')}={urllib.parse.quote(as_bytes(value))}" for name, value in parameters.items())
-        self.loads += 1  # A change of the fragment alone would load nothing.
+        self.loads += 1  # A new query forces a reload; a new fragment alone would not.
         self.driver.get(f"{url}/ui/?{self.loads}#/{view}?{query}")
 
     def run(self, script, *arguments):

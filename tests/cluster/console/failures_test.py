@@ -35,7 +35,7 @@ class FailuresTest(unittest.TestCase):
         page.click("key")
         page.see("before", within=".value")
 
-        second.flags.append("--console=false")  # It still reports to the others.
+        second.flags.append("--console=false")  # This member still reports to the others' consoles.
         second.start()
         third.start()
         page.see_no("No leader.")
@@ -104,7 +104,7 @@ class FailuresTest(unittest.TestCase):
         page.row("billing/", "5")
         self.assertEqual([row[:2] for row in page.rows()], [["/", "6"], ["billing/", "5"], ["shared/", "1"]])
         page.click("billing/")
-        page.row("lock/", "1")  # More folders than one transaction may count.
+        page.row("lock/", "1")  # Counting these folders takes more than one transaction.
         for section, shown in (("Locks", "/billing/lock"), ("Leases", "/billing/lock/"), ("Access", "the prefix /billing/")):
             page.click(section)
             page.row(shown)

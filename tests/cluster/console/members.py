@@ -36,7 +36,7 @@ def free_port():
 
 
 def until(condition, describe, ignoring=()):
-    """The first true result of condition(). describe() says what was awaited in vain."""
+    """Returns the first true result of condition(). describe() gives the message for a timeout."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
         try:
@@ -120,7 +120,7 @@ class Cluster:
         return json.loads(body)
 
     def put(self, key, value="", lease=0):
-        """The revision."""
+        """Returns the revision."""
         return int(self.call("kv/put", key=b64(key), value=b64(value), lease=str(lease))["header"]["revision"])
 
     def put_all(self, keys, value=""):

@@ -185,7 +185,7 @@ class ViewsTest(unittest.TestCase):
         page.click("Edit")
         page.type("textarea", "mine")
         theirs = self.cluster.put("/race", "theirs", lease)
-        page.see("Version\n2")  # Knowing of the change must not make the edit win.
+        page.see("Version\n2")  # The save must fail even though the page has seen the other write.
         page.click("Save")
         page.see("Nothing was changed", "- theirs", "+ mine")
         page.screenshot("conflict")
@@ -272,7 +272,7 @@ class ViewsTest(unittest.TestCase):
         for _ in range(5):
             self.cluster.put("/later")
         page.row("holder", f"{leases[1]:x}")
-        # The new holder has the lock since the release, not since its request.
+        # The page must count the new holder's time from the release, not from its request for the lock.
         self.assertIn(f"api/ages?revision={released}\n", page.run(REQUESTED_URLS))
 
     def test_leases_show_time_and_keys_and_can_be_revoked(self):

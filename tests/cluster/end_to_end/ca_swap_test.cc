@@ -1,5 +1,4 @@
-// The authority of a whole cluster, and all that it has signed, replaced while clients write: docs/tls.md, "Replacing
-// files".
+// Replaces a cluster's authority and all its certificates while clients write (docs/tls.md, "Replacing files").
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -28,26 +27,26 @@ std::string WholeFile(const std::string& path) {
   return {std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
 }
 
-// As a whole, so that nobody reads half of it.
+// Replaces a file atomically.
 void ReplaceFile(const std::string& path, const std::string& bytes) {
   std::ofstream(path + ".new", std::ios::binary) << bytes;
   std::filesystem::rename(path + ".new", path);
 }
 
-// Puts one key after the other, each over whatever connection there is, and keeps what went wrong.
+// Puts keys continuously and collects the errors.
 class SteadyWriter {
  public:
   explicit SteadyWriter(Client* client) : client_(*client), thread_([this] { Run(); }) {}
   ~SteadyWriter() { Stop(); }
 
-  // Blocks until it has written some more. False: it has not within a minute.
+  // Blocks until 50 more writes have succeeded. Returns false after a minute.
   bool AwaitMore() const {
     const int wanted = written_ + 50;
     const absl::Time deadline = absl::Now() + absl::Minutes(1);
     while (written_ < wanted && absl::Now() < deadline) absl::SleepFor(absl::Milliseconds(2));
     return written_ >= wanted;
   }
-  // The errors, of which there should be none.
+  // Stops writing and returns the errors.
   std::vector<std::string> Stop() {
     stop_ = true;
     if (thread_.joinable()) thread_.join();
@@ -69,7 +68,7 @@ class SteadyWriter {
   Client& client_;
   std::atomic<bool> stop_{false};
   std::atomic<int> written_{0};
-  std::vector<std::string> errors_;  // The thread's, until it has ended.
+  std::vector<std::string> errors_;  // Only the writer thread uses this until it has ended.
   std::thread thread_;
 };
 
@@ -77,7 +76,7 @@ class CaSwapTest : public ClusterTest {
  protected:
   static constexpr int kMembers = 3;
 
-  // A new authority, and pairs signed by it for everybody, in a directory of their own.
+  // Creates a CA and certificates for the client and all members in a new directory, and returns its path.
   std::string MakeCertificates(const std::string& name) {
     std::string dir = absl::StrCat(dir_.path(), "/", name);
     std::vector<std::vector<std::string>> commands = {{"ca", "--name=" + name}, {"client", "writer"}};
@@ -99,7 +98,7 @@ class CaSwapTest : public ClusterTest {
     EXPECT_TRUE(client.ok()) << client.status();
     return *std::move(client);
   }
-  // New connections to each member, from a client that begins now.
+  // Connects a new client to each member.
   void ExpectEveryMemberServes(const std::string& when) {
     for (int i = 0; i < kMembers; ++i) {
       const auto got = Connect(cluster_->endpoint(i))->kv().Get("ready");
@@ -144,7 +143,7 @@ TEST_F(CaSwapTest, S17_NoRequestFailsWhileTheAuthorityIsReplaced) {
   ASSERT_TRUE(writer.AwaitMore());
   EXPECT_THAT(writer.Stop(), testing::IsEmpty());
 
-  // The members, too, find each other again by what is there now.
+  // The members must also reconnect to each other with the new files.
   for (int i = 0; i < kMembers; ++i) {
     cluster_->Kill(i);
     ASSERT_TRUE(cluster_->Start(i).ok());

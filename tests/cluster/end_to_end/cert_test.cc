@@ -1,4 +1,4 @@
-// The files that `keelctl cert` makes, in the hands of real members and clients.
+// Tests that real members and clients work with the files from `keelctl cert`.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -30,7 +30,7 @@ class CertTest : public ClusterTest {
     EXPECT_EQ(result.exit_code, 0) << result.err;
     return result.out;
   }
-  // As `client`, whose certificate has been made; nobody without a name.
+  // Runs a program with the certificate of `client`, or with none if that is empty.
   tools::CommandResult As(const std::string& client, const std::string& program,
                           const std::vector<std::string>& words) {
     std::vector<std::string> argv = {program, "--endpoints=" + cluster_->endpoints(), "--cacert=" + certs_ + "/ca.crt"};
@@ -65,13 +65,13 @@ TEST_F(CertTest, MembersAndClientsTrustWhatTheAuthorityHasSigned) {
   }
   EXPECT_NE(As("", KEELCTL_PATH, {"get", "ready"}).exit_code, 0) << "without a certificate";
 
-  // The member takes up a renewed pair by itself, and the client's old one stays good.
+  // The member reloads its renewed certificate and key without a restart. The client's certificate stays valid.
   Cert({"member", "n1", "--renew", "--days=20"});
   const tools::CommandResult doctor = As("alice", KEELCTL_PATH, {"doctor"});
   EXPECT_THAT(doctor.out, testing::ContainsRegex("warning +certificates +n1 .*CN = n1 expires on .*"));
   EXPECT_EQ(As("alice", KEELCTL_PATH, {"get", "ready", "--print-value-only"}).out, "1\n");
 
-  // What another authority has signed is worth nothing here, whatever its name.
+  // A certificate of another authority is refused, even with the same name.
   const std::string elsewhere = "--dir=" + dir_.path() + "/elsewhere";
   EXPECT_EQ(RunProgram({KEELCTL_PATH, "cert", "ca", elsewhere}).exit_code, 0);
   EXPECT_EQ(RunProgram({KEELCTL_PATH, "cert", "client", "mallory", elsewhere}).exit_code, 0);

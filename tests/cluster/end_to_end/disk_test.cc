@@ -15,7 +15,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A member's directory whose state is a file system of its own, and whose log is a link to another place.
+// Puts a member's state directory on its own file system, and replaces its log directory by a symlink.
 class ScatteredTest : public ClusterTest {
  protected:
   void TearDown() override {
@@ -24,7 +24,7 @@ class ScatteredTest : public ClusterTest {
     for (const std::string& path : mounted_) umount2(path.c_str(), MNT_DETACH);
   }
 
-  // With what was in it.
+  // Mounts a new file system at `path` and moves the directory's content onto it.
   bool MoveToItsOwnFileSystem(const std::string& path) {
     const std::string old = path + ".old";
     fs::rename(path, old);
@@ -33,7 +33,7 @@ class ScatteredTest : public ClusterTest {
     mounted_.push_back(path);
     fs::copy(old, path, fs::copy_options::recursive);
     fs::remove_all(old);
-    fs::create_directory(path + "/lost+found");  // As one of ext4 has it.
+    fs::create_directory(path + "/lost+found");  // An ext4 file system has this directory.
     return true;
   }
 
@@ -52,7 +52,7 @@ TEST_F(ScatteredTest, SnapshotsAreInstalledWhereTheStateIs) {
   fs::rename(data + "/log", dir_.path() + "/log-elsewhere");
   fs::create_directory_symlink(dir_.path() + "/log-elsewhere", data + "/log");
 
-  // More than the state keeps in memory, so that it is flushed and the log before it is dropped.
+  // Write more than the state store buffers in memory, so that it flushes and the log is truncated.
   const std::string value(200u << 10, 'x');
   for (int i = 0; i < 250; ++i) {
     const auto put = client->kv().Put(absl::StrCat("big/", i), value);

@@ -1,4 +1,4 @@
-// Members with lost, late and restored data directories never mix two clusters.
+// Tests that two clusters never mix when members start late, or with lost or restored data directories.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -17,7 +17,7 @@ using ::testing::HasSubstr;
 
 class FoundingTest : public MemberChangeTest {
  protected:
-  // Chooses new ports. The data directories stay.
+  // Sets up a cluster on new ports without starting it. Existing data directories are kept.
   void Prepare(int members, std::vector<std::string> flags = {}) {
     flags.insert(flags.end(), {"--heartbeat-interval=30", "--election-timeout=300"});
     auto cluster = tools::LocalCluster::Create(
@@ -91,7 +91,7 @@ TEST_F(FoundingTest, OneEmptyVolumeForksNoHistory) {
   EXPECT_TRUE(Eventually([&] { return absl::StrContains(LogOf(0) + LogOf(2), "founding " + first); }));
   EXPECT_EQ(Get(2), "second");
 
-  // The refused member has kept its data. Forcing a cluster of it is a third founding.
+  // The refused member has kept its data. With --force-new-cluster it starts a cluster distinct from both earlier ones.
   for (const int member : {0, 2}) Wipe(member);
   cluster_->SetFlags(1, {"--force-new-cluster"});
   Serve({1});
@@ -108,7 +108,8 @@ TEST_F(FoundingTest, EmptyVolumesFoundNoSecondCluster) {
     std::filesystem::remove(cluster_->log_file(member));
   }
   Launch({0, 1});
-  // The line comes later than a majority would have founded a cluster.
+  // Wait until member 0 logs that it cannot bootstrap without n3. If a majority were enough, a cluster would exist by
+  // now.
   ASSERT_TRUE(Logs(0, "a founding needs 3\",\"silent\":\"n3\""));
   EXPECT_EQ(HttpGet(0, "/livez").first, 200);
   EXPECT_EQ(FoundingOf(0), "");
@@ -155,7 +156,8 @@ TEST_F(FoundingTest, TwoRestoresOfOneBackupAreTwoFoundings) {
   EXPECT_THAT(LogOf(1), HasSubstr("two clusters"));
 }
 
-// One founder alone cannot tell a late member from one that has voted and then lost its directory.
+// A member that starts late must wait until a quorum has recorded its data directory. A single peer cannot tell whether
+// the late member is new, or has voted before and lost its directory.
 TEST_F(FoundingTest, ALateMemberTakesPartOnlyAfterACommit) {
   Prepare(3);
   Serve({0, 1});

@@ -1,4 +1,4 @@
-// A member whose disk is full: the file system, or what a quota lets it have of one.
+// Tests a member whose file system is full, or whose disk quota is exhausted.
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -22,13 +22,13 @@ namespace {
 
 constexpr char kNoRoomText[] = "etcdserver: mvcc: database space exceeded";
 
-// Everything that the test has lies on the small disk.
+// All of the test's files are on the small disk.
 class FullDiskTest : public ClusterTest {
  protected:
-  // Somebody else takes what may be had of the disk.
+  // Fills the disk, as another program might.
   virtual void Fill() = 0;
 
-  // Until the disk has room again, reads, deletes and compactions go on, and nothing is lost.
+  // Checks that reads, deletes and compactions work while the disk is full, and that nothing is lost.
   void FillAndFree();
 
   bool HasReserve() const { return std::filesystem::exists(cluster_->data_dir(0) + "/RESERVE"); }
@@ -57,7 +57,7 @@ void FullDiskTest::FillAndFree() {
   const absl::Status compacted = client->kv().Compact(deleted->header.revision, {.physical = true}).status();
   EXPECT_TRUE(compacted.ok()) << compacted;
 
-  // Also for a process that starts on the full disk.
+  // A member that restarts on the full disk must serve reads too.
   cluster_->Kill(0);
   ASSERT_TRUE(cluster_->Start(0).ok());
   absl::StatusOr<RangeResponse> after;
@@ -73,7 +73,7 @@ void FullDiskTest::FillAndFree() {
   EXPECT_TRUE(cluster_->Running(0));
 }
 
-// The member sees how much is free.
+// Here the member can see that the file system is full.
 class FullFileSystemTest : public FullDiskTest {
  protected:
   void SetUp() override {
@@ -88,7 +88,7 @@ class FullFileSystemTest : public FullDiskTest {
     if (is_mounted_) umount2(dir_.path().c_str(), MNT_DETACH);
   }
 
-  // Also what the member lets go for its own use.
+  // Grows a filler file until the member has released the disk space that it keeps in reserve.
   void Fill() override {
     ASSERT_TRUE(Eventually([&] { return HasReserve(); }));
     const int fd = open(filler_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -131,7 +131,7 @@ TEST_F(FullFileSystemTest, AMemberMakesRoomForItsStartByItself) {
   EXPECT_TRUE(Eventually([&] { return client->kv().Put("a", "v").ok(); }));
 }
 
-// The file system has plenty of room, and says so.
+// Here the file system reports plenty of free space, but its btrfs quota is exhausted.
 class UsedUpQuotaTest : public FullDiskTest {
  protected:
   void SetUp() override {

@@ -15,7 +15,7 @@ namespace {
 constexpr absl::Duration kChangePatience = absl::Seconds(60);
 
 bool IsNotYet(const absl::Status& status) {
-  // The outcome of a call on a broken connection is unknown; gRPC has many texts for that.
+  // Treat every UNKNOWN status as temporary: it comes from a broken connection, for which gRPC has many messages.
   if (absl::IsUnknown(status)) return true;
   constexpr const char* kTexts[] = {"unhealthy cluster", "not enough started", "in sync with leader",
                                     "request timed out"};

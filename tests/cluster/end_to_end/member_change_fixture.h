@@ -11,24 +11,24 @@
 namespace keel::test {
 
 struct Newcomer {
-  std::string keeld = {};  // The program it runs; empty: that of the others.
-  CallOptions call = {};   // Who is asked to add it.
+  std::string keeld = {};  // The new member's program. If empty, it runs the same as the others.
+  CallOptions call = {};   // Selects the member that receives the MemberAdd request.
 };
 
 // A cluster whose members come and go.
 class MemberChangeTest : public ClusterTest {
  protected:
-  // Repeats `call` while a rule of safety says "not yet", or when it went to a member that has just been killed, by
-  // itself or through another.
+  // Retries `call` while the cluster refuses the change as not yet safe, or the call times out or loses its connection.
   static absl::StatusOr<MembersResponse> Insist(const std::function<absl::StatusOr<MembersResponse>()>& call);
 
-  // Adds and starts one; its number.
+  // Adds and starts a member, and returns its number.
   int Grow(Client& client, const Newcomer& newcomer = {});
-  // --initial-cluster of a new member: all by now, by the names they were started with.
+  // Returns a new member's --initial-cluster, which has all current members under the names that they were started
+  // with.
   std::string InitialCluster(const MembersResponse& response, int newcomer) const;
 
   uint64_t IdOf(Client& client, int number) const;
-  // How a member ended, once it has.
+  // Waits for a member to end, and returns its exit code.
   std::optional<int> ExitOf(int number);
   void AwaitStarted(Client& client, int number) const;
 

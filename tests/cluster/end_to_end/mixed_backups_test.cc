@@ -24,7 +24,7 @@ class MixedBackupsTest : public ClusterTest {
   std::string File(const std::string& name) const { return absl::StrCat(dir_.path(), "/", name); }
 };
 
-// Their ids are the same, so they would elect a leader and go on from different states.
+// The members share a cluster id but have different states. They must detect this, because Raft alone would not.
 TEST_F(MixedBackupsTest, TheMemberThatDiffersFromAMajorityEndsAndSaysWhy) {
   StartCluster(1);
   {

@@ -1,4 +1,4 @@
-// Members that come back under another address, as containers do: their directories say who they are.
+// Tests members that restart with the same data directory at a new address, as containers do.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -34,7 +34,7 @@ class MovedMembersTest : public ClusterTest {
     return absl::StrCat("http://127.0.0.1:", *port);
   }
 
-  // As the flags of a cluster that is being started for the first time would say it, with the addresses of now.
+  // Returns the member's bootstrap flags, using the addresses in `at_`.
   std::vector<std::string> FlagsNow(int member) {
     std::vector<std::string> all;
     for (const auto& [i, url] : at_) all.push_back(absl::StrCat(cluster_->name(i), "=", url));
@@ -48,7 +48,7 @@ class MovedMembersTest : public ClusterTest {
     ASSERT_TRUE(cluster_->Start(member).ok());
   }
 
-  // Whether the list of members comes to have everybody where he is.
+  // Expects that the member list eventually has the addresses in `want`.
   void ExpectListed(const std::map<int, std::string>& want) {
     std::map<std::string, std::string> wanted;
     for (const auto& [i, url] : want) wanted[cluster_->name(i)] = url;
@@ -72,7 +72,7 @@ class MovedMembersTest : public ClusterTest {
     EXPECT_EQ(got->kvs[0].value, "v");
   }
 
-  std::map<int, std::string> at_;  // Where each member is from its next start on.
+  std::map<int, std::string> at_;  // Each member's address at its next start.
   std::unique_ptr<Client> client_;
 };
 
@@ -86,7 +86,7 @@ TEST_F(MovedMembersTest, OneOfThreeComesBackElsewhere) {
     ExpectServing(moved);
     ExpectListed(at_);
   }
-  // The new addresses are those by which they find each other from now on.
+  // After a restart the members find each other at the new addresses.
   for (int i = 0; i < 3; ++i) cluster_->Kill(i);
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(cluster_->Start(i).ok());
   for (int i = 0; i < 3; ++i) ExpectServing(i);
@@ -104,7 +104,7 @@ TEST_F(MovedMembersTest, AllComeBackElsewhereAtOnce) {
 
 TEST_F(MovedMembersTest, AMovedMemberFindsALeaderThatMovedWhileItWasDown) {
   Begin(3);
-  // --initial-cluster stays as it was, so no flag says where the other one is.
+  // Restart a member at a new address. It keeps the old --initial-cluster, so its flags do not say where a peer moved.
   const auto move = [&](int member) {
     at_[member] = FreeUrl();
     cluster_->SetFlags(member, {"--listen-peer-urls=" + at_[member], "--initial-advertise-peer-urls=" + at_[member]});
@@ -162,12 +162,12 @@ TEST_F(MovedMembersTest, AMemberThatKeepsTheOthersOutSaysSo) {
   await_log("this member does not listen at");
   await_log("none has come to");
 
-  // The list does not follow flags that are wrong.
+  // The member list must not adopt an advertised URL at which the member does not listen.
   cluster_->Kill(0);
   cluster_->SetFlags(0, {"--initial-advertise-peer-urls=" + FreeUrl()});
   ASSERT_TRUE(cluster_->Start(0).ok());
   ExpectServing(0);
-  cluster_->Signal(0, SIGTERM);  // It has settled its address by now or never will.
+  cluster_->Signal(0, SIGTERM);  // Any update of the member list would have happened by now.
   cluster_->process(0).Wait(kMovePatience);
   ExpectListed(at_);
 }
@@ -180,14 +180,14 @@ TEST_F(MovedMembersTest, FlagsOfBeforeAnUpdateOfTheListCount) {
                                   [&](const Member& member) { return member.name == cluster_->name(0); });
   ASSERT_NE(first, list->members.end());
   const std::string both[] = {FreeUrl(), FreeUrl()};
-  // Nobody listens there; the operator has changed his mind, and starts it as before.
+  // Update the member's listed address, but restart it with its old flags. The list must return to the old address.
   ASSERT_TRUE(client_->cluster().Update(first->id, {both[0]}).ok());
   cluster_->Kill(0);
   ASSERT_TRUE(cluster_->Start(0).ok());
   ExpectServing(0);
   ExpectListed(at_);
 
-  // A second address of the member's, named in the list on purpose: it stays.
+  // An address set by `member update` survives a restart if the member listens on it.
   const std::string listens = absl::StrCat("--listen-peer-urls=", at_[0], ",", both[1]);
   cluster_->Kill(0);
   cluster_->SetFlags(0, {listens});
@@ -197,7 +197,7 @@ TEST_F(MovedMembersTest, FlagsOfBeforeAnUpdateOfTheListCount) {
   cluster_->Kill(0);
   ASSERT_TRUE(cluster_->Start(0).ok());
   ExpectServing(0);
-  cluster_->Signal(0, SIGTERM);  // It has settled its address by now or never will.
+  cluster_->Signal(0, SIGTERM);  // Any update of the member list would have happened by now.
   cluster_->process(0).Wait(kMovePatience);
   ASSERT_TRUE(cluster_->Start(0).ok());
   ExpectServing(0);

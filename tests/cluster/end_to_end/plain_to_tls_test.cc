@@ -27,7 +27,7 @@ class PlainToTlsTest : public ClusterTest {
     const auto made = tools::RunCommand({.argv = command}, absl::Seconds(30));
     ASSERT_TRUE(made.ok() && made->exit_code == 0) << made->err;
   }
-  // The files alone change nothing that is heard, and are what the member needs to call others.
+  // Returns the certificate flags, which let the member call peers over TLS but do not change what it serves.
   std::vector<std::string> Files(int member) const {
     const std::string own = absl::StrCat(certs_, "/", cluster_->name(member));
     return {"--peer-cert-file=" + own + ".crt", "--peer-key-file=" + own + ".key",
@@ -69,7 +69,7 @@ TEST_F(PlainToTlsTest, MembersChangeOneAfterTheOther) {
   writers.Stop();
   ExpectAllPresent(**client, writers.acknowledged());
 
-  // The list of members follows by itself.
+  // The member list must switch to the https URLs without a `member update`.
   const absl::Time deadline = absl::Now() + absl::Seconds(60);
   size_t secure = 0;
   while (secure < endpoints.size()) {

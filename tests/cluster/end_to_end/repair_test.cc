@@ -18,7 +18,7 @@ class RepairTest : public ClusterTest {
  protected:
   static constexpr int kKeys = 40;
 
-  // Leaves every member with tables and a log that hold all keys.
+  // Starts a cluster and writes kKeys keys, so that every member has them in both its SST files and its log.
   void StartWithData(int members, std::vector<std::string> flags = {}) {
     StartCluster(members, std::move(flags));
     const auto client = Connect();
@@ -37,7 +37,7 @@ class RepairTest : public ClusterTest {
   void Start(int member) { ASSERT_TRUE(cluster_->Start(member).ok()); }
   std::optional<int> ExitCode(int member) { return cluster_->process(member).Wait(absl::Minutes(1)); }
 
-  // The largest file in use whose path holds `part`.
+  // Returns the member's largest file whose path contains `part`, ignoring files set aside as damaged.
   std::string File(int member, const std::string& part) const {
     std::filesystem::path largest;
     for (const auto& file : std::filesystem::recursive_directory_iterator(cluster_->data_dir(member))) {
@@ -90,7 +90,7 @@ class RepairTest : public ClusterTest {
     EXPECT_EQ(Metric(member, "keel_member_abstains"), 0);
     EXPECT_EQ(Count(member, "k"), kKeys);
   }
-  // Members 0 and 1 alone acknowledge a write, and then all are down.
+  // Commits a write on members 0 and 1 only, and leaves all three members stopped.
   void WriteWithoutMember2() {
     MakeLeader(*Connect(), 0);
     Stop(2);
@@ -98,7 +98,8 @@ class RepairTest : public ClusterTest {
     cluster_->Kill(1);
     cluster_->Kill(0);
   }
-  // Members 1 and 2 stand still without member 0, and the write is there when that returns.
+  // Expects that members 1 and 2 elect no leader without member 0, and that the last write exists once member 0 is
+  // back.
   void ExpectTheWriteIsKept() {
     Start(1);
     Start(2);
@@ -305,7 +306,7 @@ TEST_F(RepairTest, ASingleMemberWithADamagedTableHaltsAndKeepsItsState) {
   Flip(File(0, ".sst"), "value-7");
   EXPECT_EQ(Keelctl("scrub").exit_code, 1);
   ASSERT_EQ(ExitCode(0), 1);
-  Flip(File(0, ".sst"), "walue-7");  // The damage was a passing fault of the device.
+  Flip(File(0, ".sst"), "walue-7");  // Flip the bit back, as after a transient device fault.
   Start(0);
   ASSERT_EQ(ExitCode(0), 1);
   AcceptLoss(0);

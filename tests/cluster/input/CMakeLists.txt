@@ -1,4 +1,4 @@
-# Guards and input, tried on processes as an administrator would. The C++ file tests the pure parts behind them.
+# Tests the access checks and input validation of real keeld and keelctl processes.
 find_program(KEEL_PYTHON3 python3 REQUIRED)
 keel_tests_need(keeld keelctl)
 foreach(subject access keelctl mounts parity shares start)

@@ -48,7 +48,7 @@ class Parity(Case):
                 words = [server.fill(word) for word in client]
                 if not any(word.startswith("--endpoints") for word in words):
                     words.append(f"--endpoints={server.url}")
-                # etcdctl tries again until its time is over, whatever the error is.
+                # Use short timeouts where a failure is expected, because etcdctl retries every error until its timeout.
                 words += [f"--{limit}-timeout={'30s' if expected else '500ms'}" for limit in ("command", "dial")]
                 for ctl in [own, other] if works and not differs and ETCD_MINOR >= since else [own]:
                     done = run(ctl, *words, "put", "a", "1")

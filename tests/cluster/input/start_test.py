@@ -95,7 +95,7 @@ class Start(Case):
             self.assertIn(verdict, run(*server.argv(), "--check").text)
 
     def test_probes_are_answered_before_the_data_is_open(self):
-        # A first start asks the other members before it opens anything, and this one keeps it waiting.
+        # A new member contacts its peers before it opens its data. A peer that never answers holds it in that phase.
         silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         server = Server(self, "--election-timeout=50000")
         server.settings["initial-cluster"] += f",other=http://127.0.0.1:{silent.getsockname()[1]}"

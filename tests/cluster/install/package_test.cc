@@ -1,6 +1,5 @@
-// The server's package as an operator meets it: installed, upgraded, refused. Each test has a root of its own, which is
-// the machine's under a layer that takes every change, and a network of its own, so that the service has its usual
-// ports.
+// Tests installing and upgrading the server's package. Each test runs in an overlay of the machine's root file system,
+// and in a private network where the service's usual ports are free.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -64,7 +63,7 @@ std::string ExecuteOk(const std::vector<std::string>& argv) {
   return result.out;
 }
 
-// Empty, or why this process cannot have mounts and a network of its own.
+// Enters private mount and network namespaces. Returns the reason for a failure, or an empty string.
 std::string LeaveTheMachine() {
   if (geteuid() != 0) return "installing packages needs root";
   if (unshare(CLONE_NEWNS | CLONE_NEWNET) != 0 || mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0) {
@@ -84,7 +83,7 @@ class PackageTest : public ::testing::Test {
   static void SetUpTestSuite() {
     obstacle_ = new std::string(LeaveTheMachine());
     if (!obstacle_->empty()) return;
-    // In memory, and gone with this process whatever happens to it.
+    // A memory file system is mounted on this directory, so the files disappear even if this process is killed.
     std::string dir = (fs::temp_directory_path() / "keel_package.XXXXXX").string();
     ASSERT_NE(mkdtemp(dir.data()), nullptr);
     dir_ = new std::string(dir);
@@ -132,7 +131,7 @@ class PackageTest : public ::testing::Test {
   static std::string Package() { return *dir_ + "/package.deb"; }
   static std::string HigherPackage() { return *dir_ + "/higher.deb"; }
 
-  // What the machine itself has of it.
+  // Removes the package from the overlay, in case the machine has it installed.
   void Purge() {
     Execute({"chroot", root_, "dpkg", "--purge", "keel-server"});
     fs::remove_all(root_ + "/var/lib/keel");
@@ -145,7 +144,7 @@ class PackageTest : public ::testing::Test {
     return ExecuteOk({"chroot", root_, "dpkg-query", "-W", "-f=${db:Status-Status} ${Version}", "keel-server"});
   }
 
-  // As the service manager does: the unit's command line, as the unit's user.
+  // Runs the unit's command line as the unit's user, as systemd would.
   void StartService() {
     std::vector<std::string> argv = {"chroot", "--userspec=keel:keel", root_};
     for (const absl::string_view line : absl::StrSplit(Read(root_ + "/lib/systemd/system/keeld.service"), '\n')) {
@@ -174,7 +173,7 @@ class PackageTest : public ::testing::Test {
   static std::string* obstacle_;
   static std::string* dir_;
   std::string root_;
-  std::vector<ChildProcess> service_;  // One, or none.
+  std::vector<ChildProcess> service_;  // Holds at most one process.
 };
 
 std::string* PackageTest::obstacle_ = nullptr;
@@ -221,7 +220,8 @@ TEST_F(PackageTest, AMistakeInTheConfigurationIsSaidAndNothingChanges) {
   EXPECT_THAT(refused.err, HasSubstr("/etc/keel/keeld.yaml: heartbeat-interval: parse error"));
   EXPECT_EQ(InstalledVersion(), before);
 
-  // A new installation finds the file that an earlier one has left. It starts nothing, so there is nothing to keep.
+  // A fresh installation reports the broken configuration file but succeeds, because there is no running service to
+  // protect.
   ExecuteOk({"chroot", root_, "dpkg", "--remove", "keel-server"});
   const CommandResult installed = Install(Package());
   EXPECT_EQ(installed.exit_code, 0);
@@ -240,7 +240,7 @@ TEST_F(PackageTest, TheServiceStaysEnabledThroughARemovalButNotAPurge) {
   EXPECT_TRUE(fs::is_symlink(link));
   EXPECT_EQ(Read(root_ + "/usr/share/doc/keel-server/copyright"), Read(SourcePath("LICENSE")));
 
-  // systemd prints the units of a boot with their dependencies.
+  // `systemd --test` prints the units that a boot would start, with their dependencies.
   const std::string boot = ExecuteOk({"chroot", "--userspec=keel:keel", root_, "/lib/systemd/systemd", "--test",
                                       "--system", "--unit=multi-user.target", "--no-pager"});
   EXPECT_THAT(boot, HasSubstr("Wants: keeld.service"));

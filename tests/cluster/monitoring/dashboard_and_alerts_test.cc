@@ -26,9 +26,9 @@ const std::string kDashboardFile = SourcePath("packaging/monitoring/dashboard.js
 const std::string kAlertTestsFile = SourcePath("tests/cluster/monitoring/alerts_test.yaml");
 
 struct NamedQuery {
-  std::string owner;  // An alert, a panel or a variable.
+  std::string owner;  // The name of the alert, panel or variable that has this query.
   std::string expression;
-  std::string text;  // Shows labels of the result.
+  std::string text;  // A template that may use the result's labels, such as "{{instance}}".
 };
 
 std::vector<NamedQuery> AlertQueries() {
@@ -43,7 +43,7 @@ std::vector<NamedQuery> AlertQueries() {
   return queries;
 }
 
-// With the variables replaced, as Grafana sends them.
+// Returns the queries with their variables replaced, as Grafana sends them.
 std::vector<NamedQuery> DashboardQueries() {
   const nlohmann::json dashboard = nlohmann::json::parse(ReadFile(kDashboardFile));
   std::vector<NamedQuery> queries;
@@ -68,7 +68,7 @@ std::vector<NamedQuery> DashboardQueries() {
   return queries;
 }
 
-// The standard output of a program that has to succeed.
+// Runs a program, expects success, and returns its stdout.
 std::string OutputOf(const std::vector<std::string>& argv) {
   const auto result = tools::RunCommand({.argv = argv}, absl::Seconds(120));
   if (result.ok() && result->exit_code == 0) return result->out;
@@ -113,7 +113,7 @@ TEST(QueryCheckTest, FindsWhatIsNotExported) {
 class ExportedSeriesTest : public ClusterTest {};
 
 TEST_F(ExportedSeriesTest, TheDashboardAndTheAlertsNameOnlyWhatAMemberExports) {
-  // Two members with everything switched on that has series of its own.
+  // Start two members with every feature that exports its own metrics.
   const std::string certs = dir_.path() + "/certs";
   OutputOf({KEELCTL_PATH, "cert", "ca", "--dir", certs});
   for (const char* member : {"n1", "n2"}) OutputOf({KEELCTL_PATH, "cert", "member", member, "--dir", certs});

@@ -33,7 +33,7 @@ class FakeCollector::ExportCall final : public grpc::ServerGenericBidiReactor {
   void OnCancel() override { FinishIfSecond(); }
   void OnDone() override { delete this; }
 
-  // An unanswered call ends when it has been read and cancelled, in either order.
+  // Finishes an unanswered call once both the read and the cancellation have happened, in either order.
   void FinishIfSecond() {
     if (one_has_happened_.exchange(true)) Finish(grpc::Status::CANCELLED);
   }

@@ -26,12 +26,12 @@ class FakeCollector final : private grpc::CallbackGenericService {
   ~FakeCollector() override;
 
   const std::string& address() const { return address_; }
-  // For the next calls, one each; later calls are accepted.
+  // Sets one answer for each of the next calls. Later calls are accepted.
   void AnswerWith(std::deque<Answer> answers);
 
-  // Export calls so far, whatever their answer.
+  // Returns the number of Export calls so far, including refused ones.
   size_t calls() const;
-  // What the accepted calls brought.
+  // The requests of the accepted calls.
   std::vector<otlp::ExportRequest> requests() const;
   std::vector<otlp::Span> spans() const;
 
@@ -48,7 +48,7 @@ class FakeCollector final : private grpc::CallbackGenericService {
   std::unique_ptr<grpc::Server> server_;
 };
 
-// The value of an attribute as text; empty: there is none.
+// Returns the attribute's value as text, or an empty string if it is absent.
 std::string AttributeOf(const google::protobuf::RepeatedPtrField<otlp::Attribute>& attributes, const std::string& key);
 
 }  // namespace keel::test

@@ -44,13 +44,13 @@ class ObservedMemberTest : public ClusterTest {
             absl::StrCat("--distributed-tracing-sampling-rate=", per_million)};
   }
 
-  // Stops the member, which writes and sends all that is pending.
+  // Stops member 0 gracefully, which flushes its pending log lines and spans.
   void StopMember() {
     cluster_->Signal(0, SIGTERM);
     ASSERT_EQ(cluster_->process(0).Wait(absl::Seconds(60)), 128 + SIGTERM);
   }
 
-  // The body of the gateway's answer.
+  // Posts to member 0's JSON gateway, and returns the response body.
   std::string Post(const std::string& path, const std::string& body, const std::string& header = "Accept: */*") {
     const auto result = tools::RunCommand(
         {.argv = {"curl", "-s", "-H", header, absl::StrCat("http://", cluster_->endpoint(0), path), "-d", body}});
@@ -67,7 +67,8 @@ class ObservedMemberTest : public ClusterTest {
     return lines;
   }
 
-  // Restarts member 0 with every request counting as slow, so that starting the cluster has used up no lines.
+  // Restarts member 0 with a threshold that makes every request slow. If the member had that threshold at its first
+  // start, the requests of the cluster's startup would use up the slow log's rate limit.
   void RestartLoggingAll() {
     StopMember();
     cluster_->SetFlags(0, {"--warning-unary-request-duration=1ns"});
@@ -75,7 +76,7 @@ class ObservedMemberTest : public ClusterTest {
     ASSERT_TRUE(Eventually([&] { return HttpGet(0, "/readyz").first == 200; }));
   }
 
-  // Once the trace has arrived.
+  // Waits for the trace and returns its spans.
   std::vector<otlp::Span> AwaitTrace(char digit) {
     std::vector<otlp::Span> spans;
     EXPECT_TRUE(Eventually([&] {
@@ -89,7 +90,8 @@ class ObservedMemberTest : public ClusterTest {
   FakeCollector collector_;
 };
 
-// The names of the children of `parent`, which have to lie within it. With `gapless` they have to cover it.
+// Returns the names of the child spans of `parent`, and expects them to lie within it. With `gapless`, they must also
+// cover its whole duration.
 std::vector<std::string> ChildNames(const std::vector<otlp::Span>& spans, const otlp::Span& parent, bool gapless) {
   std::vector<std::string> names;
   uint64_t reached = parent.start_time_unix_nano();
@@ -239,7 +241,7 @@ TEST_F(ObservedMemberTest, CallsThatWaitByDesignAreNotSlow) {
 TEST_F(ObservedMemberTest, ByDefaultAWriteThatWaitsForAQuorumIsLoggedWithItsTimeInRaft) {
   StartCluster(2);
   cluster_->Signal(1, SIGSTOP);
-  // Repeated, since slow requests during the start may have used up the window's lines.
+  // Repeat the request until it is logged, because the startup may have used up the slow log's rate limit.
   ASSERT_TRUE(Eventually([&] {
     Post("/v3/kv/put", R"({"key":"YQ=="})", "Grpc-Timeout: 1S");
     return !SlowLines("etcdserverpb.KV/Put").empty();

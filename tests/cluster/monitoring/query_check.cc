@@ -13,7 +13,7 @@ namespace {
 
 bool IsNameCharacter(char c) { return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '_'; }
 
-// Takes the name or number at the beginning of `text`, and the white space after it.
+// Removes the leading name or number from `text` and returns it. Skips the white space after it.
 std::string TakeWord(absl::string_view* text) {
   const auto size = static_cast<size_t>(std::find_if_not(text->begin(), text->end(), IsNameCharacter) - text->begin());
   std::string word(text->substr(0, size));
@@ -21,7 +21,7 @@ std::string TakeWord(absl::string_view* text) {
   return word;
 }
 
-// Takes the bracket at the beginning of `text` and everything up to `close`; returns what is between.
+// Removes everything from the opening bracket up to `close` from `text`, and returns the part between the two.
 absl::string_view TakeEnclosed(absl::string_view* text, char close) {
   const size_t end = std::min(text->find(close, 1), text->size() - 1);
   const absl::string_view inside = text->substr(1, end - 1);
@@ -29,7 +29,7 @@ absl::string_view TakeEnclosed(absl::string_view* text, char close) {
   return inside;
 }
 
-// The labels and values of `a="b", c=~"d"`.
+// Parses text such as `a="b", c=~"d"` into pairs of label and value.
 std::vector<std::pair<std::string, std::string>> LabelPairs(absl::string_view text) {
   std::vector<std::pair<std::string, std::string>> pairs;
   while (!text.empty()) {
@@ -100,7 +100,7 @@ class QueryNames {
   }
 
   const ExportedSeries& exported_;
-  std::set<std::string> available_labels_;  // Of the series in the query.
+  std::set<std::string> available_labels_;  // The labels of the series in the query.
   std::set<std::string> used_labels_;
   std::vector<std::string> unknown_;
 };

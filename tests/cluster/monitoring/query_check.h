@@ -9,15 +9,15 @@
 
 namespace keel::test {
 
-// For each series name, its labels and their values.
+// Maps a series name and a label name to the values of that label.
 using ExportedSeries = std::map<std::string, std::map<std::string, std::set<std::string>>>;
 
-// Adds a page of /metrics, with the labels `job` and `instance` that Prometheus attaches.
+// Adds the series of a /metrics page to `exported`, with the labels `job` and `instance` that Prometheus attaches.
 void AddScrape(const std::string& page, ExportedSeries* exported);
 
-// The series, labels and label values in `query` that are not exported, and likewise the labels that `text` shows as
-// "{{label}}" or "$labels.label". A matcher's value is a literal, or literals joined by "|"; that of `job` and of
-// `instance` is not checked.
+// Returns the series, labels and label values that `query` uses but `exported` lacks. Also checks the labels that the
+// template `text` uses as "{{label}}" or "$labels.label". A matcher's value must be a literal, or literals joined by
+// "|". The values of `job` and `instance` are not checked.
 std::vector<std::string> UnknownNames(const std::string& query, const std::string& text,
                                       const ExportedSeries& exported);
 

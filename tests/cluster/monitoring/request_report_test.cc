@@ -35,11 +35,11 @@ RequestTimeline TimelineOfWrite() {
 TEST(RequestStagesTest, AWriteIsDividedByTheTimesOfItsBatchAndOfWhatOverlappedItsWait) {
   const auto activity = std::make_unique<MemberActivity>();
   activity->log_syncs.Add({AtMs(10), AtMs(20)});    // Before the request.
-  activity->log_syncs.Add({AtMs(90), AtMs(111)});   // Under way when it was proposed.
-  activity->log_syncs.Add({AtMs(111), AtMs(411)});  // Its own.
-  activity->log_syncs.Add({AtMs(501), AtMs(509)});  // After its wait.
+  activity->log_syncs.Add({AtMs(90), AtMs(111)});   // In progress at the proposal.
+  activity->log_syncs.Add({AtMs(111), AtMs(411)});  // The request's own sync.
+  activity->log_syncs.Add({AtMs(501), AtMs(509)});  // After the request's wait.
   activity->apply_batches.Add({AtMs(450), AtMs(500)});
-  activity->apply_batches.Add({AtMs(500), AtMs(515)});  // Its own.
+  activity->apply_batches.Add({AtMs(500), AtMs(515)});  // The request's own batch.
   EXPECT_EQ(FormatStages(StagesOf(TimelineOfWrite(), {AtMs(100), AtMs(522)}, activity.get())),
             "admit=1.000ms raft=399.000ms(log_sync=310.000ms,earlier_apply=50.000ms) apply=6.000ms(execute=3.000ms) "
             "store=7.000ms notify=7.000ms respond=2.000ms");

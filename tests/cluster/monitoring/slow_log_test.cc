@@ -24,7 +24,7 @@ class SlowLogTest : public test::ClusterTest {
 
   std::vector<std::string> Lines() const { return absl::StrSplit(Read("log"), '\n', absl::SkipEmpty()); }
 
-  // True: the request gets a line.
+  // Reports a request that took `ms` milliseconds, and returns whether it is logged.
   static bool Add(SlowLog* log, int ms) {
     bool reported = false;
     log->Add(absl::Milliseconds(ms), [&] {
@@ -52,7 +52,7 @@ TEST_F(SlowLogTest, TheEndOfAWindowWritesTheCountAndAllowsLinesAgain) {
   SlowLog log({.threshold = absl::Milliseconds(300), .lines_per_window = 1, .window = absl::Milliseconds(20)});
   while (Add(&log, 301)) {
   }
-  // No further request is needed for the count to be written.
+  // The log must write the count of suppressed lines without waiting for another request.
   ASSERT_TRUE(Eventually([&] { return absl::StrContains(Read("log"), R"("count":1,)"); }));
   EXPECT_TRUE(Add(&log, 302));
 }

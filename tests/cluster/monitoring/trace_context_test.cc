@@ -12,7 +12,7 @@ namespace {
 constexpr int64_t kAlways = 1000000;
 const std::string kIds = "0123456789abcdef0123456789abcdef-00112233445566ff";
 
-// "unsampled", "new", or the ids and the state that the request's spans continue.
+// Returns the sampling decision: "unsampled", "new", or the ids and state of the trace that the request continues.
 std::string Sample(const std::string& traceparent, int64_t per_million, const std::string& tracestate = "") {
   RpcHeaders headers;
   headers.AddMetadata("traceparent", traceparent);

@@ -65,7 +65,7 @@ class TraceExporterTest : public test::ClusterTest {
  protected:
   void Start() { exporter_ = TraceExporter::Start(options_, &counters_); }
 
-  // Returns how many of them found room.
+  // Offers `requests` traced requests to the exporter, and returns how many fit into its queue.
   int Add(int requests) {
     int reported = 0;
     for (int i = 0; i < requests; ++i) {
@@ -78,7 +78,7 @@ class TraceExporterTest : public test::ClusterTest {
   }
 
   test::FakeCollector collector_;
-  // No timer ends unless a test shortens it.
+  // The one-hour timers never fire. A test that needs such a timer shortens it.
   TraceExporter::Options options_{.collector = *ParseEndpoint(collector_.address()),
                                   .resource = {},
                                   .queue_max = 10,
@@ -105,11 +105,11 @@ TEST_F(TraceExporterTest, RetriesOnlyWhatOtlpCallsRetryableAndOnlyThreeTimes) {
   using enum grpc::StatusCode;
   collector_.AnswerWith({{UNAVAILABLE},
                          {UNAVAILABLE},
-                         {OK, 2},             // The first batch.
-                         {INVALID_ARGUMENT},  // The second.
+                         {OK, 2},             // The first batch succeeds at its third attempt.
+                         {INVALID_ARGUMENT},  // The second batch fails without a retry.
                          {UNAVAILABLE},
                          {UNAVAILABLE},
-                         {UNAVAILABLE}});  // The third.
+                         {UNAVAILABLE}});  // The third batch fails all three attempts.
   Start();
   Add(9);
   ASSERT_TRUE(Eventually([&] { return counters_.dropped_export_failed == 6; }));

@@ -1,4 +1,4 @@
-# Accounting and history against a model, rates under a clock that the test sets; then real processes.
+# Tests namespaces: usage and history against a model, rate limits under a manual clock, and real processes.
 keel_test(namespaces_test PROGRAM cluster
   LIBS keel_cluster_fixture keel_ctl keel_server_member keel_local_cluster
   DEPENDS keeld keelctl

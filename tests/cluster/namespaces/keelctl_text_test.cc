@@ -23,7 +23,8 @@ TEST(NamespaceTextTest, OnlyAFullNamespaceShowsAHundredPercent) {
   EXPECT_EQ(CountAgainstLimit(5, 0), "5");
 }
 
-// "big/" holds most keys, "full/" is nearest to a limit, and "busy/" has the requests.
+// Returns metrics of three namespaces: "big/" has the most keys, "full/" is nearest to a limit, and "busy/" gets the
+// requests.
 MemberSample NamespaceSample(int second, int requests, int refused) {
   return {.endpoint = "",
           .taken = absl::FromUnixSeconds(second),

@@ -1,5 +1,5 @@
-// Random commands on two replicas and on a naive model. One replica is on disk, applies each command by itself, is
-// restarted and replaced by its own snapshots; the other applies groups. Each removes history at its own pace.
+// Applies random commands to two replicas and a naive model. One replica is on disk, applies commands singly, restarts,
+// and installs its own snapshots. The other applies batches. Each compacts at its own pace.
 
 #include <gtest/gtest.h>
 
@@ -31,7 +31,7 @@ constexpr const char* kModelPrefixes[] = {"a/", "b/", "c/"};
 
 std::string EndOfModelPrefix(const std::string& prefix) { return prefix.substr(0, 1) + "0"; }
 
-// Keeps a copy of all keys for every revision, and counts anew for every question.
+// Keeps a copy of all keys for every revision, and recomputes usage for every query.
 class NamespaceModel {
  public:
   struct Count {
@@ -67,7 +67,8 @@ class NamespaceModel {
     return revision;
   }
 
-  // What the refusal for a limit must contain; empty: there is none. `counting` are not held to their limits.
+  // Applies `command`. Returns a substring of the expected error, or an empty string on success. `counting` lists the
+  // namespaces whose usage is still being counted; their limits are not enforced yet.
   std::string Apply(const command::Command& command, const std::set<std::string>& counting) {
     ModelKeys next = states_.back();
     std::vector<Change> made;
@@ -170,7 +171,7 @@ class NamespaceModelTest : public ::testing::Test {
 
   void FillPut(etcdserverpb::PutRequest* put) {
     put->set_key(AnyKey());
-    // Around the sizes at which the length of a value takes another byte.
+    // The sizes lie around the points where a value's encoded length takes another byte.
     const int64_t size = Below(50) == 0 ? 16380 + Below(8) : Below(4) == 0 ? 124 + Below(8) : Below(20);
     put->set_value(std::string(static_cast<size_t>(size), static_cast<char>('a' + Below(26))));
     if (lease_ != 0 && Below(4) == 0) put->set_lease(lease_);
@@ -181,7 +182,7 @@ class NamespaceModelTest : public ::testing::Test {
     if (Below(25) == 0) range->set_range_end(Below(2) == 0 ? AnyKey() : std::string(1, '\0'));
   }
   void FillTxn(etcdserverpb::TxnRequest* txn, int depth) {
-    if (Below(4) == 0) {  // Never true.
+    if (Below(4) == 0) {  // This adds a compare that is never true.
       txn->add_compare()->set_key("none");
       txn->mutable_compare(0)->set_result(etcdserverpb::Compare::NOT_EQUAL);
     }
@@ -312,7 +313,8 @@ class NamespaceModelTest : public ::testing::Test {
     ASSERT_EQ(answer, read.answer) << read.request.ShortDebugString();
   }
 
-  // The history holds every change from its key's compact revision on, and nothing that was dead before that.
+  // Expects that each key's history has every change from the key's compact revision on. Of the older changes, only the
+  // last may remain.
   void ExpectExactHistory(Replica* replica) {
     replica->CompactPhysically();
     const Revision first = std::max(replica->store().compact_revision(), Revision(1));
@@ -322,7 +324,7 @@ class NamespaceModelTest : public ::testing::Test {
     for (const storage::RevisionEventsPtr& revision : *history) {
       for (const storage::Event& event : revision->events) stored.emplace(revision->revision.value(), event.key);
     }
-    std::map<std::string, int64_t> last_below;  // Of a key's changes below its compact revision.
+    std::map<std::string, int64_t> last_below;  // Each key's last change below its compact revision.
     std::set<std::pair<int64_t, std::string>> may_stay;
     for (const NamespaceModel::Change& change : model_.changes()) {
       if (change.revision < model_.CompactRevision(IntervalOf(change.key, {}))) {
@@ -336,7 +338,8 @@ class NamespaceModelTest : public ::testing::Test {
     for (const auto& change : stored) ASSERT_TRUE(may_stay.contains(change)) << change.first << " " << change.second;
   }
 
-  // A snapshot has no index file, so its bytes in use come from a scan.
+  // Installs the replica's own snapshot and expects `in_use_bytes` to stay the same. The store has to recount the bytes
+  // by a scan, because a snapshot has no index file.
   void ReplaceBySnapshot(int round) {
     const int64_t in_use = single_.store().sizes().in_use_bytes;
     const std::string snapshot = absl::StrCat(dir_.path(), "/snapshot-", round);
@@ -354,9 +357,10 @@ class NamespaceModelTest : public ::testing::Test {
                    .index_checkpoint_changes = 40,
                    .sweep_bytes = 1000}};
   Replica grouped_;
-  std::vector<command::Command> waiting_;  // For `grouped_`, and what `single_` has answered to them.
+  // The commands that `grouped_` has yet to apply, and the answers that `single_` gave to them.
+  std::vector<command::Command> waiting_;
   std::vector<absl::Status> expected_;
-  int64_t lease_ = 0;  // The one that exists.
+  int64_t lease_ = 0;  // The only existing lease.
   int64_t granted_at_ = 0;
   int refusals_ = 0;
 };
@@ -365,7 +369,7 @@ TEST_F(NamespaceModelTest, UseLimitsAndHistoryFollowTheModelAcrossRestartsAndSna
   SCOPED_TRACE(absl::StrCat("KEEL_SEED=", seed_));
   for (int round = 0; round < 24; ++round) {
     for (int part = 0; part < 10; ++part) {
-      // A view keeps what it could read when it was taken, whatever is compacted later.
+      // A view must keep giving the same answers after later compactions.
       const storage::ReadView old_view = single_.store().View();
       const std::vector<Read> old_reads = {AnyRead(), AnyRead(), AnyRead()};
       for (int64_t n = 1 + Below(20); n > 0; --n) ASSERT_NO_FATAL_FAILURE(Step());

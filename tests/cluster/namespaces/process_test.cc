@@ -19,7 +19,7 @@ using ::testing::Not;
 
 class NamespaceClusterTest : public ClusterTest {
  protected:
-  // What it prints to both streams; "exit N: " comes first if it fails.
+  // Returns the command's stdout and stderr, after "exit N: " if it fails.
   static std::string Execute(std::vector<std::string> argv) {
     const auto result = tools::RunCommand({.argv = std::move(argv)}, absl::Seconds(120));
     if (!result.ok()) return result.status().ToString();
@@ -29,7 +29,7 @@ class NamespaceClusterTest : public ClusterTest {
     args.insert(args.begin(), {KEELCTL_PATH, "--endpoints=" + cluster_->endpoints(), "--command-timeout=30s"});
     return Execute(std::move(args));
   }
-  // To the first member: the body of the answer, then its status.
+  // Posts to the first member, and returns the answer's body followed by its status.
   std::string Post(const std::string& path, const std::string& json) {
     return Execute(
         {"curl", "-s", "-w%{http_code}", "--noproxy", "*", "-d", json, "http://" + cluster_->endpoint(0) + path});
@@ -39,7 +39,7 @@ class NamespaceClusterTest : public ClusterTest {
     return Eventually([&] { return ask().find(text) != std::string::npos; });
   }
 
-  // Replaces the data directory of the only member by what `restore` makes.
+  // Recreates the only member's data directory with the keelctl command in `restore`.
   void Restore(std::vector<std::string> restore) {
     cluster_->Kill(0);
     std::filesystem::remove_all(cluster_->data_dir(0));
@@ -75,7 +75,7 @@ TEST_F(NamespaceClusterTest, LimitsOfKeysHoldAtEveryMemberAndAcrossAKill) {
     const absl::Status put = Connect(cluster_->endpoint(member))->kv().Put("/a/new", "").status();
     EXPECT_TRUE(absl::IsResourceExhausted(put)) << put;
     EXPECT_THAT(std::string(put.message()), HasSubstr(refusal));
-    // Refused once: the client has not tried again.
+    // There was only one refusal, so the client has not retried.
     EXPECT_THAT(HttpGet(member, "/metrics").second,
                 AllOf(HasSubstr("keel_namespace_refused_total{limit=\"keys\",prefix=\"/a/\"} 1\n"),
                       HasSubstr("keel_namespace_bytes{prefix=\"/a/\"} 50000\n")));

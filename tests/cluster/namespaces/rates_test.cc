@@ -26,7 +26,7 @@ class NamespaceRatesTest : public ::testing::Test {
   static Needs Reading(std::string_view key, std::string_view range_end = {}) {
     return {.keys = {{Access::kRead, key, range_end}}};
   }
-  // How many of `count` are admitted.
+  // Sends `count` requests, and returns how many are admitted.
   int Send(int count, const Needs& needs) {
     int admitted = 0;
     for (int i = 0; i < count; ++i) {

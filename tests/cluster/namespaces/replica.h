@@ -1,6 +1,6 @@
 #pragma once
 
-// A state store that executes commands as a member does, and short spellings of those commands.
+// A state store that executes commands as a member does, with helpers for writing commands as text.
 
 #include <memory>
 #include <span>
@@ -16,7 +16,7 @@
 
 namespace keel::server {
 
-// From protobuf's text format.
+// Parses a command in protobuf's text format.
 inline command::Command CommandIn(const std::string& text) {
   command::Command command;
   KEEL_CHECK(google::protobuf::TextFormat::ParseFromString(text, &command)) << text;
@@ -39,7 +39,7 @@ class Replica {
     Open();
   }
 
-  // As one batch.
+  // Applies the commands as one batch.
   std::vector<ApplyResult> Apply(std::span<const command::Command> commands) {
     std::vector<ApplyResult> results(commands.size());
     CommandExecutor executor({}, store_.get());
@@ -56,14 +56,14 @@ class Replica {
     KEEL_CHECK_OK(batch.Commit());
     return results;
   }
-  // The text of its error, or "ok".
+  // Applies one command, and returns its error text or "ok".
   std::string Run(const std::string& text) {
     const command::Command command = CommandIn(text);
     const absl::Status status = Apply({&command, 1})[0].status;
     return status.ok() ? "ok" : std::string(status.message());
   }
 
-  // "BYTES/KEYS"
+  // Returns the namespace's usage as "BYTES/KEYS".
   std::string Use(const std::string& prefix) const {
     const storage::NamespaceUse use = store_->UseOf(prefix).value_or(storage::NamespaceUse{.bytes = -1, .keys = -1});
     return std::to_string(use.bytes) + "/" + std::to_string(use.keys);

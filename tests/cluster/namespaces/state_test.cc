@@ -1,4 +1,4 @@
-// Namespaces in apply, case by case, and what the leader proposes for them.
+// Tests how commands are applied under namespaces, and which maintenance commands the leader proposes.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -24,7 +24,7 @@ class NamespaceStateTest : public ::testing::Test {
   std::string Put(const std::string& key, const std::string& value) {
     return replica_.Run("put{key:'" + key + "' value:'" + value + "'}");
   }
-  // Applies what the leader would propose now, if anything.
+  // Applies the namespace maintenance command that is due, and returns it as text. Returns "" if none is due.
   std::string Upkeep(bool is_leader = true) {
     const std::optional<command::NamespaceChange> change = upkeep_.Poll(clock_.Now(), is_leader);
     if (!change.has_value()) return "";
@@ -32,7 +32,7 @@ class NamespaceStateTest : public ::testing::Test {
     upkeep_.Applied(*change);
     return change->ShortDebugString();
   }
-  // As a start of version 0.1 would find it.
+  // Returns the format number that version 0.1 would find on disk.
   uint32_t StoredFormat() {
     const std::string dir = absl::StrCat("copy-", replica_.store().applied().index);
     KEEL_CHECK_OK(replica_.store().Checkpoint(dir));
@@ -86,7 +86,7 @@ TEST_F(NamespaceStateTest, ALimitBelowPresentUseKeepsEverythingAndAcceptsWhatDoe
 }
 
 TEST_F(NamespaceStateTest, SizesAreExactInAStateWhoseRecordsHaveNoPlaces) {
-  // Format 1: two versions of one key, each stored by itself.
+  // Write a state in format 1, with two versions of one key in separate records.
   {
     const auto engine = medium_->OpenEngine("old", {}, std::make_shared<storage::FlushSignal>());
     ASSERT_TRUE(engine.ok());
@@ -116,7 +116,7 @@ TEST_F(NamespaceStateTest, SizesAreExactInAStateWhoseRecordsHaveNoPlaces) {
   }
 }
 
-// Requests skip the checks of rights and rates on the word of may_have_rules().
+// Requests skip permission and rate-limit checks while may_have_rules() is false.
 TEST(MayHaveRulesTest, TurnsTrueByACommandARestartOrASnapshot) {
   for (const char* command :
        {"namespace_change{count_keys:100 set{prefix:'n/'}}", "auth{operation:ADD_ROLE role:'r'}"}) {

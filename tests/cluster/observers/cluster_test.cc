@@ -1,4 +1,4 @@
-// Observers beside real voters.
+// Tests observers in a cluster of real processes.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -26,7 +26,7 @@ class ObserverTest : public MemberChangeTest {
     voters_ = voters;
     client_ = ConnectWith({.endpoints = Connect()->endpoints()});
   }
-  // Its --initial-cluster names the first voters and itself, and no other observer.
+  // Adds an observer and returns its number. Its --initial-cluster names only the initial voters and itself.
   int AddObserver(std::vector<std::string> flags = {}) {
     const absl::StatusOr<int> number = cluster_->Reserve();
     KEEL_CHECK_OK(number);
@@ -50,7 +50,7 @@ class ObserverTest : public MemberChangeTest {
     KEEL_CHECK_OK(client);
     return *std::move(client);
   }
-  // Output and errors, of the first voter unless the arguments name endpoints.
+  // Returns stdout and stderr. The command goes to the first voter unless the arguments name endpoints.
   std::string Keelctl(std::vector<std::string> args) {
     args.insert(args.begin(), {KEELCTL_PATH, "--command-timeout=60s", "--endpoints", cluster_->endpoint(0)});
     const auto result = tools::RunCommand({.argv = std::move(args)}, 2 * kObserverPatience);
@@ -107,7 +107,7 @@ TEST_F(ObserverTest, ServesEverythingAndSaysWhatItIs) {
   EXPECT_THAT(client_->cluster().Add({"http://127.0.0.1:1"}, {.learner = true, .observer = true}).status().message(),
               HasSubstr("either a learner or an observer"));
 
-  // Without a leader it is a follower without a leader.
+  // Once the leader is gone, the observer reports "no leader", as a follower would.
   cluster_->Kill(0);
   EXPECT_TRUE(Eventually([&] {
     const CallOptions call{.timeout = absl::Seconds(1), .require_leader = true, .fail_fast = true};
@@ -116,7 +116,7 @@ TEST_F(ObserverTest, ServesEverythingAndSaysWhatItIs) {
   EXPECT_TRUE(client->kv().Get("key", {.serializable = true}).ok());
   EXPECT_EQ(StatusOf(observer).raft_term, status.raft_term);
 
-  // The last copy of the data becomes a cluster.
+  // With --force-new-cluster, the surviving observer becomes the voter of a new cluster.
   cluster_->Kill(observer);
   cluster_->SetFlags(observer, {"--force-new-cluster"});
   ASSERT_TRUE(cluster_->Start(observer).ok());
@@ -163,7 +163,7 @@ TEST_F(ObserverTest, BreaksALoopOfFeedersAndCountsForNoQuorum) {
   ASSERT_TRUE(client_->kv().Put("key", "1").ok());
   ExpectSameState(*client_);
 
-  // Two of three members are away.
+  // The voter must keep serving while both observers are down.
   cluster_->Kill(first);
   cluster_->Signal(second, SIGSTOP);
   const auto lease = client_->leases().Grant(absl::Seconds(600));

@@ -1,4 +1,4 @@
-// What a client has seen it never un-sees, with members that lag as the test says.
+// Tests that a client's reads never go back in time, using fake members that lag.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -17,7 +17,8 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
-// Its own state is at `applied`; the cluster's is at `committed`, or out of reach when that is 0.
+// A fake member at revision `applied`, in a cluster at revision `committed`. If `committed` is 0, the member is cut off
+// from the cluster.
 class LaggingKv final : public etcdserverpb::KV::Service {
  public:
   grpc::Status Range(grpc::ServerContext* /*context*/, const etcdserverpb::RangeRequest* request,
@@ -48,7 +49,7 @@ class LaggingKv final : public etcdserverpb::KV::Service {
   }
 };
 
-// Creates a watch at revision 5, then catches up to revision 10.
+// A fake lagging member. It confirms a watch at revision 5, then sends events up to revision 10.
 class LaggingWatch final : public etcdserverpb::Watch::Service {
  public:
   grpc::Status Watch(
@@ -63,14 +64,14 @@ class LaggingWatch final : public etcdserverpb::Watch::Service {
       if (revision > 5) response.add_events()->mutable_kv()->set_mod_revision(revision);
       stream->Write(response);
     }
-    stream->Read(&request);  // Until the client goes.
+    stream->Read(&request);  // Blocks until the client disconnects.
     return grpc::Status::OK;
   }
 };
 
 class MonotonicReadsTest : public ::testing::Test {
  protected:
-  // One that has written at revision 9.
+  // Returns a client that has written at revision 9.
   std::unique_ptr<Client> Writer(ClientOptions options) {
     options.endpoints.push_back(server_.address());
     options.timeout = absl::Seconds(60);

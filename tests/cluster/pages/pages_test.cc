@@ -1,5 +1,5 @@
-// The front page and the operator's manuals, as somebody follows them: every shell block, one after the
-// other, in one shell and in an empty directory.
+// Follows the README and the operator's pages as a reader would: it runs every shell block in order, in one shell and
+// an empty directory.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -52,7 +52,7 @@ std::string Contents(const std::string& path) {
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
-// What a shell runs that stops at the first command that fails, and says which.
+// Returns a script of all blocks that stops at the first failing command and names it.
 std::string Session(const std::string& dir) {
   std::string script = absl::StrCat("cd ", dir, "\nset -E -o pipefail\n", R"(
 trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT
@@ -67,7 +67,8 @@ trap 'failed $? "$BASH_COMMAND"' ERR
 sudo() { echo 'what changes the machine is to be marked as not tested'; return 1; }
 )");
   for (const std::string page : kPages) {
-    if (page != "README.md" && page != "docs/keelctl.md") {  // Each has a cluster of its own, at the same ports.
+    // Kill the previous page's members and use a new directory, because this page starts a cluster on the same ports.
+    if (page != "README.md" && page != "docs/keelctl.md") {
       absl::StrAppend(&script,
                       "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir own && cd own\nunset ${!KEELCTL_*}\n");
     }
@@ -83,7 +84,7 @@ sudo() { echo 'what changes the machine is to be marked as not tested'; return 1
   return script;
 }
 
-// Where the output of the last block that began starts in what a session said.
+// Returns the offset at which the output of the last started block begins.
 size_t LastBlockStart(const std::string& said) {
   const size_t start = said.rfind("--- docs/");
   return start == std::string::npos ? 0 : start;
@@ -95,9 +96,9 @@ TEST(PagesTest, NoCommandOfTheOperationsGuideIsLeftOut) {
   for (const ShellBlock& block : blocks) EXPECT_EQ(block.left_out, "") << "line " << block.line;
 }
 
-// An outgoing connection may hold any port from 32768 on, and a member that is to listen there then fails to start.
+// A member would fail to start if an outgoing connection held its port, which can happen to any port from 32768 on.
 TEST(PagesTest, NoAddressIsInTheEphemeralPortRange) {
-  // The last value of a shell loop; or a port in an address or a shell array, which may begin with the loop variable.
+  // Matches the last value of a shell loop, or a port in an address or a shell array. A port may begin with ${i}.
   const std::regex address(R"(for i in [\d ]*(\d);|(?:127\.0\.0\.1:|localhost:|\[\d\]=)(\$\{i\})?(\d{1,5}))");
   int addresses = 0;
   for (const std::string page : kPages) {
@@ -137,7 +138,7 @@ TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   EXPECT_THAT(said, HasSubstr("--- docs/operations.md:"));
   EXPECT_THAT(said, HasSubstr("--- docs/tls.md:"));
   EXPECT_THAT(said, HasSubstr("yes: alice may put /billing/rate"));
-  // From the restored cluster and from etcd in the guide, and in docs/archive.md.
+  // Expect the value three times: from the guide's restored cluster, from the guide's etcd, and from docs/archive.md.
   EXPECT_EQ(std::vector<std::string>(absl::StrSplit(said, "/config/rate\n7\n")).size(), 1u + 3) << said;
 }
 

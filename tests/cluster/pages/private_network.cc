@@ -17,7 +17,7 @@ namespace keel::test {
 bool EnterPrivateNetwork() {
   constexpr int kOwn = CLONE_NEWNET | CLONE_NEWPID;
   if (unshare(kOwn) != 0 && unshare(CLONE_NEWUSER | kOwn) != 0) return false;
-  // A new network has the loopback interface, which is down.
+  // Bring up the loopback interface, which is down in a new network namespace.
   const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   KEEL_CHECK_GE(fd, 0);
   ifreq loopback = {};

@@ -2,12 +2,12 @@
 
 namespace keel::test {
 
-// Gives this thread, and the processes that it starts from now on, a network in which nothing listens yet, and process
-// ids of their own, so that all of them end when the first does. False: this machine does not allow it, and nothing has
-// changed.
+// Moves this thread into a new network namespace, where all ports are free. Its next child becomes PID 1 of a new PID
+// namespace; when that child exits, all later children are killed. Returns false, and changes nothing, if the machine
+// does not allow new namespaces.
 bool EnterPrivateNetwork();
 
-// Whether a server could listen at the port of 127.0.0.1.
+// Returns whether a server could listen on 127.0.0.1:`port`.
 bool IsFree(int port);
 
 }  // namespace keel::test

@@ -10,7 +10,7 @@ namespace keel::test {
 
 std::vector<ShellBlock> ShellBlocks(std::string_view page) {
   std::vector<ShellBlock> blocks;
-  std::string reason;  // On the line before.
+  std::string reason;  // The "not tested" reason on the previous line.
   bool inside = false;
   int number = 0;
   for (const absl::string_view line : absl::StrSplit(ToAbsl(page), '\n')) {

@@ -1,6 +1,6 @@
 #pragma once
 
-// The shell commands that people copy from a page.
+// Extracts the shell blocks from a Markdown page.
 
 #include <string>
 #include <string_view>
@@ -8,12 +8,11 @@
 
 namespace keel::test {
 
-// A ```sh block. The comment `<!-- not tested: REASON -->` on the line before it, which readers do not see, takes it
-// out of what the tests run.
+// A ```sh block. The tests skip a block if the line before it is the HTML comment `<!-- not tested: REASON -->`.
 struct ShellBlock {
-  int line = 0;  // Of the page, where its first command stands.
+  int line = 0;  // The line of the block's first command in the page.
   std::string text;
-  std::string left_out;  // The reason; empty: it is run.
+  std::string left_out;  // The reason why the block is not run, or empty.
 };
 
 std::vector<ShellBlock> ShellBlocks(std::string_view page);

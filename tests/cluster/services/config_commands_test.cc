@@ -30,7 +30,7 @@ class ConfigTest : public KeelctlFixture {
     return more;
   }
   int64_t Revision() { return client_->kv().Get("any").value().header.revision; }
-  // Its value is all keys and values in one text.
+  // Opens a watcher of "/c/" whose value is a string of all "key=value" pairs.
   std::unique_ptr<Watcher> Watch(const ConfigOptions& options) {
     const auto parse = [](const PrefixView& keys) -> absl::StatusOr<std::string> {
       std::string text;
@@ -210,7 +210,7 @@ TEST_F(ConfigTest, WatchersFollowAStageToAllOrToNone) {
   EXPECT_EQ(Seen(*nameless), before);
   Succeeds({"config", "promote", "/c/"});
   for (Watcher* watcher : {canary.get(), other.get(), nameless.get()}) EXPECT_EQ(Seen(*watcher), after);
-  EXPECT_EQ(canary->history().size(), 4U);  // The promotion showed it nothing else, not even for a moment.
+  EXPECT_EQ(canary->history().size(), 4U);  // The canary saw no other value during the promotion, not even briefly.
   EXPECT_EQ(other->history().size(), 2U);
   EXPECT_THAT(Keys("/keel/config/staged/"), IsEmpty());
   Succeeds({"config", "rollback", "/c/"});

@@ -25,13 +25,13 @@ class KeelctlFixture : public ClusterTest {
     EXPECT_TRUE(result.ok()) << result.status();
     return result.value_or(tools::CommandResult{});
   }
-  // Its stdout.
+  // Expects success and returns stdout.
   std::string Succeeds(const std::vector<std::string>& args) {
     const tools::CommandResult result = Ctl(args);
     EXPECT_EQ(result.exit_code, 0) << result.err;
     return result.out;
   }
-  // Its stderr.
+  // Expects failure and returns stderr.
   std::string Fails(const std::vector<std::string>& args) {
     const tools::CommandResult result = Ctl(args);
     EXPECT_NE(result.exit_code, 0) << result.out;

@@ -17,7 +17,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-// A port on loopback that is this test's own, and where nobody ever answers.
+// Reserves a loopback port that never answers.
 class SilentPort {
  public:
   SilentPort() : fd_(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
@@ -53,7 +53,7 @@ class ServiceTest : public KeelctlFixture {
     return static_cast<size_t>(std::ranges::count_if(
         all.kvs, [](const KeyValue& kv) { return absl::StrContains(kv.value, "\"retained\":true"); }));
   }
-  // Of the process whose id the file holds; a zombie has ended.
+  // Whether the process whose id is in `pid_file` has ended. A zombie counts as ended.
   bool HasEnded(const std::string& pid_file) {
     const std::string stat = ReadFile(absl::StrCat("/proc/", std::stoi(Read(pid_file)), "/stat"));
     return stat.empty() || absl::StrContains(stat, ") Z ");
@@ -209,7 +209,7 @@ TEST_F(ServiceTest, RetainedRecordsSurviveARestartAndYieldToTheirInstances) {
   tools::ChildProcess two = RunWeb(2, {"--ttl=4s"});
   AwaitResolved("127.0.0.1:1\n127.0.0.1:2\n");
   const auto pool = ServiceRegistry(*client_).Discover("web", {.vanish_part_max = 1}).value();
-  // After a restart both leases have the same deadline.
+  // Stop the renewals and restart the member, which gives both leases the same deadline.
   cluster_->Kill(0);
   one.Signal(SIGSTOP);
   two.Signal(SIGSTOP);

@@ -1,4 +1,4 @@
-# Sanitizers and the functions that are replaced here do not go together.
+# Sanitizer builds omit this test, because sanitizers conflict with its replaced time functions.
 if(NOT KEEL_SANITIZE)
   add_library(keel_test_shifted_time SHARED shifted/shifted_time.cc)
   target_link_libraries(keel_test_shifted_time PRIVATE keel_warnings)

@@ -1,7 +1,7 @@
 #pragma once
 
-// A wall clock that a test can set, as clock_settime() would, for a process of its own: the test's, which links
-// keel_test_wall_clock, or another one that is started with WallClock::Environment().
+// Lets a test shift the wall clock of its own process, which must link keel_test_shifted_time, or of a process started
+// with WallClock::Environment().
 
 #include <atomic>
 #include <cstdint>
@@ -14,19 +14,20 @@ namespace keel::test {
 
 class WallClock {
  public:
-  // This process's.
+  // Controls this process's clock.
   WallClock();
-  // That of the processes started with Environment(). `file` is made here, and must outlive them.
+  // Controls the clock of processes started with Environment(). It creates `file`, which must outlive them.
   explicit WallClock(std::string file);
-  // Goes right again.
+  // Resets the shift.
   ~WallClock() { shift_->store(0); }
   WallClock(const WallClock&) = delete;
   WallClock& operator=(const WallClock&) = delete;
 
-  // Who waits for a point of wall time then waits for so much less, as with a real clock. The monotonic clock goes on.
+  // Moves the clock forward, or back if `by` is negative. A wait with a wall-clock deadline gets shorter or longer, as
+  // with a real clock. The monotonic clock is unaffected.
   void Step(absl::Duration by) { shift_->fetch_add(absl::ToInt64Nanoseconds(by)); }
 
-  // "NAME=value" each.
+  // Returns the environment variables ("NAME=value") that make a child process use this clock.
   std::vector<std::string> Environment() const;
 
  private:

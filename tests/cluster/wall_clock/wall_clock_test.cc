@@ -1,4 +1,4 @@
-// The wall clock is set while somebody waits: nothing ends later or sooner for it.
+// Tests that setting the wall clock makes no wait end earlier or later.
 
 #include "tests/cluster/wall_clock/wall_clock.h"
 
@@ -28,7 +28,7 @@
 namespace keel::test {
 namespace {
 
-// Far more than any wait here should take, and less than a wait that follows the clock does take.
+// This timeout is far above any correct wait but below kStep, so it catches a wait prolonged by a clock jump.
 constexpr absl::Duration kPatience = absl::Seconds(25);
 constexpr absl::Duration kStep = absl::Minutes(1);
 constexpr absl::Duration kShort = absl::Seconds(1);
@@ -58,7 +58,7 @@ class WallClockTest : public ::testing::Test {
     ASSERT_TRUE(first.ok()) << first.status();
   }
 
-  // Sets this process's wall clock back while `wait` waits, and says how long that took.
+  // Sets this process's wall clock back while `wait` runs, and returns how long `wait` took.
   static absl::Duration TookWithStepBack(const std::function<void()>& wait) {
     WallClock clock;
     std::thread setter([&clock] {
@@ -85,7 +85,7 @@ TEST_F(WallClockTest, IsSetForAProcess) {
     EXPECT_LT(absl::Now(), before);
   }
   EXPECT_GE(absl::Now(), before);
-  // What the others here would not notice if abseil waited in another way: a wait of its own does follow the clock.
+  // This is the control: abseil's own wait must follow the shifted clock, or the other tests would prove nothing.
   absl::Mutex mu;
   const bool never = false;
   absl::MutexLock lock(&mu);
@@ -127,7 +127,7 @@ TEST_F(WallClockTest, LeasesEndNoSoonerWhenItIsSetForward) {
   const auto lease = client_->leases().Grant(kStep);
   ASSERT_TRUE(lease.ok()) << lease.status();
   members_clock_->Step(2 * kStep);
-  // Of a lease that has ended by then, this one's end would tell.
+  // Wait for a short lease to expire, which proves that the member has checked for expiry since the clock step.
   const auto short_lease = client_->leases().Grant(absl::Seconds(2));
   ASSERT_TRUE(short_lease.ok()) << short_lease.status();
   const auto put = client_->kv().Put("k", "v", {.lease = short_lease->id});
@@ -188,7 +188,7 @@ TEST_F(WallClockTest, WhoHoldsALockWithKeelctlNoticesItsLossInTime) {
   const auto holds = [&] {
     std::error_code none;
     const auto bytes = std::filesystem::file_size(output, none);
-    return !none && bytes > 0;  // The lock's key.
+    return !none && bytes > 0;  // keelctl prints the key once it holds the lock.
   };
   while (!holds() && Clock::Real().Now() < patience) absl::SleepFor(absl::Milliseconds(10));
   ASSERT_TRUE(holds());
@@ -201,7 +201,8 @@ TEST_F(WallClockTest, AClientFindsItsMemberAgainSoon) {
   Start(1);
   WallClock clock;
   cluster_->Kill(0);
-  EXPECT_FALSE(client_->kv().Get("first", {}, {.timeout = kShort}).ok());  // It has tried in vain, and pauses.
+  // Make a call fail, so that the client is in its reconnect backoff when the clock steps.
+  EXPECT_FALSE(client_->kv().Get("first", {}, {.timeout = kShort}).ok());
   clock.Step(-kStep);
   ASSERT_TRUE(cluster_->Start(0).ok());
   const auto read = client_->kv().Get("first", {}, {.timeout = kPatience, .wait_for_ready = true});

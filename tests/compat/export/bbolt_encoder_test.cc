@@ -20,13 +20,13 @@ using Buckets = std::map<std::string, Pairs>;
 
 struct Encoded {
   std::string file;
-  size_t largest_output_bytes = 0;  // Of one Add().
+  size_t largest_output_bytes = 0;  // The largest output of a single Add().
 };
 
 Encoded Encode(const Buckets& buckets) {
   Encoded encoded;
   const auto add_all = [&](BboltEncoder* encoder) {
-    for (auto bucket = buckets.rbegin(); bucket != buckets.rend(); ++bucket) {  // Any order will do.
+    for (auto bucket = buckets.rbegin(); bucket != buckets.rend(); ++bucket) {  // Buckets need not be sorted.
       encoder->BeginBucket(bucket->first);
       for (const auto& [key, value] : bucket->second) {
         const size_t before = encoded.file.size();
@@ -44,7 +44,7 @@ Encoded Encode(const Buckets& buckets) {
   return encoded;
 }
 
-// What bbolt relies on when it writes, and a reader need not look at.
+// Checks the tree invariants that bbolt relies on when it writes. Merely reading the file would not test them.
 class TreeCheck {
  public:
   explicit TreeCheck(std::string_view file) : file_(file) {
@@ -59,7 +59,7 @@ class TreeCheck {
     EXPECT_EQ(leaf_depths.size(), 1u);
   }
 
-  // Returns the node's first key.
+  // Checks the subtree at page `id`, and returns its first key.
   std::string_view Node(uint64_t id, int depth, std::set<int>* leaf_depths) {
     const char* const page = file_.data() + id * kBboltPageBytes;
     for (uint64_t i = 0; i <= ReadLittleEndian32(page + 12); ++i) EXPECT_TRUE(pages_.insert(id + i).second);
@@ -112,7 +112,7 @@ Pairs NumberedPairs(int count, size_t key_bytes, size_t value_bytes) {
   return pairs;
 }
 
-// With keys of 900 bytes four children fill a branch, so this passes every way in which a level can end.
+// A branch page holds only four 900-byte keys, so 0 to 150 pairs cover every fill of a tree level's last page.
 TEST(BboltEncoderTest, EveryNumberOfPairsMakesAValidTree) {
   for (int count = 0; count <= 150; ++count) {
     SCOPED_TRACE(count);

@@ -1,4 +1,4 @@
-// States that a running member is in only for moments, or seldom, as files of etcd's.
+// Exports rare and short-lived states of a member as etcd's database files.
 
 #include "storage/export/etcd_database.h"
 
@@ -16,7 +16,7 @@ namespace {
 
 using storage::Revision;
 
-// With its digest.
+// Returns the exported file, including its digest.
 absl::StatusOr<std::string> ReadDatabase(const std::string& checkpoint, size_t piece_bytes) {
   const auto database = storage::EtcdDatabase::Open(checkpoint);
   if (!database.ok()) return database.status();
@@ -74,7 +74,7 @@ class EtcdDatabaseTest : public EtcdFixture {
     KEEL_CHECK_OK(batch.Commit());
   }
 
-  // Puts and deletes of 40 keys, some of them together, until the state is at `revision`.
+  // Applies random puts and deletes of about 40 keys, up to three at a time, until the store is at `revision`.
   void ChangeUntil(int64_t revision) {
     while (store_->current_revision().value() < revision) {
       Apply([this](storage::ApplyBatch& batch) {
@@ -107,7 +107,7 @@ class EtcdDatabaseTest : public EtcdFixture {
     }
   }
 
-  // etcd on the exported state, and the state after an import, answer as the store does.
+  // Expects the same answers from the store, from etcd on the exported file, and from a store that imports that file.
   void ExpectSameAnswers() {
     ASSERT_TRUE(store_->Checkpoint(File("checkpoint")).ok());
     const absl::StatusOr<std::string> file = ReadDatabase(File("checkpoint"), 32 << 10);
@@ -125,17 +125,19 @@ class EtcdDatabaseTest : public EtcdFixture {
     EXPECT_EQ(imported->compact_revision().value(), compact);
     EXPECT_EQ(imported->HashKv(Revision(0)).value().hash, hash);
 
-    EXPECT_EQ(StatusRevision(File("etcd.db")), current == 1 ? 0 : current);  // As of an etcd without changes.
+    // etcd reports 0 for a store without changes.
+    EXPECT_EQ(StatusRevision(File("etcd.db")), current == 1 ? 0 : current);
     ASSERT_NO_FATAL_FAILURE(StartEtcd(File("etcd.db")));
     const std::unique_ptr<Client> etcd = Connect(etcd_endpoint_);
     for (int64_t revision = std::max<int64_t>(compact - 1, 1); revision <= current + 1; ++revision) {
       ASSERT_EQ(PairsAt(*etcd, revision), StoredPairsAt(*store_, revision)) << "at revision " << revision;
     }
     const HashKvResponse theirs = etcd->maintenance().HashKv(etcd_endpoint_).value();
-    // Without a live key, some releases of etcd hash compacted records too.
+    // The hashes may differ if no key is live, because some releases of etcd then hash compacted records too.
     EXPECT_TRUE(theirs.hash == hash || (compact > 0 && store_->sizes().live_keys == 0)) << theirs.hash << " " << hash;
     EXPECT_EQ(theirs.compact_revision, compact);
-    // etcd may have removed the revision's marker by now.
+    // etcd must keep its revision across a restart, even if it has compacted the dummy tombstone that the export wrote
+    // at that revision.
     ASSERT_NO_FATAL_FAILURE(RestartEtcd());
     EXPECT_EQ(Connect(etcd_endpoint_)->kv().Put("next", "v").value().header.revision, current + 1);
   }

@@ -1,6 +1,6 @@
 #pragma once
 
-// The etcd on PATH, started on a snapshot file. To test another release, put its programs in front in PATH.
+// Starts the etcd on PATH from a snapshot file. To test another release, put its directory first in PATH.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -27,14 +27,14 @@ inline tools::CommandResult RunProgram(const std::vector<std::string>& argv) {
   return result.value_or(tools::CommandResult());
 }
 
-// Its standard output.
+// Expects success and returns stdout.
 inline std::string RunProgramOk(const std::vector<std::string>& argv) {
   const tools::CommandResult result = RunProgram(argv);
   EXPECT_EQ(result.exit_code, 0) << absl::StrJoin(argv, " ") << ": " << result.err;
   return result.out;
 }
 
-// One key with all that is known of it, as text that compares.
+// Formats a key with all its fields, for comparisons.
 inline std::string PairText(const std::string& key, const std::string& value, int64_t create, int64_t mod,
                             int64_t version, int64_t lease) {
   return absl::StrCat(key, " value ", std::hash<std::string>()(value), " create ", create, " mod ", mod, " version ",
@@ -60,13 +60,13 @@ class EtcdFixture : public ClusterTest {
 
   std::string File(const std::string& name) const { return absl::StrCat(dir_.path(), "/", name); }
 
-  // From release 3.6 on etcdctl has no offline commands.
+  // Returns the tool that has the offline snapshot commands: etcdctl before release 3.6, etcdutl since.
   static std::string OfflineTool() {
     const bool has_status = RunProgram({"etcdctl", "snapshot", "--help"}).out.find("status") != std::string::npos;
     return has_status ? "etcdctl" : "etcdutl";
   }
 
-  // What `snapshot status` says, which runs bbolt's consistency check first.
+  // Returns the revision that `snapshot status` prints. That command runs bbolt's consistency check first.
   static int64_t StatusRevision(const std::string& file) {
     const std::string out = RunProgramOk({OfflineTool(), "snapshot", "status", file, "-w", "json"});
     return out.empty() ? -1 : nlohmann::json::parse(out).value("revision", int64_t{0});
@@ -113,7 +113,7 @@ class EtcdFixture : public ClusterTest {
     return *std::move(client);
   }
 
-  // Whether the server wants a login.
+  // Returns whether the server refuses `client` because it has not logged in.
   static bool Refuses(Client& client) {
     return client.kv().Get("any").status().message() == "etcdserver: user name is empty";
   }

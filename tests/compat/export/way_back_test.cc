@@ -1,4 +1,4 @@
-// Snapshots of a real member, with the programs that operators use.
+// Tests moving a real member's snapshot to etcd with the command-line tools.
 
 #include <fstream>
 
@@ -20,14 +20,14 @@ class WayBackTest : public EtcdFixture {
     ASSERT_TRUE(keel_->kv().Put("first", "v").ok());
   }
 
-  // "keel" or "etcd", by the file's first bytes.
+  // Returns "keel", "etcd" or "neither", according to the file's magic number.
   std::string FormatOf(const std::string& name) const {
     const std::string file = Read(name);
     if (file.starts_with("KEELSNAP")) return "keel";
     return file.size() > 20 && file.substr(16, 4) == "\xed\xda\x0c\xed" ? "etcd" : "neither";
   }
 
-  // Leases, history, deletions and a compaction, in a tree of three levels.
+  // Writes leases, history, deletions and a compaction, with enough data for a bbolt tree of three levels.
   void Fill() {
     Random random(42);
     for (const LeaseId id : kLeases) ASSERT_TRUE(keel_->leases().Grant(absl::Seconds(900), {.id = id}).ok());
@@ -92,7 +92,7 @@ class WayBackTest : public EtcdFixture {
     EXPECT_EQ(ann->kv().Put("first", "v").status().message(), "etcdserver: permission denied");
   }
 
-  // What a watch from the compact revision sees up to `last`.
+  // Returns the events that a watch sees from the compact revision up to `last`.
   static std::vector<std::string> Events(Client& client, int64_t last) {
     const auto watcher = client.Watch("key/", {.prefix = true, .start_revision = kCompact});
     std::vector<std::string> events;
@@ -124,8 +124,8 @@ TEST_F(WayBackTest, EtcdServesWhatEtcdctlSaved) {
   ExpectSameKeysAndLeases(*etcd, etcd_endpoint_);
   ExpectSameUsers(etcd_endpoint_);
 
-  // bbolt frees, merges and splits the pages that Keel wrote.
-  ASSERT_TRUE(keel_->kv().Put("key/1/new", "v").ok());  // As ann has done at etcd.
+  // Change both stores alike, which makes etcd's bbolt free, merge and split the pages that Keel wrote.
+  ASSERT_TRUE(keel_->kv().Put("key/1/new", "v").ok());  // Repeat the write that ExpectSameUsers() made in etcd.
   for (Client* client : {keel_.get(), etcd.get()}) {
     ASSERT_TRUE(client->leases().Revoke(kLeases[1]).ok());
     ASSERT_TRUE(client->kv().Delete("key/5/", {.prefix = true}).ok());
@@ -160,7 +160,7 @@ TEST_F(WayBackTest, KeelRestoresWhatEtcdctlSaved) {
 }
 
 TEST_F(WayBackTest, ASnapshotIsOfTheMomentOfItsFirstPiece) {
-  // More than the windows between client and member take in.
+  // This is more data than the flow-control windows between client and member hold.
   for (int i = 0; i < 24; ++i) ASSERT_TRUE(keel_->kv().Put(absl::StrCat("key", i), std::string(1 << 20, 'x')).ok());
   ASSERT_TRUE(keel_->leases().Grant(absl::Seconds(900), {.id = 7}).ok());
   ASSERT_TRUE(keel_->maintenance().SaveEtcdSnapshot("", File("quiet.db")).ok());
@@ -237,7 +237,7 @@ TEST_F(WayBackTest, ARefusedExportChangesNothing) {
   EXPECT_EQ(FormatOf("out"), "etcd");
 }
 
-// The first release, whose members and clients know one format only.
+// Uses the programs of Keel's first release, which know only Keel's own snapshot format.
 class FirstReleaseTest : public WayBackTest {
  protected:
   void SetUp() override {

@@ -1,4 +1,4 @@
-# Released programs and the one that was just built, as members of one cluster.
+# Tests clusters that mix released versions of keeld with this build.
 keel_test(upgrade_test PROGRAM cluster EXCEPT released.cc
   LIBS keel_cluster_fixture keel_local_cluster keel_client keel_server_frontend
   DEPENDS keeld keelctl

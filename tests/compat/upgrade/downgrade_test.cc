@@ -1,4 +1,4 @@
-// The cluster version through an upgrade from version 0.1 and a downgrade to it, with the released program.
+// Tests the cluster version during an upgrade from the released version 0.1, and a downgrade to it.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -46,7 +46,8 @@ class DowngradeTest : public OperatedClusterTest {
     Restart(member, keeld);
   }
 
-  // Afterwards every running member has applied the announcement.
+  // Starts `member` with the program `keeld`, and waits until all running members have applied its version
+  // announcement.
   void Restart(int member, const std::string& keeld) {
     const size_t log_before = LogOf(member).size();
     cluster_->SetProgram(member, keeld);
@@ -55,7 +56,7 @@ class DowngradeTest : public OperatedClusterTest {
     WaitHealthy();
   }
 
-  // "CLUSTER VERSION; n1's version, state; n2's ...", as `asked` sees it.
+  // Returns the `upgrade status` of member `asked`: the cluster version, then "; VERSION STATE" for each member.
   std::string Versions(int asked) {
     const auto status =
         nlohmann::json::parse(KeelctlOk({"--endpoints=" + cluster_->endpoint(asked), "upgrade", "status", "-w=json"}));
@@ -92,7 +93,8 @@ TEST_F(DowngradeTest, FeaturesComeWithTheUpgradeOfTheLastMember) {
   Replace(0, KEELD_PATH);
   EXPECT_EQ(Versions(0), "0.2; new up to date; new up to date; new up to date");
 
-  // n1 ran version 0.1 when n3 announced its version, and learns it afterwards: that shows when n3 does not answer.
+  // n1 must know n3's version, although n1 still ran 0.1 when n3 announced that version.
+  // Pause n3, so that the answer can only come from n1.
   EXPECT_TRUE(Eventually([&] {
     cluster_->Signal(2, SIGSTOP);
     const std::string versions = Versions(0);
@@ -126,7 +128,7 @@ TEST_F(DowngradeTest, AClusterThatHadUsersGoesBackAndUpAgain) {
   ExpectRefused({"role", "add", "app"}, "a downgrade to 0.1 is enabled");
   ExpectRefused({"namespace", "set", "/a/"}, "a downgrade to 0.1 is enabled");
 
-  // Also after kill -9: the old program must not have to replay the changes of users.
+  // Version 0.1 cannot replay auth entries, so none may be left to replay, even after kill -9.
   Replace(0, old_, SIGKILL);
   EXPECT_EQ(Versions(1), "0.1; 0.1 downgraded; new ready to be downgraded; new ready to be downgraded");
   ExpectRefused({"downgrade", "cancel"}, "member n1 runs version 0.1 already");

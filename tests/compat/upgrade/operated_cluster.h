@@ -27,14 +27,14 @@ class OperatedClusterTest : public MemberChangeTest {
     return result.ok() ? *result : tools::CommandResult{.err = result.status().ToString()};
   }
 
-  // Through all members, unless `args` name endpoints.
+  // Runs keelctl against all members, unless `args` name endpoints.
   tools::CommandResult Keelctl(std::vector<std::string> args) {
     if (!args[0].starts_with("--endpoints")) args.insert(args.begin(), "--endpoints=" + cluster_->endpoints());
     args.insert(args.begin(), {KEELCTL_PATH, "--command-timeout=20s"});
     return Execute(std::move(args));
   }
 
-  // The same, which must succeed; its stdout.
+  // Like Keelctl(), but expects success and returns stdout.
   std::string KeelctlOk(std::vector<std::string> args) {
     const tools::CommandResult result = Keelctl(std::move(args));
     EXPECT_EQ(result.exit_code, 0) << result.err;

@@ -13,15 +13,16 @@ namespace keel::test {
 // The versions whose data is in tests/compat/released.
 inline constexpr const char* kReleasesWithData[] = {"e040515", "a74aae2"};
 
-// Empty: there is no such folder.
+// Returns the directory of the released programs, or an empty string if it is not found.
 std::string ReleasedDir();
 
-// The versions whose daemon is there, by name.
+// Returns the names of the versions whose keeld is available.
 std::vector<std::string> ReleasedVersions();
-// The same, or one empty name, so that a parameterised test can say why it skips.
+// Like ReleasedVersions(), but returns one empty name if there are none, so that a parameterised test can say why it
+// skips.
 std::vector<std::string> VersionsOrNone();
 
-// Unpacks the daemon of `version` into `dir`; its path.
+// Unpacks the keeld of `version` into `dir`, and returns its path.
 absl::StatusOr<std::string> UnpackKeeld(const std::string& version, const std::string& dir);
 
 }  // namespace keel::test

@@ -1,4 +1,4 @@
-// Every data set that a released version has left opens whole, and answers as it did then.
+// Tests that this build opens the data of every released version, and gives the same answers as that version.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -21,7 +21,7 @@ class ReleasedDataTest : public OperatedClusterTest, public ::testing::WithParam
     return absl::StrCat(SourcePath("tests/compat/released/"), GetParam(), "/", file);
   }
 
-  // Twice, because the first start may migrate the directory.
+  // Starts a member on `data_dir` and checks its answers. Does so twice, because the first start may migrate the data.
   void ExpectAnswers(const std::string& data_dir, const std::string& answers) {
     const auto expected = nlohmann::json::parse(Execute({"zstd", "-dc", Released(answers + ".answers.json.zst")}).out);
     cluster_->SetFlags(0, {"--name=solo", "--data-dir=" + data_dir, "--initial-cluster-state=existing",

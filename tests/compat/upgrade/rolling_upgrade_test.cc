@@ -1,12 +1,11 @@
-// Members of a released version are replaced by new ones, one after the other, and then back again, while clients go
-// on. In every mixture on the way members of both versions lead, and whatever members ask each other is asked from one
-// version to the other.
+// Upgrades the members of a released version one at a time, and downgrades them again, under client traffic. While the
+// versions are mixed, each takes a turn as leader, and every kind of peer call is made from one version to the other.
 //
 // The new program is the keeld that was built with this test; KEEL_UPGRADE_TO names another one:
 //
 //   KEEL_UPGRADE_TO=/elsewhere/keeld scripts/test upgrade
 //
-// The released ones are found by released.h.
+// released.h finds the released programs.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -32,7 +31,7 @@ namespace {
 using ::testing::HasSubstr;
 
 constexpr absl::Duration kUpgradePatience = absl::Seconds(60);
-// An election begins one to two seconds after the last sign of a leader.
+// This allows for one election, which begins one to two seconds after the leader's last message.
 constexpr absl::Duration kElection = absl::Seconds(3);
 constexpr int kMembers = 3;
 
@@ -55,7 +54,7 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
         {.keeld = old_,
          .dir = dir_.path(),
          .members = kMembers,
-         // All comparisons of states that there are, and no wait until members have been connected for some seconds.
+         // Enable all corruption checks, and allow membership changes even if a peer has only just connected.
          .extra_flags = {"--compact-hash-check-time=200ms", "--corrupt-check-time=300ms",
                          "--experimental-initial-corrupt-check=true", "--strict-reconfig-check=false"}});
     ASSERT_TRUE(cluster.ok()) << cluster.status();
@@ -65,7 +64,7 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
     runs_.assign(kMembers, old_);
   }
 
-  // Stops a member as a service manager does, and starts it on the same data as `keeld`.
+  // Stops a member with SIGTERM, and restarts it on the same data with the program `keeld`.
   void Replace(int member, const std::string& keeld) {
     cluster_->Signal(member, SIGTERM);
     EXPECT_EQ(ExitOf(member), 128 + SIGTERM);
@@ -77,7 +76,7 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
     EXPECT_THAT(LogOf(member).substr(log_before), HasSubstr("\"peers-compared\":2"));
   }
 
-  // Asks again when a change of leaders has come in between.
+  // Retries `call` until it succeeds, because a leader change may make it fail.
   template <typename Call>
   void ExpectOk(const char* what, Call call) {
     absl::Status status;
@@ -88,7 +87,7 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
         << ": " << status;
   }
 
-  // A lease that one member grants is known to, and renewed through, every other.
+  // Grants a lease through one member, and expects that every other member knows it and can renew it.
   void ExpectLeasesEverywhere(Client& client, const CallOptions& asked) {
     LeaseId lease = 0;
     ExpectOk("grant", [&] {
@@ -112,7 +111,7 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
     ExpectOk("revocation", [&] { return client.leases().Revoke(lease, asked).status(); });
   }
 
-  // The leader compares the members' states, and finds them equal.
+  // Waits until the leader has compared the members' state hashes, and expects no mismatch.
   void ExpectComparisons(int leader) {
     const auto count = [&](const char* what) {
       return tools::ReadMetric(cluster_->endpoint(leader), absl::StrCat("keel_state_hash_", what, "_total"))
@@ -123,7 +122,7 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
     EXPECT_EQ(count("mismatches"), 0);
   }
 
-  // A member that runs `keeld` comes with nothing, gets all by a snapshot from the leader, then its vote, and goes.
+  // Adds an empty member that runs `keeld`, expects it to install a snapshot and become a voter, and removes it.
   void ExpectNewcomer(Client& client, const std::string& keeld, const CallOptions& asked) {
     const int newcomer = Grow(client, {.keeld = keeld, .call = asked});
     EXPECT_TRUE(Healthy(newcomer, kUpgradePatience));
@@ -135,11 +134,11 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
     EXPECT_EQ(ExitOf(newcomer), 0);
   }
 
-  // What members do for each other under `leader`.
+  // Exercises the calls between members while `leader` leads.
   void ExpectCooperation(Client& client, int leader, bool with_newcomer) {
     SCOPED_TRACE(absl::StrCat(cluster_->name(leader), " leads"));
     MakeLeader(client, leader);
-    // Requests come to a follower, to one of the other version where there is one.
+    // Requests go to a follower, preferably one of the other version.
     int follower = (leader + 1) % kMembers;
     if (runs_[follower] == runs_[leader]) follower = (leader + 2) % kMembers;
     const CallOptions asked{.endpoint = cluster_->endpoint(follower)};
@@ -150,7 +149,7 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
 
   std::string old_;
   const std::string new_ = NewKeeld();
-  std::vector<std::string> runs_;  // By member: its program.
+  std::vector<std::string> runs_;  // The program that each member runs.
 };
 
 TEST_P(RollingUpgradeTest, ClientsGoOnWhileMembersAreReplacedAndBackAgain) {
@@ -158,7 +157,7 @@ TEST_P(RollingUpgradeTest, ClientsGoOnWhileMembersAreReplacedAndBackAgain) {
   endpoints.reserve(kMembers);
   for (int i = 0; i < kMembers; ++i) endpoints.push_back(cluster_->endpoint(i));
   Traffic traffic(endpoints);
-  // A snapshot of many pieces.
+  // This data makes a snapshot of many chunks.
   for (int i = 0; i < 40; ++i) {
     const auto put =
         traffic.client().kv().Put(absl::StrCat("big/", i), std::string(200000, static_cast<char>('a' + i)));
@@ -170,8 +169,7 @@ TEST_P(RollingUpgradeTest, ClientsGoOnWhileMembersAreReplacedAndBackAgain) {
       SCOPED_TRACE(absl::StrCat(cluster_->name(i), " becomes ", keeld));
       const absl::Time begin = absl::Now();
       ASSERT_NO_FATAL_FAILURE(Replace(i, keeld));
-      // The one that is replaced next leads last. A newcomer for each leader in two mixtures is enough: it takes
-      // longest.
+      // Let the replaced member lead, then the next one. Adding a member is slow, so it is tested only when i is 0.
       for (const int leader : {i, (i + 1) % kMembers}) {
         ExpectCooperation(traffic.client(), leader, /*with_newcomer=*/i == 0);
       }

@@ -12,7 +12,7 @@ namespace keel::test {
 namespace {
 
 constexpr absl::Duration kTrafficPatience = absl::Seconds(60);
-// The lease ends soon enough for a test of half a minute to notice if nobody renewed it.
+// The TTL is short, so that missing renewals show within a test of half a minute.
 constexpr absl::Duration kTtl = absl::Seconds(8);
 
 std::unique_ptr<Session> OpenSession(Client& client) {
@@ -149,7 +149,7 @@ void Traffic::ExpectNothingLost() {
   writers_->Stop();
   EXPECT_EQ(readers_->stale(), std::vector<std::string>());
   ExpectAllPresent(*client_, writers_->acknowledged());
-  // Every key is written once, so what is there is also all that has happened.
+  // Every key is written once, so the current keys are also the whole history.
   auto writes = client_->kv().Get("w", {.prefix = true, .sort_target = SortTarget::kModRevision, .keys_only = true});
   ASSERT_TRUE(writes.ok()) << writes.status();
   std::sort(writes->kvs.begin(), writes->kvs.end(),

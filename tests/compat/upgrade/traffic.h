@@ -1,7 +1,7 @@
 #pragma once
 
-// Clients that stay while the members of a cluster are replaced: they write, read, watch, hold a lock and wait for it.
-// Each part notes what it was told; what must be so of that is checked at the end.
+// Clients that write, read, watch, hold a lock and wait for it while the members of a cluster are replaced. Each
+// records its answers, which are checked at the end.
 
 #include <atomic>
 #include <cstdint>
@@ -21,16 +21,16 @@
 
 namespace keel::test {
 
-// Reads the newest acknowledged write through one member after the other. A member that does not answer is left out.
+// Reads the newest acknowledged write from each member in turn, and skips a member that does not answer.
 class Readers {
  public:
   Readers(Client& client, const Writers& writers, std::vector<std::string> endpoints);
   ~Readers() { Stop(); }
   void Stop();
 
-  // Blocks until each of the first `members` members has answered `count` more reads. False: not within a minute.
+  // Blocks until each of the first `members` members has answered `count` more reads. Returns false after a minute.
   bool AwaitMore(int members, size_t count);
-  // Answers that did not show a write which was acknowledged before the read began.
+  // Returns a description of each stale read, that is, one that missed a write acknowledged before it began.
   std::vector<std::string> stale() const;
 
  private:
@@ -41,18 +41,18 @@ class Readers {
   const std::vector<std::string> endpoints_;
   std::atomic<bool> stop_ = false;
   mutable absl::Mutex mu_;
-  std::vector<size_t> answered_ ABSL_GUARDED_BY(mu_);  // By member.
+  std::vector<size_t> answered_ ABSL_GUARDED_BY(mu_);  // The number of reads that each member has answered.
   std::vector<std::string> stale_ ABSL_GUARDED_BY(mu_);
   std::thread thread_;
 };
 
-// What a watch of all that Writers write has told.
+// Records the events of a watch on all keys that Writers write.
 class WatchLog {
  public:
-  // Stays with `endpoint`, also while nobody is there; "": goes to whoever is there.
+  // The watch stays with `endpoint` even while that is down. With an empty endpoint it uses any member.
   WatchLog(Client& client, const std::string& endpoint, int64_t start_revision);
 
-  // Waits for as many events as there are writes, and compares: each once, in their order.
+  // Waits for the events of `writes`, and expects exactly one for each write, in order.
   void ExpectAll(const std::vector<KeyValue>& writes);
 
  private:
@@ -62,19 +62,18 @@ class WatchLog {
   absl::Mutex mu_;
   std::vector<std::pair<std::string, int64_t>> events_ ABSL_GUARDED_BY(mu_);  // Key and revision.
   absl::Status error_ ABSL_GUARDED_BY(mu_);
-  std::unique_ptr<Watcher> watcher_;  // Last: nothing is noted any more when the rest goes.
+  std::unique_ptr<Watcher> watcher_;  // This is last, so that it stops before the other fields are destroyed.
 };
 
-// A lock with a holder, and somebody who waits for it all the time.
+// A lock that one session holds while a second session waits for it.
 class HeldLock {
  public:
   explicit HeldLock(Client& client);
   ~HeldLock();
 
-  // The lock is held, and the cluster says so, too: a transaction that depends on it is carried out. The lease is that
-  // of the beginning.
+  // Expects that the lock is still held on its first lease, and that a transaction fenced by it succeeds.
   void ExpectHeld();
-  // Lets go: it is the other one's turn.
+  // Releases the lock and expects the waiter to get it.
   void ExpectHandOver();
 
  private:
@@ -84,11 +83,11 @@ class HeldLock {
   std::unique_ptr<Mutex> holder_;
   std::unique_ptr<Mutex> waiter_;
   std::atomic<bool> has_waited_ = false;
-  absl::Status waited_;  // The thread's until it has ended.
+  absl::Status waited_;  // Only the waiting thread uses this until it has ended.
   std::thread thread_;
 };
 
-// All of them.
+// Runs all of the clients above.
 class Traffic {
  public:
   // Writes and reads go through every member in turn.
@@ -99,8 +98,8 @@ class Traffic {
   Readers& readers() { return *readers_; }
   HeldLock& lock() { return *lock_; }
 
-  // Ends the traffic. Nothing that was acknowledged is lost, no read was stale, every watch is complete, and the lock
-  // goes to who waits.
+  // Ends the traffic. Expects that no acknowledged write is lost, no read was stale, every watch is complete, and the
+  // waiter gets the lock.
   void ExpectNothingLost();
 
  private:

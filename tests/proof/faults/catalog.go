@@ -18,9 +18,9 @@ type fault struct {
 	description string
 	// inject causes the fault and heals it. An error means that the cluster did not do what it must.
 	inject func(*injection) error
-	// needs says why the fault is not possible in a lab. Nil means that it always is.
+	// needs returns an error if the fault cannot run in this lab. It is nil for a fault that can always run.
 	needs func(*lab) error
-	// early faults start every round, so that a short run has them all.
+	// early puts the fault at the start of each round, so that even a short run includes it.
 	early bool
 }
 
@@ -166,7 +166,7 @@ func needsClockLibrary(l *lab) error {
 	return nil
 }
 
-// availableFaults prints what is left out. A fault that the user has named is never left out.
+// availableFaults returns the faults that can run here, and logs the rest. It exits if a requested one cannot run.
 func (l *lab) availableFaults() (faults []fault) {
 	for _, f := range catalog {
 		named := slices.Contains(l.options.Faults, f.name)
@@ -186,7 +186,7 @@ func (l *lab) availableFaults() (faults []fault) {
 	return faults
 }
 
-// shuffled returns the order of one round.
+// shuffled returns the faults in random order, with the early ones first.
 func shuffled(r random, faults []fault) []fault {
 	var early, late []fault
 	for _, i := range r.Perm(len(faults)) {
@@ -199,7 +199,7 @@ func shuffled(r random, faults []fault) []fault {
 	return append(early, late...)
 }
 
-// injection is one occurrence of a fault. The roles are those of the moment before it.
+// injection is one occurrence of a fault. Its leader, follower and observer had those roles just before the fault.
 type injection struct {
 	*lab
 	leader, follower *member
@@ -215,7 +215,7 @@ func leader(in *injection) []*member      { return []*member{in.leader} }
 func follower(in *injection) []*member    { return []*member{in.follower} }
 func everyMember(in *injection) []*member { return in.members }
 
-// otherVoters are those beside the leader and the follower.
+// otherVoters returns all voters except in.leader and in.follower.
 func (in *injection) otherVoters() []*member {
 	return in.except(append(in.observers(), in.leader, in.follower)...)
 }

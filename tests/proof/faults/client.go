@@ -49,7 +49,7 @@ type client struct {
 	source      host
 	members     []host
 	connections map[host]*grpc.ClientConn
-	sockets     sync.Map // The latest *net.TCPConn by endpoint.
+	sockets     sync.Map // Maps each endpoint to its latest *net.TCPConn.
 	current     atomic.Int64
 	values      atomic.Int64
 	random      random
@@ -106,7 +106,7 @@ func (c *client) moveOnAfter(err error) {
 	}
 }
 
-// put makes a put of a value that is unique in the run.
+// put builds a Put whose value is unique in the run. It sends nothing.
 func (c *client) put(key string) history.Put {
 	return history.Put{Key: key, Value: fmt.Sprintf("%s.%d", c.name, c.values.Add(1))}
 }
@@ -159,7 +159,7 @@ func send(ctx context.Context, kv pb.KVClient, call *history.Call) error {
 
 func rangeRequest(read *history.Read) *pb.RangeRequest {
 	request := &pb.RangeRequest{Key: []byte(read.Key), Revision: read.Revision, Serializable: read.Serializable}
-	if read.Prefix { // The lab's keys are ASCII.
+	if read.Prefix { // The lab's keys are ASCII, so 0xff is an upper bound.
 		request.Key, request.RangeEnd = []byte(read.Key+"\x00"), []byte(read.Key+"\xff")
 	}
 	return request

@@ -20,10 +20,10 @@ const (
 // cluster is the members, their network and the lab's own connections to them.
 type cluster struct {
 	network *network
-	members []*member // Voters and observers: the same hosts before and after every fault.
+	members []*member // The voters and observers. Every fault restores this set of hosts when it ends.
 	spares  []*member
 	admin   *client
-	// noDisks says why the members have plain directories, if they do.
+	// noDisks is the reason why disk images cannot be used, or nil. Without them the members use plain directories.
 	noDisks error
 }
 
@@ -88,7 +88,7 @@ func (c *cluster) except(excluded ...*member) []*member {
 	return slices.DeleteFunc(slices.Clone(c.members), func(m *member) bool { return slices.Contains(excluded, m) })
 }
 
-// startedExcept leaves out observers that have yet to be added.
+// startedExcept returns all other members that have ever been started, which omits observers not yet added.
 func (c *cluster) startedExcept(excluded *member) []*member {
 	return slices.DeleteFunc(c.except(excluded), func(m *member) bool { return m.process == nil })
 }
@@ -126,7 +126,7 @@ func (c *cluster) moveLeader(ctx context.Context, candidates []*member, target *
 	return err
 }
 
-// changeMembers repeats a change until the member list shows it. The change gets the list's entry for m, or nil.
+// changeMembers retries change until it returns nil. Each attempt gets m's current entry in the member list, or nil.
 func (c *cluster) changeMembers(goal string, m *member,
 	change func(context.Context, pb.ClusterClient, *pb.Member) error) error {
 	return retry(goal, adminLimit, func(ctx context.Context) error {
@@ -178,7 +178,7 @@ func (c *cluster) add(m *member, present []*member) error {
 	return c.join(m, present)
 }
 
-// join starts a member that has been added, and waits until it is listed as started and is no learner.
+// join starts a member that has been added, and waits until it is listed as started and not as a learner.
 func (c *cluster) join(m *member, present []*member) error {
 	m.initialCluster = initialCluster(append(slices.Clone(present), m))
 	m.start()

@@ -21,7 +21,7 @@ const (
 	shutdownNoLogFlush = 2
 )
 
-// disk is an ext4 file system in an image file. The loop device is released with the last mount.
+// disk is an ext4 file system in an image file. Unmounting it releases its loop device.
 type disk struct{ directory string }
 
 func newDisk(directory string) (*disk, error) {
@@ -50,7 +50,7 @@ func (d *disk) cutPower() { must(d.ioctl(ioctlShutdown, shutdownNoLogFlush)) }
 
 // restorePower mounts the file system again, which replays its journal.
 func (d *disk) restorePower() {
-	// A process that the lab is starting holds the lab's descriptors for a moment.
+	// Retry the unmount, because a child process holds copies of our file descriptors between fork and exec.
 	must(waitUntil("unmount "+d.directory, func() bool { return unix.Unmount(d.directory, 0) == nil }))
 	must(d.mount())
 }
@@ -73,7 +73,7 @@ func (d *disk) freeze() (thaw func()) {
 	return func() { must(set(ioctlThaw)) }
 }
 
-// thawForExit keeps the lock, so that nothing is frozen afterwards.
+// thawForExit thaws all frozen disks. It never unlocks the mutex, so that no disk can be frozen afterwards.
 func thawForExit() {
 	frozen.Lock()
 	for d, isFrozen := range frozen.disks {
@@ -83,7 +83,7 @@ func thawForExit() {
 	}
 }
 
-// fill takes all free space. Further calls take what has been freed since.
+// fill uses up the disk's free space with a filler file. Call it again to use up space freed since.
 func (d *disk) fill() {
 	file, err := os.OpenFile(filepath.Join(d.directory, "filler"), os.O_CREATE|os.O_WRONLY, 0o644)
 	must(err)

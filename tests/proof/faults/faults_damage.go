@@ -16,7 +16,7 @@ const (
 	logFiles      = "log/0*.log"
 	tableFiles    = "state/gen-*/*.sst"
 	manifestFiles = "state/gen-*/MANIFEST-*"
-	logFiller     = "\xf5\xc0\xfa\xc1" // See storage/filler.h.
+	logFiller     = "\xf5\xc0\xfa\xc1" // The pattern in unwritten parts of a log segment (storage/filler.h).
 )
 
 // files returns the matches below the data directory, sorted by name.
@@ -32,8 +32,8 @@ func (m *member) loseFiles(pattern string) {
 	}
 }
 
-// corrupt flips a bit or zeroes some bytes among the last ones that were written to the file, at most `within` of them.
-// It reports false if there is nothing to damage, as when a running member has just removed the file.
+// corrupt flips a bit or zeroes a range in the last `within` bytes written to the file. It returns false if there is
+// nothing to damage, as when a running member has just removed the file.
 func corrupt(r random, path string, within int) bool {
 	content, _ := os.ReadFile(path)
 	if end := bytes.Index(content, []byte(logFiller+logFiller)); end >= 0 {
@@ -81,7 +81,7 @@ func loseOneOf(patterns ...string) func(random, *member) {
 	}
 }
 
-// awaitRepair scrubs the member until it is sound and has its vote, and then removes what it has set aside.
+// awaitRepair repeats `keelctl scrub` until the member reports no damage. Then it deletes the quarantined files.
 func (l *lab) awaitRepair(m *member) error {
 	err := retry(fmt.Sprint("see ", m, " repaired"), adminLimit, func(context.Context) error {
 		if err := run(l.options.Keelctl, "--endpoints", m.host.endpoint(), "scrub"); err != nil {
@@ -117,8 +117,8 @@ func damageWhileRunning(who target) func(*injection) error {
 	}
 }
 
-// damageLastCopy damages the newest writes on the only follower that could bring them to a lagging minority. If that
-// follower voted, the two would go on without those writes.
+// damageLastCopy damages the newest writes on a follower, and leaves it connected only to a minority that lacks them.
+// The follower must not vote, or it and that minority would elect a leader without those writes.
 func damageLastCopy(damage func(random, *member)) func(*injection) error {
 	return func(in *injection) error {
 		current, healLagging := in.letMinorityLag()

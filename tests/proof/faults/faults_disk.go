@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cutPower stops the processes first, because no process sees the errors of a disk without power. The hosts go silent:
-// peers and clients get no TCP reset until the power is back.
+// cutPower simulates a power loss of the members. It stops their processes first, so that they see no disk errors.
+// Peers and clients get no TCP reset until restore is called.
 func (c *cluster) cutPower(members []*member) (restore func()) {
 	signalAll(members, unix.SIGSTOP)
 	for _, m := range members {
@@ -33,7 +33,7 @@ func powerLoss(who target) func(*injection) error {
 	return func(in *injection) error { return in.hold(in.random.seconds(0, 3), in.cutPower(who(in))) }
 }
 
-// letMinorityLag cuts a minority off while the others commit. It returns those others, without the follower.
+// letMinorityLag isolates a minority while the majority commits. It returns the majority, except in.follower.
 func (in *injection) letMinorityLag() (current []*member, heal func()) {
 	others := in.otherVoters()
 	lagging := others[:in.options.Members/2]
@@ -42,9 +42,9 @@ func (in *injection) letMinorityLag() (current []*member, heal func()) {
 	return append(leader(in), others[len(lagging):]...), heal
 }
 
-// powerLossOfLastCopy makes the newest writes depend on one follower's disk; otherwise the leader would hide a loss by
-// replicating them again. A minority lags while the others commit. Then the follower loses power and forms the next
-// quorum with that minority.
+// powerLossOfLastCopy checks that a follower's acknowledged writes survive a power loss. A minority lags while the
+// others commit. Then the follower loses power and forms a quorum with only that minority, so that nobody can hide a
+// loss by replicating the writes again.
 func powerLossOfLastCopy(in *injection) error {
 	current, healLagging := in.letMinorityLag()
 	restore := in.cutPower(follower(in))
@@ -77,7 +77,7 @@ func diskFullThenKill(in *injection) error {
 	in.markInjected()
 	time.Sleep(2 * time.Second)
 	in.follower.kill()
-	// The others have space and a quorum.
+	// The other members must accept writes, because they have free space and form a quorum.
 	err := in.awaitWrites(in.except(in.follower)...)
 	in.follower.disk.unfill()
 	in.follower.start()

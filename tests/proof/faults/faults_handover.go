@@ -1,7 +1,7 @@
 package main
 
-// Leases keep their time through a change of leader: the lock of a client that died 20 s before the leader passes on
-// when its 30 s are over, not 30 s after the election.
+// These faults check that a leader change does not extend leases. A lock holder with a TTL of 30 s dies, and the leader
+// fails 20 s later. The lock must pass on 30 s after the holder's death, not 30 s after the election.
 
 import (
 	"context"
@@ -16,11 +16,11 @@ const (
 	leaderFailsAt = 20 * time.Second
 	handoverLimit = 32 * time.Second
 	waiterTTL     = 75 * time.Second // The waiter does not renew.
-	// A loaded machine can delay one handover. A lease that starts again delays every one.
+	// A slow handover is retried. Machine load may delay one attempt, but a wrongly extended lease delays all of them.
 	handoverAttempts = 3
 )
 
-// leaderFailure takes a leader away until heal is called.
+// leaderFailure makes the leader unavailable until heal is called.
 type leaderFailure func(c *cluster, leader *member) (heal func())
 
 func killLeader(_ *cluster, leader *member) func() { return killAll([]*member{leader}) }
@@ -59,7 +59,8 @@ func (in *injection) measureHandover(fail leaderFailure) (time.Duration, error) 
 	if err := client.lockPatiently(name, holder); err != nil {
 		return 0, err
 	}
-	// The renewal is well after the grant, so that a leader that knows only the grant ends the lease early.
+	// Renew well after the grant. If a new leader wrongly counts the TTL from the grant, the lease ends measurably
+	// early.
 	time.Sleep(2 * time.Second)
 	if err := retry("renew a lease", callLimit, func(context.Context) error { return client.renew(holder) }); err != nil {
 		return 0, err

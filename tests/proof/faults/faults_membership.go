@@ -15,7 +15,7 @@ import (
 	"keel/faults/history"
 )
 
-// A member truncates its log after it has flushed its state, which it does every 64 MiB of log.
+// The bulk writes exceed the 64 MiB of log after which a member flushes its state and truncates its log.
 const (
 	bulkWrites     = 160
 	bulkWriteBytes = 512 << 10
@@ -37,7 +37,7 @@ func catchUpBySnapshot(kills int) func(*injection) error {
 	}
 }
 
-// growLog writes large entries. Most have a comparison that fails, so they fill the log and spare the watchers.
+// growLog writes large entries. Most have a failing comparison, so they fill the log without causing watch events.
 func (l *lab) growLog(members []*member) error {
 	for i := range bulkWrites {
 		err := retry("write a large value", adminLimit, func(ctx context.Context) error {
@@ -116,7 +116,7 @@ func growAndShrink(in *injection) error {
 	return err
 }
 
-// replace gives a member's place to the next generation on the same host.
+// replace removes a member, and adds a new member on the same host.
 func replace(who target, dead bool) func(*injection) error {
 	return func(in *injection) error {
 		m := who(in)[0]

@@ -30,8 +30,8 @@ func cut(who target, way direction) func(*injection) error {
 	return func(in *injection) error { return in.hold(in.outage(), in.isolate(who(in), way)) }
 }
 
-// cutLeaderBriefly heals after the leader has stepped down, and often before the followers have elected another. TCP
-// then delivers heartbeats of a member that no longer leads.
+// cutLeaderBriefly isolates the leader just long enough for it to step down, often before another is elected. TCP then
+// delivers the delayed heartbeats of a member that no longer leads.
 func cutLeaderBriefly(in *injection) error {
 	return in.hold(in.random.seconds(1.2, 1.6), in.isolate(leader(in), bothWays))
 }
@@ -105,7 +105,7 @@ func clientResets(in *injection) error {
 	return nil
 }
 
-// clientsWithOldLeader splits clients as well as members. Only the side with the quorum may make progress.
+// clientsWithOldLeader cuts the leader and some clients off from the rest. Only the majority side may make progress.
 func clientsWithOldLeader(in *injection) error {
 	minority := []host{in.leader.host, clientsA}
 	majority := slices.Concat(hostsOf(in.except(in.leader)...), []host{clientsB})

@@ -1,6 +1,6 @@
 package main
 
-// Observers, and faults of their feeding.
+// Faults of observers and their feeders. A feeder is the member from which an observer replicates the log.
 
 import (
 	"context"
@@ -31,8 +31,8 @@ func (c *cluster) voters() []*member {
 
 func (c *cluster) observers() []*member { return c.except(c.voters()...) }
 
-// startObservers adds the observers to the running voters. The first chooses its feeder. The others are told to feed
-// each other in a ring, which they have to break.
+// startObservers adds the observers to the running cluster. The first chooses which member to replicate from. The
+// others are configured to replicate from each other in a cycle, which they must break to get any entries.
 func (c *cluster) startObservers() error {
 	observers := c.observers()
 	for i, m := range observers {
@@ -48,7 +48,7 @@ func (c *cluster) startObservers() error {
 	return nil
 }
 
-// feederOf waits until the observer names its feeder.
+// feederOf returns the member from which observer m replicates, and waits until there is one.
 func (c *cluster) feederOf(m *member) (feeder *member, err error) {
 	err = retry(fmt.Sprint("find the feeder of ", m), adminLimit, func(ctx context.Context) error {
 		text, err := exec.CommandContext(ctx, m.options.Keelctl, "--endpoints", m.host.endpoint(),
@@ -69,7 +69,7 @@ func (c *cluster) feederOf(m *member) (feeder *member, err error) {
 	return feeder, err
 }
 
-// feederFailure takes an observer's feeder away until heal is called.
+// feederFailure disables the member that observer m replicates from (its feeder) until heal is called.
 type feederFailure func(c *cluster, m, feeder *member) (heal func())
 
 func killFeeder(_ *cluster, _, feeder *member) func() { return killAll([]*member{feeder}) }
@@ -79,12 +79,13 @@ func pauseFeeder(_ *cluster, _, feeder *member) func() {
 	return func() { feeder.signal(unix.SIGCONT) }
 }
 
-// cutFeeder leaves the feeder nobody but the observer, so that it goes on answering.
+// cutFeeder cuts the feeder off from all members except observer m, so that it still answers m but has no new entries.
 func cutFeeder(c *cluster, m, feeder *member) func() {
 	return c.network.partition(hostsOf(feeder), hostsOf(c.except(m, feeder)...))
 }
 
-// loseFeeder heals only when the observer has served a write, for which it needs another feeder.
+// loseFeeder disables the member that an observer replicates from (its feeder), until the observer has switched to
+// another and served a write.
 func loseFeeder(fail feederFailure) func(*injection) error {
 	return func(in *injection) error {
 		feeder, err := in.feederOf(in.observer)
@@ -97,7 +98,7 @@ func loseFeeder(fail feederFailure) func(*injection) error {
 	}
 }
 
-// pauseObservers demands that the voters go on writing, until the log that the observers need is gone.
+// pauseObservers pauses all observers while the voters write enough to truncate the entries that the observers need.
 func pauseObservers(in *injection) error {
 	signalAll(in.observers(), unix.SIGSTOP)
 	defer signalAll(in.observers(), unix.SIGCONT)
@@ -111,7 +112,7 @@ func promoteObserver(in *injection) error {
 	in.markInjected()
 	err := in.changeMembers(fmt.Sprint("promote ", m, " and make it the leader"), m,
 		func(ctx context.Context, service pb.ClusterClient, listed *pb.Member) error {
-			// Refused once it has been done.
+			// Ignore a failed promotion if moveLeader succeeds, because an earlier attempt may have promoted m already.
 			_, promotion := service.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: listed.GetID()})
 			if err := in.moveLeader(ctx, in.members, listed); err != nil {
 				return errors.Join(promotion, err)

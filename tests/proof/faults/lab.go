@@ -12,14 +12,14 @@ import (
 	"keel/faults/history"
 )
 
-// lab is one run: a cluster under load, faults one after the other, and a final look at every member.
+// lab is one run: it injects faults in turn into a cluster under load, and finally checks every member.
 type lab struct {
 	*cluster
 	options *options
 	record  recorder
 	random  random
 
-	clients  []*client // All but the lab's own and the lock holders.
+	clients  []*client // All clients except the lab's own and the lock holders.
 	probes   map[host]*probe
 	watchers []*watcher
 }
@@ -89,7 +89,7 @@ func (l *lab) startWorkloads(workloads *tasks) {
 	for _, m := range l.members {
 		l.probes[m.host] = &probe{client: l.newClient(fmt.Sprint("probe-", m), labHost, m)}
 		workloads.start(l.probes[m.host].run)
-		// A client that stays with its member is the one that a deposed leader could serve stale data.
+		// Pin a client to each member, to catch a deposed leader that serves stale data.
 		workloads.start(l.newClient(fmt.Sprint("pinned-", m), clientsA, m).useRegisters)
 	}
 	for i := range 3 {
@@ -109,7 +109,7 @@ func (l *lab) newestRecorded() (revision int64) {
 	return revision
 }
 
-// injectUntil injects every fault once a round. It ends at the first fault from which the cluster does not recover.
+// injectUntil runs rounds that each inject every fault once. It stops early if the cluster does not recover.
 func (l *lab) injectUntil(deadline time.Duration, faults []fault) error {
 	if err := l.awaitWrites(l.members...); err != nil {
 		return err
@@ -151,8 +151,8 @@ func (l *lab) inject(f fault) error {
 	return nil
 }
 
-// awaitRecovery waits until every member has served a write, a linearizable read and a renewal. Each of the three
-// reaches the leader in its own way.
+// awaitRecovery waits until every member has served a write, a linearizable read and a lease renewal. All three are
+// tested, because each takes a different path to the leader.
 func (l *lab) awaitRecovery() error {
 	if err := l.awaitWrites(l.members...); err != nil {
 		return err
@@ -176,7 +176,7 @@ func (l *lab) awaitRecovery() error {
 	return nil
 }
 
-// awaitWrites waits until each of the members has accepted a write that started after the call.
+// awaitWrites waits until each of the members has accepted a write that started after awaitWrites was called.
 func (l *lab) awaitWrites(members ...*member) error {
 	since := now()
 	for _, m := range members {

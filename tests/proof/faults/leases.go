@@ -37,7 +37,7 @@ func (c *client) grant(ttl time.Duration) (*history.Lease, error) {
 	return &history.Lease{ID: response.ID, TTL: time.Duration(response.TTL) * time.Second, Renewed: sent, LastAttempt: now()}, nil
 }
 
-// renew makes one attempt. "Not found" is an answer, not an error.
+// renew tries once to renew the lease. It records "not found" in lease.NotFound, not as an error.
 func (c *client) renew(lease *history.Lease) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), renewalLimit)
 	defer func() {
@@ -96,7 +96,7 @@ func (c *client) abandonLeases(ctx context.Context) {
 		renewing, stop := context.WithTimeout(ctx, c.random.seconds(0, 10))
 		c.keepAlive(renewing, lease)
 		stop()
-		// Some renewals race with the expiry.
+		// Sometimes renew once more at about the deadline, to race with the expiry.
 		if lease.NotFound == 0 && c.random.IntN(3) == 0 &&
 			sleep(ctx, lease.Renewed+lease.TTL+c.random.seconds(-0.3, 0.5)-now()) {
 			c.renew(lease)
@@ -136,8 +136,8 @@ func (c *client) lock(ctx context.Context, name string, lease *history.Lease) (k
 	return string(result.Key), nil
 }
 
-// lockHolderMain is a process of its own, so that the lab can stop it for longer than its lease lasts. At SIGTERM it
-// finishes and records its call.
+// lockHolderMain runs a lock holder in its own process, so that the lab can pause it until its lease expires. On
+// SIGTERM it finishes and records the current call.
 func lockHolderMain(name string, o *options) {
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM)
 	defer stop()
@@ -163,7 +163,8 @@ func lockHolderMain(name string, o *options) {
 	}
 }
 
-// writeUnderLock trusts the lock however long the process was stopped. Only the comparison fences a former holder.
+// writeUnderLock keeps writing even if the lock was lost during a pause.
+// Only each write's comparison on the lock key stops a former holder.
 func (c *client) writeUnderLock(ctx context.Context, key string) {
 	held := c.read(history.Read{Key: key})
 	if len(held.Pairs) == 0 {
@@ -189,7 +190,7 @@ func runLockHolder(ctx context.Context, name string, o *options) {
 		must(holder.Process.Signal(unix.SIGCONT))
 	}
 	must(holder.Process.Signal(unix.SIGTERM))
-	// A holder that has not installed its handler yet dies of the signal, and has made no call.
+	// Ignore an exit by signal: SIGTERM then came before the holder installed its handler or made any call.
 	if err := holder.Wait(); holder.ProcessState.Exited() {
 		must(err)
 	}

@@ -22,9 +22,9 @@ import (
 const (
 	exitViolation = 1
 	exitError     = 2
-	exitSkipped   = 77 // CMakeLists.txt makes it a skipped test.
+	exitSkipped   = 77 // ctest reports this exit code as a skipped test.
 
-	// The checker keeps a run's history in memory.
+	// durationMax limits a run, because the checker keeps the whole history in memory.
 	durationMax = 12 * time.Hour
 )
 
@@ -106,7 +106,7 @@ func (o *options) resolve(faultPatterns string) (err error) {
 	if o.Keeld, err = findProgram(o.Keeld); err != nil {
 		return fmt.Errorf("%w; name the server with -keeld", err)
 	}
-	o.Keelctl, _ = findProgram(o.Keelctl) // Only some faults need it, and they say so.
+	o.Keelctl, _ = findProgram(o.Keelctl) // Only some faults need keelctl, and they report if it is missing.
 	if o.Observers > 0 && o.Keelctl == "" {
 		return errors.New("-observers needs keelctl; name it with -keelctl")
 	}

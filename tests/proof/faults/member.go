@@ -23,7 +23,7 @@ type member struct {
 	disk    *disk // Nil where file systems cannot be mounted.
 
 	observes      bool
-	replicateFrom *member // Nil: an observer chooses its feeder.
+	replicateFrom *member // If nil, an observer chooses the member to replicate from.
 
 	// generation counts the times that the host has joined. Each generation has its own name and peer port.
 	generation     int
@@ -34,7 +34,7 @@ type member struct {
 type process struct {
 	command *exec.Cmd
 	exited  chan struct{}
-	// An exit that the lab neither caused nor allowed is a violation.
+	// These flags say which exits the lab has caused or allows. Any other exit is a violation.
 	killed, terminated, mayRefuse atomic.Bool
 }
 
@@ -92,7 +92,7 @@ func (m *member) launch(mayRefuse bool) {
 
 func (p *process) exitIsExpected(status syscall.WaitStatus) bool {
 	if status.Signaled() {
-		// After an orderly stop keeld raises SIGTERM again.
+		// A graceful stop also ends by signal, because keeld re-raises SIGTERM.
 		return status.Signal() == unix.SIGKILL && p.killed.Load() || status.Signal() == unix.SIGTERM && p.terminated.Load()
 	}
 	return p.mayRefuse.Load()
@@ -107,7 +107,7 @@ func (m *member) running() bool {
 	}
 }
 
-// signal does nothing to a process that has ended.
+// signal sends a signal to the member's process, unless the process has ended.
 func (m *member) signal(signal syscall.Signal) {
 	switch signal {
 	case unix.SIGKILL:
@@ -135,7 +135,7 @@ func (m *member) terminate() error {
 	return waitUntil(fmt.Sprint("stop ", m, " with SIGTERM"), func() bool { return !m.running() })
 }
 
-// killAfter gives the member some time to end by itself.
+// killAfter kills the member unless it exits within limit.
 func (m *member) killAfter(limit time.Duration) {
 	select {
 	case <-m.process.exited:
@@ -155,7 +155,7 @@ func (m *member) lastLogLine() string {
 	return text[strings.LastIndexByte(text, '\n')+1:]
 }
 
-// snapshotsInstalled reads the log, because metrics start again with every process.
+// snapshotsInstalled counts the installed snapshots in the member's log output, because a restart resets the metrics.
 func (m *member) snapshotsInstalled() (count int) {
 	for line := range bytes.Lines(m.log()) {
 		if bytes.Contains(line, []byte("installed a snapshot")) && bytes.Contains(line, []byte(`"revision"`)) {
@@ -167,7 +167,8 @@ func (m *member) snapshotsInstalled() (count int) {
 
 func (m *member) clockFile() string { return m.home() + ".clock" }
 
-// shiftClock moves the member's wall clock. The preloaded library maps the file, so the file is never truncated.
+// shiftClock moves the member's wall clock. It overwrites the clock file without truncating it, because a library
+// preloaded into the member has that file mapped.
 func (m *member) shiftClock(shift time.Duration) {
 	file, err := os.OpenFile(m.clockFile(), os.O_CREATE|os.O_WRONLY, 0o644)
 	must(err)

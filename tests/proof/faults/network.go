@@ -12,12 +12,12 @@ import (
 	"time"
 )
 
-// host is the last byte of an address on the lab's network. Members are the hosts from 1 on.
+// host is the last byte of an IP address on the lab's network. Members are numbered from 1.
 type host int
 
-// The lab's own namespace has three addresses, so that some clients can be cut off while others go on.
+// The lab's clients use three source addresses, so that a partition can affect only some of them.
 const (
-	labHost  host = 100 // The lab's probes and administration. No cut applies to it.
+	labHost  host = 100 // The source of probes and admin calls. Partitions never affect it.
 	clientsA host = 101
 	clientsB host = 102
 )
@@ -45,7 +45,7 @@ func hasLabInterface() bool {
 // link to anything else. Cuts and losses are nftables rules of the bridge.
 type network struct {
 	mutex    sync.Mutex
-	rules    map[int]string // By an id, so that overlapping faults heal separately.
+	rules    map[int]string // Maps a rule id to its text, so that each fault removes only its own rules.
 	nextRule int
 }
 
@@ -129,7 +129,7 @@ func (n *network) delay(h host, mean, jitter time.Duration) (heal func()) {
 	start := func(command ...string) {
 		command = inNamespace(switchNamespace, command...)
 		helper := exec.Command(command[0], command[1:]...)
-		_, err := helper.StdinPipe() // Both programs end when their input does.
+		_, err := helper.StdinPipe() // Keep stdin open, because the helpers exit at EOF.
 		must(err)
 		must(helper.Start())
 		helpers = append(helpers, helper)

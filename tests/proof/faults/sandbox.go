@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	// sandboxArgument starts the command line of the lab's own processes: a role and the options follow.
+	// sandboxArgument is the first argument when this program re-executes itself. A role and the options follow.
 	sandboxArgument = "sandboxed"
 	labRole         = "lab"
 
-	// overtimeMax bounds the start, the last fault and the final checks together.
+	// overtimeMax is how far a run may exceed its duration, to cover startup, the last fault and the final checks.
 	overtimeMax = 10 * time.Minute
 	killDelay   = 30 * time.Second
 )
@@ -113,7 +113,7 @@ func sandboxCommand(role string, o *options) *exec.Cmd {
 	command := exec.Command("/proc/self/exe", sandboxArgument, role, string(encoded))
 	command.Args[0] = os.Args[0]
 	command.Stdout, command.Stderr = os.Stdout, os.Stderr
-	// No proxy or ETCD_ variable of the caller reaches clients and members.
+	// Pass only PATH, so that the caller's proxy and ETCD_ variables do not affect clients and members.
 	command.Env = []string{"PATH=" + os.Getenv("PATH")}
 	return command
 }
@@ -134,7 +134,7 @@ func sandboxMain(args []string) {
 		exit(exitError, "the lab runs only in namespaces of its own")
 	}
 	signals := notifyOfTermination()
-	signal.Ignore(unix.SIGPIPE) // The lab must live to thaw its disks.
+	signal.Ignore(unix.SIGPIPE) // A closed pipe must not kill the lab before it thaws its disks.
 	go func() {
 		<-signals
 		exit(exitError, "the lab was told to stop")
@@ -166,7 +166,7 @@ func notifyOfTermination() <-chan os.Signal {
 	return signals
 }
 
-// exit ends the process. A frozen file system is the one thing that the kernel would not clean up.
+// exit prints the message and ends the process. It first thaws frozen disks, which the kernel would not clean up.
 func exit(code int, format string, args ...any) {
 	thawForExit()
 	fmt.Fprintf(os.Stderr, "keel-faults: "+format+"\n", args...)
@@ -178,7 +178,7 @@ func skip(format string, args ...any) {
 	os.Exit(exitSkipped)
 }
 
-// must is for errors of the lab's own tools. What a member does wrong is recorded in the history instead.
+// must exits if err is not nil. It is for the lab's own errors; a member's failures are recorded in the history.
 func must(err error) {
 	if err != nil {
 		exit(exitError, "%v", err)

@@ -20,7 +20,7 @@ func now() time.Duration {
 	return time.Duration(reading.Nano())
 }
 
-// sleep returns false if the context has ended.
+// sleep waits for duration, and returns false if ctx ends first.
 func sleep(ctx context.Context, duration time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -67,7 +67,7 @@ func (s *lockedSource) Uint64() uint64 {
 	return s.source.Uint64()
 }
 
-// newRandom gives each name its own sequence for a seed.
+// newRandom returns a generator whose sequence is determined by both seed and name.
 func newRandom(seed uint64, name string) random {
 	var key [32]byte
 	copy(key[:], fmt.Sprint(seed, "/", name))

@@ -26,7 +26,7 @@ const (
 
 // useRegisters puts, deletes, reads and compares-and-swaps a few keys that all clients share.
 func (c *client) useRegisters(ctx context.Context) {
-	modRevisions := map[string]int64{} // As last seen.
+	modRevisions := map[string]int64{} // The last seen revision of each key.
 	newest := int64(1)
 	for sleep(ctx, c.random.seconds(0, 0.15)) {
 		order := c.random.Perm(registerCount)
@@ -64,10 +64,10 @@ func (c *client) useRegisters(ctx context.Context) {
 	}
 }
 
-// probe writes through one member at a fixed rate without waiting for responses, which shows when it accepts writes.
+// probe measures when one member accepts writes. It writes at a fixed rate without waiting for responses.
 type probe struct {
 	*client
-	lastAccepted atomic.Int64 // The start of the write that was last accepted.
+	lastAccepted atomic.Int64 // The start time of the last write that succeeded.
 }
 
 func (p *probe) run(ctx context.Context) {
@@ -99,7 +99,7 @@ func (w *watcher) run(ctx context.Context) {
 }
 
 func (w *watcher) watchOnce(ctx context.Context) error {
-	// A bounded stream also moves a watcher away from a member that is cut off.
+	// End the stream after a random time, so that a watcher does not stay with a member that is cut off.
 	ctx, cancel := context.WithTimeout(ctx, w.random.seconds(2, 20))
 	defer cancel()
 	member := w.member()
@@ -109,7 +109,7 @@ func (w *watcher) watchOnce(ctx context.Context) error {
 	}
 	create := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: w.position.Load() + 1}
 	progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
-	go func() { // Recv reports the stream's errors.
+	go func() { // Errors of Send are ignored, because Recv reports them too.
 		stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
 		for sleep(ctx, time.Second) {
 			stream.Send(&pb.WatchRequest{RequestUnion: progress})
@@ -145,8 +145,8 @@ func (w *watcher) watchOnce(ctx context.Context) error {
 	}
 }
 
-// compactRegularly compacts close to the newest revision that some watcher has recorded. So the history stays complete
-// for the checker, while members and watchers that lag find their revisions gone.
+// compactRegularly compacts at or just below the newest revision that any watcher has recorded. The checker therefore
+// misses no event, but lagging members and watchers run into compacted revisions.
 func (c *client) compactRegularly(ctx context.Context, recorded func() int64) {
 	previous := int64(1)
 	for sleep(ctx, c.random.seconds(0.5, 5)) {

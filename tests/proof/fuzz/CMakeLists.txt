@@ -4,8 +4,8 @@ file(GLOB target_sources CONFIGURE_DEPENDS targets/*.cc)
 file(GLOB sources CONFIGURE_DEPENDS *.cc)
 
 if(KEEL_LIBFUZZER)
-  # Instrumented code is slow to compile, and the rooms of these files need the whole server. So only the files are
-  # compiled, and the linker drops their functions that no target reaches.
+  # Compile only the parsers' files, because their modules need the whole server, which is slow to instrument. The
+  # linker drops the functions that no target reaches.
   set(parsers
     server/upkeep/auto_compactor.cc server/member/config.cc server/member/member_archive.cc server/member/reconcile.cc server/member/tls_config.cc
     server/upkeep/archive/shell_command.cc
@@ -24,13 +24,13 @@ if(KEEL_LIBFUZZER)
   target_include_directories(keel_fuzz_parsers PUBLIC ${root}/client/include)
   target_link_libraries(keel_fuzz_parsers PUBLIC keel_certificate keel_server_store keel_storage_log OpenSSL::SSL
                         PkgConfig::NGHTTP2 ZLIB::ZLIB absl::flat_hash_map absl::flat_hash_set keel_yaml)
-  # Generated code belongs to protobuf, whose library is not instrumented either.
+  # Do not instrument generated protobuf code, because the protobuf library is not instrumented either.
   target_compile_options(keel_proto PRIVATE -fno-sanitize=all)
 
   set(driver keel-libfuzzer)
   add_executable(keel-libfuzzer main/libfuzzer_hooks.cc)
   target_link_libraries(keel-libfuzzer PRIVATE keel_fuzz_parsers)
-  # mold reports the undefined symbols of dropped functions as well.
+  # Link with bfd, because mold reports undefined symbols even in dropped functions.
   target_link_options(keel-libfuzzer PRIVATE -fsanitize=fuzzer -fuse-ld=bfd -Wl,--gc-sections,-z,start-stop-gc)
 else()
   set(driver keel-fuzz)
@@ -42,7 +42,7 @@ else()
   add_test(NAME Fuzz.AllTargets COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run $<TARGET_FILE:keel-fuzz> ${targets})
   set_tests_properties(Fuzz.AllTargets PROPERTIES COST 400 TIMEOUT 1800)
 
-  # Gives scripts/lint a compile command for the file.
+  # This target exists only to give scripts/lint a compile command for libfuzzer_hooks.cc.
   add_library(keel_libfuzzer_hooks OBJECT EXCLUDE_FROM_ALL main/libfuzzer_hooks.cc)
   target_link_libraries(keel_libfuzzer_hooks PRIVATE keel_base)
 endif()
@@ -50,5 +50,5 @@ endif()
 target_sources(${driver} PRIVATE ${sources} ${target_sources} ${root}/tests/proof/sim/disk.cc)
 keel_compile_together(${driver})
 target_link_libraries(${driver} PRIVATE keel_storage_import GTest::gtest keel_test_support keel_warnings)
-# memory_connection.cc takes the place of these calls.
+# Redirect recv() and sendmsg() to memory_connection.cc.
 target_link_options(${driver} PRIVATE -Wl,--wrap=recv,--wrap=sendmsg)

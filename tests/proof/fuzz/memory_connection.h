@@ -8,8 +8,8 @@
 
 namespace keel::fuzz {
 
-// The client's end of a connection that has no socket: the linker sends the program's recv() and sendmsg() here, and an
-// eventfd tells the I/O loop when there is input. So each read returns exactly the piece that the target has chosen.
+// The client's end of an in-memory connection. The linker redirects recv() and sendmsg() to this class, and an eventfd
+// wakes the I/O loop. So the fuzz target decides exactly which bytes each read returns.
 //
 // At most one exists at a time. Owned by one thread, which also runs the server's end.
 class MemoryConnection {
@@ -21,13 +21,13 @@ class MemoryConnection {
 
   server::Connection ServerEnd() const;
 
-  // Both return when the server has nothing left to do.
+  // Send() and EndInput() both run the server until it is idle.
   void Send(std::string_view bytes);
   void EndInput();
 
   const std::string& received() const { return received_; }
 
-  // What recv() and sendmsg() do.
+  // These implement the server's recv() and sendmsg().
   ssize_t ServerReads(char* out, size_t size);
   void ServerWrites(std::string_view bytes) { received_.append(bytes); }
 

@@ -15,7 +15,7 @@ std::unique_ptr<storage::StateStore> OpenState(const std::shared_ptr<storage::Me
 
 etcdserverpb::RangeResponse AllPairs(const storage::StateStore& store);
 
-// Everything that clients can read of a state, as bytes to compare. Aborts when a read fails.
+// Serializes everything that clients can read from `store`, for comparisons. Aborts if a read fails.
 std::string DescribeState(const storage::StateStore& store);
 
 // Aborts unless the state is the same after the pending compaction and a restart.

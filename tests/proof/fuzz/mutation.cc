@@ -15,7 +15,7 @@ namespace {
 
 using google::protobuf::FieldDescriptor;
 
-// Small, or within one of a power of two, where limits and overflows are.
+// Returns a small number, or a power of two plus -1, 0 or 1. Such numbers tend to hit limits and overflows.
 uint64_t EdgeNumber(Random* random) {
   if (random->Chance(0.7)) return random->Below(9);
   constexpr int kBits[] = {7, 8, 15, 16, 24, 30, 31, 32, 62, 63, 64};
@@ -91,7 +91,8 @@ std::string SomeText(Random* random) {
   return std::string(kTexts[random->Below(std::size(kTexts))]);
 }
 
-// Keel's protocols have no floating-point fields, and of repeated scalars only strings and uint64.
+// Gives `field` a random value. It handles only the types in Keel's protocols: no floating point, and no repeated
+// scalars except string and uint64.
 void SetScalar(google::protobuf::Message* message, const FieldDescriptor* field, Random* random) {
   const google::protobuf::Reflection& fields = *message->GetReflection();
   const uint64_t number = EdgeNumber(random);
@@ -105,7 +106,7 @@ void SetScalar(google::protobuf::Message* message, const FieldDescriptor* field,
       return fields.SetString(message, field, SomeText(random));
     case FieldDescriptor::CPPTYPE_BOOL:
       return fields.SetBool(message, field, true);
-    case FieldDescriptor::CPPTYPE_ENUM:  // Also one number that has no name.
+    case FieldDescriptor::CPPTYPE_ENUM:  // The range includes one value that the enum does not define.
       return fields.SetEnumValue(message, field,
                                  static_cast<int>(random->Below(field->enum_type()->value_count() + 1)));
     case FieldDescriptor::CPPTYPE_INT64:
@@ -134,7 +135,7 @@ void MutateField(google::protobuf::Message* message, Random* random) {
   const google::protobuf::Descriptor& type = *message->GetDescriptor();
   const google::protobuf::Reflection& fields = *message->GetReflection();
   if (type.field_count() == 0) return;
-  // Fields that are set come up more often, or a oneof would rarely keep its case.
+  // Prefer fields that are already set, or a oneof would rarely keep its case.
   std::vector<const FieldDescriptor*> present;
   fields.ListFields(*message, &present);
   const FieldDescriptor* const field = !present.empty() && random->Chance(0.6)

@@ -16,10 +16,10 @@ namespace keel::fuzz {
 // `donor` into the input.
 void Mutate(const Target& target, std::string_view donor, std::string* input, Random* random);
 
-// Sets, clears or adds one field, at any depth. Values are mostly small, so that they meet each other, or at the limits
-// of their type.
+// Sets, clears or adds one field, at any depth. Values are mostly small, so that they collide, or at the limits of
+// their type.
 void MutateField(google::protobuf::Message* message, Random* random);
-// The same for the wire bytes of a message of `scratch`'s type, which begin at `offset` of `record`.
+// Like MutateField(), but for the encoded message that begins at `offset` of `record`. `scratch` gives its type.
 void MutateEncodedField(google::protobuf::Message* scratch, size_t offset, std::string* record, Random* random);
 
 }  // namespace keel::fuzz

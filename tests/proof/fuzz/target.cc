@@ -14,7 +14,7 @@ namespace keel::fuzz {
 Target PrepareTarget(std::string_view name) {
   KEEL_CHECK_OK(ConfigureLog({.level = LogLevel::kFatal}));
   google::protobuf::SetLogHandler(nullptr);
-  // The snapshot writer syncs every file, which a memory file system does at no cost.
+  // Keep temporary files in memory if possible, because the snapshot writer syncs every file.
   if (access("/dev/shm", W_OK) == 0) setenv("TMPDIR", "/dev/shm", 1);
 
   const Target targets[] = {

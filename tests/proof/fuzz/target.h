@@ -11,12 +11,12 @@
 namespace keel::fuzz {
 
 struct Target {
-  std::string_view name;  // That of its file in targets/.
+  std::string_view name;  // The name of the target's file in targets/.
   // Valid inputs, made by the project's own encoders where there are any.
   std::vector<std::string> (*seeds)();
   // Aborts when a property does not hold. Returns whether the parser accepted the input. Deterministic.
   bool (*run)(std::string_view input);
-  // Changes one record (input.h) with knowledge of its format. Null: records are mutated as bytes only.
+  // Mutates one record (input.h) according to its format. If null, records are mutated only as bytes.
   void (*mutate_record)(std::string* record, Random* random) = nullptr;
 };
 
@@ -34,8 +34,8 @@ Target UrlTarget();
 Target WebSocketTarget();
 Target YamlTarget();
 
-// Sets the process up for fuzzing: no log output, temporary files in memory. Exits with the list of targets when there
-// is none of that name.
+// Returns the target called `name`, or lists the targets and exits if there is none. Also turns off logging and keeps
+// temporary files in memory.
 Target PrepareTarget(std::string_view name);
 
 }  // namespace keel::fuzz

@@ -1,6 +1,7 @@
 #pragma once
 
-// A raft::Driver whose jobs wait until the owner runs them, one at a time: the member of scripts and of the explorer.
+// A raft::Driver whose jobs wait until the owner runs them, one at a time.
+// Scripted scenarios and the explorer use it as their member.
 //
 // Owned by one thread.
 
@@ -19,25 +20,25 @@ class ManualNode final : Driver::Host {
    public:
     virtual void OnWriteQueued(const StableBatch& batch) = 0;
 
-    // The owner truncates the log by hand, so the truncation policy is shown nothing to truncate.
+    // These return zero to turn automatic truncation off, because the owner truncates the log itself.
     uint64_t BytesAfter(Index /*index*/) const override { return 0; }
     Index DurableApplied() const override { return Index(0); }
     void OnLeadership(Role, Term, MemberId) override {}
   };
 
   ManualNode(const CoreOptions& options, const InitialState& initial, Owner* owner);
-  // REQUIRES: no read waits in `other`.
+  // Copies `other`, which must have no pending read.
   ManualNode(const ManualNode& other, Owner* owner);
 
-  // Each is one turn.
+  // Each of these feeds in one input and runs one pass of the Raft loop.
   void Tick();
   void Inject(absl::FunctionRef<void(Core&)> input) { driver_.Inject(input, now_); }
   void Post(Event event);
   void Read(ReadDone done);
-  // The result of Core::Step.
+  // Delivers `message`, and returns the result of Core::Step.
   absl::Status Deliver(Message message);
 
-  // Each runs the oldest job of its kind, and the turn that follows. REQUIRES: such a job waits.
+  // Each runs the oldest queued job of its kind, then one pass of the Raft loop. REQUIRES: such a job is queued.
   absl::Status RunLogJob();
   void RunApplyJob();
   void RunFetch();

@@ -1,4 +1,4 @@
-// Disks that lose or change what they had stored. Any member is hit, at any time, and goes on talking to all others.
+// Simulates disks that lose or corrupt data. Any member can be hit at any time, and stays connected to the others.
 
 #include <algorithm>
 
@@ -24,7 +24,8 @@ void Cluster::DamageDisk(const FaultEvent& event, Member& victim) {
     checker_.damage().OnRolledBack(victim.id());
   } else if (kind == FaultKind::kOlderLog) {
     victim.disk().Load(*older->log, kLogFiles);
-    // Only a current vote file shows the loss. Without one, the whole directory is as it was at an earlier time.
+    // Restart the member now if its vote file is current, which lets it detect the older log. Otherwise count the fault
+    // as a rollback of the whole directory.
     const std::string* const vote = victim.disk().Content(kVotePath);
     if (keeps_cache && vote != nullptr && storage::DecodeVoteRecord(*vote)) victim.Start();
     if (!victim.is_up()) checker_.damage().OnRolledBack(victim.id());
@@ -40,7 +41,7 @@ void Cluster::DamageDisk(const FaultEvent& event, Member& victim) {
   if (stops) RestartAfter(node, std::min(event.duration, options_.down_max) / 4);
 }
 
-// Most worlds wait for a repair before they damage a majority, because only those can demand that the group recovers.
+// Returns whether `node` may be damaged. A majority must stay undamaged unless `damages_majority` is set.
 bool Cluster::MayDamage(int node) {
   const std::vector<raft::MemberId>& voters = checker_.committed_membership().voters;
   const auto unsound = std::ranges::count_if(voters, [&](raft::MemberId id) {

@@ -1,5 +1,5 @@
-// After the recovery: the disks of a few members are nearly full. As long as a majority has room, the group must go on
-// as if nothing were, led by somebody with room.
+// This phase runs after the cluster has recovered from its faults, and nearly fills the disks of a few members. While a
+// majority has free space, the group must keep committing under a leader with free space.
 
 #include <algorithm>
 #include <iterator>
@@ -45,13 +45,14 @@ void Cluster::CheckWithoutRoom(const std::set<int>& nodes, Workload* workload) {
   leader_has_room_.Require(world_.RunUntil(leads_with_room, 40 * timeout + 40 * kSecond),
                            [&] { return absl::StrCat("nobody with room takes over", Describe(nodes)); });
 
-  // Whoever is spared has been told so by now, and what was on its way is there.
+  // Wait until the full members know that the group goes on without them, and all messages in flight have arrived.
   world_.RunFor(10 * timeout);
   std::map<int, raft::Index> last;
   for (const int node : full) {
     const raft::CoreStatus status = member(node).status();
     const bool is_spared = status.room == raft::Room::kNone && status.need == raft::Need::kSpared;
-    // Where messages are repeated much later, a word from when it had room may be believed until its next one.
+    // The leader sends no entries to a full member that the quorum does not need (kSpared), so its log must not grow.
+    // Skip this check if the network replays messages, because the leader may act on an old report of free space.
     if (is_spared && options_.network.replay == 0) last[node] = status.last.index;
   }
   for (int i = 0; i < 3; ++i) {

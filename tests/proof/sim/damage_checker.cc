@@ -32,7 +32,7 @@ void DamageChecker::OnRecovered(const Member& member, const storage::RaftLog::Re
 
 void DamageChecker::OnStarted(const Member& member) {
   if (WasDamaged(member.id())) disks_.at(member.id()).has_unread_damage = false;
-  // The only voter of a group elects itself without a message.
+  // End the run if a rolled-back member is the only voter: it elects itself without a message for OnSend() to catch.
   if (IsForgetful(member.id()) && member.status().membership.voters == std::vector{member.id()}) EndRun();
 }
 
@@ -55,7 +55,8 @@ void DamageChecker::OnSend(const Member& member, const raft::Message& message) {
   gives_no_vote_.Require(!votes || !member.durable_hard_state().abstains, [&] {
     return absl::StrCat("member ", member.node(), " votes in term ", message.term.value(), " while it abstains");
   });
-  // An entry of a later term than any promise comes after all that the member has acknowledged.
+  // A rollback is harmless once the log has an entry from a term newer than any the member had stored (`promised`).
+  // That entry comes after every committed entry that the member had acknowledged.
   if (!disk.is_rolled_back || member.durable().last().term > disk.promised) return;
   const auto* const beat = std::get_if<raft::HeartbeatResponse>(&message.body);
   if (votes || message.term < disk.promised || (beat != nullptr && beat->condition_unmet)) EndRun();

@@ -1,11 +1,11 @@
 #pragma once
 
-// The rules about members whose disks have lost or changed data: a loss is noticed, a member that has noticed one gives
-// no vote, and it votes again only when it has its committed entries back.
+// Checks members whose disks have lost or changed data. Such a member must notice the loss, and must not vote until it
+// has its committed entries back.
 //
-// One loss cannot be noticed. A directory that is rolled back as a whole equals that of a member that crashed at that
-// earlier time, which must be allowed to vote. Such a member is "forgetful". It talks to all others, and a leader that
-// remembers its acknowledgements ends it. If it breaks a promise first, the run ends there and is counted.
+// A member cannot notice a rollback of its whole directory, which looks like a crash at that earlier time. Such a
+// member is called "forgetful". It exits when it meets a leader that remembers its acknowledgements. Until then it may
+// contradict a forgotten vote or acknowledgement. The checker ends the run just before that, and counts such runs.
 
 #include <map>
 #include <vector>
@@ -18,7 +18,7 @@ namespace keel::sim {
 
 class DamageChecker {
  public:
-  // The rules and states that no world without damage reaches.
+  // The names of the invariants that only runs with disk damage exercise.
   static constexpr const char* kNames[] = {"only-damaged-members-find-damage", "abstainer-gives-no-vote",
                                            "repair-restores-committed-entries"};
 
@@ -29,15 +29,16 @@ class DamageChecker {
   void OnRolledBack(raft::MemberId id) { disks_[id].is_rolled_back = true; }
 
   void OnDamageFound(const Member& member, const std::string& what);
-  // The member's mirrors still hold what was durable before its start.
+  // Call this before `member` updates its durable state from `found`, because it reads the state from before the
+  // restart.
   void OnRecovered(const Member& member, const storage::RaftLog::Recovered& found);
   void OnStarted(const Member& member);
   void OnWrite(const Member& member, const raft::HardState& hard_state);
-  // Throws RunStopped when a forgetful member is about to break a promise.
+  // Throws RunStopped if a rolled-back member may contradict a vote or acknowledgement that it has forgotten.
   void OnSend(const Member& member, const raft::Message& message);
 
   bool WasDamaged(raft::MemberId id) const { return disks_.contains(id); }
-  // The member has not started since its disk was damaged.
+  // Returns whether the member's disk was damaged after its last start.
   bool HasUnreadDamage(raft::MemberId id) const { return WasDamaged(id) && disks_.at(id).has_unread_damage; }
   bool IsForgetful(raft::MemberId id) const { return WasDamaged(id) && disks_.at(id).is_rolled_back; }
 
@@ -47,7 +48,7 @@ class DamageChecker {
     bool is_rolled_back = false;
     bool abstains = false;
     raft::Term promised;  // The highest term that the member has had on its disk before a start.
-    raft::EntryId owed;   // The last committed entry that it has had there.
+    raft::EntryId owed;   // The last committed entry that the member has had on its disk.
   };
 
   [[noreturn]] void EndRun();

@@ -8,7 +8,7 @@
 namespace keel::sim {
 namespace {
 
-// Other kinds seldom repeat, and are not worth a copy.
+// Returns whether `message` is of a kind that repeats often enough to be worth caching.
 bool IsSentEveryTick(const raft::Message& message) {
   const auto* feed = std::get_if<raft::Feed>(&message.body);
   return std::holds_alternative<raft::Heartbeat>(message.body) ||

@@ -1,7 +1,7 @@
 #pragma once
 
-// Encodes and decodes the Raft messages of one link with the production codec. Most messages are heartbeats and their
-// responses, which repeat the link's previous message, so each direction remembers its last result.
+// Encodes and decodes the Raft messages of one link with the production codec. Most messages are heartbeats or their
+// responses and equal the link's previous message, so Encode() and Decode() each cache their last result.
 // Owned by one thread.
 
 #include <optional>
@@ -14,7 +14,7 @@ namespace keel::sim {
 
 class LinkCodec {
  public:
-  // Valid until the next call.
+  // The result is valid until the next call.
   const std::string& Encode(const raft::Message& message);
   absl::StatusOr<raft::Message> Decode(const std::string& bytes);
 

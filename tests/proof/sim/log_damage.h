@@ -1,6 +1,6 @@
 #pragma once
 
-// The log of a simulated member: how a start opens it, and what a lying disk does to its files. All profiles share it.
+// Opens and damages the log of a simulated member. All simulation profiles use these functions.
 
 #include <cstdint>
 #include <string>
@@ -16,14 +16,14 @@ namespace keel::sim {
 inline constexpr char kLogFiles[] = "log/";
 inline constexpr char kVotePath[] = "./VOTE";
 
-// Treats damage as a member with peers does (server/member/repair/data_opener.h): the log is set aside and the member
-// abstains, unless its vote is lost too. Then RaftLog::Open returns kDataLoss. `starts` counts the earlier starts, and
-// `applied` is the position of the state.
+// Returns log options that handle damage as server/member/repair/data_opener.h does for a member with peers: the log is
+// quarantined and the member stops voting. If the vote is lost too, RaftLog::Open returns kDataLoss. `starts` counts
+// the member's earlier starts, and `applied` is its last applied entry.
 storage::RaftLogOptions RepairingLogOptions(const SimOptions& options, SimDisk* disk, uint64_t starts,
                                             raft::EntryId applied);
 
-// Carries out kBitRot, kTailRot, kZeroes, kLostFile or kLostLog, whether or not the member runs. Returns what was done;
-// empty: there was no file to damage.
+// Injects kBitRot, kTailRot, kZeroes, kLostFile or kLostLog, whether or not the member runs. Returns a description of
+// the damage, or an empty string if there was no file to damage.
 std::string DamageLogFiles(FaultKind kind, SimDisk* disk, Random* random);
 
 }  // namespace keel::sim

@@ -1,6 +1,7 @@
 #pragma once
 
-// The rules of observers and their feeding. Those of the log hold for observers as for every member (checker.h).
+// Checks the invariants of observers and of their feeders, the members that they replicate from. checker.h checks an
+// observer's log like that of any member.
 
 #include <functional>
 #include <map>
@@ -17,7 +18,7 @@ namespace keel::sim {
 
 class ObserverChecker {
  public:
-  // Of its rules and marks, for profiles in which they are idle.
+  // The names of this checker's invariants and coverage counters. Simulations without observers never reach them.
   static constexpr const char* kNames[] = {"observer-takes-no-part-in-elections",
                                            "leader-keeps-no-progress-of-observers",
                                            "feeders-settle",
@@ -28,7 +29,7 @@ class ObserverChecker {
                                            "observer-left-feeder",
                                            "feeder-loop-noticed",
                                            "observer-became-voter"};
-  // By observer.
+  // Maps each observer to the member that it replicates from.
   using Feeders = std::map<raft::MemberId, raft::MemberId>;
   static Feeders FeedersOf(const std::vector<const Member*>& observers);
 
@@ -37,14 +38,16 @@ class ObserverChecker {
   void OnSend(const raft::Message& message);
   void OnInstalled(const Member& member) { installed_.Reached(member.status().observes); }
   void OnEvent(const Member& member, std::span<const raft::FollowerStatus> followers);
-  // When an observer last chose or left a feeder.
+  // Returns when an observer last changed the member that it replicates from.
   SimTime feeders_changed_at() const { return feeders_changed_at_; }
-  // After the recovery. `settled`: `feeders` have not changed for a while.
+  // Checks, after the faults, that `settled` is true (no observer has switched its source lately) and that every chain
+  // in `feeders` leads to a voter.
   void CheckSettled(bool settled, const Feeders& feeders, const std::function<std::string()>& describe);
 
  private:
   const World& world_;
-  std::vector<std::optional<raft::MemberId>> last_feeders_;  // By node; from observing until it votes.
+  // For each observer, the member that it last replicated from. Other nodes have nullopt.
+  std::vector<std::optional<raft::MemberId>> last_feeders_;
   SimTime feeders_changed_at_ = 0;
   Invariant no_elections_;
   Invariant no_progress_;

@@ -15,7 +15,7 @@ raft::NodeOptions NodeOptionsOf(const SimOptions& sim, raft::MemberId id, uint64
                             .apply_batch_entries_max = sim.apply_group_max,
                             .log_entries_kept = sim.log_entries_kept,
                             .log_bytes_kept_max = sim.log_bytes_kept_max};
-  if (seed % 4 == 0) options.apply_lag_max = 3;  // So that proposals are refused now and then.
+  if (seed % 4 == 0) options.apply_lag_max = 3;  // A small limit makes the node refuse proposals now and then.
   options.core.id = id;
   options.core.seed = seed;
   return options;
@@ -165,7 +165,7 @@ void SimNode::WakeApplyThread() {
 
 void SimNode::ApplyOneGroup() {
   apply_thread_awake_ = true;
-  // Callbacks of the state machine may take turns, which queue more jobs.
+  // Take the jobs out of the queue first, because the state machine's callbacks may run the Raft loop and queue more.
   std::vector<raft::ApplyJob> jobs = std::exchange(apply_jobs_, {});
   const size_t done = ApplyAndReport(jobs);
   jobs.erase(jobs.begin(), jobs.begin() + static_cast<std::ptrdiff_t>(done));

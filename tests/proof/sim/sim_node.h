@@ -1,9 +1,8 @@
 #pragma once
 
-// A raft::Node whose threads are events. Mailbox, driver and jobs are the production ones (raft/node_base.h); this
-// class only chooses, by its seed, when each runs. The hand-overs of the real threads are among the choices: the
-// producer of an input takes the turn itself or leaves it to the raft thread, and applies quick entries itself or
-// leaves them to the apply thread.
+// A raft::Node whose threads are simulated as events. It uses the production mailbox, driver and jobs
+// (raft/node_base.h), and its seed decides when each runs. The seed also decides whether a thread that posts an input
+// runs the Raft loop and applies cheap entries inline, or leaves that to the raft and apply threads.
 //
 // Owned by one thread. Lives from a start of its member to the next stop or crash.
 
@@ -24,16 +23,16 @@ class SimNode final : public raft::NodeBase {
   class Process {
    public:
     virtual ~Process() = default;
-    // `action` is dropped if the process ends first, and waits while the process is paused.
+    // Runs `action` after `delay`. The action waits while the process is paused, and is dropped if the process ends.
     virtual void After(SimTime delay, std::function<void()> action) = 0;
-    // The same, but `delay` begins when the disk no longer stalls.
+    // Like After(), but `delay` begins when the disk no longer stalls.
     virtual void AfterDisk(SimTime delay, std::function<void()> action) = 0;
     virtual bool has_faults() const = 0;
     virtual double clock_rate() const = 0;
-    // The member must end. The node may not be destroyed in this call.
+    // Tells the process to exit. This call must not destroy the node.
     virtual void OnFatal(const absl::Status& why) = 0;
 
-    // For checks.
+    // These report events to the checkers.
     virtual void OnRefused(const absl::Status& why) = 0;
     virtual void OnTurn() = 0;
     virtual void OnTick() {}
@@ -48,12 +47,11 @@ class SimNode final : public raft::NodeBase {
           Process* process);
 
   void Start();
-  // The log writer runs the write it has begun, on a disk that the caller has set to stop at some point. Nothing else
-  // runs again.
+  // Stops the node after attempting the log write in progress. The caller has set the disk to fail during that write.
   void Crash();
   void Stop() override;
   void DeliverOne(raft::Message&& message) { DeliverFrom({&message, 1}); }
-  // See raft::Driver::Inject.
+  // Runs one pass of the Raft loop that calls `input` directly on the core, for example to force an election.
   void Inject(absl::FunctionRef<void(raft::Core&)> input);
 
   absl::Status Propose(raft::Payload payload, absl::Time deadline) override;
@@ -90,9 +88,10 @@ class SimNode final : public raft::NodeBase {
   bool raft_thread_awake_ = false;
   bool log_writer_awake_ = false;
   bool apply_thread_awake_ = false;
-  bool producer_applies_ = false;  // In this turn.
+  // If true, the thread that posted the current input also applies cheap entries, instead of the apply thread.
+  bool producer_applies_ = false;
   std::vector<raft::LogJob> log_jobs_;
-  std::vector<raft::LogJob> writing_;  // Taken by the log writer.
+  std::vector<raft::LogJob> writing_;  // The jobs that the log writer has taken.
   std::vector<raft::ApplyJob> apply_jobs_;
 };
 

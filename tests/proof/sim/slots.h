@@ -1,6 +1,6 @@
 #pragma once
 
-// Values that wait for an event. The event's closure then holds only a slot's number, which fits in std::function
+// Stores values for scheduled events. An event's closure then holds only a slot's number, which fits in std::function
 // without an allocation. Owned by one thread.
 
 #include <cstddef>
@@ -13,7 +13,7 @@ namespace keel::sim {
 template <typename T>
 class Slots {
  public:
-  // Returns the slot's number.
+  // Stores `value`, and returns the slot number to pass to Take().
   size_t Put(T&& value) {
     if (free_.empty()) {
       values_.push_back(std::move(value));
@@ -21,11 +21,11 @@ class Slots {
     }
     const size_t slot = free_.back();
     free_.pop_back();
-    values_[slot].emplace(std::move(value));  // The assignment of a std::function swaps, which is slower.
+    values_[slot].emplace(std::move(value));  // For a std::function, emplace() is faster than assignment.
     return slot;
   }
 
-  // Once for each Put().
+  // Must be called once for each Put().
   T Take(size_t slot) {
     free_.push_back(slot);
     return *std::move(values_[slot]);

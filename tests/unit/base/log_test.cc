@@ -11,7 +11,7 @@
 namespace keel {
 namespace {
 
-// What a unit of systemd has for standard output: opening it by its name is refused.
+// A systemd unit's standard output is a socket, which cannot be opened by its name.
 TEST(LogTest, DevStdoutIsWrittenToThoughItIsASocket) {
   int ends[2];
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);

@@ -15,7 +15,7 @@ namespace {
 
 class SimulatedSchedulerTest : public ::testing::Test {
  protected:
-  // Returns what has been noted since the last call.
+  // Advances the clock, runs the due tasks, and returns the notes that tasks have made since the last call.
   std::string RunFor(absl::Duration time) {
     clock_.Advance(time);
     while (scheduler_.RunReady()) continue;

@@ -1,4 +1,4 @@
-// base/thread_sanitizer.cc, which only the tsan preset compiles. A report makes the process exit with 66.
+// Tests base/thread_sanitizer.cc, which only the tsan preset compiles. A race report makes the process exit with 66.
 
 #ifdef KEEL_THREAD_SANITIZER
 

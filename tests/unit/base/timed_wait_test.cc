@@ -36,7 +36,7 @@ TEST(TimedWaitTest, EndsWhenSomebodyReleasesTheMutexAndTheConditionHolds) {
     bool done = false;
     std::thread other([&] {
       absl::MutexLock lock(&mu);
-      done = true;  // Nobody is notified.
+      done = true;  // The waiter must wake without an explicit signal.
     });
     const absl::Time begin = Now();
     {
@@ -58,7 +58,8 @@ TEST(TimedWaitTest, WithoutTimeSaysWhatTheConditionIs) {
   EXPECT_TRUE(AwaitFor(&mu, absl::Condition(&done), absl::ZeroDuration()));
 }
 
-// The holder of one mutex waits for another one: nobody who keeps the time may wait for the first.
+// One thread's wait on `held` times out while the main thread holds `held` and waits on `mu`.
+// If the timer thread blocked on `held`, it could never end the wait on `mu`.
 TEST(TimedWaitTest, AHeldMutexKeepsNoOtherWaitFromEnding) {
   absl::Mutex held;
   absl::Mutex mu;
@@ -76,7 +77,7 @@ TEST(TimedWaitTest, AHeldMutexKeepsNoOtherWaitFromEnding) {
     absl::MutexLock lock(&mu);
     EXPECT_FALSE(AwaitFor(&mu, absl::Condition(&never), kShort));
   }
-  waits_for_held->join();  // Its wait ends, once the mutex is free.
+  waits_for_held->join();  // That thread's wait ends once the mutex is free.
 }
 
 TEST(TimedWaitTest, ManyWaitsEndEachInItsOwnTimeAndWithItsOwnCondition) {
@@ -85,7 +86,7 @@ TEST(TimedWaitTest, ManyWaitsEndEachInItsOwnTimeAndWithItsOwnCondition) {
   const uint64_t seed = Random::EntropySeed();
   SCOPED_TRACE(seed);
   absl::Mutex mu;
-  int turn = 0;  // Counts up; each thread waits for a number, or for its time.
+  int turn = 0;  // Each thread waits until this counter reaches a number, or until its timeout.
   std::vector<std::thread> threads;
   threads.reserve(kThreads);
   for (int i = 0; i < kThreads; ++i) {
@@ -113,7 +114,7 @@ TEST(TimedWaitTest, EndsInAForkedProcessToo) {
   const bool never = false;
   {
     absl::MutexLock lock(&mu);
-    AwaitFor(&mu, absl::Condition(&never), absl::Milliseconds(1));  // The thread that keeps the time is there.
+    AwaitFor(&mu, absl::Condition(&never), absl::Milliseconds(1));  // This starts the timer thread.
   }
   const pid_t child = fork();
   ASSERT_GE(child, 0);

@@ -1,5 +1,5 @@
-// Nothing in the rooms waits, or measures time, by the wall clock: when that is set, waits would last too long or end
-// too soon. A check of the sources, since the forbidden functions look just like the right ones.
+// No module may wait or measure time by the wall clock, which can be set. This test checks the sources, because the
+// forbidden functions look just like the right ones.
 
 #include <gtest/gtest.h>
 
@@ -16,7 +16,7 @@
 namespace keel {
 namespace {
 
-// AwaitFor(), Notification::WaitFor(), Clock::Real(), GrpcDeadlineIn() and boost::asio::steady_timer take their place.
+// Use AwaitFor(), Notification::WaitFor(), Clock::Real(), GrpcDeadlineIn() or boost::asio::steady_timer instead.
 constexpr const char* kForbidden[] = {
     "AwaitWithTimeout(",
     "AwaitWithDeadline(",
@@ -36,8 +36,8 @@ constexpr const char* kForbidden[] = {
     "sem_timedwait(",
 };
 
-// Where the time of day itself is meant: in log lines, headers and metrics, for users' eyes, in ids and certificates;
-// and where an application's deadline is turned into monotonic time.
+// These files need the time of day: for logs, headers, metrics, output, ids and certificates, or to convert an
+// application's deadline.
 const std::set<std::string>& TellTimeOfDay() {
   static const auto& files = *new std::set<std::string>{
       "base/log.cc",
@@ -67,7 +67,7 @@ const std::set<std::string>& TellTimeOfDay() {
   return files;
 }
 
-// "line 7: deadline_timer" for each use outside of comments.
+// Returns a text such as "line 7: deadline_timer" for each use of the wall clock outside comments.
 std::vector<std::string> FindUses(std::istream& source, bool may_tell_time_of_day) {
   std::vector<std::string> uses;
   std::string line;

@@ -85,7 +85,7 @@ TEST_F(AuthorityTest, WhatIsThereStays) {
   EXPECT_TRUE(absl::IsAlreadyExists(IssueCertificate(dir_, {.name = "n1", .days = 1}).status()));
   EXPECT_EQ(Whole(File("ca.key")), ca_key);
   EXPECT_EQ(Whole(File("n1.crt")), certificate);
-  // Nor is half a pair left behind where only the other half is there.
+  // If only the certificate exists, the call still fails and writes no new key.
   std::filesystem::remove(File("n1.key"));
   const auto half = IssueCertificate(dir_, {.name = "n1", .days = 1});
   EXPECT_THAT(MessageOf(half.status()), HasSubstr("n1.crt is there already"));

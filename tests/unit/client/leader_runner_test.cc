@@ -18,7 +18,7 @@ using testing::CountKeys;
 
 constexpr absl::Duration kSoon = absl::Seconds(30);
 
-// Leads until it is told to end, and knows when two do so at once.
+// A leader's task that runs until it is told to stop. It fails the test if two leaders run it at the same time.
 class Work {
  public:
   void operator()(Leadership& leadership) {
@@ -68,13 +68,13 @@ TEST(LeaderRunnerTest, LeadsAgainAfterItsLeaseWasRevoked) {
   const auto leader = Election(*client, "work").Leader();
   ASSERT_TRUE(leader.ok()) << leader.status();
   ASSERT_TRUE(client->leases().Revoke(leader->kv.lease).ok());
-  // A new key, by a new session.
+  // The runner campaigns again with a new session and key.
   const absl::Time deadline = testing::Soon();
   while (work.turns() < 2 && absl::Now() < deadline) AwaitKeys(*client, "work/", 1);
   EXPECT_EQ(work.turns(), 2);
 }
 
-// Who waits in the line leaves it at once.
+// A waiting runner leaves the queue at once.
 TEST(LeaderRunnerTest, StopsWhileAnotherOneLeads) {
   KEEL_START_CLUSTER(cluster, 1);
   const auto client = Connect(cluster->endpoints());

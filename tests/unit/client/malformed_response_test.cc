@@ -1,4 +1,4 @@
-// A server whose responses do not parse or are missing. gRPC's asynchronous API reports neither as an error.
+// Tests the client against malformed and missing responses. gRPC's asynchronous API reports neither as an error.
 
 #include <grpcpp/generic/async_generic_service.h>
 #include <gtest/gtest.h>
@@ -19,15 +19,16 @@
 namespace keel {
 namespace {
 
-// Only a failing test waits so long.
+// Only a test that hangs reaches this timeout.
 constexpr absl::Duration kHangTimeout = absl::Seconds(20);
 
-// Field 15 announces five bytes, of which one follows.
+// Appends a field 15 that declares five bytes but has only one.
 std::string WithTruncatedField(const std::string& message) { return message + "\x7a\x05x"; }
 
 struct ScriptedReply {
   std::vector<std::string> messages;
-  bool stays_open = false;  // Until the client cancels. Otherwise the status OK follows the messages.
+  // If true, the call stays open until the client cancels. Otherwise it ends with OK after the messages.
+  bool stays_open = false;
 };
 
 class ScriptedCall final : public grpc::ServerGenericBidiReactor {
@@ -56,12 +57,13 @@ class ScriptedCall final : public grpc::ServerGenericBidiReactor {
   }
 
   const ScriptedReply reply_;
-  std::atomic<int> awaited_events_ = reply_.stays_open ? 2 : 1;  // The last write, and the cancellation.
+  // Counts down the events to wait for: the last write and, with `stays_open`, the cancellation.
+  std::atomic<int> awaited_events_ = reply_.stays_open ? 2 : 1;
   size_t written_ = 0;
   grpc::ByteBuffer buffer_;
 };
 
-// Gives one reply to each call of `method`, and repeats the last. Other methods are unimplemented.
+// Answers each call of `method` with the next of `replies`, and repeats the last. Other methods are unimplemented.
 class ScriptedMethod final : public grpc::CallbackGenericService {
  public:
   ScriptedMethod(std::string method, std::vector<ScriptedReply> replies)

@@ -73,7 +73,7 @@ class RenewalStreamsTest : public ::testing::Test {
  protected:
   using Answer = absl::StatusOr<absl::Duration>;
 
-  // The first renewal connects, in a call of its own.
+  // Renew once to connect, because the first renewal does not use the streams under test.
   void SetUp() override { ASSERT_EQ(Renew(1).get(), Answer(absl::Seconds(1))); }
   void TearDown() override { core_->Shutdown(); }
 

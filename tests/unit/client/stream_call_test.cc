@@ -1,4 +1,4 @@
-// A server stream that is interrupted when the server has already sent every message and the status OK.
+// Tests interrupting a server stream after the server has sent all messages and the status OK.
 
 #include <gtest/gtest.h>
 
@@ -20,7 +20,7 @@ namespace {
 constexpr int kStreamedPieces = 3;
 constexpr absl::Duration kStreamTimeout = absl::Seconds(3);
 
-// The pieces are small, so that flow control holds none back.
+// Streams a few messages, which are so small that flow control delays none of them.
 class ShortRangeWriter final : public grpc::ServerWriteReactor<etcdserverpb::RangeStreamResponse> {
  public:
   void Start() {
@@ -66,7 +66,8 @@ class ShortRangeService final : public etcdserverpb::KV::CallbackService {
 
 class BufferedStreamTest : public ::testing::Test {
  protected:
-  // Returns when the sink holds piece `number` (from 1), and gRPC has received the other pieces and the status.
+  // Starts a stream and stalls its consumer at message `number` (1-based). Returns once gRPC has buffered the remaining
+  // messages and the status.
   void StartAndHoldPiece(int number, const CallOptions& call) {
     client_->kv().GetStreamAsync(
         "k", {},
@@ -85,7 +86,7 @@ class BufferedStreamTest : public ::testing::Test {
         });
     is_held_.WaitForNotification();
     service_.AwaitStatusSent();
-    EXPECT_TRUE(client_->kv().Get("k").ok());  // The answer follows the stream's status on the connection.
+    EXPECT_TRUE(client_->kv().Get("k").ok());  // This response arrives after the stream's status.
   }
 
   absl::Status AwaitEnd() {
@@ -139,13 +140,13 @@ TEST_F(BufferedStreamTest, ReportsACancellationWhileTheLastPieceIsNotTaken) {
   EXPECT_EQ(AwaitEnd(), absl::CancelledError("cancelled by the caller"));
 }
 
-// gRPC's clock cannot be replaced, so the sink really is slower than the timeout.
+// The test really sleeps past the timeout, because gRPC's clock cannot be faked.
 TEST_F(BufferedStreamTest, ReportsATimeoutThatDiscardedPieces) {
   StartAndHoldPiece(1, {.timeout = kStreamTimeout});
   absl::SleepFor(1.1 * kStreamTimeout);
   take_held_(absl::OkStatus());
   const absl::Status status = AwaitEnd();
-  // On a busy machine gRPC's timer may be so late that no piece is lost.
+  // Expect OK if all pieces arrived, which happens when gRPC's timer is late on a busy machine.
   EXPECT_EQ(status.code(), pieces_ < kStreamedPieces ? absl::StatusCode::kDeadlineExceeded : absl::StatusCode::kOk);
 }
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import references
 
-# In two parts, because this file is checked for citations too.
+# The name is split, because this file is checked for citations too.
 PAGE = "docs/" + "guide.md"
 GUIDE = "# Guide\n## The `watch` call, again\n## Limits\n## Limits\n```sh\n# A comment\n```\n"
 

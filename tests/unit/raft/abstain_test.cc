@@ -1,4 +1,4 @@
-// A member that may have lost acknowledged entries, and its leader.
+// Tests abstaining: a member that may have lost acknowledged entries neither votes nor campaigns.
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// When a follower commits its own proposal before the leader does, and how reads stay linearizable meanwhile.
+// Tests when a follower may commit its own proposal before the leader does, and that reads stay linearizable meanwhile.
 
 #include <gtest/gtest.h>
 
@@ -21,7 +21,7 @@ class ConditionalLeaderTest : public testing::Test {
   void Forward(uint64_t from) {
     Receive(from, ForwardProposal{.payloads = {Payload("c")}, .accepts_conditional_commit = true});
   }
-  // Member 2 may commit index 2 from here on.
+  // Forwards a proposal from member 2, and expects the leader to allow member 2 to commit it at index 2.
   void CommitConditionally() {
     Forward(2);
     rig_.Sync();

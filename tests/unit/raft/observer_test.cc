@@ -1,4 +1,4 @@
-// Observers take committed entries from a feeder of their choice, and count for nothing.
+// Tests observers, which count for no quorum. Each gets committed entries from a member of its choice, its "feeder".
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -31,7 +31,7 @@ InitialState VotersAndObserver4() {
   return initial;
 }
 
-// Member 1 follows leader 2 in term 1, and has entries 1 to 3, of which 2 are committed.
+// Member 1 follows leader 2 in term 1. It has entries 1 to 3, and its commit index is 2.
 class RaftFeederTest : public ::testing::Test {
  protected:
   void Follow(const CoreOptions& options = RigOptions()) {
@@ -155,7 +155,7 @@ TEST(RaftObservedLeaderTest, PromotesThroughALearnerOnly) {
   EXPECT_THAT(rig.Sent<AppendRequest>(4), ::testing::Not(IsEmpty()));
 }
 
-// Member 1 observes, as does 5; of the voters 2, 3 and 4, member 2 leads term 1.
+// Members 1 and 5 are observers, and members 2, 3 and 4 are voters. Member 2 leads in term 1.
 class RaftObserverTest : public ::testing::Test {
  protected:
   static InitialState Initial() {
@@ -164,7 +164,8 @@ class RaftObserverTest : public ::testing::Test {
     return initial;
   }
   MemberId feeder() const { return rig_.core.status().feeder; }
-  // Every member of `says` sends its message every tick; the feeder's counts as part of the feed.
+  // Runs `ticks` ticks, and delivers each member's message in `says` on every one. The message from the observer's
+  // current source (its feeder) is stamped with the epoch that the observer has requested.
   void Run(int ticks, const std::map<uint64_t, Feed>& says) {
     while (ticks-- > 0) {
       for (auto [from, feed] : says) {

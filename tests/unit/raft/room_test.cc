@@ -12,7 +12,7 @@
 namespace keel::raft {
 namespace {
 
-// Member 1 leads three; nothing waits.
+// Member 1 leads a group of three, with no work pending.
 class RaftRoomTest : public testing::Test {
  protected:
   RaftRoomTest() { rig_.LeadAndCommit(); }
@@ -20,7 +20,7 @@ class RaftRoomTest : public testing::Test {
   void Hear(uint64_t from, Room room) {
     ASSERT_TRUE(rig_.Receive(from, rig_.core.status().term.value(), HeartbeatResponse{.room = room}).ok());
   }
-  // Time passes while `others` answer; what they have of the log they have acknowledged.
+  // Time passes while `others` answer heartbeats with their free space. They acknowledge no new entries.
   void Pass(int ticks, const std::map<uint64_t, Room>& others) {
     for (int tick = 0; tick < ticks; ++tick) {
       rig_.Tick();
@@ -68,7 +68,8 @@ TEST_F(RaftRoomTest, AFollowerWithoutRoomIsNeededWhenTheOthersAreNoMajority) {
   Hear(3, Room::kNone);
   Pass(kElectionTicks / 2, {{2, Room::kEnough}, {3, Room::kNone}});
   ASSERT_TRUE(rig_.Propose("x").ok());
-  // Member 2 is gone; it might be starting again.
+  // Member 2 goes silent. It may only be restarting, so the leader waits five election timeouts before it sends entries
+  // to member 3, whose disk is full.
   Pass(5 * kElectionTicks - 1, {{3, Room::kNone}});
   EXPECT_EQ(rig_.Sent<Heartbeat>(3).back().need, Need::kSpared);
   EXPECT_EQ(EntriesSentTo(3), 0u);
@@ -200,7 +201,7 @@ TEST(RaftRoomFollowerTest, IsNeededByALeaderThatKnowsNothingOfRoom) {
   }
   ASSERT_TRUE(rig.Receive(2, 4, Heartbeat{}).ok());
   EXPECT_EQ(rig.core.status().need, Need::kNeeded);
-  // It gets everything, and takes it.
+  // A member accepts entries despite its full disk if the leader needs it for a quorum.
   rig.core.SetRoom(Room::kNone);
   ASSERT_TRUE(rig.Receive(2, 4, AppendRequest{.entries = Entries(1, {4})}).ok());
   rig.Sync();
@@ -216,7 +217,7 @@ TEST(RaftRoomFollowerTest, LeavesTheElectionToOthersForAWhile) {
   rig.Drain();
   rig.Tick(2 * kElectionTicks - 1);
   EXPECT_TRUE(rig.Sent<VoteRequest>(3).empty());
-  // Others may lack room, too, or be behind.
+  // The member eventually campaigns despite low disk space, because the others may lag or be low on space too.
   rig.Tick(2 * kElectionTicks);
   EXPECT_FALSE(rig.Sent<VoteRequest>(3).empty());
 }

@@ -13,12 +13,12 @@ SOURCES = {
 }
 
 BELOW_STORE = ["base", "certificate", "proto", "raft", "storage", "server/transport", "server/cluster"]
-# What a user of the Store may name: the Store, its value types, and some pure functions.
+# A user of the Store may include only the Store, its value types, and some pure functions.
 STORE_HEADERS = "store caller metrics member_activity request_timeline rights/needs apply/request_check auth/password"
 ON_STORE = ["base", "proto", "storage/revision.h", "storage/state"]
 ON_STORE += [f"server/store/{name}.h" for name in STORE_HEADERS.split()]
 FRONT_END = [*ON_STORE, "server/transport", "server/recipes/locks.h"]
-# The longest folder that holds a file says what the file may include, beside that folder itself.
+# Maps a folder to what its files may include from outside it. The longest matching folder applies.
 ARROWS = {
     "base": [],
     "certificate": ["base"],

@@ -1,5 +1,4 @@
-// Writes keeld's manual page, keeld(8), to standard output. Run by the build, so that the page says what the program
-// that was just built takes.
+// Writes the manual page keeld(8) to standard output. The build runs this, so that the page matches keeld's flags.
 
 #include <iostream>
 

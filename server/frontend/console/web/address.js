@@ -1,4 +1,4 @@
-// Every view has an address: #/VIEW?NAME=BYTES&... Browsers do not send the fragment, so keys stay out of proxies' logs.
+// Every view has a URL fragment, #/VIEW?NAME=BYTES&... Browsers do not send it, so keys stay out of proxy logs.
 
 import {fromQuery, toQuery} from './bytes.js';
 
@@ -16,7 +16,7 @@ export function go(view, parameters) {
   location.hash = address(view, parameters);
 }
 
-// Changes parameters of the address without showing the view anew.
+// Updates the parameters in the URL without rendering the view again.
 export function remember(changes) {
   const {view, parameters} = currentAddress();
   history.replaceState(null, '', address(view, {...parameters, ...changes}));

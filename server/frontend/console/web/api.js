@@ -3,13 +3,13 @@
 import {toQuery} from './bytes.js';
 import {session} from './session.js';
 
-// Longer than the member's own limit, whose error says more.
+// The timeout is longer than the member's request timeout, so that the member's more useful error arrives first.
 const TIMEOUT_MS = 12000;
 const NEEDS_SIGN_IN = /user name is empty|invalid auth token|revision of auth store is old|CommonName of client/;
 const [CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, PERMISSION_DENIED, UNAVAILABLE] = [1, 2, 4, 7, 14];
 
 export class ApiError extends Error {
-  // `code` is gRPC's; null when no answer came.
+  // `code` is a gRPC status code, or null if no answer came.
   constructor(message, code) {
     super(message);
     this.code = code;
@@ -23,7 +23,7 @@ export class ApiError extends Error {
   get isCompacted() {
     return this.message.includes('required revision has been compacted');
   }
-  // A write that ends so may have been executed.
+  // A write that fails with a transient error may have been executed.
   get isTransient() {
     return [null, CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, UNAVAILABLE].includes(this.code);
   }
@@ -33,7 +33,7 @@ export const unavailable = (message) => new ApiError(message, UNAVAILABLE);
 
 export const needsSignIn = (message) => NEEDS_SIGN_IN.test(message);
 
-// What this page has asked of the member so far.
+// Counts the requests that this page has sent and the bytes that it has received.
 export const traffic = {requests: 0, bytes: 0};
 
 async function exchange(path, {body, token, signal, timeout = TIMEOUT_MS}) {
@@ -54,7 +54,7 @@ async function exchange(path, {body, token, signal, timeout = TIMEOUT_MS}) {
   traffic.requests += 1;
   traffic.bytes += text.length;
   if (!response.headers.get('Content-Type')?.startsWith('application/json')) {
-    // From a proxy, or refused before the gateway.
+    // A non-JSON response comes from a proxy, or from the member rejecting the request before it reaches the gateway.
     throw new ApiError(text.slice(0, 300).trim() || `HTTP ${response.status}`, response.status >= 500 ? null : 0);
   }
   const answer = JSON.parse(text);
@@ -62,7 +62,7 @@ async function exchange(path, {body, token, signal, timeout = TIMEOUT_MS}) {
   return answer;
 }
 
-// A request that is refused for its token has not been executed, and is repeated after a sign-in.
+// Sends a request. If its token is refused, nothing was executed, so it is sent again after a sign-in.
 async function request(path, options) {
   for (;;) {
     const token = session.token;
@@ -75,10 +75,10 @@ async function request(path, options) {
   }
 }
 
-// A call of the JSON gateway, such as 'kv/range'.
+// Calls a path of the JSON gateway, such as 'kv/range'.
 export const call = (path, body, signal, timeout) => request(`../v3/${path}`, {body, signal, timeout});
 
-// One of the console's own endpoints.
+// Calls one of the console's own endpoints.
 export const ask = (name, parameters, signal) => request(`api/${name}?${toQuery(parameters)}`, {signal});
 
 export async function signIn(name, password) {
@@ -86,7 +86,7 @@ export async function signIn(name, password) {
   session.begin(name, token);
 }
 
-// Like Promise.all(items.map(action)), but leaves some of the browser's six connections to others.
+// Like Promise.all(items.map(action)), but limits concurrency so that some of the browser's six connections stay free.
 export async function forAll(items, action) {
   const results = new Array(items.length);
   let next = 0;

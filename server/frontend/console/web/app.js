@@ -1,4 +1,4 @@
-// The frame of the page, and the way from an address to its view.
+// Builds the frame of the page and routes each address to its view.
 //
 // A view is a function({root, parameters, signal}) that fills `root` and works until `signal` aborts.
 
@@ -11,7 +11,7 @@ import {session} from './session.js';
 import {askToSignIn} from './sign_in.js';
 import {empty, problem} from './widgets.js';
 
-// The first view of a section is the one that the navigation leads to. A view is [module in views/, function].
+// Each section is [title, {route: [module in views/, function]}]. The navigation links to its first route.
 const SECTIONS = [
   ['Overview', {'': ['overview', 'overviewView']}],
   ['Keys', {keys: ['keys', 'keysView'], key: ['key', 'keyView'], 'new-key': ['key', 'newKeyView']}],
@@ -27,12 +27,12 @@ async function loadView([module, name]) {
   try {
     return (await import(`./views/${module}.js`))[name];
   } catch (cause) {
-    // Browsers do not try a module a second time.
+    // Asks for a reload, because browsers do not retry a module that failed to load.
     throw new Error('This view could not be loaded. Reload the page when the member answers.', {cause});
   }
 }
 
-// Only the first view is waited for. The others follow, so that they are there if the member goes away.
+// Loads all views in the background, so that they still open if the member becomes unreachable.
 function preloadViews() {
   return Promise.allSettled(SECTIONS.flatMap(([, views]) => Object.values(views).map(loadView)));
 }
@@ -64,7 +64,7 @@ async function showView() {
   }
 }
 
-// Controls that change something have the class "edit", and are hidden until this is switched on.
+// Builds the switch for edit mode. Controls with the class "edit" are hidden until it is on.
 function editSwitch() {
   const button = h(
     'button.switch',
@@ -105,7 +105,7 @@ session.renew = async () => {
   const earlier = session.user;
   await askToSignIn();
   showUser();
-  // What the view shows depends on the user's rights.
+  // Redraws the view for a new user, whose rights may differ.
   if (session.user !== earlier) showView();
 };
 

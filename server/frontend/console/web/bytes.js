@@ -1,5 +1,5 @@
-// Keys and values are arbitrary bytes. They are held as strings with one character (0 to 255) for each byte, which
-// compare in the store's order and which atob() and btoa() convert.
+// Keys and values are held as binary strings, with one character (0 to 255) per byte. Such strings sort in the store's
+// order, and work with atob() and btoa().
 
 const strictDecoder = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true});
 
@@ -31,7 +31,7 @@ export function fromText(text) {
   return bytes;
 }
 
-// null: the bytes are not UTF-8.
+// Returns null if the bytes are not UTF-8.
 export function toText(bytes) {
   if (!/[\x80-\xff]/.test(bytes)) return bytes;
   try {
@@ -52,7 +52,7 @@ function escapeBytes(bytes, keep) {
   });
 }
 
-// A key on one line. Different keys never get the same text, and parseKey() is the inverse.
+// Formats a key on one line. Different keys never get the same text, and parseKey() is the inverse.
 export const showKey = (bytes) => escapeBytes(bytes.replaceAll('\\', '\\\\'), []);
 
 export function parseKey(text) {
@@ -61,10 +61,10 @@ export function parseKey(text) {
   );
 }
 
-// A value as text, with line breaks and tabs as they are.
+// Formats a value as text, keeping line breaks and tabs.
 export const showValue = (bytes) => escapeBytes(bytes, ['\n', '\t']);
 
-// The start of a value, on one line.
+// Returns the start of a value, on one line.
 export function preview(bytes, length = 160) {
   return showValue(bytes.slice(0, length).replace(/[\r\n\t] */g, ' ')) + (bytes.length > length ? '…' : '');
 }
@@ -79,7 +79,7 @@ export function fromHex(text) {
   return digits.replace(/../g, (pair) => String.fromCharCode(parseInt(pair, 16)));
 }
 
-// URLSearchParams would replace bytes that are not UTF-8.
+// Encodes a query string. Avoids URLSearchParams, which would replace bytes that are not UTF-8.
 export function toQuery(parameters) {
   const encode = (bytes) => String(bytes).replace(/[^\w/.:~-]/g, (byte) => `%${hexByte(byte).toUpperCase()}`);
   return Object.entries(parameters)

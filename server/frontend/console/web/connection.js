@@ -1,4 +1,4 @@
-// Watches the member that served the page, and says on every view when that member is away or has no leader.
+// Monitors the member that served the page, and shows a banner while it is unreachable or has no leader.
 
 import {call, unavailable} from './api.js';
 import {h, update} from './dom.js';
@@ -12,14 +12,15 @@ const MEMBERS_KEPT_MS = 60000;
 let members = [];
 let membersRead = -Infinity;
 
-// Throws a transient error while the member is starting.
+// Returns the member's revision. Throws a transient error while the member is starting.
 export async function currentRevision(signal) {
   const {header, errors} = await call('maintenance/status', {}, signal);
   if (errors?.some((text) => text.includes('is starting'))) throw unavailable('The member is starting.');
   return BigInt(header.revision);
 }
 
-// The same view on the other members. Their URLs come from the store, so only http and https become links.
+// Returns links to the same view on the other members. Their URLs come from the store, so only http and https are
+// allowed.
 function otherConsoles(ownId) {
   const links = members
     .filter((member) => member.ID !== ownId)
@@ -56,11 +57,11 @@ async function readMembers() {
   try {
     members = (await call('cluster/member/list', {}, undefined, TIMEOUT_MS)).members;
   } catch {
-    // Learners refuse the call; the links to other members are then left out.
+    // A learner refuses this call, so its console shows no links to other members.
   }
 }
 
-// Runs as long as the page. `label` gets the member's name.
+// Polls the member for as long as the page is open. Shows problems in `banner` and the member's name in `label`.
 export async function monitorConnection(banner, label) {
   let ownId = null;
   for (;;) {

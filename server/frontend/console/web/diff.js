@@ -11,8 +11,8 @@ const TABLE_CELLS_MAX = 4e6;
 const ROWS_MAX = 2000;
 const LINE_MAX = 2000;
 
-// [[' ' | '-' | '+', line]] by the longest common subsequence. Where the changed part is too large for that, all of it is
-// given as removed and added, which is correct but not minimal.
+// Returns a diff as [sign, line] pairs, where sign is ' ', '-' or '+'. If the changed region is too large for the
+// longest-common-subsequence table, all its lines are reported as removed and added.
 export function diffLines(before, after) {
   let head = 0;
   while (head < before.length && head < after.length && before[head] === after[head]) ++head;
@@ -23,7 +23,8 @@ export function diffLines(before, after) {
   let [i, j] = [0, 0];
   if (a.length * b.length <= TABLE_CELLS_MAX) {
     const width = b.length + 1;
-    const common = new Uint16Array((a.length + 1) * width); // Of a[x...] and b[y...].
+    // Holds the length of the longest common subsequence of a[x...] and b[y...].
+    const common = new Uint16Array((a.length + 1) * width);
     for (let x = a.length - 1; x >= 0; --x) {
       for (let y = b.length - 1; y >= 0; --y) {
         const at = x * width + y;
@@ -58,7 +59,7 @@ function linesOf(before, after) {
   return (useJson ? json : values).map((value) => split(showValue(value)));
 }
 
-// Of a very long line, the part in which it first differs from `other`.
+// Shortens a very long line to the part where it first differs from `other`.
 function excerpt(line, other = '') {
   if (line.length <= LINE_MAX) return line;
   let same = 0;

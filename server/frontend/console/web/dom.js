@@ -1,4 +1,4 @@
-// Builds elements. A string only ever becomes a text node or the value of an attribute.
+// Builds DOM elements. Strings become text nodes or attribute values, and are never parsed as HTML.
 
 const SVG_TAGS = new Set(['svg', 'path']);
 const present = (children) =>
@@ -7,7 +7,7 @@ const present = (children) =>
     .filter((child) => child !== null && child !== undefined && child !== false)
     .map((child) => (child instanceof Node ? child : String(child)));
 
-// h('a.button.primary', {href, onclick}, 'text', [more]); the attributes may be left out.
+// Builds an element, as in h('a.button.primary', {href, onclick}, 'text', [more]). The attributes are optional.
 export function h(selector, ...children) {
   const [tag, ...classes] = selector.split('.');
   const element = SVG_TAGS.has(tag)
@@ -27,8 +27,8 @@ export function fill(parent, ...children) {
   parent.replaceChildren(...present(children));
 }
 
-// Like fill(), but keeps the nodes that stay, so that focus and selection survive a refresh. Kept elements keep their
-// listeners, so the children must not have any that depend on the data.
+// Like fill(), but patches the DOM in place, so that focus and selection survive a refresh. Reused elements keep their
+// old event listeners, so listeners must not capture data that changes.
 export function update(parent, ...children) {
   patchChildren(parent, h('div', children));
 }

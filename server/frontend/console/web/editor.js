@@ -1,4 +1,4 @@
-// Changes of one key. Each takes effect only if the key is still as the person saw it.
+// Edits one key. A change takes effect only if the key is still as the user saw it.
 
 import {fromHex, fromText, toHex, toText} from './bytes.js';
 import {diffView} from './diff.js';
@@ -7,7 +7,7 @@ import {replace} from './store.js';
 import {laidOut, segments} from './value_view.js';
 import {confirmAction, errorArea, notice, problem, toast} from './widgets.js';
 
-// A text area turns carriage returns into line feeds.
+// Whether the bytes survive editing as text. A text area would turn carriage returns into line feeds.
 const isEditableText = (bytes) => toText(bytes) !== null && !/[\0\r]/.test(bytes);
 
 function conflictNotice(seen, current) {
@@ -28,7 +28,8 @@ export function writeProblem(error) {
   );
 }
 
-// Asks, then puts `value` or deletes for null. Resolves to whether the key was changed; otherwise `errors` says why not.
+// Asks for confirmation, then puts `value`, or deletes the key if `value` is null. Resolves to whether the key was
+// changed. Shows failures in `errors`.
 export async function confirmAndReplace({key, seen, value, title, action, content, errors}) {
   if (!(await confirmAction(title, content, action))) return false;
   try {
@@ -41,8 +42,8 @@ export async function confirmAndReplace({key, seen, value, title, action, conten
   }
 }
 
-// A form for the value of the key keyOf(), which was `seen` (null: absent). `fields` come before the value. Calls
-// onClose(key) after a save, and onClose(null) when the person gives up.
+// Builds a form that edits the key returned by keyOf(). `seen` is the key-value pair last shown, or null for a new key.
+// `fields` appear above the value. Calls onClose(key) after a save, and onClose(null) if the user cancels.
 export function editor({keyOf, seen, fields, onClose}) {
   const original = seen?.value ?? '';
   let format = isEditableText(original) ? 'text' : 'bytes';

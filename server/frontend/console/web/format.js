@@ -28,7 +28,7 @@ export function duration(seconds) {
   return `${Math.floor(whole / large)} ${largeUnit}${rest > 0 ? ` ${rest} ${smallUnit}` : ''}`;
 }
 
-// `bounds` is {min, max} in seconds; without `max` the revision is older than the member's process.
+// Formats a revision's age from {min, max} in seconds. `max` is missing if the revision predates the member's start.
 export function age(bounds) {
   if (bounds === undefined) return 'unknown';
   if (bounds.max === undefined) return 'before this member started';
@@ -38,7 +38,7 @@ export function age(bounds) {
   return `${duration((bounds.min + bounds.max) / 2)} ago`;
 }
 
-// As in the keys of locks: no padding, and a minus sign for a negative id.
+// Formats a lease id as it appears in lock keys: signed hexadecimal without padding.
 export const leaseHex = (id) => id.toString(16);
 
 export function parseLease(text) {

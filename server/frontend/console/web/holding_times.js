@@ -1,12 +1,12 @@
-// Since when a client holds its lock. The create revision of its key only says when it joined the queue: it got the lock
-// when the last key before its own was deleted, and the store's history says at which revision that was.
+// Finds out since when a client holds its lock. The create revision of its key only says when it joined the queue. It
+// got the lock when the last earlier key was deleted, and the history has that revision.
 
 import {forAll} from './api.js';
 import {age, duration} from './format.js';
 import {prefixSpan} from './spans.js';
 import {ages, range} from './store.js';
 
-// Whether `place` had to wait at `revision`; null if that revision has been compacted.
+// Returns whether the queue entry `place` was still waiting for the lock at `revision`, or null if that is compacted.
 async function waitedAt(queue, place, revision, signal) {
   const rivals = prefixSpan(place.role === 'reader' ? `${queue.name}/write/` : `${queue.name}/`);
   const older = {revision, max_create_revision: place.pair.created - 1n, keys_only: true, limit: 1};
@@ -18,10 +18,11 @@ async function waitedAt(queue, place, revision, signal) {
   }
 }
 
-// {revision, isExact} by bisection. Not exact: at that revision or, in compacted history, before.
+// Bisects the history for the revision at which `place` got the lock. Returns {revision, isExact}. If `isExact` is
+// false, the lock may have been acquired earlier, in compacted history.
 async function findAcquisition(queue, place, signal) {
   let [waiting, holding] = [place.pair.created, queue.revision];
-  // The key of a semaphore's place is created when the place is taken.
+  // Skips the search for a semaphore, whose holder's key is created at the moment of acquisition.
   let waited = queue.kind !== 'semaphore' && (await waitedAt(queue, place, waiting, signal));
   if (waited === false) return {revision: waiting, isExact: true};
   while (holding - waiting > 1n) {
@@ -34,9 +35,9 @@ async function findAcquisition(queue, place, signal) {
 }
 
 export class HoldingTimes {
-  #known = new Map(); // By create revision and key, for the holders of the last call.
+  #known = new Map(); // Caches when each current holder acquired its lock, keyed by create revision and key.
 
-  // A text such as "5 min ago" by key, for the first `holdersMax` holders of each queue.
+  // Returns a map from key to a text such as "5 min ago", for the first `holdersMax` holders of each queue.
   async describe(queues, holdersMax, signal) {
     const holders = queues.flatMap((queue) =>
       queue.places

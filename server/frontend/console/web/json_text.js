@@ -1,12 +1,13 @@
-// JSON laid out as JSON or as YAML. Numbers and strings keep their spelling and objects their order, which
+// Formats JSON as indented JSON or as YAML. Keeps the spelling of numbers and strings and the order of fields, which
 // JSON.parse() would not guarantee.
 
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\]]|[^\s{}[\],:"]+/g;
 const DEPTH_MAX = 200;
-// What YAML 1.1 and 1.2 both read as a string when it has no quotes.
+// Matches the strings that need no quotes in both YAML 1.1 and 1.2.
 const PLAIN = /^"(?!(?:true|false|null|yes|no|on|off|y|n)")[a-z_/][\w./-]*"$/i;
 
-// A scalar is its text; an array or object is {isArray, members: [[name or null, node]]}. Throws unless `text` is JSON.
+// Parses JSON into a tree, or throws. A scalar becomes its source text. An array or object becomes {isArray, members:
+// [[name or null, node]]}.
 export function parseJson(text) {
   JSON.parse(text);
   const tokens = text.match(TOKEN);

@@ -1,4 +1,4 @@
-// The changes of one key, newest first. A change is a pair without its value, with `deleted` set for a deletion.
+// Reads a key's changes, newest first. Each change holds the key's metadata, with `deleted` set for a deletion.
 
 import {keySpan} from './spans.js';
 import {get} from './store.js';
@@ -6,7 +6,7 @@ import {CompactedError, watch} from './watch.js';
 
 const CHANGES_MAX = 500;
 
-// Up to `limit` versions before `pair`, back to the creation of the key: one small read each, however long the store's
+// Reads up to `limit` versions before `pair`, back to the key's creation. Each costs one small read, however long the
 // history is. Returns {changes, compacted}.
 export async function earlierVersions(pair, limit, signal) {
   const changes = [];
@@ -22,8 +22,8 @@ export async function earlierVersions(pair, limit, signal) {
   return {changes, compacted: false};
 }
 
-// The newest changes up to revision `until`, deletions included. The member reads its whole history for this. Returns
-// {changes, compacted, more}.
+// Finds the key's newest changes up to revision `until`, deletions included. The member reads its whole history for
+// this. Returns {changes, compacted, more}.
 export async function replayChanges(key, until, signal) {
   for (let start = 1n; ;) {
     let changes = [];
@@ -40,7 +40,7 @@ export async function replayChanges(key, until, signal) {
       if (start > until) return {changes, compacted: start > 1n, more};
       await watch({spans: [keySpan(key)], start, until, onChanges, signal});
       if (start > 1n && !more) {
-        // The compaction kept the version that was current then, but a watch does not deliver it.
+        // Reads the version that was current at the compaction. The store keeps it, but a watch does not deliver it.
         const kept = await get(key, {revision: start, keys_only: true}, signal).catch((error) => {
           if (!error.isCompacted) throw error;
           return null;

@@ -8,11 +8,11 @@ import {pages, pairOf, range, ranges} from './store.js';
 const LIMIT_MIN = 8;
 const LIMIT_MAX = 200;
 
-// The entries of the folder `prefix` in key order: {pair} for a key, {folder} for all keys that share a further "/". A
-// folder costs at most one request however many keys it has, because the next request starts after it.
+// Lists the folder `prefix` in key order, as {pair} for each key and {folder} for each subfolder. A subfolder costs at
+// most one request, because the next request skips the rest of its keys.
 export class FolderReader {
   #prefix;
-  #spans = null; // What is left to read.
+  #spans = null; // The spans that are still to be read.
   #limit = LIMIT_MAX;
 
   constructor(prefix) {
@@ -23,7 +23,7 @@ export class FolderReader {
     return this.#spans?.length === 0;
   }
 
-  // Further entries. A call that fails can be repeated.
+  // Returns the next entries. A call that fails can be repeated.
   async next(signal) {
     this.#spans ??= await readable(this.#prefix, signal);
     if (this.isDone) return [];
@@ -38,13 +38,13 @@ export class FolderReader {
     if (!more) this.#spans = this.#spans.slice(1);
     const last = entries.at(-1);
     if (last) this.#spans = from(this.#spans, last.folder ? prefixEnd(last.folder) : `${last.pair.key}\0`);
-    // Among large folders most of a long answer would be thrown away.
+    // Few entries mean that most fetched keys were inside subfolders and wasted, so the next request fetches fewer.
     this.#limit = Math.min(LIMIT_MAX, entries.length <= 2 ? LIMIT_MIN : this.#limit * 4);
     return entries;
   }
 }
 
-// The number of readable keys below each of `folders`.
+// Returns the number of readable keys below each of `folders`.
 export async function folderSizes(folders, signal) {
   const spans = await readable('', signal);
   const parts = folders.map((folder) => clip(spans, prefixSpan(folder)));
@@ -52,9 +52,9 @@ export async function folderSizes(folders, signal) {
   return parts.map(({length}) => results.splice(0, length).reduce((sum, {count}) => sum + count, 0));
 }
 
-// Both searches yield {pairs, examined} step by step, and match ASCII letters in either case.
+// searchKeys() and searchValues() yield batches of {pairs, examined}. Both ignore ASCII case.
 
-// The member searches its index. `skip` bytes at the start of each key are left out.
+// Searches key names on the member, ignoring the first `skip` bytes of each key.
 export async function* searchKeys(spans, text, skip, signal) {
   while (spans.length > 0) {
     const found = await ask('search', {key: spans[0].start, range_end: spans[0].end ?? '\0', text, skip}, signal);
@@ -65,7 +65,7 @@ export async function* searchKeys(spans, text, skip, signal) {
 
 export const lowerCase = (bytes) => bytes.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 
-// Every value travels to the browser.
+// Searches values in the browser, which has to download all of them.
 export async function* searchValues(spans, text, signal) {
   const wanted = lowerCase(text);
   for await (const page of pages(spans, {}, signal)) {

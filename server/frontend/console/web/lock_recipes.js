@@ -1,9 +1,9 @@
-// What the keys of locks, elections, read-write locks and semaphores say about who holds and who waits.
+// Derives holders and waiters from the keys of locks, elections, read-write locks and semaphores.
 
 import {leaseHex} from './format.js';
 
-// {name, part} of the lock in which `key`, attached to `lease`, is a place; null if no recipe makes such a key. `part` is
-// '' for a lock or an election. LockNameOf in key_finder.cc has the same rule.
+// Parses a lock's key into {name, part}, or returns null for any other key. `part` is the subfolder, such as 'read' or
+// 'write', and is '' for a plain lock or an election. LockNameOf in key_finder.cc has the same rule.
 export function placeOf(key, lease) {
   const slash = key.lastIndexOf('/');
   if (slash === -1 || lease === 0n) return null;
@@ -14,8 +14,8 @@ export function placeOf(key, lease) {
   return match && {name: folder.slice(0, match.index), part: match[1]};
 }
 
-// `pairs` are the keys below `name` + "/" by ascending create revision. Returns {kind, places: [{pair, role, holds}]}, or
-// null if none of them is a place in this lock.
+// Returns {kind, places: [{pair, role, holds}]}, or null if no key belongs to this lock. `pairs` are the keys below
+// `name` + "/", in the order of their creation.
 export function queueOf(name, pairs) {
   const all = pairs.map((pair) => {
     const place = placeOf(pair.key, pair.lease);
@@ -37,7 +37,7 @@ export function queueOf(name, pairs) {
       places: all.map(({pair, part}, i) => ({pair, role: roles[part] ?? 'other key', holds: holds(part, i)})),
     };
   }
-  // The recipes wait for every older key below the name, also for one that is no place in this lock.
+  // Includes unrelated keys under the lock's prefix, because a waiter is blocked by every older key with that prefix.
   const isElection = own.some(({pair}) => pair.value !== '');
   const role = isElection ? 'leader' : 'holder';
   return {

@@ -6,7 +6,7 @@ import {problem} from './widgets.js';
 
 const INTERVAL_MS = 2000;
 const INTERVAL_MAX_MS = 60000;
-// A refresh that asks for much is followed by a longer pause.
+// The pause after a refresh grows with the requests and bytes that the refresh used.
 const PAUSE_PER_REQUEST_MS = 100;
 const PAUSE_PER_BYTE_MS = 0.03;
 
@@ -52,7 +52,7 @@ export async function poll(refresh, errors, signal) {
   }
 }
 
-// The result of action(), which is repeated while the member or the leader is away. Other errors are thrown.
+// Returns the result of action(). Retries while the member or the leader is unavailable, and throws other errors.
 export async function persist(action, errors, signal) {
   for (;;) {
     try {

@@ -1,5 +1,5 @@
-// What the signed-in user may read. The store refuses a range of which any part is not permitted, so views ask only for
-// the permitted parts.
+// Finds the keys that the signed-in user may read. The store refuses a range of which any part is not permitted, so
+// views ask only for the permitted parts.
 
 import {call} from './api.js';
 import {session} from './session.js';
@@ -12,7 +12,7 @@ const EVERYTHING = [prefixSpan('')];
 
 let known = {token: null};
 
-// [{access: 'READ' | 'WRITE' | 'READWRITE', span}]
+// Returns the role's permissions as [{access: 'READ' | 'WRITE' | 'READWRITE', span}].
 export async function permissionsOf(role, signal) {
   const {perm = []} = await call('auth/role/get', {role}, signal);
   return perm.map((each) => ({
@@ -33,7 +33,7 @@ async function readSpans(signal) {
   return merge(permissions.filter(({access}) => access !== 'WRITE').map(({span}) => span));
 }
 
-// The parts of `prefix` that the user may read, ascending.
+// Returns the parts of `prefix` that the user may read, ascending.
 export async function readable(prefix, signal) {
   if (session.token === null) return [prefixSpan(prefix)];
   const isSameUser = known.token === session.token;
@@ -42,7 +42,7 @@ export async function readable(prefix, signal) {
       const spans = await readSpans(signal);
       known = {token: session.token, spans, time: performance.now()};
     } catch (error) {
-      // Users and roles cannot be read without a leader.
+      // Keeps the cached rights after a transient error, because users and roles cannot be read without a leader.
       if (!isSameUser || !error.isTransient) throw error;
       known.time = performance.now();
     }
@@ -50,7 +50,8 @@ export async function readable(prefix, signal) {
   return clip(known.spans, prefixSpan(prefix));
 }
 
-// For a user who may not list all leases: {pairs, note}, the readable keys that have a lease, and how far the search went.
+// Scans the readable keys for those with a lease, as a fallback for users who may not list leases. Returns {pairs,
+// note}, where `note` tells the user how much was scanned.
 export async function leasedKeys(signal) {
   const pairs = [];
   let scanned = 0;

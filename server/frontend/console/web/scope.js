@@ -1,6 +1,6 @@
-// Work of which only the newest run counts, such as a search while somebody types.
+// Cancels work that a newer run replaces, such as a search while the user types.
 
-// Returns restart(), which aborts the signal that it returned last and returns a new one. All abort with `parent`.
+// Returns a function that creates a new AbortSignal and aborts the previous one. Aborting `parent` aborts them all.
 export function restartable(parent) {
   let controller = null;
   return () => {

@@ -1,4 +1,4 @@
-// The records that registrations of services write, kept current by a watch.
+// Reads the records of registered service instances, and keeps them current with a watch.
 
 import {needsSignIn} from './api.js';
 import {toText} from './bytes.js';
@@ -16,13 +16,13 @@ const escapeName = (name) => name.replaceAll('%', '%25').replaceAll('/', '%2F');
 const unescapeName = (name) => name.replaceAll('%2F', '/').replaceAll('%25', '%');
 const isObject = (value) => value !== null && typeof value === 'object';
 
-// Any client may write below the catalog, so no field is trusted to have its type.
+// Parses an instance's record. Checks the type of each field, because any client may write to the catalog.
 function instanceOf(pair) {
   let record;
   try {
     record = JSON.parse(toText(pair.value));
   } catch {
-    // Shown with an unknown health.
+    // An unreadable record is shown with an unknown health.
   }
   if (!isObject(record)) record = {};
   const [service, ...rest] = pair.key.slice(CATALOG.length).split('/');
@@ -45,7 +45,7 @@ export class ServiceCatalog {
   #prefix;
   #instances = new Map();
 
-  // Of the service `name`, or of all if that is undefined.
+  // Follows the service `name`, or all services if that is undefined.
   constructor(name) {
     this.#prefix = name === undefined ? CATALOG : `${CATALOG}${escapeName(name)}/`;
   }
@@ -58,8 +58,8 @@ export class ServiceCatalog {
     return this.#instances.size >= RECORDS_MAX;
   }
 
-  // Calls onChange() whenever `instances` may have changed, until `signal` aborts. Outlasts a lost connection, of which
-  // the page's banner tells; other errors are thrown.
+  // Calls onChange() whenever `instances` may have changed, until `signal` aborts. Reconnects silently if the
+  // connection is lost, and throws on other errors.
   async follow(onChange, signal) {
     while (!signal.aborted) {
       try {
@@ -72,7 +72,7 @@ export class ServiceCatalog {
     }
   }
 
-  // The watch may repeat changes that the list has already, and ends at the same state.
+  // Lists the records, then watches them. The watch may repeat changes that the list included, which is harmless.
   async #listAndWatch(onChange, signal) {
     const revision = await currentRevision(signal);
     const spans = await readable(this.#prefix, signal);

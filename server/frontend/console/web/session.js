@@ -1,4 +1,4 @@
-// Who is signed in. The token lasts as long as the tab; the password is not kept.
+// Holds the signed-in user. The token lasts as long as the tab, and the password is not kept.
 
 export const session = {
   get user() {

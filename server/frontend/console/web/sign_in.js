@@ -32,7 +32,7 @@ export function askToSignIn() {
       dialog.remove();
       resolve();
     };
-    // Escape closes a dialog, but there is nothing to go back to.
+    // Reopens the dialog if Escape closes it, because the page is unusable without a sign-in.
     const dialog = h(
       'dialog.sign-in',
       {'aria-label': 'Sign in', onclose: () => dialog.isConnected && dialog.showModal()},

@@ -1,6 +1,6 @@
-// Ranges of keys: {start, end} with `end` excluded, and null for no end.
+// A span is a key range {start, end}. `end` is exclusive, or null if the range is unbounded.
 
-// The first key after all that begin with `prefix`; null if there is none.
+// Returns the exclusive end of the range of keys with `prefix`, or null if that range is unbounded.
 export function prefixEnd(prefix) {
   const kept = prefix.replace(/\xff+$/, '');
   if (kept === '') return null;
@@ -10,7 +10,7 @@ export function prefixEnd(prefix) {
 export const prefixSpan = (prefix) => ({start: prefix || '\0', end: prefixEnd(prefix)});
 export const keySpan = (key) => ({start: key, end: `${key}\0`});
 
-// From the two fields of a permission or a request.
+// Converts etcd's `key` and `range_end` fields to a span.
 export function spanOf(key, rangeEnd) {
   if (rangeEnd === '') return keySpan(key);
   return {start: key || '\0', end: rangeEnd === '\0' ? null : rangeEnd};
@@ -21,7 +21,7 @@ export const toWire = (span) => ({key: btoa(span.start), range_end: btoa(span.en
 const isEmpty = (span) => span.end !== null && span.start >= span.end;
 const endsBefore = (a, b) => a.end !== null && (b.end === null || a.end < b.end);
 
-// The parts of `spans` that lie within `limit`.
+// Returns the parts of `spans` that lie within `limit`.
 export function clip(spans, limit) {
   return spans
     .map((span) => ({
@@ -31,10 +31,10 @@ export function clip(spans, limit) {
     .filter((span) => !isEmpty(span));
 }
 
-// What is left of `spans` from `key` on; nothing if `key` is null.
+// Returns the parts of `spans` from `key` on, or none if `key` is null.
 export const from = (spans, key) => (key === null ? [] : clip(spans, {start: key, end: null}));
 
-// The same keys as ascending spans that do not touch.
+// Sorts the spans and merges those that overlap or touch.
 export function merge(spans) {
   const merged = [];
   for (const span of spans.filter((each) => !isEmpty(each)).sort((a, b) => (a.start < b.start ? -1 : 1))) {

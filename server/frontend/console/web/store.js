@@ -1,7 +1,7 @@
 // Keys and leases as the views need them. Keys and values are bytes (bytes.js), 64-bit numbers are BigInt.
 //
-// Reads are serializable: they cost the leader nothing, and go on without one. Writes compare revisions, so a stale read
-// cannot cause a lost update.
+// Reads are serializable: they cost the leader nothing, and work while there is no leader. Writes compare revisions, so
+// a stale read cannot cause a lost update.
 
 import {ask, call, forAll} from './api.js';
 import {from, toWire} from './spans.js';
@@ -28,15 +28,15 @@ export async function range(span, options, signal) {
   return resultOf(await call('kv/range', {...toWire(span), serializable: true, ...options}, signal));
 }
 
-// null: there is no such key.
+// Returns null if the key does not exist.
 export async function get(key, options, signal) {
   const answer = await call('kv/range', {key: btoa(key), serializable: true, ...options}, signal);
   return resultOf(answer).pairs[0] ?? null;
 }
 
-let operationsMax = 128; // --max-txn-ops may be lower.
+let operationsMax = 128; // The operations per transaction. Shrinks if --max-txn-ops is lower.
 
-// range() for each of `spans`, in few requests. Each result also has the `revision` at which it was read.
+// Reads all `spans` like range(), batched into few requests. Each result also has the `revision` at which it was read.
 export async function ranges(spans, options, signal) {
   const results = [];
   while (results.length < spans.length) {
@@ -71,8 +71,8 @@ export async function* pages(spans, options, signal) {
   }
 }
 
-// Puts `value`, or deletes for null, provided that the key is still `seen` (null: absent). A put keeps the key's lease.
-// Returns {done, current}; `current` is the pair that was found instead, or null.
+// Puts `value`, or deletes the key if `value` is null, provided that the key still matches `seen` (null if absent). A
+// put keeps the lease. Returns {done, current}; `current` is the conflicting pair, or null.
 export async function replace(key, seen, value) {
   const wire = {key: btoa(key)};
   const change =
@@ -93,8 +93,8 @@ export async function leaseIds(signal) {
   return leases.map((lease) => BigInt(lease.ID));
 }
 
-// {id, left, granted, keys}, in seconds; null if the lease has ended. `keys` is null unless they were asked for and the
-// user may read all of them.
+// Returns {id, left, granted, keys} with times in seconds, or null if the lease has ended. `keys` is null unless they
+// were asked for and the user may read all of them.
 export async function lease(id, {keys}, signal) {
   let answer;
   try {
@@ -116,7 +116,7 @@ export async function leases(ids, options, signal) {
   return (await forAll(ids, (id) => lease(id, options, signal))).filter((found) => found !== null);
 }
 
-// For each revision {min, max}: how many seconds ago this member applied it.
+// Returns {min, max} for each revision: bounds on how many seconds ago this member applied it.
 export async function ages(revisions, signal) {
   const wanted = [...new Set(revisions)];
   const found = {};

@@ -7,7 +7,7 @@ import {asJson, asYaml, parseJson} from './json_text.js';
 import {muted, notice} from './widgets.js';
 
 const FORMATS = {text: 'Text', json: 'JSON', yaml: 'YAML', bytes: 'Bytes'};
-// Laying out a megabyte of text blocks a browser for about a second.
+// Only this much of a value is shown at first, because a megabyte of text blocks a browser for about a second.
 const SHOWN_AT_FIRST = 32 * 1024;
 const SYNTAX = new RegExp(
   [
@@ -56,7 +56,8 @@ export function hexDump(bytes) {
   return lines.join('\n');
 }
 
-// JSON over several lines, so that two versions can be compared line by line; null if the bytes are not JSON.
+// Spreads JSON over several lines, so that versions can be compared line by line. Returns null if the bytes are not
+// JSON.
 export function laidOut(bytes, layout = asJson) {
   const json = jsonOf(bytes);
   return json === null ? null : fromText(layout(json));
@@ -97,7 +98,7 @@ function download(key, bytes) {
   URL.revokeObjectURL(href);
 }
 
-// Buttons of which one is pressed. `choices` maps names to labels.
+// Builds a group of buttons that act like radio buttons. `choices` maps names to labels.
 export function segments(label, choices, chosen, onChoose) {
   const buttons = Object.entries(choices).map(([name, text]) =>
     h(
@@ -116,7 +117,8 @@ export function segments(label, choices, chosen, onChoose) {
   return h('div.segments', {role: 'group', 'aria-label': label}, buttons);
 }
 
-// `format` may be undefined; onFormat(name) hears of the person's choice.
+// Shows a value in `format`, or in a guessed format if that is undefined. Calls onFormat(name) when the user picks a
+// format.
 export function valueView({key, value}, format, onFormat, ...actions) {
   const content = h('div');
   const first = Object.hasOwn(FORMATS, format) ? format : guessFormat(key, value);

@@ -1,4 +1,4 @@
-// Watches over a WebSocket, which takes none of the browser's six connections to the member.
+// Runs watches on a WebSocket, which does not count against the browser's limit of six connections per host.
 
 import {ApiError} from './api.js';
 import {session} from './session.js';
@@ -15,7 +15,8 @@ export class CompactedError extends Error {
 }
 
 // Watches `spans` from revision `start` on, and calls onChanges([{deleted, ...pair}], index of the span). Resolves when
-// that returns true, or when all changes up to revision `until` have been delivered; rejects when the watch breaks.
+// onChanges returns true, or when all changes up to revision `until` have been delivered; rejects when the watch
+// breaks.
 export function watch({spans, start, until, onOpen, onChanges, signal}) {
   const url = new URL('../v3/watch', location.href);
   url.protocol = url.protocol.replace('http', 'ws');
@@ -40,7 +41,7 @@ export function watch({spans, start, until, onOpen, onChanges, signal}) {
       spans.forEach((span, i) =>
         send({create_request: {...toWire(span), start_revision: `${start}`, watch_id: i + 1}}),
       );
-      // A watch that has not caught up ignores the request.
+      // Requests progress repeatedly, because a watch ignores the request until it has caught up.
       if (until !== undefined) progressTimer = setInterval(() => send({progress_request: {}}), PROGRESS_INTERVAL_MS);
     };
     socket.onmessage = ({data}) => {

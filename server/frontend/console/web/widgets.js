@@ -78,7 +78,7 @@ export function facts(entries) {
   );
 }
 
-// `entries` are [label, address, is current].
+// Builds a tab bar. Each entry is [label, href, isCurrent].
 export function tabs(label, entries) {
   return h(
     'nav.tabs',
@@ -115,7 +115,7 @@ export function breadcrumbs(path) {
   return path === '' ? 'Keys' : [h('a.root', {href: address('keys')}, 'Keys'), parts];
 }
 
-// Calls onChange(bytes) when typing pauses. The key "/" moves the focus here.
+// Builds a search box that calls onChange(bytes) when typing pauses. Pressing "/" focuses it.
 export function searchBox(label, bytes, onChange) {
   let timer;
   const input = h('input.search', {
@@ -143,7 +143,7 @@ export function toast(text) {
   toastTimer = setTimeout(() => fill(element), TOAST_MS);
 }
 
-// Resolves to whether the person chose `action`.
+// Shows a confirmation dialog. Resolves to true if the user chose `action`.
 export function confirmAction(title, content, action) {
   return new Promise((resolve) => {
     const choose = (value) => () => dialog.close(value);

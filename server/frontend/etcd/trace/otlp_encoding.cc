@@ -17,12 +17,12 @@ namespace {
 
 using OtlpAttributes = google::protobuf::RepeatedPtrField<otlp::Attribute>;
 
-// Leaves out an empty text.
+// An empty text adds no attribute.
 void AddTextAttribute(const char* key, std::string_view text, OtlpAttributes* attributes) {
   if (text.empty()) return;
   otlp::Attribute* const attribute = attributes->Add();
   attribute->set_key(key);
-  // Flags may hold any bytes.
+  // Escapes invalid UTF-8, because the text may come from a flag and hold any bytes.
   attribute->mutable_value()->set_string_value(IsUtf8(text) ? std::string(text) : EscapeBounded(text, text.size()));
 }
 
@@ -32,7 +32,7 @@ void AddNumberAttribute(const char* key, int64_t number, OtlpAttributes* attribu
   attribute->mutable_value()->set_int_value(number);
 }
 
-// "10.0.0.1:4711" and "[::1]:4711" become an address and a port; anything else is an address.
+// Adds the client's host and port as separate attributes. If `address` has no port, all of it is used as the host.
 void AddClientAttributes(std::string_view address, OtlpAttributes* attributes) {
   const size_t colon = address.rfind(':');
   uint32_t port = 0;
@@ -98,7 +98,7 @@ class SpanWriter {
   }
 
  private:
-  // Eight bytes, not all zero.
+  // Returns a random id of eight bytes, not all zero.
   std::string NewId() {
     const uint64_t id = 1 + ids_.Below(UINT64_MAX);
     return {reinterpret_cast<const char*>(&id), sizeof id};

@@ -1,6 +1,6 @@
 #pragma once
 
-// Sampled requests as OTLP spans: a server span for each request, with a child for each of its stages.
+// Encodes sampled requests as OTLP spans: a server span for each request, with a child for each of its stages.
 
 #include <span>
 #include <string>
@@ -17,15 +17,15 @@ struct SampledRequest {
   RequestReport report;
 };
 
-// Who exports the spans.
+// Identifies the process that exports the spans.
 struct TraceResource {
   std::string service_name;
-  std::string instance_id;  // Empty: not stated.
+  std::string instance_id;  // Omitted if empty.
   std::string member_name;
 };
 
-// A serialized ExportRequest. `wall_offset` is the time of day minus the reports' monotonic time; `ids` makes the ids
-// of spans and of new traces.
+// Returns a serialized ExportRequest. Adding `wall_offset` converts the requests' monotonic times to wall-clock times.
+// `ids` generates span and trace ids.
 std::string EncodeSpans(const TraceResource& resource, std::span<const SampledRequest> requests,
                         absl::Duration wall_offset, Random* ids);
 

@@ -18,14 +18,14 @@ class Metrics;
 // made when the request has ended. Thread-safe; never waits for a disk or the network.
 class RequestObserver {
  public:
-  // `metrics` may be null; it outlives the observer and gets its counters.
+  // Registers the observer's counters with `metrics`, which must be null or outlive the observer.
   RequestObserver(const TraceOptions& options, const std::string& member_name, Metrics* metrics);
 
-  // False: Observe() would do nothing with a request of this duration.
+  // Returns false if Observe() would ignore a request of this duration.
   bool Wants(absl::Duration took) const { return took > options_.slow_request || exporter_ != nullptr; }
   void Observe(const FinishedRequest& request);
 
-  // Writes and sends what is pending, for about a second at most. Idempotent; blocks.
+  // Flushes pending log lines and traces, blocking for about a second at most. Idempotent.
   void Stop();
 
  private:

@@ -13,7 +13,8 @@ namespace {
 
 std::string EscapeKey(std::string_view key) { return EscapeBounded(key, RequestReport::kKeyBytesMax, " ,[()"); }
 
-// Needs::user is left out: in a login, that field may hold a password typed into the wrong place.
+// Adds the request's keys to `report`. Omits Needs::user, which in a login may be a password typed into the wrong
+// field.
 void ReportKeys(const Needs& needs, RequestReport* report) {
   std::vector<Needs::Keys> shown;
   for (const Needs::Keys& keys : needs.keys) {

@@ -1,6 +1,6 @@
 #pragma once
 
-// What the slow log and traces say about a request. Never a value, a password or a token.
+// The description of a request in the slow log and in traces. It never holds a value, a password or a token.
 
 #include <cstddef>
 #include <cstdint>
@@ -18,7 +18,7 @@ namespace keel::server {
 struct Needs;
 struct RpcHeaders;
 
-// A request that is about to be answered. Borrows everything, so that making one for every request is cheap.
+// Describes a request that is about to be answered. It holds only references, so it is cheap to create.
 struct FinishedRequest {
   std::string_view service;  // "etcdserverpb.KV"
   std::string_view method;   // "Put"
@@ -26,17 +26,17 @@ struct FinishedRequest {
   const absl::Status& status;
   TimeInterval interval;
   const RequestTimeline* timeline = nullptr;  // Null for a stream.
-  const Needs* needs = nullptr;               // Null for a stream, and for a request that was refused unexamined.
-  std::string_view user = {};                 // Authenticated; empty: none.
+  const Needs* needs = nullptr;  // Null for a stream, and for a request refused before its rights were checked.
+  std::string_view user = {};    // The authenticated user, or empty.
   size_t request_bytes = 0;
   size_t response_bytes = 0;
-  int64_t revision = 0;  // Of the response; 0: it has none.
+  int64_t revision = 0;  // The response's revision, or zero.
 };
 
-// Owns its data. All texts are printable ASCII and bounded, whatever the client sent.
+// A loggable copy of a FinishedRequest. All texts are printable ASCII and bounded, whatever the client sent.
 struct RequestReport {
   static constexpr size_t kKeysMax = 4;
-  static constexpr size_t kKeyBytesMax = 128;  // Before escaping; also of a user name.
+  static constexpr size_t kKeyBytesMax = 128;  // Keys and user names are truncated to this size before escaping.
   static constexpr size_t kErrorBytesMax = 256;
 
   std::string service;
@@ -44,15 +44,15 @@ struct RequestReport {
   std::string user;
   std::string client_address;
   std::string keys;         // Separated by spaces; a range is "[key,range_end)".
-  size_t keys_omitted = 0;  // Further mentions of keys that are not in `keys`.
-  std::string lease;        // The first lease that the request names, in hexadecimal; empty: none.
+  size_t keys_omitted = 0;  // The number of further keys that `keys` leaves out.
+  std::string lease;        // The request's first lease id in hexadecimal, or empty if it has none.
   absl::StatusCode code = absl::StatusCode::kOk;
   std::string error;
   size_t request_bytes = 0;
   size_t response_bytes = 0;
   int64_t revision = 0;
-  uint64_t log_index = 0;      // Of a write that was applied; else 0.
-  uint64_t batch_entries = 0;  // Likewise.
+  uint64_t log_index = 0;      // The log index of an applied write, or zero.
+  uint64_t batch_entries = 0;  // The size of that write's apply batch, or zero.
   TimeInterval interval;
   std::vector<RequestStage> stages;  // Empty for a stream.
 };
@@ -60,8 +60,8 @@ struct RequestReport {
 // `activity` may be null.
 RequestReport ReportOf(const FinishedRequest& request, const MemberActivity* activity);
 
-// At most `bytes_max` bytes of `text`, followed by "...(+N)" when N more were cut off. A byte that is not printable
-// ASCII, a backslash, or one of `reserved` becomes "\xNN".
+// Truncates `text` to `bytes_max` bytes, appending "...(+N)" if N bytes were cut. Escapes backslashes, bytes in
+// `reserved`, and bytes outside printable ASCII as "\xNN".
 std::string EscapeBounded(std::string_view text, size_t bytes_max, std::string_view reserved = "");
 
 }  // namespace keel::server

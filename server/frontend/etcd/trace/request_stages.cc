@@ -10,7 +10,7 @@
 namespace keel::server {
 namespace {
 
-// The same instant by Clock::Real().
+// Converts an instant to a time of Clock::Real().
 absl::Time OnRealClock(ApplyTiming::Instant instant) {
   return absl::UnixEpoch() + absl::FromChrono(instant.time_since_epoch());
 }
@@ -41,7 +41,7 @@ class StageBuilder {
   }
 
   std::vector<RequestStage> Finish() && {
-    // Without a mark, the request was refused before it was admitted.
+    // Adds the final stage. If there is no earlier stage, the request was refused during admission.
     Add(stages_.empty() ? "admit" : "respond", end_);
     return std::move(stages_);
   }
@@ -72,7 +72,7 @@ class StageBuilder {
   }
 
   void AddProposal(absl::Time ended, const ApplyTiming& apply) {
-    if (apply.index == 0) return AddWaitForRaft("raft", ended);  // Refused, or timed out.
+    if (apply.index == 0) return AddWaitForRaft("raft", ended);  // The proposal was refused or timed out.
     AddWaitForRaft("raft", OnRealClock(apply.batch_began));
     Add("apply", OnRealClock(apply.store_began));
     const TimeInterval batch = stages_.back().interval;

@@ -12,28 +12,28 @@
 
 namespace keel::server {
 
-// One kind of work that went on during a stage. Kinds may overlap each other.
+// The time spent on one activity, such as log syncs, during a stage. Activities may overlap.
 struct StageDetail {
   static constexpr size_t kIntervalsMax = 4;
 
-  std::string_view name;  // A literal.
+  std::string_view name;  // Points to a string literal.
   absl::Duration total;
-  std::vector<TimeInterval> longest;  // At most kIntervalsMax of the intervals in `total`, longest first.
+  std::vector<TimeInterval> longest;  // The longest intervals (up to kIntervalsMax), longest first.
 };
 
 struct RequestStage {
-  std::string_view name;  // A literal.
+  std::string_view name;  // Points to a string literal.
   TimeInterval interval;
   std::vector<StageDetail> details = {};
 };
 
-// The stages follow each other without gap or overlap and cover `request` exactly. `activity` may be null.
+// Splits `request` into consecutive stages without gaps or overlaps. `activity` may be null.
 std::vector<RequestStage> StagesOf(const RequestTimeline& timeline, TimeInterval request,
                                    const MemberActivity* activity);
 
-// "402.118ms"
+// Returns a text such as "402.118ms".
 std::string FormatMilliseconds(absl::Duration duration);
-// "admit=0.011ms raft=402.118ms(log_sync=398.002ms) ..."
+// Returns a text such as "admit=0.011ms raft=402.118ms(log_sync=398.002ms) ...".
 std::string FormatStages(const std::vector<RequestStage>& stages);
 
 }  // namespace keel::server

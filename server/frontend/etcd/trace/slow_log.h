@@ -13,13 +13,12 @@
 
 namespace keel::server {
 
-// Writes one warning for each slow request, up to a limit per window; one more warning at the end of the window counts
-// the requests beyond the limit. The lines are written in the background, because requests end on the threads of
-// Raft, and the log's output may be as slow as the disk that the line reports. Thread-safe.
+// Logs a warning for each slow request, up to a limit per time window, and then one summary of those suppressed. It
+// writes in the background, so that slow log output cannot block the Raft threads. Thread-safe.
 class SlowLog {
  public:
   struct Options {
-    absl::Duration threshold;  // Only for the text of the lines.
+    absl::Duration threshold;  // Appears in the log line. The caller decides which requests are slow.
     size_t lines_per_window = 10;
     absl::Duration window = absl::Seconds(10);  // Begins with the first slow request after the previous window.
   };
@@ -27,7 +26,7 @@ class SlowLog {
   explicit SlowLog(const Options& options) : options_(options) {}
   ~SlowLog() { Stop(); }
 
-  // Calls `report` only if the request gets a line. Does not wait for the output.
+  // Logs a slow request in the background. Does not call `report` if the rate limit suppresses the line.
   void Add(absl::Duration took, absl::FunctionRef<RequestReport()> report);
 
   // Writes what is pending. Idempotent; blocks.
@@ -44,7 +43,8 @@ class SlowLog {
 
   const Options options_;
   absl::Mutex mu_;
-  size_t lines_in_window_ ABSL_GUARDED_BY(mu_) = 0;  // Written and pending; bounds the tasks of `writer_`.
+  // Counts written and pending lines, which bounds the queue of `writer_`.
+  size_t lines_in_window_ ABSL_GUARDED_BY(mu_) = 0;
   Omitted omitted_ ABSL_GUARDED_BY(mu_);
   RunQueue writer_{"slow-log"};
 };

@@ -11,7 +11,7 @@ namespace {
 
 constexpr size_t kTraceStateBytesMax = 512;
 
-// Views into the header, in hexadecimal.
+// A parsed `traceparent` header. The ids are views of its hexadecimal digits.
 struct TraceParent {
   std::string_view trace_id;
   std::string_view span_id;
@@ -22,7 +22,7 @@ bool IsLowerHex(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
 }
 
-// The abseil versions of Debian 12 and 13 share no function for this that is not deprecated.
+// Decodes hexadecimal digits. Abseil's functions for this are either missing on Debian 12 or deprecated on Debian 13.
 // REQUIRES: IsLowerHex(text), and an even size.
 std::string DecodeLowerHex(std::string_view text) {
   const auto value = [](char c) { return c <= '9' ? c - '0' : c - 'a' + 10; };
@@ -35,7 +35,8 @@ bool IsTraceOrSpanId(std::string_view text) {
   return IsLowerHex(text) && text.find_first_not_of('0') != std::string_view::npos;
 }
 
-// "vv-<32 digits>-<16 digits>-ff". Versions after 00 may append fields; version ff is invalid.
+// Parses "VERSION-TRACEID-SPANID-FLAGS" (2, 32, 16 and 2 digits). Versions after 00 may append fields; version ff is
+// invalid.
 std::optional<TraceParent> ParseTraceParent(std::string_view text) {
   constexpr size_t kLength = 55;
   if (text.size() < kLength || text[2] != '-' || text[35] != '-' || text[52] != '-') return std::nullopt;

@@ -13,13 +13,13 @@
 namespace keel::server {
 
 struct TraceContext {
-  std::string trace_id;        // 16 bytes; empty: the request begins a new trace.
-  std::string parent_span_id;  // 8 bytes; empty with `trace_id`.
+  std::string trace_id;        // 16 bytes, or empty if the request begins a new trace.
+  std::string parent_span_id;  // 8 bytes, or empty if the request begins a new trace.
   std::string state;           // `tracestate`: printable ASCII, at most 512 bytes.
 };
 
-// The context of a request that is to be traced; nullopt: it is not. A valid `traceparent` decides by its sampled flag.
-// Without one, `per_million` of a million requests are sampled. A malformed header counts as absent.
+// Returns the trace context if the request is sampled, or nullopt. Follows the sampled flag of the `traceparent`
+// header. If that header is missing or malformed, samples with probability `per_million` / 1,000,000.
 std::optional<TraceContext> SampleRequest(const RpcHeaders& headers, int64_t per_million, Random* random);
 
 }  // namespace keel::server

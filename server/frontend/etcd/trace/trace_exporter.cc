@@ -38,8 +38,8 @@ ClientConnection::Options CollectorConnectionOptions(absl::Duration export_timeo
   options.message_bytes_max = 64u << 10;
   options.dial.timeout = export_timeout / 2;
   options.answer_timeout = export_timeout;
-  // gRPC servers close the connection of a client that pings more often than every five minutes. The export's timeout
-  // detects a dead collector instead.
+  // Pings rarely, because gRPC servers disconnect a client that pings more often than every five minutes. The export's
+  // timeout detects a dead collector instead.
   options.ping_interval = absl::Minutes(10);
   return options;
 }
@@ -52,7 +52,7 @@ class OtlpExporter final : public TraceExporter {
   ~OtlpExporter() override { OtlpExporter::Stop(); }
 
   void Add(absl::FunctionRef<SampledRequest()> request) override {
-    // The place is reserved first, so that a dropped request costs no report and a report is made without the lock.
+    // Reserves the queue slot first, so that the report is built outside the lock, and never for a dropped request.
     if (reserved_.fetch_add(1, std::memory_order_relaxed) >= options_.queue_max) {
       reserved_.fetch_sub(1, std::memory_order_relaxed);
       ++counters_.dropped_queue_full;
@@ -85,7 +85,7 @@ class OtlpExporter final : public TraceExporter {
     return absl::ZeroDuration();
   }
 
-  // Empty when nothing is queued.
+  // Waits up to batch_delay for a full batch and takes it. Returns an empty batch at once if nothing is queued.
   std::vector<SampledRequest> NextBatch() {
     const auto full = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
       return stopping_ || queue_.size() >= options_.batch_max;
@@ -110,7 +110,7 @@ class OtlpExporter final : public TraceExporter {
         CountRejected(*answer);
         return absl::OkStatus();
       }
-      channel_.reset();  // The connection may be dead without anybody having said so.
+      channel_.reset();  // Drops the connection, which may have died silently.
       if (attempt >= options_.attempts_max || !IsRetryableExport(answer.status())) return answer.status();
       absl::MutexLock lock(&mu_);
       if (AwaitFor(&mu_, absl::Condition(&stopping_), delay)) return answer.status();
@@ -131,7 +131,7 @@ class OtlpExporter final : public TraceExporter {
     absl::MutexLock lock(&mu_);
     mu_.Await(absl::Condition(&woken));
     if (!answer_.has_value()) AwaitFor(&mu_, absl::Condition(&answered), give_up_at_ - Clock::Real().Now());
-    // A call that is abandoned here is the last one, so its answer cannot be taken for that of a later call.
+    // The answer is missing only if Stop() timed out. Exports then end, so that no later call receives this answer.
     abandoned_ = !answer_.has_value();
     return std::exchange(answer_, std::nullopt).value_or(Stopping());
   }
@@ -160,17 +160,17 @@ class OtlpExporter final : public TraceExporter {
 
   const Options options_;
   TraceCounters& counters_;
-  std::atomic<size_t> reserved_ = 0;  // Places in `queue_`, taken or about to be.
+  std::atomic<size_t> reserved_ = 0;  // The slots of `queue_` that are filled or reserved.
 
   absl::Mutex mu_;
   std::deque<SampledRequest> queue_ ABSL_GUARDED_BY(mu_);
-  std::optional<absl::StatusOr<std::string>> answer_ ABSL_GUARDED_BY(mu_);  // To the call under way.
+  std::optional<absl::StatusOr<std::string>> answer_ ABSL_GUARDED_BY(mu_);  // The answer to the call in progress.
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
   absl::Time give_up_at_ ABSL_GUARDED_BY(mu_) = absl::InfiniteFuture();
 
   ClientIo io_{"trace-io"};
 
-  // The job's.
+  // Only the background job uses these fields.
   std::optional<RpcChannel> channel_;
   Random ids_{Random::EntropySeed()};
   absl::Time warned_at_ = absl::InfinitePast();

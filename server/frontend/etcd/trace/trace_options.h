@@ -7,11 +7,11 @@
 
 namespace keel::server {
 
-// The slow log and the traces of requests.
+// Configures the slow-request log and distributed tracing.
 struct TraceOptions {
   absl::Duration slow_request = absl::Milliseconds(300);  // --warning-unary-request-duration.
   bool enabled = false;                                   // --enable-distributed-tracing.
-  std::string address = "localhost:4317";                 // Of the OTLP collector.
+  std::string address = "localhost:4317";                 // The OTLP collector's address.
   std::string service_name = "etcd";
   std::string instance_id;
   int64_t samples_per_million = 0;

@@ -1,6 +1,6 @@
 #pragma once
 
-// How long certificates are still good, for `doctor` and `cert show` alike.
+// Describes when certificates expire, for `doctor` and `cert show`.
 
 #include <cstdint>
 #include <string>
@@ -18,11 +18,11 @@ struct Certificate {
 inline constexpr absl::Duration kRenewSoon = absl::Hours(30 * 24);
 inline constexpr absl::Duration kRenewNow = absl::Hours(3 * 24);
 
-// Whole days; negative ones after the end.
+// Returns the whole days until `not_after`, negative once it has passed.
 int64_t DaysLeft(absl::Time not_after, absl::Time now);
-// "2027-12-22", in UTC.
+// Formats the date in UTC, as in "2027-12-22".
 std::string DayText(absl::Time time);
-// "expires on 2027-01-04, in 12 days", "expired on 2026-12-20, 2 days ago".
+// Returns a text such as "expires on 2027-01-04, in 12 days" or "expired on 2026-12-20, 2 days ago".
 std::string ExpiryText(absl::Time not_after, absl::Time now);
 
 }  // namespace keel

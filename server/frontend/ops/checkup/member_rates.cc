@@ -10,7 +10,7 @@ constexpr const char kFsyncSeconds[] = "etcd_disk_wal_fsync_duration_seconds";
 
 double Writes(const MetricsPage& page) { return page.Sum("etcd_mvcc_put_total") + page.Sum("etcd_mvcc_delete_total"); }
 
-// A counter that went back belongs to a process that has started again.
+// Returns a counter's increase per second. If the counter fell, the process has restarted, so it is counted from zero.
 double Rate(double before, double now, double seconds) {
   return seconds > 0 ? std::max(0.0, now >= before ? now - before : now) / seconds : 0;
 }

@@ -1,6 +1,6 @@
 #pragma once
 
-// Rates and latencies of members, from two samples of their metrics. Pure.
+// Computes members' rates and latencies from two samples of their metrics. Does no I/O.
 
 #include <string>
 #include <vector>
@@ -11,34 +11,35 @@
 
 namespace keel {
 
-// One endpoint, asked once.
+// A sample holds the metrics of one endpoint at one time.
 struct MemberSample {
   std::string endpoint;
-  absl::Time taken;  // Of Clock::Real().
+  absl::Time taken;  // When the sample was taken, on the monotonic clock.
   absl::StatusOr<MetricsPage> metrics = absl::UnknownError("not asked");
 };
 
-// What happened at one member between two samples of it.
+// The activity of one member between two samples.
 struct MemberRates {
   std::string endpoint;
-  std::string error;  // Not empty: it could not be asked, and nothing below is known.
+  std::string error;  // If this is set, the member could not be asked and the fields below are unknown.
   bool leader = false;
   bool has_leader = false;
-  double reads_per_second = 0;   // Ranges, executed here.
-  double writes_per_second = 0;  // Puts and deletes, applied here; those of transactions too.
+  double reads_per_second = 0;   // The Range requests that this member executed.
+  double writes_per_second = 0;  // The puts and deletes that this member applied, including those in transactions.
   double request_p50_seconds = 0;
   double request_p99_seconds = 0;
   double fsync_p99_seconds = 0;
-  double lag = 0;  // Entries committed at the furthest member and not applied here.
+  double lag = 0;  // The highest commit index of any member, minus this member's applied index.
   double db_bytes = 0;
   double db_in_use_bytes = 0;
   double quota_bytes = 0;
   double watchers = 0;
-  double cpu_share = 0;  // 1: one core.
+  double cpu_share = 0;  // 1.0 is one full core.
   double resident_bytes = 0;
 };
 
-// Pure. `before` and `now` name the same endpoints in the same order; a member without an earlier sample has rates 0.
+// `before` and `now` must list the same endpoints in the same order. A member without an earlier sample gets zero
+// rates.
 std::vector<MemberRates> RatesBetween(const std::vector<MemberSample>& before, const std::vector<MemberSample>& now);
 
 }  // namespace keel

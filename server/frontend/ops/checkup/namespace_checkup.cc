@@ -7,7 +7,7 @@
 namespace keel {
 
 std::vector<Finding> ExamineNamespaces(const ClusterFacts& facts) {
-  std::map<std::string, std::string> limits;  // The key is the prefix.
+  std::map<std::string, std::string> limits;  // Maps a namespace's prefix to the name of the limit it has hit.
   for (const MemberFacts& member : facts.members) {
     if (!member.metrics.ok()) continue;
     for (MetricsPage::Sample sample : member.metrics->samples("keel_namespace_refusing")) {

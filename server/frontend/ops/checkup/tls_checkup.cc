@@ -58,7 +58,8 @@ class TlsExamination {
       return found == sample.labels.end() ? std::string() : found->second;
     };
     for (const MetricsPage::Sample& sample : page.samples("keel_tls_certificate_expiry_timestamp_seconds")) {
-      if (port(sample) == "client" && !member.certificates.empty()) continue;  // It has been seen itself.
+      // Skips the client port's metric if the certificate that this port presented has already been checked.
+      if (port(sample) == "client" && !member.certificates.empty()) continue;
       Expires(absl::StrCat(Named(member), ": the certificate of its ", port(sample), " port"),
               absl::FromUnixSeconds(static_cast<int64_t>(sample.value)),
               "renew it before clients and members refuse each other");
@@ -94,8 +95,9 @@ class TlsExamination {
   }
 
   const ClusterFacts& facts_;
-  absl::Time first_ = absl::InfiniteFuture();              // When the first certificate ends.
-  std::map<std::string, std::vector<std::string>> plain_;  // Port -> members that have it open without TLS.
+  absl::Time first_ = absl::InfiniteFuture();  // The earliest expiry of any certificate.
+  // Maps each kind of port, such as "client", to the members that serve it without TLS.
+  std::map<std::string, std::vector<std::string>> plain_;
   std::vector<Finding> findings_;
 };
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// What `doctor` makes of a cluster's certificates, and of ports that have none. Pure.
+// Implements the `keelctl doctor` checks for certificates and for ports without TLS. Does no I/O.
 
 #include <vector>
 

@@ -13,10 +13,10 @@
 
 namespace keel::server {
 
-// Like Durations, for the bounds of grpc_server_handling_seconds, which are no powers of two. Thread-safe.
+// Like Durations, but with the bucket bounds of grpc_server_handling_seconds, which are not powers of two. Thread-safe.
 class HandlingDurations {
  public:
-  // In seconds.
+  // Returns the bucket bounds in seconds.
   static std::vector<double> Bounds() {
     std::vector<double> bounds;
     bounds.reserve(kBoundsMs.size());
@@ -32,7 +32,7 @@ class HandlingDurations {
     total_ns_.fetch_add(ns, std::memory_order_relaxed);
   }
 
-  // Adds to `histogram`, which has these bounds, what was counted since the last call.
+  // Adds the counts since the last call to `histogram`, which must have the same bounds.
   void MoveTo(prometheus::Histogram* histogram) {
     std::vector<double> added(counts_.size());
     std::transform(counts_.begin(), counts_.end(), added.begin(),

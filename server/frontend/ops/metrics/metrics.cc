@@ -61,8 +61,9 @@ class MetricsImpl final : public Metrics {
     commit_seconds_ = &registry_.AddHistogram("etcd_disk_backend_commit_duration_seconds",
                                               "Seconds that writing a group of applied entries to the state took.",
                                               Exponential(0.001, 14));
-    commit_write_ = &registry_.AddHistogram("etcd_debugging_disk_backend_commit_write_duration_seconds",
-                                            "The same: a group is written, and nothing else.", Exponential(0.001, 14));
+    commit_write_ =
+        &registry_.AddHistogram("etcd_debugging_disk_backend_commit_write_duration_seconds",
+                                "Equals etcd_disk_backend_commit_duration_seconds.", Exponential(0.001, 14));
     snap_sync_ = &registry_.AddHistogram("etcd_snap_fsync_duration_seconds",
                                          "Seconds that making the state durable took.", Exponential(0.001, 14));
     save_seconds_ = &registry_.AddHistogram("etcd_debugging_snap_save_total_duration_seconds",
@@ -309,9 +310,9 @@ class MetricsImpl final : public Metrics {
                                 "Milliseconds that one step of removing compacted history took.", Exponential(1, 13));
     compaction_whole_ =
         &registry_.AddHistogram("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
-                                "Milliseconds from the first to the last step of it.", Exponential(100, 14));
-    compaction_last_ =
-        &registry_.AddGauge("etcd_debugging_mvcc_db_compaction_last", "Unix time of the last such end; 0: none.");
+                                "Milliseconds from the first to the last step of a compaction.", Exponential(100, 14));
+    compaction_last_ = &registry_.AddGauge("etcd_debugging_mvcc_db_compaction_last",
+                                           "Unix time at which a compaction last finished; 0: none.");
   }
 
   void AddReadAndLeaseMetrics() {
@@ -335,12 +336,12 @@ class MetricsImpl final : public Metrics {
       return &registry_.AddHistogram(absl::StrCat("etcd_debugging_server_watch_send_loop_", what, "_duration_seconds"),
                                      help, Exponential(0.001, 14));
     };
-    watch_turn_ = add("watch_stream", "Seconds that a turn of sending events to a stream took.");
+    watch_turn_ = add("watch_stream", "Seconds that sending a batch of events to a stream took.");
     watch_turn_event_ =
         &registry_.AddHistogram("etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds",
-                                "The same for each event of it.", Exponential(0.001, 14));
-    watch_turn_answers_ = add("control_stream", "Seconds that a turn of sending answers to a stream took.");
-    watch_turn_progress_ = add("progress", "Seconds that a turn of telling a stream its progress took.");
+                                "Seconds that sending took for each event of a batch.", Exponential(0.001, 14));
+    watch_turn_answers_ = add("control_stream", "Seconds that sending a batch of answers to a stream took.");
+    watch_turn_progress_ = add("progress", "Seconds that sending progress to a stream took.");
   }
 
   void AddMemberGauges() {
@@ -356,13 +357,13 @@ class MetricsImpl final : public Metrics {
     add("etcd_server_proposals_applied_total", "The applied index.");
     add("etcd_server_proposals_pending", "Proposals of this member that wait for their result.");
     add("etcd_server_quota_backend_bytes",
-        "Bytes of data at which puts are refused; without a quota, as many as the disk has room for. Negative: no "
+        "Bytes of data at which puts are refused; without a quota, as many as fit on the disk. Negative: no "
         "limit.");
     add("etcd_debugging_auth_revision", "Grows with every change of users and roles.");
     add("keel_auth_enabled", "1 while authentication is enabled.");
     add("keel_disk_room_bytes", "Bytes that the disk takes before puts are refused.");
     add("etcd_mvcc_db_total_size_in_bytes", "Bytes of the state that the quota counts.");
-    add("etcd_debugging_mvcc_db_total_size_in_bytes", "The same under the name that old dashboards ask for.");
+    add("etcd_debugging_mvcc_db_total_size_in_bytes", "The older name of etcd_mvcc_db_total_size_in_bytes.");
     add("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of live state, estimated.");
     add("etcd_mvcc_db_open_read_transactions", "Views of the state that reads hold.");
     add("etcd_debugging_mvcc_pending_events_total", "Events that wait to be sent to watchers.");
@@ -372,14 +373,14 @@ class MetricsImpl final : public Metrics {
     add("etcd_debugging_mvcc_watch_stream_total", "Open watch streams.");
     add("etcd_debugging_mvcc_watcher_total", "Watchers.");
     add("etcd_debugging_mvcc_slow_watcher_total", "Watchers that lag behind.");
-    add("keel_state_allocated_bytes", "What the state takes on disk, and in memory on its way there.");
-    add("keel_disk_low", "1: the disk is nearly full, and this member leaves leading to others.");
-    add("keel_member_spared", "1: the disk is full, and the cluster goes on without this member until there is room.");
+    add("keel_state_allocated_bytes", "Bytes of the state on disk and in write buffers.");
+    add("keel_disk_low", "1: the disk is nearly full, and this member avoids leadership.");
+    add("keel_member_spared", "1: the disk is full, and the cluster goes on without this member until space is freed.");
     add("keel_reply_memory_bytes", "Memory of the replies to reads that are being made and sent.");
-    add("keel_reply_memory_bytes_max", "The most that was so far.");
-    add("keel_reply_waiting", "Reads that wait for such memory.");
-    reply_waits_ =
-        &registry_.AddCounter("keel_reply_waits_total", "Reads, and pieces of streamed ones, that had to wait for it.");
+    add("keel_reply_memory_bytes_max", "The peak of keel_reply_memory_bytes.");
+    add("keel_reply_waiting", "Reads that wait for reply memory.");
+    reply_waits_ = &registry_.AddCounter("keel_reply_waits_total",
+                                         "Reads, and parts of streamed ones, that waited for reply memory.");
     watch_events_ = &registry_.AddCounter("etcd_debugging_mvcc_events_total", "Events sent to watchers.");
   }
 
@@ -548,8 +549,8 @@ class MetricsImpl final : public Metrics {
       registry_.Gauges("etcd_server_healthcheck", "Last result of each check of a probe.");
   prometheus::Family<Counter>& probe_total_ =
       registry_.Counters("etcd_server_healthchecks_total", "Results of the checks of probes.");
-  prometheus::Family<Counter>& peer_refused_ = registry_.Counters(
-      "keel_peer_refused_total", "Connections and messages of peers, or of who pretended to be one, refused.");
+  prometheus::Family<Counter>& peer_refused_ =
+      registry_.Counters("keel_peer_refused_total", "Connections and messages that were refused at the peer port.");
   prometheus::Family<Histogram>& apply_seconds_ =
       registry_.Histograms("etcd_server_apply_duration_seconds", "Seconds that executing a command took.");
   prometheus::Family<Gauge>& plain_text_urls_ =

@@ -9,7 +9,7 @@ namespace keel::server {
 
 std::vector<prometheus::MetricFamily> NamespaceMetrics(const std::vector<api::NamespaceStatus>& namespaces) {
   if (namespaces.empty()) return {};
-  // A registry of its own for each scrape, so that the series of a namespace go with it.
+  // Each scrape gets a new registry, so that the series of a removed namespace disappear.
   MetricRegistry registry;
   auto& bytes = registry.Gauges("keel_namespace_bytes", "Bytes of the keys and values in a namespace.");
   auto& keys = registry.Gauges("keel_namespace_keys", "Keys in a namespace.");

@@ -8,7 +8,7 @@
 
 namespace keel::server {
 
-// The series keel_namespace_*, labelled by prefix. None without namespaces.
+// Returns the keel_namespace_* series, labelled by prefix. Empty if there are no namespaces.
 std::vector<prometheus::MetricFamily> NamespaceMetrics(const std::vector<api::NamespaceStatus>& namespaces);
 
 }  // namespace keel::server

@@ -40,7 +40,7 @@ class MetricRegistry {
   prometheus::Registry registry_;
 };
 
-// start, start * 2, ... : the notation E(start, 2, count) of docs/compatibility.md, "Metrics".
+// Returns `count` bounds from `start` on, each twice the one before.
 inline MetricRegistry::Bounds Exponential(double start, int count) {
   MetricRegistry::Bounds bounds;
   for (int i = 0; i < count; ++i, start *= 2) bounds.push_back(start);

@@ -24,7 +24,7 @@ void AddUnmoved(MetricRegistry* registry) {
   registry->AddCounter("etcd_debugging_store_expires_total", kNoSecondStore);
   registry->AddCounter("etcd_debugging_store_watch_requests_total", kNoSecondStore);
   registry->AddGauge("etcd_debugging_store_watchers", kNoSecondStore);
-  registry->Gauges("etcd_server_go_version", "Dashboards show it; what runs here is not written in Go, and says so.")
+  registry->Gauges("etcd_server_go_version", "A placeholder for dashboards, because Keel is not written in Go.")
       .Add({{"server_go_version", "none"}})
       .Set(1);
 }

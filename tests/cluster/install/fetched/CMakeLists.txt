@@ -1,4 +1,4 @@
-# Somebody else's project that takes Keel's client library from its repository: KEEL_REPOSITORY, at KEEL_COMMIT.
+# A third-party project that fetches Keel's client library from KEEL_REPOSITORY at KEEL_COMMIT.
 cmake_minimum_required(VERSION 3.25)
 project(somebody_elses LANGUAGES CXX)
 include(FetchContent)

@@ -1,5 +1,5 @@
-// The C library's functions that tell the wall time, and the system call by which abseil waits for a point of it, with
-// a shift. Linked or preloaded, they come before the C library's own.
+// Shifts the wall clock by replacing the C library's time functions, and the system call with which abseil waits for a
+// wall time. The file is linked or preloaded before the C library.
 
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@
 namespace {
 
 constexpr int64_t kSecond = 1'000'000'000;
-constexpr int64_t kSlice = kSecond / 100;  // How long a wait may not know of a step.
+constexpr int64_t kSlice = kSecond / 100;  // A wait notices a step of the clock within this time.
 
 template <typename Function>
 Function* Real(const char* name) {
@@ -41,7 +41,7 @@ int64_t RealWallTime() {
   return ToNanoseconds(now);
 }
 
-// The shift of a process that was started with the variable is in that file.
+// Returns the clock's offset: mapped from the file that KEEL_TEST_WALL_CLOCK names, or else private to this process.
 std::atomic<int64_t>* FindShift() {
   static std::atomic<int64_t> own = 0;
   const char* const file = std::getenv("KEEL_TEST_WALL_CLOCK");
@@ -49,7 +49,7 @@ std::atomic<int64_t>* FindShift() {
   const int fd = open(file, O_RDONLY | O_CLOEXEC);
   void* const shared = fd < 0 ? MAP_FAILED : mmap(nullptr, sizeof own, PROT_READ, MAP_SHARED, fd, 0);
   if (fd >= 0) close(fd);
-  if (shared == MAP_FAILED) abort();  // Else a test would pass without a step.
+  if (shared == MAP_FAILED) abort();  // Otherwise tests would pass although the clock never jumps.
   return static_cast<std::atomic<int64_t>*>(shared);
 }
 

@@ -53,9 +53,9 @@ type Checker struct {
 	final       *history.Final
 
 	keyspace      keyspace
-	positions     map[string]int64 // By watcher: the last revision that it has received or skipped.
+	positions     map[string]int64 // Maps each watcher to the last revision that it received or skipped.
 	cancellations []*history.WatchMessage
-	sightings     map[int][]sighting      // By member.
+	sightings     map[int][]sighting      // Maps each member to the revisions that clients saw there.
 	executedAt    map[*history.Call]int64 // The revision of each write that the watchers saw.
 
 	report Report

@@ -15,7 +15,7 @@ import (
 
 // scenario is a correct history with a name for each part, so that a test can plant one violation.
 type scenario struct {
-	events      map[int64][]history.Event // By revision. Every watcher gets them, at the revision in seconds.
+	events      map[int64][]history.Event // The events of each revision N, which watchers receive at N seconds.
 	calls       map[string]*history.Call
 	compaction  history.Compaction
 	lease       history.Lease
@@ -34,13 +34,13 @@ func deletion(key string, revision int64) history.Event {
 	return history.Event{Pair: history.Pair{Key: key, ModRevision: revision}, Deleted: true}
 }
 
-// write is an acknowledged call around the moment at which the watchers see its revision.
+// write returns an acknowledged write that starts just before the watchers see its revision, and ends just after.
 func write(revision int64, puts ...history.Put) *history.Call {
 	return &history.Call{Member: 1, Start: at(float64(revision) - 0.1), End: at(float64(revision) + 0.1),
 		Puts: puts, Revision: revision, Wrote: true}
 }
 
-// read is a call between a revision and the next.
+// read returns a read that runs after the given revision and before the next.
 func read(revision int64, request history.Read, pairs ...history.Pair) *history.Call {
 	return &history.Call{Member: 1, Start: at(float64(revision) + 0.4), End: at(float64(revision) + 0.5),
 		Read: &request, Revision: revision, Pairs: pairs}
@@ -116,7 +116,7 @@ func (s *scenario) records() (records []history.Record) {
 		history.Record{Final: s.final}, history.Record{Failure: s.failure})
 }
 
-// reportOn passes the records through a file, as a run does.
+// reportOn writes the records to a file and checks that file, as a real run does.
 func reportOn(t *testing.T, records []history.Record) *Report {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "history.jsonl")
@@ -142,7 +142,7 @@ func reportOn(t *testing.T, records []history.Record) *Report {
 
 type messages = []*history.WatchMessage
 
-// withNotice replaces the second watcher's messages of the revisions from first to before last by one without events.
+// withNotice replaces the second watcher's messages for revisions [first, last) by notice, which has no events.
 func withNotice(first, last int, notice history.WatchMessage) func(*scenario) {
 	notice.Watcher, notice.Member, notice.At = "two", 2, at(7)
 	return func(s *scenario) {
@@ -181,7 +181,7 @@ func TestCorrectHistoriesPass(t *testing.T) {
 	}
 }
 
-// Each planted violation must break its rule and no other, so that no rule hides the absence of another.
+// Each planted violation must break exactly one rule. Otherwise a second rule could hide that the first is not checked.
 func TestPlantedViolationsAreCaught(t *testing.T) {
 	secondWatcher := func(edit func(messages) messages) func(*scenario) {
 		return func(s *scenario) { s.editWatcher = edit }

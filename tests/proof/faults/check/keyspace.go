@@ -12,7 +12,7 @@ import (
 // emptyRevision is the revision of a new cluster.
 const emptyRevision = 1
 
-// change is what one revision did.
+// change holds the events of one revision.
 type change struct {
 	events    []history.Event
 	firstSeen time.Duration
@@ -22,8 +22,8 @@ type change struct {
 type keyspace struct {
 	changes  map[int64]*change
 	last     int64
-	versions map[string][]history.Event // By key, oldest first. Filled by the replay.
-	prefixes map[string][]string        // Sorted keys by prefix. Filled by reads, which follow the replay.
+	versions map[string][]history.Event // Maps each key to its versions, oldest first. replay() fills it.
+	prefixes map[string][]string        // Caches the sorted keys under each prefix. Used only after replay().
 }
 
 func newKeyspace() keyspace {

@@ -6,8 +6,8 @@ import (
 	"keel/faults/history"
 )
 
-// checkLeases verifies that no lease ended before its TTL had passed since its last acknowledged renewal was sent, and
-// that every lease ended at last. An end is seen after it happens, so a slow machine causes no false alarm.
+// checkLeases verifies that every lease ended, but no sooner than one TTL after its last acknowledged renewal was sent.
+// A slow machine only makes an end appear later, so it causes no false alarm.
 func (c *Checker) checkLeases() {
 	for _, lease := range c.leases {
 		due := lease.Renewed + lease.TTL

@@ -21,7 +21,7 @@ type Report struct {
 
 	Calls, Answered                int
 	UnknownWrites, UnknownExecuted int // Writes that ended with an error, and those of them that took effect.
-	GuardedWrites, FencedWrites    int // Writes under a lock: executed, and refused because the lock was lost.
+	GuardedWrites, FencedWrites    int // Writes under a lock that succeeded, and that failed because it was lost.
 	Revisions                      int64
 	Events                         int
 	Compactions                    int
@@ -36,9 +36,9 @@ type Report struct {
 
 // FaultTimes has one value for each injection of a fault.
 type FaultTimes struct {
-	NextWrite  []time.Duration // From the injection until a write that started after it was accepted.
-	LongestGap []time.Duration // Between two accepted writes, from the fault's start until the recovery.
-	Recovery   []time.Duration // From the healing until every member served again.
+	NextWrite  []time.Duration // The time from the injection until a newly started write succeeded.
+	LongestGap []time.Duration // The longest time without a successful write, up to the recovery.
+	Recovery   []time.Duration // The time from the end of the fault until every member served again.
 }
 
 func (c *Checker) summarise() {
@@ -82,7 +82,7 @@ func (c *Checker) summarise() {
 	}
 }
 
-// add measures one injection. The accepted writes are sorted by their ends.
+// add records the times of one injection. accepted holds the successful writes, sorted by end time.
 func (t *FaultTimes) add(fault *history.Fault, accepted []*history.Call) {
 	accepted = accepted[sort.Search(len(accepted), func(i int) bool { return accepted[i].End >= fault.Start }):]
 	if next := slices.IndexFunc(accepted, func(call *history.Call) bool { return call.Start >= fault.Injected }); next >= 0 {

@@ -33,16 +33,16 @@ func (c *Checker) checkResponses() {
 	}
 }
 
-// sighting says that a revision was known at a time.
+// sighting records the time at which a client saw a revision.
 type sighting struct {
 	at       time.Duration
 	revision int64
 }
 
-// timeline tells the highest revision that was known before a time.
+// timeline records, for any point in time, the highest revision seen before it.
 type timeline []sighting
 
-// newTimeline takes over its argument.
+// newTimeline sorts sightings by time and replaces each revision with the running maximum, in place.
 func newTimeline(sightings []sighting) timeline {
 	slices.SortFunc(sightings, func(a, b sighting) int { return cmp.Compare(a.at, b.at) })
 	for i := 1; i < len(sightings); i++ {
@@ -94,8 +94,8 @@ func (c *Checker) checkRealTime() {
 	}
 }
 
-// checkCompactions verifies that history is refused only after a compaction was requested, and always after one was
-// acknowledged.
+// checkCompactions verifies that no revision is refused as compacted before its compaction was requested. Once the
+// compaction is acknowledged, linearizable reads of that revision must fail.
 func (c *Checker) checkCompactions() {
 	var requests, acknowledgements []sighting
 	revisions := map[int64]bool{}

@@ -8,7 +8,7 @@ import (
 	"keel/faults/history"
 )
 
-// replay builds the model revision by revision, and finds the cause of each.
+// replay builds the model revision by revision, and matches each revision to the call or server action that wrote it.
 func (c *Checker) replay() {
 	type keyValue struct{ key, value string }
 	writers := map[keyValue]*history.Call{}
@@ -17,7 +17,7 @@ func (c *Checker) replay() {
 			writers[keyValue{put.Key, put.Value}] = call
 		}
 	}
-	lockKeys := map[string]int64{} // Those that exist, with their create revisions.
+	lockKeys := map[string]int64{} // The existing lock keys, with their create revisions.
 	previous := int64(emptyRevision)
 	for _, revision := range slices.Sorted(maps.Keys(c.keyspace.changes)) {
 		if revision != previous+1 {
@@ -76,7 +76,7 @@ func (c *Checker) checkWrite(call *history.Call, revision int64, events []histor
 	}
 }
 
-// checkServerWrite verifies a revision without a call: the end of a lease, or the work of the Lock service.
+// checkServerWrite checks a revision that no client call wrote. It must come from a lease's end or the Lock service.
 func (c *Checker) checkServerWrite(revision int64, events []history.Event) {
 	for _, event := range events {
 		before, _ := c.keyspace.get(event.Key, revision-1)
@@ -86,8 +86,8 @@ func (c *Checker) checkServerWrite(revision int64, events []history.Event) {
 	}
 }
 
-// checkLockGuard verifies that a client that wrote under a lock was the first in that lock's queue. Clients compare a
-// lock key only after the Lock service has granted them the lock.
+// checkLockGuard verifies that a client that wrote under a lock was the first in that lock's queue. A comparison on a
+// lock key marks such a write, because clients send one only after the Lock service has granted them the lock.
 func (c *Checker) checkLockGuard(call *history.Call, lockKeys map[string]int64) {
 	if !isLockGuarded(call) {
 		return

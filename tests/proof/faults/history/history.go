@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// LockPrefix starts the keys that the Lock service writes. Every other key is written by a recorded Call.
+// LockPrefix is the prefix of the keys that the Lock service writes. Every other key is written by a recorded Call.
 const LockPrefix = "lock/"
 
 // Record is one line of a history. Exactly one field is set.
@@ -77,13 +77,14 @@ type Call struct {
 	Pairs     []Pair `json:",omitempty"`
 }
 
-// Event is a put, or a deletion of which only Key and ModRevision are set.
+// Event is a put or a deletion. For a deletion, the pair has only Key and ModRevision.
 type Event struct {
 	Pair
 	Deleted bool `json:",omitempty"`
 }
 
-// WatchMessage is a message to a watcher of all keys, which starts at revision 2 and resumes after its last event.
+// WatchMessage is one response that a watcher received. Each watcher watches all keys from revision 2, and resumes
+// after its last event when it reconnects.
 type WatchMessage struct {
 	Watcher string
 	Member  int
@@ -122,24 +123,25 @@ type Fault struct {
 	Recovered               time.Duration // When every member had served a write, a read and a renewal again.
 }
 
-// Handover is the time from a dead client's last renewal until a waiter got its lock, with a change of leader between.
+// Handover records how long a lock took to pass from a dead holder to a waiter, across a leader change. The time counts
+// from the holder's last renewal.
 type Handover struct {
 	Fault     string
 	TTL, Took time.Duration
 }
 
-// Final closes a complete history. Every watcher must have reached Revision.
+// Final is the last record of a complete history. Every watcher must have reached Revision.
 type Final struct {
 	Revision           int64
 	Watchers           []string
-	Hashes             map[int]uint32 // By member, at Revision.
+	Hashes             map[int]uint32 // Maps each member to its HashKV result at Revision.
 	SnapshotsInstalled int
 }
 
 // Writer appends records to a file, each with one write, so that goroutines and processes need no lock.
 type Writer struct{ file *os.File }
 
-// Append opens or creates a history.
+// Append opens a history file for appending, and creates it if needed.
 func Append(path string) (*Writer, error) {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	return &Writer{file}, err

@@ -46,7 +46,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   return 0;
 }
 
-// libFuzzer's mutations know the operands of comparisons; ours know records and protobuf fields.
+// Randomly picks libFuzzer's mutator, which knows the operands of comparisons, or ours, which knows records and
+// protobuf fields.
 extern "C" size_t LLVMFuzzerCustomMutator(uint8_t* data, size_t size, size_t size_max, unsigned seed) {
   Random random(seed);
   if (random.Chance(chosen_target.mutate_record == nullptr ? 0.7 : 0.4)) return LLVMFuzzerMutate(data, size, size_max);

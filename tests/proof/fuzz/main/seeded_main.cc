@@ -1,7 +1,7 @@
 // keel-fuzz TARGET            runs the target's regression inputs, its seeds, and mutations of the seeds
 // keel-fuzz TARGET INPUT...   runs the target on these files
 //
-// KEEL_FUZZ_SECONDS (60) is how long the mutations go on, KEEL_FUZZ_SEED (default: a fresh one) chooses them.
+// KEEL_FUZZ_SECONDS sets how long to mutate (default: 60). KEEL_FUZZ_SEED sets the random seed (default: a new one).
 
 #include <sched.h>
 #include <sys/mman.h>
@@ -35,15 +35,15 @@
 namespace keel::fuzz {
 namespace {
 
-// These many mutations run at the inherited priority however long they take, the rest only while a processor is idle.
+// This many mutations always run, at normal priority. Further mutations run at idle priority.
 constexpr uint64_t kMutationsMin = 2000;
 constexpr size_t kInputBytesMax = 16u << 10;
 constexpr size_t kPoolSizeMax = 256;
-// What one input may cost. scripts/fuzz gives libFuzzer the same limit for allocations.
+// These limit the cost of one input. scripts/fuzz gives libFuzzer the same limit for allocations.
 constexpr size_t kAllocationBytesMax = 64u << 20;
 constexpr int kCpuSecondsMax = 20;
 
-// Shared with the parent process, which saves the input however the child ends.
+// The running input, in memory shared with the parent process, which saves it if the child crashes.
 struct CurrentInput {
   size_t size;
   char bytes[kInputBytesMax];
@@ -61,7 +61,7 @@ std::string ReadInput(const std::filesystem::path& path) {
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
-// SIGPROF ends the process when the input takes too much CPU time; a busy machine does not count.
+// Runs the target on `input`. SIGPROF ends the process after kCpuSecondsMax of CPU time, so machine load has no effect.
 bool RunOne(const Target& target, const std::string& input, CurrentInput* current) {
   current->size = input.copy(current->bytes, kInputBytesMax);
   const itimerval limit = {.it_interval = {}, .it_value = {.tv_sec = kCpuSecondsMax, .tv_usec = 0}};
@@ -79,7 +79,7 @@ void RunRegressions(const Target& target, CurrentInput* current) {
 
 void RunMutations(const Target& target, uint64_t seed, std::chrono::seconds duration, CurrentInput* current) {
   const auto end = std::chrono::steady_clock::now() + duration;
-  // The seeds, and then accepted mutations, so that changes add up.
+  // The pool starts with the seeds and gains accepted mutations, so that changes add up.
   std::vector<std::string> pool = target.seeds();
   const size_t seeds = pool.size();
   for (const std::string& input : pool) KEEL_CHECK(RunOne(target, input, current)) << "a seed is refused";
@@ -149,8 +149,8 @@ int Main(int argc, char** argv) {
 }  // namespace
 }  // namespace keel::fuzz
 
-// A length field that a parser believes before it has the bytes shows as one huge allocation. The sanitizers keep their
-// own allocators.
+// Aborts on a huge allocation, the sign of a parser that trusts a length field.
+// Sanitizer builds keep their own allocators.
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
 [[gnu::noinline]] void* operator new(size_t bytes) {
   KEEL_CHECK_LE(bytes, keel::fuzz::kAllocationBytesMax) << "an allocation is out of proportion to the input";

@@ -1,5 +1,5 @@
-// Input: records, each a command that a peer forwards to the leader. Those that the leader accepts are applied by two
-// members: by one each alone and with its response, by the other all in one batch.
+// Input: records, each a command that a peer forwards to the leader. Two replicas apply the accepted commands: one
+// singly and with responses, the other in one batch.
 
 #include <google/protobuf/text_format.h>
 
@@ -58,7 +58,7 @@ bool Run(std::string_view input) {
     if (!leader->Accepts(raft::Payload(record))) continue;
     command::Command& command = commands.emplace_back();
     KEEL_CHECK(server::ParseCommand(record, &command));
-    // What a member checks of a client's transaction.
+    // Also fuzz CheckTxn(), with which a member validates a client's transaction.
     const absl::Status checked = server::CheckTxn(command.txn(), 8);
     KEEL_CHECK(checked.ok() || absl::IsInvalidArgument(checked)) << checked;
     one_by_one.Apply({&command, 1}, Response::kWanted);

@@ -1,6 +1,6 @@
 // Input: a snapshot of etcd, in one of two forms.
-//   "P" and the pages of a bbolt file, whose checksums are repaired: for the B+ tree.
-//   Records of bucket, key size, key and value, of which a valid bbolt file is made: for etcd's data in it.
+//   "P" and the pages of a bbolt file, whose checksums are then repaired. This form tests the B+ tree reader.
+//   Records of bucket, key size, key and value, which are put into a valid bbolt file. This form tests the import.
 
 #include <map>
 
@@ -74,7 +74,7 @@ std::string FileOfRecords(std::string_view input) {
   return file;
 }
 
-// The store has the last value of every key that etcd has not deleted.
+// Checks that `store` has the last value of every key that is not deleted in `file`.
 void CheckPairs(const std::string& file, const storage::StateStore& store) {
   BboltPairs expected;
   for (const auto& [revision, encoded] : ReadBucket(file, "key")) {
@@ -127,7 +127,7 @@ bool Run(std::string_view input) {
     KEEL_CHECK(absl::IsDataLoss(imported.status()) || absl::IsInvalidArgument(imported.status())) << imported.status();
     return false;
   }
-  // What the import accepts is a state that a member can work with.
+  // A member must be able to work with any state that the import accepts.
   std::unique_ptr<storage::StateStore> store = OpenState(medium);
   KEEL_CHECK_OK(store->Install("/imported"));
   KEEL_CHECK_EQ(store->current_revision(), imported->current);
@@ -158,7 +158,7 @@ std::string Number(uint64_t number) {
   return bytes;
 }
 
-// Version 0: a tombstone.
+// Returns the input record for one change of a key. A `version` of 0 makes a tombstone.
 std::string Change(int revision, int sub, const char* key, int create, int version, int lease = 0) {
   mvccpb::KeyValue pair;
   pair.set_key(key);

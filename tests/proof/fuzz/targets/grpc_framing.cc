@@ -1,4 +1,4 @@
-// Input: one byte that allows gzip and chooses the pieces, then the DATA of one stream.
+// Input: one byte that decides whether gzip is allowed and where reads are split, then the DATA of one HTTP/2 stream.
 
 #include "server/transport/rpc/grpc_framing.h"
 

@@ -1,6 +1,5 @@
-// Input: an index file (storage/README.md), in one of two forms.
-//   The file as it is, when it begins as one: for the framing.
-//   Records, each a block after one byte with its number of entries, which the real writer frames: for the blocks.
+// An input that starts with "KEEL" is used as the index file, to fuzz the framing. Any other is split into records
+// (input.h), each a one-byte entry count and a block. The real writer frames these, to fuzz the decoding of blocks.
 
 #include "storage/state/index_file.h"
 
@@ -43,7 +42,7 @@ void WriteFile(std::string_view input, storage::Disk* disk) {
   KEEL_CHECK_OK((*writer)->Publish());
 }
 
-// The keys ascend, each can be found, and the counts are right.
+// Returns all entries, and checks that the keys ascend, that each can be found, and that the counts are right.
 std::vector<std::pair<std::string, KeyIndex::Latest>> ReadAll(const KeyIndex& index) {
   std::vector<std::pair<std::string, KeyIndex::Latest>> all;
   size_t live = 0;
@@ -81,7 +80,7 @@ bool Run(std::string_view input) {
     KEEL_CHECK_EQ(index.size(), 0u) << "the history is replayed into this index next";
     return false;
   }
-  // The index can be changed: every key is set again, gets a neighbour, and is erased.
+  // Check that the loaded index is writable: overwrite every key, insert another next to it, and erase keys.
   for (const auto& [key, latest] : ReadAll(index)) {
     index.Set(key, latest.entry, latest.lineage);
     index.Set(key + "+", latest.entry, latest.lineage);
@@ -91,7 +90,8 @@ bool Run(std::string_view input) {
   return true;
 }
 
-// Tombstones, leases, long histories and, with a long prefix, keys that leaves keep outside.
+// Returns a seed with tombstones, leases and long histories.
+// A long `prefix` makes keys too long to store inside a leaf.
 std::string BlocksOf(int keys, const std::string& prefix) {
   KeyIndex index;
   for (int n = 0; n < keys; ++n) {

@@ -24,7 +24,7 @@ using Request = std::unique_ptr<google::protobuf::Message>;
 
 constexpr uint8_t kTypes = 6;
 
-// Between them they have every kind of field that requests have.
+// Returns an empty request of the chosen type. Together, the types cover every kind of field that requests have.
 Request NewRequest(uint8_t type) {
   switch (type % kTypes) {
     case 0:
@@ -47,7 +47,7 @@ const server::JsonCodec& Codec() {
   return codec;
 }
 
-// The one object that `text` is, on the wire.
+// Converts the single JSON object in `text` to a serialized protobuf message of `type`.
 std::string ReadObject(const google::protobuf::Descriptor& type, std::string_view text) {
   const auto wire = Codec().Next(type, &text);
   KEEL_CHECK(wire.ok() && wire->has_value() && text.empty()) << wire.status() << " " << text;
@@ -59,7 +59,7 @@ std::string Normalized(const std::string& wire, google::protobuf::Message* reque
   return request->SerializeAsString();
 }
 
-// The leader reads the records of the service catalog, which clients write.
+// Parses `text` as the leader parses a record of the service catalog, where clients can write anything.
 void ReadAsServiceRecord(std::string_view text) {
   const std::optional<server::GuardRequest> guard = server::ParseGuardRequest(std::string(text));
   KEEL_CHECK(!guard.has_value() || (guard->share >= 0 && guard->share < 1 && guard->retain_seconds >= 1));
@@ -79,9 +79,9 @@ bool Run(std::string_view input) {
     const std::optional<std::string>& wire = *next;
     if (!wire.has_value()) return true;
     KEEL_CHECK(input.size() < before.size() && before.ends_with(input));
-    // What follows an object has no effect on it.
+    // The object must parse the same without the text that follows it.
     KEEL_CHECK(ReadObject(type, before.substr(0, before.size() - input.size())) == *wire);
-    // What was accepted is a message of the type, can be written as JSON, and is read back the same.
+    // Accepted input is a valid message, and survives a round trip through JSON.
     const std::string normalized = Normalized(*wire, request.get());
     const absl::StatusOr<std::string> json = Codec().ToJson(type, normalized);
     KEEL_CHECK_OK(json);

@@ -1,5 +1,5 @@
-// Input: records, each a segment file (storage/README.md) after one byte that says what is repaired in it. The files
-// are named in their order, from the sequence in the first one's header on.
+// Input: records, each a byte of kRepairs flags followed by a segment file (storage/README.md). The files are numbered
+// consecutively, from the sequence number in the first file's header.
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -22,9 +22,10 @@ using storage::RaftLog;
 
 constexpr char kDir[] = "/log";
 constexpr uint8_t kRepairsChecksums = 1;
-constexpr uint8_t kRepairsPlaces = 2;  // The header's sequence, and where each record says that its write begins.
+// With this bit, Repair() also fixes the segment's sequence and, in each record, the start offset of its write batch.
+constexpr uint8_t kRepairsPlaces = 2;
 
-// `chain` is the checksum that ends the last whole write so far.
+// Recomputes the checksums in `file`. `chain` carries the checksum of the last complete write from file to file.
 void Repair(uint64_t sequence, bool repairs_places, uint32_t* chain, std::string* file) {
   const std::string_view bytes = *file;
   if (bytes.size() < storage::kSegmentHeaderBytes) return;
@@ -52,7 +53,7 @@ void Repair(uint64_t sequence, bool repairs_places, uint32_t* chain, std::string
 
 void WriteSegments(std::string_view input, storage::Disk* disk) {
   KEEL_CHECK_OK(disk->CreateDir(kDir));
-  // Sequences count the segments that a member has ever begun, so a small one is enough.
+  // Use only the low byte of the first header's sequence number, because real sequence numbers are small.
   uint64_t sequence = input.size() > 17 ? static_cast<uint8_t>(input[17]) : 1;
   uint32_t chain = 0;
   for (const std::string& record : SplitRecords(input)) {
@@ -75,7 +76,7 @@ absl::StatusOr<std::unique_ptr<RaftLog>> OpenLog(storage::Disk* disk) {
                         .disk = disk});
 }
 
-// Every entry that recovery reports can be read, and has the term that recovery reports.
+// Returns all recovered entries, and checks that each is readable and has the term that recovery reported.
 std::vector<raft::Entry> ReadAll(const RaftLog& log) {
   const RaftLog::Recovered& found = log.recovered();
   KEEL_CHECK_LE(found.hard_state.commit, found.last);
@@ -92,7 +93,7 @@ std::vector<raft::Entry> ReadAll(const RaftLog& log) {
   return *entries;
 }
 
-// A member starts on what was recovered, or is told why it cannot.
+// Checks that a Raft core can start from the recovered log, unless the start is refused as data loss.
 void CheckStart(const RaftLog::Recovered& found) {
   const auto start = server::Reconcile(found, {.index = found.start.index.value(), .term = found.start.term.value()},
                                        {.voters = {raft::MemberId(1)}});
@@ -116,7 +117,7 @@ bool Run(std::string_view input) {
   std::vector<raft::Entry> entries = ReadAll(**log);
   CheckStart(found);
 
-  // The log goes on: an append is found by the next recovery, after all that this one has found.
+  // Append an entry and reopen the log, which must then hold the recovered entries and the new one.
   const Term term = entries.empty() ? found.start.term : entries.back().id.term;
   entries.push_back({.id = {term, found.last + 1}, .type = raft::EntryType::kCommand, .payload = raft::Payload("new")});
   KEEL_CHECK_OK((*log)->Append({.entries = {entries.back()}}));

@@ -1,4 +1,4 @@
-// Input: records, each one thing that happens to member 1 of three, told by its first byte (see Event).
+// Input: records, each an event at member 1 of three. A record's first byte is its Event.
 
 #include "base/check.h"
 #include "raft/wire.h"
@@ -14,14 +14,14 @@ using raft::MemberId;
 using raft::Rig;
 
 enum Event : char {
-  kMessage = 'M',   // A raftpb.Message arrives; so for any unknown event.
-  kSnapshot = 'N',  // A snapshot has arrived, whose first raftpb.SnapshotChunk follows.
-  kDisk = 'D',      // What was to be written, applied or installed is done.
-  kTicks = 'T',     // How many.
+  kMessage = 'M',   // A raftpb.Message arrives. Unknown bytes also mean kMessage.
+  kSnapshot = 'N',  // A snapshot arrives. The rest of the record is its first raftpb.SnapshotChunk.
+  kDisk = 'D',      // The pending writes, applies and installs complete.
+  kTicks = 'T',     // The clock ticks. The record gives the number of ticks.
   kCampaign = 'C',
   kPropose = 'P',
   kRead = 'R',
-  kReplace = 'X',  // Member 4 is to take the place of member 3.
+  kReplace = 'X',  // Proposes to replace member 3 with member 4.
 };
 
 std::string Encode(const raft::Message& message) {
@@ -76,7 +76,7 @@ void FinishDiskWork(Rig* rig) {
   }
 }
 
-// False: it is a message or a snapshot, and was refused.
+// Returns false if the event is a message or a snapshot that was refused.
 bool Perform(std::string_view record, uint64_t step, Rig* rig) {
   bool accepted = true;
   switch (TakeByte(&record)) {
@@ -108,15 +108,15 @@ bool Perform(std::string_view record, uint64_t step, Rig* rig) {
   return accepted;
 }
 
-// The core checks its own invariants at every step (raft/invariants.h).
+// Plays the input's events. The core itself checks its invariants at every step (raft/invariants.h).
 bool Run(std::string_view input) {
   Rig rig(3);
   uint64_t step = 0;
   bool accepted = true;
   for (const std::string& record : SplitRecords(input)) {
     accepted = Perform(record, ++step, &rig) && accepted;
-    if (rig.core.status().data_loss) return false;  // The member ends here.
-    // Whatever it has heard, its peers can read what it says.
+    if (rig.core.status().data_loss) return false;  // A real member would exit here.
+    // Every message that the core sends must survive encoding and decoding, whatever the input was.
     for (const raft::Message& message : std::exchange(rig.sent, {})) CheckRoundTrip(message);
   }
   return accepted;
@@ -129,7 +129,7 @@ void MutateRecord(std::string* record, Random* random) {
   if (record->starts_with(kSnapshot)) MutateEncodedField(&chunk, 1, record, random);
 }
 
-// Three real cores, of which member 1's events are recorded.
+// Runs three real cores, and records member 1's events as a seed.
 class Recording {
  public:
   Recording() {
@@ -140,7 +140,7 @@ class Recording {
     }
   }
 
-  // The event, and all that follows from it.
+  // Performs the event and all that follows from it.
   void Play(uint64_t member, const std::string& record) {
     Happen(member, record);
     for (bool busy = true; busy;) {

@@ -1,5 +1,5 @@
-// Input: records, each one step of a connection, told by its first byte (see Step). Two sessions get the same steps,
-// one with the client's bytes whole and one with them in pieces.
+// Input: records, each one step of a connection. A record's first byte is its Step. Two sessions run the same steps:
+// one receives the client's bytes whole, the other in pieces.
 
 #include "server/transport/rpc/rpc_session.h"
 
@@ -25,15 +25,16 @@ using server::RpcSession;
 using Kind = RpcSession::Event::Kind;
 
 enum Step : char {
-  kRaw = 'R',      // Bytes as they are; so is any unknown step.
-  kFrame = 'F',    // Type, flags, stream, payload: a frame whose length is right.
-  kHeaders = 'H',  // Flags, stream, lines of "name value". A value "*" stands for one that nghttp2 would not take.
-  kAbort = 'A',    // Stream: the server aborts that call.
-  kWait = 'W',     // Seconds that pass.
+  kRaw = 'R',    // Sends the following bytes unchanged. Unknown steps do the same.
+  kFrame = 'F',  // Sends a frame. Its type, flags, stream id and payload follow; the length is computed.
+  // Sends headers. Flags, a stream id and "name value" lines follow. The value "*" expands to one too long for nghttp2.
+  kHeaders = 'H',
+  kAbort = 'A',  // The server aborts the call whose stream id follows.
+  kWait = 'W',   // Advances the clock by the number of seconds that follows.
   kGoodbye = 'G',
 };
 
-constexpr size_t kBodyBytesMax = 2000;  // Of a message, and of the body of a plain HTTP request.
+constexpr size_t kBodyBytesMax = 2000;  // The limit of a message, and of the body of a plain HTTP request.
 constexpr uint32_t kCallsMax = 8;
 constexpr size_t kFrameHeaderBytes = 9;
 constexpr size_t kFrameBytesMax = 16u << 10;
@@ -49,7 +50,7 @@ std::string Frame(uint8_t type, uint8_t flags, uint8_t stream, std::string_view 
   return frame.append(payload);
 }
 
-// RFC 7541, section 5.2, without Huffman coding, which mutations would only turn into noise.
+// Appends an HPACK string literal (RFC 7541, section 5.2). It avoids Huffman coding, which mutations would garble.
 void AppendLiteral(std::string_view text, std::string* block) {
   block->push_back(static_cast<char>(std::min<size_t>(text.size(), 0x7f)));
   if (text.size() >= 0x7f) {
@@ -69,7 +70,7 @@ std::string HeaderFrames(uint8_t flags, uint8_t stream, std::string_view lines) 
     const bool is_long = field.second == "*" && block.size() < (128u << 10);
     AppendLiteral(is_long ? std::string(66u << 10, 'v') : field.second, &block);
   }
-  // Without kEndHeaders, the block goes on in an empty CONTINUATION frame at least.
+  // Without kEndHeaders, at least one CONTINUATION frame follows, even if it is empty.
   const bool is_single = (flags & kEndHeaders) != 0 && block.size() <= kFrameBytesMax;
   std::string frames =
       Frame(kHeadersFrame, is_single ? flags : flags & ~kEndHeaders, stream, block.substr(0, kFrameBytesMax));
@@ -112,7 +113,7 @@ class EchoServer {
   void Wait(int seconds) {
     for (; seconds > 0; --seconds) session_->DropLate(now_ += absl::Seconds(1));
   }
-  // Until there are no more events and no more output.
+  // Runs until there are no more events and no more output.
   void Serve() {
     for (bool busy = true; busy;) {
       std::vector<RpcSession::Event> events;
@@ -134,7 +135,7 @@ class EchoServer {
   struct Call {
     bool has_begun = false;
     bool has_ended = false;
-    std::string unsent;  // What the client is still to get in DATA frames.
+    std::string unsent;  // The bytes that the client has yet to get in DATA frames.
   };
 
   void Answer(const RpcSession::Event& event) {
@@ -165,7 +166,7 @@ class EchoServer {
     }
   }
 
-  // Output is whole frames, and each call gets its own answers, in order.
+  // Checks that `output` consists of whole frames, and that each call gets its own responses in order.
   void CheckOutput(std::string_view output) {
     while (!output.empty()) {
       KEEL_CHECK_GE(output.size(), kFrameHeaderBytes);
@@ -185,7 +186,7 @@ class EchoServer {
   absl::Time now_;
   bool is_broken_ = false;
   std::map<int32_t, Call> calls_;
-  std::map<int32_t, std::string> events_;  // By call: the order among calls is not promised.
+  std::map<int32_t, std::string> events_;  // Events are kept by call, because their order across calls is not defined.
 };
 
 void Perform(std::string_view record, bool in_pieces, EchoServer* server) {
@@ -226,7 +227,7 @@ bool Run(std::string_view input) {
   for (const std::string& record : SplitRecords(input)) {
     Perform(record, false, &whole);
     Perform(record, true, &pieces);
-    // A session that is over ignores later pieces, but not the rest of the piece that ends it.
+    // Stop comparing once a session has closed, because how far it has read depends on where the input was split.
     if (!whole.is_open() || !pieces.is_open()) return false;
     KEEL_CHECK(whole.HasSameEvents(pieces));
   }
@@ -272,7 +273,7 @@ std::vector<std::string> Seeds() {
                    MessageStep(0, 1, server::Gzip("packed"), true),
                    HeadersStep(0, 3, grpc + ":path /kv/Put\ngrpc-timeout 30S"), MessageStep(kEndStream, 3, "put"),
                    FrameStep(kPingFrame, 0, 0, "12345678"), MessageStep(kEndStream, 1, "last")}),
-      // A window of three bytes leaves answers waiting.
+      // In this seed, a flow-control window of three bytes holds the responses back.
       JoinRecords({preface, FrameStep(kSettingsFrame, 0, 0, std::string("\0\4", 2) + three),
                    HeadersStep(kEndHeaders, 1, grpc + ":path /kv/Put\ngrpc-timeout 9S"), MessageStep(0, 1, "late"),
                    HeadersStep(kEndHeaders, 3, grpc + ":path /kv/Watch"), MessageStep(0, 3, "slow"),

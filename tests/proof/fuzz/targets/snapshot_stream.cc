@@ -1,4 +1,5 @@
-// Input: one byte that asks for repairs and chooses the pieces, then a snapshot stream (storage/README.md).
+// Input: one byte that holds the kRepairs flags and decides where reads are split, then a snapshot stream
+// (storage/README.md).
 
 #include "storage/snapshot/snapshot_stream.h"
 
@@ -17,11 +18,11 @@ namespace keel::fuzz {
 namespace snapshot_target {
 
 constexpr uint8_t kRepairsChecksums = 1;
-constexpr uint8_t kRepairsEnd = 2;  // The number of files and the padding.
+constexpr uint8_t kRepairsEnd = 2;  // Repairs the file count and the padding at the stream's end.
 constexpr size_t kStreamHeaderBytes = 12;
-constexpr size_t kFileHeaderBytes = 11;  // Up to the name.
+constexpr size_t kFileHeaderBytes = 11;  // The size of a file header before the name.
 
-// As far as the sizes in the stream lead.
+// Recomputes the stream's checksums, and stops at the first size field that points past the end.
 void Repair(bool repairs_end, std::string* stream) {
   const std::string_view bytes = *stream;
   size_t at = kStreamHeaderBytes;
@@ -58,7 +59,7 @@ std::string StreamOf(const std::string& dir) {
 absl::Status Unpack(const std::vector<std::string_view>& pieces, const std::string& dir) {
   const auto writer = storage::SnapshotWriter::Create(dir);
   KEEL_CHECK_OK(writer);
-  // A writer keeps its first error.
+  // Errors of Append() can be ignored, because Finish() returns the first one.
   for (const std::string_view piece : pieces) (*writer)->Append(piece).IgnoreError();
   return (*writer)->Finish();
 }
@@ -73,9 +74,9 @@ bool Run(std::string_view input) {
   const TempDir parent;
   const absl::Status unpacked = Unpack(Pieces(stream, options), parent / "snapshot");
   KEEL_CHECK(unpacked.code() == checked.code()) << unpacked << " and " << checked;
-  // Nothing is written beside the directory, and a refused stream leaves nothing.
+  // Unpacking must create only the snapshot's directory, and nothing at all if the stream is refused.
   KEEL_CHECK_EQ(std::distance(std::filesystem::directory_iterator(parent.path()), {}), checked.ok() ? 1 : 0);
-  // As a backup whose digest was cut off, it is refused, and called damaged only if it is.
+  // A valid stream lacks a backup's digest, so BackupImage() must refuse it as an invalid argument, not as damaged.
   const absl::Status backup = storage::BackupImage(stream, /*skip_hash_check=*/false).status();
   KEEL_CHECK(!checked.ok() || absl::IsInvalidArgument(backup)) << backup;
   if (!checked.ok()) return false;

@@ -75,7 +75,7 @@ bool Run(std::string_view input) {
     return true;
   }
   KEEL_CHECK(!txn.status().message().empty());
-  // Whatever the bytes are, in quotes they are a key or a value and arrive unchanged.
+  // Even an invalid script must survive a round trip as a quoted key or value.
   const std::string_view key = input.substr(0, input.find(' '));
   CheckRoundTrip(Txn().If(ValueOf(key) == input).Then(Put(key, input)));
   return false;

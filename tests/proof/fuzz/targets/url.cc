@@ -16,7 +16,7 @@
 namespace keel::fuzz {
 namespace url_target {
 
-// Members store and exchange URLs as ToString() writes them, and parse them again.
+// Checks that a URL survives a round trip through ToString(), the form in which members store and exchange URLs.
 bool CheckUrl(const absl::StatusOr<Url>& url) {
   if (!url.ok()) {
     KEEL_CHECK(absl::IsInvalidArgument(url.status())) << url.status();
@@ -52,7 +52,7 @@ std::string Escaped(std::string_view text) {
   return escaped;
 }
 
-// Access rules go by the path, so each path has one spelling.
+// Checks that the query survives a round trip, and that the path is canonical, because access rules match on the path.
 bool CheckRequestTarget(std::string_view text) {
   const server::RequestTarget target = server::ParseRequestTarget(text);
   const server::Query query = server::ParseQuery(target.query);

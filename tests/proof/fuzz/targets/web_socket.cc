@@ -1,5 +1,5 @@
-// Input: one byte that chooses the pieces, then what a client sends to the client port: HTTP/1.1 requests, the last of
-// which may be an upgrade that WebSocket frames follow.
+// Input: one byte that decides where reads are split, then a client's HTTP/1.1 requests. The last request may be an
+// upgrade, followed by WebSocket frames.
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
@@ -23,7 +23,7 @@ constexpr uint8_t kFinal = 0x80, kContinuation = 0, kText = 1, kBinary = 2, kClo
 
 struct Transcript {
   std::vector<std::string> requests;
-  std::vector<std::string> messages;  // Of a WebSocket.
+  std::vector<std::string> messages;  // The messages of a WebSocket.
 
   bool operator==(const Transcript&) const = default;
 };
@@ -71,7 +71,7 @@ class EchoHandler final : public server::HttpHandler {
   Transcript transcript;
 };
 
-// The server's frames are whole, and its messages are the echoes, in order.
+// Checks that the server's frames are complete, and that they echo `messages` in order.
 void CheckFrames(std::string_view frames, const std::vector<std::string>& messages) {
   size_t echoes = 0;
   while (!frames.empty()) {
@@ -105,14 +105,15 @@ Transcript Converse(std::string_view input, std::optional<uint8_t> pieces_seed) 
   auto connection = std::make_shared<server::HttpConnection>(client.ServerEnd(), &context);
   connection->Start();
   while (!input.empty()) {
-    // A client sends no frames before it has the answer to its upgrade (RFC 6455, section 4.1).
+    // Send at most one request head at a time, because frames must wait for the upgrade's response (RFC 6455, section
+    // 4.1).
     const std::string_view turn = input.substr(0, std::min(input.find(kEndOfHead), input.size()) + kEndOfHead.size());
     input.remove_prefix(turn.size());
     for (const std::string_view piece : pieces_seed ? Pieces(turn, *pieces_seed) : std::vector{turn})
       client.Send(piece);
   }
   client.EndInput();
-  // A closing handshake may end only by its timeout.
+  // Run until the connection closes, which may take the timeout of the closing handshake.
   io.restart();
   while (closes == 0 && io.run_one_for(std::chrono::seconds(2)) > 0) continue;
   client.EndInput();
@@ -133,13 +134,13 @@ bool Run(std::string_view input) {
   const auto begin = std::chrono::steady_clock::now();
   const Transcript whole = Converse(input, std::nullopt);
   const Transcript pieces = Converse(input, pieces_seed);
-  // The connection's timeouts go by the real clock, and may end it in a process that gets no CPU time for that long.
+  // Accept a difference after a stall of this process, because the connection's timeouts use the real clock.
   const bool has_stalled = std::chrono::steady_clock::now() - begin > std::chrono::seconds(5);
   KEEL_CHECK(whole == pieces || has_stalled);
   return !whole.requests.empty();
 }
 
-// RFC 6455, section 5.2.
+// Encodes a masked WebSocket frame (RFC 6455, section 5.2).
 std::string ClientFrame(uint8_t first, std::string_view payload, std::string_view mask = {"\0\0\0\0", 4}) {
   std::string frame = WithByte(first, WithByte(0x80 | std::min<size_t>(payload.size(), 126), ""));
   if (payload.size() >= 126) frame += WithByte(payload.size() >> 8, WithByte(payload.size() & 0xff, ""));

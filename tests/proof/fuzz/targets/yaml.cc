@@ -27,7 +27,7 @@ void CheckSettings(std::string_view text, const Settings& expected) {
   KEEL_CHECK(file->settings == expected) << text;
 }
 
-// Line ends and encodings that other editors save mean the same.
+// Checks that `text` gives the same settings with a byte order mark and CRLF, and as UTF-16.
 void CheckOtherEncodings(std::string_view text, const Settings& settings) {
   CheckSettings("\xef\xbb\xbf" + absl::StrReplaceAll(ToAbsl(text), {{"\n", "\r\n"}}), settings);
   std::string utf16 = "\xff\xfe";
@@ -36,7 +36,7 @@ void CheckOtherEncodings(std::string_view text, const Settings& settings) {
 }
 
 std::string Line(const std::string& name, absl::string_view value) {
-  if (keeld::FindFlag(name)->kind == keeld::FlagKind::kDuration) value.remove_suffix(2);  // "ns"
+  if (keeld::FindFlag(name)->kind == keeld::FlagKind::kDuration) value.remove_suffix(2);  // Removes "ns".
   return absl::StrCat(name, ": \"", absl::StrReplaceAll(value, {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}}),
                       "\"\n");
 }
@@ -59,7 +59,7 @@ bool Run(std::string_view input) {
     if (flag->set != nullptr && !flag->set(keeld::Unwrap(value), &config).ok()) has_refused_value = true;
   }
   if (IsPrintableLines(written)) CheckSettings(written, file->settings);
-  // A valid configuration, with its defaults filled in, is valid again.
+  // Validate() fills in defaults, and the result must pass a second Validate().
   if (!has_refused_value && config.Validate().ok()) KEEL_CHECK_OK(config.Validate());
   return true;
 }
@@ -75,7 +75,7 @@ std::vector<std::string> Seeds() {
       "discovery-config:\n  client:\n    auth:\n      username: u\n? unknown\n: |\n  text\n",
       R"({"Name": "n1", "log-outputs": ["stderr"], "grpc-keepalive-interval": 7200000000000, "wal-dir": null})",
   };
-  // Every flag, eight to a file.
+  // Add seeds that cover all flags, with eight flags in each.
   size_t count = 0;
   for (const keeld::Flag& flag : keeld::FlagTable()) {
     if (count++ % 8 == 0) seeds.emplace_back();

@@ -1,4 +1,4 @@
-// Who the members are: changes of membership, damaged disks, and an operator who replaces lost members.
+// Simulates membership changes, damaged disks, and an operator who replaces lost members.
 
 #include <algorithm>
 #include <utility>
@@ -15,7 +15,8 @@ std::set<uint64_t> FullCluster::ListedPeers(int node) {
   for (int peer = 1; peer <= nodes(); ++peer) {
     const bool is_initial = node <= options_.sim.members;
     if (is_initial && peer <= options_.sim.members) peers.insert(peer);
-    // In the end the operator helps an empty member whose flags name only members that are gone.
+    // Once the faults end, initial members also get the current members as peers, as if an operator had updated their
+    // flags.
     if ((!is_initial || !faults_) && IsMember(peer)) peers.insert(peer);
   }
   return peers;
@@ -40,7 +41,8 @@ server::MemberView FullCluster::ViewOf(Replica& leader) {
   return view;
 }
 
-// Does what server::MemberChanger does: one change at a time, judged by the server's rules on a current state.
+// Mimics server::MemberChanger: makes one change at a time, and validates it by the server's rules. Does nothing until
+// the leader has applied its latest membership.
 void FullCluster::ChangeMembers(FaultKind kind, int target) {
   if (Leader() == 0 || !change_in_progress_.expired()) return;
   Replica& leader = replica(Leader());
@@ -101,7 +103,8 @@ void FullCluster::Operate() {
   }
 }
 
-// A change that is not committed yet, or not known everywhere, makes more than one configuration count.
+// Returns whether the undamaged members, excluding node `without`, form a quorum. This must hold in the committed
+// configuration and in each undamaged member's configuration, which can differ during a membership change.
 bool FullCluster::HasSoundMajority(int without) {
   const auto is_sound = [&](raft::MemberId id) {
     const int node = static_cast<int>(id.value());
@@ -115,7 +118,7 @@ bool FullCluster::HasSoundMajority(int without) {
   return raft::HoldsForQuorum(server::FromStored(oracle_.membership()), is_sound);
 }
 
-// Most worlds wait for a repair before they damage a majority, because only those can demand that the cluster recovers.
+// Damages the node's disk. Unless `damages_majority` is set, it leaves a majority undamaged, so recovery is required.
 void FullCluster::DamageDisk(FaultKind kind, int node, SimTime down) {
   if (!options_.sim.damages_majority && !HasSoundMajority(node)) return;
   if (!replica(node).Damage(kind)) return;

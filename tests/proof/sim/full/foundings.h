@@ -1,7 +1,7 @@
 #pragma once
 
-// The foundings of one world. Members that have lost their directories may found a second cluster, so each founding has
-// an oracle of its own. Clients and the operator use the first founding.
+// Tracks the cluster bootstraps (foundings) of one simulation. Members that have lost their data directories may
+// bootstrap a second cluster, so each cluster has its own oracle. Clients and the operator use the first cluster.
 
 #include <cstdint>
 #include <map>
@@ -15,18 +15,18 @@ class Foundings {
  public:
   Foundings(World* world, Ledger* ledger, bool waits_for_all);
 
-  // Zero until a member has been admitted.
+  // Returns the founding id of the first cluster bootstrapped, or zero if no member has been admitted yet.
   uint64_t first() const { return first_; }
-  // The id zero stands for the first founding.
+  // Returns the oracle of the cluster with founding id `id`. Zero means the first cluster.
   Oracle& OracleOf(uint64_t id);
 
-  // A member that has lost both copies of its founding's identity may take this fingerprint for it, and is then refused
-  // like a member of a second founding (server/cluster/founding/README.md).
+  // Records the initial state's fingerprint. A member whose founding id is lost to damage may use it as its id. Peers
+  // refuse that member, so OnAdmitted() ignores it (server/cluster/founding/README.md).
   void OnInitialState(uint64_t fingerprint) { fingerprint_ = fingerprint; }
-  // These two throw Violation.
+  // These two throw Violation if the event breaks an invariant.
   void OnAdmitted(int node, uint64_t directory_id, uint64_t id);
   void OnAccepted(int node, uint64_t id, int caller, uint64_t callers_id);
-  // The member's disk has been damaged, so it may not know its founding or its ballots any more.
+  // Forgets which cluster `node` belongs to, because disk damage may have erased its bootstrap records.
   void OnDamaged(int node);
 
  private:
@@ -37,8 +37,10 @@ class Foundings {
   uint64_t first_ = 0;
   uint64_t fingerprint_ = 0;
   std::map<uint64_t, Oracle> oracles_;
-  std::map<int, uint64_t> ids_;                               // By node.
-  std::map<std::pair<uint64_t, int>, uint64_t> directories_;  // By founding and node.
+  // Maps each node to the id of the cluster bootstrap (founding) that admitted it.
+  std::map<int, uint64_t> ids_;
+  // Maps (founding id, node) to the id of the first data directory admitted.
+  std::map<std::pair<uint64_t, int>, uint64_t> directories_;
 
   Invariant one_cluster_;
   Invariant one_directory_;

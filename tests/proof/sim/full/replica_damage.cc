@@ -1,4 +1,4 @@
-// What happens to a replica's data directory, and how the replica ends because of it.
+// Damages a replica's data directory, and handles the exits that the damage causes.
 
 #include <algorithm>
 #include <utility>
@@ -48,7 +48,8 @@ bool Replica::Damage(FaultKind kind) {
       break;
     case FaultKind::kOlderLog: {
       disk_.Load(*copy_.files, kLogFiles);
-      // Only a current vote file shows the loss. Without one, it is a rollback.
+      // Restart now if the vote file is current, because that file lets the member detect that its log is old.
+      // Otherwise treat the fault as a rollback of the whole directory.
       const std::string* const vote = disk_.Content(kVotePath);
       keeps_cache&& vote != nullptr&& storage::DecodeVoteRecord(*vote) ? Start() : Forget();
       break;
@@ -103,14 +104,14 @@ void Replica::OnDamageFound(const std::string& what) {
 
 void Replica::OnFatal(const absl::Status& why) {
   if (why == raft::ForgottenEntriesError()) return GiveUp(why.ToString());
-  // A file that vanishes under a running member is not reported as damage.
+  // After injected damage any error counts as damage, because a file that vanishes at run time does not give kDataLoss.
   if (!absl::IsDataLoss(why) && !has_unread_damage_) return Fail(why);
   OnDamageFound(why.ToString());
   Exit();
 }
 
 void Replica::OnRefused(const absl::Status& why) {
-  // A member that has just been added or removed is not one in every log.
+  // Tolerate an unknown sender if the membership can change, because members learn of a change at different times.
   if (options_.sim.spares > 0 && absl::EndsWith(why.message(), "the sender is no member")) return;
   if (why != raft::ForgottenEntriesError()) throw Violation{"messages-accepted", std::string(why.message())};
 }

@@ -1,5 +1,5 @@
-// How a replica's directory is admitted and announced. This replaces the threads of server::FoundingService and
-// server::AttributePublisher.
+// Simulates how a replica gets its data directory admitted to the cluster and publishes its attributes. This replaces
+// the threads of server::FoundingService and server::AttributePublisher.
 
 #include <utility>
 

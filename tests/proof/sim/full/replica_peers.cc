@@ -1,4 +1,5 @@
-// The streams between replicas. Each begins with a hello, which the callee's server::PeerIdentity judges.
+// Simulates the peer streams. Each begins with a handshake (hello), which the receiver's server::PeerIdentity
+// validates.
 
 #include <algorithm>
 #include <utility>
@@ -44,7 +45,7 @@ void Replica::OnMembersApplied() {
   if (parts_->identity->IsRemoved(id())) After(3 * options_.sim.tick, [this] { Retire("it has applied its removal"); });
 }
 
-// A real member keeps a stream to every peer, also to one that it has nothing to tell.
+// Periodically sends a hello to every peer, because a real member keeps even its idle streams open.
 void Replica::TendStreams() {
   After(random_.Between(200 * kMillisecond, 2 * kSecond), [this] { TendStreams(); });
   seen_starts_ = parts_->identity->SeenStarts();
@@ -56,7 +57,7 @@ void Replica::TendStreams() {
 std::optional<uint64_t> Replica::StreamTo(int node) {
   const raft::MemberId peer(static_cast<uint64_t>(node));
   if (!parts_->identity->is_admitted() || !parts_->identity->Knows(peer)) return std::nullopt;
-  // An entry of a later term comes after everything that the member has forgotten.
+  // A rolled-back member has recovered all that it forgot once it has durably applied an entry of a later term.
   if (is_forgetful() && store().durable_applied().term > forgotten_term_.value()) {
     forgotten_term_ = raft::Term(0);
     parts_->streams_out.clear();

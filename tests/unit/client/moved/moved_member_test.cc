@@ -16,7 +16,7 @@
 namespace keel::testing {
 namespace {
 
-// gRPC then asks the C library for addresses, which FakeNames can answer.
+// Makes gRPC resolve names through the C library, where FakeNames can answer.
 const int kUsesTheLibrary = setenv("GRPC_DNS_RESOLVER", "native", /*overwrite=*/1);
 
 TEST(MovedMemberTest, ASessionOfAFewSecondsOutlivesIt) {

@@ -1,4 +1,4 @@
-// The rules of founding, round by round. The simulation of whole members runs them under faults.
+// Tests the protocol that founds a cluster, round by round. The full simulation tests it under faults.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -33,7 +33,7 @@ class FounderTest : public ::testing::Test {
     founders_[id] = std::make_unique<Founder>(options_[id], founders_[id]->record());
   }
 
-  // The response of a member whose state records `directory` for member 1.
+  // Builds the response of admitted member `id`, which has recorded `directory` as member 1's data directory id.
   static Response Admitted(uint64_t id, uint64_t founding_id, uint64_t directory, bool has_leader) {
     Response response;
     response.set_standing(Response::ADMITTED);
@@ -50,7 +50,8 @@ class FounderTest : public ::testing::Test {
     return response;
   }
 
-  // Runs rounds of member `id`, a second apart. The founders in `reached` answer, and `others` are added.
+  // Runs up to `count` rounds of the bootstrap protocol on member `id`, a second apart. In each round it gets responses
+  // from the members in `reached`, plus those in `others`.
   void Rounds(int count, uint64_t id, const std::set<uint64_t>& reached, const std::vector<Response>& others = {}) {
     for (; count > 0 && !founders_[id]->record().admitted() && Refusal(id).empty(); --count) {
       now_ += absl::Seconds(1);

@@ -25,7 +25,7 @@ TEST(OwnAddressTest, FlagsThatHaveChangedSayWhereTheMemberIs) {
       {"an update of the list", {.flags = kOldUrls, .listed = kNewUrls, .settled = kOldUrls}, false},
       {"the same, alone", {.flags = kOldUrls, .listed = kNewUrls, .settled = kOldUrls, .alone = true}, false},
       {"both have changed", {.flags = kNewUrls, .listed = kThirdUrls, .settled = kOldUrls}, true},
-      // Data of a version that did not note the flags.
+      // In the next cases `settled` is empty, as in a directory from a version that did not record the flags.
       {"a founder's new flags", {.flags = kNewUrls, .listed = kOldUrls, .listed_are_first = true}, true},
       {"a founder's first flags", {.flags = kOldUrls, .listed = kNewUrls, .flags_are_first = true}, false},
       {"one that joined", {.flags = kNewUrls, .listed = kOldUrls}, false},
@@ -57,7 +57,7 @@ TEST(AddressMoveTest, AChangeOfTheListStaysWhenTheMemberIsReachedThere) {
 TEST(AddressMoveTest, WhoeverReachesAQuorumThatDoesNotReachItHasMoved) {
   AddressMove move(false, kMovePatience);
   absl::Time now = absl::UnixEpoch();
-  // The whole cluster is down: that says nothing of addresses.
+  // The member keeps waiting while the whole cluster is down, because that is no sign of a wrong address.
   EXPECT_EQ(move.Next(now, {}), Step::kWait);
   now += 10 * kMovePatience;
   EXPECT_EQ(move.Next(now, {}), Step::kWait);

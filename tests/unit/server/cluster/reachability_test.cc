@@ -31,7 +31,7 @@ TEST(ReachabilityTest, NothingSpeaksAgainstWhatFits) {
   EXPECT_EQ(Why("http://localhost:2380", "http://localhost:2380", ""), "") << "a member alone";
   EXPECT_EQ(Why("http://localhost:1", "http://127.0.0.1:1", "http://127.0.0.1:2"), "") << "all on one machine";
   EXPECT_EQ(Why("unix:///a", "unix:///a", "unix:///b"), "");
-  // Another address may be led here.
+  // An advertised address of another machine is accepted, because it may be forwarded to this one.
   EXPECT_EQ(Why("http://10.0.0.1:2380", "http://203.0.113.7:12380"), "");
   EXPECT_EQ(Why("http://0.0.0.0:2380", "http://member.example:2380"), "");
 }

@@ -18,14 +18,14 @@ namespace fs = std::filesystem;
 using ::testing::AllOf;
 using ::testing::HasSubstr;
 
-// When each file and directory was last changed.
+// Returns the modification time of every file and directory below `dir`.
 std::map<std::string, fs::file_time_type> Times(const std::string& dir) {
   std::map<std::string, fs::file_time_type> times;
   for (const auto& entry : fs::recursive_directory_iterator(dir)) times[entry.path()] = entry.last_write_time();
   return times;
 }
 
-// The text of the refusal; empty: there is none.
+// Returns the error message of CheckStart(), or an empty string if the check passes.
 std::string Refusal(const Config& config) { return std::string(CheckStart(config).message()); }
 
 class StartCheckTest : public ::testing::Test {
@@ -65,7 +65,7 @@ TEST_F(StartCheckTest, ALogOfANewerVersionIsNamedAndLeftAlone) {
   for (const auto& entry : fs::directory_iterator(config_.data_dir + "/log")) {
     if (entry.path().extension() == ".log") segment = entry.path();
   }
-  // The format's lowest byte, and a checksum that is not format 1's.
+  // Set the segment's format number to 9, and overwrite the header's checksum so that it is invalid in format 1.
   std::fstream(segment, std::ios::binary | std::ios::in | std::ios::out).seekp(8).put(9).seekp(44).write("its!", 4);
 
   const auto before = Times(dir_.path());

@@ -9,10 +9,10 @@
 namespace keel::server {
 namespace {
 
-// Instance n of "web" has the lease n, of 30 s.
+// Instance n of the service "web" uses lease id n, with a TTL of 30 s.
 class ServiceGuardTest : public ::testing::Test {
  protected:
-  void SetUp() override { Renew({-1}); }  // Answered once the keeper leads.
+  void SetUp() override { Renew({-1}); }  // This dummy renewal waits until the lease keeper acts as leader.
 
   static std::string Endpoint(int n) { return absl::StrCat("web/host:", n); }
   static std::string Catalog(int n) { return absl::StrCat("/keel/services/web/host:", n); }
@@ -36,7 +36,7 @@ class ServiceGuardTest : public ::testing::Test {
       ASSERT_TRUE(done.Get());
     }
   }
-  // Lets time pass, while `alive` renew every 5 s.
+  // Advances the clock, and renews the leases in `alive` every 5 s.
   void Pass(int seconds, const std::vector<int>& alive = {}) {
     for (; seconds > 0; seconds -= 5) {
       member_.clock().Advance(absl::Seconds(std::min(seconds, 5)));
@@ -44,7 +44,8 @@ class ServiceGuardTest : public ::testing::Test {
       Renew({-1});
     }
   }
-  // The keeper pauses between its turns by the test's clock.
+  // Waits for `condition` while advancing the manual clock, because the lease keeper sleeps on that clock between
+  // steps.
   template <typename Condition>
   void Await(Condition condition) {
     ASSERT_TRUE(Eventually([&] {
@@ -55,7 +56,8 @@ class ServiceGuardTest : public ::testing::Test {
   void AwaitEnd(int lease) {
     Await([&] { return !member_.store().Lease(storage::LeaseId(lease)).has_value(); });
   }
-  // One letter for each of the first instances: live, Retained, gone (-), or half of each (?).
+  // Returns a character for each of the first `count` instances: l (live), R (retained after its lease expired), -
+  // (gone), or ? (its endpoint key and catalog key disagree).
   std::string States(int count, const std::string& prefix = "") {
     const storage::ReadView view = member_.store().View();
     const auto state = [&](const std::string& key) {
@@ -75,7 +77,7 @@ TEST_F(ServiceGuardTest, RetainsAMassExpiryWithoutAGapAndOnlyForItsTime) {
   Pass(31);
   for (const int lease : {1, 2, 3}) AwaitEnd(lease);
   EXPECT_EQ(States(3), "RRR");
-  EXPECT_EQ(member_.store().View().Find(Endpoint(1)).value().value().version, 2);  // Never deleted.
+  EXPECT_EQ(member_.store().View().Find(Endpoint(1)).value().value().version, 2);  // The key was never deleted.
   Pass(80);
   EXPECT_EQ(States(3), "RRR");
   Pass(25);
@@ -202,7 +204,7 @@ TEST_F(ServiceGuardTest, ADeregistrationThatOvertakesTheRetentionWins) {
   EXPECT_EQ(States(3), "R-R");
 }
 
-// Otherwise the records of live instances would move to a lease that nobody renews.
+// If a deposed leader's decision took effect, the records of live instances would move to a lease that nobody renews.
 TEST_F(ServiceGuardTest, ADeposedLeadersDecisionHasNoEffect) {
   RegisterAll(2);
   member_.node().HoldProposals();

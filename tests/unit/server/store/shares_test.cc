@@ -14,7 +14,7 @@ using ::testing::IsEmpty;
 using namespace std::string_literals;
 
 TEST(FairShareTest, EachGreedyHolderGetsHalfOfWhatIsLeft) {
-  std::vector<FairShare::Ticket> tickets;  // They outlive the share.
+  std::vector<FairShare::Ticket> tickets;  // The tickets outlive `share`.
   FairShare share("things", 64);
   const auto take_all = [&](const char* holder) {
     const size_t before = tickets.size();

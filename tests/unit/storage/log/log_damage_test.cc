@@ -1,4 +1,4 @@
-// What a start makes of a log whose disk has lied.
+// Tests the recovery of a log that the disk has damaged.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -35,7 +35,7 @@ class LogDamageTest : public testing::Test {
     const raft::HardState state{.term = raft::Term(term), .vote = raft::MemberId(2)};
     ASSERT_EQ(log_->Append({.hard_state = state, .entries = {entry}}), absl::OkStatus());
   }
-  // Accepts any damage, and returns its kind.
+  // Opens the log even if it is damaged, and returns the kind of loss, if any.
   std::optional<Loss> Open() {
     std::optional<Loss> loss;
     RaftLogOptions options = options_;
@@ -68,7 +68,7 @@ class LogDamageTest : public testing::Test {
     Store(sequence, bytes);
   }
 
-  static constexpr size_t kLastWrite = 292;  // The offsets in segment 3.
+  static constexpr size_t kLastWrite = 292;  // The last write spans [kLastWrite, kEnd) of segment 3.
   static constexpr size_t kEnd = 492;
   TempDir dir_;
   RaftLogOptions options_{.dir = dir_ / "log",
@@ -79,7 +79,7 @@ class LogDamageTest : public testing::Test {
   std::unique_ptr<RaftLog> log_;
 };
 
-// A power cut may take back the last update of the vote file, so the segment alone has to tell.
+// Damage must be detectable from the segment alone, because a power cut may undo the last update of the vote file.
 TEST_F(LogDamageTest, EveryFlipZeroingAndCutOfTheLastWriteIsDamageWithoutTheVoteFile) {
   options_.vote_path.clear();
   const std::string sound = Content(3);

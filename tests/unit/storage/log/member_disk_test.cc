@@ -14,7 +14,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A data directory on one small disk, and its state on another.
+// Puts the data directory on one small disk, and the state directory on another.
 class MemberDiskTest : public ::testing::Test {
  protected:
   void SetUp() override {
@@ -35,7 +35,7 @@ class MemberDiskTest : public ::testing::Test {
     while (filler.write(std::string(1 << 16, 'x').data(), 1 << 16).flush()) {
     }
   }
-  // As the log does it.
+  // Writes a 1 MiB file. Like the Raft log, it retries on a full disk if `disk` can free some space.
   absl::Status Write(MemberDisk* disk, const std::string& path) {
     auto file = WithRoom(*disk, path, [&] { return disk->Create(path); });
     if (!file.ok()) return file.status();

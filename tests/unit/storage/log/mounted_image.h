@@ -1,7 +1,6 @@
 #pragma once
 
-// File systems of their own for tests, in a file that is mounted: of a kind, a size and a quota that the machine's disk
-// does not have.
+// Mounts an image file, so that a test can choose the type, size and quota of a file system.
 
 #include <sys/mount.h>
 
@@ -11,10 +10,10 @@
 
 namespace keel {
 
-// Mounted for as long as it lives, on `dir`, which exists. The file lies beside that directory.
+// The image is mounted on the existing directory `dir` while this object lives. The file lies beside that directory.
 class MountedImage {
  public:
-  // `make` is the command that makes the file system, but for the name of the file; `options` are those of mount -o.
+  // `make` is the mkfs command without the file's name, and `options` are those of mount -o.
   MountedImage(std::string dir, int mebibytes, const std::string& make, const std::string& options)
       : dir_(std::move(dir)), image_(dir_ + ".img") {
     is_mounted_ = Run("truncate -s " + std::to_string(mebibytes) + "M " + image_) && Run(make + " " + image_) &&
@@ -29,10 +28,10 @@ class MountedImage {
   MountedImage& operator=(const MountedImage&) = delete;
 
   bool is_mounted() const { return is_mounted_; }
-  // Of the first command that failed; for whoever skips a test.
+  // Returns the error of the first command that failed. Tests print it when they skip.
   const std::string& why_not() const { return why_not_; }
 
-  // For a btrfs: limits what all its files may take. It says nothing of that when it is asked how much is free.
+  // Sets a btrfs quota, which does not show in the reported free space.
   bool Limit(int mebibytes) {
     return Run("btrfs quota enable " + dir_) && Run("btrfs qgroup limit " + std::to_string(mebibytes) + "M " + dir_);
   }

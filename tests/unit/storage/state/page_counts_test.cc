@@ -1,4 +1,4 @@
-// A list in pages, of a keyspace that has changed since the list's revision.
+// Tests the key counts of paginated reads when the keys have changed since the read's revision.
 
 #include "storage/state/page_counts.h"
 
@@ -14,7 +14,7 @@
 namespace keel::storage {
 namespace {
 
-// Keys that were all created at revision 2. Adds up how many keys it has been asked to count.
+// A source of keys that were all created at revision 2. `counted` adds up how many keys it was asked to count.
 class CountedKeys final : public VersionSource {
  public:
   explicit CountedKeys(int keys) {
@@ -78,7 +78,8 @@ TEST(PageCountsTest, AListCountsEachKeyAtMostTwice) {
 TEST(PageCountsTest, KeysBeforeThePageAreNotCountedWhereTheyMayBeCompacted) {
   const CountedKeys source(100);
   PageCounts counts;
-  counts.Remember(IntervalOf("a", "l"), Revision(2), 500);  // With 400 keys that a namespace has since lost.
+  // Cache a count that includes 400 keys which a namespace's compaction has since removed.
+  counts.Remember(IntervalOf("a", "l"), Revision(2), 500);
   etcdserverpb::RangeRequest page;
   page.set_key("k");
   page.set_range_end("l");

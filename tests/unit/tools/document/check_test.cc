@@ -21,7 +21,7 @@ TEST(SchemaCheckTest, JudgesDocumentsAndSchemas) {
     const char* name;
     const char* document;
     const char* schema;
-    const char* finding;  // Null: valid.
+    const char* finding;  // Null if the document is valid.
   } cases[] = {
       {kJson, "{\"port\": 80}\r\n", port, nullptr},
       {kJson, R"({"port": 70000})", port, "[port]"},

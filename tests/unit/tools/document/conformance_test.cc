@@ -31,7 +31,7 @@ class ConformanceTest : public ::testing::Test {
     }
   }
 
-  // Returns the texts of a folder's files by their names without the ending.
+  // Returns the contents of a folder's files, keyed by file name without the extension.
   std::map<std::string, std::string> Files(const std::string& folder) const {
     std::map<std::string, std::string> files;
     for (const auto& entry : std::filesystem::directory_iterator(dir_ / folder)) {
@@ -42,9 +42,9 @@ class ConformanceTest : public ::testing::Test {
 
   struct Tally {
     int right = 0;
-    int refused = 0;                   // The schema refers to another document.
+    int refused = 0;                   // The cases whose schema has an external $ref, which is not fetched.
     int unchecked = 0;                 // An invalid value passed, and the schema was reported as partly unchecked.
-    std::map<std::string, int> wrong;  // The key is the file.
+    std::map<std::string, int> wrong;  // The number of wrong results in each file.
   };
 
   Tally RunSchemaSuite(const std::string& folder) const {
@@ -78,7 +78,7 @@ class ConformanceTest : public ::testing::Test {
   TempDir dir_;
 };
 
-// The suite shows white space by visible marks.
+// Replaces the visible marks that the YAML suite uses for white space by the real characters.
 std::string WithoutMarks(const std::string& text) {
   return absl::StrReplaceAll(
       text, {{"␣", " "}, {"—", ""}, {"»", "\t"}, {"←", "\r"}, {"⇔", "\xef\xbb\xbf"}, {"↵", ""}, {"∎\n", ""}});
@@ -109,7 +109,7 @@ TEST_F(ConformanceTest, Yaml) {
     }
   }
   EXPECT_EQ(cases, 402);
-  // These three are accepted on purpose. They indent the inside of brackets too little.
+  // Keel accepts these three invalid documents on purpose. Their only fault is too little indentation inside brackets.
   EXPECT_THAT(wrong, ::testing::ElementsAre("9C9N/0", "VJP3/0", "Y79Y/3"));
 }
 
@@ -125,7 +125,7 @@ TEST_F(ConformanceTest, RequiredCasesOfJsonSchema) {
 TEST_F(ConformanceTest, OptionalCasesOfJsonSchema) {
   EXPECT_THAT(RunSchemaSuite("draft7/optional").wrong, ::testing::IsEmpty());
   EXPECT_THAT(RunSchemaSuite("draft2020-12/optional").wrong, ::testing::IsEmpty());
-  // Keel decodes neither the Punycode in a host name nor the IPv6 address in a URI.
+  // These cases fail because Keel decodes neither the Punycode in a host name nor the IPv6 address in a URI.
   EXPECT_THAT(RunSchemaSuite("draft7/optional/format").wrong,
               ::testing::ElementsAre(::testing::Pair("hostname", 23), ::testing::Pair("uri", 1)));
 }

@@ -1,4 +1,5 @@
-// `keelctl cert`: what it makes, says and refuses. tests/cluster/end_to_end/cert_test.cc puts the files to use.
+// Tests the files, output and errors of `keelctl cert`.
+// tests/cluster/end_to_end/cert_test.cc uses the files on members.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

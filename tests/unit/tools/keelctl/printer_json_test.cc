@@ -9,7 +9,7 @@
 namespace keel::ctl {
 namespace {
 
-// More than a double holds exactly: jq makes 7587886263478124500 of it.
+// A double cannot hold this id exactly; jq would turn it into 7587886263478124500.
 constexpr int64_t kLease = 0x694d9ce51b3ff0e1;
 
 template <typename Print>

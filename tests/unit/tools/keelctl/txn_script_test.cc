@@ -33,7 +33,7 @@ void ExpectScript(const absl::StatusOr<Txn>& txn) {
   EXPECT_EQ(txn->else_ops()[0].put()->value, "{\"a\":1}");
 }
 
-// As the system converts it: code units of two bytes, the low one first unless `big`.
+// Converts UTF-8 characters of up to three bytes to UTF-16, in little-endian order unless `big`.
 std::string Utf16(const std::string& text, bool big) {
   std::string out;
   for (size_t i = 0; i < text.size();) {
@@ -104,7 +104,7 @@ TEST(TxnScriptTest, WhatIsMissingAtTheEndIsEmptyUnlessSomebodyTypes) {
 }
 
 TEST(TxnScriptTest, ValuesArriveAsTyped) {
-  // What etcdctl 3.4.23 and later stores; its single quotes are right from 3.5 on.
+  // The expected values are those that etcdctl 3.4.23 stores, or 3.5 for single quotes.
   const struct Case {
     std::string typed;
     std::string stored;

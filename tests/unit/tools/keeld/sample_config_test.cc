@@ -1,5 +1,5 @@
-// A configuration file with every setting that etcd's sample has, at the values it has there; only the addresses and
-// the directory are this test's. It starts a member, however an editor saves it.
+// Starts a member from a file with every setting of etcd's sample configuration, in the forms in which editors save it.
+// Only the addresses and the directory differ from the sample.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -76,7 +76,7 @@ TEST(SettingTextTest, TextFilesAsEditorsSaveThem) {
   EXPECT_THAT(std::string(DecodeTextFile(std::string("\xff\xfe\x00\xd8", 4)).status().message()), HasSubstr("UTF-8"));
 }
 
-// The same words in all three places.
+// Flags, variables and files accept the same spellings.
 TEST(SettingTextTest, FlagsEnvironmentAndFilesReadTheSame) {
   const std::vector<std::pair<std::string, std::string>> settings = {
       {"name", "\"n1\""},
@@ -119,7 +119,7 @@ TEST(SettingTextTest, ADirectoryThatWasMadeWithQuotesIsFoundAgain) {
   const std::string dir = ::testing::TempDir() + "keel-quoted";
   const std::string quoted = "\"" + dir + "\"";
   EXPECT_EQ(ParseCommandLine({}, {{"ETCD_DATA_DIR", quoted}})->config.data_dir, dir);
-  // As a process without a shell made it: below the working directory.
+  // If a data directory with the quotes in its name already exists, keeld uses it and warns.
   std::filesystem::create_directories(quoted);
   std::ofstream(quoted + "/MEMBER") << "x";
   const auto line = ParseCommandLine({}, {{"ETCD_DATA_DIR", quoted}});

@@ -1,4 +1,4 @@
-// The history of a key, the difference between two of its revisions, and the way back to one.
+// Shows the history of a key, compares two of its revisions, and restores one.
 
 import {address, remember} from '../address.js';
 import {currentRevision} from '../connection.js';
@@ -14,7 +14,7 @@ import {badge, empty, errorArea, muted, notice, numeric, problem, table, toast} 
 
 const VERSIONS_PER_STEP = 25;
 
-// Offers to make `old` the value again. `current` is the pair that the person sees, or null.
+// Builds a button that restores the version `old`. `current` is the pair that the user sees, or null.
 export function restoreButton(old, readRevision, current, errors, onRestored) {
   const restore = async () => {
     try {
@@ -37,8 +37,8 @@ export function restoreButton(old, readRevision, current, errors, onRestored) {
   return h('button.edit', {onclick: restore}, 'Restore');
 }
 
-// A revision at which the change made at `revision` can be read. A compaction keeps the version that is current then, but refuses reads before
-// its own revision, so a version is read just before its successor.
+// Returns a revision at which the value written at `revision` can be read. It picks the one just before the key's next
+// change, because `revision` itself may have been compacted.
 function readRevisionOf(changes, revision) {
   const i = changes.findIndex((change) => change.modified === revision);
   return i <= 0 ? revision : changes[i - 1].modified - 1n;

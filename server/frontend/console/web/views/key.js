@@ -25,7 +25,7 @@ import {
 } from '../widgets.js';
 import {historyTab, restoreButton} from './history.js';
 
-// Without `times`, the ages are left out.
+// Builds the card with a key's metadata. If `times` is given, it shows how long ago each revision was written.
 function pairFacts(pair, times) {
   const when = (revision) => [revision, times && muted(` · ${age(times[revision])}`)];
   return h(
@@ -45,12 +45,12 @@ export async function keyView({root, parameters, signal}) {
   if (key === '') return go('keys');
   const revision = parameters.revision && parseRevision(parameters.revision);
   const errors = errorArea();
-  const outcome = errorArea(); // Of a change; stays while the view refreshes.
+  const outcome = errorArea(); // Shows the outcome of an edit, and survives refreshes.
   const summary = h('div');
   const content = h('div');
   const restartHistory = restartable(signal);
   let format = parameters.as;
-  let current; // undefined: not read yet; null: absent.
+  let current; // The key-value pair. It is undefined until loaded, and null if the key does not exist.
   let isEditing = false;
   root.append(
     heading(breadcrumbs(key)),
@@ -125,8 +125,8 @@ export async function keyView({root, parameters, signal}) {
     }
   }
 
-  // The value is read again only when it has changed. A history that is being read is left alone for a key that changes
-  // all the time, unless the person has changed the key.
+  // Reloads the value if it has changed. `keepsHistory` leaves the history list alone, so that the user can read it
+  // even if the key changes constantly.
   async function refresh(keepsHistory = false) {
     const head = current === undefined ? undefined : await get(key, {keys_only: true}, signal);
     const hasChanged = current === undefined || head?.modified !== current?.modified;
@@ -142,7 +142,7 @@ export async function keyView({root, parameters, signal}) {
     } else if (hasChanged) {
       current = await get(key, {}, signal);
       if (tab === 'history') fill(outcome);
-      // The facts stand above the controls, which must not move under the pointer when the ages arrive.
+      // Shows the metadata without waiting for the revisions' ages, to avoid a layout shift later.
       if (current === null || !summary.hasChildNodes()) update(summary, current && pairFacts(current));
       if (!isEditing) showCurrent();
     }

@@ -66,7 +66,7 @@ function folderRow(folder, parent, depth, context) {
   return element;
 }
 
-// Inserts the rows of a folder before a last row that loads more. place(row) puts that row into the table.
+// Lists a folder's entries above a "Show more" row. place(row) must insert that row into the table.
 function listFolder(prefix, depth, place, context) {
   const {errors, signal} = context;
   const reader = new FolderReader(prefix);
@@ -83,7 +83,7 @@ function listFolder(prefix, depth, place, context) {
       const entries = await persist(() => reader.next(signal), errors, signal);
       signal.throwIfAborted();
       for (const {pair, folder} of entries) {
-        // A key that ends with "/" lies in the folder of its own name.
+        // A key that ends with "/" is listed inside the folder of the same name.
         const element = folder
           ? folderRow(folder, prefix, depth, context)
           : pairRow(pair, depth, keyLink(pair.key, pair.key.slice(prefix.length) || pair.key));
@@ -97,7 +97,7 @@ function listFolder(prefix, depth, place, context) {
     if (!reader.isDone) fill(last.firstChild.firstChild, button);
     else if (total > 0) last.remove();
     else fill(last, h('td', {colspan: 5}, empty('No keys here', 'There are none with this prefix that you may read.')));
-    // A folder that is alone is the only way on.
+    // If the only entry is a folder, it opens by itself.
     if (total === 1 && folders.size === 1) added[0].querySelector('.disclosure').click();
     const sizes = await persist(() => folderSizes([...folders.keys()], signal), errors, signal);
     [...folders.values()].forEach((element, i) => fill(element.children[1], number(sizes[i])));

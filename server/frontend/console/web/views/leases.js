@@ -58,7 +58,7 @@ export function leasesView({root, parameters, signal}) {
     poll(
       async () => {
         const {ids, note} = await visibleLeases(polling);
-        // The store lists them by expiry, which changes with every renewal.
+        // Filters the leases and sorts them by id. The store's order, by expiry, changes with every renewal.
         const wanted = text.toLowerCase().replace(/^0+/, '');
         const matching = ids.filter((id) => leaseHex(id).includes(wanted)).sort((a, b) => (a < b ? -1 : 1));
         const pageCount = Math.max(1, Math.ceil(matching.length / PAGE));

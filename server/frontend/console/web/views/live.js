@@ -14,7 +14,7 @@ import {badge, empty, errorArea, heading, keyLink, muted, numeric, problem, tabl
 
 const ROWS_MAX = 500;
 const RETRY_MS = 1000;
-// More than this within one window cannot be read by a person, and would keep the member busy.
+// The view skips changes beyond these limits per WINDOW_MS. Nobody could read that many, and they load the member.
 const WINDOW_MS = 5000;
 const WINDOW_CHANGES_MAX = 250;
 const WINDOW_BYTES_MAX = 2e6;
@@ -40,12 +40,12 @@ function changeRow(change, isReplayed) {
   );
 }
 
-// Follows `prefix` through lost connections, compactions and floods, and says so wherever it leaves changes out.
+// Watches `prefix` across lost connections, compactions and bursts. Adds a note wherever it skips changes.
 class Feed {
   #prefix;
   #ui;
   #next; // The first revision that may not have been shown; undefined before the first connection.
-  #shown = new Map(); // By the start of a span: its last revision that has been shown.
+  #shown = new Map(); // Maps the start of each span to its last revision that was shown.
 
   // `ui` is {add(rows), state(badge), errors}.
   constructor(prefix, start, ui) {
@@ -79,7 +79,7 @@ class Feed {
     }
   }
 
-  // Resolves when there are too many changes.
+  // Watches and shows changes. Resolves when they arrive faster than the WINDOW_* rate limits allow.
   async #follow(signal) {
     const present = await currentRevision(signal);
     const spans = await readable(this.#prefix, signal);
@@ -90,11 +90,11 @@ class Feed {
       const {start} = spans[index];
       const unseen = changes.filter(({modified}) => modified > (this.#shown.get(start) ?? 0n));
       if (unseen.length === 0) return false;
-      // Whole revisions, and no more of them than end the window.
+      // Cuts the list at about WINDOW_CHANGES_MAX changes, without splitting a revision.
       const last = (unseen[WINDOW_CHANGES_MAX] ?? unseen.at(-1)).modified;
       const fresh = unseen.filter(({modified}) => modified <= last);
       this.#shown.set(start, last);
-      // Watchers have no order among each other, so a new connection starts where the slowest one is.
+      // The watchers advance independently, so a reconnect must resume from the slowest watcher's revision.
       this.#next = spans
         .map((span) => (this.#shown.get(span.start) ?? 0n) + 1n)
         .map((revision) => (revision > this.#next ? revision : this.#next))

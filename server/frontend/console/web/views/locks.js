@@ -1,4 +1,4 @@
-// Locks and elections: who holds, since when, with which token, and who waits.
+// Shows locks and elections: who holds each and since when, the fencing token, and the waiters.
 
 import {address, remember} from '../address.js';
 import {ask} from '../api.js';
@@ -33,7 +33,7 @@ const PLACES_IN_LIST = 20;
 const PLACES_MAX = 500;
 const TIMED_PLACES_MAX = 20;
 
-// {names, total, note} of the locks whose names contain `text`, found through the leases.
+// Scans leased keys for locks whose names contain `text`. Returns {names, total, note}.
 async function findLocks(text, signal) {
   let places;
   let total = 0;
@@ -55,7 +55,7 @@ async function findLocks(text, signal) {
   return {names: all.slice(0, LOCKS_MAX), total: Math.max(total, all.length), note};
 }
 
-// [{name, kind, places, revision, unread}]; `unread` counts the keys beyond `limit`.
+// Reads each lock's queue. Returns [{name, kind, places, revision, unread}]; `unread` counts the keys beyond `limit`.
 async function readQueues(names, limit, signal) {
   const results = await ranges(
     names.map((name) => prefixSpan(`${name}/`)),
@@ -68,7 +68,7 @@ async function readQueues(names, limit, signal) {
   });
 }
 
-// Who holds cannot be told from a part of the queue.
+// Keeps the locks whose whole queue the user may read. A partial queue does not show who holds the lock.
 async function whollyReadable(names, signal) {
   const kept = [];
   for (const name of names) {
@@ -186,7 +186,7 @@ function queueView(root, name, signal) {
           queue.unread > 0 && h('p.muted', `${count(queue.unread, 'further key')} not shown.`),
         );
       };
-      // Only the leader knows the time left, and the queue is worth seeing without one.
+      // Shows the queue before asking for the leases' TTLs, because that needs a leader and there may be none.
       if (content.querySelector('table') === null) show([]);
       const ids = new Set(
         queue.places

@@ -10,7 +10,8 @@ import {badge, errorArea, facts, heading, muted, numeric, table} from '../widget
 const sum = (values) => values.reduce((a, b) => a + b, 0);
 const max = (values) => Math.max(...values);
 
-// Every member applies every write, but a read is executed by one.
+// `combine` merges the members' rates. Writes use the maximum, because every member applies each write. Reads are
+// summed.
 const CHARTS = [
   {title: 'Writes per second', field: 'writes', combine: max, format: rate},
   {title: 'Reads per second', field: 'reads', combine: sum, format: rate},
@@ -18,7 +19,7 @@ const CHARTS = [
   {title: 'Log sync, p99', field: 'fsync_p99_seconds', combine: max, format: milliseconds},
 ];
 
-// Kept while other views are shown.
+// The samples are kept while other views are shown.
 let samples = [];
 
 function record(members) {
@@ -101,7 +102,7 @@ function memberRow(member) {
   ];
 }
 
-// The checks write commands between back quotes.
+// Renders text between backquotes as code. The findings quote commands that way.
 const withCode = (text) => text.split('`').map((part, i) => (i % 2 === 1 ? h('code', part) : part));
 
 function findingList(findings) {
@@ -177,7 +178,7 @@ export function overviewView({root, signal}) {
         h('section', h('h2', 'Members'), table(MEMBER_COLUMNS, overview.members.map(memberRow))),
         h('section', passed.length > 0 && [h('h2', 'Checks that pass'), findingList(passed)]),
       );
-      // Rates need a second sample, and a line needs two rates.
+      // Polls sooner until there are the two points that a chart needs.
       return samples.length < 2 ? 1000 : undefined;
     },
     errors,

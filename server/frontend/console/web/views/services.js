@@ -23,7 +23,7 @@ import {
 
 const ROWS_MAX = 300;
 const REDRAW_MS = 500;
-// In the order in which they need attention.
+// The states are ordered from most to least urgent.
 const STATES = {failing: 'problem', retained: 'warning', unknown: 'warning', leaving: 'plain', passing: 'ok'};
 
 const urgency = (instance) => Object.keys(STATES).indexOf(instance.state);
@@ -164,7 +164,7 @@ export function servicesView({root, parameters, signal}) {
     if (!isLoaded) {
       isLoaded = true;
       show();
-      // Only the ages change by themselves.
+      // Polls only to update the ages. The watch reports all other changes.
       if (name !== undefined) poll(refresh, errors, signal);
     }
     redraw ??= setTimeout(() => {

@@ -24,7 +24,7 @@
 namespace keel::server {
 namespace {
 
-// What a call has told, which may go on when nobody listens any more. Thread-safe.
+// Records a call's events, which may still arrive after the test has ended. Thread-safe.
 class Heard {
  public:
   ClientConnection::CallEvents events() {
@@ -76,8 +76,8 @@ class Heard {
   const std::shared_ptr<Told> told_ = std::make_shared<Told>();
 };
 
-// gRPC's own server with the same method: answers every frame with its number of messages, and a hello from member 99
-// with a refusal.
+// Implements the peer stream with the gRPC library. It answers each frame with the frame's number of messages, and
+// refuses a hello from member 99.
 class CountingService final : public raftpb::RaftTransport::Service {
   grpc::Status Stream(grpc::ServerContext*,
                       grpc::ServerReaderWriter<raftpb::PeerAck, raftpb::PeerFrame>* stream) override {
@@ -109,7 +109,7 @@ class ClientConnectionTest : public ::testing::Test {
     return builder.BuildAndStart();
   }
 
-  // Listens and accepts, and never says a word.
+  // Listens and accepts, but never sends anything.
   static int ListenSilently(const Url& url) {
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     sockaddr_in address{};
@@ -197,7 +197,7 @@ TEST_F(ClientConnectionTest, ACallEndsAtItsDeadlineOrWhenItIsCancelled) {
 
 TEST_F(ClientConnectionTest, NobodyThereIsSaidAtOnce) {
   Heard heard;
-  // It may be over at once, so the call begins before.
+  // Begin the call before Start(), because dialling may fail at once.
   const auto connection = std::make_shared<ClientConnection>(&io_, FreeUrl(), ClientConnection::Options());
   const auto call = connection->Begin(kStream, std::nullopt, heard.events());
   Write(*call, FrameOf(0));
@@ -244,7 +244,7 @@ TEST_F(ClientConnectionTest, WhoDoesNotAnswerAPingIsGivenUp) {
   close(listener);
 }
 
-// The other side takes nothing for a while: the write waits, and goes on when it does.
+// A large write waits while the server does not read, and completes once the server reads.
 TEST_F(ClientConnectionTest, AWriteThatDoesNotFitIsDoneLater) {
   const Url url = FreeUrl();
   const int listener = ListenSilently(url);
@@ -269,7 +269,7 @@ TEST_F(ClientConnectionTest, AWriteThatDoesNotFitIsDoneLater) {
   close(listener);
 }
 
-// --- Several of them, one after the other.
+// --- RpcChannel, which reconnects.
 
 TEST_F(ClientConnectionTest, AChannelFindsItsServerAgainAtAnyOfItsUrls) {
   const Url urls[] = {FreeUrl(), FreeUrl()};
@@ -284,7 +284,7 @@ TEST_F(ClientConnectionTest, AChannelFindsItsServerAgainAtAnyOfItsUrls) {
     const auto server = StartGrpcServer(url);
     ASSERT_NE(server, nullptr);
     absl::Status status = ask();
-    // The server before may have said goodbye a moment ago, and nobody listens at the other URL.
+    // Retry, because an attempt may meet the previous server's GOAWAY, or the URL at which nobody listens.
     for (int i = 0; i < 3 && !status.ok(); ++i) status = ask();
     EXPECT_EQ(status, absl::OkStatus()) << url.ToString();
   }

@@ -1,4 +1,4 @@
-// Members that speak TLS to each other, and what is said where they cannot.
+// Tests TLS between members, and the log lines when it fails.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -31,7 +31,7 @@ class PeerTlsTest : public PeerNetworkTest {
   }
   void TearDown() override { EXPECT_TRUE(ConfigureLog({}).ok()); }
 
-  // Of a member that shows `own`, and trusts what `authority` has signed.
+  // Returns the settings of a member that presents `own` and trusts `authority`.
   static PeerTls TlsOf(const PairFiles& own, const TestAuthority& authority) {
     TlsOptions options = {.cert_file = own.cert, .key_file = own.key, .trusted_ca_file = authority.file()};
     PeerTls tls;
@@ -57,7 +57,7 @@ class PeerTlsTest : public PeerNetworkTest {
     log_file_ = absl::StrCat(dir_.path(), "/log-", ++logs_);
     ASSERT_TRUE(ConfigureLog({.outputs = {log_file_}}).ok());
   }
-  // What is logged from StartLog() on, until `line` is there.
+  // Waits until `line` is logged, and returns the log since StartLog().
   std::string LogUntil(const std::string& line) const {
     std::string log;
     AwaitTrue([&] {
@@ -67,7 +67,7 @@ class PeerTlsTest : public PeerNetworkTest {
     });
     return log;
   }
-  // Of members 1 and 2, who do not get together.
+  // Starts two members with these TLS settings, waits until `line` is logged, and returns the log.
   std::string LogOf(const PeerTls& first, const PeerTls& second, const std::string& line) {
     StartLog();
     const auto a = StartWith(a_, first);
@@ -96,7 +96,7 @@ TEST_F(PeerTlsTest, MembersKnowEachOtherByTheirCertificates) {
   ASSERT_EQ(received.size(), 1u);
   EXPECT_EQ(std::get<raft::ForwardProposal>(received[0].body).payloads[0].view().size(), 5u << 20);
 
-  // The other calls go over a connection of their own.
+  // Also test a unary call, which uses a different connection than Raft's messages.
   absl::Notification told;
   a->network->TimeToLive(b_, storage::LeaseId(4), Clock::Real().Now() + kGenerous, [&](const auto& ttl) {
     EXPECT_TRUE(ttl.ok()) << ttl.status();
@@ -129,7 +129,7 @@ TEST_F(PeerTlsTest, ACertificateForAnotherHostIsNamedWithItsHosts) {
               HasSubstr("server certificate CN=elsewhere: is for db9.example, 10.9.9.9, not for 127.0.0.1"));
 }
 
-// One who has got hold of a member's key calls from elsewhere.
+// A caller is refused if its certificate is for another address, as with a stolen key.
 TEST_F(PeerTlsTest, ACallerIsWhereItsCertificateIsFor) {
   const PairFiles stolen = authority_.Certify("stolen", {"10.9.9.9"});
   PeerTls caller = TlsOf(files_, authority_);

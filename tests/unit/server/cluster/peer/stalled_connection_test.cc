@@ -136,14 +136,15 @@ TEST_F(PeerNetworkTest, ADistantPeerGetsAnElectionTimeoutToAnswer) {
   EXPECT_EQ(ForwardOneRenewal(*a->network, b_), absl::OkStatus());
 }
 
-// After a partition the message stream is dialled again, while the connection for calls may still be in TCP's backoff.
+// Unary calls do not share the Raft stream's connection. When the stream reconnects after a partition, the calls must
+// reconnect too, because their old connection may still be in TCP backoff.
 TEST_F(PeerNetworkTest, CallsGetANewConnectionAfterTheStreamBroke) {
   auto b = StartMember(2);
   const Url proxy_url = FreeUrl();
   auto options = OptionsFor(a_);
   options.peers = {{.id = b_, .urls = {proxy_url}}};
   auto a = StartMember(options);
-  // Only now, so that the node is attached when the first stream is reported.
+  // Start the proxy last, so that `a->node` cannot miss the notification that the stream has connected.
   StallingProxy proxy(proxy_url.port, urls_[b_].port);
   ASSERT_EQ(a->node.AwaitReachable(1).size(), 1u);
   const size_t stream_connections = proxy.accepted();

@@ -13,7 +13,7 @@ using ::testing::Not;
 
 class OverviewTest : public ::testing::Test {
  protected:
-  // A member that has applied `puts` puts.
+  // Adds a member that has applied `puts` puts.
   void Add(uint64_t id, int puts) {
     const std::string name = absl::StrCat("n", id);
     records_.push_back({.id = id, .name = name, .client_urls = {"http://" + name}});
@@ -24,7 +24,7 @@ class OverviewTest : public ::testing::Test {
                               .metrics = MetricsPage::Parse(absl::StrCat("etcd_mvcc_put_total ", puts, "\n"))});
   }
 
-  // Of the members that were added since the last call.
+  // Renders the members that were added since the last call.
   std::string RenderAt(int64_t second) {
     std::string json = overview_.Render(records_, facts_, absl::FromUnixSeconds(second));
     records_.clear();

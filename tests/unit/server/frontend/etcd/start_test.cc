@@ -1,6 +1,6 @@
-// A member that has just started again: its state may be older than what it answered before it stopped, until it has
-// heard from a quorum. Here the read point that tells it is held back, and something is written meanwhile, as if by the
-// log that is being replayed: no answer may lack it.
+// Until a restarted member has heard from a quorum, its state may lack writes that it served before the restart. These
+// tests delay the member's read index and meanwhile apply a write, as a replay of the log would. Every answer must
+// include that write.
 
 #include <future>
 
@@ -13,7 +13,7 @@ class StartTest : public ::testing::Test {
  protected:
   StartTest() { member_.node().HoldReads(); }
 
-  // Has `ask` asked by a client of its own, and what it waits for written only then.
+  // Runs `ask` on another thread, writes a key while the request waits for its read index, and returns the answer.
   template <typename Ask>
   auto AnswerAfterReplay(Ask ask) {
     auto answer = std::async(std::launch::async, ask);
@@ -111,7 +111,7 @@ TEST_F(StartTest, BackupWaits) {
   EXPECT_FALSE(answer.empty());
 }
 
-// What was there before the watch must not come as news.
+// Changes from before the watch must not arrive as new events.
 TEST_F(StartTest, WatchFromNowBeginsBehindTheReplay) {
   Context context;
   const auto stream = member_.watch().Watch(&context);
@@ -133,7 +133,7 @@ TEST_F(StartTest, WatchFromNowBeginsBehindTheReplay) {
   EXPECT_EQ(response.events(0).kv().mod_revision(), news);
 }
 
-// It is how operators look at a member whose cluster has no quorum, so it does not wait.
+// Status does not wait for a read index, because operators need it when the cluster has no quorum.
 TEST_F(StartTest, StatusSaysThatTheMemberIsStarting) {
   const int64_t before = MustPut(&member_, "k", "v");
   etcdserverpb::StatusResponse response;

@@ -8,7 +8,7 @@
 namespace keel::server {
 namespace {
 
-// etcd_network_known_peers by label Remote.
+// Returns the values of etcd_network_known_peers, keyed by the label Remote.
 std::map<std::string, double> KnownPeers(const MetricRegistry& registry) {
   std::map<std::string, double> known;
   for (const prometheus::MetricFamily& family : registry.Collect()) {

@@ -17,7 +17,7 @@ class PasswordCheckerTest : public ::testing::Test {
                     .password = &passwords_.emplace_back(password),
                     .done = [this](const absl::Status& status) { answers_ += status.ok() ? "+" : "-"; }});
   }
-  // Those that have come since the last call, once all that is due has been done.
+  // Runs all due work. Returns "+" for each success and "-" for each failure since the last call.
   std::string Answers() {
     while (scheduler_.RunReady()) {
     }

@@ -1,6 +1,6 @@
 #pragma once
 
-// An authority of a test's own, and the files of those whom it certifies.
+// A certificate authority for tests, which writes the files of the pairs that it issues.
 
 #include <gtest/gtest.h>
 
@@ -16,7 +16,7 @@
 
 namespace keel::server {
 
-// Replaced as a whole, as careful people do it.
+// Replaces a file atomically.
 inline void WriteWhole(const std::string& path, const std::string& bytes) {
   std::ofstream(path + ".new", std::ios::binary) << bytes;
   std::filesystem::permissions(path + ".new", std::filesystem::perms::owner_read | std::filesystem::perms::owner_write);
@@ -31,7 +31,7 @@ struct PairFiles {
 
 class TestAuthority {
  public:
-  // Its certificate lies at <dir>/<name>.crt.
+  // The authority's certificate is <dir>/<name>.crt.
   TestAuthority(std::string dir, const std::string& name) : dir_(std::move(dir)), file_(dir_ + "/" + name + ".crt") {
     const auto made = MakeCertificate({.common_name = name,
                                        .is_authority = true,
@@ -43,7 +43,7 @@ class TestAuthority {
     WriteWhole(file_, own_.certificate);
   }
 
-  // <dir>/<name>.crt and .key, good for some more or, if that is less than nothing, no longer.
+  // Writes <dir>/<name>.crt and .key. A negative validity makes an expired certificate.
   PairFiles Certify(const std::string& name, const std::vector<std::string>& hosts = {"127.0.0.1", "localhost"},
                     absl::Duration valid = absl::Hours(100), absl::Duration since = absl::Hours(1)) const {
     const auto made = MakeCertificate(

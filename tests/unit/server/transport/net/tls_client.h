@@ -1,6 +1,6 @@
 #pragma once
 
-// A blocking TLS client of OpenSSL, for what real ones do not let a test see.
+// A blocking OpenSSL client that exposes details which real clients hide.
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -34,10 +34,10 @@ class TlsClient {
  public:
   struct Options {
     std::string ca_file;
-    std::string cert_file;  // Empty: it has none.
+    std::string cert_file;  // Empty for a client without a certificate.
     std::string key_file;
-    std::string protocols;  // For ALPN: "\x02h2".
-    int version = 0;        // TLS1_2_VERSION; 0: any.
+    std::string protocols;  // The ALPN list in wire format, such as "\x02h2".
+    int version = 0;        // For example TLS1_2_VERSION. 0 allows any version.
     SSL_SESSION* session = nullptr;
   };
 
@@ -67,7 +67,7 @@ class TlsClient {
   TlsClient(const TlsClient&) = delete;
   TlsClient& operator=(const TlsClient&) = delete;
 
-  // What the server answers to a request of HTTP/1.1 with `Connection: close`; or why it does not.
+  // Sends an HTTP/1.1 request with `Connection: close`, and returns the answer or the error.
   std::string Get(const std::string& path) {
     if (!error_.empty()) return error_;
     const std::string request = "GET " + path + " HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
@@ -79,15 +79,15 @@ class TlsClient {
     return answer.empty() ? error : answer;
   }
 
-  // Becomes a WebSocket, sends one short message, and returns the answer's beginning up to the end of its first JSON.
+  // Upgrades to a WebSocket, sends one short message, and returns the response up to the end of its first JSON object.
   std::string Upgrade(const std::string& path, const std::string& message) {
     const std::string request = "GET " + path +
                                 " HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
                                 "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
     SSL_write(ssl_, request.data(), static_cast<int>(request.size()));
     if (ReadUntil("\r\n\r\n").find(" 101 ") == std::string::npos) return "no WebSocket";
-    std::string sent = "\x81";                         // Text, whole (RFC 6455, section 5.2).
-    sent += static_cast<char>(0x80 | message.size());  // Masked, as a client has to.
+    std::string sent = "\x81";                         // A final text frame (RFC 6455, section 5.2).
+    sent += static_cast<char>(0x80 | message.size());  // A client must mask its frames.
     sent += std::string(4, '\0') + message;
     SSL_write(ssl_, sent.data(), static_cast<int>(sent.size()));
     return ReadUntil("}}");
@@ -102,7 +102,7 @@ class TlsClient {
     return {reinterpret_cast<const char*>(chosen), size};
   }
   bool resumed() const { return SSL_session_reused(ssl_) == 1; }
-  // To be freed. Behind Get(): the server's ticket comes with its first answer.
+  // The caller frees the session. Get() must come first, because the server's ticket arrives with its first answer.
   SSL_SESSION* TakeSession() { return SSL_get1_session(ssl_); }
 
  private:

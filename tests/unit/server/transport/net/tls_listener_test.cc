@@ -1,4 +1,4 @@
-// Whom the client port lets in by TLS, whom it sends away, and what it tells them.
+// Tests which TLS clients the client port accepts and refuses, and what it tells them.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -78,7 +78,7 @@ TEST_F(TlsListenerTest, SpeaksBothVersionsAndChoosesTheProtocol) {
     EXPECT_EQ(client.version(), name);
     EXPECT_THAT(client.Get("/x"), StartsWith(kOk));
   }
-  // Nobody takes HTTP/2 here.
+  // ALPN selects HTTP/1.1, because this listener has no HTTP/2 server.
   EXPECT_EQ(TlsClient(Address(), {.ca_file = authority_.file(), .protocols = "\x02h2\x08http/1.1"}).protocol(),
             "http/1.1");
 }
@@ -112,7 +112,7 @@ TEST_F(TlsListenerTest, ClientsProveWhoTheyAre) {
   StartMutual();
   EXPECT_THAT(GetAs(authority_.Certify("client")), StartsWith(kOk));
   const TestAuthority other(dir_.path(), "other");
-  // Each is told why, and finds it out when it reads (TLS 1.3).
+  // Under TLS 1.3 a refused client learns the reason at its first read.
   EXPECT_THAT(TlsClient(Address(), {.ca_file = authority_.file()}).Get("/x"), HasSubstr("certificate required"));
   EXPECT_THAT(GetAs(other.Certify("stranger")), HasSubstr("unknown ca"));
   EXPECT_THAT(GetAs(authority_.Certify("old", {}, -absl::Minutes(1))), HasSubstr("certificate expired"));
@@ -151,7 +151,7 @@ TEST_F(TlsListenerTest, ARevokedCertificateIsRefusedFromThenOnAlsoInASessionOfBe
   SSL_SESSION_free(session);
 }
 
-// Two authorities number their certificates as they like.
+// A revocation list must apply only to its own CA, because two CAs may use the same serial numbers.
 TEST_F(TlsListenerTest, AListOfAnotherAuthorityRevokesItsOwnOnly) {
   const TestAuthority next(dir_.path(), "next");
   const PairFiles old_client = authority_.Certify("old-client");
@@ -254,7 +254,7 @@ TEST_F(TlsListenerTest, WhoNeverFinishesItsHandshakeIsClosed) {
   }
 }
 
-// They take up the room that there is, and others come in all the same.
+// Stalled handshakes fill all slots, and other clients still get in.
 TEST_F(TlsListenerTest, S7_HandshakesThatNeverEndHoldUpNobody) {
   Start({.handshakes = {.endpoint = "client", .handshakes_max = 100}});
   std::vector<int> stalled;

@@ -1,4 +1,4 @@
-// A member whose client and metrics ports speak TLS, and the clients that people have.
+// Tests common clients against a member whose client and metrics ports use TLS.
 
 #include <gmock/gmock.h>
 #include <grpcpp/grpcpp.h>
@@ -86,7 +86,7 @@ class TlsMemberTest : public ::testing::Test {
       curl_easy_setopt(curl, CURLOPT_SSLKEY, client_files_.key.c_str());
     });
   }
-  // What a command line client writes, given the usual flags for TLS; its errors if it fails.
+  // Runs a command-line client with the usual TLS flags. Returns its output, or its errors if it fails.
   std::string Run(const std::string& program, std::vector<std::string> words) {
     words.insert(words.begin(), {program, "--endpoints", url_.ToString(), "--cacert", authority_.file(), "--cert",
                                  client_files_.cert, "--key", client_files_.key});
@@ -188,7 +188,7 @@ TEST_F(TlsMemberTest, TheWholeAuthorityIsReplacedWithoutAFailedRequest) {
   EXPECT_TRUE(Put(dial().get(), "k", "new server").ok());
   WriteWhole(authority_.file(), next.certificate());
   EXPECT_TRUE(Put(dial().get(), "k", "new only").ok());
-  // Who is connected stays so.
+  // An open connection survives the change.
   EXPECT_TRUE(Put(old_client.get(), "k", "still there").ok());
 }
 

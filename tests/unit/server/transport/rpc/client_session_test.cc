@@ -1,4 +1,4 @@
-// The client's half of the protocol, with the server's half at the other end.
+// Tests ClientSession against the server's RpcSession.
 
 #include "server/transport/rpc/client_session.h"
 
@@ -45,7 +45,7 @@ class ClientSessionTest : public ::testing::Test {
     end_.reset();
   }
 
-  // Until neither has anything to say; in pieces of at most `piece` bytes.
+  // Moves bytes in both directions, at most `piece` at a time, until neither side has output.
   void Exchange(size_t piece = SIZE_MAX) {
     while (true) {
       const std::string there = AllOutput(*client_);
@@ -93,7 +93,7 @@ class ClientSessionTest : public ::testing::Test {
   std::atomic<size_t> part_bytes_{0};
   std::optional<ClientSession> client_;
   std::optional<RpcSession> server_;
-  int32_t call_ = 0;  // At the server.
+  int32_t call_ = 0;  // The call's id at the server.
   std::optional<absl::Duration> timeout_;
   std::vector<std::string> at_server_, at_client_;
   std::optional<absl::Status> end_;
@@ -196,7 +196,7 @@ TEST_F(ClientSessionTest, WhatIsNotHttp2IsAnError) {
   EXPECT_TRUE(client_->is_over());
 }
 
-// Whatever arrives is an error or nothing, never a crash.
+// Corrupted input may cause an error or be ignored, but must never cause a crash.
 TEST_F(ClientSessionTest, DamagedBytesAreHarmless) {
   const unsigned seed = std::random_device()();
   SCOPED_TRACE(seed);

@@ -13,7 +13,7 @@ namespace {
 
 TEST(DetachedTasksTest, AStopNeitherWaitsForATaskNorLetsItReport) {
   absl::Notification end, ended;
-  // Goes with the thread.
+  // The task owns `held`, so `ended` is notified when the task's thread ends.
   std::shared_ptr<void> held(nullptr, [&ended](void*) { ended.Notify(); });
   bool reported = false;
   auto tasks = std::make_unique<DetachedTasks>();

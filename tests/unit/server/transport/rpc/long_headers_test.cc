@@ -14,7 +14,7 @@ namespace {
 
 using Headers = std::vector<std::pair<std::string, std::string>>;
 
-// Requests as a client of nghttp2 sends them. It remembers what it has sent, so later ones refer to earlier ones.
+// Encodes requests with an nghttp2 client. Later requests refer to earlier ones through HPACK's table.
 std::string Requests(const std::vector<Headers>& requests) {
   nghttp2_session_callbacks* callbacks = nullptr;
   nghttp2_session_callbacks_new(&callbacks);
@@ -51,7 +51,7 @@ int KeepHeader(nghttp2_session*, const nghttp2_frame*, const uint8_t* name, size
   return 0;
 }
 
-// What a server of nghttp2 understands of it when it comes in pieces of that size; nothing when it understands nothing.
+// Feeds `sent` to an nghttp2 server, `piece` bytes at a time. Returns the decoded headers, or none after an error.
 Headers Understood(const std::string& sent, size_t piece) {
   Headers headers;
   nghttp2_session_callbacks* callbacks = nullptr;
@@ -60,7 +60,7 @@ Headers Understood(const std::string& sent, size_t piece) {
   nghttp2_session* session = nullptr;
   nghttp2_option* option = nullptr;
   nghttp2_option_new(&option);
-  nghttp2_option_set_no_http_messaging(option, 1);  // As RpcSession has it: values may be anything.
+  nghttp2_option_set_no_http_messaging(option, 1);  // As in RpcSession, header values are not validated.
   nghttp2_session_server_new2(&session, callbacks, &headers, option);
   nghttp2_option_del(option);
   LongHeaders long_headers(1u << 20);
@@ -73,7 +73,7 @@ Headers Understood(const std::string& sent, size_t piece) {
                                                   next.size()) != static_cast<ssize_t>(next.size());
     }
   }
-  // It answers a broken connection with GOAWAY, and is done.
+  // nghttp2 answers a broken connection with GOAWAY and stops reading.
   broken = broken || nghttp2_session_want_read(session) == 0;
   const uint8_t* answer = nullptr;
   while (nghttp2_session_mem_send(session, &answer) > 0) broken = broken || answer[3] == NGHTTP2_GOAWAY;
@@ -91,7 +91,7 @@ Headers Request(Headers more) {
 class LongHeadersTest : public ::testing::TestWithParam<size_t> {};
 
 TEST_P(LongHeadersTest, OnlyWhatIsTooLongComesShorter) {
-  const std::string longest(64 << 10, '\x7f');  // Not shorter when it is compressed.
+  const std::string longest(64 << 10, '\x7f');  // Huffman coding does not shorten this value.
   const std::string token(300, 't');
   const std::vector<Headers> requests = {
       Request({{"token", token}, {"x", "1"}}),

@@ -43,7 +43,7 @@ func ask(what string) {
 	}
 }
 
-// await ends the program unless look returns want within a minute.
+// await polls look until it returns want, and exits the program if that takes over a minute.
 func await(what string, want []string, look func() []string) {
 	deadline := time.Now().Add(time.Minute)
 	for got := look(); !slices.Equal(got, want); got = look() {
@@ -54,7 +54,7 @@ func await(what string, want []string, look func() []string) {
 	}
 }
 
-// child is a command that dies with this program.
+// child returns a command whose process is killed when this program exits.
 func child(program string, args ...string) *exec.Cmd {
 	command := exec.Command(program, args...)
 	command.Stdout, command.Stderr = os.Stderr, os.Stderr
@@ -90,7 +90,7 @@ func startInstance(members, host string) instance {
 
 type readers struct {
 	client     *clientv3.Client
-	connection *grpc.ClientConn // Lives through all stories.
+	connection *grpc.ClientConn // The same connection serves all scenarios.
 	dns        nameServer
 }
 
@@ -112,7 +112,7 @@ func (r readers) expect(instances ...instance) {
 	ask("discover web " + strings.Join(addresses, ","))
 }
 
-// expectMarks waits until etcd's endpoints package finds these values of "retained".
+// expectMarks lists the instances with etcd's endpoints package until their "retained" metadata fields equal marks.
 func (r readers) expectMarks(marks ...string) {
 	await("retained", marks, func() (found []string) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
@@ -145,7 +145,7 @@ func main() {
 	await("SRV of IPv6", []string{"[::1]:443"}, func() []string { return r.dns.targets("v6.keel.internal", dns.TypeAAAA) })
 	fmt.Println("ok discovery")
 
-	// Each change happens while a member is down; the leader is the first.
+	// Each health change happens while a member is down. The first member killed is the leader.
 	ask("kill")
 	b.health.SetServingStatus("web", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	r.expect(a, c)

@@ -1,6 +1,6 @@
 #pragma once
 
-// curl as a client, which speaks what the tests' own HttpClient does not: HTTP/2 and TLS.
+// A libcurl client for HTTP/2 and TLS, which the tests' own HttpClient lacks.
 
 #include <curl/curl.h>
 
@@ -15,24 +15,25 @@
 namespace keel::server {
 
 struct CurlAnswer {
-  std::string error;  // Empty: there was an answer.
-  long version = 0;   // CURL_HTTP_VERSION_2_0, ...
+  std::string error;  // Empty if a response arrived.
+  long version = 0;   // The response's HTTP version, such as CURL_HTTP_VERSION_2_0.
   long status = 0;
   std::map<std::string, std::string> headers;  // Names in lower case.
   std::string body;
 };
 
-// One connection after the other; the last one is kept for the next request.
+// The client keeps its last connection for the next request.
 class CurlClient {
  public:
-  // `options`: sets what else a test wants, before each request.
+  // `options` sets further curl options before each request.
   explicit CurlClient(long version, std::function<void(CURL*)> options = nullptr)
       : curl_(curl_easy_init()), version_(version), options_(std::move(options)) {}
   ~CurlClient() { curl_easy_cleanup(curl_); }
   CurlClient(const CurlClient&) = delete;
   CurlClient& operator=(const CurlClient&) = delete;
 
-  // A POST if there is a body. `on_data`: called with each piece of the answer; false ends the request.
+  // Sends a POST if there is a `body`, or else a GET.
+  // `on_data` gets each piece of the response, and returns false to stop.
   CurlAnswer Call(const std::string& url, const std::string* body = nullptr,
                   const std::function<bool(std::string_view)>& on_data = nullptr) {
     CurlAnswer answer;
@@ -41,7 +42,7 @@ class CurlClient {
     curl_easy_setopt(curl_, CURLOPT_URL, url.c_str());
     curl_easy_setopt(curl_, CURLOPT_PATH_AS_IS, 1L);
     curl_easy_setopt(curl_, CURLOPT_HTTP_VERSION, version_);
-    // curl 7.88 cannot go on with a connection that it began so; etcd's breaks for it, too.
+    // Use a new connection for HTTP/2 with prior knowledge, because curl 7.88 cannot reuse one, even with etcd.
     curl_easy_setopt(curl_, CURLOPT_FRESH_CONNECT, version_ == CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE ? 1L : 0L);
     curl_easy_setopt(curl_, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(curl_, CURLOPT_TIMEOUT, 60L);

@@ -1,4 +1,4 @@
-// What a member serves over HTTP/1.1 it serves over HTTP/2 as well, on the connections of gRPC's clients.
+// A member serves the same routes over HTTP/2 as over HTTP/1.1, also on the connections of gRPC clients.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
