@@ -52,7 +52,7 @@ class Parity(Case):
                 words += [f"--{limit}-timeout={'30s' if expected else '500ms'}" for limit in ("command", "dial")]
                 for ctl in [own, other] if works and not differs and ETCD_MINOR >= since else [own]:
                     done = run(ctl, *words, "put", "a", "1")
-                    self.assertEqual(done.returncode == 0, expected, f"{ctl}: {done.text[-600:]}")
+                    self.assertEqual(done.returncode == 0, expected, f"{ctl}: {done.text[-600:]}\n{server.log()[-2000:]}")
                 if expected and program == KEELD:
                     must(KEELCTL, *words, "endpoint", "health", "--http")
                 server.process.kill()
@@ -155,7 +155,8 @@ class Certificates(Parity):
 
     def test_one_port_for_both(self):
         flags = [*serving("good"), "--listen-client-urls=http://127.0.0.1:{client},https://127.0.0.1:{client}"]
-        self.compare("plain", flags)
+        # etcd 3.4 has a race at its start, after which it may answer plain gRPC with a TLS handshake.
+        self.compare("plain", flags, since=5)
         self.compare("TLS", flags, showing("good"), scheme="https")
 
 
