@@ -240,13 +240,12 @@ TEST_F(PackageTest, TheServiceStaysEnabledThroughARemovalButNotAPurge) {
   EXPECT_TRUE(fs::is_symlink(link));
   EXPECT_EQ(Read(root_ + "/usr/share/doc/keel-server/copyright"), Read(SourcePath("LICENSE")));
 
-  // `systemd --test` prints the units that a boot would start, with their dependencies.
-  const std::string boot = ExecuteOk({"chroot", "--userspec=keel:keel", root_, "/lib/systemd/systemd", "--test",
-                                      "--system", "--unit=multi-user.target", "--no-pager"});
+  // At the debug level, systemd-analyze prints the unit with all its dependencies. It needs no running systemd.
+  const std::string boot = Execute({"chroot", root_, "env", "SYSTEMD_LOG_LEVEL=debug", "systemd-analyze", "verify",
+                                    "--man=no", "multi-user.target"})
+                               .out;
   EXPECT_THAT(boot, HasSubstr("Wants: keeld.service"));
-  const size_t target = boot.find("-> Unit multi-user.target:");
-  EXPECT_THAT(boot.substr(target, boot.find("-> Unit", target + 1) - target),
-              ::testing::Not(HasSubstr("After: keeld.service")));
+  EXPECT_THAT(boot, ::testing::Not(HasSubstr("After: keeld.service")));
   Purge();
   EXPECT_FALSE(fs::is_symlink(link));
 }

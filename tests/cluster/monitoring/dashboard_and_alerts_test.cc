@@ -139,13 +139,14 @@ TEST_F(ExportedSeriesTest, TheDashboardAndTheAlertsNameOnlyWhatAMemberExports) {
     const auto result = tools::RunCommand({.argv = curl});
     return result.ok() ? result->out : "";
   };
-  ASSERT_TRUE(Eventually([&] {
-    return absl::StrContains(ask("/v3/maintenance/alarm", R"({"action":"ACTIVATE","alarm":"NOSPACE"})"), "NOSPACE");
-  }));
+  ASSERT_TRUE(Eventually([&] { return absl::StrContains(ask("/health", ""), "true"); }));
   OutputOf({KEELCTL_PATH, "--endpoints=" + cluster_->endpoint(0), "--command-timeout=30s",
             "--cacert=" + certs + "/ca.crt", "--cert=" + certs + "/n1.crt", "--key=" + certs + "/n1.key", "namespace",
             "set", "/a/", "--max-keys=1"});
   ask("/v3/kv/put", R"({"key":"L2EvYg=="})");  // "/a/b" fills the namespace.
+  ASSERT_TRUE(Eventually([&] {
+    return absl::StrContains(ask("/v3/maintenance/alarm", R"({"action":"ACTIVATE","alarm":"NOSPACE"})"), "NOSPACE");
+  }));
   ExportedSeries exported;
   AddScrape("up 1\n" + ask("/metrics", ""), &exported);
 

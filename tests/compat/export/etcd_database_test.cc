@@ -6,6 +6,7 @@
 
 #include "base/random.h"
 #include "base/sha256.h"
+#include "server/frontend/etcd/etcd_errors.h"
 #include "storage/import/etcd_snapshot.h"
 #include "storage/state/apply_batch.h"
 #include "storage/state/state_store.h"
@@ -44,7 +45,7 @@ std::vector<std::string> StoredPairsAt(const storage::StateStore& store, int64_t
   request.set_revision(revision);
   etcdserverpb::RangeResponse response;
   if (const absl::Status status = store.View().Range(request, &response); !status.ok()) {
-    return {std::string(status.message())};
+    return {std::string(server::InEtcdWords(status).message())};
   }
   std::vector<std::string> all;
   for (const mvccpb::KeyValue& kv : response.kvs()) {

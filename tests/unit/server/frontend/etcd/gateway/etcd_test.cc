@@ -228,7 +228,7 @@ TEST_F(EtcdComparisonTest, KnownDifferencesAreThoseOfTheOlderRelease) {
 
 // Where theirs sends a client away to the right spelling of a path, which turns its POST into a GET, ours answers.
 TEST_F(EtcdComparisonTest, EverySpellingOfAPathIsServed) {
-  const std::string host = "http://else.where:1";
+  const std::string host = "http://localhost:1";  // A member on loopback refuses foreign host names.
   for (const std::string& path : {std::string("/v3%2Fkv/range"), host + "/v3/kv/range", host + "/v3/kv/range?x=1"}) {
     Compare({path, R"({"key":"Zm9v"})"});
   }
