@@ -3,7 +3,9 @@
 #include <openssl/ec.h>
 #include <openssl/objects.h>
 #include <openssl/pem.h>
+#include <openssl/pkcs12.h>
 
+#include <array>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -38,9 +40,7 @@ absl::StatusOr<Issuer> ReadIssuer(const KeyPair& pair) {
 
 // Returns the digest to sign with, or null for keys that take none, such as Ed25519.
 const EVP_MD* DigestFor(EVP_PKEY* key) {
-  int digest = NID_undef;
-  constexpr int kNoOther = 2;
-  const bool takes_none = EVP_PKEY_get_default_digest_nid(key, &digest) == kNoOther && digest == NID_undef;
+  const bool takes_none = EVP_PKEY_is_a(key, "ED25519") == 1 || EVP_PKEY_is_a(key, "ED448") == 1;
   return takes_none ? nullptr : EVP_sha256();
 }
 
@@ -91,7 +91,8 @@ absl::StatusOr<KeyPair> MakeCertificate(const CertificateRequest& request, const
   if (issuer != nullptr) {
     KEEL_ASSIGN_OR_RETURN(signer, ReadIssuer(*issuer));
   }
-  const OpenSslPtr<EVP_PKEY> key(EVP_EC_gen(request.curve.c_str()));
+  const OpenSslPtr<EVP_PKEY> key =
+      request.key.empty() ? OpenSslPtr<EVP_PKEY>(EVP_EC_gen(request.curve.c_str())) : FindPrivateKey(request.key);
   const OpenSslPtr<X509> certificate(X509_new());
   const OpenSslPtr<BIGNUM> serial(BN_new());
   X509* const made = certificate.get();
@@ -135,6 +136,33 @@ absl::StatusOr<std::string> MakeRevocationList(const KeyPair& issuer, const std:
   X509_CRL_sort(list.get());
   if (X509_CRL_sign(list.get(), signer.key.get(), DigestFor(signer.key.get())) == 0) return Failed("signature");
   return WrittenBy([&](BIO* bio) { PEM_write_bio_X509_CRL(bio, list.get()); });
+}
+
+absl::StatusOr<KeyPair> DeriveAuthority(const std::string& secret) {
+  // Members of all versions must derive the same key, so these parameters never change.
+  constexpr unsigned char kSalt[] = "keel join secret 1";
+  constexpr int kIterations = 100000;
+  std::array<unsigned char, 32> seed{};
+  if (PKCS5_PBKDF2_HMAC(secret.data(), static_cast<int>(secret.size()), kSalt, sizeof kSalt - 1, kIterations,
+                        EVP_sha256(), seed.size(), seed.data()) != 1)
+    return Failed("key");
+  const OpenSslPtr<EVP_PKEY> key(EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, nullptr, seed.data(), seed.size()));
+  if (key == nullptr) return Failed("key");
+  return MakeCertificate({.common_name = "Keel join secret",
+                          .is_authority = true,
+                          .not_before = kDerivedFrom,
+                          .not_after = kDerivedUntil,
+                          .key = PemOf(key.get())},
+                         /*issuer=*/nullptr);
+}
+
+absl::StatusOr<std::string> MakePkcs12(const KeyPair& pair, const std::string& name, const std::string& password) {
+  KEEL_ASSIGN_OR_RETURN(const Issuer owner, ReadIssuer(pair));
+  const std::unique_ptr<PKCS12, void (*)(PKCS12*)> bundle(
+      PKCS12_create(password.c_str(), name.c_str(), owner.key.get(), owner.certificate.get(), nullptr, 0, 0, 0, 0, 0),
+      PKCS12_free);
+  if (bundle == nullptr) return Failed("PKCS #12");
+  return WrittenBy([&](BIO* bio) { i2d_PKCS12_bio(bio, bundle.get()); });
 }
 
 }  // namespace keel

@@ -8,6 +8,7 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "base/log.h"
 #include "base/status_macros.h"
 
@@ -102,6 +103,33 @@ void WarnIfWorldReadable(const std::string& path, const std::string& secret) {
   struct stat facts {};
   if (stat(path.c_str(), &facts) != 0 || !S_ISREG(facts.st_mode) || (facts.st_mode & S_IROTH) == 0) return;
   KEEL_LOG_WARN(absl::StrCat("everybody on this machine can read ", secret, "; chmod 600 it"), {{"file", path}});
+}
+
+absl::Status WritePrivateFile(const std::string& path, const std::string& bytes) {
+  return Replace(path, bytes, kKeyAccess);
+}
+
+absl::StatusOr<std::vector<std::string>> ReadTextLines(const std::string& path) {
+  KEEL_ASSIGN_OR_RETURN(const std::string text, ReadPemFile(path));
+  if (text.find('\0') != std::string::npos)
+    return absl::InvalidArgumentError(absl::StrCat(path, " is not text in UTF-8; save it as that"));
+  return std::vector<std::string>(
+      absl::StrSplit(absl::StripPrefix(text, "\xef\xbb\xbf"), absl::ByAnyChar("\r\n"), absl::SkipWhitespace()));
+}
+
+absl::StatusOr<std::string> ReadPasswordFile(const std::string& path) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> lines, ReadTextLines(path));
+  if (lines.size() == 1) return lines.front();
+  return absl::InvalidArgumentError(
+      absl::StrCat(path, " has ", lines.size(), " lines; write the password as its only line"));
+}
+
+std::optional<PairFiles> FindPair(const std::string& dir, const std::vector<std::string>& names) {
+  for (const std::string& name : names) {
+    const PairFiles files{.cert = absl::StrCat(dir, "/", name, ".crt"), .key = absl::StrCat(dir, "/", name, ".key")};
+    if (access(files.cert.c_str(), F_OK) == 0) return files;
+  }
+  return std::nullopt;
 }
 
 }  // namespace keel

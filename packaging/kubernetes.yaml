@@ -1,4 +1,9 @@
-# Runs three members from the image that Containerfile builds: kubectl apply -f packaging/kubernetes.yaml
+# Runs three members from the image that Containerfile builds. Clients use plain text; packaging/helm has more.
+#
+#   kubectl create secret generic keel-join --from-literal=secret=$(openssl rand -hex 32)
+#   kubectl apply -f packaging/kubernetes.yaml
+#
+# A cluster from the manifest of version 0.2 keeps its own flags; docs/joining.md says how it adopts these.
 apiVersion: v1
 kind: Service
 metadata:
@@ -44,12 +49,10 @@ spec:
                 fieldRef: {fieldPath: metadata.name}
           args:
             - --name=$(POD)
-            - --listen-client-urls=http://0.0.0.0:2379
-            - --advertise-client-urls=http://$(POD).keel:2379
-            - --listen-peer-urls=http://0.0.0.0:2380
-            - --initial-advertise-peer-urls=http://$(POD).keel:2380
-            - --initial-cluster=keel-0=http://keel-0.keel:2380,keel-1=http://keel-1.keel:2380,keel-2=http://keel-2.keel:2380
-            - --initial-cluster-wait-for-all  # Two pods with empty volumes must not found a second cluster.
+            - --address=$(POD).keel
+            - --join=keel
+            - --cluster-size=3
+            - --join-secret-file=/run/keel/secret
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
@@ -60,6 +63,10 @@ spec:
             periodSeconds: 2
           volumeMounts:
             - {name: data, mountPath: /var/lib/keel}
+            - {name: join, mountPath: /run/keel, readOnly: true}
+      volumes:
+        - name: join
+          secret: {secretName: keel-join, defaultMode: 0440}
   volumeClaimTemplates:
     - metadata:
         name: data

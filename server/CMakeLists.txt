@@ -31,6 +31,7 @@ target_link_libraries(keel_server_transport
 
 server_unit(cluster hot . peer)
 server_unit(cluster -Og membership founding integrity versions)
+server_unit(cluster -Og joining)
 target_link_libraries(keel_server_cluster
   PUBLIC keel_server_transport keel_raft keel_storage_state keel_storage_files
   PRIVATE OpenSSL::Crypto)
@@ -60,10 +61,10 @@ target_include_directories(keel_checkup PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURC
 keel_optimize_less(-Og keel_checkup)
 
 server_unit(member -O1 . repair)
-server_unit(member -Og restore)
+server_unit(member -Og restore joining)
 target_link_libraries(keel_server_member
   PUBLIC keel_server_frontend keel_server_upkeep keel_storage_import
-  PRIVATE keel_certificate keel_checkup)
+  PRIVATE keel_certificate keel_checkup OpenSSL::Crypto)
 
 # keel-mutants replaces these objects by its own.
 set_source_files_properties(store/lifecycle.cc store/lease/renewal_quorum.cc cluster/founding/founder.cc

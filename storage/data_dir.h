@@ -9,6 +9,7 @@
 //     VOTE                 see log/vote_file.h
 //     OUTGROWN             an empty file: the flags for a first start do not describe the member any more
 //     ADVERTISED           the server's; see server/cluster/membership/own_address.h
+//     JOIN, former-*/      the server's; see server/member/joining/join_file.h
 //     LOCK                 held while a process uses the directory
 //     log/                 the Raft log
 //     state/               the state machine

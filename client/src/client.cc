@@ -10,7 +10,9 @@
 namespace keel {
 
 absl::StatusOr<std::unique_ptr<Client>> Client::Create(const ClientOptions& options) {
-  KEEL_ASSIGN_OR_RETURN(std::shared_ptr<client::Core> core, client::Core::Create(options));
+  ClientOptions complete = options;
+  if (!options.zone.empty() && options.read_from == ReadFrom::kAny) complete.read_from = ReadFrom::kNearest;
+  KEEL_ASSIGN_OR_RETURN(std::shared_ptr<client::Core> core, client::Core::Create(complete));
   client::StartHousekeeping(*core);
   return std::unique_ptr<Client>(new Client(std::move(core)));
 }

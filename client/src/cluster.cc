@@ -117,4 +117,19 @@ absl::StatusOr<MembersResponse> Cluster::Replace(uint64_t id, const std::vector<
   return Await<MembersResponse>([&](auto done) { ReplaceAsync(id, peer_urls, call, std::move(done)); });
 }
 
+void Cluster::ResizeAsync(uint32_t size, const CallOptions& call, Callback<ResizeResponse> done) {
+  client::StartCall<&Connection::keel_cluster, &api::Cluster::Stub::AsyncResize, ResizeResponse>(
+      core_, client::kWrite, call,
+      [size](api::ResizeRequest* r) {
+        r->set_size(size);
+        return absl::OkStatus();
+      },
+      [](api::ResizeResponse& r) { return ResizeResponse{client::FromProto(r.header()), r.voters()}; },
+      std::move(done));
+}
+
+absl::StatusOr<ResizeResponse> Cluster::Resize(uint32_t size, const CallOptions& call) {
+  return Await<ResizeResponse>([&](auto done) { ResizeAsync(size, call, std::move(done)); });
+}
+
 }  // namespace keel

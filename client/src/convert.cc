@@ -220,7 +220,8 @@ StatusResponse FromProto(const etcdserverpb::StatusResponse& in) {
                      .is_learner = in.islearner(),
                      .storage_version = in.storageversion(),
                      .is_observer = in.isobserver(),
-                     .feeder = in.feeder()};
+                     .feeder = in.feeder(),
+                     .zone = in.zone()};
   if (in.has_downgradeinfo()) {
     out.downgrade_info =
         DowngradeInfo{.enabled = in.downgradeinfo().enabled(), .target_version = in.downgradeinfo().targetversion()};

@@ -28,7 +28,8 @@ constexpr absl::Duration kStragglerWait = absl::Milliseconds(20);
 // kept alive by the timer or the round that is pending. `core` outlives both.
 class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
  public:
-  explicit LeaderFinder(Core& core) : core_(core), read_order_(core.options().read_from, Random::EntropySeed()) {}
+  explicit LeaderFinder(Core& core)
+      : core_(core), read_order_(core.options().read_from, Random::EntropySeed(), core.options().zone) {}
 
   void Round() {
     const std::vector<std::string> endpoints = core_.endpoints();

@@ -23,8 +23,10 @@ bool ReadOrder::Note(const std::string& endpoint, const absl::StatusOr<StatusRes
   Known& known = known_.try_emplace(endpoint, Known{.round_trip = took}).first->second;
   // The round-trip estimate falls at once but rises slowly, because one slow answer says little about distance.
   known.round_trip = std::min(took, 1.5 * known.round_trip + absl::Microseconds(1));
-  known.is_preferred = read_from_ != ReadFrom::kObservers || status->is_observer;
-  return known.is_preferred;
+  const bool is_elsewhere = !zone_.empty() && status->zone != zone_;
+  const bool is_other_kind = read_from_ == ReadFrom::kObservers && !status->is_observer;
+  known.tier = (is_elsewhere ? 2 : 0) + (is_other_kind ? 1 : 0);
+  return known.tier == 0;
 }
 
 void ReadOrder::KeepOnly(const std::vector<std::string>& endpoints) {
@@ -33,14 +35,14 @@ void ReadOrder::KeepOnly(const std::vector<std::string>& endpoints) {
 }
 
 std::vector<std::string> ReadOrder::Endpoints() const {
-  std::vector<std::tuple<bool, absl::Duration, uint64_t, std::string>> ranked;
+  std::vector<std::tuple<int, absl::Duration, uint64_t, std::string>> ranked;
   for (const auto& [endpoint, known] : known_) {
     absl::Duration nearest = known.round_trip;
     for (const auto& [name, other] : known_) {
-      if (other.is_preferred == known.is_preferred) nearest = std::min(nearest, other.round_trip);
+      if (other.tier == known.tier) nearest = std::min(nearest, other.round_trip);
     }
     const bool is_near = known.round_trip <= 1.5 * nearest + kRoundTripNoise;
-    ranked.emplace_back(!known.is_preferred, is_near ? nearest : known.round_trip,
+    ranked.emplace_back(known.tier, is_near ? nearest : known.round_trip,
                         Random(seed_ ^ std::hash<std::string>()(endpoint)).Next(), endpoint);
   }
   std::ranges::sort(ranked);

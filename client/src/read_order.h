@@ -17,9 +17,10 @@ namespace keel::client {
 class ReadOrder {
  public:
   // `seed` decides among endpoints that are about equally near, so that clients spread over them.
-  ReadOrder(ReadFrom read_from, uint64_t seed) : read_from_(read_from), seed_(seed) {}
+  ReadOrder(ReadFrom read_from, uint64_t seed, std::string zone = "")
+      : read_from_(read_from), seed_(seed), zone_(std::move(zone)) {}
 
-  // Records an endpoint's answer to Status. Returns whether the endpoint is of the kind that `read_from` asks for.
+  // Records an endpoint's answer to Status. Returns whether the endpoint is of the wanted zone and kind.
   bool Note(const std::string& endpoint, const absl::StatusOr<StatusResponse>& status, absl::Duration took);
   void KeepOnly(const std::vector<std::string>& endpoints);
 
@@ -28,12 +29,13 @@ class ReadOrder {
 
  private:
   struct Known {
-    bool is_preferred = false;
+    int tier = 0;  // A lower tier comes first, however far away it is.
     absl::Duration round_trip;
   };
 
   ReadFrom read_from_;
   uint64_t seed_;
+  std::string zone_;
   std::map<std::string, Known> known_;
 };
 

@@ -123,7 +123,7 @@ absl::Status Recover(DataOpener* opener, Bootstrapped* out) {
 
 // Ends the log with an entry that makes this member the only one. It is in force from the start, so what the log holds,
 // committed or not, is committed by this member alone: nothing that was acknowledged is lost.
-absl::Status MakeOnlyMember(DataOpener* opener, Bootstrapped* out) {
+absl::Status MakeOnlyMember(const Config& config, DataOpener* opener, Bootstrapped* out) {
   if (!out->store->bootstrapped()) return Refused(out->data_dir->path(), "holds no state yet to found a cluster on");
   const raft::MemberId self(out->identity.member_id);
   const raft::Term term = out->initial.hard_state.term + 1;
@@ -135,7 +135,8 @@ absl::Status MakeOnlyMember(DataOpener* opener, Bootstrapped* out) {
   hard_state.term = term;
   hard_state.vote = self;
   KEEL_RETURN_IF_ERROR(out->log->Append({.hard_state = hard_state, .entries = {std::move(entry)}}));
-  KEEL_LOG_WARN("forced a new cluster of this member alone; remove --force-new-cluster before the next start",
+  KEEL_LOG_WARN(absl::StrCat("forced a new cluster of this member alone",
+                             config.join.empty() ? "; remove --force-new-cluster before the next start" : ""),
                 {{"local-member-id", HexId(out->identity.member_id)}, {"cluster-id", HexId(out->identity.cluster_id)}});
   return Recover(opener, out);
 }
@@ -167,6 +168,8 @@ absl::Status CheckWelcome(const Config& config, const Bootstrapped& member) {
   });
   for (const auto& answer : answers) {
     if (!answer.ok()) continue;
+    // With --join, the running member finds out whether the other founding has replaced its own.
+    if (answer->refusal() == raftpb::PeerAck::OTHER_HISTORY && !config.join.empty()) continue;
     if (answer->refusal() == raftpb::PeerAck::REMOVED) return RemovedError(identity.member_id);
     if (answer->refusal() == raftpb::PeerAck::FORGETFUL) NoteForgotten(*member.data_dir, answer->reason());
     if (answer->refusal() == raftpb::PeerAck::FORGETFUL || answer->refusal() == raftpb::PeerAck::OTHER_HISTORY) {
@@ -233,7 +236,8 @@ absl::Status CheckFirstStart(const Config& config) {
   return config.ValidateFirstStart();
 }
 
-absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObserver* observer) {
+absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObserver* observer,
+                                       const std::optional<Joined>& joined) {
   KEEL_ASSIGN_OR_RETURN(const bool is_restart, storage::DataDir::HasIdentity(config.data_dir));
   Bootstrapped out;
   out.process = Random::EntropySeed();
@@ -241,14 +245,15 @@ absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObs
     KEEL_ASSIGN_OR_RETURN(out.data_dir, storage::DataDir::Open(config.data_dir, config.wal_dir));
     if (!out.data_dir->identity().has_value()) return Refused(config.data_dir, "was emptied during the start");
   } else {
-    KEEL_RETURN_IF_ERROR(StartFirstTime(config, observer, &out));
+    KEEL_RETURN_IF_ERROR(StartFirstTime(config, joined, observer, &out));
   }
   out.identity = *out.data_dir->identity();
   DataOpener opener(&config, out.data_dir.get(), observer);
   if (is_restart) KEEL_RETURN_IF_ERROR(Restart(config, &opener, &out));
+  if (joined.has_value() && !out.store->bootstrapped()) out.peers = joined->peers;
   KEEL_RETURN_IF_ERROR(Recover(&opener, &out));
   if (is_restart) KEEL_RETURN_IF_ERROR(CheckLearners(config, out));
-  if (config.force_new_cluster) KEEL_RETURN_IF_ERROR(MakeOnlyMember(&opener, &out));
+  if (config.force_new_cluster) KEEL_RETURN_IF_ERROR(MakeOnlyMember(config, &opener, &out));
   KEEL_RETURN_IF_ERROR(OpenFounding(config, &out));
   if (is_restart && !config.force_new_cluster && out.founding->record().admitted()) {
     KEEL_RETURN_IF_ERROR(CheckWelcome(config, out));

@@ -52,6 +52,13 @@ struct Bootstrapped {
   bool KnowsOfLoss() const { return initial.hard_state.abstains || damage.is_accepted; }
 };
 
+// A new member's place in a running cluster.
+struct Joined {
+  uint64_t cluster_id = 0;
+  uint64_t member_id = 0;
+  std::vector<PeerAddress> peers;
+};
+
 // The cluster that the flags of a first start describe: the same ids for everybody who has the same flags.
 struct InitialIds {
   uint64_t cluster_id = 0;
@@ -83,7 +90,8 @@ absl::Status CheckFirstStart(const Config& config);
 //   kUnavailable         joining: no member of the cluster answers.
 //   kDataLoss            the data is damaged, and no peer can repair it.
 //   IsRemovedError()
-// The text says what to do.
-absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObserver* observer);
+// The text says what to do. `joined` is what --join has found, and takes the place of --initial-cluster.
+absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObserver* observer,
+                                       const std::optional<Joined>& joined = std::nullopt);
 
 }  // namespace keel::server

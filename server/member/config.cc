@@ -13,6 +13,7 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "base/utf8.h"
+#include "server/member/joining/join_flags.h"
 #include "server/member/member_archive.h"
 #include "server/upkeep/auto_compactor.h"
 
@@ -187,6 +188,7 @@ absl::Status Config::Validate() {
         "--peer-cert-allowed-cn and --peer-cert-allowed-hostname are mutually exclusive; set one of them");
   }
 
+  KEEL_RETURN_IF_ERROR(CheckJoinFlags(*this));
   initial_cluster_given = initial_cluster_given || !initial_cluster.empty();
   if (initial_cluster.empty()) initial_cluster = {{.name = name, .peer_urls = initial_advertise_peer_urls}};
   for (InitialMember& member : initial_cluster) {

@@ -3,6 +3,8 @@
 // A member's configuration: etcd's flags under etcd's names (docs/compatibility.md), checked as a whole.
 
 #include <cstdint>
+#include <cstdio>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -53,7 +55,29 @@ struct Config {
   bool strict_reconfig_check = true;
   int max_learners = 1;
   std::vector<std::string> replicate_from;  // Names, ids or peer URLs of the members that should feed this observer.
+  std::string discovery_srv;
+  std::string discovery_srv_name;
   bool force_new_cluster = false;  // Of the members in the data only this one is left.
+
+  // ExpandShorthands() turns these into URLs and TLS settings.
+  std::string address;
+  std::string certs_dir;
+  std::string join_secret_file;
+  std::vector<std::shared_ptr<std::FILE>> memory_files;  // Keeps the certificates of the join secret readable.
+
+  // Joining (docs/joining.md).
+  std::vector<std::string> join;
+  int cluster_size = 0;
+  std::string cluster_size_file;
+  absl::Duration stabilization_time = absl::Seconds(10);
+  absl::Duration remove_dead_after = absl::ZeroDuration();
+  std::string recover;
+  std::string recover_file;
+  std::string restore_from;
+  bool form_empty = false;
+  std::string zone;
+  std::vector<std::string> leader_zones;
+  std::string root_password_file;
 
   int64_t heartbeat_ms = 100;
   int64_t election_ms = 1000;

@@ -56,12 +56,6 @@ std::string Describe(const etcdserverpb::Member& member) {
   return absl::StrCat(HexId(member.id()), "=", absl::StrJoin(member.peerurls(), ","));
 }
 
-struct Joined {
-  uint64_t cluster_id = 0;
-  uint64_t member_id = 0;
-  std::vector<PeerAddress> peers;
-};
-
 // Finds this member by its peer URLs in a running cluster's member list. --initial-cluster must match the list, so that
 // joining the wrong cluster fails early.
 absl::StatusOr<Joined> FindInCluster(const Config& config, const peer::ListResponse& list) {
@@ -157,12 +151,12 @@ absl::Status Join(const Config& config, Joined joined, storage::RaftLogObserver*
 
 }  // namespace
 
-absl::Status StartFirstTime(const Config& config, storage::RaftLogObserver* observer, Bootstrapped* out) {
+absl::Status StartFirstTime(const Config& config, std::optional<Joined> joined, storage::RaftLogObserver* observer,
+                            Bootstrapped* out) {
   KEEL_RETURN_IF_ERROR(CheckFirstStart(config));
-  std::optional<Joined> joined;
   if (config.initial_cluster_state == InitialClusterState::kExisting) {
     KEEL_ASSIGN_OR_RETURN(joined, FindCluster(config));
-  } else {
+  } else if (!joined.has_value()) {
     KEEL_RETURN_IF_ERROR(CheckNotBootstrapped(config, ComputeIds(config)));
   }
   KEEL_ASSIGN_OR_RETURN(out->data_dir, storage::DataDir::Open(config.data_dir, config.wal_dir));

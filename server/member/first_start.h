@@ -11,7 +11,8 @@ namespace keel::server {
 
 // Initializes config.data_dir, and sets `data_dir`, `log`, `store` and `peers` of `out`. Writes nothing if the flags
 // are invalid. Returns the same errors as Bootstrap(). REQUIRES: the directory has no MEMBER file.
-absl::Status StartFirstTime(const Config& config, storage::RaftLogObserver* observer, Bootstrapped* out);
+absl::Status StartFirstTime(const Config& config, std::optional<Joined> joined, storage::RaftLogObserver* observer,
+                            Bootstrapped* out);
 
 // Opens the FOUNDING file as out->founding. Called at every start, after the log and state are recovered. A sole
 // member, or one started with --force-new-cluster, forms its cluster here.

@@ -71,6 +71,7 @@ absl::Status MemberTls::OpenPeerPort() {
     // This heuristic is off with --peer-client-cert-file, where members use such certificates, or with allowed names.
     const bool goes_by_looks = tls.client_cert_file.empty() && !ListsNames(tls.files);
     tls.files.refused_clients = goes_by_looks ? RefusedClients::kLikely : RefusedClients::kMarked;
+    if (goes_by_looks && !config_.certs_dir.empty()) tls.files.refused_clients = RefusedClients::kAllButServers;
   }
   KEEL_ASSIGN_OR_RETURN(
       peers_.server, OpenTls(tls, config_.tls_limits, "peer", absl::StrCat(config_.data_dir, "/fixtures/peer"), urls));
@@ -84,6 +85,10 @@ std::string MemberTls::WhyPeerPortIsOpen() const {
   if (!files.asks_for_certificate()) return "it asks for no certificate; set --peer-trusted-ca-file";
   if (ListsNames(files)) return "";
   if (files.trusted_ca_file.empty()) return "it trusts all of the system's authorities; set --peer-trusted-ca-file";
+  // The authority of --certs-dir belongs to the cluster, so each server that it has signed is a member.
+  if (!config_.certs_dir.empty() && !config_.peer_accept_client_certificates &&
+      config_.peer_tls.client_cert_file.empty())
+    return "";
   if (client_port_ == nullptr || !config_.client_tls.files.asks_for_certificate() ||
       !ShareAnAuthority(peers_.server->Current()->trust(), client_port_->Current()->trust())) {
     return "";

@@ -40,6 +40,11 @@
 #include "server/frontend/ops/starting_handler.h"
 #include "server/member/bootstrap.h"
 #include "server/member/first_start.h"
+#include "server/member/joining/lobby.h"
+#include "server/member/joining/member_joining.h"
+#include "server/member/joining/opening.h"
+#include "server/member/joining/shorthands.h"
+#include "server/member/joining/srv_discovery.h"
 #include "server/member/member_archive.h"
 #include "server/member/member_auth.h"
 #include "server/member/member_ports.h"
@@ -182,15 +187,17 @@ class ServerImpl final : public Server {
   ~ServerImpl() override { Stop(); }
 
   absl::Status Start() {
+    KEEL_RETURN_IF_ERROR(ExpandShorthands(&config_));
     KEEL_RETURN_IF_ERROR(config_.Validate());
     LogStart(config_);
     KEEL_RETURN_IF_ERROR(OpenClientPorts());
     KEEL_ASSIGN_OR_RETURN(auth_, ReadAuthOptions(config_));
+    KEEL_ASSIGN_OR_RETURN(root_hash_, HashRootPassword(config_, auth_.bcrypt_cost));
     auth_.check_members = [this] { return versions_->Require(kUsersAndRoles); };
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_peer_urls));
     storage::DataDir::RemoveLeftovers(config_.data_dir);
     KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
-    KEEL_ASSIGN_OR_RETURN(data_, Bootstrap(config_, &sync_times_));
+    KEEL_ASSIGN_OR_RETURN(data_, OpenData());
     AtStop([this] { CloseState(); });
     if (config_.initial_corrupt_check && data_.store->bootstrapped()) {
       const std::unique_ptr<IntegrityPeers> peers = NewIntegrityPeers();
@@ -204,7 +211,8 @@ class ServerImpl final : public Server {
           audit_, AuditLog::Open({.path = config_.audit_log, .reads = config_.audit_reads, .word_error = InEtcdWords}));
       AtStop([this] { audit_->Close(); });
     }
-    repairer_.emplace(Repairer::Options{ElectionTimeout(), [this](absl::Status why) { fatal_(std::move(why)); }}, &data_);
+    repairer_.emplace(Repairer::Options{ElectionTimeout(), [this](absl::Status why) { End(std::move(why)); }}, &data_);
+    joining_.emplace(&config_, tls_.peers(), &*join_file_, std::ref(fatal_));
     CreateParts();
     KEEL_RETURN_IF_ERROR(StartPeers());
     if (IsArchiving(config_)) CreateArchiver();  // Only now: the peer network has emptied the scratch directory.
@@ -219,7 +227,7 @@ class ServerImpl final : public Server {
   void OnReady(std::function<void()> ready) override {
     {
       absl::MutexLock lock(&ready_mu_);
-      if (!published_) {
+      if (steps_until_ready_ > 0) {
         on_ready_ = std::move(ready);
         return;
       }
@@ -230,7 +238,7 @@ class ServerImpl final : public Server {
   void OnRemoved(std::function<void()> removed) override {
     {
       absl::MutexLock lock(&ready_mu_);
-      if (!removed_) {
+      if (!removed_ || Joins()) {
         on_removed_ = std::move(removed);
         return;
       }
@@ -280,6 +288,39 @@ class ServerImpl final : public Server {
     if (can_listen(config_.listen_client_urls)) client_front_->Listen(tls_.client_port());
     if (can_listen(config_.listen_metrics_urls)) metrics_front_->Listen(tls_.client_port());
     return absl::OkStatus();
+  }
+
+  bool Joins() const { return !config_.join.empty(); }
+
+  absl::StatusOr<Bootstrapped> OpenData() {
+    join_file_.emplace(config_.data_dir);
+    if (Joins()) {
+      return BootstrapByJoining(&config_, tls_.peers(), &*join_file_, &sync_times_, [this] {
+        for (auto* front : {&*client_front_, &*metrics_front_}) {
+          front->Refuse("the member is waiting to form or join a cluster; its log says for what");
+        }
+      });
+    }
+    if (!config_.discovery_srv.empty() && !storage::DataDir::HasIdentity(config_.data_dir).value_or(true)) {
+      DiscoverInitialCluster(&config_);
+    }
+    KEEL_ASSIGN_OR_RETURN(Bootstrapped data, Bootstrap(config_, &sync_times_));
+    KEEL_RETURN_IF_ERROR(join_file_->Read());
+    // Whatever --join had planned for this directory is void.
+    KEEL_RETURN_IF_ERROR(join_file_->Update([](joining::Record& record) {
+      record.clear_is_new();
+      record.clear_leaves();
+      record.clear_recovers();
+    }));
+    return data;
+  }
+
+  // With --join, a member whose directory the cluster refuses joins anew instead of ending.
+  void End(absl::Status why) {
+    if (Joins() && why.message() == LostDirectoryText(data_.identity.member_id, data_.identity.cluster_id)) {
+      return joining_->Rejoin("the cluster has recorded another data directory for this member");
+    }
+    fatal_(Joins() && IsOutdatedCopy(config_.data_dir) ? RestartRequest() : std::move(why));
   }
 
   void ReportPeerTls() {
@@ -438,6 +479,7 @@ class ServerImpl final : public Server {
       removed_ = true;
       removed = std::move(on_removed_);
     }
+    if (Joins()) return joining_->Rejoin("the member has been removed");
     KEEL_LOG_WARN("the member has been permanently removed from the cluster",
                   {{"local-member-id", absl::StrCat(absl::Hex(data_.identity.member_id))},
                    {"cluster-id", absl::StrCat(absl::Hex(data_.identity.cluster_id))},
@@ -446,6 +488,8 @@ class ServerImpl final : public Server {
   }
 
   void RefusedByPeer(raftpb::PeerAck::Refusal refusal, const std::string& reason) {
+    // With --join, MemberJoining decides on the other refusals, because they may come from a recovered cluster.
+    if (Joins() && refusal != raftpb::PeerAck::FORGETFUL) return;
     if (refusal == raftpb::PeerAck::REMOVED) Removed();
     if (refusal == raftpb::PeerAck::FORGETFUL) repairer_->OnForgotten(absl::FailedPreconditionError(reason));
     if (refusal == raftpb::PeerAck::OTHER_HISTORY) fatal_(absl::FailedPreconditionError(reason));
@@ -477,15 +521,16 @@ class ServerImpl final : public Server {
     integrity_service_.emplace(data_.identity.cluster_id, data_.store.get());
     founding_ = FoundingService::Create(FoundingOptionsOf(config_, data_, tls_.peers().client), data_.founding.get(),
                                         data_.store.get(), proposer_.get());
-    peer_options.add_methods = [this](RpcMethods* methods) {
+    peer_options.on_member_change = [this](const RpcHeaders& headers, const absl::Status& outcome) {
+      if (audit_ != nullptr) AuditPeerChange(headers, outcome, audit_.get());
+    };
+    peer_options.add_methods = [this, audit = peer_options.on_member_change](RpcMethods* methods) {
+      joining_->AddTo(methods, audit);
       founding_->AddTo(methods);
       integrity_service_->AddTo(methods);
       sample_service_.AddTo(methods);
     };
     peer_options.tls = tls_.peers();
-    peer_options.on_member_change = [this](const RpcHeaders& headers, const absl::Status& outcome) {
-      if (audit_ != nullptr) AuditPeerChange(headers, outcome, audit_.get());
-    };
     peer_options.scratch_dir = data_.data_dir->incoming_dir();
     peer_options.answered = [this](raft::MemberId peer, absl::Duration took) {
       metrics_->PeerAnswered(peer.value(), took);
@@ -531,7 +576,12 @@ class ServerImpl final : public Server {
                                   [&state = *data_.store](const auth::Identity& who) {
                                     return Authorize(*state.auth(), state, who, {.who = Needs::Who::kRoot});
                                   },
-                              .word_error = InEtcdWords},
+                              .word_error = InEtcdWords,
+                              .gives_votes = !Joins(),
+                              .check_plan =
+                                  [this](const MemberPlan& plan) {
+                                    return Joins() ? CheckFitsSize(*data_.store, plan) : absl::OkStatus();
+                                  }},
                              &Clock::Real(), node_.get(), data_.store.get(), proposer_.get(), peers_.get());
     member_.changer = changer_.get();
     StopLater(changer_);
@@ -551,7 +601,7 @@ class ServerImpl final : public Server {
                    [this](const raft::SnapshotMeta& meta) { return applier_->IncomingSnapshotDir(meta); });
     founding_->Start(node_.get(), {.admitted = [this](uint64_t founding_id) { Admitted(founding_id); },
                                    .removed = [this] { Removed(); },
-                                   .failed = [this](absl::Status status) { fatal_(std::move(status)); }});
+                                   .failed = [this](absl::Status status) { End(std::move(status)); }});
     StopLater(founding_);
     return absl::OkStatus();
   }
@@ -560,6 +610,7 @@ class ServerImpl final : public Server {
     member_.cluster_id = data_.identity.cluster_id;
     member_.member_id = data_.identity.member_id;
     member_.name = config_.name;
+    member_.zone = config_.zone;
     member_.scratch_dir = data_.data_dir->incoming_dir();
     member_.limits.request_bytes_max = config_.max_request_bytes;
     member_.limits.txn_ops_max = config_.max_txn_ops;
@@ -672,6 +723,12 @@ class ServerImpl final : public Server {
     client_front_->Listen(tls_.client_port());
     metrics_front_->Listen(tls_.client_port());
     metrics_->SetTls([this] { return TlsFacts(); });
+    AtStop([this] { listener_->StopAccepting(); });
+    opening_.emplace(root_hash_, &*join_file_, &member_, &*store_, [this] { OpenToClients(); });
+    StopLater(opening_);
+  }
+
+  void OpenToClients() {
     client_front_->Open(http_.get(), std::bind_front(&RpcServer::TakeOver, rpc_.get()));
     metrics_front_->Open(metrics_http_.get());
     for (const Url& url : listener_->addresses()) {
@@ -679,7 +736,7 @@ class ServerImpl final : public Server {
                                  : "serving client traffic insecurely; this is strongly discouraged!",
                     {{"address", url.ToString()}});
     }
-    AtStop([this] { listener_->StopAccepting(); });
+    AdvanceToReady();
   }
 
   absl::Status StartServing() {
@@ -725,6 +782,8 @@ class ServerImpl final : public Server {
     StopLater(maintenance_);
     StartChecks();
     if (archiver_ != nullptr) archiver_->Start();
+    joining_->Start(&member_, peers_.get());
+    StopLater(joining_);
     AdmitClients();
     sample_service_.Serve(&member_);
 
@@ -735,6 +794,7 @@ class ServerImpl final : public Server {
     publish.attributes.set_directory_id(data_.identity.directory_id);
     publish.attributes.set_starts(data_.identity.starts);
     publish.attributes.set_version(OwnVersion());
+    publish.has_state = [this] { return data_.store->bootstrapped(); };
     publish.attempt_timeout = RequestTimeout();
     publisher_ = AttributePublisher::Start(
         publish, proposer_.get(), &Clock::Real(), [this] { Published(); },
@@ -753,6 +813,7 @@ class ServerImpl final : public Server {
   // The member's own announcement has been applied, and with it all that came before.
   void Published() {
     start_gate_.Open();
+    joining_->Wake();
     ProposeRootReset(data_.data_dir->path(), member_);
     KEEL_LOG_INFO(
         "published local member to cluster through raft",
@@ -760,13 +821,17 @@ class ServerImpl final : public Server {
          {"local-member-attributes", absl::StrCat("{Name:", config_.name, " ClientURLs:[",
                                                   absl::StrJoin(Texts(config_.advertise_client_urls), " "), "]}")},
          {"cluster-id", absl::StrCat(absl::Hex(member_.cluster_id))}});
-    KEEL_LOG_INFO("ready to serve client requests");
+    AdvanceToReady();
+  }
+
+  void AdvanceToReady() {
     std::function<void()> ready;
     {
       absl::MutexLock lock(&ready_mu_);
-      published_ = true;
+      if (--steps_until_ready_ > 0) return;
       ready = std::move(on_ready_);
     }
+    KEEL_LOG_INFO("ready to serve client requests");
     if (ready) ready();
   }
 
@@ -825,7 +890,10 @@ class ServerImpl final : public Server {
   raft::MemberId leader_ = raft::kNobody;  // The raft thread's.
   AuthOptions auth_;
   std::unique_ptr<AuditLog> audit_;
+  std::string root_hash_;
+  std::optional<JoinFile> join_file_;
   Bootstrapped data_;
+  std::optional<MemberJoining> joining_;
   std::optional<Repairer> repairer_;
   std::optional<Scrubber> scrubber_;
   std::unique_ptr<Proposer> proposer_;
@@ -862,12 +930,13 @@ class ServerImpl final : public Server {
   std::optional<StartingHandler> metrics_front_;
   std::unique_ptr<Maintenance> maintenance_;
   std::unique_ptr<IntegrityChecker> integrity_;
+  std::optional<Opening> opening_;
   std::unique_ptr<AttributePublisher> publisher_;
 
   std::vector<std::function<void()>> stops_;
 
   absl::Mutex ready_mu_;
-  bool published_ ABSL_GUARDED_BY(ready_mu_) = false;
+  int steps_until_ready_ ABSL_GUARDED_BY(ready_mu_) = 2;  // Published() and OpenToClients().
   std::function<void()> on_ready_ ABSL_GUARDED_BY(ready_mu_);
   bool removed_ ABSL_GUARDED_BY(ready_mu_) = false;
   std::function<void()> on_removed_ ABSL_GUARDED_BY(ready_mu_);

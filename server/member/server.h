@@ -13,9 +13,9 @@
 
 namespace keel::server {
 
-// A member passes this to `on_fatal` in order to be repaired: its owner stops it, and starts a new Server with the same
-// configuration.
-inline absl::Status RestartRequest() { return absl::AbortedError("the member must restart to repair its data"); }
+// A member passes this to `on_fatal` in order to be repaired, to recover or to join anew: its owner stops it, and starts
+// a new Server with the same configuration.
+inline absl::Status RestartRequest() { return absl::AbortedError("the member must restart"); }
 
 class Server {
  public:

@@ -10,6 +10,9 @@
 #include "base/links.h"
 #include "base/status_macros.h"
 #include "server/member/bootstrap.h"
+#include "server/member/joining/join_flags.h"
+#include "server/member/joining/opening.h"
+#include "server/member/joining/shorthands.h"
 #include "server/member/member_auth.h"
 #include "server/member/member_tls.h"
 #include "server/transport/net/listen_socket.h"
@@ -81,10 +84,13 @@ absl::Status CheckPorts(const Config& config) {
 }  // namespace
 
 absl::Status CheckStart(Config config) {
+  KEEL_RETURN_IF_ERROR(ExpandShorthands(&config));
   KEEL_RETURN_IF_ERROR(config.Validate());
+  KEEL_RETURN_IF_ERROR(ReadClusterSize(config).status());
+  KEEL_RETURN_IF_ERROR(HashRootPassword(config, kBcryptCostMin).status());
   MemberTls tls(&config);
   KEEL_RETURN_IF_ERROR(tls.ReadFiles());
-  if (config.initial_cluster.size() > 1) KEEL_RETURN_IF_ERROR(tls.CheckPeerCertificates());
+  if (config.initial_cluster.size() > 1 || !config.join.empty()) KEEL_RETURN_IF_ERROR(tls.CheckPeerCertificates());
   KEEL_RETURN_IF_ERROR(ReadAuthOptions(config).status());
   KEEL_ASSIGN_OR_RETURN(const std::optional<storage::MemberIdentity> identity,
                         storage::DataDir::ReadIdentity(config.data_dir));

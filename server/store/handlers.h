@@ -87,6 +87,7 @@ void Handle(const StoreParts&, const Caller&, const api::MemberReplaceRequest&, 
 
 // --- upgrade_handlers.cc
 
+void Handle(const StoreParts&, const Caller&, const api::ResizeRequest&, api::ResizeResponse*, Done);
 void Handle(const StoreParts&, const Caller&, const api::UpgradeStatusRequest&, api::UpgradeStatusResponse*, Done);
 // The downgrade target is a Keel version. For compatibility, VALIDATE also accepts etcd's previous minor version, but
 // ENABLE refuses it.

@@ -45,6 +45,7 @@ struct Member {
   uint64_t cluster_id = 0;
   uint64_t member_id = 0;
   std::string name;
+  std::string zone;
   Limits limits;
   std::string scratch_dir;  // For checkpoints on their way to clients; on the state's file system, emptied at start.
 

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -135,6 +136,9 @@ class Metrics {
     std::function<double()> value;
   };
   virtual void AddSeries(const Series& /*series*/) {}
+  // Adds a gauge that tells its facts in labels. It is 1 while there are labels, and otherwise 0.
+  using Labels = std::map<std::string, std::string>;
+  virtual void AddInfo(const std::string& /*name*/, const std::string& /*help*/, const std::function<Labels()>& /*labels*/) {}
 
   // Prometheus text format 0.0.4. Gauges are read off `member` now.
   virtual std::string Render(const Member& member) = 0;

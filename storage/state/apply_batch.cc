@@ -560,6 +560,12 @@ void ApplyBatch::SetMemberVersion(uint64_t member_id, const VersionRecord& versi
   impl_->EditMembers()->SetVersion(member_id, version, impl_->member_writes());
 }
 
+void ApplyBatch::EditLayout(absl::FunctionRef<void(std::string*)> edit) {
+  std::string layout = impl_->EditMembers()->layout();
+  edit(&layout);
+  impl_->EditMembers()->SetLayout(std::move(layout), impl_->member_writes());
+}
+
 void ApplyBatch::SetMembership(StoredMembership membership, const std::vector<MemberRecord>& upserts) {
   membership.index = impl_->applied().index;
   impl_->EditMembers()->SetMembership(membership, upserts, impl_->member_writes());

@@ -105,6 +105,8 @@ class ApplyBatch final : public KeyspaceReader {
   std::vector<MemberRecord> Members() const;  // By id, ascending.
   // No effect when the member is unknown.
   void SetMemberVersion(uint64_t member_id, const VersionRecord& version);
+  // Lets `edit` change StateStore::layout().
+  void EditLayout(absl::FunctionRef<void(std::string*)> edit);
   // The membership that this entry brings; its index is the entry's. Of `upserts`, which it must hold, the peer URLs
   // count, of new members and new ones of old members, and `learner`: one that is not, but has no vote yet, awaits it.
   // Who is in it no more is removed and its id never returns.

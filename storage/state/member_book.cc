@@ -66,6 +66,10 @@ std::optional<bool> MemberBook::Load(std::string_view key, std::string_view valu
     beginning_ = beginning.value_or(0);
     return beginning.has_value();
   }
+  if (key == kLayoutKey) {
+    layout_ = value;
+    return true;
+  }
   if (key == kMembershipKey) {
     std::optional<StoredMembership> membership = DecodeMembership(value);
     if (membership.has_value()) membership_ = *std::move(membership);
@@ -103,6 +107,7 @@ std::map<std::string, std::string> MemberBook::Entries() const {
   std::map<std::string, std::string> entries;
   if (cluster_id_.has_value()) entries[std::string(kClusterKey)] = EncodeNumber(*cluster_id_);
   if (beginning_ != 0) entries[std::string(kBeginningKey)] = EncodeNumber(beginning_);
+  if (!layout_.empty()) entries[std::string(kLayoutKey)] = layout_;
   entries[std::string(kMembershipKey)] = EncodeMembership(membership_);
   for (const auto& [id, member] : members_) {
     entries[MemberKey(id)] = EncodeMember(member);
@@ -231,6 +236,11 @@ void MemberBook::SetVersion(uint64_t id, const VersionRecord& version, std::vect
   MemberRecord member = found->second;
   member.version = version;
   Put(member, writes);
+}
+
+void MemberBook::SetLayout(std::string layout, std::vector<MetaWrite>* writes) {
+  layout_ = layout;
+  writes->push_back({.key = std::string(kLayoutKey), .value = std::move(layout)});
 }
 
 }  // namespace keel::storage

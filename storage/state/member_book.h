@@ -39,6 +39,7 @@ class MemberBook {
 
   std::optional<uint64_t> cluster_id() const { return cluster_id_; }
   uint64_t beginning() const { return beginning_; }  // 0: not known.
+  const std::string& layout() const { return layout_; }  // See StateStore::layout().
   const StoredMembership& membership() const { return membership_; }
   const std::set<uint64_t>& removed() const { return removed_; }
   std::vector<MemberRecord> All() const;  // By id, ascending.
@@ -58,6 +59,7 @@ class MemberBook {
                              const DirectoryRecord& directory, std::vector<MetaWrite>* writes);
   // No effect when the member is unknown.
   void SetVersion(uint64_t id, const VersionRecord& version, std::vector<MetaWrite>* writes);
+  void SetLayout(std::string layout, std::vector<MetaWrite>* writes);
 
   friend bool operator==(const MemberBook&, const MemberBook&) = default;
 
@@ -68,6 +70,7 @@ class MemberBook {
 
   std::optional<uint64_t> cluster_id_;
   uint64_t beginning_ = 0;
+  std::string layout_;
   std::map<uint64_t, MemberRecord> members_;  // `learner`, `awaits_vote` and `observer` are not kept up.
   std::set<uint64_t> awaiting_;               // Learners that are to become voters.
   StoredMembership membership_;

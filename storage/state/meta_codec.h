@@ -16,6 +16,7 @@
 //   "cluster"                        cluster id: 8 bytes
 //   "beginning"                      fingerprint of the state that the cluster began with: 8 bytes; absent in clusters
 //                                    that were founded before there was one
+//   "layout"                         keel.joining.Layout, wire bytes; not hashed, and ignored by versions before 0.3
 //   "member/" id (8)                 etcdserverpb.Member, wire bytes; isLearner is not set. The extra varint fields
 //                                    1001 and 1002 hold the member's VersionRecord, and are absent when 0
 //   "directory/" id (8)              the member's data directory: its id 8, starts 8; absent when not known
@@ -58,6 +59,7 @@ inline constexpr std::string_view kIndexKey = "index";
 inline constexpr std::string_view kGonePrefix = "gone/";
 inline constexpr std::string_view kClusterKey = "cluster";
 inline constexpr std::string_view kBeginningKey = "beginning";
+inline constexpr std::string_view kLayoutKey = "layout";
 inline constexpr std::string_view kMemberPrefix = "member/";
 inline constexpr std::string_view kDirectoryPrefix = "directory/";
 inline constexpr std::string_view kAwaitsPrefix = "awaits/";

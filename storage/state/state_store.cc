@@ -51,6 +51,7 @@ class StateStoreImpl final : public StateStore {
   StateSizes sizes() const override;
   std::vector<MemberRecord> members() const override;
   StoredMembership membership() const override;
+  std::string layout() const override;
   std::vector<uint64_t> removed_members() const override;
   std::vector<etcdserverpb::AlarmMember> alarms() const override;
   std::optional<RaisedBy> AlarmRaisedBy(uint64_t member_id, etcdserverpb::AlarmType alarm) const override;
@@ -256,6 +257,12 @@ StoredMembership StateStoreImpl::membership() const {
   std::shared_ptr<Generation> generation = Current();
   absl::ReaderMutexLock lock(&generation->mu);
   return generation->published.members.membership();
+}
+
+std::string StateStoreImpl::layout() const {
+  std::shared_ptr<Generation> generation = Current();
+  absl::ReaderMutexLock lock(&generation->mu);
+  return generation->published.members.layout();
 }
 
 std::vector<uint64_t> StateStoreImpl::removed_members() const {

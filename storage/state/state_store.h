@@ -201,6 +201,8 @@ class StateStore {
   virtual std::vector<MemberRecord> members() const = 0;  // By id, ascending.
   virtual StoredMembership membership() const = 0;
   virtual std::vector<uint64_t> removed_members() const = 0;  // Ids that never return; ascending.
+  // The cluster's wanted size and its members' zones, as the server has encoded them. Refound() empties it.
+  virtual std::string layout() const { return ""; }
   virtual std::vector<etcdserverpb::AlarmMember> alarms() const = 0;
   // Who raised an alarm that stands; nullopt: it does not.
   virtual std::optional<RaisedBy> AlarmRaisedBy(uint64_t /*member_id*/, etcdserverpb::AlarmType /*alarm*/) const {

@@ -111,6 +111,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddServiceCommands(app, context, outcome);
   AddConfigCommands(app, context, outcome);
   AddClusterCommands(app, context, outcome);
+  AddResizeCommand(app, context, outcome);
   AddEndpointCommands(app, context, outcome);
   AddSnapshotCommands(app, context, outcome);
   AddArchiveCommands(app, context, outcome);
@@ -124,15 +125,16 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddAuthCommands(app, context, outcome);
   AddCanCommand(app, context, outcome);
   AddAuditCommand(app, context, outcome);
+  AddContextCommands(app, context, outcome);
   AddToolCommands(app, context, outcome);
   KeepWordsAsTyped(app);
   PutIntoGroup(app, kKeyValueGroup, {"put", "get", "del", "txn", "watch", "history", "diff", "compaction"});
   PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "elect", "service", "config"});
   PutIntoGroup(app, kOperationsGroup,
                {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot", "archive",
-                "restore", "namespace", "make-mirror", "check", "top", "doctor", "scrub", "cert"});
+                "restore", "namespace", "make-mirror", "check", "top", "doctor", "scrub", "cert", "cluster"});
   PutIntoGroup(app, kAccessGroup, {"auth", "user", "role", "can", "audit"});
-  PutIntoGroup(app, kToolGroup, {"completion", "man", "version"});
+  PutIntoGroup(app, kToolGroup, {"context", "completion", "man", "version"});
 }
 
 CLI::App* AddCommand(CLI::App& parent, const std::string& name, const std::string& help, Formats formats,

@@ -23,9 +23,10 @@ constexpr int kClockLooks = 4;
 constexpr absl::Duration kBetweenLooks = absl::Milliseconds(250);
 
 void AskMember(const Context& context, Client& client, MemberFacts* member) {
-  member->status = client.maintenance().Status(member->endpoint);
-  if (!member->status.ok()) return;
+  // The metrics are read in any case, because Status needs a login, and a login needs a quorum.
+  auto status = std::async(std::launch::async, [&] { return client.maintenance().Status(member->endpoint); });
   const auto page = HttpGet(member->endpoint, "/metrics", context.flags.tls, context.flags.command_timeout);
+  member->status = status.get();
   if (!page.ok()) {
     member->metrics = page.status();
     return;

@@ -180,6 +180,13 @@ keelctl can alice get --prefix /config/)"},
     {"keelctl audit", R"(keelctl audit audit.log --outcome denied --since 24h
 keelctl audit n*.audit --touches /billing/rate | sort   # who has changed it?
 tail -F audit.log | keelctl audit - --by alice)"},
+    {"keelctl cluster resize", R"(keelctl cluster resize 5)"},
+    {"keelctl context add", R"(keelctl context add prod --endpoints=10.0.0.1:2379,10.0.0.2:2379 --certs-dir=certs)"},
+    {"keelctl context use", R"(keelctl context use prod)"},
+    {"keelctl context remove", R"(keelctl context remove prod)"},
+    {"keelctl context list", R"(keelctl context list)"},
+    {"keelctl cert init", R"(keelctl cert init --dir=certs 10.0.0.1 10.0.0.2 10.0.0.3)"},
+    {"keelctl cert p12", R"(keelctl cert p12 alice --dir=certs)"},
     {"keelctl cert ca", R"(keelctl cert ca                            # ca.crt and ca.key in this directory
 keelctl cert ca --dir=certs --name="Example CA" --days=7300)"},
     {"keelctl cert member", R"(keelctl cert member n1 10.0.0.1 n1.example.com

@@ -93,7 +93,8 @@ ClientOptions GlobalFlags::client_options() const {
           .password = password,
           .token = token,
           .read_from = read_from,
-          .min_revision = min_revision};
+          .min_revision = min_revision,
+          .zone = zone};
 }
 
 std::string EndpointsAdvice(const GlobalFlags& flags, const std::string& error) {
@@ -134,6 +135,9 @@ void RawFlags::AddTo(CLI::App& app, bool base64) {
   app_ = &app;
   base64_ = base64;
   AddText(app, "--endpoints", "endpoints", endpoints_, "where the members answer, comma-separated", "LIST");
+  AddText(app, "--context", "context", context_, "the saved context to use in place of the current one", "NAME");
+  AddText(app, "--discovery-srv", "discovery-srv", discovery_srv_, "take the endpoints from SRV records", "DOMAIN");
+  AddText(app, "--discovery-srv-name", "discovery-srv-name", discovery_srv_name_, "suffix of the SRV service");
   AddText(app, "-w,--write-out", "write-out", write_out_, "simple, json, fields, protobuf or table", "FORMAT");
   AddSwitch(app, "base64", base64_, "JSON with all keys and values in base64, as etcdctl prints it");
   AddSwitch(app, "hex", hex_, "print keys, values and ids in hexadecimal");
@@ -148,6 +152,8 @@ void RawFlags::AddTo(CLI::App& app, bool base64) {
   AddText(app, "--read-from", "read-from", read_from_, "endpoints for reads and watches: any, nearest or observers",
           "WHICH");
   AddText(app, "--min-revision", "min-revision", min_revision_, "reads and watches show no older revision", "NUMBER");
+  AddText(app, "--zone", "zone", zone_, "reads and watches prefer the members of this zone", "NAME");
+  AddText(app, "--certs-dir", "certs-dir", certs_dir_, "has ca.crt, and a pair named USER, client, root or tls", "DIR");
   AddText(app, "--cacert", "cacert", tls_.cacert, "the CA bundle that servers are checked with", "FILE");
   AddText(app, "--cert", "cert", tls_.cert, "this client's certificate", "FILE");
   AddText(app, "--key", "key", tls_.key, "the key of --cert", "FILE");
@@ -155,6 +161,7 @@ void RawFlags::AddTo(CLI::App& app, bool base64) {
   AddText(app, "--user", "user", user_, "log in as NAME or NAME:PASSWORD; a missing password is asked for", "NAME")
       ->default_str("");
   AddText(app, "--password", "password", password_, "the password of --user")->default_str("");
+  AddText(app, "--password-file", "password-file", password_file_, "a file with the password of --user", "FILE");
   AddText(app, "--auth-jwt-token", "auth-jwt-token", token_, "a token in place of --user", "TOKEN")->default_str("");
   AddSwitch(app, "insecure-transport", tls_.insecure_transport, "no TLS for endpoints without a scheme (the default)");
   AddSwitch(app, "insecure-skip-tls-verify", tls_.insecure_skip_tls_verify,
@@ -162,7 +169,8 @@ void RawFlags::AddTo(CLI::App& app, bool base64) {
   AddSwitch(app, "debug", debug_, "print the flags in force to stderr");
 }
 
-Outcome RawFlags::Resolve(GlobalFlags* flags) const {
+Outcome RawFlags::Resolve(GlobalFlags* flags) {
+  if (const absl::Status expanded = ExpandConnection(flags); !expanded.ok()) return Outcome::Of(expanded);
   for (const char* name : kTlsFiles) {
     const CLI::Option* option = app_->get_option(absl::StrCat("--", name));
     if (option->count() > 0 && option->as<std::string>().empty()) {
@@ -175,19 +183,20 @@ Outcome RawFlags::Resolve(GlobalFlags* flags) const {
   if (!bad_switches_.empty()) {
     return {kExitError, absl::StrCat("the environment's ", bad_switches_.front(), " is neither true nor false")};
   }
-  flags->endpoints_given = app_->get_option("--endpoints")->count() > 0 || !FromEnvironment("endpoints").empty();
   flags->endpoints = tls_.Endpoints(endpoints_);
   if (flags->endpoints.empty()) return Outcome::BadArguments("--endpoints: no endpoint given");
   flags->tls = tls_.options();
   flags->user = user_;
   // --user NAME:PASSWORD overrules a password in the environment.
   const bool is_complete = app_->count("--user") > 0 && absl::StrContains(user_, ":") && app_->count("--password") == 0;
-  flags->password = is_complete ? "" : password_;
+  const bool is_from_file = !flags->password.empty();
+  if (!is_from_file) flags->password = is_complete ? "" : password_;
   const std::pair unwrapped(flags->user, flags->password);
   if (app_->count("--user") == 0 && absl::StrContains(user_, ":")) flags->user = AsTyped("user");
-  if (app_->count("--password") == 0 && !flags->password.empty()) flags->password = AsTyped("password");
+  if (app_->count("--password") == 0 && !flags->password.empty() && !is_from_file) flags->password = AsTyped("password");
   if (std::pair(flags->user, flags->password) != unwrapped) flags->unwrapped_login = unwrapped;
   flags->token = token_;
+  flags->zone = zone_;
   flags->hex = hex_;
   flags->base64 = base64_;
   flags->debug = debug_;

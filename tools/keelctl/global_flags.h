@@ -3,6 +3,7 @@
 // The flags that every command understands: on the command line, as KEELCTL_NAME or as ETCDCTL_NAME.
 
 #include <CLI/CLI.hpp>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -37,6 +38,8 @@ struct GlobalFlags {
   ReadFrom read_from = ReadFrom::kAny;
   int64_t min_revision = 0;
   size_t request_bytes_max = ClientOptions().send_bytes_max;
+  std::string zone;
+  std::map<std::string, std::string> for_context;  // The flags that a context can keep, as they were given.
 
   // What a Client for these endpoints is made with.
   ClientOptions client_options() const;
@@ -69,12 +72,18 @@ class RawFlags {
  public:
   // Adds them to `app`. The environment gives the defaults, and `base64` what JSON looks like without a flag.
   void AddTo(CLI::App& app, bool base64);
-  Outcome Resolve(GlobalFlags* flags) const;
+  Outcome Resolve(GlobalFlags* flags);
   // One line per flag and its value, as variables.
   std::string Describe() const;
 
  private:
   void AddSwitch(CLI::App& app, const std::string& flag, bool& value, const std::string& help);
+  // These are in connection_flags.cc.
+  absl::Status ExpandConnection(GlobalFlags* flags);
+  std::map<std::string, std::string*> ContextFields();
+  absl::Status ApplyContext(GlobalFlags* flags);
+  absl::Status ExpandCertsDir();
+  absl::Status DiscoverEndpoints();
 
   std::string endpoints_ = "127.0.0.1:2379";
   std::string write_out_ = "simple";
@@ -85,6 +94,12 @@ class RawFlags {
   std::string user_;
   std::string password_;
   std::string token_;
+  std::string password_file_;
+  std::string context_;
+  std::string certs_dir_;
+  std::string discovery_srv_;
+  std::string discovery_srv_name_;
+  std::string zone_;
   std::string read_from_ = "any";
   std::string min_revision_;
   std::string max_request_bytes_;

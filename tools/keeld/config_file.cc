@@ -84,7 +84,8 @@ absl::Status RefuseMistypedRestriction(const YamlNode& key) {
   const std::vector<std::string> meant =
       NearestWords(absl::StrReplaceAll(absl::AsciiStrToLower(key.text), {{"_", "-"}}),
                    {"trusted-ca-file", "client-cert-auth", "allowed-cn", "allowed-hostname", "host-whitelist",
-                    "peer-trusted-ca-file", "peer-client-cert-auth", "peer-cert-allowed-cn", "client-crl-file"});
+                    "peer-trusted-ca-file", "peer-client-cert-auth", "peer-cert-allowed-cn", "client-crl-file",
+                    "certs-dir", "join-secret-file", "root-password-file"});
   if (meant.empty()) return absl::OkStatus();
   return ErrorAtLine(key.line, absl::StrCat("'", key.text, "' is no setting in this place, but resembles '", meant[0],
                                             "', which restricts access; correct, move or remove it"));

@@ -12,6 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
+#include "server/cluster/joining/layout.h"
 #include "tools/document/yaml.h"
 #include "tools/keeld/setting_text.h"
 
@@ -142,6 +143,11 @@ absl::Status SetInitialCluster(std::string_view text, Config* config) {
   if (!members.ok()) return members.status();
   config->initial_cluster = *std::move(members);
   return absl::OkStatus();
+}
+
+absl::Status SetClusterSize(std::string_view text, Config* config) {
+  KEEL_RETURN_IF_ERROR(SetNumber<&Config::cluster_size>(text, config));
+  return server::CheckClusterSize(config->cluster_size);
 }
 
 absl::Status SetInitialClusterState(std::string_view text, Config* config) {
@@ -323,7 +329,7 @@ absl::Status SetTlsVersion(std::string_view text, Config* config) {
   return absl::OkStatus();
 }
 
-constexpr std::string_view kNoDiscovery = "discovery is not available in Keel; list the members in --initial-cluster";
+constexpr std::string_view kNoDiscovery = "Keel has no discovery service; use --join or --initial-cluster";
 constexpr FlagKind kBool = FlagKind::kBool;
 constexpr FlagKind kDuration = FlagKind::kDuration;
 
@@ -339,6 +345,65 @@ constexpr Flag kFlags[] = {
     {.name = "wal-dir",
      .help = "Directory of the Raft log (default: <data-dir>/log).",
      .set = SetText<&Config::wal_dir>},
+    {.name = "address",
+     .help = "HOST[:PORT] at which clients reach this member; peers use the next port. It stands for the four URL "
+             "flags (default with --join: the host name, and port 2379).",
+     .set = SetText<&Config::address>},
+    {.name = "join",
+     .help = "Peer addresses, as HOST[:PORT], at which this member looks for its cluster. A DNS name stands for "
+             "all its addresses. It needs --certs-dir, peer certificates or --join-secret-file.",
+     .set = SetNames<&Config::join>},
+    {.name = "cluster-size",
+     .help = "Number of voters with --join: 1, 3, 5, 7 or 9. Further members become observers.",
+     .set = SetClusterSize},
+    {.name = "cluster-size-file",
+     .help = "File that holds the value of --cluster-size. A change takes effect without a restart.",
+     .set = SetText<&Config::cluster_size_file>},
+    {.name = "join-secret-file",
+     .help = "File with a secret that all members share, from which they derive the peer port's certificates. "
+             "Secrets on further lines are accepted too.",
+     .set = SetText<&Config::join_secret_file>},
+    {.name = "stabilization-time",
+     .kind = kDuration,
+     .default_text = "10s",
+     .help = "How long a member must be healthy before it gets a vote by --join, or the leadership by --leader- "
+             "zones.",
+     .set = SetDuration<&Config::stabilization_time>},
+    {.name = "remove-dead-after",
+     .kind = kDuration,
+     .default_text = "0s",
+     .help = "With --join, remove a member that has been away for this long; 0 keeps it.",
+     .set = SetDuration<&Config::remove_dead_after>},
+    {.name = "recover",
+     .help = "With --join, the token from `keelctl doctor` that rebuilds a cluster without a quorum from one "
+             "member. It works only once.",
+     .set = SetText<&Config::recover>},
+    {.name = "recover-file",
+     .help = "File that holds the value of --recover. A change takes effect without a restart.",
+     .set = SetText<&Config::recover_file>},
+    {.name = "restore-from",
+     .help = "With --join, the backup or archive that a new cluster begins with. It has no effect while any member "
+             "has data.",
+     .set = SetText<&Config::restore_from>},
+    {.name = "form-empty",
+     .kind = kBool,
+     .default_text = "false",
+     .help = "With --join, form an empty cluster even if --archive-dir holds an earlier one.",
+     .set = SetBool<&Config::form_empty>},
+    {.name = "zone",
+     .help = "Name of this member's failure zone.",
+     .set = SetText<&Config::zone>},
+    {.name = "leader-zones",
+     .help = "Zones that should have the leader, the first choice first.",
+     .set = SetNames<&Config::leader_zones>},
+    {.name = "certs-dir",
+     .help = "Directory with ca.crt and this member's pair (<name>, member or tls; .crt and .key). It turns on TLS "
+             "with client certificates for both ports.",
+     .set = SetText<&Config::certs_dir>},
+    {.name = "root-password-file",
+     .help = "File with root's first password. A cluster that has never had a user gets root and enables "
+             "authentication before it serves clients.",
+     .set = SetText<&Config::root_password_file>},
     {.name = "heartbeat-interval",
      .default_text = "100",
      .help = "Milliseconds between heartbeats.",
@@ -618,6 +683,12 @@ constexpr Flag kFlags[] = {
      .default_text = "etcd-cluster",
      .help = "Mixed into the ids of a new cluster.",
      .set = SetText<&Config::initial_cluster_token>},
+    {.name = "discovery-srv",
+     .help = "DNS domain whose SRV records stand for --initial-cluster.",
+     .set = SetText<&Config::discovery_srv>},
+    {.name = "discovery-srv-name",
+     .help = "Suffix of the SRV service of --discovery-srv.",
+     .set = SetText<&Config::discovery_srv_name>},
     {.name = "initial-cluster-wait-for-all",
      .kind = kBool,
      .default_text = "false",
@@ -798,7 +869,6 @@ constexpr Flag kFlags[] = {
     {.name = "vv", .kind = kBool, .silent = true},
 
     // How discovery and the proxy of old work, none of which is on: without a meaning, as elsewhere.
-    {.name = "discovery-srv-name", .silent = true},
     {.name = "discovery-dial-timeout", .kind = kDuration, .silent = true},
     {.name = "discovery-request-timeout", .kind = kDuration, .silent = true},
     {.name = "discovery-keepalive-time", .kind = kDuration, .silent = true},
@@ -817,7 +887,6 @@ constexpr Flag kFlags[] = {
     {.name = "proxy-read-timeout", .silent = true},
 
     // Refused unless they are at their default: ignoring them would be less safe or less than what was asked for.
-    {.name = "discovery-srv", .refusal = kNoDiscovery},
     {.name = "discovery-token", .refusal = kNoDiscovery},
     {.name = "discovery-endpoints", .refusal = kNoDiscovery},
     {.name = "discovery-user", .refusal = kNoDiscovery},

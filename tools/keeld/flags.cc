@@ -150,8 +150,14 @@ absl::Status Apply(const Given& given, const std::string& source, absl::StatusCo
   return absl::OkStatus();
 }
 
-absl::Status ApplyDefaults(const Environment& environment, CommandLine* line) {
+absl::Status ApplyDefaults(const Environment& environment, const std::vector<Given>& given, CommandLine* line) {
+  const auto is_set = [&](std::string_view name) {
+    return environment.contains(EnvironmentName(name)) ||
+           std::ranges::any_of(given, [name](const Given& setting) { return setting.flag->name == name; });
+  };
+  const bool derives_urls = is_set("address") || is_set("join") || is_set("certs-dir");
   for (const Flag& flag : FlagTable()) {
+    if (derives_urls && flag.name.ends_with("-client-urls")) continue;
     const auto found = environment.find("KEEL_DEFAULT_" + EnvironmentName(flag.name).substr(kEnvironmentPrefix.size()));
     if (found == environment.end() || Unwrap(found->second).empty()) continue;
     KEEL_RETURN_IF_ERROR(
@@ -251,7 +257,7 @@ absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arg
     KEEL_RETURN_IF_ERROR(ApplyFile(path, &line));
     return line;
   }
-  KEEL_RETURN_IF_ERROR(ApplyDefaults(environment, &line));
+  KEEL_RETURN_IF_ERROR(ApplyDefaults(environment, given, &line));
   for (const Given& setting : given) {
     KEEL_RETURN_IF_ERROR(Apply(setting, absl::StrCat("-", setting.written), absl::StatusCode::kInvalidArgument, &line));
   }

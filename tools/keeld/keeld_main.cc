@@ -152,7 +152,7 @@ int Run(CommandLine line) {
 
   while (true) {
     if (const std::optional<int> code = RunMember(line.config, stop)) return *code;
-    KEEL_LOG_INFO("starting again in order to repair the member's data");
+    KEEL_LOG_INFO("restarting the member within its process");
     line.config.force_new_cluster = false;  // Members may have been added since.
   }
 }

@@ -41,6 +41,11 @@ struct MembersResponse {
   std::vector<Member> members = {};             // All, after the change, by id.
 };
 
+struct ResizeResponse {
+  ResponseHeader header = {};
+  uint32_t voters = 0;  // How many members vote at the moment.
+};
+
 struct MemberListOptions {
   bool linearizable = true;  // false: the answering member's own view, also without a quorum.
 };
@@ -69,6 +74,9 @@ class Cluster {
   // the new one.
   absl::StatusOr<MembersResponse> Replace(uint64_t id, const std::vector<std::string>& peer_urls,
                                           const CallOptions& call = {});
+  // Sets the wanted number of voters of a cluster whose members run with --join, and returns before they have followed.
+  // Keel's own, since version 0.3. kInvalidArgument unless `size` is odd and at most 9.
+  absl::StatusOr<ResizeResponse> Resize(uint32_t size, const CallOptions& call = {});
 
   // The same without waiting; see Callback. `done` may run before the call returns.
   void ListAsync(const MemberListOptions& options, const CallOptions& call, Callback<MembersResponse> done);
@@ -80,6 +88,7 @@ class Cluster {
   void PromoteAsync(uint64_t id, const CallOptions& call, Callback<MembersResponse> done);
   void ReplaceAsync(uint64_t id, const std::vector<std::string>& peer_urls, const CallOptions& call,
                     Callback<MembersResponse> done);
+  void ResizeAsync(uint32_t size, const CallOptions& call, Callback<ResizeResponse> done);
 
  private:
   client::Core& core_;

@@ -47,6 +47,7 @@ struct StatusResponse {
   std::optional<DowngradeInfo> downgrade_info = std::nullopt;
   bool is_observer = false;
   uint64_t feeder = 0;  // The member from which this observer takes the log; 0: none.
+  std::string zone = {};  // The member's --zone.
 
   bool is_leader() const { return leader != 0 && leader == header.member_id; }
 };

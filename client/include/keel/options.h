@@ -94,6 +94,9 @@ struct ClientOptions {
   bool monotonic_reads = false;
   // As CallOptions::min_revision, for all reads and watches of this client.
   int64_t min_revision = 0;
+  // Reads and watches prefer the members whose --zone is this one, and go by `read_from` among them. A zone turns
+  // ReadFrom::kAny into kNearest.
+  std::string zone = {};
 };
 
 // When a call whose outcome is unknown may be sent again by the client.

@@ -6,18 +6,14 @@
 #include <utility>
 
 #include "absl/strings/str_format.h"
-#include "base/crc32c.h"
 #include "base/log.h"
 #include "base/status_macros.h"
+#include "server/cluster/founding/record_file.h"
 
 namespace keel::server {
 namespace {
 
-constexpr size_t kChecksumDigits = 8;
-
 std::string FoundingPath(const std::string& data_dir) { return data_dir + "/FOUNDING"; }
-
-std::string WithChecksum(const std::string& bytes) { return absl::StrFormat("%08x%s", Crc32c(bytes), bytes); }
 
 bool RecordsDirectories(const storage::StateStore& store) {
   return std::ranges::any_of(store.members(), [](const auto& member) { return member.directory.id != 0; });
@@ -73,7 +69,7 @@ FounderOptions FoundingFile::Complete(FounderOptions options) const {
 
 absl::Status FoundingFile::Save(const founding::Record& record) {
   if (record.SerializeAsString() == record_.SerializeAsString()) return absl::OkStatus();
-  KEEL_RETURN_IF_ERROR(storage::ReplaceFile(*disk_, FoundingPath(data_dir_), WithChecksum(record.SerializeAsString())));
+  KEEL_RETURN_IF_ERROR(WriteRecordFile(*disk_, FoundingPath(data_dir_), record));
   record_ = record;
   return UpdateState();
 }
@@ -89,13 +85,8 @@ absl::Status FoundingFile::FoundAlone(uint64_t member_id, uint64_t directory_id,
 }
 
 absl::Status FoundingFile::Read() {
-  const auto file = disk_->Open(FoundingPath(data_dir_));
-  if (absl::IsNotFound(file.status())) return absl::OkStatus();
-  KEEL_RETURN_IF_ERROR(file.status());
-  const std::string bytes = storage::ReadWhole(**file).value_or("");
-  const std::string body = bytes.substr(std::min(kChecksumDigits, bytes.size()));
-  if (bytes == WithChecksum(body) && record_.ParseFromString(body)) return absl::OkStatus();
-  record_.Clear();
+  if (absl::Status read = ReadRecordFile(*disk_, FoundingPath(data_dir_), &record_); !absl::IsDataLoss(read))
+    return read;
   KEEL_LOG_WARN("the record of the founding is damaged; it is restored from the state or from a peer",
                 {{"path", FoundingPath(data_dir_)}});
   return absl::OkStatus();

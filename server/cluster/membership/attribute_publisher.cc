@@ -28,6 +28,10 @@ class AttributePublisherImpl final : public AttributePublisher {
 
  private:
   void Attempt() {
+    if (!options_.has_state()) {
+      queue_->RunAfter(options_.retry_after / 5, [this] { Attempt(); });
+      return;
+    }
     command::Command command;
     *command.mutable_member_attributes() = options_.attributes;
     proposer_.Submit(std::move(command), clock_.Now() + options_.attempt_timeout,

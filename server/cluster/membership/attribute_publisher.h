@@ -20,6 +20,8 @@ class AttributePublisher {
     command::MemberAttributes attributes;
     absl::Duration attempt_timeout = absl::Seconds(7);
     absl::Duration retry_after = absl::Milliseconds(100);
+    // A member without a state waits for its snapshot. That might contain the entry, whose result would never come.
+    std::function<bool()> has_state = [] { return true; };
   };
 
   // `proposer` and `clock` outlive it. One of both is called once, on any thread: `refused` when the cluster does not

@@ -29,11 +29,7 @@ using peer::ChangeResponse;
 absl::Status CallerTimedOut() { return absl::DeadlineExceededError("context deadline exceeded"); }
 
 // What a change comes to.
-struct Plan {
-  raft::MembershipChange change;
-  command::MembershipContext context;
-  std::optional<uint64_t> newcomer;
-};
+using Plan = MemberPlan;
 
 // As a member that is started with them writes them; what is no URL is refused later.
 std::vector<std::string> Texts(const google::protobuf::RepeatedPtrField<std::string>& urls) {
@@ -56,13 +52,6 @@ absl::Status CheckPaths(const google::protobuf::RepeatedPtrField<std::string>& u
     }
   }
   return absl::OkStatus();
-}
-
-void AddMember(uint64_t id, const std::vector<std::string>& peer_urls, bool learner, Plan* plan) {
-  etcdserverpb::Member* member = plan->context.add_members();
-  member->set_id(id);
-  for (const std::string& url : peer_urls) member->add_peerurls(url);
-  member->set_islearner(learner);
 }
 
 // Later, not never.
@@ -97,6 +86,10 @@ class MemberChangerImpl final : public MemberChanger {
     Enqueue(&leading_, {.request = std::move(request), .call = call, .done = std::move(done)});
   }
 
+  void ChangeAsPlanned(Planner planner, absl::Time deadline, ChangeDone done) override {
+    Enqueue(&leading_, {.call = {.client_deadline = deadline}, .done = std::move(done), .planner = std::move(planner)});
+  }
+
   void Stop() override {
     {
       absl::MutexLock lock(&mu_);
@@ -114,6 +107,7 @@ class MemberChangerImpl final : public MemberChanger {
     ChangeRequest request;
     Call call;
     ChangeDone done;
+    Planner planner;  // If it is set, it takes the place of `request`.
   };
   using Queue = std::deque<Task>;
 
@@ -144,7 +138,7 @@ class MemberChangerImpl final : public MemberChanger {
       queue->pop_front();
     }
     absl::StatusOr<ChangeResponse> answer =
-        leads ? Lead(task.request, task.call.client_deadline) : Route(task.request, task.call);
+        leads ? Lead(task) : Route(task.request, task.call);
     if (!leads && IsNotLeader(answer.status())) {
       if (Pause()) {
         // Those behind it may not need to wait.
@@ -240,7 +234,9 @@ class MemberChangerImpl final : public MemberChanger {
 
   // --- The leader.
 
-  absl::StatusOr<ChangeResponse> Lead(const ChangeRequest& request, absl::Time client_deadline) {
+  absl::StatusOr<ChangeResponse> Lead(const Task& task) {
+    const ChangeRequest& request = task.request;
+    const absl::Time client_deadline = task.call.client_deadline;
     const absl::Time deadline = std::min(client_deadline, clock_.Now() + options_.request_timeout);
     while (true) {
       KEEL_RETURN_IF_ERROR(AwaitCurrent(request, deadline));
@@ -248,13 +244,15 @@ class MemberChangerImpl final : public MemberChanger {
       if (request.has_caller()) {
         KEEL_RETURN_IF_ERROR(options_.authorize(request.caller()));
       }
-      absl::StatusOr<Plan> made = MakePlan(request, View());
+      absl::StatusOr<Plan> made = task.planner ? task.planner() : MakePlan(request, View());
       if (made.status() == errors::kLearnerLags()) {
         if (!AwaitNews()) return errors::kStopped();
         made = MakePlan(request, View());
       }
       KEEL_ASSIGN_OR_RETURN(Plan plan, std::move(made));
       const std::optional<uint64_t> newcomer = plan.newcomer;
+      if (plan.empty()) return Answer(newcomer);
+      if (!task.planner) KEEL_RETURN_IF_ERROR(options_.check_plan(plan));
       const absl::Status done = Carry(std::move(plan), deadline);
       if (done.ok()) return Answer(newcomer);
       if (!ShouldRetry(done) || IsFinal(done)) return Say(done, client_deadline);
@@ -306,13 +304,14 @@ class MemberChangerImpl final : public MemberChanger {
   // What can be said without a quorum: that the request is none, or that the rules of safety forbid the change by this
   // member's own connections. The other rules need a state that is current.
   absl::Status CheckWithoutQuorum(const ChangeRequest& request) const {
+    if (request.change_case() == ChangeRequest::CHANGE_NOT_SET) return absl::OkStatus();
     const absl::Status allowed = MakePlan(request, View()).status();
     const bool is_certain =
         absl::IsInvalidArgument(allowed) || absl::IsUnavailable(allowed) || allowed == errors::kTooFewStarted();
     return is_certain ? allowed : absl::OkStatus();
   }
 
-  MemberView View() const {
+  MemberView View() const override {
     MemberView view;
     view.members = store_.members();
     view.self = options_.member_id;
@@ -343,7 +342,7 @@ class MemberChangerImpl final : public MemberChanger {
         KEEL_RETURN_IF_ERROR(CheckAdd(rules, view, urls, learner));
         plan.newcomer = NewId(urls);
         plan.change.add_learners = {raft::MemberId(*plan.newcomer)};
-        AddMember(*plan.newcomer, urls, learner, &plan);
+        plan.Describe(*plan.newcomer, urls, learner);
         return plan;
       }
       case ChangeRequest::kAddObserver: {
@@ -355,7 +354,7 @@ class MemberChangerImpl final : public MemberChanger {
         KEEL_RETURN_IF_ERROR(CheckAddObserver(view, urls));
         plan.newcomer = NewId(urls);
         plan.change.add_observers = {raft::MemberId(*plan.newcomer)};
-        AddMember(*plan.newcomer, urls, /*learner=*/false, &plan);
+        plan.Describe(*plan.newcomer, urls, /*learner=*/false);
         return plan;
       }
       case ChangeRequest::kRemove:
@@ -367,7 +366,7 @@ class MemberChangerImpl final : public MemberChanger {
         const std::vector<std::string> urls = Texts(request.update().peerurls());
         KEEL_RETURN_IF_ERROR(CheckUpdate(view, id, urls));
         for (const auto& [moved, to] : MovesWith(view, id, urls)) {
-          AddMember(moved, to, view.Find(moved)->learner, &plan);
+          plan.Describe(moved, to, view.Find(moved)->learner);
         }
         return plan;
       }
@@ -375,7 +374,7 @@ class MemberChangerImpl final : public MemberChanger {
         KEEL_RETURN_IF_ERROR(CheckPromote(rules, view, request.promote().id()));
         const storage::MemberRecord& member = *view.Find(request.promote().id());
         (member.observer ? plan.change.add_learners : plan.change.add_voters).emplace_back(member.id);
-        if (member.observer) AddMember(member.id, member.peer_urls, /*learner=*/false, &plan);
+        if (member.observer) plan.Describe(member.id, member.peer_urls, /*learner=*/false);
         return plan;
       }
       case ChangeRequest::kReplace: {
@@ -389,7 +388,7 @@ class MemberChangerImpl final : public MemberChanger {
                                                            : plan.change.add_learners;
         group.emplace_back(*plan.newcomer);
         plan.change.remove = {raft::MemberId(id)};
-        AddMember(*plan.newcomer, urls, old.learner, &plan);
+        plan.Describe(*plan.newcomer, urls, old.learner);
         return plan;
       }
       case ChangeRequest::CHANGE_NOT_SET:
@@ -460,7 +459,7 @@ class MemberChangerImpl final : public MemberChanger {
 
   // Members that were added as voters and have caught up become voters.
   void GiveVotes() {
-    if (!Leads()) return;
+    if (!Leads() || !options_.gives_votes) return;
     const MemberView view = View();
     for (const storage::MemberRecord& member : view.members) {
       if (!member.awaits_vote || !IsReadyToVote(view, member.id)) continue;

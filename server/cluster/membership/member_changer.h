@@ -17,6 +17,7 @@
 #include "base/errors.h"
 #include "proto/peer.pb.h"
 #include "raft/node.h"
+#include "server/cluster/membership/member_plan.h"
 #include "server/cluster/membership/member_rules.h"
 #include "server/cluster/peer/peer_network.h"
 #include "server/cluster/proposer.h"
@@ -48,6 +49,9 @@ class MemberChanger : public MemberChangeTarget {
     };
     // Words the leader's answers. A peer passes them on to its client as they are.
     ErrorWording word_error = KeepWords;
+    bool gives_votes = true;  // False if the Autopilot decides when a new member votes.
+    // May refuse a change that a client has asked for.
+    std::function<absl::Status(const MemberPlan&)> check_plan = [](const auto&) { return absl::OkStatus(); };
   };
   // How long the caller waits; the fields are as in Caller.
   struct Call {
@@ -70,6 +74,11 @@ class MemberChanger : public MemberChangeTarget {
   //   kDeadlineExceeded   "context deadline exceeded", kCancelled: the caller's; outcome unknown
   //   kResourceExhausted  errors::kTooManyRequests; nothing was done
   virtual void Change(peer::ChangeRequest request, const Call& call, ChangeDone done) = 0;
+
+  // On the leader, calls `planner` once no other change runs and the state is current, and carries its plan out.
+  using Planner = std::function<absl::StatusOr<MemberPlan>()>;
+  virtual void ChangeAsPlanned(Planner planner, absl::Time deadline, ChangeDone done) = 0;
+  virtual MemberView View() const = 0;
 
   // Ends what waits with errors::kStopped. Idempotent, blocks.
   virtual void Stop() = 0;

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "server/transport/net/address_names.h"
+#include "server/transport/net/name_lookup.h"
 
 namespace keel::server {
 namespace {
@@ -37,11 +38,8 @@ std::string TextOf(const addrinfo& address, int flags) {
 }
 
 bool IsFoundAt(const std::string& host, const std::string& address) {
-  const Addresses found = LookUp(host, 0);
-  for (const addrinfo* each = found.get(); each != nullptr; each = each->ai_next) {
-    if (TextOf(*each, NI_NUMERICHOST) == address) return true;
-  }
-  return false;
+  const auto found = AddressesOfHost(host);
+  return found.ok() && std::ranges::binary_search(*found, address);
 }
 
 // Returns true if a reverse lookup of `address` gives a name that matches `pattern`, such as "*.example.org". A

@@ -171,6 +171,9 @@ class PeerNetworkImpl final : public PeerNetwork {
         hints.push_back({.id = id,
                          .round_trip_us = peer.round_trip_us,
                          .preference = PreferenceOf(options_.replicate_from, id, peer.name, peer.addresses.listed)});
+        if (hints.back().preference == 0 && std::ranges::count(nearby_, id) > 0) {
+          hints.back().preference = static_cast<int>(options_.replicate_from.size()) + 1;
+        }
         lacks_round_trip = lacks_round_trip || (!peer.round_trip_us.has_value() && peer.link->connected());
       }
     }
@@ -244,6 +247,7 @@ class PeerNetworkImpl final : public PeerNetwork {
     for (const auto& [id, peer] : peers_) peer.link->DialNow();
   }
 
+  uint64_t founding_id() const override { return identity_.founding_id(); }
   bool is_admitted() const override { return identity_.is_admitted(); }
   std::vector<PeerStart> SeenStarts() const override { return identity_.SeenStarts(); }
   void SetHasLeader(bool has_leader) override { identity_.SetHasLeader(has_leader); }
@@ -323,6 +327,11 @@ class PeerNetworkImpl final : public PeerNetwork {
     if (found == peers_.end()) return texts;
     for (const Url& url : found->second.addresses.moved_to) texts.push_back(url.ToString());
     return texts;
+  }
+
+  void SetNearby(std::vector<raft::MemberId> members) override {
+    absl::MutexLock lock(&mu_);
+    nearby_ = std::move(members);
   }
 
   void EndSnapshots() override { snapshots_.Cancel(); }
@@ -511,7 +520,7 @@ class PeerNetworkImpl final : public PeerNetwork {
     }
   }
 
-  void LearnAddresses(const raftpb::PeerAck& ack) {
+  void LearnAddresses(const raftpb::PeerAck& ack) override {
     absl::MutexLock lock(&mu_);
     if (stopped_) return;
     for (const raftpb::PeerAck::Address& address : ack.addresses()) {
@@ -609,6 +618,7 @@ class PeerNetworkImpl final : public PeerNetwork {
   std::vector<std::shared_ptr<PeerLink>> retired_ ABSL_GUARDED_BY(mu_);  // Until nothing of theirs runs any more.
   std::function<void(raftpb::PeerAck::Refusal, const std::string&)> refused_ ABSL_GUARDED_BY(mu_);
   std::string unknown_feeders_ ABSL_GUARDED_BY(mu_);  // As last logged.
+  std::vector<raft::MemberId> nearby_ ABSL_GUARDED_BY(mu_);
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;
   absl::Mutex stop_mu_;
 };

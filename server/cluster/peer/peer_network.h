@@ -126,6 +126,7 @@ class PeerNetwork : public raft::Transport, public LeaseForwarder {
   // See PeerIdentity.
   virtual void Admit(uint64_t founding_id) = 0;
   virtual bool is_admitted() const = 0;
+  virtual uint64_t founding_id() const = 0;
   virtual void SetHasLeader(bool has_leader) = 0;
   virtual std::vector<PeerStart> SeenStarts() const = 0;
   // Log entry `index`, not applied yet, makes it a member or gives it this address: dialled there and welcome at once;
@@ -136,6 +137,11 @@ class PeerNetwork : public raft::Transport, public LeaseForwarder {
   virtual void SetMoved(std::vector<std::string> urls) = 0;
   // Where a member says that it is, if the book says otherwise; of this member, too. Empty: the book is right.
   virtual std::vector<std::string> moved_to(raft::MemberId member) const = 0;
+
+  // Also dials the members that are not connected at the addresses in `ack`.
+  virtual void LearnAddresses(const raftpb::PeerAck& ack) = 0;
+  // An observer prefers these members as feeders, after those of `replicate_from`.
+  virtual void SetNearby(std::vector<raft::MemberId> members) = 0;
 
   // This member does not lead any more: what it was sending as a leader would only be in the way of the next one.
   // Must not be called before Attach().

@@ -26,6 +26,7 @@ struct VersionedFeature {
   std::string_view name;
   uint32_t since = 0;
 };
+inline constexpr VersionedFeature kSizeAndZones = {.name = "joining and zones", .since = 3};
 inline constexpr VersionedFeature kUsersAndRoles = {.name = "users and roles", .since = 2};
 inline constexpr VersionedFeature kObservers = {.name = "observers", .since = 2};
 inline constexpr VersionedFeature kNamespaces = {.name = "namespaces", .since = 2};

@@ -111,6 +111,7 @@ std::span<const EtcdMethod> EtcdMethods() {
     {{kKeelCluster, "MemberReplace"}, kPatient, "keel/member/replace",
      ServeUnary<api::MemberReplaceRequest, api::MemberReplaceResponse>},
     {{kKeelCluster, "ObserverAdd"}, kPatient, "keel/observer/add", ServeUnary<pb::MemberAddRequest, ObserverAddReply>},
+    {{kKeelCluster, "Resize"}, kUnary, "keel/cluster/resize", ServeUnary<api::ResizeRequest, api::ResizeResponse>},
     {{kKeelCluster, "UpgradeStatus"}, kUnary, "keel/upgrade/status",
      ServeUnary<api::UpgradeStatusRequest, api::UpgradeStatusResponse>},
     {{kKeelCluster, "Scrub"}, kWaiting, "keel/scrub", ServeUnary<api::ScrubRequest, api::ScrubResponse>},

@@ -29,18 +29,32 @@ void StartingHandler::Open(HttpHandler* handler, TakeHttp2 take_http2) {
 
 void StartingHandler::WhenOpen(absl::AnyInvocable<void(bool)> work) {
   constexpr size_t kWaitingMax = 4096;  // Matches the kernel's listen backlog.
+  absl::ReleasableMutexLock lock(&mu_);
+  const bool is_open = handler_ != nullptr;
+  if (!is_open && refusal_.empty() && waiting_.size() < kWaitingMax) return waiting_.push_back(std::move(work));
+  lock.Release();
+  work(is_open);
+}
+
+void StartingHandler::Refuse(std::string reason) {
+  absl::ReleasableMutexLock lock(&mu_);
+  refusal_ = std::move(reason);
+  auto waiting = std::exchange(waiting_, {});
+  lock.Release();
+  for (auto& work : waiting) work(false);
+}
+
+std::string StartingHandler::reason() {
   absl::MutexLock lock(&mu_);
-  if (handler_ != nullptr || waiting_.size() >= kWaitingMax) return work(handler_ != nullptr);
-  waiting_.push_back(std::move(work));
+  return refusal_.empty() ? "the member is opening its data" : refusal_;
 }
 
 void StartingHandler::Handle(HttpRequest request, HttpDone done) {
   if (HttpHandler* const handler = handler_) return handler->Handle(std::move(request), std::move(done));
-  static constexpr char kOpening[] = "the member is opening its data";
   if (request.method == "GET" && request.path == "/livez") return done(Text(200, "ok\n"));
-  if (request.method == "GET" && request.path == "/readyz") return done(ErrorText(503, kOpening));
+  if (request.method == "GET" && request.path == "/readyz") return done(ErrorText(503, reason()));
   WhenOpen([this, request = std::move(request), done = std::move(done)](bool is_open) mutable {
-    if (!is_open) return done(ErrorText(503, kOpening));
+    if (!is_open) return done(ErrorText(503, reason()));
     listener_.Serve(std::move(request), std::move(done));
   });
 }

@@ -17,6 +17,7 @@
 #include "base/status_macros.h"
 #include "base/version.h"
 #include "server/member/bootstrap.h"
+#include "server/member/joining/join_file.h"
 #include "server/member/restore/backup_input.h"
 #include "storage/data_dir.h"
 #include "storage/disk.h"
@@ -41,7 +42,8 @@ bool IsEmptyDir(const std::string& dir, const std::function<bool(const fs::path&
   std::error_code error;
   bool is_empty = fs::is_directory(dir, error);
   for (fs::directory_iterator it(dir, error), end; is_empty && !error && it != end; it.increment(error)) {
-    is_empty = it->path().filename() == "lost+found" || is_fine(it->path());
+    is_empty = it->path().filename() == "lost+found" ||
+               it->path().filename().string().starts_with(kFormerDataPrefix) || is_fine(it->path());
   }
   return is_empty && !error;
 }
@@ -55,7 +57,7 @@ absl::Status CheckTarget(const std::string& data_dir) {
       return IsEmptyDir(entry, [](const fs::path& inner) { return inner.filename() == kIncomingName; });
     }
     // The lock, which is not removed; and what an earlier attempt has left, which Restore() speaks of.
-    return name == storage::kDirLockName || name == kWorkName;
+    return name == storage::kDirLockName || name == kWorkName || name == kJoinFileName || name == "RESERVE";
   });
   if (is_empty) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat("data-dir \"", data_dir, "\" not empty or could not be read"));
@@ -69,6 +71,7 @@ absl::StatusOr<Config> ConfigOf(const RestoreOptions& options) {
   config.initial_cluster = options.initial_cluster;
   config.initial_cluster_token = options.initial_cluster_token;
   config.initial_advertise_peer_urls = options.initial_advertise_peer_urls;
+  config.peer_tls.auto_tls = true;  // Peer URLs with https need certificates only when the member starts.
   KEEL_RETURN_IF_ERROR(config.Validate());
   KEEL_RETURN_IF_ERROR(config.ValidateFirstStart());
   return config;

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "server/cluster/joining/layout.h"
 #include "server/store/apply/request_check.h"
 #include "server/store/rights/auth_change.h"
 #include "server/store/rights/authorize.h"
@@ -83,6 +84,7 @@ absl::Status CommandExecutor::Dispatch(const command::Command& command, Step* st
       return LeaseExpire(command.lease_expire(), step);
     case Command::kLeaseCheckpoint:
       if (command.has_version_change()) return VersionChange(command.version_change(), step);
+      if (!command.layout_change().empty()) return ApplyLayoutChange(command, step->position.index, step->batch);
       return LeaseCheckpoint(command.lease_checkpoint(), step);
     case Command::kAlarm:
       return Alarm(command, step);

@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "server/cluster/joining/layout.h"
 #include "server/cluster/membership/member_changer.h"
 #include "server/store/handlers.h"
 #include "server/store/store_parts.h"
@@ -83,6 +84,33 @@ void Handle(const StoreParts& parts, const Caller& caller, const api::MemberRepl
   peer::ChangeRequest change;
   *change.mutable_replace() = request;
   Change(parts, caller, std::move(change), response, std::move(done));
+}
+
+void Handle(const StoreParts& parts, const Caller& caller, const api::ResizeRequest& request,
+            api::ResizeResponse* response, Done done) {
+  if (absl::Status valid = CheckClusterSize(request.size()); !valid.ok()) return done(std::move(valid));
+  joining::LayoutChange change;
+  change.set_size(request.size());
+  command::Command command = LayoutCommand(change);
+  command.set_internal(false);
+  *command.mutable_caller() = caller.who();
+  const Member& member = *parts.member;
+  auto propose = [&member, command = std::move(command), deadline = caller.deadline, response,
+                  done = std::move(done)](const absl::Status& readable) mutable {
+    if (!readable.ok()) return done(readable);
+    const joining::Layout layout = LayoutOf(*member.state);
+    if (layout.size() == 0 || ProfileOf(layout, member.node->leader().value()).declared_size() == 0) {
+      return done(absl::FailedPreconditionError(
+          "the members do not run with --join; use `keelctl member add` and `keelctl member remove`"));
+    }
+    member.FillHeader(/*revision=*/0, response->mutable_header());
+    response->set_voters(static_cast<uint32_t>(member.state->membership().voters.size()));
+    member.proposer->Submit(std::move(command), deadline,
+                            [done = std::move(done)](const absl::StatusOr<ApplyResult>& result) mutable {
+                              done(result.ok() ? result->status : result.status());
+                            });
+  };
+  AwaitReadable(member, caller, std::move(propose));
 }
 
 }  // namespace keel::server

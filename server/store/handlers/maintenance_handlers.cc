@@ -81,6 +81,7 @@ void FillStatus(const Member& member, etcdserverpb::StatusResponse* response) {
   response->set_raftterm(core.term.value());
   response->set_raftappliedindex(core.applied.value());
   response->set_islearner(member.IsLearner());
+  response->set_zone(member.zone);
   if (core.observes) {
     response->set_isobserver(true);
     response->set_feeder(core.feeder.value());

@@ -44,6 +44,7 @@ inline Needs NeedsOf(const etcdserverpb::MemberUpdateRequest&) { return {.who = 
 inline Needs NeedsOf(const etcdserverpb::MemberPromoteRequest&) { return {.who = Needs::Who::kRoot}; }
 inline Needs NeedsOf(const etcdserverpb::DefragmentRequest&) { return {.who = Needs::Who::kRoot}; }
 inline Needs NeedsOf(const etcdserverpb::MoveLeaderRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const api::ResizeRequest&) { return {.who = Needs::Who::kRoot}; }
 inline Needs NeedsOf(const api::MemberReplaceRequest&) { return {.who = Needs::Who::kRoot}; }
 inline Needs NeedsOf(const api::ScrubRequest&) { return {.who = Needs::Who::kRoot}; }
 inline Needs NeedsOf(const etcdserverpb::HashRequest&) {

@@ -91,8 +91,10 @@ Needs NeedsOf(const command::Command& command) {
       return NeedsOf(command.lease_revoke());
     case Command::kAlarm:
       return NeedsOf(command.alarm());
-    case Command::kLeaseExpire:
     case Command::kLeaseCheckpoint:
+      if (!command.layout_change().empty()) break;
+      [[fallthrough]];
+    case Command::kLeaseExpire:
     case Command::kMemberAttributes:
       return {.who = Needs::Who::kAnybody};  // Clients cannot cause these commands.
     case Command::kAuth:

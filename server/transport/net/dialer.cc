@@ -119,7 +119,7 @@ class DiallingImpl final : public Dialling, public std::enable_shared_from_this<
       close(fd);
       return End(Unreachable(absl::StrCat("cannot connect: ", error.message())));
     }
-    tls_ = TlsSession::ForClient(options_.tls->Current(), fd, url_.host);
+    tls_ = TlsSession::ForClient(options_.tls->Current(), fd, options_.checks_host ? url_.host : "");
     timer_.expires_after(absl::ToChronoNanoseconds(options_.handshake_timeout));
     timer_.async_wait([self = shared_from_this()](boost::system::error_code expired) {
       if (!expired) self->End(Unreachable("no answer to the TLS handshake in time"));

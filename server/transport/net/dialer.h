@@ -18,6 +18,7 @@ struct DialOptions {
   absl::Duration timeout = absl::Seconds(1);            // The connect timeout for each address of the host.
   absl::Duration handshake_timeout = absl::Seconds(5);  // The timeout of the whole TLS handshake.
   std::shared_ptr<TlsSource> tls = nullptr;             // A URL that asks for TLS needs these client settings.
+  bool checks_host = true;                              // If false, the server's certificate may be for any host.
 };
 
 // One attempt to connect. Thread-safe.

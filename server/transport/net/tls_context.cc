@@ -243,9 +243,10 @@ absl::Status TlsContext::CheckPeer(X509* certificate, int depth) const {
   if (revocations_->Contains(certificate)) return absl::PermissionDeniedError("the certificate is revoked");
   if (depth > 0) return absl::OkStatus();
   const RefusedClients refused = options_.refused_clients;
+  const bool serves = MayBeUsedAs(certificate, TlsSide::kServer);
   if ((refused != RefusedClients::kNone && HasClientMark(certificate)) ||
-      (refused == RefusedClients::kLikely && !MayBeUsedAs(certificate, TlsSide::kServer) &&
-       NamesOf(certificate).empty())) {
+      (refused == RefusedClients::kLikely && !serves && NamesOf(certificate).empty()) ||
+      (refused == RefusedClients::kAllButServers && (!serves || NamesOf(certificate).empty()))) {
     return absl::NotFoundError(
         "the certificate is a client's, not a member's; make one with `keelctl cert member`, or set "
         "--peer-accept-client-certificates");

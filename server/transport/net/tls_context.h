@@ -28,8 +28,9 @@ enum class TlsRole { kServer, kClient };
 // Which certificates a peer port refuses because they belong to clients of the store.
 enum class RefusedClients {
   kNone,
-  kMarked,  // Certificates made by `keelctl cert client`.
-  kLikely,  // As kMarked, plus certificates that name no host and are not valid for a server.
+  kMarked,         // Certificates made by `keelctl cert client`.
+  kLikely,         // As kMarked, plus certificates that name no host and are not valid for a server.
+  kAllButServers,  // As kMarked, plus all certificates that name no host or are not valid for a server.
 };
 
 struct TlsOptions {

@@ -35,10 +35,10 @@ def must(*argv, **options):
     return done.stdout
 
 
-def eventually(holds):
-    deadline = time.monotonic() + 60
+def eventually(holds, seconds=60):
+    deadline = time.monotonic() + seconds
     while not (result := holds()):
-        assert time.monotonic() < deadline, "the condition did not hold within a minute"
+        assert time.monotonic() < deadline, f"the condition did not hold within {seconds} seconds"
         time.sleep(0.02)
     return result
 

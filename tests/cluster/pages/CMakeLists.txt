@@ -1,5 +1,5 @@
 # Runs the shell commands of README.md and of the pages in docs.
-keel_test(pages_test PROGRAM cluster LIBS keel_local_cluster DEPENDS keeld keelctl)
+keel_test(pages_test PROGRAM cluster LIBS keel_local_cluster DEPENDS keeld keelctl TIMEOUT 300)
 
 # The pages in docs/reference match the programs.
 find_program(KEEL_PYTHON3 python3 REQUIRED)

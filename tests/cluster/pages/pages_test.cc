@@ -43,9 +43,9 @@ TEST(ShellBlocksTest, FindsTheCommandsAndWhyTheyAreLeftOut) {
   EXPECT_EQ(blocks[2].left_out, "");
 }
 
-constexpr const char* kPages[] = {"README.md",        "docs/keelctl.md",       "docs/operations.md",
-                                  "docs/tls.md",      "docs/auth.md",          "docs/archive.md",
-                                  "docs/services.md", "docs/configuration.md", "docs/observers.md"};
+constexpr const char* kPages[] = {"README.md",         "docs/keelctl.md", "docs/operations.md", "docs/tls.md",
+                                  "docs/auth.md",      "docs/archive.md", "docs/services.md",   "docs/configuration.md",
+                                  "docs/observers.md", "docs/joining.md"};
 
 std::string Contents(const std::string& path) {
   std::ifstream file(path);
@@ -70,7 +70,8 @@ sudo() { echo 'what changes the machine is to be marked as not tested'; return 1
     // Kill the previous page's members and use a new directory, because this page starts a cluster on the same ports.
     if (page != "README.md" && page != "docs/keelctl.md") {
       absl::StrAppend(&script,
-                      "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir own && cd own\nunset ${!KEELCTL_*}\n");
+                      "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir own && cd own\nunset ${!KEELCTL_*}\n"
+                      "export XDG_CONFIG_HOME=$PWD\n");
     }
     for (const ShellBlock& block : ShellBlocks(Contents(SourcePath(page)))) {
       const std::string place = absl::StrCat(page, ":", block.line);
@@ -119,7 +120,8 @@ TEST(PagesTest, NoAddressIsInTheEphemeralPortRange) {
 TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   if (!EnterPrivateNetwork()) {
     std::cout << "this machine allows no network of one's own: the ports of the pages have to be free\n";
-    for (const int port : {2379, 2380, 12379, 12380, 22379, 22380, 32379, 32380, 24379, 24380, 25379, 25380}) {
+    for (const int port : {2379, 2380, 12379, 12380, 21379, 21380, 22379, 22380, 23379, 23380, 32379, 32380, 24379,
+                           24380, 25379, 25380}) {
       if (!IsFree(port)) GTEST_SKIP() << "port " << port << " is taken";
     }
   }
@@ -127,10 +129,11 @@ TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   const TempDir logs;
   const std::string path =
       absl::StrCat("PATH=", BuildPath("tools/keeld"), ":", BuildPath("tools/keelctl"), ":", getenv("PATH"));
-  auto shell = tools::ChildProcess::Start(
-      {.argv = {"bash", "-c", Session(dir.path())}, .environment = {path}, .output_file = logs / "session"});
+  auto shell = tools::ChildProcess::Start({.argv = {"bash", "-c", Session(dir.path())},
+                                           .environment = {path, "XDG_CONFIG_HOME=" + dir.path()},
+                                           .output_file = logs / "session"});
   ASSERT_TRUE(shell.ok()) << shell.status();
-  const std::optional<int> status = shell->Wait(absl::Seconds(100));
+  const std::optional<int> status = shell->Wait(absl::Seconds(200));
   const std::string said = Contents(logs / "session");
   ASSERT_EQ(status, 0) << (status ? "" : "a command does not end\n") << said.substr(LastBlockStart(said));
   EXPECT_THAT(said, Not(HasSubstr("Error: "))) << "a command in the background failed";

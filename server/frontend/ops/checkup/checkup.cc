@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "base/human_size.h"
+#include "server/frontend/ops/checkup/layout_checkup.h"
 #include "server/frontend/ops/checkup/namespace_checkup.h"
 #include "server/frontend/ops/checkup/tls_checkup.h"
 
@@ -63,6 +64,7 @@ class Examination {
     if (!findings_.empty()) return std::move(findings_);
     Members();
     Damage();
+    for (Finding& finding : ExamineRecovery(facts_)) findings_.push_back(std::move(finding));
     // Advice about a quorum is dangerous where the voters are not known.
     const bool is_seen = std::any_of(facts_.members.begin(), facts_.members.end(), [](const MemberFacts& member) {
       return member.id != 0 && !member.endpoint.empty();
@@ -75,6 +77,7 @@ class Examination {
     const bool somebody_answers = std::any_of(facts_.members.begin(), facts_.members.end(),
                                               [](const MemberFacts& member) { return member.status.ok(); });
     if (!somebody_answers) return std::move(findings_);
+    Layout();
     Versions();
     Alarms();
     Space();
@@ -189,7 +192,8 @@ class Examination {
       } else if (!member.status.ok()) {
         Say(Severity::kProblem, "members",
             absl::StrCat(Named(member), " does not answer: ", member.status.status().message()),
-            "look at its process, its log and the network in between; if it is lost for good, `member replace` it");
+            absl::StrCat("look at its process, its log and the network in between; if it is lost for good, ",
+                         Joins() ? "start an empty member of its name, or `member remove` it" : "`member replace` it"));
       } else if (!member.metrics.ok()) {
         Say(Severity::kWarning, "members",
             absl::StrCat(Named(member), " serves requests but no metrics: ", member.metrics.status().message()),
@@ -232,6 +236,21 @@ class Examination {
     return leader != 0 && member.status->leader == leader && committed - member.status->raft_index < kLagProblem;
   }
 
+  void Layout() {
+    std::vector<const MemberFacts*> voters;
+    for (const MemberFacts& member : facts_.members) {
+      if (Votes(member)) voters.push_back(&member);
+    }
+    for (Finding& finding : ExamineLayout(facts_, voters)) findings_.push_back(std::move(finding));
+  }
+
+  // Whether the members run with --join, which changes the advice.
+  bool Joins() const {
+    return std::ranges::any_of(facts_.members, [](const MemberFacts& member) {
+      return member.metrics.ok() && member.metrics->Sum("keel_cluster_size") > 0;
+    });
+  }
+
   void Quorum() {
     int voters = 0;
     int answering = 0;
@@ -255,7 +274,8 @@ class Examination {
           "an election may just have ended: ask again, and see leader and lag if it stays so");
     } else if (following < quorum) {
       Say(Severity::kProblem, "quorum", absl::StrCat(text, ": nothing can be written"),
-          "bring members back; if a majority is lost for good, start a survivor once with --force-new-cluster");
+          absl::StrCat("bring members back; if a majority is lost for good, ",
+                       Joins() ? "follow the finding on recovery" : "start a survivor once with --force-new-cluster"));
     } else if (voters > 1 && following == quorum) {
       Say(Severity::kWarning, "quorum", absl::StrCat(text, ": one more failure stops the cluster"),
           voters == 2 ? "add a third voter: two tolerate no failure" : "bring the others back, or replace them");

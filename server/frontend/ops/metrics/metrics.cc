@@ -260,6 +260,17 @@ class MetricsImpl final : public Metrics {
     }
   }
 
+  void AddInfo(const std::string& name, const std::string& help, const std::function<Labels()>& labels) override {
+    absl::MutexLock lock(&mu_);
+    prometheus::Family<Gauge>& family = registry_.Gauges(name, help);
+    added_.emplace_back([&family, labels, shown = &family.Add({})]() mutable {
+      const Labels now = labels();
+      Gauge* const gauge = &family.Add(now);
+      gauge->Set(now.empty() ? 0 : 1);
+      if (gauge != shown) family.Remove(std::exchange(shown, gauge));
+    });
+  }
+
   void SetTls(std::function<std::vector<Tls>()> tls) override {
     absl::MutexLock lock(&mu_);
     tls_ = std::move(tls);

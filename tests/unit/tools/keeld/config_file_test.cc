@@ -116,7 +116,7 @@ TEST(ConfigFileTest, ReplacesFlagsAndEnvironment) {
     EXPECT_EQ(line->config.name, "filed");
     EXPECT_EQ(line->config.election_ms, 2000);
   }
-  std::ofstream(path) << "discovery-srv: example.com\n";
+  std::ofstream(path) << "discovery-token: example.com\n";
   EXPECT_EQ(ParseCommandLine({"--config-file", path}, {}).status().code(), absl::StatusCode::kFailedPrecondition);
   std::remove(path.c_str());
 }

@@ -98,7 +98,7 @@ TEST(FlagsTest, WhatCannotBeDoneIsRefusedRatherThanIgnored) {
     const char* want;
   };
   const Case kCases[] = {
-      {{"--discovery-srv=example.com"}, "discovery"},
+      {{"--discovery-token=example.com"}, "discovery"},
       {{"--config-file=/no/such/file"}, "configuration file /no/such/file: cannot be read"},
       {{"serve"}, "'serve' is not a valid flag"},
       {{"gateway", "start"}, "'gateway' is not available"},

@@ -99,6 +99,8 @@ struct MemberOptions {
 // Answers every change with what the test says.
 class FakeChanger final : public MemberChanger {
  public:
+  void ChangeAsPlanned(Planner, absl::Time, ChangeDone done) override { done(absl::UnimplementedError("a fake")); }
+  MemberView View() const override { return {}; }
   void Change(peer::ChangeRequest request, const Call& /*call*/, ChangeDone done) override {
     absl::StatusOr<peer::ChangeResponse> answer;
     {

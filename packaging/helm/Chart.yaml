@@ -1,0 +1,7 @@
+apiVersion: v2
+name: keel
+description: A distributed key-value coordination store that speaks the etcd v3 protocol
+type: application
+version: 0.3.0
+appVersion: 0.3.0
+kubeVersion: ">=1.27.0-0"

@@ -1,0 +1,95 @@
+#include "server/frontend/ops/checkup/layout_checkup.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+#include <string>
+#include <utility>
+#include "absl/strings/str_cat.h"
+
+namespace keel {
+namespace {
+
+MetricsPage::Labels InfoOf(const MemberFacts& member, const std::string& metric) {
+  return member.metrics.ok() && member.metrics->Sum(metric) > 0 ? member.metrics->samples(metric).front().labels
+                                                                : MetricsPage::Labels();
+}
+
+void ExamineSize(const ClusterFacts& facts, size_t voters, std::vector<Finding>* findings) {
+  for (const MemberFacts& member : facts.members) {
+    if (!member.metrics.ok() || member.metrics->Sum("etcd_server_is_leader") == 0) continue;
+    const auto size = static_cast<size_t>(member.metrics->Sum("keel_cluster_size"));
+    if (size == 0) return;
+    const std::string text = absl::StrCat("the cluster has ", voters, " of ", size, " wanted voters");
+    if (voters == size) return findings->push_back({Severity::kOk, "size", text});
+    return findings->push_back(
+        {Severity::kWarning, "size", text,
+         voters < size ? "start more members with the same flags, and see their logs; or run `keelctl cluster resize`"
+                       : "it shrinks once the members with the lowest names are healthy"});
+  }
+}
+
+void ExamineZones(const std::vector<const MemberFacts*>& voters, std::vector<Finding>* findings) {
+  std::map<std::string, size_t> counts;
+  for (const MemberFacts* const voter : voters) ++counts[InfoOf(*voter, "keel_member_zone_info")["zone"]];
+  const size_t unknown = counts[""];
+  counts.erase("");
+  if (counts.empty() || voters.size() < 2) return;
+  const auto& [zone, count] = *std::ranges::max_element(counts, {}, [](const auto& entry) { return entry.second; });
+  if (2 * count >= voters.size()) {
+    findings->push_back({Severity::kWarning, "zones",
+                         absl::StrCat("zone ", zone, " holds ", count, " of ", voters.size(),
+                                      " voters, so its loss leaves no majority"),
+                         "spread the voters over at least three zones"});
+  } else if (unknown > 0) {
+    findings->push_back({Severity::kWarning, "zones",
+                         absl::StrCat("the zone of ", unknown, " of ", voters.size(), " voters is not known"),
+                         "start every member with --zone"});
+  } else {
+    findings->push_back({Severity::kOk, "zones", "the cluster survives the loss of any one zone"});
+  }
+}
+
+}  // namespace
+
+std::vector<Finding> ExamineRecovery(const ClusterFacts& facts) {
+  const auto position = [](MetricsPage::Labels& advice) {
+    return std::pair(std::strtoull(advice["term"].c_str(), nullptr, 10),
+                     std::strtoull(advice["index"].c_str(), nullptr, 10));
+  };
+  MetricsPage::Labels newest;
+  for (const auto* const list : {&facts.members, &facts.other_endpoints}) {
+    for (const MemberFacts& member : *list) {
+      // A member that is merely cut off must not talk the operator into a recovery.
+      if (member.metrics.ok() && member.metrics->Sum("etcd_server_has_leader") > 0) return {};
+      if (MetricsPage::Labels advice = InfoOf(member, "keel_recovery_info"); position(advice) > position(newest))
+        newest = advice;
+    }
+  }
+  const std::string token = newest["token"];
+  if (token.empty()) return {};
+  const std::string command =
+      newest["file"].empty()
+          ? absl::StrCat("restart ", newest["member"], " with --recover=", token)
+          : absl::StrCat("write ", token, " into ", newest["file"], " of ", newest["member"],
+                         " (with Helm: `helm upgrade RELEASE CHART --reuse-values --set recover=", token, "`)");
+  return {{Severity::kProblem, "recovery",
+           absl::StrCat("the quorum is lost; of the members that answer, ", newest["member"],
+                        " has the newest log (term ", newest["term"], ", entry ", newest["index"], ")"),
+           absl::StrCat("bring the others back if you can, because they may hold later writes; otherwise ", command)}};
+}
+
+std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<const MemberFacts*>& voters) {
+  std::vector<Finding> findings;
+  ExamineSize(facts, voters.size(), &findings);
+  ExamineZones(voters, &findings);
+  for (const MemberFacts& member : facts.members) {
+    if (!member.metrics.ok() || member.metrics->Sum("keel_former_data_directories") == 0) continue;
+    findings.push_back(
+        {Severity::kWarning, "former data", absl::StrCat(Named(member), " has joined anew, and keeps its former data"),
+         "remove what is named former-* in its data directory, log/ and state/ when you no longer need it"});
+  }
+  return findings;
+}
+
+}  // namespace keel

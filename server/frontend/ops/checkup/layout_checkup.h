@@ -1,0 +1,16 @@
+#pragma once
+
+// Implements the `keelctl doctor` checks for --join and --zone. Does no I/O.
+
+#include <vector>
+#include "server/frontend/ops/checkup/checkup.h"
+
+namespace keel {
+
+// If a cluster with --join has lost its quorum, names the member with the newest log and the command that recovers.
+std::vector<Finding> ExamineRecovery(const ClusterFacts& facts);
+
+// Checks the wanted size, the zones and former members' data. Says nothing about a feature that is not in use.
+std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<const MemberFacts*>& voters);
+
+}  // namespace keel

@@ -1,0 +1,61 @@
+#include "server/member/joining/first_state.h"
+
+#include <filesystem>
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "server/member/restore/archive_restore.h"
+#include "server/upkeep/archive/catalog.h"
+
+namespace keel::server {
+namespace {
+
+// Keeps revisions and fencing tokens above all that the lost cluster may have handed out.
+constexpr int64_t kRevisionBump = 1'000'000'000;
+
+absl::StatusOr<archive::Catalog> ListArchive(const std::string& place, archive::Checked depth) {
+  return archive::ScanArchive(place, [depth](const archive::FileName&) { return depth; });
+}
+
+absl::Status CheckMayBeginEmpty(const Config& config) {
+  if (config.archive_dir.empty() || config.form_empty) return absl::OkStatus();
+  const absl::StatusOr<archive::Catalog> catalog = ListArchive(config.archive_dir, archive::Checked::kName);
+  if (absl::IsNotFound(catalog.status()) || (catalog.ok() && catalog->histories.empty())) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "all members are empty, but the archive ",
+      catalog.ok() ? "holds an earlier cluster" : absl::StrCat("cannot be checked (", catalog.status().message(), ")"),
+      "; restart the members with --restore-from=", config.archive_dir,
+      ", or with --form-empty to begin without data"));
+}
+
+absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
+  std::error_code error;
+  if (!std::filesystem::is_directory(options.file, error)) return RestoreSnapshot(options);
+  KEEL_ASSIGN_OR_RETURN(const archive::Catalog catalog, ListArchive(options.file, archive::Checked::kHeader));
+  ArchiveRestoreOptions newest{.archive_dir = options.file, .member = options};
+  if (!catalog.histories.empty()) newest.selection.history = absl::StrCat(absl::Hex(catalog.histories.back().id));
+  KEEL_ASSIGN_OR_RETURN(const RestoredFromArchive restored, RestoreFromArchive(newest));
+  return restored.member;
+}
+
+}  // namespace
+
+absl::Status PrepareFirstState(const Config& config) {
+  if (config.restore_from.empty()) return CheckMayBeginEmpty(config);
+  std::error_code ignored;
+  std::filesystem::remove_all(RestoreWorkDir(config.data_dir), ignored);  // A crash may have left a partial copy.
+  KEEL_LOG_INFO("restoring the cluster", {{"restore-from", config.restore_from}});
+  RestoreOptions options{.file = config.restore_from,
+                         .data_dir = config.data_dir,
+                         .name = config.name,
+                         .initial_cluster = config.initial_cluster,
+                         .initial_cluster_token = config.initial_cluster_token,
+                         .initial_advertise_peer_urls = config.initial_advertise_peer_urls,
+                         .bump_revision = kRevisionBump};
+  const absl::StatusOr<Restored> restored = RestoreSource(options);
+  if (!restored.ok())
+    return absl::FailedPreconditionError(absl::StrCat("--restore-from: ", restored.status().message()));
+  KEEL_LOG_INFO("restored the cluster", {{"keys", restored->keys}, {"revision", restored->revision}});
+  return absl::OkStatus();
+}
+
+}  // namespace keel::server

@@ -1,0 +1,13 @@
+#pragma once
+
+#include "absl/status/status.h"
+#include "server/member/config.h"
+
+namespace keel::server {
+
+// Prepares the founding of a cluster by this member alone. With --restore-from it fills the data directory. Otherwise
+// it checks that the cluster may begin empty. After an error the directory is still empty.
+// REQUIRES: nobody holds the directory's lock.
+absl::Status PrepareFirstState(const Config& config);
+
+}  // namespace keel::server

@@ -1,0 +1,93 @@
+#include "server/member/joining/join_file.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <vector>
+#include "absl/strings/str_format.h"
+#include "absl/time/clock.h"
+#include "base/log.h"
+#include "base/status_macros.h"
+#include "server/cluster/founding/record_file.h"
+#include "server/upkeep/archive/options.h"
+
+namespace keel::server {
+namespace {
+
+// The directory may also hold the operator's files, such as certificates and the audit log.
+bool IsMembersOwn(const std::string& name) {
+  for (const char* const own : {"MEMBER", "MEMBER.copy", "VOTE", "FOUNDING", "PEERS", "DAMAGE", "OUTGROWN",
+                                "ADVERTISED", "RESET_ROOT", "log", "state", archive::kSpoolName}) {
+    if (name == own) return true;
+  }
+  return false;
+}
+
+bool IsLogOrStateFile(const std::string& name) { return name != "lost+found" && !name.starts_with(kFormerDataPrefix); }
+
+absl::Status MoveAside(const std::string& dir, const std::string& aside_name, bool (*is_moved)(const std::string&)) {
+  storage::Disk& disk = storage::Disk::Real();
+  const std::filesystem::path aside = std::filesystem::path(dir) / aside_name;
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(dir));
+  KEEL_RETURN_IF_ERROR(storage::CreateDirs(aside));
+  for (const std::string& name : names) {
+    if (!is_moved(name)) continue;
+    const std::filesystem::path path = std::filesystem::path(dir) / name;
+    std::error_code error;
+    const bool is_link = std::filesystem::is_symlink(path, error);
+    if (!is_link) std::filesystem::rename(path, aside / name, error);
+    // The log and the state may be on file systems of their own, and are then set aside there.
+    if (is_link || error == std::errc::device_or_resource_busy) {
+      KEEL_RETURN_IF_ERROR(MoveAside(path, aside_name, IsLogOrStateFile));
+    } else if (error) {
+      return storage::ErrnoStatus(error.value(), absl::StrFormat("move %s into %s", path.string(), aside.string()));
+    }
+  }
+  KEEL_RETURN_IF_ERROR(disk.SyncDir(aside));
+  return disk.SyncDir(dir);
+}
+
+}  // namespace
+
+absl::Status JoinFile::Read() {
+  absl::MutexLock lock(&mu_);
+  absl::Status read = ReadRecordFile(storage::Disk::Real(), data_dir_ + "/" + kJoinFileName, &record_);
+  if (!absl::IsDataLoss(read)) return read;
+  KEEL_LOG_WARN("ignoring the record of joining", {{"error", read}});
+  return absl::OkStatus();
+}
+
+joining::Record JoinFile::record() const {
+  absl::MutexLock lock(&mu_);
+  return record_;
+}
+
+absl::Status JoinFile::Update(const std::function<void(joining::Record&)>& edit) {
+  absl::MutexLock lock(&mu_);
+  joining::Record edited = record_;
+  edit(edited);
+  if (edited.SerializeAsString() == record_.SerializeAsString()) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(WriteRecordFile(storage::Disk::Real(), data_dir_ + "/" + kJoinFileName, edited));
+  record_ = edited;
+  return absl::OkStatus();
+}
+
+absl::Status JoinFile::SetDataAside() {
+  KEEL_RETURN_IF_ERROR(Update([](joining::Record& record) {
+    if (record.aside_name().empty())
+      record.set_aside_name(kFormerDataPrefix + absl::FormatTime("%Y%m%dT%H%M%E3SZ", absl::Now(), absl::UTCTimeZone()));
+  }));
+  const std::string name = record().aside_name();
+  KEEL_RETURN_IF_ERROR(MoveAside(data_dir_, name, IsMembersOwn));
+  KEEL_LOG_WARN("set the former member's data aside; remove it when it is no longer needed",
+                {{"path", data_dir_ + "/" + name}});
+  return Update([](joining::Record& record) { record.Clear(); });
+}
+
+int CountFormerData(const std::string& data_dir) {
+  const auto names = storage::Disk::Real().List(data_dir);
+  return names.ok() ? static_cast<int>(std::ranges::count_if(
+                          *names, [](const std::string& name) { return name.starts_with(kFormerDataPrefix); }))
+                    : 0;
+}
+
+}  // namespace keel::server

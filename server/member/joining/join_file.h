@@ -1,0 +1,41 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
+#include "absl/status/status.h"
+#include "absl/synchronization/mutex.h"
+#include "proto/joining.pb.h"
+
+namespace keel::server {
+
+inline constexpr char kJoinFileName[] = "JOIN";
+// The data of a former member stays in the data directory under a name that begins with this.
+inline constexpr char kFormerDataPrefix[] = "former-";
+
+// A data directory's file JOIN, which holds a joining::Record. Thread-safe. Its user must hold the directory's lock.
+class JoinFile {
+ public:
+  explicit JoinFile(std::string data_dir) : data_dir_(std::move(data_dir)) {}
+
+  // A missing or damaged file counts as an empty record.
+  absl::Status Read();
+  joining::Record record() const;
+  // Makes the result of `edit` durable. After an error the record is unchanged.
+  absl::Status Update(const std::function<void(joining::Record&)>& edit);
+
+  // Moves the member's files into a directory named former-*, and empties the record. It also completes a move that a
+  // crash has interrupted. REQUIRES: record().leaves(), and the member does not run.
+  absl::Status SetDataAside();
+
+ private:
+  const std::string data_dir_;
+  mutable absl::Mutex mu_;
+  joining::Record record_ ABSL_GUARDED_BY(mu_);
+};
+
+// Returns how many former members' data the directory holds.
+int CountFormerData(const std::string& data_dir);
+
+}  // namespace keel::server

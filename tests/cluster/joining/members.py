@@ -1,0 +1,53 @@
+"""Members that run with --join on loopback."""
+
+import glob
+import sys
+import time
+
+from harness import Case, Server, eventually, read, write
+
+SECRET = "0123456789abcdef0123"
+
+
+class JoinCase(Case):
+    def setUp(self):
+        super().setUp()
+        write("secret", SECRET + "\n")
+
+    def members(self, count, *flags, size=3, first=9):
+        """Returns members that are not started yet. The first `size` of them are the addresses of --join."""
+        members = [Server(self, peer_scheme="https") for _ in range(count)]
+        addresses = ",".join(member.peer_url for member in members[:size])
+        for number, member in enumerate(members, first):
+            del member.settings["initial-cluster"]
+            member.set(f"--name=n{number}", f"--join={addresses}", f"--cluster-size={size}", "--join-secret-file=secret")
+            member.set("--stabilization-time=2s", *flags)
+        return members
+
+    def wait(self, holds):
+        """Waits for a condition. If it never holds, the end of each log is shown."""
+        try:
+            return eventually(lambda: holds() or time.sleep(0.1), seconds=120)
+        except AssertionError:
+            for log in sorted(glob.glob("*.log")):
+                print(f"--- {log}", *read(log).splitlines()[-12:], sep="\n", file=sys.stderr)
+            raise
+
+    def ready(self, *members):
+        self.wait(lambda: all(member.probe("/readyz") == 200 for member in members))
+
+    def launch(self, *members):
+        for member in members:
+            member.launch()
+        self.ready(*members)
+        return members
+
+    def says(self, member, text):
+        """Waits until the member has logged `text`, and checks that it stays up without being ready."""
+        self.wait(lambda: text in member.log() and member.probe("/livez") == 200)
+        self.assertNotEqual(member.probe("/readyz?exclude=linearizable_read"), 200)
+
+
+def listed(member):
+    """Maps the names in the member's list to their entries."""
+    return {each.get("name"): each for each in member.call("cluster/member/list").get("members", [])}

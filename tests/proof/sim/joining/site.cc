@@ -1,0 +1,354 @@
+#include "tests/proof/sim/joining/site.h"
+
+#include <algorithm>
+#include <stdexcept>
+#include "server/cluster/joining/layout.h"
+
+namespace keel::sim::join {
+namespace {
+
+constexpr SimTime kTick = 100 * kMillisecond;
+constexpr SimTime kRound = 300 * kMillisecond;
+
+command::Command Attributes(const Data& data, const std::string& name) {
+  command::Command command;
+  command.mutable_member_attributes()->set_member_id(data.member_id);
+  command.mutable_member_attributes()->set_directory_id(data.directory_id);
+  command.mutable_member_attributes()->set_name(name);
+  command.mutable_member_attributes()->set_starts(name.empty() ? 0 : 1);
+  return command;
+}
+
+storage::MemberRecord RecordOf(const Host& host, uint64_t id) {
+  return host.data->state.members.Find(id).value_or(storage::MemberRecord());
+}
+
+}  // namespace
+
+void Require(bool holds, const char* invariant) {
+  if (!holds) throw std::logic_error(invariant);
+}
+
+Site::Site(World* world, size_t host_count, uint32_t size, Mistake mistake)
+    : hosts(host_count), world_(*world), random_(world->Stream("site")), mistake_(mistake) {
+  for (size_t i = 0; i < hosts.size(); ++i) {
+    hosts[i] = {.index = i,
+                .name = absl::StrCat("n", 8 + i),
+                .url = absl::StrCat("https://h", i, ":2380"),
+                .declared_size = size};
+    Crash(hosts[i]);
+  }
+}
+
+void Site::Count(const Host& host, const std::string& what) {
+  world_.Trace(host.name, " ", what);
+  ++counts[what];
+}
+
+void Site::Later(Host& host, SimTime delay, std::function<void()> action) {
+  world_.At(delay, [&host, process = host.process, action = std::move(action)] {
+    if (host.process == process) action();
+  });
+}
+
+// --- Processes and disks.
+
+void Site::Crash(Host& host) {
+  host.applicant = nullptr;
+  host.member = nullptr;
+  host.process = ++last_id_;
+  if (mistake_ == Mistake::kForgetsPromises) host.record.clear_promised_attempt();
+  Later(host, static_cast<SimTime>(LogUniform(random_, 10 * kMillisecond, 6 * kSecond)),
+        [this, &host] { Start(host); });
+}
+
+bool Site::MayCrash(Host& host) {
+  if (!random_.Chance(crash_chance)) return false;
+  Count(host, "crashes");
+  Crash(host);
+  return true;
+}
+
+void Site::Wipe(Host& host) {
+  Count(host, "loses its volume");
+  may_remove = true;
+  Leave(host);
+}
+
+void Site::Leave(Host& host) {
+  Crash(host);
+  host.data = nullptr;
+  host.record.Clear();
+}
+
+void Site::Start(Host& host) {
+  if (host.data == nullptr) {
+    host.applicant = std::make_unique<server::Applicant>(
+        server::Applicant::Options{.name = host.name, .peer_urls = {host.url}, .seed = random_.Next()}, host.record);
+    return Apply(host);
+  }
+  host.member = std::make_unique<Member>(host.data.get(), random_.Next());
+  host.led_at = world_.now();
+  Later(host, kTick, [this, &host] { Tick(host); });
+  Watch(host);
+}
+
+// --- The protocol of joining.
+
+void Site::Ask(Host& host, const server::Applicant::Round& round,
+               const std::function<void(const server::JoinSurvey&)>& done) {
+  const auto survey = std::make_shared<server::JoinSurvey>();
+  for (Host& other : hosts) {
+    if (&other == &host || (round.to.empty() ? is_unnamed[host.index][other.index] : !round.to.contains(other.process)))
+      continue;
+    if (mistake_ != Mistake::kTakesSilenceForEmpty) survey->silent.push_back(other.name);
+    if (is_cut[host.index][other.index]) continue;
+    const auto answer = [this, &host, &other, survey](joining::Standing standing) {
+      if (MayCrash(other) || is_cut[other.index][host.index]) return;
+      standing.set_process(other.process);
+      survey->answers.push_back(std::move(standing));
+      std::erase(survey->silent, other.name);
+    };
+    Later(other, random_.Between(0, random_.Chance(delay_chance) ? 10 * kSecond : kTick),
+          [this, &other, request = round.request, answer] { Answer(other, request, answer); });
+  }
+  Later(host, kRound, [this, &host, survey, done] {
+    if (!MayCrash(host)) done(*survey);
+  });
+}
+
+joining::Standing Site::StandingOf(const Host& host, uint64_t caller) const {
+  joining::Standing standing = host.member->StandingFor(caller);
+  standing.set_name(host.name);
+  return standing;
+}
+
+void Site::Answer(Host& host, const joining::Request& request, const std::function<void(joining::Standing)>& answer) {
+  if (host.applicant != nullptr) {
+    const joining::Standing standing = host.applicant->Answer(request);
+    if (MayCrash(host)) return;
+    host.record = host.applicant->record();
+    return answer(standing);
+  }
+  if (host.member == nullptr) return;
+  if (request.kind() != joining::Request::JOIN) return answer(StandingOf(host, request.member_id()));
+  if (request.founding_id() != host.data->founding_id || !Observe(host)) return;
+  const absl::StatusOr<server::MemberPlan> plan = host.autopilot.Admit(request, ++last_id_);
+  if (!plan.ok()) return world_.Trace(host.name, " refuses ", request.name(), ": ", plan.status().message());
+  Count(host, plan->empty()                        ? "repeats an id"
+              : !plan->change.remove.empty()       ? "replaces"
+              : plan->change.add_observers.empty() ? "admits"
+                                                   : "admits an observer");
+  Later(host, kTick, [this, &host, id = plan->newcomer.value_or(0), answer] {
+    joining::Standing standing = StandingOf(host);
+    standing.set_granted_id(RecordOf(host, id).id);
+    answer(standing);
+  });
+  Carry(host, *plan);
+}
+
+void Site::Apply(Host& host) {
+  Ask(host, host.applicant->Begin(host.declared_size, Now()), [this, &host](const server::JoinSurvey& survey) {
+    host.applicant->End(survey, Now());
+    if (const std::optional<joining::Standing>& grant = host.applicant->grant(); grant.has_value()) {
+      host.data = std::make_unique<Data>(
+          Data{.cluster_id = grant->cluster_id(), .member_id = grant->granted_id(), .directory_id = ++last_id_});
+      return Crash(host);
+    }
+    if (!host.applicant->founds()) return Apply(host);
+    // A restore may take a while.
+    Later(host, random_.Between(0, 2 * kSecond), [this, &host] {
+      if (MayCrash(host)) return;
+      Count(host, "founds");
+      for (const Host& other : hosts)
+        Require(other.data == nullptr || other.data->founding_id == 0, "no-second-cluster");
+      host.data = std::make_unique<Data>(FoundAlone(++last_id_, host.url));
+      Crash(host);
+    });
+  });
+}
+
+void Site::Watch(Host& host) {
+  if (host.member->core().status().leader != raft::kNobody) {
+    host.led_at = world_.now();
+    return Later(host, kRound, [this, &host] { Watch(host); });
+  }
+  server::Applicant::Round round;
+  round.request.set_member_id(host.data->member_id);
+  Ask(host, round, [this, &host](const server::JoinSurvey& survey) {
+    const server::StandingVerdict verdict = server::JudgeStanding(
+        StandingOf(host), survey, static_cast<double>(world_.now() - host.led_at) / kSecond, token);
+    if (verdict.kind == server::StandingVerdict::Kind::kStay) return Watch(host);
+    Require(verdict.kind != server::StandingVerdict::Kind::kForeign, "own-volume-is-not-foreign");
+    Count(host, verdict.reason);
+    if (verdict.kind == server::StandingVerdict::Kind::kRejoin) return Leave(host);
+    Crash(host);
+    host.record.add_former_foundings(host.data->founding_id);
+    RecoverAlone(++last_id_, host.data.get());
+  });
+}
+
+// --- Running members.
+
+// Returns the host that accepts Raft messages from `from` for this member id, or null.
+Host* Site::Reach(const Host& from, uint64_t member_id) {
+  for (Host& to : hosts) {
+    if (to.member == nullptr || to.data->member_id != member_id || is_cut[from.index][to.index] || &to == &from)
+      continue;
+    if (to.data->founding_id == from.data->founding_id &&
+        !to.data->state.members.removed().contains(from.data->member_id))
+      return &to;
+  }
+  return nullptr;
+}
+
+void Site::Tick(Host& host) {
+  Later(host, kTick, [this, &host] { Tick(host); });
+  if (host.data->founding_id == 0) return Enrol(host);
+  if (host.data->state.members.removed().contains(host.data->member_id)) return Leave(host);
+  std::vector<raft::FeederHint> hints;
+  for (const Host& other : hosts) {
+    if (other.member == nullptr || Reach(host, other.data->member_id) == nullptr) continue;
+    hints.push_back({.id = raft::MemberId(other.data->member_id)});
+    host.heard_at[other.data->member_id] = world_.now();
+  }
+  host.member->core().SetFeederHints(hints);
+  host.member->core().Tick();
+  Drain(host);
+  if (random_.Chance(0.5)) return;
+  Publish(host);
+  if (Observe(host)) Lead(host);
+}
+
+// Stands in for the founding's admission of a directory, which the profile `full` runs.
+void Site::Enrol(Host& host) {
+  Host& sponsor = hosts[random_.Below(hosts.size())];
+  if (sponsor.member == nullptr || is_cut[host.index][sponsor.index]) return;
+  const storage::MemberRecord record = RecordOf(sponsor, host.data->member_id);
+  if (record.id == 0) return;
+  if (record.directory.id == 0) return Propose(sponsor, Attributes(*host.data, ""));
+  if (record.directory.id != host.data->directory_id) return Leave(host);
+  host.data->founding_id = sponsor.data->founding_id;
+}
+
+void Site::Publish(Host& host) {
+  if (RecordOf(host, host.data->member_id).name.empty()) return Propose(host, Attributes(*host.data, host.name));
+  joining::Profile profile;
+  profile.set_member_id(host.data->member_id);
+  profile.set_declared_size(host.declared_size);
+  const auto& former = host.record.former_foundings();
+  if (const auto change = server::MissingFromLayout(host.data->state.layout, profile, {former.begin(), former.end()});
+      change.has_value())
+    Propose(host, server::LayoutCommand(*change));
+}
+
+// Returns true if the host leads and has applied its whole log.
+bool Site::Observe(Host& host) {
+  const raft::CoreStatus status = host.member->core().status();
+  if (status.role != raft::Role::kLeader) {
+    server::Autopilot::Options options = rules;
+    if (mistake_ == Mistake::kRemovesTheAbsent) options.remove_dead_after = options.stable;
+    host.autopilot = server::Autopilot(options);
+    return false;
+  }
+  const State& state = host.data->state;
+  server::Autopilot::Facts facts{.now = Now(), .layout = state.layout, .declared_size = host.declared_size};
+  facts.view = {.members = state.members.All(),
+                .self = status.id.value(),
+                .last_index = status.last.index.value(),
+                .membership_index = state.members.membership().index};
+  for (const auto& [id, time] : host.heard_at) {
+    if (world_.now() - time < kSecond)
+      facts.view.connected[id] = absl::InfiniteDuration();  // A broken link shows late.
+  }
+  for (const raft::FollowerStatus& follower : host.member->core().followers()) {
+    facts.view.match[follower.id.value()] = follower.match.value();
+    if (!follower.recently_active) facts.unfit.insert(follower.id.value());
+  }
+  host.autopilot.Observe(std::move(facts));
+  return status.applied == status.last.index;
+}
+
+void Site::Lead(Host& host) {
+  const server::Autopilot::Step step = host.autopilot.Next();
+  const State& state = host.data->state;
+  if (step.what.empty()) {
+    command::Command write;
+    write.mutable_put();
+    if (state.layout.size() != 0 && random_.Chance(0.2)) Propose(host, write);
+    return;
+  }
+  world_.Trace(host.name, " ", step.what);
+  if (step.adopted_size != 0) {
+    Require(state.layout.size() != 0 || state.members.membership().voters.size() >= step.adopted_size,
+            "serves-only-when-formed");
+    joining::LayoutChange change;
+    change.set_declared_size(step.adopted_size);
+    Propose(host, server::LayoutCommand(change));
+  }
+  if (step.successor != 0) {
+    Count(host, "hands over");
+    host.member->core().TransferLeadership(raft::MemberId(step.successor)).IgnoreError();
+  }
+  Carry(host, step.plan);
+}
+
+void Site::Carry(Host& host, const server::MemberPlan& plan) {
+  for (const raft::MemberId id : plan.change.remove)
+    Require(may_remove || RecordOf(host, id.value()).name.empty(), "absence-removes-nobody");
+  if (!plan.empty())
+    host.member->core().ProposeMembership(plan.change, raft::Payload(plan.context.SerializeAsString())).IgnoreError();
+  Drain(host);
+  MayCrash(host);
+}
+
+void Site::Propose(Host& host, const command::Command& command) {
+  host.member->core().Propose({raft::Payload(command.SerializeAsString())}).IgnoreError();
+  Drain(host);
+}
+
+void Site::Drain(Host& host) {
+  raft::Ready ready = host.member->Drain();
+  const State& state = host.data->state;
+  Require(
+      digests_.try_emplace({host.data->founding_id, state.applied.index}, state.digest).first->second == state.digest,
+      "state-machine-safety");
+  acknowledged_ = std::max(acknowledged_, state.writes);
+  for (raft::Message& message : ready.messages) {
+    Host* const to = Reach(host, message.to.value());
+    if (to == nullptr) continue;
+    Later(*to, random_.Between(1, 20) * kMillisecond, [this, to, message = std::move(message)] {
+      Require(!absl::IsDataLoss(to->member->core().Step(message)), "no-vote-under-a-lost-id");
+      Drain(*to);
+    });
+  }
+  for (const raft::SnapshotWork& work : ready.snapshots) {
+    const auto outcome = std::make_shared<absl::Status>(absl::UnavailableError("lost"));
+    if (Host* const to = Reach(host, work.follower.value()); to != nullptr) {
+      Later(*to, kTick, [this, to, from = host.data->member_id, work, state, outcome] {
+        to->member->OfferSnapshot(raft::MemberId(from), work.term, state);
+        *outcome = absl::OkStatus();
+        Drain(*to);
+      });
+    }
+    Later(host, 2 * kTick, [this, &host, work, last = state.applied, outcome] {
+      host.member->core().OnSnapshotSent(work.follower, *outcome, last);
+      Drain(host);
+    });
+  }
+}
+
+Host* Site::Settled(uint32_t size) {
+  Host* leader = nullptr;
+  for (Host& host : hosts) {
+    if (host.member == nullptr || host.data->state.members != hosts[0].data->state.members) return nullptr;
+    const raft::CoreStatus status = host.member->core().status();
+    if (RecordOf(host, status.id.value()).name.empty() || status.membership.voters.size() != size ||
+        status.membership.observers.size() != hosts.size() - size || !status.membership.learners.empty())
+      return nullptr;
+    if (status.role == raft::Role::kLeader && status.applied == status.last.index) leader = &host;
+  }
+  return leader != nullptr && leader->data->state.layout.size() == size ? leader : nullptr;
+}
+
+}  // namespace keel::sim::join

@@ -1,0 +1,99 @@
+#pragma once
+
+#include <array>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+#include "server/cluster/joining/applicant.h"
+#include "server/cluster/joining/autopilot.h"
+#include "tests/proof/sim/joining/member.h"
+#include "tests/proof/sim/world.h"
+
+namespace keel::sim::join {
+
+// Mistakes that a run can plant, to show that the checks notice them.
+enum class Mistake : uint8_t { kNone, kForgetsPromises, kTakesSilenceForEmpty, kRemovesTheAbsent };
+
+struct Host {
+  size_t index = 0;
+  std::string name;
+  std::string url;
+  uint32_t declared_size = 0;
+  // The disk.
+  joining::Record record;
+  std::unique_ptr<Data> data;
+  // The process. It has an applicant or a member unless it is down.
+  uint64_t process = 0;
+  std::unique_ptr<server::Applicant> applicant;
+  std::unique_ptr<Member> member;
+  server::Autopilot autopilot{{}};
+  SimTime led_at = 0;
+  std::map<uint64_t, SimTime> heard_at;  // When each member's link was last up.
+};
+
+// Hosts that all run with the same --join, and the network between them. It stands in for the lobby, MemberJoining and
+// LayoutKeeper, and uses their rules. A broken invariant throws std::logic_error.
+class Site {
+ public:
+  static constexpr size_t kHostsMax = 6;
+
+  Site(World* world, size_t host_count, uint32_t size, Mistake mistake);
+
+  void Crash(Host& host);
+  void Wipe(Host& host);
+  void Propose(Host& host, const command::Command& command);
+  joining::Standing StandingOf(const Host& host, uint64_t caller = 0) const;
+  // Returns the leader if `size` hosts vote, all others observe, and all have the same members. Otherwise returns null.
+  Host* Settled(uint32_t size);
+  // Returns how many writes have been acknowledged.
+  uint64_t acknowledged() const { return acknowledged_; }
+
+  // The scenario sets these.
+  std::vector<Host> hosts;
+  std::array<std::array<bool, kHostsMax>, kHostsMax> is_cut = {};  // Messages from the first to the second are lost.
+  std::array<std::array<bool, kHostsMax>, kHostsMax> is_unnamed = {};  // The first one's DNS lacks the second.
+  double crash_chance = 0;                                             // Before and after each step of the protocol.
+  double delay_chance = 0;                                             // Of a request that arrives seconds late.
+  server::Autopilot::Options rules{.stable = absl::Seconds(2)};
+  std::string token;
+  bool may_remove = false;  // A volume has been lost, the size has changed, or there is a limit for dead members.
+  std::map<std::string, int> counts;
+
+ private:
+  absl::Time Now() const { return absl::FromUnixMicros(world_.now()); }
+  void Count(const Host& host, const std::string& what);
+  // Runs `action` later, unless the host's process has ended by then.
+  void Later(Host& host, SimTime delay, std::function<void()> action);
+  bool MayCrash(Host& host);
+  void Start(Host& host);
+  void Leave(Host& host);
+
+  void Ask(Host& host, const server::Applicant::Round& round,
+           const std::function<void(const server::JoinSurvey&)>& done);
+  void Answer(Host& host, const joining::Request& request, const std::function<void(joining::Standing)>& answer);
+  void Apply(Host& host);
+  void Watch(Host& host);
+
+  Host* Reach(const Host& from, uint64_t member_id);
+  void Tick(Host& host);
+  void Enrol(Host& host);
+  void Publish(Host& host);
+  bool Observe(Host& host);
+  void Lead(Host& host);
+  void Carry(Host& host, const server::MemberPlan& plan);
+  void Drain(Host& host);
+
+  World& world_;
+  Random random_;
+  const Mistake mistake_;
+  uint64_t last_id_ = 0;
+  uint64_t acknowledged_ = 0;
+  std::map<std::pair<uint64_t, raft::Index>, uint64_t> digests_;  // By founding and log index.
+};
+
+void Require(bool holds, const char* invariant);
+
+}  // namespace keel::sim::join
