@@ -10,6 +10,8 @@ RUN scripts/package /packages && mkdir -p /opt/keel /data && tar -C /opt/keel --
 # The programs ship with their libraries, so the base image needs only this glibc or a later one, and no shell.
 FROM debian:13-slim
 COPY --from=build /opt/keel /opt/keel
+# An archive in S3 needs the public certificate authorities.
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build --chown=10001:10001 /data /var/lib/keel
 ENV PATH=/opt/keel/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 # Flags and ETCD_ variables overrule these.

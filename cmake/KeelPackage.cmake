@@ -43,7 +43,7 @@ set(CPACK_DEBIAN_SERVER_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_SERVER_DESCRIPTION "member of a Keel cluster, a distributed key-value coordination store
  Keel speaks the etcd v3 protocol: existing clients of etcd work against it unchanged.")
 set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS adduser)
-set(CPACK_DEBIAN_SERVER_PACKAGE_RECOMMENDS keelctl)
+set(CPACK_DEBIAN_SERVER_PACKAGE_RECOMMENDS "keelctl, ca-certificates")
 set(CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA
     "${packaging}/debian/postinst;${packaging}/debian/prerm;${packaging}/debian/postrm;${packaging}/debian/conffiles")
 

@@ -46,7 +46,12 @@ server_unit(recipes -O1 . lock services)
 target_link_libraries(keel_server_recipes PUBLIC keel_server_store)
 
 server_unit(upkeep -O1 . archive)
-target_link_libraries(keel_server_upkeep PUBLIC keel_server_store keel_storage_log)
+target_link_libraries(keel_server_upkeep PUBLIC keel_server_store keel_storage_log keel_archive_io)
+# The age format and the S3 client know nothing of a member.
+keel_room(keel_archive_io UNITY DIRS upkeep/archive/age upkeep/archive/s3
+  PUBLIC keel_base
+  PRIVATE keel_storage_files CURL::libcurl EXPAT::EXPAT OpenSSL::Crypto)
+keel_optimize_less(-Og keel_archive_io)
 
 server_unit(frontend hot etcd ops/metrics)
 server_unit(frontend -O1 console ops etcd/gateway etcd/trace)

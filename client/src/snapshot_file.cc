@@ -104,6 +104,10 @@ absl::Status SnapshotFile::Finish() {
     return absl::DataLossError(absl::StrCat("the snapshot was damaged on its way: its ", bytes_,
                                             " bytes do not have the SHA-256 that the server sent"));
   }
+  return Commit();
+}
+
+absl::Status SnapshotFile::Commit() {
   // Pipes and most devices have nothing to sync.
   const bool is_synced = fsync(fd_) == 0 || (part_.empty() && (errno == EINVAL || errno == EROFS || errno == ENOTSUP));
   if (!is_synced) return Fail(errno, "sync", part_.empty() ? path_ : part_);

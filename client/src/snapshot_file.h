@@ -27,6 +27,8 @@ class SnapshotFile {
   absl::Status Append(std::string_view bytes);
   // kDataLoss: the bytes are no whole snapshot.
   absl::Status Finish();
+  // Like Finish(), but for an encrypted snapshot, whose digest the caller has verified.
+  absl::Status Commit();
   uint64_t bytes() const { return bytes_; }
 
  private:

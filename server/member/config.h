@@ -122,6 +122,7 @@ struct Config {
   // Continuous archiving (server/upkeep/archive), into the directory or through the command; both empty: none.
   std::string archive_dir;
   std::string archive_command;
+  std::vector<std::string> archive_recipients;  // The archive is encrypted to these age public keys.
   absl::Duration archive_command_timeout = absl::Minutes(5);
   absl::Duration archive_interval = absl::Seconds(10);
   absl::Duration archive_base_interval = absl::Hours(24);

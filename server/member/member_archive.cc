@@ -5,7 +5,10 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
 #include "base/status_macros.h"
+#include "server/upkeep/archive/location.h"
+#include "server/upkeep/archive/s3/address.h"
 #include "server/upkeep/archive/shell_command.h"
 #include "storage/member_disk.h"
 
@@ -24,16 +27,28 @@ std::string NormalDir(const std::string& dir) {
   return (std::filesystem::absolute(dir, ignored) / "").lexically_normal().string();
 }
 
+absl::Status AboutFlag(const char* flag, const absl::Status& status) {
+  return status.ok() ? status : absl::Status(status.code(), absl::StrCat("--", flag, ": ", status.message()));
+}
+
 }  // namespace
 
 bool IsArchiving(const Config& config) { return !config.archive_dir.empty() || !config.archive_command.empty(); }
 
 absl::Status CheckArchiveFlags(const Config& config) {
-  if (!IsArchiving(config)) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(
+      AboutFlag("archive-recipient", archive::age::ParseRecipients(config.archive_recipients).status()));
+  if (!IsArchiving(config)) {
+    if (config.archive_recipients.empty()) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        "--archive-recipient encrypts the archive; set --archive-dir or --archive-command too");
+  }
   if (!config.archive_dir.empty() && !config.archive_command.empty()) {
     return absl::InvalidArgumentError("--archive-dir and --archive-command are mutually exclusive; set one of them");
   }
-  if (!config.archive_dir.empty() && NormalDir(config.archive_dir).starts_with(NormalDir(config.data_dir))) {
+  if (archive::s3::IsUrl(config.archive_dir)) {
+    KEEL_RETURN_IF_ERROR(AboutFlag("archive-dir", archive::s3::ParsePrefix(config.archive_dir).status()));
+  } else if (!config.archive_dir.empty() && NormalDir(config.archive_dir).starts_with(NormalDir(config.data_dir))) {
     return absl::InvalidArgumentError(absl::StrCat("--archive-dir ", config.archive_dir, " is within --data-dir ",
                                                    config.data_dir,
                                                    " and would be lost with it; name a directory on another disk"));
@@ -48,8 +63,18 @@ absl::Status CheckArchiveFlags(const Config& config) {
   return CheckAtLeast("archive-command-timeout", config.archive_command_timeout, absl::Milliseconds(100));
 }
 
+absl::Status CheckArchiveBucket(const Config& config) {
+  const archive::Location location(config.archive_dir);
+  if (!location.is_bucket()) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(AboutFlag("archive-dir", location.List().status()));
+  return AboutFlag("archive-dir", location.ProbeUpload());
+}
+
 archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrapped& data) {
-  return {.dir = config.archive_dir.empty() ? "" : NormalDir(config.archive_dir),
+  const bool is_bucket = archive::s3::IsUrl(config.archive_dir);
+  const auto recipients = archive::age::ParseRecipients(config.archive_recipients);
+  KEEL_CHECK_OK(recipients.status());
+  return {.dir = config.archive_dir.empty() || is_bucket ? config.archive_dir : NormalDir(config.archive_dir),
           .command = config.archive_command,
           .command_timeout = config.archive_command_timeout,
           .interval = config.archive_interval,
@@ -58,6 +83,8 @@ archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrap
           // Archives a new snapshot if this member may have lost entries. A restore must not replay those entries from
           // another member's files.
           .base_at_start = config.force_new_cluster || data.damage.is_accepted,
+          .is_quiet_when_idle = is_bucket,
+          .recipients = *recipients,
           .backlog_bytes = config.archive_backlog_bytes,
           .cluster_id = data.identity.cluster_id,
           .directory_id = data.identity.directory_id,

@@ -28,6 +28,7 @@ constexpr struct {
     {0, "BZh", "compressed with bzip2", "bzip2 -dc"},
     {0, "\x04\x22\x4d\x18", "compressed with lz4", "lz4 -dc"},
     {0, "PK\x03\x04", "in a zip archive", "unzip -p"},
+    {0, "-----BEGIN AGE ENCRYPTED FILE-----", "in age's ASCII armor", "age -d -i IDENTITY"},
     {257, "ustar", "in a tar archive", "tar -xOf"},
 };
 
@@ -65,6 +66,10 @@ absl::Status CheckStreamFile(std::string_view image, std::string_view digest) {
 absl::Status CheckUnpacked(std::string_view file) {
   // A snapshot stream may hold anything further on, and a database of etcd's begins with a zero.
   if (IsSnapshotStream(file) || file.starts_with('\0')) return absl::OkStatus();
+  if (file.starts_with("age-encryption.org/")) {
+    return absl::InvalidArgumentError(
+        "the backup is encrypted; name the file with its age identity, in keelctl with --identity");
+  }
   for (const auto& [offset, magic, what, unpack] : kPackings) {
     if (file.size() < offset || !file.substr(offset).starts_with(magic)) continue;
     return absl::InvalidArgumentError(absl::StrCat("the backup is ", what, "; unpack it on the way, as in: ", unpack,
@@ -106,6 +111,31 @@ absl::Status UnpackSnapshot(std::string_view image, const std::string& dir) {
     image.remove_prefix(n);
   }
   return writer->Finish();
+}
+
+absl::Status BackupUnpacker::Append(std::string_view bytes) {
+  tail_.append(bytes);
+  const std::string_view blocks(tail_.data(), tail_.size() - tail_.size() % kSnapshotBlockBytes);
+  if (blocks.empty()) return absl::OkStatus();
+  if (writer_ == nullptr) {
+    KEEL_RETURN_IF_ERROR(CheckUnpacked(blocks));
+    if (!IsSnapshotStream(blocks)) return absl::InvalidArgumentError("this is no snapshot of Keel's or etcd's");
+    KEEL_ASSIGN_OR_RETURN(writer_, SnapshotWriter::Create(dir_));
+  }
+  digest_.Update(blocks);
+  KEEL_RETURN_IF_ERROR(writer_->Append(blocks));
+  tail_.erase(0, blocks.size());
+  return absl::OkStatus();
+}
+
+absl::Status BackupUnpacker::Finish(bool skip_hash_check) {
+  if (writer_ == nullptr) {
+    return absl::DataLossError(absl::StrCat("the backup is cut short: it has only ", tail_.size(), " bytes"));
+  }
+  if (skip_hash_check || digest_.Finish() == tail_) return writer_->Finish();
+  return absl::DataLossError(
+      "the backup is cut short or damaged: it does not end with its SHA-256; --skip-hash-check restores it if nothing "
+      "else is wrong");
 }
 
 }  // namespace keel::storage

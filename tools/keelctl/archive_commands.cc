@@ -1,3 +1,4 @@
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -8,6 +9,7 @@
 #include "base/log.h"
 #include "server/member/restore/archive_restore.h"
 #include "server/upkeep/archive/retention.h"
+#include "tools/keelctl/age_flags.h"
 #include "tools/keelctl/archive_status.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/new_cluster_flags.h"
@@ -16,7 +18,7 @@
 namespace keel::ctl {
 namespace {
 
-constexpr char kArchiveHelp[] = "the directory that holds the archive";
+constexpr char kArchiveHelp[] = "the directory or s3://BUCKET/PREFIX that holds the archive";
 
 struct ArchiveRestoreFlags {
   std::string from;
@@ -24,6 +26,8 @@ struct ArchiveRestoreFlags {
   std::string time;
   std::string revision;
   std::string key;
+  bool is_prefix = false;
+  std::vector<std::string> identity_files;
   const CLI::Option* to_time = nullptr;
   const CLI::Option* to_revision = nullptr;
   const CLI::Option* to_before_delete = nullptr;
@@ -45,6 +49,9 @@ Outcome ResolveTarget(const ArchiveRestoreFlags& flags, server::ArchiveRestoreOp
   if (flags.to_time->count() + flags.to_revision->count() + flags.to_before_delete->count() > 1) {
     return Outcome::BadArguments("name only one of --to-time, --to-revision and --to-before-delete");
   }
+  if (flags.is_prefix && flags.to_before_delete->count() == 0) {
+    return Outcome::BadArguments("--prefix needs --to-before-delete; a restore always has all keys");
+  }
   // An empty flag value, as from an unset shell variable, is an error. It must not restore the latest state instead.
   if (flags.to_time->count() > 0) {
     const std::optional<absl::Time> time = ParseTargetTime(flags.time);
@@ -62,7 +69,7 @@ Outcome ResolveTarget(const ArchiveRestoreFlags& flags, server::ArchiveRestoreOp
     options->target = server::archive::ToRevision{revision};
   } else if (flags.to_before_delete->count() > 0) {
     if (flags.key.empty()) return Outcome::BadArguments("--to-before-delete: the key is empty");
-    options->target = server::ToBeforeDelete{flags.key};
+    options->target = server::ToBeforeDelete{flags.key, flags.is_prefix};
   }
   return Outcome::Ok();
 }
@@ -71,12 +78,15 @@ Outcome RunArchiveRestore(Context& context, const ArchiveRestoreFlags& flags) {
   server::ArchiveRestoreOptions options{.archive_dir = flags.from, .selection = flags.selection};
   if (Outcome refused = ResolveTarget(flags, &options); refused.code != kExitOk) return refused;
   if (Outcome refused = flags.cluster.Resolve(&options.member); refused.code != kExitOk) return refused;
+  options.member.identity_files = flags.identity_files;
   // Logs only errors, because the replay would log old alarms and membership changes as if they happened now.
   if (!context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
   absl::StatusOr<server::RestoredFromArchive> restored;
   {
     ProgressBar bar(context.err.raw(), "replaying");
+    options.member.progress = std::bind_front(&ProgressBar::ShowBytes, &bar);
     options.progress = [&bar](uint64_t done, uint64_t entries) {
+      bar.SetStep("replaying");
       bar.Show(static_cast<double>(done), static_cast<double>(entries),
                absl::StrCat(done, " of ", entries, " entries"));
     };
@@ -84,6 +94,10 @@ Outcome RunArchiveRestore(Context& context, const ArchiveRestoreFlags& flags) {
   }
   if (!restored.ok()) return Outcome::Of(restored.status());
   if (!restored->warning.empty()) context.err << "Warning: " << restored->warning << "\n";
+  if (const int64_t keys = restored->deleted_keys; keys > 0) {
+    context.err << "the last delete with this prefix, at revision " << restored->reached.position.revision + 1
+                << ", removed " << keys << (keys == 1 ? " key\n" : " keys\n");
+  }
   context.err << "replayed the archive to " << server::archive::MomentText(restored->reached) << ", entry "
               << restored->reached.position.index << "\n";
   ReportRestored(context, options.member, restored->member);
@@ -95,11 +109,12 @@ struct ArchiveFlags {
   std::string from;
   bool quick = false;
   std::string retention;
+  std::vector<std::string> identity_files;
 
   // Lets the command take the archive's directory as an argument or, like `restore`, with --from.
   void AddDirTo(CLI::App* command) {
     command->add_option("archive", dir, kArchiveHelp);
-    command->add_option("--from", from, "the archive's directory, in place of the argument");
+    command->add_option("--from", from, "the archive, in place of the argument");
   }
   Outcome CheckDir() const {
     return dir.empty() != from.empty() ? Outcome::Ok() : Outcome::BadArguments("name the directory of one archive");
@@ -110,8 +125,15 @@ struct ArchiveFlags {
 Outcome RunArchiveStatus(Context& context, const ArchiveFlags& flags) {
   using server::archive::Checked;
   if (Outcome refused = flags.CheckDir(); refused.code != kExitOk) return refused;
-  const auto catalog = server::archive::ScanArchive(
-      flags.archive(), [&flags](const auto&) { return flags.quick ? Checked::kHeader : Checked::kContents; });
+  const auto identities = server::archive::age::ReadIdentities(flags.identity_files);
+  if (!identities.ok()) return Outcome::Of(identities.status());
+  absl::StatusOr<server::archive::Catalog> catalog;
+  {
+    ProgressBar bar(context.err.raw(), "scanning");
+    catalog = server::archive::ScanArchive(
+        {flags.archive(), {.identities = *identities, .progress = std::bind_front(&ProgressBar::ShowBytes, &bar)}},
+        [&flags](const auto&) { return flags.quick ? Checked::kHeader : Checked::kContents; });
+  }
   if (!catalog.ok()) return Outcome::Of(catalog.status());
   context.out << (context.flags.format == Format::kJson ? ArchiveStatusJson(*catalog) : ArchiveStatusText(*catalog));
   const std::string problems = ArchiveProblems(*catalog);
@@ -144,6 +166,8 @@ void AddArchiveCommands(CLI::App& app, Context& context, Outcome& outcome) {
   restoring->to_revision = restore->add_option("--to-revision", restoring->revision, "the state at this revision");
   restoring->to_before_delete =
       restore->add_option("--to-before-delete", restoring->key, "the state before this key was last deleted");
+  restore->add_flag("--prefix", restoring->is_prefix, "take the key of --to-before-delete as a prefix");
+  AddIdentityFlag(restore, &restoring->identity_files);
   restore->add_option("--history", restoring->selection.history,
                       "the id of a history or cluster, as `archive status` shows it");
   restore->add_option("--member", restoring->selection.member, "use only the files that this member archived");
@@ -156,6 +180,7 @@ void AddArchiveCommands(CLI::App& app, Context& context, Outcome& outcome) {
                  outcome, [&context, flags] { return RunArchiveStatus(context, *flags); });
   flags->AddDirTo(status);
   status->add_flag("--quick", flags->quick, "read only the headers of files, not their contents");
+  AddIdentityFlag(status, &flags->identity_files);
   CLI::App* prune =
       AddCommand(*archive, "prune", "remove the files that no restore within a period needs", Formats::kIgnored,
                  context, outcome, [&context, flags] { return RunArchivePrune(context, *flags); });

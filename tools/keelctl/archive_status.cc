@@ -25,9 +25,11 @@ struct HistorySummary {
   int64_t bases = 0;
   int64_t pieces = 0;
   int64_t bytes = 0;
+  int64_t encrypted = 0;
+  int64_t authenticated = 0;
 };
 
-HistorySummary Summarize(const archive::History& history) {
+HistorySummary Summarize(const archive::Catalog& catalog, const archive::History& history) {
   const archive::Coverage coverage = archive::CoverageOf(history);
   HistorySummary summary{.windows = coverage.windows};
   for (size_t i = 1; i < coverage.windows.size(); ++i) {
@@ -43,6 +45,9 @@ HistorySummary Summarize(const archive::History& history) {
     }
     ++(file.is_base() ? summary.bases : summary.pieces);
     summary.bytes += static_cast<int64_t>(file.header.body_bytes);
+    if (!file.header.is_encrypted) continue;
+    ++summary.encrypted;
+    if (catalog.has_identities && file.checked == archive::Checked::kContents) ++summary.authenticated;
   }
   return summary;
 }
@@ -66,11 +71,18 @@ nlohmann::ordered_json MomentJson(const std::optional<archive::Moment>& moment) 
 std::string ArchiveStatusText(const archive::Catalog& catalog) {
   std::string out;
   for (const archive::History& history : catalog.histories) {
-    const HistorySummary summary = Summarize(history);
+    const HistorySummary summary = Summarize(catalog, history);
     absl::StrAppend(&out, "history ", archive::IdText(history.id), " of cluster ", archive::IdText(history.cluster_id),
                     "\n  members  ", absl::StrJoin(archive::MemberNames(history), ", "), "\n  files    ",
                     CountOf(summary.bases, "base"), ", ", CountOf(summary.pieces, "piece"), ", ",
                     HumanSize(summary.bytes), "\n");
+    if (summary.encrypted > 0 || catalog.has_identities) {
+      absl::StrAppend(&out, "  secrecy  ", summary.encrypted, " encrypted, ",
+                      summary.bases + summary.pieces - summary.encrypted, " plain",
+                      summary.authenticated < summary.encrypted
+                          ? "; not authenticated, which needs --identity and no --quick\n"
+                          : "\n");
+    }
     for (size_t i = 0; i < summary.windows.size() || i < summary.gaps.size(); ++i) {
       if (i < summary.windows.size()) {
         absl::StrAppend(&out, "  window   ", archive::MomentText(summary.windows[i].from), " to ",
@@ -94,7 +106,7 @@ std::string ArchiveStatusJson(const archive::Catalog& catalog) {
   using Json = nlohmann::ordered_json;
   Json histories = Json::array();
   for (const archive::History& history : catalog.histories) {
-    const HistorySummary summary = Summarize(history);
+    const HistorySummary summary = Summarize(catalog, history);
     Json& out = histories.emplace_back();
     out["id"] = archive::IdText(history.id);
     out["cluster_id"] = archive::IdText(history.cluster_id);
@@ -102,6 +114,10 @@ std::string ArchiveStatusJson(const archive::Catalog& catalog) {
     out["bases"] = summary.bases;
     out["pieces"] = summary.pieces;
     out["bytes"] = summary.bytes;
+    if (summary.encrypted > 0 || catalog.has_identities) {
+      out["encrypted"] = summary.encrypted;
+      out["authenticated"] = summary.authenticated;
+    }
     for (const char* list : {"windows", "gaps", "damaged", "newer"}) out[list] = Json::array();
     for (const archive::Window& window : summary.windows) {
       out["windows"].push_back({{"from", MomentJson(window.from)}, {"to", MomentJson(window.to)}});
@@ -122,7 +138,7 @@ std::string ArchiveProblems(const archive::Catalog& catalog) {
   int64_t gaps = 0;
   int64_t unusable = 0;
   for (const archive::History& history : catalog.histories) {
-    const HistorySummary summary = Summarize(history);
+    const HistorySummary summary = Summarize(catalog, history);
     gaps += static_cast<int64_t>(summary.gaps.size());
     unusable += static_cast<int64_t>(summary.unusable.size());
   }

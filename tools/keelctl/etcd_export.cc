@@ -13,9 +13,11 @@
 #include "base/status_macros.h"
 #include "client/src/snapshot_file.h"
 #include "server/member/restore/backup_input.h"
+#include "server/upkeep/archive/s3/address.h"
 #include "storage/disk.h"
 #include "storage/export/etcd_database.h"
 #include "storage/snapshot/backup_file.h"
+#include "tools/keelctl/snapshot_output.h"
 
 namespace keel::ctl {
 namespace {
@@ -52,12 +54,14 @@ absl::Status WriteEtcdDatabase(const std::string& checkpoint, const Maintenance:
 
 absl::StatusOr<uint64_t> ExportToEtcd(const EtcdExportOptions& options, const Maintenance::SnapshotProgress& progress) {
   std::error_code error;
-  if (std::filesystem::equivalent(options.backup, options.file, error)) {
+  const bool is_same_object = server::archive::s3::IsUrl(options.file) && options.file == options.backup;
+  if (is_same_object || std::filesystem::equivalent(options.backup, options.file, error)) {
     return absl::InvalidArgumentError(absl::StrCat(options.file, " is the backup itself; name another file"));
   }
   const std::string temporary = std::filesystem::temp_directory_path(error).string();
   if (error) return storage::ErrnoStatus(error.value(), "find the directory for temporary files (TMPDIR)");
-  KEEL_ASSIGN_OR_RETURN(const auto backup, server::OpenBackup(options.backup, temporary));
+  const server::BackupSource source{.path = options.backup, .identity_files = options.identity_files};
+  KEEL_ASSIGN_OR_RETURN(const auto backup, server::OpenBackup(source, temporary));
   std::string scratch = absl::StrCat(temporary, "/keel-export-XXXXXX");
   if (mkdtemp(scratch.data()) == nullptr) {
     return storage::ErrnoStatus(errno, absl::StrCat("make a directory in ", temporary));
@@ -68,11 +72,16 @@ absl::StatusOr<uint64_t> ExportToEtcd(const EtcdExportOptions& options, const Ma
       !status.ok()) {
     return absl::Status(status.code(), absl::StrCat(server::BackupName(options.backup), ": ", status.message()));
   }
-  client::SnapshotFile file(options.file);
-  KEEL_RETURN_IF_ERROR(file.Open());
-  KEEL_RETURN_IF_ERROR(WriteEtcdDatabase(checkpoint, progress, &file));
-  KEEL_RETURN_IF_ERROR(file.Finish());
-  return file.bytes();
+  uint64_t bytes = 0;
+  const auto produce = [&](const std::string& path) {
+    client::SnapshotFile file(path);
+    KEEL_RETURN_IF_ERROR(file.Open());
+    KEEL_RETURN_IF_ERROR(WriteEtcdDatabase(checkpoint, progress, &file));
+    bytes = file.bytes();
+    return file.Finish();
+  };
+  KEEL_RETURN_IF_ERROR(WriteSnapshot(options.file, options.recipients, produce));
+  return bytes;
 }
 
 }  // namespace keel::ctl

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "keel/maintenance.h"
@@ -11,9 +12,11 @@
 namespace keel::ctl {
 
 struct EtcdExportOptions {
-  std::string backup;  // The backup's path, or "-" for standard input.
+  std::string backup;  // The backup's path, s3://BUCKET/KEY, or "-" for standard input.
   std::string file;
   bool skip_hash_check = false;
+  std::vector<std::string> identity_files;  // They decrypt the backup.
+  std::vector<std::string> recipients;      // The result is encrypted to them.
 };
 
 // Converts `options.backup` to etcd's format, writes `options.file` as Maintenance::SaveSnapshot() does, and returns

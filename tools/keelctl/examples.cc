@@ -72,7 +72,8 @@ keelctl lock --ttl=30 /locks/backup -- sh -c 'upload --token "$KEEL_FENCING_TOKE
 # SIGTERM and, before anybody else can have the lock, SIGKILL.)"},
     {"keelctl elect", R"(keelctl elect /leaders/indexer "$HOSTNAME" # wait to be elected, lead until Ctrl-C
 keelctl elect --listen /leaders/indexer    # print who leads, now and at every change)"},
-    {"keelctl service run", R"(keelctl service run web --port 8080 --check http://127.0.0.1:8080/health --tag zone=a -- ./server
+    {"keelctl service run",
+     R"(keelctl service run web --port 8080 --check http://127.0.0.1:8080/health --tag zone=a -- ./server
 keelctl service run db --address 10.0.0.5 --port 5432 --check-command pg_isready   # already running)"},
     {"keelctl service list", R"(keelctl service list                       # every service, with counts
 keelctl service list web                   # its instances, and why one fails)"},
@@ -135,7 +136,8 @@ keelctl check perf --load=m --auto-compact)"},
 keelctl make-mirror --prefix=/config/ --dest-prefix=/mirror/config/ 10.1.0.1:2379
 keelctl make-mirror --resume=/_mirror/position 10.1.0.1:2379)"},
     {"keelctl snapshot save", R"(keelctl snapshot save backup --endpoints=10.0.0.1:2379
-keelctl snapshot save - --endpoints=10.0.0.1:2379 | zstd > backup.zst)"},
+keelctl snapshot save - --endpoints=10.0.0.1:2379 | zstd > backup.zst
+keelctl snapshot save s3://backups/keel.age --recipient="$RECIPIENT")"},
     {"keelctl snapshot status", R"(keelctl snapshot status -w table backup
 zstd -dc backup.zst | keelctl snapshot status -)"},
     {"keelctl snapshot restore", R"(keelctl snapshot restore backup --name=n1 --data-dir=/var/lib/keel \
@@ -146,6 +148,7 @@ etcdutl snapshot restore etcd.db --data-dir=/var/lib/etcd)"},
     {"keelctl snapshot import-etcd", R"(etcdctl snapshot save etcd.db
 keelctl snapshot import-etcd etcd.db --name=n1 --data-dir=/var/lib/keel)"},
     {"keelctl restore", R"(keelctl restore --from /backup/keel --to-time 2026-03-01T12:00:04Z --data-dir=/var/lib/keel
+keelctl restore --from s3://backups/keel --identity=key.txt --to-before-delete /config/ --prefix
 keelctl restore --from /backup/keel --to-before-delete /config/leader --name=n1 --data-dir=/var/lib/keel \
   --initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380 \
   --initial-advertise-peer-urls=http://10.0.0.1:2380 --bump-revision=1000000000 --mark-compacted)"},

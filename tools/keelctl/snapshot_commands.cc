@@ -2,18 +2,22 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "keel/client.h"
+#include "server/member/restore/backup_input.h"
 #include "server/member/restore/restore.h"
+#include "tools/keelctl/age_flags.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/etcd_export.h"
 #include "tools/keelctl/growth_watch.h"
 #include "tools/keelctl/new_cluster_flags.h"
 #include "tools/keelctl/progress_bar.h"
+#include "tools/keelctl/snapshot_output.h"
 #include "tools/keelctl/text.h"
 
 namespace keel::ctl {
@@ -32,7 +36,10 @@ bool IsStandardOutput(const std::string& path) {
 
 std::string OutputPath(const std::string& name) { return name == "-" ? kStandardOutput : name; }
 
-Outcome CheckOutput(const std::string& name) {
+Outcome CheckOutput(const std::string& name, const std::vector<std::string>& recipients) {
+  if (const absl::Status checked = CheckSnapshotOutput(name, recipients); !checked.ok()) {
+    return Outcome::BadArguments(std::string(checked.message()));
+  }
   if (name != "-" || isatty(STDOUT_FILENO) != 1) return Outcome::Ok();
   return Outcome::BadArguments("standard output is a terminal: name a file, or pipe the backup to a command");
 }
@@ -77,13 +84,14 @@ absl::StatusOr<std::string> ChooseSource(Context& context, Client& client) {
 }
 
 // `format` is empty when no flag names one.
-Outcome RunSave(Context& context, const std::string& name, const std::string& format) {
+Outcome RunSave(Context& context, const std::string& name, const std::string& format,
+                const std::vector<std::string>& recipients) {
   if (!format.empty() && format != "keel" && format != "etcd") {
     return Outcome::BadArguments(absl::StrCat("unknown --format '", format, "'; use keel or etcd"));
   }
   // Scripts that call etcdctl give the file to etcd's tools next.
   const bool wants_etcd = format.empty() ? context.is_named_etcdctl : format == "etcd";
-  if (Outcome refused = CheckOutput(name); refused.code != kExitOk) return refused;
+  if (Outcome refused = CheckOutput(name, recipients); refused.code != kExitOk) return refused;
   auto client = context.client();
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
   const absl::StatusOr<std::string> source = ChooseSource(context, **client);
@@ -94,7 +102,11 @@ Outcome RunSave(Context& context, const std::string& name, const std::string& fo
   {
     ProgressBar bar(context.err.raw(), "saving");
     const auto save = wants_etcd ? &Maintenance::SaveEtcdSnapshot : &Maintenance::SaveSnapshot;
-    saved = ((*client)->maintenance().*save)(*source, OutputPath(name), ShownOn(bar), call);
+    const absl::Status written = WriteSnapshot(OutputPath(name), recipients, [&](const std::string& path) {
+      saved = ((*client)->maintenance().*save)(*source, path, ShownOn(bar), call);
+      return saved.status();
+    });
+    if (!written.ok()) saved = written;
   }
   if (!saved.ok()) return Outcome::Of(saved.status(), kExitInterrupted);
   std::ostream& report = ReportSaved(context, name);
@@ -113,7 +125,7 @@ Outcome RunSave(Context& context, const std::string& name, const std::string& fo
 
 Outcome RunExport(Context& context, EtcdExportOptions options) {
   const std::string name = std::exchange(options.file, OutputPath(options.file));
-  if (Outcome refused = CheckOutput(name); refused.code != kExitOk) return refused;
+  if (Outcome refused = CheckOutput(name, options.recipients); refused.code != kExitOk) return refused;
   absl::StatusOr<uint64_t> bytes;
   {
     ProgressBar bar(context.err.raw(), "exporting");
@@ -125,8 +137,8 @@ Outcome RunExport(Context& context, EtcdExportOptions options) {
   return Outcome::Ok();
 }
 
-constexpr char kBackupHelp[] = "the backup; -: standard input";
-constexpr char kOutputHelp[] = "the file to write; -: standard output, for a command that packs or uploads it";
+constexpr char kBackupHelp[] = "the backup, a file or s3://BUCKET/KEY; -: standard input";
+constexpr char kOutputHelp[] = "the file or s3://BUCKET/KEY to write; -: standard output";
 
 // The flags of restore and import, as given.
 struct RestoreFlags {
@@ -134,19 +146,34 @@ struct RestoreFlags {
   NewClusterFlags cluster;
   bool skip_hash_check = false;
   bool drop_auth = false;
+  std::vector<std::string> identity_files;
 };
 
 Outcome RunRestore(Context& context, const RestoreFlags& flags,
                    absl::StatusOr<server::Restored> (*restore)(const server::RestoreOptions&)) {
   server::RestoreOptions options{
       .file = flags.file, .skip_hash_check = flags.skip_hash_check, .drop_auth = flags.drop_auth};
+  options.identity_files = flags.identity_files;
   if (Outcome refused = flags.cluster.Resolve(&options); refused.code != kExitOk) return refused;
   absl::StatusOr<server::Restored> restored;
   {
     ProgressBar bar(context.err.raw(), "restoring");
-    std::error_code unknown;
-    const auto bytes = std::filesystem::file_size(options.file, unknown);
-    GrowthWatch watch(bar, server::RestoreWorkDir(options.data_dir), unknown ? 0 : static_cast<int64_t>(bytes));
+    std::optional<GrowthWatch> watch;
+    const auto watch_growth = [&, dir = server::RestoreWorkDir(options.data_dir)](uint64_t bytes) {
+      bar.SetStep("restoring");
+      watch.emplace(bar, dir, static_cast<int64_t>(bytes));
+    };
+    // The bar shows a download or a decryption first, and then belongs to the watch's thread.
+    options.progress = [&](const std::string& step, uint64_t done, uint64_t total) {
+      if (watch.has_value()) return;
+      bar.ShowBytes(step, done, total);
+      if (done == total && total > 0) watch_growth(total);
+    };
+    if (!server::BackupSource{options.file, options.identity_files}.is_streamed()) {
+      std::error_code unknown;
+      const auto bytes = std::filesystem::file_size(options.file, unknown);
+      watch_growth(unknown ? 0 : bytes);
+    }
     restored = restore(options);
   }
   if (!restored.ok()) return Outcome::Of(restored.status());
@@ -154,8 +181,8 @@ Outcome RunRestore(Context& context, const RestoreFlags& flags,
   return Outcome::Ok();
 }
 
-Outcome RunFileStatus(Context& context, const std::string& file) {
-  const auto facts = server::ExamineBackup(file);
+Outcome RunFileStatus(Context& context, const std::string& file, const std::vector<std::string>& identity_files) {
+  const auto facts = server::ExamineBackup(file, identity_files);
   if (!facts.ok()) return Outcome::Of(facts.status());
   const std::string hash = absl::StrCat(absl::Hex(facts->hash));
   std::ostream& out = context.out;
@@ -188,6 +215,7 @@ Outcome RunFileStatus(Context& context, const std::string& file) {
 void AddRestoreFlags(CLI::App* command, RestoreFlags* flags) {
   command->add_option("file", flags->file, kBackupHelp)->required();
   flags->cluster.AddTo(command);
+  AddIdentityFlag(command, &flags->identity_files);
   command->add_flag("--skip-hash-check", flags->skip_hash_check,
                     "accept a file that has no SHA-256 checksum at its end");
 }
@@ -198,14 +226,18 @@ void AddSnapshotCommands(CLI::App& app, Context& context, Outcome& outcome) {
   CLI::App* snapshot = AddGroup(app, "snapshot", "backups of the whole state");
   auto file = std::make_shared<std::string>();
   auto format = std::make_shared<std::string>();
-  CLI::App* save = AddCommand(*snapshot, "save", "write the state of one member to a file", Formats::kIgnored, context,
-                              outcome, [&context, file, format] { return RunSave(context, *file, *format); });
+  auto recipients = std::make_shared<std::vector<std::string>>();
+  auto identities = std::make_shared<std::vector<std::string>>();
+  CLI::App* save =
+      AddCommand(*snapshot, "save", "write the state of one member to a file", Formats::kIgnored, context, outcome,
+                 [&context, file, format, recipients] { return RunSave(context, *file, *format, *recipients); });
   save->add_option("file", *file, kOutputHelp)->required();
   save->add_option("--format", *format, "keel (default), or etcd for etcd's tools (default when called as etcdctl)");
-  AddCommand(*snapshot, "status", "say what is in a backup", Formats::kNoProtobuf, context, outcome,
-             [&context, file] { return RunFileStatus(context, *file); })
-      ->add_option("file", *file, kBackupHelp)
-      ->required();
+  AddRecipientFlag(save, recipients.get());
+  CLI::App* status = AddCommand(*snapshot, "status", "say what is in a backup", Formats::kNoProtobuf, context, outcome,
+                                [&context, file, identities] { return RunFileStatus(context, *file, *identities); });
+  status->add_option("file", *file, kBackupHelp)->required();
+  AddIdentityFlag(status, identities.get());
 
   auto flags = std::make_shared<RestoreFlags>();
   AddRestoreFlags(AddCommand(*snapshot, "restore", "make a member's data directory of a new cluster out of a backup",
@@ -225,6 +257,8 @@ void AddSnapshotCommands(CLI::App& app, Context& context, Outcome& outcome) {
   export_etcd->add_option("backup", exporting->backup, "the backup, which is unpacked in $TMPDIR; -: standard input")
       ->required();
   export_etcd->add_option("file", exporting->file, kOutputHelp)->required();
+  AddIdentityFlag(export_etcd, &exporting->identity_files);
+  AddRecipientFlag(export_etcd, &exporting->recipients);
   export_etcd->add_flag("--skip-hash-check", exporting->skip_hash_check,
                         "accept a backup that has no SHA-256 checksum at its end");
 }

@@ -642,8 +642,11 @@ constexpr Flag kFlags[] = {
      .set = SetBool<&Config::audit_reads>},
     // Archiving.
     {.name = "archive-dir",
-     .help = "Directory that gets every change and base snapshots, for `keelctl restore`; members may share it.",
+     .help = "Directory or s3://BUCKET/PREFIX that gets every change, for `keelctl restore`; members may share it.",
      .set = SetText<&Config::archive_dir>},
+    {.name = "archive-recipient",
+     .help = "Comma-separated age public keys (age1...) to which the archive is encrypted.",
+     .set = SetNames<&Config::archive_recipients>},
     {.name = "archive-command",
      .help = "Shell command that stores the file %p under the name %f instead; status 0 only when it is stored.",
      .set = SetText<&Config::archive_command>},

@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "certificate/pair_files.h"
 #include "server/member/bootstrap.h"
+#include "server/member/member_archive.h"
 #include "server/member/server.h"
 #include "server/member/start_check.h"
 #include "tools/keeld/flags.h"
@@ -28,6 +29,7 @@ namespace {
 
 constexpr int kExitFailure = 1;
 constexpr int kExitUsage = 2;
+constexpr int kExitArchiveDown = 3;  // --check found that the member could start, but not use its bucket.
 
 // The line that tells why the process ends, whatever the log level is.
 void LogFatal(const absl::Status& status) {
@@ -162,10 +164,14 @@ int Refuse(const absl::Status& status) {
   return kExitFailure;
 }
 
-int Check(CommandLine line) {
+int Check(const CommandLine& line) {
   for (const std::string& warning : line.warnings) std::cerr << "keeld: " << warning << "\n";
-  const absl::Status status = server::CheckStart(std::move(line.config));
+  const absl::Status status = server::CheckStart(line.config);
   if (!status.ok()) return Refuse(status);
+  if (const absl::Status bucket = server::CheckArchiveBucket(line.config); !bucket.ok()) {
+    Refuse(bucket);
+    return kExitArchiveDown;
+  }
   std::cout << "keeld: nothing speaks against a start with these settings\n";
   return 0;
 }
@@ -184,7 +190,7 @@ int Main(int argc, char** argv) {
   }
   switch (line->action) {
     case CommandLine::Action::kCheck:
-      return Check(*std::move(line));
+      return Check(*line);
     case CommandLine::Action::kHelp:
       std::cout << HelpText();
       return 0;

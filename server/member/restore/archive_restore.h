@@ -18,13 +18,16 @@ namespace keel::server {
 // Restores everything before the last deletion of this key, whether by a delete, a transaction or the end of its lease.
 struct ToBeforeDelete {
   std::string key;
+  // If set, any key that begins with `key` counts. A key that ends in a slash, and was never deleted itself, is taken
+  // as a prefix too.
+  bool is_prefix = false;
 };
 
 struct ArchiveRestoreOptions {
-  std::string archive_dir;
+  std::string archive_dir;  // A directory, or s3://BUCKET/PREFIX.
   archive::Selection selection;
   std::variant<archive::ToEnd, archive::ToTime, archive::ToRevision, ToBeforeDelete> target;
-  RestoreOptions member;  // Configures the restored member. The backup file option is ignored.
+  RestoreOptions member;  // Configures the restored member, and names the identities. Its `file` is ignored.
   // This callback reports the progress of the current replay, and may be null. The search for a delete runs one or more
   // replays before the final one.
   std::function<void(uint64_t entries_done, uint64_t entries)> progress;
@@ -33,7 +36,8 @@ struct ArchiveRestoreOptions {
 struct RestoredFromArchive {
   Restored member;
   archive::Moment reached;  // The position in the old cluster, and the time of the last restored entry.
-  std::string warning;      // Set if the target time could not be located exactly.
+  std::string warning;      // Set if the target is in doubt, or if identities were given but plain files were used.
+  int64_t deleted_keys = 0;  // With a prefix as the target, the next revision deleted this many keys below it.
 };
 
 // Works like RestoreSnapshot(), but can also return the errors of archive::Planner, or kNotFound if the key of a

@@ -47,8 +47,8 @@ class Replayer {
         leases_(LeaseKeeper::Create({}, raft::kNobody, &Clock::Real(), store)),
         applier_(Applier::Create({}, store, proposer_.get(), watch_.get(), leases_.get())) {}
 
-  absl::StatusOr<Replayed> Run() {
-    KEEL_RETURN_IF_ERROR(InArchiveFile(plan_.base, Verify(plan_.base.first.position)));
+  absl::StatusOr<Replayed> Run(const archive::Position& base) {
+    KEEL_RETURN_IF_ERROR(InArchiveFile(plan_.base, Verify(base)));
     replayed_.reached.time = plan_.base.first.time;
     const uint64_t first = applied();
     for (const archive::FileHeader& header : plan_.pieces) {
@@ -145,11 +145,15 @@ class Replayer {
       KEEL_ASSIGN_OR_RETURN(const auto revisions, store_.History(first, last, kReplayHistoryBytes));
       if (revisions.empty()) break;
       for (const storage::RevisionEventsPtr& revision : revisions) {
+        PrefixDelete deleted{.revision = revision->revision.value()};
         for (const storage::Event& event : revision->events) {
-          if (event.type == storage::Event::Type::kDelete && event.key == key) {
-            replayed_.delete_revision = revision->revision.value();
-          }
+          if (event.type != storage::Event::Type::kDelete || !event.key.starts_with(key)) continue;
+          ++deleted.keys;
+          if (event.key == key) replayed_.delete_revision = deleted.revision;
         }
+        if (deleted.keys == 0) continue;
+        replayed_.last_prefix_delete = deleted;
+        if (deleted.keys >= replayed_.largest_prefix_delete.keys) replayed_.largest_prefix_delete = deleted;
       }
       first = revisions.back()->revision + 1;
     }
@@ -180,11 +184,22 @@ class Replayer {
   bool has_ended_ = false;
 };
 
-absl::Status UnpackBase(const std::string& archive_dir, const archive::FileHeader& base, const std::string& dir) {
+// Returns the base's position, with the hash that the header of an encrypted file lacks.
+absl::StatusOr<archive::Position> UnpackBase(const archive::Location& from, const archive::FileHeader& base,
+                                             const std::string& dir) {
   KEEL_ASSIGN_OR_RETURN(const auto writer, storage::SnapshotWriter::Create(dir));
-  KEEL_RETURN_IF_ERROR(
-      archive::ReadBody(archive_dir, base, [&writer](std::string_view chunk) { return writer->Append(chunk); }));
-  return writer->Finish();
+  const auto report = [&](uint64_t bytes) {
+    if (from.options().progress) from.options().progress("unpacking", bytes, base.body_bytes);
+  };
+  uint64_t done = 0;
+  const auto append = [&](std::string_view chunk) {
+    report(std::exchange(done, done + chunk.size()));
+    return writer->Append(chunk);
+  };
+  KEEL_ASSIGN_OR_RETURN(const archive::FileHeader complete, archive::ReadBody(from, base, append));
+  KEEL_RETURN_IF_ERROR(writer->Finish());
+  report(base.body_bytes);
+  return complete.first.position;
 }
 
 }  // namespace
@@ -196,10 +211,11 @@ absl::StatusOr<Replayed> ReplayArchive(const archive::Plan& plan, const ReplayOp
   };
   KEEL_RETURN_IF_ERROR(storage::CreateDirs(options.work_dir));
   const std::string unpacked = absl::StrCat(options.work_dir, "/base");
-  KEEL_RETURN_IF_ERROR(InArchiveFile(plan.base, UnpackBase(options.archive_dir, plan.base, unpacked)));
+  const absl::StatusOr<archive::Position> base = UnpackBase(options.archive_dir, plan.base, unpacked);
+  KEEL_RETURN_IF_ERROR(InArchiveFile(plan.base, base.status()));
   KEEL_ASSIGN_OR_RETURN(const auto store, storage::StateStore::Open({.dir = absl::StrCat(options.work_dir, "/state")}));
   KEEL_RETURN_IF_ERROR(InArchiveFile(plan.base, store->Install(unpacked)));
-  KEEL_ASSIGN_OR_RETURN(Replayed replayed, Replayer(plan, options, store.get()).Run());
+  KEEL_ASSIGN_OR_RETURN(Replayed replayed, Replayer(plan, options, store.get()).Run(*base));
   if (!options.checkpoint_dir.empty()) KEEL_RETURN_IF_ERROR(store->Checkpoint(options.checkpoint_dir).status());
   return replayed;
 }

@@ -232,13 +232,35 @@ absl::StatusOr<Restored> Restore(const RestoreOptions& options, const Unpack& un
   return restored;
 }
 
+absl::Status ImportInto(const std::string& dir, const RestoreOptions& options, const storage::MappedFile& file) {
+  return InFile(options.file,
+                storage::ImportEtcdSnapshot(
+                    file.bytes(), dir, {.skip_hash_check = options.skip_hash_check, .drop_auth = options.drop_auth})
+                    .status());
+}
+
 absl::StatusOr<Restored> RestoreEtcdDatabase(const RestoreOptions& options, const storage::MappedFile& file) {
-  return Restore(options, [&](const std::string& dir) {
-    return InFile(options.file,
-                  storage::ImportEtcdSnapshot(
-                      file.bytes(), dir, {.skip_hash_check = options.skip_hash_check, .drop_auth = options.drop_auth})
-                      .status());
-  });
+  return Restore(options, [&](const std::string& dir) { return ImportInto(dir, options, file); });
+}
+
+BackupSource SourceOf(const RestoreOptions& options) {
+  return {options.file, options.identity_files, options.progress};
+}
+
+// Unpacks Keel's format while it is downloaded or decrypted, so that no plain copy of the backup reaches the disk.
+// etcd's format needs such a copy, because its pages are read in any order.
+absl::Status UnpackStreamed(const RestoreOptions& options, const std::string& dir) {
+  storage::BackupUnpacker unpacker(dir);
+  BackupCopy copy(BackupName(options.file), options.data_dir);
+  bool is_first = true;
+  bool is_etcd = false;
+  KEEL_RETURN_IF_ERROR(ReadBackup(SourceOf(options), [&](std::string_view chunk) {
+    if (std::exchange(is_first, false)) is_etcd = chunk.starts_with('\0');
+    return is_etcd ? copy.Append(chunk) : unpacker.Append(chunk);
+  }));
+  if (!is_etcd) return InFile(options.file, unpacker.Finish(options.skip_hash_check));
+  KEEL_ASSIGN_OR_RETURN(const auto file, copy.Map());
+  return ImportInto(dir, options, *file);
 }
 
 // A directory for what is only looked at.
@@ -282,7 +304,10 @@ absl::StatusOr<Restored> RestoreState(const RestoreOptions& options, const Unpac
 
 absl::StatusOr<Restored> RestoreSnapshot(const RestoreOptions& options) {
   KEEL_RETURN_IF_ERROR(CheckTarget(options.data_dir));
-  KEEL_ASSIGN_OR_RETURN(const auto file, OpenBackup(options.file, options.data_dir));
+  if (SourceOf(options).is_streamed()) {
+    return Restore(options, [&](const std::string& dir) { return UnpackStreamed(options, dir); });
+  }
+  KEEL_ASSIGN_OR_RETURN(const auto file, OpenBackup(SourceOf(options), options.data_dir));
   // A database of etcd's begins with the number of its first page, 0.
   if (file->bytes().starts_with('\0')) return RestoreEtcdDatabase(options, *file);
   KEEL_ASSIGN_OR_RETURN(const auto image, ImageIn(options.file, *file, options.skip_hash_check));
@@ -295,7 +320,7 @@ absl::StatusOr<Restored> RestoreSnapshot(const RestoreOptions& options) {
 
 absl::StatusOr<Restored> RestoreEtcdSnapshot(const RestoreOptions& options) {
   KEEL_RETURN_IF_ERROR(CheckTarget(options.data_dir));
-  KEEL_ASSIGN_OR_RETURN(const auto file, OpenBackup(options.file, options.data_dir));
+  KEEL_ASSIGN_OR_RETURN(const auto file, OpenBackup(SourceOf(options), options.data_dir));
   if (storage::IsSnapshotStream(file->bytes())) {
     return absl::InvalidArgumentError(absl::StrCat(
         BackupName(options.file), " is a snapshot of Keel's; use: keelctl snapshot restore ", options.file));
@@ -303,8 +328,9 @@ absl::StatusOr<Restored> RestoreEtcdSnapshot(const RestoreOptions& options) {
   return RestoreEtcdDatabase(options, *file);
 }
 
-absl::StatusOr<BackupFacts> ExamineBackup(const std::string& path) {
-  KEEL_ASSIGN_OR_RETURN(const auto file, OpenBackup(path, fs::temp_directory_path().string()));
+absl::StatusOr<BackupFacts> ExamineBackup(const std::string& path, const std::vector<std::string>& identity_files) {
+  const BackupSource source{.path = path, .identity_files = identity_files};
+  KEEL_ASSIGN_OR_RETURN(const auto file, OpenBackup(source, fs::temp_directory_path().string()));
   auto image = storage::BackupImage(file->bytes(), /*skip_hash_check=*/false);
   // A copy of a database of etcd's has no digest.
   if (absl::IsInvalidArgument(image.status())) image = storage::BackupImage(file->bytes(), /*skip_hash_check=*/true);

@@ -6,16 +6,18 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "server/member/config.h"
+#include "server/upkeep/archive/location.h"
 #include "storage/import/etcd_snapshot.h"
 
 namespace keel::server {
 
 struct RestoreOptions {
-  std::string file;      // "-": standard input. A pipe is copied next to the data directory first.
+  std::string file;      // A path, s3://BUCKET/KEY, or "-" for standard input.
   std::string data_dir;  // Must not exist, or be empty.
   std::string name = "default";
   std::vector<InitialMember> initial_cluster;
@@ -26,6 +28,9 @@ struct RestoreOptions {
   int64_t bump_revision = 0;
   bool skip_hash_check = false;
   bool drop_auth = false;  // Import only.
+  // These files hold the age identities that decrypt a backup or an archive. With any, a plain backup is refused.
+  std::vector<std::string> identity_files;
+  archive::ByteProgress progress;  // It reports downloads, decryption and checks, and may be null.
 };
 
 struct Restored {
@@ -67,6 +72,6 @@ struct BackupFacts {
 };
 // Unpacks it in the system's directory for temporary files, so that needs as much space as the file takes, and twice as
 // much when it comes through a pipe. A digest is checked if there is one.
-absl::StatusOr<BackupFacts> ExamineBackup(const std::string& file);
+absl::StatusOr<BackupFacts> ExamineBackup(const std::string& file, const std::vector<std::string>& identity_files = {});
 
 }  // namespace keel::server

@@ -9,6 +9,7 @@
 #include "base/job.h"
 #include "base/log.h"
 #include "base/status_macros.h"
+#include "server/upkeep/archive/s3/address.h"
 #include "server/upkeep/archive/sealer.h"
 
 namespace keel::server::archive {
@@ -55,10 +56,13 @@ class ArchiverImpl final : public Archiver {
     const std::string interval = absl::FormatDuration(options_.interval);
     if (options_.command.empty()) {
       KEEL_LOG_INFO(
-          "archiving into a directory",
+          s3::IsUrl(options_.dir) ? "archiving into a bucket" : "archiving into a directory",
           {{"dir", options_.dir}, {"interval", interval}, {"retention", absl::FormatDuration(options_.retention)}});
     } else {
       KEEL_LOG_INFO("archiving through a command; this member removes no old files", {{"interval", interval}});
+    }
+    if (!options_.recipients.empty()) {
+      KEEL_LOG_INFO("new files of the archive are encrypted", {{"recipients", options_.recipients.size()}});
     }
     is_started_ = true;
     for (Job* job : {&sealing_, &uploading_, &writing_bases_}) job->Start();

@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "base/crc32c.h"
 #include "base/status_macros.h"
 #include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/s3/objects.h"
 #include "storage/snapshot/snapshot_stream.h"
 #include "storage/state/file_check.h"
 
@@ -48,11 +48,11 @@ void BaseWriter::Poll() {
   if (!job.has_value()) return;
   Outcome outcome;
   if (job->base.has_value()) {
-    outcome.base = Write(*job->base);
+    outcome.base = archive_.is_bucket() ? Upload(*job->base) : Write(*job->base);
     std::error_code ignored;  // The next start empties the scratch directory.
     std::filesystem::remove_all(job->base->checkpoint_dir, ignored);
   }
-  if (job->retention.has_value() && !cancelled_) outcome.retention = PruneMember(options_.dir, *job->retention);
+  if (job->retention.has_value() && !cancelled_) outcome.retention = PruneMember(archive_, *job->retention);
   absl::MutexLock lock(&mu_);
   outcome_ = std::move(outcome);
 }
@@ -74,19 +74,44 @@ absl::StatusOr<FileHeader> BaseWriter::Write(const Base& base) const {
   KEEL_RETURN_IF_ERROR(CheckRoom(dir, reader->total_bytes(), base.disk_room));
   KEEL_ASSIGN_OR_RETURN(const auto file,
                         PartialFile::Create(options_.disk, dir, absl::StrCat(IdText(options_.directory_id), "-base")));
-  FileHeader header = base.header;
-  KEEL_RETURN_IF_ERROR(file->Append(EncodeHeader(header)));
+  KEEL_ASSIGN_OR_RETURN(const BodyEncoder encoder, BodyEncoder::Create(base.header, options_.recipients));
+  KEEL_RETURN_IF_ERROR(file->Append(EncodeHeader(encoder.header())));
+  const auto append = [&file](std::string_view chunk) { return file->Append(chunk); };
+  KEEL_ASSIGN_OR_RETURN(FileHeader header, Encode(reader.get(), encoder, append));
+  KEEL_RETURN_IF_ERROR(file->OverwriteStart(EncodeHeader(header)));
+  KEEL_RETURN_IF_ERROR(file->Publish(FileName::Of(header).ToString()));
+  return header;
+}
+
+// An object's name and header depend on the checksum of its body, and cannot be changed after the upload has begun. So
+// the checkpoint is encoded twice, first only for the checksum. That needs no copy on the member's disk.
+absl::StatusOr<FileHeader> BaseWriter::Upload(const Base& base) const {
+  KEEL_ASSIGN_OR_RETURN(const auto first, storage::SnapshotReader::Open(base.checkpoint_dir, storage::CheckStateFile));
+  // The probe saves reading a large state again and again while the bucket is down.
+  if (first->total_bytes() > s3::Upload::kPartBytes) KEEL_RETURN_IF_ERROR(archive_.ProbeUpload());
+  KEEL_ASSIGN_OR_RETURN(const BodyEncoder encoder, BodyEncoder::Create(base.header, options_.recipients));
+  const auto discard = [](std::string_view) { return absl::OkStatus(); };
+  KEEL_ASSIGN_OR_RETURN(FileHeader header, Encode(first.get(), encoder, discard));
+  KEEL_ASSIGN_OR_RETURN(const auto second, storage::SnapshotReader::Open(base.checkpoint_dir));
+  const auto write = [&](ChunkSink sink) -> absl::Status {
+    KEEL_RETURN_IF_ERROR(sink(EncodeHeader(header)));
+    KEEL_ASSIGN_OR_RETURN(const FileHeader sent, Encode(second.get(), encoder, sink));
+    return sent == header ? absl::OkStatus() : absl::AbortedError("the checkpoint has changed between two reads");
+  };
+  KEEL_RETURN_IF_ERROR(archive_.Upload(FileName::Of(header).ToString(), write));
+  return header;
+}
+
+absl::StatusOr<FileHeader> BaseWriter::Encode(storage::SnapshotReader* reader, BodyEncoder encoder,
+                                              ChunkSink sink) const {
   while (true) {
     if (cancelled_) return absl::CancelledError("the member stops");
     KEEL_ASSIGN_OR_RETURN(const std::string chunk, reader->Next(kBaseChunkBytes));
     if (chunk.empty()) break;
-    header.body_bytes += chunk.size();
-    header.body_checksum = ExtendCrc32c(header.body_checksum, chunk);
-    KEEL_RETURN_IF_ERROR(file->Append(chunk));
+    KEEL_RETURN_IF_ERROR(encoder.Append(chunk, sink));
   }
-  KEEL_RETURN_IF_ERROR(file->OverwriteStart(EncodeHeader(header)));
-  KEEL_RETURN_IF_ERROR(file->Publish(FileName::Of(header).ToString()));
-  return header;
+  KEEL_RETURN_IF_ERROR(encoder.Finish(sink));
+  return encoder.header();
 }
 
 }  // namespace keel::server::archive

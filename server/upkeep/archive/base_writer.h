@@ -7,14 +7,16 @@
 
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
+#include "server/upkeep/archive/body_codec.h"
 #include "server/upkeep/archive/format.h"
 #include "server/upkeep/archive/options.h"
 #include "server/upkeep/archive/retention.h"
+#include "storage/snapshot/snapshot_stream.h"
 
 namespace keel::server::archive {
 
 // Writes checkpoints as bases and applies retention, one job at a time, so that this slow work does not delay pieces. A
-// base goes straight into the archive directory, or into the spool with --archive-command. Touches nothing in the
+// base goes straight into the archive, or into the spool with --archive-command. Touches nothing in the
 // member's data directory except the checkpoint and the spool. Thread-safe, but only one thread may call Poll().
 class BaseWriter {
  public:
@@ -47,9 +49,13 @@ class BaseWriter {
  private:
   absl::Status CheckRoom(const std::string& dir, uint64_t bytes, uint64_t disk_room) const;
   absl::StatusOr<FileHeader> Write(const Base& base) const;
+  absl::StatusOr<FileHeader> Upload(const Base& base) const;
+  // Passes the body to `sink`, and returns the finished header.
+  absl::StatusOr<FileHeader> Encode(storage::SnapshotReader* reader, BodyEncoder encoder, ChunkSink sink) const;
 
   const ArchiverOptions options_;
   std::atomic<bool> cancelled_ = false;
+  const Location archive_{options_.dir, {.cancelled = &cancelled_}};
 
   absl::Mutex mu_;
   std::optional<Job> job_ ABSL_GUARDED_BY(mu_);

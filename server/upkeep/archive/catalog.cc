@@ -1,15 +1,17 @@
 #include "server/upkeep/archive/catalog.h"
 
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <set>
 #include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/synchronization/mutex.h"
+#include "base/run_queue.h"
 #include "base/status_macros.h"
 #include "server/upkeep/archive/files.h"
-#include "storage/disk.h"
 
 namespace keel::server::archive {
 namespace {
@@ -68,41 +70,103 @@ std::vector<History> GroupIntoHistories(std::vector<ArchiveFile> files) {
   return histories;
 }
 
-absl::Status ReadFurther(const std::string& dir, Checked depth, ArchiveFile* file) {
+using OnRead = absl::FunctionRef<void(size_t bytes)>;
+
+absl::Status ReadFurther(const Location& dir, Checked depth, ArchiveFile* file, OnRead on_read) {
   if (file->checked == Checked::kName) {
     KEEL_ASSIGN_OR_RETURN(file->header, ReadHeader(dir, file->name));
   }
-  if (depth == Checked::kHeader) return absl::OkStatus();
-  return ReadBody(dir, file->header, [](std::string_view) { return absl::OkStatus(); });
+  return depth == Checked::kHeader ? absl::OkStatus() : CheckBody(dir, file->header, on_read);
 }
 
-}  // namespace
+bool NeedsCheck(const ArchiveFile& file, Checked depth) { return depth > file.checked && file.problem.ok(); }
 
-absl::Status CheckFile(const std::string& dir, Checked depth, ArchiveFile* file) {
-  if (depth <= file->checked || !file->problem.ok()) return absl::OkStatus();
-  absl::Status read = ReadFurther(dir, depth, file);
+absl::Status CheckAndNote(const Location& dir, Checked depth, ArchiveFile* file, OnRead on_read) {
+  if (!NeedsCheck(*file, depth)) return absl::OkStatus();
+  absl::Status read = ReadFurther(dir, depth, file, on_read);
   if (!read.ok() && !absl::IsDataLoss(read) && !absl::IsUnimplemented(read)) return read;
   file->problem = std::move(read);
   file->checked = depth;
   return absl::OkStatus();
 }
 
-absl::StatusOr<Catalog> ScanArchive(const std::string& dir, absl::FunctionRef<Checked(const FileName&)> depth) {
-  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage::Disk::Real().List(dir));
-  Catalog catalog{.dir = dir};
+// Calls `task` for each number below `count`, `width` at a time, until one fails.
+absl::Status ForEachAtOnce(size_t count, size_t width, absl::FunctionRef<absl::Status(size_t)> task) {
+  std::atomic<size_t> next = 0;
+  std::vector<absl::Status> results(width);
+  const auto work = [&](absl::Status* result) {
+    for (size_t i = next++; i < count; i = next++) {
+      *result = task(i);
+      if (!result->ok()) next = count;
+    }
+  };
+  RunQueue helpers("archive-read", &Scheduler::Real(), static_cast<int>(width));
+  for (size_t i = 1; i < width; ++i) helpers.Run([&, i] { work(&results[i]); });
+  work(&results.front());
+  helpers.Stop();
+  for (const absl::Status& result : results) KEEL_RETURN_IF_ERROR(result);
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status CheckFile(const Location& dir, Checked depth, ArchiveFile* file) {
+  return CheckAndNote(dir, depth, file, [](size_t) {});
+}
+
+absl::Status CheckFiles(const Location& dir, Checked depth, const std::vector<ArchiveFile*>& files) {
+  // A file counts as this much more than its body, which is about what the read of a header takes.
+  constexpr uint64_t kBytesPerFile = 1024;
+  const bool reads_bodies = depth == Checked::kContents;
+  const auto bytes_of = [&](const ArchiveFile& file) {
+    return kBytesPerFile + (reads_bodies ? file.header.body_bytes : 0);
+  };
+  uint64_t total = 0;
+  for (const ArchiveFile* file : files) total += NeedsCheck(*file, depth) ? bytes_of(*file) : 0;
+  absl::Mutex mu;
+  uint64_t done = 0;
+  const auto advance = [&](uint64_t bytes) {
+    absl::MutexLock lock(&mu);
+    done += bytes;
+    if (dir.options().progress) dir.options().progress(reads_bodies ? "checking" : "scanning", done, total);
+  };
+  // A week of pieces is tens of thousands of round trips to a bucket. A few files are not worth a thread.
+  const size_t width = dir.is_bucket() ? std::min<size_t>(1 + files.size() / 16, reads_bodies ? 8 : 32) : 1;
+  return ForEachAtOnce(files.size(), width, [&](size_t i) {
+    if (!NeedsCheck(*files[i], depth)) return absl::OkStatus();
+    uint64_t left = bytes_of(*files[i]);
+    absl::Status checked = CheckAndNote(dir, depth, files[i], [&](uint64_t bytes) {
+      advance(std::min(bytes, left));
+      left -= std::min(bytes, left);
+    });
+    advance(left);
+    if (absl::IsNotFound(checked)) std::swap(files[i]->problem, checked);
+    return checked;
+  });
+}
+
+absl::StatusOr<Catalog> ScanArchive(const Location& dir, absl::FunctionRef<Checked(const FileName&)> depth) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, dir.List());
+  Catalog catalog{.dir = dir.name(), .has_identities = !dir.options().identities.empty()};
   std::vector<ArchiveFile> files;
   for (const std::string& text : names) {
-    const std::optional<FileName> name = FileName::Parse(text);
-    if (!name.has_value()) {
-      if (!text.starts_with('.') && text != "lost+found") ++catalog.other_files;
-      continue;
+    if (const std::optional<FileName> name = FileName::Parse(text)) {
+      files.push_back({.name = *name});
+    } else if (!text.starts_with('.') && text != "lost+found") {
+      ++catalog.other_files;
     }
-    ArchiveFile file{.name = *name};
-    const absl::Status checked = CheckFile(dir, depth(*name), &file);
-    if (absl::IsNotFound(checked)) continue;  // Retention has removed the file since the listing.
-    KEEL_RETURN_IF_ERROR(checked);
-    files.push_back(std::move(file));
   }
+  std::vector<ArchiveFile*> headers;
+  std::vector<ArchiveFile*> contents;
+  for (ArchiveFile& file : files) {
+    const Checked wanted = depth(file.name);
+    if (wanted >= Checked::kHeader) headers.push_back(&file);
+    if (wanted == Checked::kContents) contents.push_back(&file);
+  }
+  KEEL_RETURN_IF_ERROR(CheckFiles(dir, Checked::kHeader, headers));
+  KEEL_RETURN_IF_ERROR(CheckFiles(dir, Checked::kContents, contents));
+  // Retention may have removed files since the listing.
+  std::erase_if(files, [](const ArchiveFile& file) { return absl::IsNotFound(file.problem); });
   catalog.histories = GroupIntoHistories(std::move(files));
   return catalog;
 }

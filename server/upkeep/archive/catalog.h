@@ -1,6 +1,6 @@
 #pragma once
 
-// Lists the files of an archive directory, groups them by cluster lineage, and finds the windows that they can restore.
+// Lists the files of an archive, groups them by cluster lineage, and finds the windows that they can restore.
 
 #include <cstdint>
 #include <optional>
@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "server/upkeep/archive/format.h"
+#include "server/upkeep/archive/location.h"
 
 namespace keel::server::archive {
 
@@ -40,14 +41,18 @@ struct Catalog {
   std::string dir;
   std::vector<History> histories;  // Oldest first.
   size_t other_files = 0;          // The number of files whose names do not belong to an archive.
+  bool has_identities = false;     // Encrypted contents that were checked were also authenticated.
 };
 
 // Reads each file as far as `depth` says, and notes damage in the file's entry. An error means that the directory or a
 // file cannot be read at all.
-absl::StatusOr<Catalog> ScanArchive(const std::string& dir, absl::FunctionRef<Checked(const FileName&)> depth);
+absl::StatusOr<Catalog> ScanArchive(const Location& dir, absl::FunctionRef<Checked(const FileName&)> depth);
 
 // Checks `file` up to `depth`. Returns kNotFound if it is gone, and otherwise the errors of ScanArchive().
-absl::Status CheckFile(const std::string& dir, Checked depth, ArchiveFile* file);
+absl::Status CheckFile(const Location& dir, Checked depth, ArchiveFile* file);
+// Checks many files, several at a time in a bucket, and reports the progress. A file that is gone gets the problem
+// kNotFound.
+absl::Status CheckFiles(const Location& dir, Checked depth, const std::vector<ArchiveFile*>& files);
 
 // A span of the log in which every position can be restored.
 struct Window {

@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/crc32c.h"
 #include "base/status_macros.h"
+#include "server/upkeep/archive/body_codec.h"
 
 namespace keel::server::archive {
 namespace {
@@ -22,7 +23,8 @@ constexpr uint64_t kUnsyncedBytesMax = 32u << 20;
 // Nearly every header fits into a first read of this size.
 constexpr uint64_t kUsualHeaderBytes = 1024;
 
-// Reads at most `bytes_max` bytes; returns the size of the whole file.
+}  // namespace
+
 absl::StatusOr<uint64_t> ReadPart(const std::string& path, uint64_t offset, uint64_t bytes_max, ChunkSink sink) {
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
   if (fd < 0) return storage::ErrnoStatus(errno, absl::StrCat("open ", path));
@@ -46,21 +48,29 @@ absl::StatusOr<uint64_t> ReadPart(const std::string& path, uint64_t offset, uint
   return size;
 }
 
-auto AppendTo(std::string* bytes) {
-  return [bytes](std::string_view chunk) {
-    bytes->append(chunk);
-    return absl::OkStatus();
-  };
-}
+namespace {
 
-absl::StatusOr<FileHeader> ReadHeaderWithin(const std::string& path, uint64_t bytes_max) {
+absl::StatusOr<FileHeader> ReadHeaderWithin(const Location& dir, const FileName& name, uint64_t bytes_max) {
   std::string start;
-  KEEL_ASSIGN_OR_RETURN(const uint64_t size, ReadPart(path, 0, bytes_max, AppendTo(&start)));
+  KEEL_ASSIGN_OR_RETURN(const uint64_t size, dir.Read(name.ToString(), 0, bytes_max, AppendTo(&start)));
   std::string_view rest = start;
   KEEL_ASSIGN_OR_RETURN(FileHeader header, TakeHeader(&rest));
   const uint64_t expected = start.size() - rest.size() + header.body_bytes;
   if (size != expected) return absl::DataLossError(absl::StrCat("the file has ", size, " bytes instead of ", expected));
   return header;
+}
+
+// Passes the body to `sink` as it is stored, and verifies its checksum.
+absl::Status ReadStoredBody(const Location& dir, const FileHeader& header, ChunkSink sink) {
+  uint32_t checksum = 0;
+  const auto take = [&](std::string_view chunk) {
+    checksum = ExtendCrc32c(checksum, chunk);
+    return sink(chunk);
+  };
+  KEEL_RETURN_IF_ERROR(
+      dir.Read(FileName::Of(header).ToString(), EncodeHeader(header).size(), header.body_bytes + 1, take).status());
+  if (checksum != header.body_checksum) return absl::DataLossError("the checksum of the contents does not match");
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -75,31 +85,44 @@ absl::StatusOr<std::string> ReadFileBytes(const std::string& path) {
   return bytes;
 }
 
-absl::StatusOr<FileHeader> ReadHeader(const std::string& dir, const FileName& name) {
-  const std::string path = absl::StrCat(dir, "/", name.ToString());
-  absl::StatusOr<FileHeader> header = ReadHeaderWithin(path, kUsualHeaderBytes);
-  if (absl::IsDataLoss(header.status())) header = ReadHeaderWithin(path, kHeaderBytesMax);
+absl::StatusOr<FileHeader> ReadHeader(const Location& dir, const FileName& name) {
+  absl::StatusOr<FileHeader> header = ReadHeaderWithin(dir, name, kUsualHeaderBytes);
+  if (absl::IsDataLoss(header.status())) header = ReadHeaderWithin(dir, name, kHeaderBytesMax);
   if (header.ok() && FileName::Of(*header) != name) {
     return absl::DataLossError(absl::StrCat("the file holds ", FileName::Of(*header).ToString()));
   }
   return header;
 }
 
-absl::Status ReadBody(const std::string& dir, const FileHeader& header, ChunkSink sink) {
-  uint32_t checksum = 0;
-  KEEL_RETURN_IF_ERROR(ReadChunks(absl::StrCat(dir, "/", FileName::Of(header).ToString()), EncodeHeader(header).size(),
-                                  [&](std::string_view chunk) {
-                                    checksum = ExtendCrc32c(checksum, chunk);
-                                    return sink(chunk);
-                                  }));
-  if (checksum != header.body_checksum) return absl::DataLossError("the checksum of the contents does not match");
-  return absl::OkStatus();
+absl::StatusOr<FileHeader> ReadBody(const Location& dir, const FileHeader& header, ChunkSink sink) {
+  if (!header.is_encrypted) {
+    KEEL_RETURN_IF_ERROR(ReadStoredBody(dir, header, sink));
+    return header;
+  }
+  BodyDecryptor decryptor(header, dir.options().identities);
+  absl::Status decrypted;
+  KEEL_RETURN_IF_ERROR(ReadStoredBody(dir, header, [&](std::string_view stored) {
+    if (decrypted.ok()) decrypted = decryptor.Append(stored, sink);
+    // A damaged wrapped key looks like a wrong identity. Reading on lets the checksum tell them apart.
+    return absl::IsPermissionDenied(decrypted) ? absl::OkStatus() : decrypted;
+  }));
+  if (decrypted.ok()) return decryptor.Finish(sink);
+  return absl::PermissionDeniedError(absl::StrCat(FileName::Of(header).ToString(), " of the member ",
+                                                  header.origin.member_name, ": ", decrypted.message()));
 }
 
-absl::StatusOr<Piece> ReadPiece(const std::string& dir, const FileHeader& header) {
+absl::Status CheckBody(const Location& dir, const FileHeader& header, absl::FunctionRef<void(size_t bytes)> on_read) {
+  const auto count = [on_read](std::string_view chunk) {
+    on_read(chunk.size());
+    return absl::OkStatus();
+  };
+  return dir.options().identities.empty() ? ReadStoredBody(dir, header, count) : ReadBody(dir, header, count).status();
+}
+
+absl::StatusOr<Piece> ReadPiece(const Location& dir, const FileHeader& header) {
   std::string body;
-  KEEL_RETURN_IF_ERROR(ReadBody(dir, header, AppendTo(&body)));
-  return DecodePiece(header, body);
+  KEEL_ASSIGN_OR_RETURN(const FileHeader complete, ReadBody(dir, header, AppendTo(&body)));
+  return DecodePiece(complete, body);
 }
 
 PartialFile::PartialFile(storage::Disk* disk, std::string dir, std::string path,

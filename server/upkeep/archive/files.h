@@ -8,16 +8,16 @@
 #include <string>
 #include <string_view>
 
-#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "server/upkeep/archive/format.h"
+#include "server/upkeep/archive/location.h"
 #include "storage/disk.h"
 
 namespace keel::server::archive {
 
-using ChunkSink = absl::FunctionRef<absl::Status(std::string_view chunk)>;
-
+// Passes at most `bytes_max` bytes to `sink`, and returns the size of the whole file.
+absl::StatusOr<uint64_t> ReadPart(const std::string& path, uint64_t offset, uint64_t bytes_max, ChunkSink sink);
 // Passes the file to `sink` in chunks, from `offset` to its end. It needs only read permission, and fails as
 // storage/disk.h describes.
 absl::Status ReadChunks(const std::string& path, uint64_t offset, ChunkSink sink);
@@ -25,10 +25,13 @@ absl::StatusOr<std::string> ReadFileBytes(const std::string& path);
 
 // Reads a file's header and checks it against the file's name and size. Returns kDataLoss for damage, and
 // kUnimplemented for a newer version.
-absl::StatusOr<FileHeader> ReadHeader(const std::string& dir, const FileName& name);
-// Passes the body to `sink`. Returns kDataLoss after the last chunk if the checksum does not match.
-absl::Status ReadBody(const std::string& dir, const FileHeader& header, ChunkSink sink);
-absl::StatusOr<Piece> ReadPiece(const std::string& dir, const FileHeader& header);
+absl::StatusOr<FileHeader> ReadHeader(const Location& dir, const FileName& name);
+// Passes the plain body to `sink`, and returns the header with its hashes, which an encrypted file hides. Damage is
+// kDataLoss, and may show only after the last chunk. Returns kPermissionDenied if no identity of `dir` fits.
+absl::StatusOr<FileHeader> ReadBody(const Location& dir, const FileHeader& header, ChunkSink sink);
+// Verifies the checksum of the body. If `dir` has identities, this also authenticates an encrypted file.
+absl::Status CheckBody(const Location& dir, const FileHeader& header, absl::FunctionRef<void(size_t bytes)> on_read);
+absl::StatusOr<Piece> ReadPiece(const Location& dir, const FileHeader& header);
 
 // Writes a file with mode 0600 under a temporary name. Publish() syncs and renames it; otherwise the destructor removes
 // it. Owned by one thread.

@@ -25,9 +25,9 @@ constexpr size_t kFrameHeadBytes = 16;  // Magic, version, length.
 constexpr size_t kFrameChecksumBytes = 4;
 constexpr size_t kMemberNameBytesMax = 255;
 
-std::string Frame(std::string_view magic, std::string_view payload) {
+std::string Frame(std::string_view magic, std::string_view payload, uint32_t version = kPlainFormatVersion) {
   std::string frame(magic);
-  AppendLittleEndian32(kFormatVersion, &frame);
+  AppendLittleEndian32(version, &frame);
   AppendLittleEndian32(static_cast<uint32_t>(payload.size()), &frame);
   frame.append(payload);
   AppendLittleEndian32(Crc32c(frame), &frame);
@@ -184,13 +184,15 @@ std::string EncodeHeader(const FileHeader& header) {
   AppendSigned(absl::ToInt64Milliseconds(header.running), &out);
   AppendLittleEndian64(header.body_bytes, &out);
   AppendLittleEndian32(header.body_checksum, &out);
-  return Frame(kFileMagic, out);
+  return Frame(kFileMagic, out, header.is_encrypted ? kFormatVersion : kPlainFormatVersion);
 }
 
 absl::StatusOr<FileHeader> TakeHeader(std::string_view* bytes) {
+  const char* const frame = bytes->data();
   KEEL_ASSIGN_OR_RETURN(const std::string_view payload, TakeFrame(kFileMagic, bytes));
   FieldReader in(payload);
   FileHeader header;
+  header.is_encrypted = ReadLittleEndian32(frame + 8) > kPlainFormatVersion;
   const uint64_t kind = in.Number();
   header.kind = kind == static_cast<uint64_t>(FileKind::kBase) ? FileKind::kBase : FileKind::kPiece;
   header.origin.cluster_id = in.Fixed64();

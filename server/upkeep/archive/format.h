@@ -15,7 +15,9 @@
 
 namespace keel::server::archive {
 
-inline constexpr uint32_t kFormatVersion = 1;
+// Only an encrypted file has version 2, so that release 0.2 can read all others.
+inline constexpr uint32_t kPlainFormatVersion = 1;
+inline constexpr uint32_t kFormatVersion = 2;
 // No header is larger, in any version.
 inline constexpr size_t kHeaderBytesMax = 64u << 10;
 
@@ -74,6 +76,7 @@ struct FileHeader {
   absl::Duration running;  // The member's total uptime with archiving enabled, by its monotonic clock.
   uint64_t body_bytes = 0;
   uint32_t body_checksum = 0;
+  bool is_encrypted = false;  // If set, the hashes in `first` and `last` are zero (body_codec.h).
 
   friend bool operator==(const FileHeader&, const FileHeader&) = default;
 };
@@ -134,7 +137,7 @@ absl::StatusOr<Piece> DecodePiece(const FileHeader& header, std::string_view bod
 // The archiver's state that survives a restart.
 struct Progress {
   uint64_t directory_id = 0;
-  uint32_t destination = 0;  // A checksum of the archive's path or command, to detect a change.
+  uint32_t destination = 0;  // A checksum of the archive's path or command and its recipients, to detect a change.
   uint64_t next_sequence = 1;
   // The position up to which entries have been written to files. If unset, archiving resumes at the next snapshot.
   std::optional<Moment> sealed;

@@ -4,9 +4,11 @@
 #include <functional>
 #include <limits>
 #include <string>
+#include <vector>
 
 #include "absl/time/time.h"
 #include "base/clock.h"
+#include "server/upkeep/archive/age/keys.h"
 #include "storage/disk.h"
 
 namespace keel::server::archive {
@@ -16,7 +18,7 @@ inline constexpr char kSpoolName[] = "archive";
 
 struct ArchiverOptions {
   // Exactly one of `dir` and `command` must be set.
-  std::string dir;
+  std::string dir;  // A directory, or s3://BUCKET/PREFIX.
   std::string command;
   absl::Duration command_timeout = absl::Minutes(5);  // The timeout grows by a second for each MiB of the file.
 
@@ -24,6 +26,9 @@ struct ArchiverOptions {
   absl::Duration base_interval = absl::Hours(24);
   absl::Duration retention = absl::Hours(24 * 7);  // Zero keeps everything. It is ignored with `command`.
   bool base_at_start = false;
+  // While nothing is applied, pieces and bases are written less often. This is for an archive that charges for them.
+  bool is_quiet_when_idle = false;
+  std::vector<age::Recipient> recipients;  // If there are any, files are encrypted before they reach a disk.
 
   uint64_t piece_bytes = 16u << 20;            // A file of entries (piece) is finished early at this size.
   uint64_t backlog_bytes = uint64_t{1} << 30;  // The most bytes of pieces that may wait in the spool.

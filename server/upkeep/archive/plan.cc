@@ -66,7 +66,7 @@ absl::Status KeepMember(const std::string& member, History* history) {
 // Chooses the files for a restore by their headers. Reads a piece's body only to search for a time.
 class Router {
  public:
-  Router(const std::string& dir, const History& history)
+  Router(const Location& dir, const History& history)
       : dir_(dir),
         history_(history),
         coverage_(CoverageOf(history)),
@@ -214,7 +214,7 @@ class Router {
                      " restores what is before the gap"));
   }
 
-  const std::string& dir_;
+  const Location& dir_;
   const History& history_;
   const Coverage coverage_;
   const std::vector<const ArchiveFile*> bases_;
@@ -222,26 +222,32 @@ class Router {
 };
 
 // Verifies the checksums of the files that `wanted` selects. Returns true if all are intact.
-absl::StatusOr<bool> CheckContents(const std::string& dir, absl::FunctionRef<bool(const ArchiveFile&)> wanted,
+absl::StatusOr<bool> CheckContents(const Location& dir, absl::FunctionRef<bool(const ArchiveFile&)> wanted,
                                    History* history) {
-  bool are_intact = true;
+  std::vector<ArchiveFile*> files;
   for (ArchiveFile& file : history->files) {
     if (!file.is_usable() || !wanted(file)) continue;
-    KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &file));
-    are_intact = are_intact && file.is_usable();
+    if (file.header.is_encrypted && dir.options().identities.empty()) {
+      return absl::PermissionDeniedError(
+          absl::StrCat("the archive in ", dir.name(),
+                       " is encrypted; name the file with its age identity, in keelctl with --identity"));
+    }
+    files.push_back(&file);
   }
-  return are_intact;
+  KEEL_RETURN_IF_ERROR(CheckFiles(dir, Checked::kContents, files));
+  return std::all_of(files.begin(), files.end(), [](const ArchiveFile* file) { return file->is_usable(); });
 }
 
 }  // namespace
 
-absl::StatusOr<Planner> Planner::Open(const std::string& dir, const Selection& selection) {
+absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& selection) {
   KEEL_ASSIGN_OR_RETURN(Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
   // A newer version's file stops the restore, because it could belong to any history.
   for (const History& history : catalog.histories) {
     for (const ArchiveFile& file : history.files) {
       if (!absl::IsUnimplemented(file.problem)) continue;
-      return absl::FailedPreconditionError(absl::StrCat(dir, "/", file.name.ToString(), ": ", file.problem.message(),
+      return absl::FailedPreconditionError(absl::StrCat(dir.name(), "/", file.name.ToString(), ": ",
+                                                        file.problem.message(),
                                                         "; restore with the newer version that wrote it"));
     }
   }

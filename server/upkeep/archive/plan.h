@@ -50,19 +50,19 @@ class Planner {
  public:
   // Returns kFailedPrecondition if the archive is empty or has files of a newer version, or if `selection` does not
   // match exactly one history.
-  static absl::StatusOr<Planner> Open(const std::string& dir, const Selection& selection);
+  static absl::StatusOr<Planner> Open(const Location& dir, const Selection& selection);
 
   // Returns kOutOfRange if the target is outside the archived range, and kDataLoss if it is in a gap or after a damaged
   // file. Returns kFailedPrecondition if a backward clock jump makes the time ambiguous. Each error says what can be
-  // restored instead.
+  // restored instead. Returns kPermissionDenied if a needed file is encrypted and no identity fits.
   absl::StatusOr<Plan> PlanFor(const Target& target);
 
-  const std::string& dir() const { return dir_; }
+  const std::string& dir() const { return dir_.name(); }
 
  private:
-  Planner(std::string dir, History history) : dir_(std::move(dir)), history_(std::move(history)) {}
+  Planner(Location dir, History history) : dir_(std::move(dir)), history_(std::move(history)) {}
 
-  std::string dir_;
+  Location dir_;
   History history_;
 };
 

@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "storage/disk.h"
 
 namespace keel::server::archive {
 namespace {
@@ -32,7 +31,7 @@ std::vector<const ArchiveFile*> FilesBefore(const History& history, const FileNa
   return files;
 }
 
-absl::Status PruneHistory(const std::string& dir, const RetentionRule& rule, History* history, Pruned* pruned) {
+absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, History* history, Pruned* pruned) {
   for (auto base = history->files.rbegin(); base != history->files.rend(); ++base) {
     if (!base->is_base() || !base->is_usable() || base->name.directory_id != rule.origin.directory_id) continue;
     pruned->has_base = true;
@@ -43,7 +42,7 @@ absl::Status PruneHistory(const std::string& dir, const RetentionRule& rule, His
     KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &*base));
     if (!base->is_usable()) continue;
     for (const ArchiveFile* file : expired) {
-      const absl::Status removed = storage::Disk::Real().Remove(absl::StrCat(dir, "/", file->name.ToString()));
+      const absl::Status removed = dir.Remove(file->name.ToString());
       if (absl::IsNotFound(removed)) continue;  // Another member has removed the file.
       KEEL_RETURN_IF_ERROR(removed);
       ++pruned->files;
@@ -55,14 +54,16 @@ absl::Status PruneHistory(const std::string& dir, const RetentionRule& rule, His
 
 }  // namespace
 
-absl::StatusOr<Pruned> PruneMember(const std::string& dir, const RetentionRule& rule) {
+absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rule) {
   absl::StatusOr<Catalog> catalog = ScanArchive(dir, [&](const FileName& name) {
     // Skips the headers of current members' pieces, which are most of the files, and of other clusters' files.
     const bool is_known = name.kind == FileKind::kPiece && IsCurrentMember(rule.origin, name.directory_id);
     if (is_known || name.cluster_id != rule.origin.cluster_id) return Checked::kName;
+    // A bucket charges for each request, so there the bases alone say which members belong together.
+    if (dir.is_bucket()) return name.kind == FileKind::kBase ? Checked::kHeader : Checked::kName;
     // Judges an unreadable file by its name alone. It may belong to a member that runs as a different user.
     const bool is_readable = name.directory_id == rule.origin.directory_id ||
-                             access(absl::StrCat(dir, "/", name.ToString()).c_str(), R_OK) == 0;
+                             access(absl::StrCat(dir.name(), "/", name.ToString()).c_str(), R_OK) == 0;
     return is_readable ? Checked::kHeader : Checked::kName;
   });
   Pruned pruned;
@@ -72,7 +73,7 @@ absl::StatusOr<Pruned> PruneMember(const std::string& dir, const RetentionRule& 
   return pruned;
 }
 
-absl::StatusOr<uint64_t> PruneArchive(const std::string& dir, absl::Time taken_by) {
+absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by) {
   KEEL_ASSIGN_OR_RETURN(Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
   Pruned pruned;
   for (History& history : catalog.histories) {

@@ -1,6 +1,6 @@
 #pragma once
 
-// Removes from an archive directory what no restore within the retention period needs.
+// Removes from an archive what no restore within the retention period needs.
 
 #include <cstdint>
 #include <string>
@@ -28,9 +28,9 @@ struct Pruned {
   uint64_t files = 0;     // The number of removed files.
 };
 
-absl::StatusOr<Pruned> PruneMember(const std::string& dir, const RetentionRule& rule);
+absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rule);
 
 // Removes, for every member, the files that precede its newest base snapshot taken by `taken_by`. Returns their number.
-absl::StatusOr<uint64_t> PruneArchive(const std::string& dir, absl::Time taken_by);
+absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by);
 
 }  // namespace keel::server::archive

@@ -11,6 +11,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/status_macros.h"
+#include "server/upkeep/archive/body_codec.h"
 #include "server/upkeep/archive/catalog.h"
 #include "storage/state/medium.h"
 
@@ -23,8 +24,15 @@ constexpr size_t kLogReadBytes = 1u << 20;
 // merged.
 constexpr size_t kPendingStampsMax = 1u << 17;
 
+// These two apply with ArchiverOptions::is_quiet_when_idle.
+constexpr absl::Duration kIdlePieceInterval = absl::Hours(1);
+constexpr int kIdleBaseIntervals = 7;
+
+// The recipients count, so that a new one gets a base that it can decrypt.
 uint32_t DestinationOf(const ArchiverOptions& options) {
-  return Crc32c(absl::StrCat(options.dir, "\n", options.command));
+  uint32_t checksum = Crc32c(absl::StrCat(options.dir, "\n", options.command));
+  for (const age::Recipient& recipient : options.recipients) checksum = ExtendCrc32c(checksum, recipient.public_key);
+  return checksum;
 }
 
 }  // namespace
@@ -131,7 +139,7 @@ void Sealer::Publish() {
     absl::MutexLock lock(&mu_);
     without_base_since_ =
         progress_.needs_base ? std::min(without_base_since_, options_.clock->Now()) : absl::InfiniteFuture();
-    last_base_time_ = progress_.base_stored;
+    last_base_time_ = std::max(progress_.base_stored, base_confirmed_);
   }
   const auto change = std::find_if(pending_.begin(), pending_.end(), [](const Stamp& stamp) { return !stamp.is_idle; });
   parts_.timeline->SetOldestTaken(change == pending_.end() ? absl::InfiniteFuture() : change->at);
@@ -191,8 +199,10 @@ bool Sealer::HasPendingChanges() const {
 void Sealer::Seal(bool everything) {
   const absl::Time now = options_.clock->Now();
   if (!progress_.sealed.has_value() || (!everything && !seal_retry_.IsDue(now))) return;
+  const bool is_quiet = options_.is_quiet_when_idle && !HasPendingChanges();
+  const absl::Duration interval = is_quiet ? std::max(options_.interval, kIdlePieceInterval) : options_.interval;
   // Seals after 90% of the interval, so that the piece reaches the archive before the interval ends.
-  everything = everything || now - sealed_at_ >= options_.interval * 0.9;
+  everything = everything || now - sealed_at_ >= interval * 0.9;
   // Records the current time even without writes, to show that the archive is up to date. Skips that if it would add a
   // file without entries to an upload backlog.
   if (everything && HasRoomForPiece() && (HasPendingChanges() || parts_.uploader->backlog().files == 0)) {
@@ -256,8 +266,9 @@ absl::Status Sealer::SealPiece() {
     return absl::OkStatus();
   }
   FileHeader header{.origin = OwnOrigin(), .sequence = next.next_sequence++, .running = next.running};
-  const std::string bytes = piece.Finish(&header);
+  std::string bytes = piece.Finish(&header);
   next.sealed = header.last;
+  if (!options_.recipients.empty()) KEEL_RETURN_IF_ERROR(EncryptFile(options_.recipients, &header, &bytes));
   Uploader::File file{.name = FileName::Of(header), .bytes = bytes.size()};
   KEEL_RETURN_IF_ERROR(spool_.SavePiece(file.name, bytes, next));
   progress_ = next;
@@ -282,6 +293,19 @@ void Sealer::BreakChain(const absl::Status& why) {
   without_base_since_ = std::min(without_base_since_, pending_.front().at);
 }
 
+bool Sealer::IsBaseDue() {
+  if (progress_.needs_base) return true;
+  const absl::Time time_of_day = options_.time_of_day();
+  const absl::Duration age =
+      std::max(Current().running - progress_.running_at_base, time_of_day - progress_.base_taken);
+  if (age < options_.base_interval) return false;
+  const bool is_quiet = options_.is_quiet_when_idle && base_index_ == parts_.store->applied().index;
+  // Even an unchanged state gets a new base at last, because retention removes only what is before a base.
+  if (!is_quiet || age >= kIdleBaseIntervals * options_.base_interval) return true;
+  base_confirmed_ = time_of_day;
+  return false;
+}
+
 void Sealer::StartJob() {
   if (parts_.uploader->TakeLoss()) {
     ++gaps_;
@@ -290,8 +314,7 @@ void Sealer::StartJob() {
   const absl::Time now = options_.clock->Now();
   const absl::Time time_of_day = options_.time_of_day();
   const absl::Duration running = Current().running;
-  const absl::Duration base_age = std::max(running - progress_.running_at_base, time_of_day - progress_.base_taken);
-  if (progress_.needs_base || base_age >= options_.base_interval) TakeCheckpointIfPossible();
+  if (IsBaseDue()) TakeCheckpointIfPossible();
   BaseWriter::Job job{.base = std::exchange(checkpoint_, std::nullopt)};
   if (job.base.has_value()) {
     job.base->header.origin = OwnOrigin();
@@ -399,6 +422,7 @@ void Sealer::BaseWritten(const FileHeader& header) {
   progress_.needs_base = !progress_.sealed.has_value();
   progress_.running_at_base = header.running;
   progress_.base_taken = header.first.time;
+  base_index_ = header.first.position.index;
   Publish();
   spool_.Save(Current()).IgnoreError();  // If this fails, the next piece saves the progress and reports any error.
 }

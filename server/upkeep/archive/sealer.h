@@ -65,6 +65,7 @@ class Sealer {
   void TakeStamps();
   std::vector<Moment> PendingMoments() const;
   bool HasPendingChanges() const;
+  bool IsBaseDue();
 
   // Writes applied entries to archive files (pieces) once `piece_bytes` have accumulated or the interval is nearly
   // over. With `everything`, it writes them without waiting.
@@ -98,6 +99,8 @@ class Sealer {
   bool has_job_ = false;
   absl::Time sealed_at_ = absl::InfinitePast();
   absl::Time pruned_at_ = absl::InfinitePast();
+  std::optional<uint64_t> base_index_;  // The index of the newest base that was written since the start.
+  absl::Time base_confirmed_;  // When a base was last skipped because the newest one still held the current state.
 
   // Raft log entries after this index are protected from truncation, up to a total of held_bytes_max_.
   std::atomic<uint64_t> held_after_ = 0;

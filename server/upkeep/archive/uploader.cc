@@ -79,7 +79,9 @@ absl::Status Uploader::Store(const File& file) {
     lost_ = true;
     return absl::OkStatus();
   }
-  if (options_.command.empty()) {
+  if (archive_.is_bucket()) {
+    KEEL_RETURN_IF_ERROR(archive_.Upload(name, [&](ChunkSink sink) { return ReadChunks(path, 0, sink); }));
+  } else if (options_.command.empty()) {
     KEEL_RETURN_IF_ERROR(MoveToDirectory(name));
   } else {
     // Passes a relative path, which needs no shell quoting whatever the data directory is called.

@@ -9,6 +9,7 @@
 
 #include "absl/synchronization/mutex.h"
 #include "server/upkeep/archive/format.h"
+#include "server/upkeep/archive/location.h"
 #include "server/upkeep/archive/options.h"
 #include "server/upkeep/archive/retry.h"
 
@@ -57,6 +58,7 @@ class Uploader {
   const ArchiverOptions options_;
   Retry retry_;
   std::atomic<bool> cancelled_ = false;
+  const Location archive_{options_.dir, {.cancelled = &cancelled_}};
   std::atomic<bool> lost_ = false;
 
   mutable absl::Mutex mu_;

@@ -40,6 +40,24 @@ TEST_F(ArchiverTest, AChangeIsInTheArchiveWithinTenSeconds) {
   EXPECT_EQ(fs::status(n1_.options.spool_dir()).permissions(), fs::perms::owner_all);
 }
 
+TEST_F(ArchiverTest, AQuietMemberWritesAPieceAnHourAndKeepsItsBase) {
+  n1_.options.is_quiet_when_idle = true;
+  n1_.options.base_interval = absl::Minutes(20);
+  StartWithBase();
+  const uint64_t idle = Write("k");
+  n1_.Run(absl::Minutes(21));
+  const size_t files = Files("").size();
+  n1_.Run(absl::Hours(1));
+  EXPECT_THAT(Files(""), SizeIs(files + 1));
+  EXPECT_LT(world_.time_of_day() - n1_.archiver->stats().last_base, absl::Minutes(20));
+  const absl::Time time = world_.time_of_day() - absl::Minutes(1);
+  const uint64_t last = Write("k");
+  n1_.Run(absl::Seconds(10));
+  ExpectRestores(ToEnd(), last);
+  ExpectRestores(ToTime{time}, idle);
+  EXPECT_THAT(Files(".base"), SizeIs(3));
+}
+
 TEST_F(ArchiverTest, TheWindowBeginsBeforeTheFirstWrite) {
   n1_.Start();
   const uint64_t first = Write("k", "1");

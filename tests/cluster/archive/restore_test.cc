@@ -153,6 +153,22 @@ TEST_F(ArchiveRestoreTest, FindsTheLastDeleteOfAKeyHoweverItWasDeleted) {
   EXPECT_THAT(Refusal(ToBeforeDelete{"other"}), HasSubstr("the archive has no delete of the key \"other\""));
 }
 
+TEST_F(ArchiveRestoreTest, FindsTheLastDeleteBelowAPrefix) {
+  StartWithBase();
+  for (const char* key : {"a/1", "a/2", "a/3", "b/", "b/1"}) Write(key);
+  const uint64_t before_single = Write(DeleteOf("a/1", "a/3"));
+  const uint64_t before_exact = Write(DeleteOf("a/3"));
+  const uint64_t before_last = Write(DeleteOf("b/"));
+  Write(DeleteOf("b/1"));
+  n1_.Stop();
+  ExpectRestores(ToBeforeDelete{"a/"}, before_single);
+  EXPECT_THAT(Restore(ToBeforeDelete{"a/"})->warning, AllOf(HasSubstr("deleted 2 keys"), HasSubstr("--to-revision 6")));
+  ExpectRestores(ToBeforeDelete{"b/"}, before_exact);
+  ExpectRestores(ToBeforeDelete{.key = "b/", .is_prefix = true}, before_last);
+  EXPECT_THAT(Refusal(ToBeforeDelete{"a"}), HasSubstr("which --prefix finds"));
+  EXPECT_THAT(Refusal(ToBeforeDelete{.key = "c", .is_prefix = true}), HasSubstr("no delete of a key with the prefix"));
+}
+
 TEST_F(ArchiveRestoreTest, ATimeThatOccurredTwiceIsRefused) {
   StartWithBase();
   const absl::Time start = world_.time_of_day();
@@ -316,11 +332,11 @@ TEST_F(BadArchiveTest, WithoutAnIntactBaseNothingIsRestored) {
 TEST_F(BadArchiveTest, ANewerFormatIsRefused) {
   std::string bytes = *ReadFileBytes(pieces_[2]);
   const size_t checked = 16 + ReadLittleEndian32(bytes.data() + 12);
-  bytes[8] = 2;
+  bytes[8] = 3;
   bytes.resize(checked);
   AppendLittleEndian32(Crc32c(bytes), &bytes);
   std::ofstream(pieces_[2], std::ios::binary) << bytes;
-  EXPECT_THAT(Refusal(ToEnd()), HasSubstr("has archive format 2, and this version of Keel reads 1; restore with"));
+  EXPECT_THAT(Refusal(ToEnd()), HasSubstr("has archive format 3, and this version of Keel reads 2; restore with"));
   EXPECT_THAT(Keelctl({"archive", "status", archive_}).out, HasSubstr("  newer    "));
 }
 

@@ -238,8 +238,10 @@ void ArchiveTest::RunAll(const std::vector<TestMember*>& members, absl::Duration
 
 absl::StatusOr<RestoredFromArchive> ArchiveTest::Restore(const RestoreTarget& target, const Selection& selection) {
   std::filesystem::remove_all(restored_);
-  return RestoreFromArchive(
-      {.archive_dir = archive_, .selection = selection, .target = target, .member = {.data_dir = restored_}});
+  return RestoreFromArchive({.archive_dir = archive_,
+                             .selection = selection,
+                             .target = target,
+                             .member = {.data_dir = restored_, .identity_files = identity_files_}});
 }
 
 void ArchiveTest::ExpectRestores(const RestoreTarget& target, uint64_t index, const Selection& selection) {

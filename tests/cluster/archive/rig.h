@@ -177,6 +177,7 @@ class ArchiveTest : public ::testing::Test {
   TestMember n1_{&world_, 1, 0xd1};
   const std::string archive_ = world_.dir / "archive";
   const std::string restored_ = world_.dir / "restored";
+  std::vector<std::string> identity_files_;
 };
 
 }  // namespace keel::server::archive

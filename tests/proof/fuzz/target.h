@@ -20,6 +20,7 @@ struct Target {
   void (*mutate_record)(std::string* record, Random* random) = nullptr;
 };
 
+Target AgeFileTarget();
 Target CommandTarget();
 Target EtcdDatabaseTarget();
 Target GrpcFramingTarget();
@@ -28,6 +29,7 @@ Target JsonTarget();
 Target LogRecoveryTarget();
 Target RaftMessageTarget();
 Target RpcSessionTarget();
+Target S3TextTarget();
 Target SnapshotStreamTarget();
 Target TxnScriptTarget();
 Target UrlTarget();

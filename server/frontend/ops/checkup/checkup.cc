@@ -455,7 +455,10 @@ class Examination {
       const double lag = page.Sum("keel_archive_lag_seconds");
       const double limit = page.Sum("keel_archive_lag_limit_seconds");
       most = std::max(most.value_or(0), lag);
-      if (lag <= limit) return;
+      constexpr char kLastBase[] = "keel_archive_last_base_timestamp_seconds";
+      const bool has_only_failed =
+          page.has(kLastBase) && page.Sum(kLastBase) == 0 && page.Sum("keel_archive_failures_total") > 0;
+      if (lag <= limit && !has_only_failed) return;
       Say(lag < kArchiveLagProblemFactor * limit ? Severity::kWarning : Severity::kProblem, "archive",
           absl::StrFormat("%s has not archived the changes of the last %.0f s (%.0f failed attempts since its start)",
                           Named(member), lag, page.Sum("keel_archive_failures_total")),

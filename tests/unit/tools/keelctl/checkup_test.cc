@@ -401,6 +401,20 @@ TEST(ProgressBarTest, WritesOverItselfAndOnlyWhereItIsSeen) {
   EXPECT_EQ(nobody.str(), "");
 }
 
+TEST(ProgressBarTest, EstimatesTheTimeLeftForEachStep) {
+  std::ostringstream err;
+  ManualClock clock;
+  ProgressBar bar(err, "saving", /*shown=*/true, &clock);
+  bar.Show(10, 100, "begun");
+  clock.Advance(absl::Seconds(10));
+  bar.Show(20, 100, "some");
+  EXPECT_THAT(err.str(), HasSubstr("20% some, 1m20s left"));
+  bar.ShowBytes("checking", 40, 100);
+  clock.Advance(absl::Seconds(2));
+  bar.ShowBytes("checking", 70, 100);
+  EXPECT_THAT(err.str(), HasSubstr("70 B of 100 B, 2s left"));
+}
+
 TEST(GrowthWatchTest, AddsUpFilesAtAnyDepthAndShowsThem) {
   const TempDir temp;
   const std::string& dir = temp.path();

@@ -1,0 +1,49 @@
+#include "server/upkeep/archive/location.h"
+
+#include <utility>
+
+#include "base/status_macros.h"
+#include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/s3/objects.h"
+#include "storage/disk.h"
+
+namespace keel::server::archive {
+
+Location::Location(std::string name, Options options) : name_(std::move(name)), options_(std::move(options)) {
+  if (s3::IsUrl(name_)) session_ = std::make_shared<s3::Session>(options_.cancelled);
+}
+
+absl::StatusOr<std::vector<std::string>> Location::List() const {
+  if (!is_bucket()) return storage::Disk::Real().List(name_);
+  KEEL_ASSIGN_OR_RETURN(const s3::Address prefix, s3::ParsePrefix(name_));
+  return s3::ListObjects(*session_, prefix);
+}
+
+absl::StatusOr<uint64_t> Location::Read(const std::string& file, uint64_t offset, uint64_t bytes_max,
+                                        ChunkSink sink) const {
+  if (!is_bucket()) return ReadPart(name_ + "/" + file, offset, bytes_max, sink);
+  KEEL_ASSIGN_OR_RETURN(const s3::Address prefix, s3::ParsePrefix(name_));
+  uint64_t size = 0;
+  KEEL_RETURN_IF_ERROR(s3::ReadObject(*session_, prefix.Child(file), offset, bytes_max, &size, sink));
+  return size;
+}
+
+absl::Status Location::Remove(const std::string& file) const {
+  if (!is_bucket()) return storage::Disk::Real().Remove(name_ + "/" + file);
+  KEEL_ASSIGN_OR_RETURN(const s3::Address prefix, s3::ParsePrefix(name_));
+  return s3::RemoveObject(*session_, prefix.Child(file));
+}
+
+absl::Status Location::Upload(const std::string& file, absl::FunctionRef<absl::Status(ChunkSink)> write) const {
+  KEEL_ASSIGN_OR_RETURN(const s3::Address prefix, s3::ParsePrefix(name_));
+  s3::Upload upload(*session_, prefix.Child(file));
+  KEEL_RETURN_IF_ERROR(write([&upload](std::string_view chunk) { return upload.Append(chunk); }));
+  return upload.Finish();
+}
+
+absl::Status Location::ProbeUpload() const {
+  KEEL_ASSIGN_OR_RETURN(const s3::Address prefix, s3::ParsePrefix(name_));
+  return s3::Upload::Probe(*session_, prefix);
+}
+
+}  // namespace keel::server::archive

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "server/upkeep/archive/age/keys.h"
+#include "server/upkeep/archive/chunk_sink.h"
+
+namespace keel::server::archive {
+namespace s3 {
+class Session;
+}  // namespace s3
+
+// Reports how many bytes of a step are done. `step` is a word such as "checking".
+using ByteProgress = std::function<void(const std::string& step, uint64_t done, uint64_t total)>;
+
+// The place where an archive's files are: a directory, or s3://BUCKET/PREFIX. With any other URL, every operation
+// fails. Copies share their connections. Thread-safe.
+class Location {
+ public:
+  struct Options {
+    std::vector<age::Identity> identities;  // Without any, encrypted files can be checked but not read.
+    ByteProgress progress;                  // It may be null, and is called by one thread at a time.
+    const std::atomic<bool>* cancelled = nullptr;
+  };
+
+  Location() = default;
+  // The conversion is implicit, because a name is enough for most callers. It does no I/O.
+  Location(const std::string& name) : Location(name, Options()) {}
+  Location(std::string name, Options options);
+
+  const std::string& name() const { return name_; }
+  const Options& options() const { return options_; }
+  bool is_bucket() const { return session_ != nullptr; }
+
+  // Returns the names of the files, ascending. A missing directory is kNotFound. A missing bucket is not.
+  absl::StatusOr<std::vector<std::string>> List() const;
+  // Passes up to `bytes_max` bytes of a file to `sink`, and returns the size of the whole file.
+  absl::StatusOr<uint64_t> Read(const std::string& file, uint64_t offset, uint64_t bytes_max, ChunkSink sink) const;
+  absl::Status Remove(const std::string& file) const;
+
+  // Stores what `write` gives its sink, unless `write` fails. REQUIRES: is_bucket().
+  absl::Status Upload(const std::string& file, absl::FunctionRef<absl::Status(ChunkSink)> write) const;
+  // Checks that uploads are allowed, without making an object. REQUIRES: is_bucket().
+  absl::Status ProbeUpload() const;
+
+ private:
+  std::string name_;
+  Options options_;
+  std::shared_ptr<s3::Session> session_;
+};
+
+}  // namespace keel::server::archive

@@ -1,0 +1,52 @@
+#pragma once
+
+// Reads the settings that AWS's tools share, from the environment and from a profile. docs/archive.md lists them.
+
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "server/upkeep/archive/s3/address.h"
+#include "server/upkeep/archive/s3/signature.h"
+
+namespace keel::server::archive::s3 {
+
+struct Endpoint {
+  std::string origin;  // The scheme, host and port.
+  std::string path;    // It has no final slash, and is usually empty.
+};
+
+// A token that STS exchanges for the temporary credentials of a role.
+struct WebIdentity {
+  std::string token_file;
+  std::string role;
+  std::string session_name;
+};
+
+struct Settings {
+  std::string region;
+  Endpoint s3;
+  Endpoint sts;
+  bool is_path_style = false;  // The bucket goes into the path instead of the host name.
+  std::string ca_file;
+  int attempts = 5;
+  Credentials credentials;
+  WebIdentity web_identity;  // It is set if `credentials` is not.
+
+  // Sets the origin and the path of a request for `address`.
+  void Route(const Address& address, Request* request) const;
+};
+
+// Returns the value of a variable, or an empty string.
+using Variables = std::function<std::string(const char* name)>;
+std::string ProcessVariable(const char* name);
+
+// Reads files, but uses no network. Every error is kFailedPrecondition.
+absl::StatusOr<Settings> LoadSettings(const Variables& variable = ProcessVariable);
+
+// Returns the settings in one section of a config or credentials file. A nested setting is named like
+// "s3.endpoint_url".
+Fields ParseSection(std::string_view text, const std::string& section);
+
+}  // namespace keel::server::archive::s3

@@ -1,0 +1,264 @@
+"""Archives and backups in S3: against SeaweedFS, and against mocks for what that cannot do."""
+
+import json
+import os
+import shutil
+import threading
+import unittest.mock
+import urllib.parse
+
+from backups import (
+    KEY,
+    VALUE,
+    BackupCase,
+    fill,
+    keelctl,
+    new_identity,
+    restore_flags,
+    reveals_secret,
+)
+from harness import (
+    AUTHORITY,
+    KEELCTL,
+    LOOPBACK,
+    Case,
+    Server,
+    certify,
+    eventually,
+    must,
+    run,
+    write,
+)
+from s3_servers import SECRET, Relay, Seaweed
+
+NO_KEYS = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
+ONCE = {"AWS_MAX_ATTEMPTS": "1"}
+
+
+def error(status, code):
+    return status, f"<Error><Code>{code}</Code><Message>planted</Message></Error>".encode(), {}
+
+
+def page(token=""):
+    fields = f"<IsTruncated>{json.dumps(bool(token))}</IsTruncated><NextContinuationToken>{token}</NextContinuationToken>"
+    return 200, f"<ListBucketResult>{fields}</ListBucketResult>".encode(), {}
+
+
+def archived(server):
+    eventually(lambda: server.metric("keel_archive_lag_seconds") == 0)
+
+
+class S3Case(BackupCase):
+    """Points S3 and STS at a relay on loopback, and hides the AWS settings of whoever runs the test."""
+
+    weed = None
+
+    def setUp(self):
+        super().setUp()
+        self.relay = Relay(self, self.weed)
+        env = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
+        env |= {"AWS_ENDPOINT_URL": self.relay.url, "AWS_ENDPOINT_URL_STS": self.relay.url, "no_proxy": "*", "HOME": os.getcwd()}
+        env |= {"AWS_ACCESS_KEY_ID": "member", "AWS_SECRET_ACCESS_KEY": SECRET}
+        self.enterContext(unittest.mock.patch.dict(os.environ, env, clear=True))
+
+
+class RealServer(S3Case):
+    @classmethod
+    def setUpClass(cls):
+        owner = Case()
+        owner.setUp()
+        cls.addClassCleanup(owner.doCleanups)
+        cls.weed = Seaweed(owner)
+
+    def cluster(self, *flags):
+        servers = [Server(self, *flags) for _ in range(3)]
+        members = ",".join(each.settings["initial-cluster"] for each in servers)
+        for each in servers:
+            each.set("--initial-cluster=" + members)
+        return servers
+
+    def start_all(self, servers):
+        for each in servers:
+            each.launch()
+        eventually(lambda: all(each.probe("/health") == 200 for each in servers))
+
+    def test_a_cluster_is_restored_from_the_bucket_alone(self):
+        old = self.cluster("--archive-dir=s3://backups/whole", "--archive-interval=100ms", "--archive-recipient=" + new_identity("key"))
+        self.start_all(old)
+        for i in range(20):
+            old[0].do("put", f"{KEY}/{i}", VALUE)
+            archived(old[0])
+        pairs = json.loads(old[0].do("get", "--prefix", KEY, "-wjson"))["kvs"]
+        for each in old:
+            each.process.kill()
+            each.process.wait()
+            shutil.rmtree(each.name)
+        keys = self.weed.keys("whole")
+        self.assertGreater(len(keys), 20)
+        self.assertEqual([key for key in keys if reveals_secret(self.weed.get("/" + key))], [])
+        # These objects sort first, and push the archive onto the second page of the list.
+        self.assertEqual(self.weed.curl("/whole/-[1-1000]", "-XPUT", "-d", "").returncode, 0)
+        self.assertIn(b"ignored: 1000 files", must(KEELCTL, "archive", "status", "s3://backups/whole/", "--identity=key"))
+        self.assertIn("continuation-token", str(self.relay.seen))
+        new = self.cluster()
+        for each in new:
+            must(KEELCTL, "restore", "--from=s3://backups/whole", "--identity=key", *restore_flags(each), env={"AWS_ACCESS_KEY_ID": "reader"})
+        self.start_all(new)
+        self.assertEqual(json.loads(new[2].do("get", "--prefix", KEY, "-wjson"))["kvs"], pairs)
+
+    def test_the_server_is_killed_in_the_middle_of_a_base(self):
+        server = self.started()
+        fill(server, 9)
+        server.stop()
+        self.relay.hook = lambda request: self.weed.kill() if "partNumber=2" in request.path else None
+        server.set("--archive-dir=s3://backups/killed", "--archive-interval=100ms", "--archive-recipient=" + new_identity("key"))
+        self.assertTrue(server.start(env=ONCE))
+        eventually(lambda: self.weed.process.poll() is not None and server.metric("keel_archive_failures_total"))
+        server.do("put", KEY, VALUE)
+        self.assertIn("has not archived", server.ctl("doctor").text)
+        self.relay.hook = lambda request: None
+        self.weed.start()
+        archived(server)
+        server.process.kill()
+        must(KEELCTL, "archive", "status", "s3://backups/killed", "--identity=key")
+        self.assert_restores("restore", "--from=s3://backups/killed", "--identity=key")
+
+    def test_retention_and_an_idle_member(self):
+        flags = "--archive-interval=100ms", "--archive-base-interval=1s", "--archive-retention=1s"
+        server = self.started("--archive-dir=s3://backups/kept", *flags)
+        archived(server)
+        first = self.weed.keys("kept")[0]
+        eventually(lambda: server.do("put", KEY, VALUE) and first not in self.weed.keys("kept"))
+        archived(server)
+        self.relay.seen.clear()
+        # Retention lists the bucket once an interval here. The last change may still get a base, and a piece with it.
+        eventually(lambda: str(self.relay.seen).count("list-type") >= 30)
+        self.assertLessEqual(str(self.relay.seen).count("PUT"), 4)
+        server.stop()
+        must(KEELCTL, "archive", "prune", "s3://backups/kept", "--retention=1ms")
+        self.assertEqual(str(self.weed.keys("kept")).count(".base"), 1)
+        self.assert_restores("restore", "--from=s3://backups/kept")
+
+    def test_a_backup_in_parts_outlasts_faults(self):
+        server = self.started()
+        server.do("put", KEY, VALUE)
+        fill(server, 9)
+        faults = {"partNumber=2": error(503, "SlowDown"), "?uploadId": error(200, "InternalError"), "bytes=8388608": (502, b"", {})}
+        self.relay.hook = lambda request: next((faults.pop(at) for at in faults if at in f"{request.path}{request.headers}"), None)
+        url = "s3://backups/odd/a b+c=ü&%20~"
+        server.do("snapshot", "save", url)
+        self.assert_restores("snapshot", "restore", url)
+        self.assertEqual(faults, {})
+        stored = must(KEELCTL, "snapshot", "status", url)
+        server.do("put", "later", "1")
+        faults["partNumber=1"] = error(403, "AccessDenied")
+        self.assert_refused(server.ctl("snapshot", "save", url), "AccessDenied")
+        self.assertRegex(self.relay.seen[-1], "DELETE .*uploadId")
+        self.assertEqual(must(KEELCTL, "snapshot", "status", url), stored)
+        must(KEELCTL, "snapshot", "export-etcd", url, "s3://backups/etcd.age", "--recipient", new_identity("key"))
+        self.assertTrue(reveals_secret(must("age", "-d", "-i", "key", stdin=self.weed.get("/etcd.age"))))
+        self.assert_no_restore("is encrypted", "snapshot", "restore", "s3://backups/etcd.age")
+        self.assert_restores("snapshot", "import-etcd", "s3://backups/etcd.age", "--identity=key")
+
+    def test_bad_buckets_and_credentials(self):
+        server = self.started()
+        for url, env, text in (
+            ("s3://absent/a", {}, "NoSuchBucket"),
+            ("s3://backups/a", {"AWS_SECRET_ACCESS_KEY": "wrong"}, "SignatureDoesNotMatch"),
+            ("s3://backups/a", {"AWS_ACCESS_KEY_ID": "nobody"}, "InvalidAccessKeyId"),
+            ("s3://backups/a", NO_KEYS, "set AWS_ACCESS_KEY_ID"),
+            ("gs://backups/a", {}, "is not supported"),
+            ("s3://127.0.0.1:1/a", {}, "names no bucket"),
+        ):
+            self.assert_refused(run(*Server(self, "--archive-dir=" + url).argv(), "--check", env=env), text)
+            self.assert_refused(keelctl("archive", "status", url, env=env), text)
+            self.assert_refused(server.ctl("snapshot", "save", url, env=env), url)
+            self.assert_no_restore(text, "restore", "--from", url, env=env)
+            self.assert_no_restore(url, "snapshot", "restore", url, env=env)
+        self.assert_no_restore("NoSuchKey", "snapshot", "restore", "s3://backups/a")
+        self.assert_no_restore("holds no archive", "restore", "--from=s3://backups/a")
+        self.weed.curl("/empty", "-XPUT", "-d", "")
+        self.assert_no_restore("only 0 bytes", "snapshot", "restore", "s3://backups/empty")
+        check = [*Server(self, "--archive-dir=s3://backups/a").argv(), "--check"]
+        must(*check)
+        forbidden = run(*check, env={"AWS_ACCESS_KEY_ID": "reader"})
+        self.assert_refused(forbidden, "AccessDenied")
+        self.assertEqual(forbidden.returncode, 3)
+        self.assertEqual([name for name in os.listdir() if ":" in name], [])
+
+    def test_a_member_picks_up_a_corrected_credentials_file(self):
+        os.mkdir(".aws")
+        profile = f"[default]\naws_secret_access_key = {SECRET}\naws_access_key_id = "
+        write(".aws/credentials", profile + "reader")
+        server = Server(self, "--archive-dir=s3://backups/late", "--archive-interval=100ms")
+        self.assertTrue(server.start(env=NO_KEYS))
+        server.do("put", KEY, VALUE)
+        eventually(lambda: "AccessDenied" in server.log())
+        write(".aws/credentials", profile + "member")
+        archived(server)
+        self.assertNotIn(SECRET, server.log())
+        self.assert_restores("restore", "--from=s3://backups/late")
+
+
+class Mocks(S3Case):
+    def assert_status(self, text, env):
+        self.assert_refused(keelctl("archive", "status", "s3://backups/a", env=env), text)
+
+    def test_a_web_identity_is_exchanged_and_renewed(self):
+        forms, tokens = [], []
+
+        def exchange(request):
+            forms.append(dict(urllib.parse.parse_qsl(request.body.decode())))
+            write("token", f"next+{len(forms)}")
+            expiry = "2001-01-01T00:00:00Z" if len(forms) == 1 else "2999-01-01T00:00:00.5Z"
+            fields = {"AccessKeyId": "role", "SecretAccessKey": "s", "SessionToken": f"t{len(forms)}", "Expiration": expiry}
+            text = "".join(f"<{name}>{value}</{name}>" for name, value in fields.items())
+            for name in "Credentials", "AssumeRoleWithWebIdentityResult", "AssumeRoleWithWebIdentityResponse":
+                text = f"<{name}>{text}</{name}>"
+            return 200, text.encode(), {}
+
+        def serve(request):
+            self.assertRegex(request.headers["Authorization"], "Credential=role/.*;x-amz-security-token,")
+            tokens.append(request.headers["x-amz-security-token"])
+            return [page("a"), page("b"), error(400, "ExpiredToken"), page()][len(tokens) - 1]
+
+        sts = Relay(self)
+        sts.hook, self.relay.hook = exchange, serve
+        role = "arn:aws:iam::1:role/keel"
+        env = {**NO_KEYS, "AWS_ENDPOINT_URL_STS": sts.url, "AWS_WEB_IDENTITY_TOKEN_FILE": "token", "AWS_ROLE_ARN": role}
+        self.assert_status("open token: No such file", env)
+        write("token", "first\n")
+        self.assert_status("no base and no piece", env)
+        self.assertEqual(tokens, ["t1", "t2", "t2", "t3"])
+        self.assertEqual([form.pop("WebIdentityToken") for form in forms], ["first", "next+1", "next+2"])
+        self.assertEqual(forms[0], {"Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15", "RoleArn": role, "RoleSessionName": "keel"})
+        sts.hook = lambda request: (400, b"<ErrorResponse><Error><Code>InvalidIdentityToken</Code></Error></ErrorResponse>", {})
+        self.assert_status("InvalidIdentityToken", env)
+
+    def test_the_certificate_is_verified(self):
+        certify("ca", AUTHORITY, by="ca")
+        certify("s3", LOOPBACK)
+        secure = Relay(self, certificate="s3")
+        secure.hook = lambda request: page()
+        self.assert_status("AWS_CA_BUNDLE", {"AWS_ENDPOINT_URL_S3": secure.url})
+        self.assert_status("no base and no piece", {"AWS_ENDPOINT_URL_S3": secure.url, "AWS_CA_BUNDLE": "ca.crt"})
+
+    def test_another_kind_of_server_is_no_success(self):
+        self.relay.hook = lambda request: (200, b"<html>Welcome</html>", {})
+        self.assert_status("without the expected content", ONCE)
+        self.assert_refused(self.started().ctl("snapshot", "save", "s3://backups/a"), "did not confirm the upload")
+        self.relay.hook = lambda request: page("again")
+        self.assert_status("has no next page", ONCE)
+
+    def test_a_server_that_never_answers(self):
+        ended = threading.Event()
+        self.addCleanup(ended.set)
+        self.relay.hook = lambda request: ended.wait() and page()
+        server = self.started("--archive-dir=s3://backups/a")
+        eventually(lambda: self.relay.seen)
+        server.do("put", KEY, VALUE)
+        server.process.terminate()
+        self.assert_status("too slow", ONCE)
+        self.assertIsNotNone(server.process.poll())
+        self.assertIn("the next start stores them", server.log())
+        self.assertNotIn("without waiting", server.log())
