@@ -1,7 +1,8 @@
 # Two halves: the log knows Raft's value types, the state machine's data knows nothing of Raft.
 keel_room(keel_storage_files UNITY
-  DIRS . snapshot
-  PUBLIC keel_base)
+  DIRS . encryption snapshot
+  PUBLIC keel_base
+  PRIVATE OpenSSL::Crypto)
 keel_room(keel_storage_log UNITY
   DIRS log
   PUBLIC keel_raft keel_storage_files)

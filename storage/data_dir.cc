@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <filesystem>
 #include <functional>
+#include <mutex>
 #include <string_view>
 #include <system_error>
 #include <utility>
@@ -25,6 +26,7 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "storage/disk.h"
+#include "storage/encryption/keyring.h"
 #include "storage/log_link.h"
 #include "storage/member_disk.h"
 
@@ -34,6 +36,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr int kMemberFileFormat = 2;
+constexpr int kEncryptedMemberFileFormat = 3;
 constexpr char kIdentityCopyName[] = "MEMBER.copy";
 
 // A name goes into a line of text, so it must stay on it.
@@ -44,9 +47,13 @@ bool IsMemberNameSafe(std::string_view name) {
   return true;
 }
 
+int FormatOf(const MemberIdentity& identity) {
+  return identity.is_encrypted ? kEncryptedMemberFileFormat : kMemberFileFormat;
+}
+
 std::string EncodeIdentity(const MemberIdentity& identity) {
   std::string text = absl::StrFormat(
-      "keel-member %d\ncluster %016x\nmember %016x\nname %s\ndirectory %016x\nstarts %016x\n", kMemberFileFormat,
+      "keel-member %d\ncluster %016x\nmember %016x\nname %s\ndirectory %016x\nstarts %016x\n", FormatOf(identity),
       identity.cluster_id, identity.member_id, identity.name, identity.directory_id, identity.starts);
   absl::StrAppendFormat(&text, "crc %08x\n", Crc32c(text));
   return text;
@@ -62,12 +69,13 @@ absl::StatusOr<MemberIdentity> DecodeIdentity(const std::string& path, const std
   absl::string_view first = lines[0];
   int format = 0;
   if (!absl::ConsumePrefix(&first, "keel-member ") || !absl::SimpleAtoi(first, &format)) return damaged;
-  if (format > kMemberFileFormat) {
+  if (format > kEncryptedMemberFileFormat) {
     return absl::FailedPreconditionError(absl::StrCat(path, " has format ", format, ", this version knows up to ",
-                                                      kMemberFileFormat, "; run a newer one"));
+                                                      kEncryptedMemberFileFormat, "; run a newer one"));
   }
   MemberIdentity identity;
-  if (format != kMemberFileFormat || lines.size() != 8 || !ConsumeHex(lines[1], "cluster ", &identity.cluster_id) ||
+  identity.is_encrypted = format == kEncryptedMemberFileFormat;
+  if (format < kMemberFileFormat || lines.size() != 8 || !ConsumeHex(lines[1], "cluster ", &identity.cluster_id) ||
       !ConsumeHex(lines[2], "member ", &identity.member_id) || !absl::StartsWith(lines[3], "name ") ||
       !ConsumeHex(lines[4], "directory ", &identity.directory_id) ||
       !ConsumeHex(lines[5], "starts ", &identity.starts)) {
@@ -105,6 +113,7 @@ class DataDirImpl final : public DataDir {
       return absl::InvalidArgumentError("a member's name must not hold control characters");
     }
     MemberIdentity chosen = identity;
+    chosen.is_encrypted = EncryptsAt(path_);
     while (chosen.directory_id == 0) chosen.directory_id = Random::EntropySeed();
     return Replace(chosen);
   }
@@ -125,7 +134,21 @@ class DataDirImpl final : public DataDir {
     return Replace(counted);
   }
 
+  absl::Status SetEncrypted(bool is_encrypted) override {
+    const std::lock_guard lock(identity_files_mu_);
+    KEEL_CHECK(identity_.has_value());
+    if (identity_->is_encrypted == is_encrypted) return absl::OkStatus();
+    MemberIdentity marked = *identity_;
+    marked.is_encrypted = is_encrypted;
+    for (const char* const name : {kIdentityCopyName, kIdentityName}) {
+      KEEL_RETURN_IF_ERROR(ReplaceFile(disk_, absl::StrCat(path_, "/", name), EncodeIdentity(marked)));
+    }
+    identity_->is_encrypted = is_encrypted;  // Other threads may be reading the other fields.
+    return absl::OkStatus();
+  }
+
   absl::StatusOr<std::string> RepairIdentity() override {
+    const std::lock_guard lock(identity_files_mu_);
     KEEL_CHECK(identity_.has_value());
     std::string found;
     for (const char* const name : {kIdentityName, kIdentityCopyName}) {
@@ -160,6 +183,7 @@ class DataDirImpl final : public DataDir {
   const std::string path_;
   MemberDisk disk_{path_};
   const int lock_fd_;
+  std::mutex identity_files_mu_;
   std::optional<MemberIdentity> identity_;
 };
 
@@ -239,7 +263,7 @@ absl::StatusOr<std::optional<MemberIdentity>> DataDir::ReadIdentity(const std::s
   if (copy.ok() && absl::IsFailedPrecondition(read.status())) {
     // A newer version may not keep the copy. The file is this version's only if nothing but the format's digit differs.
     KEEL_ASSIGN_OR_RETURN(std::string text, ReadWhole(Disk::Real(), absl::StrCat(path, "/", kIdentityName)));
-    text.replace(text.find(' ') + 1, 1, absl::StrCat(kMemberFileFormat));
+    text.replace(text.find(' ') + 1, 1, absl::StrCat(FormatOf(*copy)));
     if (text != EncodeIdentity(*copy)) return read.status();
   }
   if (copy.ok()) return *copy;

@@ -31,6 +31,8 @@ class MemberDisk;
 
 inline constexpr char kIdentityName[] = "MEMBER";
 inline constexpr char kDirLockName[] = "LOCK";
+// The data of a former member stays in the directory under a name that begins with this.
+inline constexpr char kFormerDataPrefix[] = "former-";
 
 // What an operator does about a member that cannot be repaired.
 inline constexpr char kLostMemberAdvice[] =
@@ -45,6 +47,8 @@ struct MemberIdentity {
   // directory from another under the same member id, and from an older copy of itself.
   uint64_t directory_id = 0;  // 0: not chosen yet.
   uint64_t starts = 0;
+  // The directory may hold encrypted files. The member file then has a format that versions before 0.3 refuse.
+  bool is_encrypted = false;
 
   friend bool operator==(const MemberIdentity&, const MemberIdentity&) = default;
 };
@@ -83,6 +87,8 @@ class DataDir {
   // Sets a damaged member file or copy aside and writes it anew. Returns what was wrong; empty: nothing.
   // REQUIRES: identity().
   virtual absl::StatusOr<std::string> RepairIdentity() = 0;
+  // Sets MemberIdentity::is_encrypted durably. It may overlap RepairIdentity(). REQUIRES: identity().
+  virtual absl::Status SetEncrypted(bool is_encrypted) = 0;
 
   virtual std::string log_dir() const = 0;
   virtual std::string state_dir() const = 0;

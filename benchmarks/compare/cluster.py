@@ -48,7 +48,7 @@ def _free_ports(count):
 class Cluster:
     """Started by its construction, with a data folder for each member; stop() leaves nothing behind."""
 
-    def __init__(self, system, parent):
+    def __init__(self, system, parent, more_flags=None):
         self.system = system
         self.dir = os.path.join(parent, system.folder)
         os.makedirs(self.dir)
@@ -69,6 +69,7 @@ class Cluster:
                 "initial-cluster-token": system.folder,
                 "initial-cluster-state": "new",
                 "quota-backend-bytes": str(QUOTA_BYTES),
+                **(more_flags or {}),
             }
             with open(self.log(i), "w") as log:
                 self.members.append(processes.start(

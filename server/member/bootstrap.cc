@@ -15,6 +15,7 @@
 #include "server/cluster/peer/member_forward.h"
 #include "server/member/cluster_survey.h"
 #include "server/member/first_start.h"
+#include "server/member/member_encryption.h"
 #include "server/member/reconcile.h"
 #include "server/member/returning_member.h"
 #include "storage/member_disk.h"
@@ -240,6 +241,7 @@ absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObs
                                        const std::optional<Joined>& joined) {
   KEEL_ASSIGN_OR_RETURN(const bool is_restart, storage::DataDir::HasIdentity(config.data_dir));
   Bootstrapped out;
+  KEEL_ASSIGN_OR_RETURN(out.key_scope, UnlockDataDir(config));
   out.process = Random::EntropySeed();
   if (is_restart) {
     KEEL_ASSIGN_OR_RETURN(out.data_dir, storage::DataDir::Open(config.data_dir, config.wal_dir));

@@ -25,6 +25,7 @@
 #include "server/member/config.h"
 #include "server/member/repair/data_opener.h"
 #include "storage/data_dir.h"
+#include "storage/encryption/keyring.h"
 #include "storage/log/raft_log.h"
 #include "storage/state/state_store.h"
 
@@ -32,6 +33,7 @@ namespace keel::server {
 
 // Members are in an order that allows their destruction.
 struct Bootstrapped {
+  std::unique_ptr<storage::KeyScope> key_scope;
   std::unique_ptr<storage::DataDir> data_dir;
   std::unique_ptr<storage::RaftLog> log;
   std::unique_ptr<storage::StateStore> store;

@@ -16,6 +16,7 @@
 #include "base/url.h"
 #include "server/cluster/membership/ids.h"
 #include "server/frontend/etcd/trace/trace_options.h"
+#include "server/member/key_sources.h"
 #include "server/member/tls_config.h"
 #include "server/store/guard/client_limits.h"
 #include "server/store/metrics.h"
@@ -74,6 +75,7 @@ struct Config {
   std::string recover;
   std::string recover_file;
   std::string restore_from;
+  std::vector<std::string> restore_identity;
   bool form_empty = false;
   std::string zone;
   std::vector<std::string> leader_zones;
@@ -118,6 +120,7 @@ struct Config {
   int bcrypt_cost = 10;
   std::string audit_log;  // Empty: none.
   bool audit_reads = false;
+  KeySources encryption;
 
   // Continuous archiving (server/upkeep/archive), into the directory or through the command; both empty: none.
   std::string archive_dir;

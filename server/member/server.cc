@@ -47,6 +47,7 @@
 #include "server/member/joining/srv_discovery.h"
 #include "server/member/member_archive.h"
 #include "server/member/member_auth.h"
+#include "server/member/member_encryption.h"
 #include "server/member/member_ports.h"
 #include "server/member/member_tls.h"
 #include "server/member/member_versions.h"
@@ -73,6 +74,7 @@
 #include "server/transport/rpc/rpc_server.h"
 #include "server/upkeep/disk_watch.h"
 #include "server/upkeep/maintenance.h"
+#include "server/upkeep/reencryptor.h"
 #include "server/upkeep/scrubber.h"
 #include "storage/data_dir.h"
 #include "storage/member_disk.h"
@@ -781,6 +783,9 @@ class ServerImpl final : public Server {
                            space_alarm_.get(), [this](const absl::Status& why) { repairer_->OnFailure(why); });
     StopLater(maintenance_);
     StartChecks();
+    ReportEncryption(config_, data_.key_scope->keys(), metrics_.get());
+    reencryptor_.emplace(&data_.key_scope->keys(), data_.data_dir.get(), data_.store.get(), metrics_.get());
+    StopLater(reencryptor_);
     if (archiver_ != nullptr) archiver_->Start();
     joining_->Start(&member_, peers_.get());
     StopLater(joining_);
@@ -896,6 +901,7 @@ class ServerImpl final : public Server {
   std::optional<MemberJoining> joining_;
   std::optional<Repairer> repairer_;
   std::optional<Scrubber> scrubber_;
+  std::optional<Reencryptor> reencryptor_;
   std::unique_ptr<Proposer> proposer_;
   std::unique_ptr<SpaceAlarm> space_alarm_;
   std::unique_ptr<WatchHub> watch_;

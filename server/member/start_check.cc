@@ -14,6 +14,7 @@
 #include "server/member/joining/opening.h"
 #include "server/member/joining/shorthands.h"
 #include "server/member/member_auth.h"
+#include "server/member/member_encryption.h"
 #include "server/member/member_tls.h"
 #include "server/transport/net/listen_socket.h"
 #include "storage/data_dir.h"
@@ -98,6 +99,7 @@ absl::Status CheckStart(Config config) {
   KEEL_RETURN_IF_ERROR(
       storage::CheckLogLink(config.data_dir, config.wal_dir, identity.has_value() && identity->starts > 0));
   KEEL_RETURN_IF_ERROR(CheckPorts(config));
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<storage::KeyScope> key_scope, UnlockDataDir(config));
   if (!identity.has_value()) return CheckFirstStart(config);
   KEEL_RETURN_IF_ERROR(storage::CheckLogFormat(config.data_dir + "/log"));
   return storage::CheckStateFormat(config.data_dir + "/state");

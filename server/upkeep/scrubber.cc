@@ -23,6 +23,9 @@ Scrubber::Scrubber(const Options& options, Data data, Metrics* metrics) : option
                       .help = "Bytes that scrubs have read and checked.",
                       .kind = Metrics::Series::Kind::kCounter,
                       .value = [this] { return static_cast<double>(bytes_); }});
+  metrics->AddSeries({.name = "keel_scrub_remaining_bytes",
+                      .help = "An estimate of the bytes that the running scrub and a requested one have yet to read.",
+                      .value = [this] { return static_cast<double>(RemainingBytes()); }});
   metrics->AddSeries({.name = "keel_scrub_last_success_timestamp_seconds",
                       .help = "When a scrub last found all data of this member sound; 0: not since its start.",
                       .value = [this] { return static_cast<double>(sound_at_); }});
@@ -59,7 +62,9 @@ absl::Duration Scrubber::Step() {
   std::vector<ScrubDone> requests = std::exchange(requests_, {});
   lock.Release();
   if (!requests.empty() || Clock::Real().Now() >= next_pass_) {
+    pass_end_ = bytes_ + EstimatePass();
     const absl::StatusOr<ScrubResult> result = Pass();
+    pass_end_ = 0;
     if (!result.ok() && result.status() != errors::kStopped())
       KEEL_LOG_WARN("a scrub has failed", {{"error", result.status()}});
     for (ScrubDone& done : requests) done(result);
@@ -83,6 +88,16 @@ absl::StatusOr<ScrubResult> Scrubber::Pass() {
     KEEL_LOG_INFO("a scrub has found all data sound", {{"bytes", result.bytes}});
   }
   return result;
+}
+
+uint64_t Scrubber::EstimatePass() const {
+  return data_.store->sizes().allocated_bytes + data_.log->BytesAfter(raft::Index(0));
+}
+
+uint64_t Scrubber::RemainingBytes() {
+  const uint64_t end = pass_end_;
+  absl::MutexLock lock(&mu_);
+  return end - std::min<uint64_t>(end, bytes_) + (requests_.empty() ? 0 : EstimatePass());
 }
 
 absl::Status Scrubber::Pace(size_t bytes) {

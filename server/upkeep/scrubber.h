@@ -48,12 +48,15 @@ class Scrubber {
   absl::Duration Step();
   absl::StatusOr<ScrubResult> Pass();
   absl::Status Pace(size_t bytes);
+  uint64_t EstimatePass() const;
+  uint64_t RemainingBytes();
 
   const Options options_;
   const Data data_;
   absl::Time next_pass_ = absl::InfiniteFuture();  // Only the job uses this.
   std::atomic<uint64_t> bytes_ = 0;
-  std::atomic<int64_t> sound_at_ = 0;  // The end of the last pass that found no damage, in Unix seconds.
+  std::atomic<uint64_t> pass_end_ = 0;  // The expected value of `bytes_` after the running pass; 0 if none runs.
+  std::atomic<int64_t> sound_at_ = 0;   // The end of the last pass that found no damage, in Unix seconds.
 
   absl::Mutex mu_;
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;

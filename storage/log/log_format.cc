@@ -19,7 +19,7 @@ absl::Status CheckLogFormat(const std::string& log_dir) {
   for (const std::string& name : *names) {
     if (!SequenceOfName(name).has_value()) continue;
     const std::string path = absl::StrCat(log_dir, "/", name);
-    const absl::StatusOr<std::unique_ptr<DiskFile>> file = disk.Open(path);
+    const absl::StatusOr<std::unique_ptr<DataFile>> file = DataFile::Open(disk, path);
     if (absl::IsNotFound(file.status())) continue;  // The running member has just removed the segment.
     KEEL_RETURN_IF_ERROR(file.status());
     std::string bytes(kSegmentHeaderBytes, '\0');

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/status_macros.h"
 #include "raft/mutant.h"
 #include "storage/disk.h"
@@ -61,7 +62,11 @@ class RaftLogImpl final : public RaftLog {
     KEEL_RETURN_IF_ERROR(WriteAndSync(active().file.get(), active().end - last_write.size(), last_write));
     // It may also have ended between beginning a segment and closing the one before.
     if (segments_.all().size() > 1) KEEL_RETURN_IF_ERROR(Close(**(segments_.all().end() - 2)));
-    return WriteVoteFile();
+    // A write that a crash took back may have used the key stream behind the end, so only a new data key is safe.
+    if (active().file->is_encrypted()) active().ends_in_filler = false;
+    if (active().file->is_outdated()) KEEL_RETURN_IF_ERROR(AddSegment(last(), /*resets=*/false, active().chain, 0));
+    KEEL_RETURN_IF_ERROR(WriteVoteFile());
+    return RewriteClosedSegments();
   }
 
   // Replaces this damaged log by a new one that abstains. It begins at the state's position and takes over the entries
@@ -170,6 +175,21 @@ class RaftLogImpl final : public RaftLog {
   }
 
  private:
+  // Brings the segments under the current key. An idle log is never truncated, so they would otherwise stay for ever.
+  // It also shrinks the nearly empty ones, of which every start of an encrypted log may leave one.
+  absl::Status RewriteClosedSegments() {
+    for (const std::shared_ptr<Segment>& segment : segments_.all()) {
+      const bool is_nearly_empty =
+          segment->file->is_encrypted() && segment->end + kEnvelopeBytes < segment->capacity / 16;
+      if (segment.get() == &active() || (!segment->file->is_outdated() && !is_nearly_empty)) continue;
+      if (const absl::Status rewritten = RewriteFile(disk_, segment->path); !rewritten.ok()) {
+        KEEL_LOG_WARN("cannot rewrite a log segment; the next start tries again", {{"error", rewritten}});
+      }
+      KEEL_ASSIGN_OR_RETURN(segment->file, DataFile::Open(disk_, segment->path));
+    }
+    return absl::OkStatus();
+  }
+
   absl::Status NoteIfDamage(absl::Status status) const {
     std::lock_guard<std::mutex> lock(mu_);
     if (absl::IsDataLoss(status) || IsDeviceError(status)) damage_.Update(status);
@@ -187,7 +207,9 @@ class RaftLogImpl final : public RaftLog {
 
   // Zeroes take the place of the filler behind a segment that has a successor. Should that be lost, they read as damage.
   absl::Status Close(const Segment& segment) {
-    return WriteAndSync(segment.file.get(), segment.end, std::string(kSegmentEndBytes, '\0'));
+    // They are not encrypted, because a torn write may have used the key stream there.
+    return WriteAndSync(segment.file->stored(), segment.file->content_offset() + segment.end,
+                        std::string(kSegmentEndBytes, '\0'));
   }
 
   // After a failed write or sync nobody knows what the disk holds, and a later success would not tell (the system
@@ -270,14 +292,19 @@ class RaftLogImpl final : public RaftLog {
 
     const std::optional<std::string> spare = spares_.Take();
     const std::string made_of = spare.value_or(absl::StrCat(options_.dir, "/", kHastyName));
-    KEEL_ASSIGN_OR_RETURN(segment->file, spare ? disk_.Open(made_of)
-                                               : WithRoom(disk_, options_.dir, [&] { return disk_.Create(made_of); }));
-    segment->file->Expect(DiskFile::Writes::kAtItsEnd);
-    KEEL_ASSIGN_OR_RETURN(const uint64_t filled, segment->file->Size());
-    segment->capacity = std::max({filled, std::min(options_.hasty_segment_bytes, options_.segment_bytes),
-                                  begin.size() + bytes + kSegmentEndBytes});
-    KEEL_RETURN_IF_ERROR(WithRoom(
-        disk_, options_.dir, [&] { return SparePool::WriteFiller(segment->file.get(), filled, segment->capacity); }));
+    KEEL_ASSIGN_OR_RETURN(
+        std::unique_ptr<DiskFile> opened,
+        spare ? disk_.Open(made_of) : WithRoom(disk_, options_.dir, [&] { return disk_.Create(made_of); }));
+    std::string envelope;
+    segment->file = DataFile::Reuse(std::move(opened), made_of, &envelope);
+    DiskFile* const stored = segment->file->stored();
+    stored->Expect(DiskFile::Writes::kAtItsEnd);
+    KEEL_ASSIGN_OR_RETURN(const uint64_t filled, stored->Size());
+    const uint64_t size = std::max({filled, std::min(options_.hasty_segment_bytes, options_.segment_bytes),
+                                    envelope.size() + begin.size() + bytes + kSegmentEndBytes});
+    segment->capacity = size - envelope.size();
+    KEEL_RETURN_IF_ERROR(WithRoom(disk_, options_.dir, [&] { return SparePool::WriteFiller(stored, filled, size); }));
+    if (!envelope.empty()) KEEL_RETURN_IF_ERROR(WriteAndSync(stored, 0, envelope));
     KEEL_RETURN_IF_ERROR(WriteAndSync(segment->file.get(), 0, begin));
     segment->path = absl::StrCat(options_.dir, "/", SegmentName(next_sequence_));
     KEEL_RETURN_IF_ERROR(WithRoom(disk_, options_.dir, [&] { return disk_.Rename(made_of, segment->path); }));
@@ -401,6 +428,12 @@ absl::StatusOr<std::unique_ptr<RaftLog>> RaftLog::Open(const RaftLogOptions& opt
     RaftLogOptions strict = options;
     strict.on_damage = nullptr;
     return Open(strict);
+  }
+  if (KeysFor(options.dir) != nullptr) {
+    // These files may hold records that are plain or under an old key, and would keep them until they are reused.
+    for (std::vector<std::string>* paths : {&found.log.obsolete, &found.log.spares}) {
+      for (const std::string& path : std::exchange(*paths, {})) KEEL_RETURN_IF_ERROR(RemoveFile(*disk, path));
+    }
   }
   const std::string last_write = std::move(found.log.last_write);
   auto log = std::make_unique<RaftLogImpl>(options, disk, std::move(found.log));

@@ -173,16 +173,40 @@ std::optional<uint64_t> LaterWrite(const SegmentHeader& header, std::string_view
   return std::nullopt;
 }
 
+// Fails with kDataLoss if the envelope of an encrypted segment is damaged or stays unreadable.
+absl::StatusOr<std::unique_ptr<DataFile>> OpenSegment(Disk& disk, const std::string& path) {
+  absl::StatusOr<std::unique_ptr<DataFile>> file = DataFile::Open(disk, path);
+  if (!IsDeviceError(file.status()) || KeysFor(path) == nullptr) return file;
+  KEEL_RETURN_IF_ERROR(disk.Open(path).status());  // Only a failed read is damage.
+  file = DataFile::Open(disk, path);
+  if (IsDeviceError(file.status())) return absl::DataLossError(file.status().message());
+  return file;
+}
+
+// Filler is stored unencrypted, so reading has turned it into noise. This puts it back into `content` from the offset
+// `from` on. The end of an encrypted segment can then be judged like that of a plain one.
+void RestoreFiller(const DataFile& file, size_t from, std::string* content) {
+  if (!file.is_encrypted() || from >= content->size()) return;
+  file.ApplyKey(from, content->data() + from, content->size() - from);
+  const std::string_view stored = *content;
+  if (IsAllFiller(stored.substr(from))) return;
+  for (size_t at = from; at < stored.size(); at += kFillerWord.size()) {
+    const size_t begin = at;
+    while (at < stored.size() && !stored.substr(at).starts_with(kFillerWord)) at += kFillerWord.size();
+    if (at > begin) file.ApplyKey(begin, content->data() + begin, std::min(at, stored.size()) - begin);
+  }
+}
+
 // Reads one segment into `log`; `*chain` is the checksum it must continue, and is moved on.
 absl::Status ReadSegment(Disk& disk, const std::string& dir, uint64_t sequence, bool is_first, bool is_last,
                          Replay* replay, RecoveredLog* log, uint32_t* chain) {
   auto segment = std::make_shared<Segment>();
   segment->path = absl::StrCat(dir, "/", SegmentName(sequence));
-  KEEL_ASSIGN_OR_RETURN(segment->file, disk.Open(segment->path));
+  KEEL_ASSIGN_OR_RETURN(segment->file, OpenSegment(disk, segment->path));
   absl::StatusOr<std::string> read = ReadWhole(*segment->file);
   if (IsDeviceError(read.status())) read = ReadWhole(*segment->file);  // Only a lasting error is damage.
   if (IsDeviceError(read.status())) return absl::DataLossError(read.status().message());
-  KEEL_ASSIGN_OR_RETURN(const std::string content, std::move(read));
+  KEEL_ASSIGN_OR_RETURN(std::string content, std::move(read));
   absl::StatusOr<SegmentHeader> header = DecodeSegmentHeader(content);
   if (!header.ok()) {
     const std::string text = absl::StrCat(segment->path, " ", header.status().message());
@@ -207,6 +231,7 @@ absl::Status ReadSegment(Disk& disk, const std::string& dir, uint64_t sequence, 
   if (!is_last) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(replay->End());
 
+  RestoreFiller(*segment->file, scan.end, &content);
   const auto from = [&content](uint64_t offset) {
     return std::string_view(content).substr(std::min<uint64_t>(offset, content.size()));
   };
@@ -239,13 +264,16 @@ absl::StatusOr<RecoveredLog> RecoverLog(Disk& disk, const std::string& dir, uint
   for (const std::string& name : names) {
     const std::string path = absl::StrCat(dir, "/", name);
     if (const std::optional<uint64_t> sequence = SequenceOfName(name)) {
-      KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, disk.Open(path));
+      log.sequences.push_back(*sequence);
+      sequences[*sequence] = false;
+      absl::StatusOr<std::unique_ptr<DataFile>> opened = OpenSegment(disk, path);
+      if (absl::IsDataLoss(opened.status())) continue;  // ReadSegment() reports it, if the segment counts.
+      KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DataFile> file, std::move(opened));
       std::string bytes(kSegmentHeaderBytes, '\0');
       absl::StatusOr<size_t> got = file->Read(0, bytes.size(), bytes.data());
       if (IsDeviceError(got.status())) got = file->Read(0, bytes.size(), bytes.data());
       if (!IsDeviceError(got.status())) KEEL_RETURN_IF_ERROR(got.status());
       bytes.resize(got.value_or(0));
-      log.sequences.push_back(*sequence);
       const absl::StatusOr<SegmentHeader> header = DecodeSegmentHeader(bytes);
       sequences[*sequence] = header.ok() && header->resets;
     } else if (SparePool::IsUnfinished(name)) {
@@ -295,7 +323,8 @@ absl::StatusOr<RecoveredLog> RecoverLog(Disk& disk, const std::string& dir, uint
 
 absl::Status ScrubSegment(Disk& disk, const Segment& segment, uint64_t end, const ScrubPace& pace) {
   // By its name, as the next start will open it.
-  const absl::StatusOr<std::unique_ptr<DiskFile>> file = disk.Open(segment.path);
+  if (segment.file->is_encrypted()) segment.file->DropCache();  // Opening reads the envelope.
+  const absl::StatusOr<std::unique_ptr<DataFile>> file = OpenSegment(disk, segment.path);
   if (absl::IsNotFound(file.status())) return absl::DataLossError(absl::StrCat(segment.path, " is missing"));
   KEEL_RETURN_IF_ERROR(file.status());
   (*file)->DropCache();

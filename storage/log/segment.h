@@ -9,6 +9,7 @@
 
 #include "raft/types.h"
 #include "storage/disk.h"
+#include "storage/encryption/data_file.h"
 #include "storage/log/record.h"
 
 namespace keel::storage {
@@ -17,7 +18,7 @@ namespace keel::storage {
 struct Segment {
   std::string path;
   SegmentHeader header;
-  std::unique_ptr<DiskFile> file;
+  std::unique_ptr<DataFile> file;
   uint64_t capacity = 0;  // Bytes that are already written (with filler), so that syncing them is cheap.
   bool ends_in_filler = false;  // Nothing else follows `end`. Only then may the segment take another write.
 

@@ -22,6 +22,7 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "storage/disk.h"
+#include "storage/encryption/data_file.h"
 
 namespace keel::storage {
 namespace {
@@ -123,7 +124,7 @@ class SnapshotReaderImpl final : public SnapshotReader {
       if (!files_.empty()) {
         const std::string path = absl::StrCat(dir_, "/", files_.front().name);
         if (check_ != nullptr) KEEL_RETURN_IF_ERROR(check_(path));
-        KEEL_ASSIGN_OR_RETURN(file_, Disk::Real().Open(path));
+        KEEL_ASSIGN_OR_RETURN(file_, DataFile::Open(Disk::Real(), path));
         offset_ = 0;
         crc_ = 0;
         pending_ = EncodeFileHeader(files_.front().name, files_.front().size);
@@ -288,7 +289,7 @@ class SnapshotWriterImpl final : public SnapshotWriter {
     if (files_ > 0 && name <= name_) return Damaged("its files are not in the order of their names");
     if (++files_ > kFilesMax) return Damaged("it has too many files");
     if (!dir_.empty()) {
-      KEEL_ASSIGN_OR_RETURN(file_, Disk::Real().Create(absl::StrCat(dir_, "/", name)));
+      KEEL_ASSIGN_OR_RETURN(file_, DataFile::Create(Disk::Real(), absl::StrCat(dir_, "/", name)));
     }
     name_ = name;
     offset_ = 0;
@@ -349,7 +350,9 @@ absl::StatusOr<std::unique_ptr<SnapshotReader>> SnapshotReader::Open(const std::
     if (::stat(path.c_str(), &st) != 0) return ErrnoStatus(errno, absl::StrCat("stat ", path));
     if (!S_ISREG(st.st_mode)) return absl::InvalidArgumentError(absl::StrCat(path, " is not a plain file"));
     if (!IsNameSafe(name)) return absl::InvalidArgumentError(absl::StrCat(path, " has a name that cannot be sent"));
-    files.push_back({.name = name, .size = static_cast<uint64_t>(st.st_size)});
+    KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DataFile> file, DataFile::Open(Disk::Real(), path));
+    KEEL_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
+    files.push_back({.name = name, .size = size});
   }
   return std::make_unique<SnapshotReaderImpl>(dir, std::move(files), std::move(check));
 }

@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "base/status_macros.h"
+#include "storage/encryption/data_file.h"
 
 namespace keel::storage {
 namespace {
@@ -67,7 +68,7 @@ absl::StatusOr<std::unique_ptr<IndexFileWriter>> IndexFileWriter::Create(Disk* d
   std::unique_ptr<IndexFileWriter> writer(new IndexFileWriter(disk, path));
   const absl::Status removed = disk->Remove(writer->TemporaryPath());
   if (!removed.ok() && !absl::IsNotFound(removed)) return removed;
-  KEEL_ASSIGN_OR_RETURN(writer->file_, disk->Create(writer->TemporaryPath()));
+  KEEL_ASSIGN_OR_RETURN(writer->file_, DataFile::Create(*disk, writer->TemporaryPath()));
   std::string header(kMagic);
   AppendLittleEndian32(kIndexFormat, &header);
   AppendLittleEndian64(static_cast<uint64_t>(revision.value()), &header);
@@ -125,7 +126,7 @@ absl::Status IndexFileWriter::Publish() {
 }
 
 absl::StatusOr<LoadedIndexFile> LoadIndexFile(Disk* disk, const std::string& path, KeyIndex::Loader* loader) {
-  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, disk->Open(path));
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, DataFile::Open(*disk, path));
   KEEL_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
   FileReader reader(*file, size);
   uint32_t chain = 0;

@@ -12,6 +12,7 @@
 #include "base/crc32c.h"
 #include "base/status_macros.h"
 #include "storage/disk.h"
+#include "storage/encryption/data_file.h"
 
 namespace keel::storage {
 namespace {
@@ -73,7 +74,7 @@ ManifestScan ScanManifest(std::string_view content) {
 absl::StatusOr<std::optional<ManifestTail>> ManifestTail::Cut(const std::string& dir) {
   KEEL_ASSIGN_OR_RETURN(std::string path, CurrentManifest(dir));
   if (path.empty()) return std::nullopt;
-  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, Disk::Real().Open(path));
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DataFile> file, DataFile::Open(Disk::Real(), path));
   KEEL_ASSIGN_OR_RETURN(const std::string content, ReadWhole(*file));
   const ManifestScan scan = ScanManifest(content);
   const uint64_t whole = scan.whole_bytes;
@@ -81,7 +82,7 @@ absl::StatusOr<std::optional<ManifestTail>> ManifestTail::Cut(const std::string&
   if (whole == 0 || scan.records_behind > kRecordsBehindMax) {
     return absl::DataLossError(absl::StrCat("state: ", path, " is damaged at offset ", whole));
   }
-  if (::truncate(path.c_str(), static_cast<off_t>(whole)) != 0) {
+  if (::truncate(path.c_str(), static_cast<off_t>(file->content_offset() + whole)) != 0) {
     return ErrnoStatus(errno, absl::StrCat("truncate ", path));
   }
   KEEL_RETURN_IF_ERROR(file->Sync());
@@ -91,13 +92,13 @@ absl::StatusOr<std::optional<ManifestTail>> ManifestTail::Cut(const std::string&
 absl::StatusOr<bool> ManifestTail::IsWhole(const std::string& dir) {
   KEEL_ASSIGN_OR_RETURN(const std::string path, CurrentManifest(dir));
   if (path.empty()) return false;
-  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, Disk::Real().Open(path));
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DataFile> file, DataFile::Open(Disk::Real(), path));
   KEEL_ASSIGN_OR_RETURN(const std::string content, ReadWhole(*file));
   return ScanManifest(content).whole_bytes == content.size();
 }
 
 absl::Status ManifestTail::Restore() const {
-  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, Disk::Real().Open(path_));
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DataFile> file, DataFile::Open(Disk::Real(), path_));
   KEEL_RETURN_IF_ERROR(file->Write(offset_, bytes_));
   return file->Sync();
 }

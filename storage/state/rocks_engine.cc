@@ -22,6 +22,7 @@
 #include "rocksdb/utilities/checkpoint.h"
 #include "rocksdb/utilities/table_properties_collectors.h"
 #include "rocksdb/write_batch.h"
+#include "storage/state/encrypted_files.h"
 #include "storage/state/manifest_tail.h"
 #include "storage/state/rocks_scrub.h"
 #include "storage/state/state_files.h"
@@ -112,6 +113,7 @@ class WarningsToOurLog : public rocksdb::Logger {
 
 rocksdb::DBOptions DatabaseOptions() {
   rocksdb::DBOptions db;
+  db.env = EncryptedEnv();
   db.create_if_missing = true;
   db.create_missing_column_families = true;
   db.atomic_flush = true;
@@ -200,7 +202,7 @@ class Listener : public rocksdb::EventListener {
 
   void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) override {
     flushed_.store(true);
-    if (no_room_.exchange(false)) files_->SetMaxAllowedSpaceUsage(0);
+    AllowCompactions();
     signal_->Notify();
     is_flushing_.store(false);
   }
@@ -237,6 +239,11 @@ class Listener : public rocksdb::EventListener {
     if (error_.ok()) error_ = FromRocks(*error, "background work failed");
     if (error->IsCorruption()) signal_->NoteIfDamage(error_).IgnoreError();
     failed_.store(true);
+  }
+
+  // Lifts the limit that a compaction without free space has left behind.
+  void AllowCompactions() {
+    if (no_room_.exchange(false)) files_->SetMaxAllowedSpaceUsage(0);
   }
 
   bool TakeFlushed() { return flushed_.exchange(false); }
@@ -374,6 +381,7 @@ class RocksEngine final : public Engine {
   absl::Status Flush() override;
   absl::Status Checkpoint(const std::string& dir) override;
   absl::Status Scrub(const ScrubPace& pace) const override { return ScrubDatabase(db_.get(), pace); }
+  absl::Status RewriteTable(const std::string& path) override;
   void Abandon() override;
 
   int64_t AllocatedBytes() const override;
@@ -540,6 +548,25 @@ absl::Status RocksEngine::Checkpoint(const std::string& dir) {
   status = checkpoint->CreateCheckpoint(dir, 0);
   if (!status.ok()) KEEL_RETURN_IF_ERROR(CheckFilesExist(db_.get()));
   return FromRocks(status, absl::StrCat("checkpoint to ", dir));
+}
+
+absl::Status RocksEngine::RewriteTable(const std::string& path) {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db_->GetLiveFilesMetaData(&tables);
+  const auto table = std::ranges::find(tables, path, [this](const auto& file) { return db_->GetName() + file.name; });
+  if (table == tables.end()) return absl::NotFoundError(absl::StrCat("state: ", path, " is not in use"));
+  uint64_t free = 0;
+  if (env_->GetFreeSpace(db_->GetName(), &free).ok() && RoomToCompact(free, Unflushed(db_.get())) < table->size) {
+    return absl::ResourceExhaustedError(absl::StrCat("the disk has too little free space to rewrite ", path));
+  }
+  listener_->AllowCompactions();
+  rocksdb::CompactRangeOptions options;
+  options.exclusive_manual_compaction = false;
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  const rocksdb::Slice first(table->smallestkey);
+  const rocksdb::Slice last(table->largestkey);
+  return FromRocks(db_->CompactRange(options, table->column_family_name == kHistName ? hist_ : meta_, &first, &last),
+                   absl::StrCat("rewrite of ", path));
 }
 
 void RocksEngine::Abandon() {

@@ -11,6 +11,8 @@
 #include "base/status_macros.h"
 #include "rocksdb/file_system.h"
 #include "rocksdb/sst_file_reader.h"
+#include "storage/encryption/data_file.h"
+#include "storage/state/encrypted_files.h"
 #include "storage/state/manifest_tail.h"
 #include "storage/state/rocks_engine.h"
 
@@ -38,7 +40,7 @@ class PacedFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
 // A file system that reads with direct I/O, so that a scrub checks the device and evicts nothing from the page cache.
 class ScrubFiles final : public rocksdb::FileSystemWrapper {
  public:
-  explicit ScrubFiles(const ScrubPace* pace) : FileSystemWrapper(rocksdb::FileSystem::Default()), pace_(pace) {}
+  explicit ScrubFiles(const ScrubPace* pace) : FileSystemWrapper(EncryptedFiles()), pace_(pace) {}
 
   const char* Name() const override { return "KeelScrubFiles"; }
 
@@ -48,7 +50,10 @@ class ScrubFiles final : public rocksdb::FileSystemWrapper {
     rocksdb::FileOptions direct = options;
     direct.use_direct_reads = true;
     rocksdb::IOStatus status = target()->NewRandomAccessFile(path, direct, file, context);
-    if (!status.ok()) status = target()->NewRandomAccessFile(path, options, file, context);
+    // Falls back if the file system has no direct I/O. The page cache must not hide a damaged envelope, though.
+    if (!status.ok() && !status.IsCorruption() && !IsDeviceError(FromRocks(status, path))) {
+      status = target()->NewRandomAccessFile(path, options, file, context);
+    }
     if (status.ok()) *file = std::make_unique<PacedFile>(std::move(*file), pace_);
     return status;
   }
@@ -71,8 +76,9 @@ absl::Status ScrubTable(const std::string& path, const ScrubPace& pace) {
 }
 
 absl::Status ScrubManifest(const std::string& path, uint64_t size, const ScrubPace& pace) {
-  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, Disk::Real().Open(path));
-  file->DropCache();
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> stored, Disk::Real().Open(path));
+  stored->DropCache();
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DataFile> file, DataFile::Open(Disk::Real(), path));
   KEEL_ASSIGN_OR_RETURN(const std::string content, ReadWhole(*file));
   if (const uint64_t whole = ScanManifest(content).whole_bytes; whole < size) {
     return absl::DataLossError(absl::StrCat("state: ", path, " is damaged at offset ", whole));
@@ -108,7 +114,7 @@ absl::Status CheckLiveFiles(rocksdb::DB* db,
 absl::Status FromOwnFiles(const rocksdb::Status& status, std::string_view what) {
   const absl::Status converted = FromRocks(status, what);
   // Does not treat these errors as damage, although RocksDB reports any failure to open a table as corruption.
-  for (const char* reason : {"Permission denied", "Too many open files", "Cannot allocate memory"}) {
+  for (const char* reason : {"Permission denied", "Too many open files", "Cannot allocate memory", kMissingKeyText}) {
     if (absl::StrContains(converted.message(), reason)) return absl::InternalError(converted.message());
   }
   const bool is_damage =

@@ -1,6 +1,6 @@
 #pragma once
 
-// The file system that RocksDB uses for the state. It differs from the default only on a full disk.
+// The file system that RocksDB uses for the state. It differs from EncryptedFiles() only on a full disk.
 //
 // RocksDB recognises a full disk only by ENOSPC, and stops writing after that error. This file system treats an
 // exhausted quota (EDQUOT) as a full disk too, and repeats the write once Disk::MakeRoom() has freed space, so that a
@@ -14,6 +14,7 @@
 #include "absl/synchronization/mutex.h"
 #include "rocksdb/file_system.h"
 #include "storage/disk.h"
+#include "storage/state/encrypted_files.h"
 
 namespace keel::storage {
 
@@ -21,7 +22,7 @@ namespace keel::storage {
 class StateFiles final : public rocksdb::FileSystemWrapper {
  public:
   // `disk` must outlive this object.
-  explicit StateFiles(Disk* disk) : FileSystemWrapper(rocksdb::FileSystem::Default()), disk_(*disk) {}
+  explicit StateFiles(Disk* disk) : FileSystemWrapper(EncryptedFiles()), disk_(*disk) {}
 
   // Notes that a compaction is about to create the table `path`, so that its writes fail at once on a full disk.
   void ExpectCompacted(const std::string& path);

@@ -89,6 +89,7 @@ class StateStoreImpl final : public StateStore {
   Revision compacted_physically() const override;
   absl::Status Flush() override { return Current()->engine().Flush(); }
   absl::Status FlushForDowngrade() override;
+  absl::Status RewriteTable(const std::string& path) override { return Current()->engine().RewriteTable(path); }
   void SetFlushListener(std::function<void()> listener) override { signal_->SetListener(std::move(listener)); }
 
   absl::Status Scrub(const ScrubPace& pace) const override {

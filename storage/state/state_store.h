@@ -270,6 +270,10 @@ class StateStore {
   // thread that compacts. Not OK only when the database failed.
   virtual absl::StatusOr<bool> CheckpointIndexStep() = 0;
 
+  // Compacts the keys of the table file `path` into new files, which get the current encryption key. It blocks. A table
+  // that only moves down a level needs another call. kNotFound: the state does not use such a table. Any thread.
+  virtual absl::Status RewriteTable(const std::string& path) { return absl::NotFoundError(path); }
+
   // Makes everything applied so far durable; blocks.
   virtual absl::Status Flush() = 0;
   // The same, after finishing what an older version could not take over from this one's compaction.

@@ -13,6 +13,7 @@
 #include "tools/keelctl/member_environment.h"
 #include "tools/keelctl/named_member.h"
 #include "tools/keelctl/printer.h"
+#include "tools/keelctl/scrub_progress.h"
 
 namespace keel::ctl {
 namespace {
@@ -210,7 +211,8 @@ Outcome RunScrub(Context& context, bool whole_cluster) {
   for (const std::string& endpoint : *endpoints) {
     // A member that is down is reported after the usual timeout.
     const absl::Status reached = maintenance.Status(endpoint).status();
-    const absl::StatusOr<ScrubResponse> found = reached.ok() ? maintenance.Scrub(endpoint, patient) : reached;
+    const absl::StatusOr<ScrubResponse> found =
+        reached.ok() ? ScrubWithProgress(context, maintenance, endpoint, patient) : reached;
     if (!found.ok()) {
       context.err << endpoint << " was not scrubbed: " << ErrorText(found.status()) << "\n";
     } else if (found->damage.empty()) {

@@ -17,6 +17,11 @@ void NewClusterFlags::AddTo(CLI::App* command) {
   command->add_option("--bump-revision", bump_revision, "add this to the revision in the backup");
   command->add_flag("--mark-compacted", mark_compacted,
                     "compact everything up to the bumped revision, so that watchers and caches start over");
+  const auto not_empty = [](const std::string& value) { return std::string(value.empty() ? "it is empty" : ""); };
+  command->add_option("--encryption-key-file", encryption.file, "encrypt the directory with the key in this file")
+      ->check(not_empty);
+  command->add_option("--encryption-key-command", encryption.command, "the same, with the key that this command prints")
+      ->check(not_empty);
 }
 
 Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
@@ -32,6 +37,9 @@ Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
   if (!members.ok()) return Outcome::Of(members.status());
   auto urls = ParseUrlList(peer_urls);
   if (!urls.ok()) return Outcome::Of(urls.status());
+  auto keys = server::LoadKeys(encryption);
+  if (!keys.ok()) return Outcome::Of(keys.status());
+  options->keys = *std::move(keys);
   options->name = name;
   options->data_dir = data_dir.empty() ? absl::StrCat(name, ".keel") : data_dir;
   options->initial_cluster = *std::move(members);

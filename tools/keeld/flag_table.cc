@@ -123,6 +123,19 @@ absl::Status SetNames(std::string_view text, Config* config) {
   return absl::OkStatus();
 }
 
+// An empty value, as from an unset shell variable, must not leave the data plain.
+template <auto field>
+absl::Status SetKeySource(std::string_view text, Config* config) {
+  if (text.empty()) return absl::InvalidArgumentError("it is empty; name the key, or leave the setting out");
+  config->encryption.*field = std::string(text);
+  return absl::OkStatus();
+}
+
+absl::Status SetOldKeyFiles(std::string_view text, Config* config) {
+  config->encryption.old_files = SplitList(text);
+  return absl::OkStatus();
+}
+
 // A path or a missing scheme would make it match no page at all.
 absl::Status SetOrigins(std::string_view text, Config* config) {
   const std::vector<std::string> origins = SplitList(text);
@@ -385,6 +398,9 @@ constexpr Flag kFlags[] = {
      .help = "With --join, the backup or archive that a new cluster begins with. It has no effect while any member "
              "has data.",
      .set = SetText<&Config::restore_from>},
+    {.name = "restore-identity",
+     .help = "Files with the age secret keys that decrypt --restore-from. Take them off the members afterwards.",
+     .set = SetNames<&Config::restore_identity>},
     {.name = "form-empty",
      .kind = kBool,
      .default_text = "false",
@@ -740,6 +756,19 @@ constexpr Flag kFlags[] = {
      .default_text = "10ms",
      .help = "Pause between two steps of the background compaction.",
      .set = SetDuration<&Config::compaction_sleep_interval>},
+    {.name = "encryption-key-file",
+     .help = "Encrypt the data directory with the key in this file: 32 random bytes, raw or in base64.",
+     .set = SetKeySource<&server::KeySources::file>},
+    {.name = "encryption-key-command",
+     .help = "Shell command that prints the encryption key at every start, in place of --encryption-key-file.",
+     .set = SetKeySource<&server::KeySources::command>},
+    {.name = "encryption-old-key-file",
+     .help = "Comma-separated files of earlier encryption keys. Their data is rewritten under the current key, or in "
+             "plain if there is none.",
+     .set = SetOldKeyFiles},
+    {.name = "encryption-old-key-command",
+     .help = "Shell command that prints an earlier encryption key.",
+     .set = SetKeySource<&server::KeySources::old_command>},
     {.name = "scrub-interval",
      .kind = kDuration,
      .default_text = "24h0m0s",

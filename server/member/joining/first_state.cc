@@ -1,6 +1,7 @@
 #include "server/member/joining/first_state.h"
 
 #include <filesystem>
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/member/restore/archive_restore.h"
@@ -29,8 +30,10 @@ absl::Status CheckMayBeginEmpty(const Config& config) {
 
 absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
   std::error_code error;
-  if (!std::filesystem::is_directory(options.file, error)) return RestoreSnapshot(options);
+  const bool is_bucket = archive::Location(options.file).is_bucket();
+  if (!is_bucket && !std::filesystem::is_directory(options.file, error)) return RestoreSnapshot(options);
   KEEL_ASSIGN_OR_RETURN(const archive::Catalog catalog, ListArchive(options.file, archive::Checked::kHeader));
+  if (is_bucket && catalog.histories.empty()) return RestoreSnapshot(options);  // The URL may name a backup.
   ArchiveRestoreOptions newest{.archive_dir = options.file, .member = options};
   if (!catalog.histories.empty()) newest.selection.history = absl::StrCat(absl::Hex(catalog.histories.back().id));
   KEEL_ASSIGN_OR_RETURN(const RestoredFromArchive restored, RestoreFromArchive(newest));
@@ -51,9 +54,14 @@ absl::Status PrepareFirstState(const Config& config) {
                          .initial_cluster_token = config.initial_cluster_token,
                          .initial_advertise_peer_urls = config.initial_advertise_peer_urls,
                          .bump_revision = kRevisionBump};
+  options.identity_files = config.restore_identity;
+  KEEL_ASSIGN_OR_RETURN(options.keys, LoadKeys(config.encryption));
   const absl::StatusOr<Restored> restored = RestoreSource(options);
   if (!restored.ok())
-    return absl::FailedPreconditionError(absl::StrCat("--restore-from: ", restored.status().message()));
+    return absl::FailedPreconditionError(absl::StrCat("--restore-from: ", restored.status().message(),
+                                                      absl::StrContains(restored.status().message(), "--identity")
+                                                          ? " (keeld calls that flag --restore-identity)"
+                                                          : ""));
   KEEL_LOG_INFO("restored the cluster", {{"keys", restored->keys}, {"revision", restored->revision}});
   return absl::OkStatus();
 }

@@ -9,6 +9,7 @@
 #include "base/status_macros.h"
 #include "server/cluster/founding/record_file.h"
 #include "server/upkeep/archive/options.h"
+#include "storage/data_dir.h"
 
 namespace keel::server {
 namespace {
@@ -22,7 +23,9 @@ bool IsMembersOwn(const std::string& name) {
   return false;
 }
 
-bool IsLogOrStateFile(const std::string& name) { return name != "lost+found" && !name.starts_with(kFormerDataPrefix); }
+bool IsLogOrStateFile(const std::string& name) {
+  return name != "lost+found" && !name.starts_with(storage::kFormerDataPrefix);
+}
 
 absl::Status MoveAside(const std::string& dir, const std::string& aside_name, bool (*is_moved)(const std::string&)) {
   storage::Disk& disk = storage::Disk::Real();
@@ -74,7 +77,8 @@ absl::Status JoinFile::Update(const std::function<void(joining::Record&)>& edit)
 absl::Status JoinFile::SetDataAside() {
   KEEL_RETURN_IF_ERROR(Update([](joining::Record& record) {
     if (record.aside_name().empty())
-      record.set_aside_name(kFormerDataPrefix + absl::FormatTime("%Y%m%dT%H%M%E3SZ", absl::Now(), absl::UTCTimeZone()));
+      record.set_aside_name(storage::kFormerDataPrefix +
+                            absl::FormatTime("%Y%m%dT%H%M%E3SZ", absl::Now(), absl::UTCTimeZone()));
   }));
   const std::string name = record().aside_name();
   KEEL_RETURN_IF_ERROR(MoveAside(data_dir_, name, IsMembersOwn));
@@ -86,7 +90,7 @@ absl::Status JoinFile::SetDataAside() {
 int CountFormerData(const std::string& data_dir) {
   const auto names = storage::Disk::Real().List(data_dir);
   return names.ok() ? static_cast<int>(std::ranges::count_if(
-                          *names, [](const std::string& name) { return name.starts_with(kFormerDataPrefix); }))
+                          *names, [](const std::string& name) { return name.starts_with(storage::kFormerDataPrefix); }))
                     : 0;
 }
 

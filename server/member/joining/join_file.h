@@ -11,8 +11,6 @@
 namespace keel::server {
 
 inline constexpr char kJoinFileName[] = "JOIN";
-// The data of a former member stays in the data directory under a name that begins with this.
-inline constexpr char kFormerDataPrefix[] = "former-";
 
 // A data directory's file JOIN, which holds a joining::Record. Thread-safe. Its user must hold the directory's lock.
 class JoinFile {

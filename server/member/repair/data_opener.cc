@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "base/status_macros.h"
+#include "server/member/member_encryption.h"
 #include "server/member/repair/peers_file.h"
 #include "storage/member_disk.h"
 #include "storage/state/medium.h"
@@ -33,6 +34,7 @@ absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenStore(storage::DataDir&
 absl::StatusOr<std::unique_ptr<storage::StateStore>> DataOpener::OpenState() {
   KEEL_ASSIGN_OR_RETURN(const std::string repaired, dir_.RepairIdentity());
   damage_.is_repaired = !repaired.empty();
+  KEEL_RETURN_IF_ERROR(BeginReencryption(dir_));
   KEEL_ASSIGN_OR_RETURN(const std::optional<DamageNote> note, ReadDamageNote(dir_.path()));
   if (note) KEEL_RETURN_IF_ERROR(FollowNote(*note));
   absl::StatusOr<std::unique_ptr<storage::StateStore>> store = OpenStore(dir_);

@@ -35,8 +35,8 @@ struct ArchiveRestoreOptions {
 
 struct RestoredFromArchive {
   Restored member;
-  archive::Moment reached;  // The position in the old cluster, and the time of the last restored entry.
-  std::string warning;      // Set if the target is in doubt, or if identities were given but plain files were used.
+  archive::Moment reached;   // The position in the old cluster, and the time of the last restored entry.
+  std::string warning;       // Set if the target is in doubt, or if identities were given but plain files were used.
   int64_t deleted_keys = 0;  // With a prefix as the target, the next revision deleted this many keys below it.
 };
 

@@ -43,7 +43,7 @@ bool IsEmptyDir(const std::string& dir, const std::function<bool(const fs::path&
   bool is_empty = fs::is_directory(dir, error);
   for (fs::directory_iterator it(dir, error), end; is_empty && !error && it != end; it.increment(error)) {
     is_empty = it->path().filename() == "lost+found" ||
-               it->path().filename().string().starts_with(kFormerDataPrefix) || is_fine(it->path());
+               it->path().filename().string().starts_with(storage::kFormerDataPrefix) || is_fine(it->path());
   }
   return is_empty && !error;
 }
@@ -204,6 +204,7 @@ absl::StatusOr<Restored> Restore(const RestoreOptions& options, const Unpack& un
     return absl::FailedPreconditionError(absl::StrCat(
         work, " is there already: another restore is running, or one was killed; remove it if it is the latter"));
   }
+  const storage::KeyScope key_scope(work, options.keys);
   KEEL_ASSIGN_OR_RETURN(const auto dir, storage::DataDir::Open(work));
   // Only now: until then it may be another restore's.
   const std::string staging =

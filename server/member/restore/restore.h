@@ -26,6 +26,7 @@ struct RestoreOptions {
   // Added to the revision in the file, and everything up to it compacted: whoever has seen a revision after the backup
   // was made then sees no other state under the same number, and caches read anew.
   int64_t bump_revision = 0;
+  storage::Keyring keys = {};  // Its current key, if there is one, encrypts the new directory.
   bool skip_hash_check = false;
   bool drop_auth = false;  // Import only.
   // These files hold the age identities that decrypt a backup or an archive. With any, a plain backup is refused.

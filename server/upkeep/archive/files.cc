@@ -14,6 +14,8 @@
 #include "base/crc32c.h"
 #include "base/status_macros.h"
 #include "server/upkeep/archive/body_codec.h"
+#include "server/upkeep/archive/spool_encryption.h"
+#include "storage/encryption/data_file.h"
 
 namespace keel::server::archive {
 namespace {
@@ -26,6 +28,7 @@ constexpr uint64_t kUsualHeaderBytes = 1024;
 }  // namespace
 
 absl::StatusOr<uint64_t> ReadPart(const std::string& path, uint64_t offset, uint64_t bytes_max, ChunkSink sink) {
+  if (storage::KeysFor(path) != nullptr) return ReadDecrypted(path, offset, bytes_max, sink);
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
   if (fd < 0) return storage::ErrnoStatus(errno, absl::StrCat("open ", path));
   const absl::Cleanup close_file = [fd] { close(fd); };
@@ -133,7 +136,7 @@ absl::StatusOr<std::unique_ptr<PartialFile>> PartialFile::Create(storage::Disk* 
                                                                  const std::string& owner) {
   std::string path = absl::StrCat(dir, "/.", owner, ".partial");
   disk->Remove(path).IgnoreError();  // If the removal fails, Create() reports the error.
-  KEEL_ASSIGN_OR_RETURN(std::unique_ptr<storage::DiskFile> file, disk->Create(path));
+  KEEL_ASSIGN_OR_RETURN(std::unique_ptr<storage::DiskFile> file, storage::DataFile::Create(*disk, path));
   return std::unique_ptr<PartialFile>(new PartialFile(disk, dir, std::move(path), std::move(file)));
 }
 
@@ -142,14 +145,26 @@ PartialFile::~PartialFile() {
 }
 
 absl::Status PartialFile::Append(std::string_view bytes) {
-  KEEL_RETURN_IF_ERROR(file_->Write(bytes_, bytes));
+  if (bytes_ == 0 && storage::EncryptsAt(path_)) {
+    held_start_ = bytes;
+  } else {
+    KEEL_RETURN_IF_ERROR(file_->Write(bytes_, bytes));
+  }
   bytes_ += bytes.size();
   // Syncs every kUnsyncedBytesMax, because one huge sync would stall the Raft log on the same disk.
   const bool is_sync_due = bytes_ / kUnsyncedBytesMax != (bytes_ - bytes.size()) / kUnsyncedBytesMax;
   return is_sync_due ? file_->Sync() : absl::OkStatus();
 }
 
+absl::Status PartialFile::OverwriteStart(std::string_view bytes) {
+  if (held_start_.empty()) return file_->Write(0, bytes);
+  if (bytes.size() != held_start_.size()) return absl::InternalError("the header of a file has changed its length");
+  held_start_ = bytes;
+  return absl::OkStatus();
+}
+
 absl::Status PartialFile::Publish(const std::string& name) {
+  if (!held_start_.empty()) KEEL_RETURN_IF_ERROR(file_->Write(0, held_start_));
   KEEL_RETURN_IF_ERROR(file_->Sync());
   KEEL_RETURN_IF_ERROR(disk_.Rename(path_, absl::StrCat(dir_, "/", name)));
   published_ = true;

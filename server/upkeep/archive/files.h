@@ -46,7 +46,8 @@ class PartialFile {
   PartialFile& operator=(const PartialFile&) = delete;
 
   absl::Status Append(std::string_view bytes);
-  absl::Status OverwriteStart(std::string_view bytes) { return file_->Write(0, bytes); }
+  // Replaces the bytes of the first Append() by as many others.
+  absl::Status OverwriteStart(std::string_view bytes);
   absl::Status Publish(const std::string& name);
 
  private:
@@ -57,6 +58,7 @@ class PartialFile {
   const std::string path_;
   const std::unique_ptr<storage::DiskFile> file_;
   uint64_t bytes_ = 0;
+  std::string held_start_;  // An encrypted file must not be overwritten, so its first Append() waits for Publish().
   bool published_ = false;
 };
 

@@ -27,7 +27,7 @@ constexpr int kWaitSliceMs = 10;
 absl::StatusOr<pid_t> SpawnShell(const ShellCommand& command, int output_fd) {
   posix_spawn_file_actions_t actions;
   posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, output_fd, STDOUT_FILENO);
+  posix_spawn_file_actions_adddup2(&actions, command.stdout_fd >= 0 ? command.stdout_fd : output_fd, STDOUT_FILENO);
   posix_spawn_file_actions_adddup2(&actions, output_fd, STDERR_FILENO);
   posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
   // Closes inherited descriptors, so that a command that outlives a killed member does not hold its ports or lock.
@@ -66,9 +66,9 @@ void CollectOutput(pollfd* source, int wait_ms, std::string* output) {
   if (output->size() > kOutputBytesKept) output->erase(0, output->size() - kOutputBytesKept);
 }
 
-absl::Status CommandFailed(const std::string& how, const std::string& output) {
+absl::Status CommandFailed(const ShellCommand& command, const std::string& how, const std::string& output) {
   const absl::string_view said = absl::StripAsciiWhitespace(output);
-  return absl::UnavailableError(absl::StrCat("the archive command ", how, said.empty() ? "" : ": ", said));
+  return absl::UnavailableError(absl::StrCat(command.name, " ", how, said.empty() ? "" : ": ", said));
 }
 
 }  // namespace
@@ -115,10 +115,11 @@ absl::Status RunShellCommand(const ShellCommand& command, const std::atomic<bool
   }
   CollectOutput(&source, 0, &output);
   if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return absl::OkStatus();
-  if (WIFEXITED(status)) return CommandFailed(absl::StrCat("ended with status ", WEXITSTATUS(status)), output);
+  if (WIFEXITED(status)) return CommandFailed(command, absl::StrCat("ended with status ", WEXITSTATUS(status)), output);
   // Kills the process group, so that the shell's children do not overlap with the next attempt.
   kill(-pid, SIGKILL);
-  return CommandFailed(killed.empty() ? absl::StrCat("was ended by signal ", WTERMSIG(status)) : killed, output);
+  return CommandFailed(command, killed.empty() ? absl::StrCat("was ended by signal ", WTERMSIG(status)) : killed,
+                       output);
 }
 
 }  // namespace keel::server::archive

@@ -19,6 +19,8 @@ struct ShellCommand {
   std::string text;
   std::string working_dir;
   absl::Duration timeout;
+  std::string name = "the archive command";  // Errors call the command so.
+  int stdout_fd = -1;                        // If set, the standard output goes there, and into no error.
 };
 
 // Runs the command with /bin/sh in a new process group, without inheriting file descriptors. Returns OK if it exits

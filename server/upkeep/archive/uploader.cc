@@ -11,6 +11,8 @@
 #include "base/status_macros.h"
 #include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/shell_command.h"
+#include "server/upkeep/archive/spool_encryption.h"
+#include "storage/encryption/keyring.h"
 
 namespace keel::server::archive {
 namespace {
@@ -83,6 +85,8 @@ absl::Status Uploader::Store(const File& file) {
     KEEL_RETURN_IF_ERROR(archive_.Upload(name, [&](ChunkSink sink) { return ReadChunks(path, 0, sink); }));
   } else if (options_.command.empty()) {
     KEEL_RETURN_IF_ERROR(MoveToDirectory(name));
+  } else if (storage::KeysFor(path) != nullptr) {
+    KEEL_RETURN_IF_ERROR(RunCommandOnCopy(options_, name, cancelled_));
   } else {
     // Passes a relative path, which needs no shell quoting whatever the data directory is called.
     KEEL_ASSIGN_OR_RETURN(std::string text, ExpandCommand(options_.command, absl::StrCat(kSpoolName, "/", name), name));
@@ -99,8 +103,8 @@ absl::Status Uploader::Store(const File& file) {
 absl::Status Uploader::MoveToDirectory(const std::string& name) {
   KEEL_RETURN_IF_ERROR(storage::CreateDirs(options_.dir));
   const std::string path = absl::StrCat(options_.spool_dir(), "/", name);
-  // Tries a rename first, which avoids the copy within one file system.
-  if (options_.disk->Rename(path, absl::StrCat(options_.dir, "/", name)).ok()) {
+  // Tries a rename first, which avoids the copy within one file system. An encrypted spool needs the copy.
+  if (storage::KeysFor(path) == nullptr && options_.disk->Rename(path, absl::StrCat(options_.dir, "/", name)).ok()) {
     return options_.disk->SyncDir(options_.dir);
   }
   KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<PartialFile> copy,

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "storage/encryption/keyring.h"
 #include "storage/log/raft_log.h"
 #include "tests/proof/sim/disk.h"
 
@@ -223,6 +224,51 @@ TEST_F(LogCrashTest, AtEveryFileOperationWithEveryLoss) {
   }
   std::cout << "log: " << operations << " file operations, " << images_ << " images tried\n";
   EXPECT_GT(images_, 500u);
+}
+
+MasterKey CrashTestKey(char last) { return MasterKey::Parse(std::string(31, '\0') + last).value(); }
+
+TEST_F(LogCrashTest, AtEveryFileOperationOfAnEncryptedLog) {
+  const KeyScope scope("/data", {.current = CrashTestKey('a')});
+  const std::vector<Step> steps = Workload();
+  for (uint64_t stop = 0, done = 0; done < steps.size(); ++stop) {
+    for (const auto loss : {SimDisk::Loss::kEverything, SimDisk::Loss::kPrefix, SimDisk::Loss::kRandomSectors}) {
+      disk_ = std::make_unique<SimDisk>(stop, &ledger_);
+      disk_->StopAfter(stop);
+      done = Run(steps);
+      disk_->PowerCut(loss);
+      ASSERT_NO_FATAL_FAILURE(Check(steps, done, absl::StrCat("operation ", stop)));
+    }
+  }
+  EXPECT_GT(images_, 300u);
+}
+
+TEST_F(LogCrashTest, AtEveryFileOperationOfAChangeOfKeys) {
+  std::vector<Step> steps = Workload();
+  steps.resize(14);  // These leave several segments and a spare.
+  const MasterKey a = CrashTestKey('a');
+  const std::pair<Keyring, Keyring> changes[] = {{{}, {.current = a}},
+                                                 {{.current = a}, {.current = CrashTestKey('b'), .old = {a}}},
+                                                 {{.current = a}, {.old = {a}}}};
+  for (const auto& [before, after] : changes) {
+    bool came_through = false;
+    for (uint64_t stop = 0; !came_through; ++stop) {
+      disk_ = std::make_unique<SimDisk>(stop, &ledger_);
+      std::optional<KeyScope> scope(std::in_place, "/data", before);
+      ASSERT_EQ(Run(steps), steps.size());
+      scope.emplace("/data", after);
+      disk_->StopAfter(stop);
+      (void)RaftLog::Open(Options());
+      came_through = !disk_->has_stopped();
+      disk_->PowerCut(SimDisk::Loss::kRandomSectors);
+      // The next start finishes the change, so the old key is not needed afterwards.
+      ASSERT_EQ(RaftLog::Open(Options()).status(), absl::OkStatus());
+      disk_->PowerCut(SimDisk::Loss::kEverything);
+      scope.emplace("/data", Keyring{.current = after.current});
+      ASSERT_NO_FATAL_FAILURE(Check(steps, steps.size(), absl::StrCat("operation ", stop)));
+    }
+  }
+  EXPECT_GT(images_, 60u);
 }
 
 TEST_F(LogCrashTest, ACrashDuringTheRecoveryFromACrash) {

@@ -20,7 +20,7 @@ Target PrepareTarget(std::string_view name) {
   const Target targets[] = {CommandTarget(),        EtcdDatabaseTarget(), GrpcFramingTarget(), IndexFileTarget(),
                             JsonTarget(),           LogRecoveryTarget(),  RaftMessageTarget(), RpcSessionTarget(),
                             SnapshotStreamTarget(), TxnScriptTarget(),    UrlTarget(),         WebSocketTarget(),
-                            YamlTarget(),           AgeFileTarget(),      S3TextTarget()};
+                            YamlTarget(),           AgeFileTarget(),      S3TextTarget(),      EnvelopeTarget()};
   for (const Target& target : targets) {
     if (target.name == name) return target;
   }

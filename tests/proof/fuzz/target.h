@@ -22,6 +22,7 @@ struct Target {
 
 Target AgeFileTarget();
 Target CommandTarget();
+Target EnvelopeTarget();
 Target EtcdDatabaseTarget();
 Target GrpcFramingTarget();
 Target IndexFileTarget();

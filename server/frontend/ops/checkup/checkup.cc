@@ -13,6 +13,7 @@
 #include "absl/strings/str_split.h"
 #include "base/human_size.h"
 #include "server/frontend/ops/checkup/layout_checkup.h"
+#include "server/frontend/ops/checkup/encryption_checkup.h"
 #include "server/frontend/ops/checkup/namespace_checkup.h"
 #include "server/frontend/ops/checkup/tls_checkup.h"
 
@@ -89,6 +90,7 @@ class Examination {
     Elections();
     Files();
     Clocks();
+    for (Finding& finding : ExamineEncryption(facts_)) findings_.push_back(std::move(finding));
     for (Finding& finding : ExamineTls(facts_)) findings_.push_back(std::move(finding));
     return std::move(findings_);
   }

@@ -159,7 +159,7 @@ TEST(DataDirTest, ADamagedIdentityIsDataLossWhateverTheByte) {
     EXPECT_EQ(dir.status().code(), absl::StatusCode::kDataLoss);
     EXPECT_THAT(dir.status().ToString(), HasSubstr(path));
   }
-  Spill(path, "keel-member 3\nwhatever\n");
+  Spill(path, "keel-member 4\nwhatever\n");
   EXPECT_EQ(DataDir::Open(parent / "data").status().code(), absl::StatusCode::kFailedPrecondition);
   // A refused directory is not left locked.
   Spill(path, good);
