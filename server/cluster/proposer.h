@@ -80,7 +80,7 @@ class Proposer {
   virtual size_t waiting() const { return 0; }
   // How long submitted commands took until their result, by Command::BodyCase and by whether they were executed without
   // an error. Null: nobody counts.
-  using Times = std::array<std::array<RequestDurations, 2>, command::Command::kNamespaceChange + 1>;
+  using Times = std::array<std::array<RequestDurations, 2>, command::Command::kMigration + 1>;
   virtual Times* times() { return nullptr; }
 };
 

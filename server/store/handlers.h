@@ -117,6 +117,15 @@ void Handle(const StoreParts&, const Caller&, const api::NamespaceRemoveRequest&
 void Handle(const StoreParts&, const Caller&, const api::NamespaceListRequest&, api::NamespaceListResponse*, Done);
 std::vector<api::NamespaceStatus> NamespaceStatuses(const StoreParts& parts);
 
+// --- migration_handlers.cc
+
+void Handle(const StoreParts&, const Caller&, const api::MigrationStepRequest&, api::MigrationResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const api::MigrationStatusRequest&, api::MigrationResponse*, Done);
+
+// --- history_handlers.cc
+
+void Handle(const StoreParts&, const Caller&, const api::RevisionAtRequest&, api::RevisionAtResponse*, Done);
+
 // --- auth_handlers.cc
 
 void Handle(const StoreParts&, const Caller&, const pb::AuthenticateRequest&, pb::AuthenticateResponse*, Done);

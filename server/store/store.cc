@@ -22,7 +22,13 @@ struct Store::Impl {
     const storage::StateSizes sizes = member.state->sizes();
     shares.Refresh(sizes.leases);
     histories.Refresh(*member.state, sizes.in_use_bytes, member.SizeLimit(sizes.in_use_bytes));
+    // Skips sampling while the member is partitioned or catching up, because old revisions would be dated too late.
+    if (!IsFollowing()) return;
+    const int64_t revision = member.state->current_revision().value();
+    revision_times.Sample(revision, member.clock->Now());
   }
+
+  bool IsFollowing() const { return member.HasCaughtUp() && member.node->leader() != raft::kNobody; }
 
   void CompleteGrant(etcdserverpb::LeaseGrantRequest* grant) {
     absl::MutexLock lock(&random_mu);
@@ -41,6 +47,7 @@ struct Store::Impl {
   HistoryShares histories;
   PointReads points;
   AnsweredHashes answered_hashes;
+  RevisionTimes revision_times;
   RunQueue readers{"reader", options.scheduler, std::max(1, options.read_threads)};
   RunQueue hashes{"hashes", options.scheduler};
   RunQueue snapshots{"backup", options.scheduler};
@@ -67,6 +74,7 @@ struct Store::Impl {
                          .logins = &logins,
                          .auth_changes = &auth_changes,
                          .answered_hashes = &answered_hashes,
+                         .revision_times = &revision_times,
                          .snapshot_slots = std::make_shared<SnapshotSlots>(),
                          .complete_grant = std::bind_front(&Impl::CompleteGrant, this)};
   LoginHandler logins{&parts, options.auth.bcrypt_cost};
@@ -124,7 +132,9 @@ void Store::FillHeader(int64_t revision, etcdserverpb::ResponseHeader* header) c
   impl_->member.FillHeader(revision, header);
 }
 
-bool Store::IsFollowing() const { return impl_->member.HasCaughtUp() && impl_->member.node->leader() != raft::kNobody; }
+bool Store::IsFollowing() const { return impl_->IsFollowing(); }
+
+const RevisionTimes& Store::revision_times() const { return impl_->revision_times; }
 
 Scheduler* Store::scheduler() const { return impl_->options.scheduler; }
 

@@ -14,6 +14,7 @@
 #include "server/store/guard/stream_monitor.h"
 #include "server/store/handlers.h"
 #include "server/store/lease/expiry_hook.h"
+#include "server/store/read/revision_times.h"
 
 namespace keel::server {
 
@@ -78,6 +79,7 @@ class Store {
   void FillHeader(int64_t revision, etcdserverpb::ResponseHeader* header) const;
   // Returns false while the state may be far behind, after a start or without a leader.
   bool IsFollowing() const;
+  const RevisionTimes& revision_times() const;
   const Clock& clock() const { return clock_; }
   Scheduler* scheduler() const;
 

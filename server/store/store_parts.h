@@ -26,6 +26,7 @@ class DelayedRefusals;
 class HistoryShares;
 class NamespaceRates;
 class LoginHandler;
+class RevisionTimes;
 class Tokens;
 
 // Borrowed by every handler; owned by the Store.
@@ -47,6 +48,7 @@ struct StoreParts {
   LoginHandler* logins = nullptr;
   RunQueue* auth_changes = nullptr;  // Runs bcrypt, and waits for other members.
   AnsweredHashes* answered_hashes = nullptr;
+  const RevisionTimes* revision_times = nullptr;
   std::shared_ptr<SnapshotSlots> snapshot_slots = nullptr;
   // Gives a grant an id, if it has none, and at least the minimum TTL.
   std::function<void(etcdserverpb::LeaseGrantRequest*)> complete_grant = nullptr;

@@ -10,6 +10,7 @@
 #include "base/string_view.h"
 #include "proto/kv.pb.h"
 #include "storage/import/bbolt_image.h"
+#include "storage/import/etcd_contents.h"
 #include "storage/snapshot/backup_file.h"
 #include "storage/state/auth_book.h"
 #include "storage/state/record_place.h"
@@ -80,39 +81,56 @@ absl::Status ReadAuth(const BboltImage& image, EtcdImport* found) {
 
 absl::Status AddAuth(const BboltImage& image, const EtcdImport& found, StateBuilder* builder) {
   if (!found.auth_enabled && found.users == 0 && found.roles == 0) return absl::OkStatus();
+  KEEL_ASSIGN_OR_RETURN(EtcdAccounts accounts, ReadEtcdAccounts(image));
   AuthBook book;
-  KEEL_RETURN_IF_ERROR(image.ForEach("authRoles", [&](std::string_view key, std::string_view value, uint64_t offset) {
-    authpb::Role role;
-    if (!role.ParseFromString(std::string(value)) || role.name() != key) {
-      return BadEntry("authRoles", offset, "an entry is not a role");
-    }
-    book.PutRole(std::move(role));
-    return absl::OkStatus();
-  }));
-  KEEL_RETURN_IF_ERROR(image.ForEach("authUsers", [&](std::string_view key, std::string_view value, uint64_t offset) {
-    authpb::User user;
-    if (!user.ParseFromString(std::string(value)) || user.name() != key) {
-      return BadEntry("authUsers", offset, "an entry is not a user");
-    }
-    book.PutUser(std::move(user));
-    return absl::OkStatus();
-  }));
-  uint64_t revision = 2;  // That of the first user or role.
-  KEEL_RETURN_IF_ERROR(image.ForEach("auth", [&](std::string_view key, std::string_view value, uint64_t offset) {
-    if (key == "authRevision" && value.size() == 8) revision = std::max(revision, ReadBigEndian64(value.data()));
-    if (revision > kCounterMax) return BadEntry("auth", offset, absl::StrCat("authRevision is ", revision));
-    return absl::OkStatus();
-  }));
+  for (authpb::Role& role : accounts.roles) book.PutRole(std::move(role));
+  for (authpb::User& user : accounts.users) book.PutUser(std::move(user));
   auth::Settings settings;
-  settings.set_enabled(found.auth_enabled);
-  settings.set_revision(revision);
+  settings.set_enabled(accounts.enabled);
+  settings.set_revision(std::max<uint64_t>(accounts.revision, 2));  // The first user or role makes revision 2.
   book.SetSettings(std::move(settings));
   builder->AddAuth(&book);
   return absl::OkStatus();
 }
 
-// The revision to which history is compacted, or is about to be.
-absl::StatusOr<Revision> ReadCompactRevision(const BboltImage& image) {
+absl::Status AddLeases(const BboltImage& image, StateBuilder* builder, EtcdImport* found) {
+  return image.ForEach("lease", [&](std::string_view key, std::string_view value, uint64_t offset) {
+    const std::optional<EtcdLease> lease = DecodeEtcdLease(value);
+    if (key.size() != 8 || !lease || lease->id == 0 ||
+        static_cast<uint64_t>(lease->id) != ReadBigEndian64(key.data()) || lease->ttl <= 0) {
+      return BadEntry("lease", offset, "an entry is not a lease");
+    }
+    // It starts anew with its whole time to live, like at any change of leaders.
+    builder->AddLease({.id = LeaseId(lease->id), .granted_ttl = lease->ttl, .remaining_ttl = 0, .grant_index = 1});
+    ++found->leases;
+    return absl::OkStatus();
+  });
+}
+
+}  // namespace
+
+absl::StatusOr<EtcdAccounts> ReadEtcdAccounts(const BboltImage& image) {
+  EtcdAccounts accounts;
+  KEEL_RETURN_IF_ERROR(image.ForEach("authRoles", [&](std::string_view key, std::string_view value, uint64_t offset) {
+    authpb::Role& role = accounts.roles.emplace_back();
+    if (role.ParseFromString(std::string(value)) && role.name() == key) return absl::OkStatus();
+    return BadEntry("authRoles", offset, "an entry is not a role");
+  }));
+  KEEL_RETURN_IF_ERROR(image.ForEach("authUsers", [&](std::string_view key, std::string_view value, uint64_t offset) {
+    authpb::User& user = accounts.users.emplace_back();
+    if (user.ParseFromString(std::string(value)) && user.name() == key) return absl::OkStatus();
+    return BadEntry("authUsers", offset, "an entry is not a user");
+  }));
+  KEEL_RETURN_IF_ERROR(image.ForEach("auth", [&](std::string_view key, std::string_view value, uint64_t offset) {
+    if (key == "authEnabled") accounts.enabled = value == std::string_view("\1", 1);
+    if (key == "authRevision" && value.size() == 8) accounts.revision = ReadBigEndian64(value.data());
+    if (accounts.revision <= kCounterMax) return absl::OkStatus();
+    return BadEntry("auth", offset, absl::StrCat("authRevision is ", accounts.revision));
+  }));
+  return accounts;
+}
+
+absl::StatusOr<Revision> ReadEtcdCompactRevision(const BboltImage& image) {
   Revision compact{-1};
   KEEL_RETURN_IF_ERROR(image.ForEach("meta", [&](std::string_view key, std::string_view value, uint64_t offset) {
     if (key != "finishedCompactRev" && key != "scheduledCompactRev") return absl::OkStatus();
@@ -124,7 +142,7 @@ absl::StatusOr<Revision> ReadCompactRevision(const BboltImage& image) {
   return compact;
 }
 
-absl::Status AddKeys(const BboltImage& image, StateBuilder* builder, EtcdImport* found) {
+absl::Status ForEachEtcdChange(const BboltImage& image, EtcdChangeVisitor visit) {
   mvccpb::KeyValue kv;
   return image.ForEach("key", [&](std::string_view key, std::string_view value, uint64_t offset) {
     const bool tombstone = key.size() == kRevisionBytes + 1 && key.back() == 't';
@@ -148,27 +166,10 @@ absl::Status AddKeys(const BboltImage& image, StateBuilder* builder, EtcdImport*
       fields.value = kv.value();
       fields.lease = LeaseId(kv.lease());
     }
-    ++found->records;
-    const absl::Status added = builder->Add(*change, fields);
+    const absl::Status added = visit(*change, fields);
     return absl::IsDataLoss(added) ? BadEntry("key", offset, ToStd(added.message())) : added;
   });
 }
-
-absl::Status AddLeases(const BboltImage& image, StateBuilder* builder, EtcdImport* found) {
-  return image.ForEach("lease", [&](std::string_view key, std::string_view value, uint64_t offset) {
-    const std::optional<EtcdLease> lease = DecodeEtcdLease(value);
-    if (key.size() != 8 || !lease || lease->id == 0 ||
-        static_cast<uint64_t>(lease->id) != ReadBigEndian64(key.data()) || lease->ttl <= 0) {
-      return BadEntry("lease", offset, "an entry is not a lease");
-    }
-    // It starts anew with its whole time to live, like at any change of leaders.
-    builder->AddLease({.id = LeaseId(lease->id), .granted_ttl = lease->ttl, .remaining_ttl = 0, .grant_index = 1});
-    ++found->leases;
-    return absl::OkStatus();
-  });
-}
-
-}  // namespace
 
 absl::StatusOr<EtcdImport> ImportEtcdSnapshot(std::string_view file, const std::string& dir,
                                               const EtcdImportOptions& options, std::shared_ptr<StateMedium> medium) {
@@ -180,9 +181,12 @@ absl::StatusOr<EtcdImport> ImportEtcdSnapshot(std::string_view file, const std::
   KEEL_ASSIGN_OR_RETURN(const BboltImage image, BboltImage::Open(*bytes));
   EtcdImport found;
   KEEL_RETURN_IF_ERROR(ReadAuth(image, &found));
-  KEEL_ASSIGN_OR_RETURN(found.compact, ReadCompactRevision(image));
+  KEEL_ASSIGN_OR_RETURN(found.compact, ReadEtcdCompactRevision(image));
   KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<StateBuilder> builder, StateBuilder::Create(dir, std::move(medium)));
-  KEEL_RETURN_IF_ERROR(AddKeys(image, builder.get(), &found));
+  KEEL_RETURN_IF_ERROR(ForEachEtcdChange(image, [&](ChangeId change, const KeyValueFields& kv) {
+    ++found.records;
+    return builder->Add(change, kv);
+  }));
   KEEL_RETURN_IF_ERROR(AddLeases(image, builder.get(), &found));
   if (!options.drop_auth) KEEL_RETURN_IF_ERROR(AddAuth(image, found, builder.get()));
   found.current = std::max(builder->last_revision(), found.compact);

@@ -487,6 +487,7 @@ void ApplyBatch::Impl::Publish(size_t changes) {
   PublishedState& state = generation_->published;
   state.point = point_;
   PublishNamespaces(&state);
+  if (migration_.has_value()) state.migration = *std::move(migration_);
   state.stored_bytes += stored_bytes_;
   state.changes_since_index += static_cast<int64_t>(changes);
   // Detach, then change the leases, then attach: a lease may have been revoked and granted anew in between.

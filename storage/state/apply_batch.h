@@ -34,6 +34,9 @@ struct KeyWrite {
   std::optional<size_t> value_bytes = std::nullopt;  // Of a put; nullopt: a delete.
 };
 
+// Whether the earlier changes of an imported key may be missing.
+enum class ImportedHistory { kComplete, kCompacted };
+
 // Owned by the apply thread. Reads through it (it is a KeyspaceReader) see the batch's own changes, those of the entry
 // in progress included; revision() is the revision before the entry in progress, plus one once that entry has changed
 // something. At most one batch exists at a time.
@@ -99,6 +102,17 @@ class ApplyBatch final : public KeyspaceReader {
   absl::Status CompactAutomatically(Revision revision);
   // Returns the state to the format that version 0.1 opens. REQUIRES: no namespaces, and users and roles not in use.
   void UseReleasedFormat();
+
+  // --- Copying another store. An entry that imports makes no other change of keys.
+  // Appends change `sub` of revision `kv.mod`, which becomes the current one. Version 0 is a deletion. The key's lease
+  // need not exist, and Commit() returns no event. Returns kInvalidArgument if the change cannot follow the history.
+  // REQUIRES: the change comes after all stored ones. With kCompacted, no record has been compacted here.
+  absl::Status Import(int32_t sub, const KeyValueFields& kv, ImportedHistory history);
+  // Raises the current revision to `revision` without a change.
+  void SkipTo(Revision revision);
+  bool HasLeases() const;
+  // Sets what StateStore::migration() returns.
+  void SetMigration(std::string record);
 
   // --- Members.
   std::optional<MemberRecord> Member(uint64_t id) const;

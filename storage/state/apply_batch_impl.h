@@ -84,6 +84,12 @@ class ApplyBatch::Impl final : public VersionSource {
   void UseReleasedFormat();
   CompactRevisions compact_revisions() const { return {.store = point_.compact, .ranges = compact_ranges_}; }
 
+  // --- apply_import.cc
+  absl::Status Import(int32_t sub, const KeyValueFields& kv, ImportedHistory history);
+  void SkipTo(Revision revision);
+  bool HasLeases() const;
+  void SetMigration(std::string record);
+
   Revision revision() const { return changes_in_entry_ > 0 ? point_.current + 1 : point_.current; }
   Revision compact_revision() const { return point_.compact; }
   AppliedPosition applied() const { return point_.applied; }
@@ -168,6 +174,8 @@ class ApplyBatch::Impl final : public VersionSource {
 
   const std::unique_ptr<EngineBatch> writes_;
   std::vector<RevisionEventsPtr> events_;
+  std::vector<RevisionEventsPtr> imported_;  // These events are never published; they only keep their keys alive.
+  std::optional<std::string> migration_;     // Set if the batch changes the record.
   // By key, the place in changes_. The keys are bytes of the records, which the events hold until the batch is gone.
   absl::flat_hash_map<std::string_view, uint32_t> keys_;
   std::vector<KeyChange> changes_;

@@ -101,6 +101,8 @@ absl::Status Generation::ReadMeta() {
       const std::optional<uint64_t> number_of = DecodeNumber(value);
       good = number_of.has_value();
       if (good) marked_bytes = static_cast<int64_t>(*number_of);
+    } else if (key == kMigrationKey) {
+      published.migration = value;
     } else if (key == kAdvancedKey) {
       const std::optional<uint64_t> revision = DecodeNumber(value);
       good = revision.has_value();

@@ -41,6 +41,7 @@ struct PublishedState {
   StatePoint point;
   KeyIndex index;
   LeaseBook leases;
+  std::string migration;
   MemberBook members;
   std::map<Alarm, RaisedBy> alarms;
   NamespaceUses uses;

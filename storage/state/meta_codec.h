@@ -31,6 +31,7 @@
 //   "role/" name                     authpb.Role, wire bytes
 //   "namespace/" prefix              keel.api.Namespace, wire bytes
 //   "use/" prefix                    bytes 8, keys 8, whether sizes are read from records 1, first uncounted key
+//   "migration"                      keel.api.MigrationState, wire bytes; absent unless a migration has begun
 //   "compact-ranges"                 RevisionMap: compact revisions of key ranges, where above that of "point"
 //   "ranges-removed"                 RevisionMap: the revision below which compaction has looked at a key's records
 
@@ -54,6 +55,7 @@ inline constexpr std::string_view kFormatKey = "format";
 inline constexpr std::string_view kPointKey = "point";
 inline constexpr std::string_view kCompactionKey = "compaction";
 inline constexpr std::string_view kAdvancedKey = "advanced";
+inline constexpr std::string_view kMigrationKey = "migration";
 inline constexpr std::string_view kMarksKey = "marks";
 inline constexpr std::string_view kIndexKey = "index";
 inline constexpr std::string_view kGonePrefix = "gone/";

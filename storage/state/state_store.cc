@@ -56,6 +56,11 @@ class StateStoreImpl final : public StateStore {
   std::vector<etcdserverpb::AlarmMember> alarms() const override;
   std::optional<RaisedBy> AlarmRaisedBy(uint64_t member_id, etcdserverpb::AlarmType alarm) const override;
 
+  std::string migration() const override {
+    const std::shared_ptr<Generation> generation = Current();
+    absl::ReaderMutexLock lock(&generation->mu);
+    return generation->published.migration;
+  }
   std::shared_ptr<const AuthBook> auth() const override { return Current()->auth(); }
   std::shared_ptr<const NamespaceBook> namespaces() const override { return Current()->namespaces(); }
   bool may_have_rules() const override { return *had_rules_; }

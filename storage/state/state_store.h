@@ -209,6 +209,9 @@ class StateStore {
     return std::nullopt;
   }
 
+  // Returns the record of a migration from etcd, which the store does not interpret. It is empty if none has begun.
+  virtual std::string migration() const { return {}; }
+
   // Users and roles, at least as new as any view taken before. Cheap.
   virtual std::shared_ptr<const AuthBook> auth() const;
   // Likewise.

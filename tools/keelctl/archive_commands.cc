@@ -14,6 +14,7 @@
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/new_cluster_flags.h"
 #include "tools/keelctl/progress_bar.h"
+#include "tools/keelctl/target_time.h"
 
 namespace keel::ctl {
 namespace {
@@ -33,17 +34,6 @@ struct ArchiveRestoreFlags {
   const CLI::Option* to_before_delete = nullptr;
   NewClusterFlags cluster;
 };
-
-// Parses a time, which must name its zone. Otherwise members in different zones would restore different states.
-std::optional<absl::Time> ParseTargetTime(std::string text) {
-  if (text.ends_with(" UTC")) text.replace(text.size() - 4, 4, "Z");
-  absl::Time time;
-  for (const char* format : {"%Y-%m-%d%ET%H:%M:%E*S %Ez", "%Y-%m-%d %H:%M:%E*S %Ez", "@%s"}) {
-    if (!absl::ParseTime(format, text, &time, nullptr)) continue;
-    if (time != absl::InfinitePast() && time != absl::InfiniteFuture()) return time;
-  }
-  return std::nullopt;
-}
 
 Outcome ResolveTarget(const ArchiveRestoreFlags& flags, server::ArchiveRestoreOptions* options) {
   if (flags.to_time->count() + flags.to_revision->count() + flags.to_before_delete->count() > 1) {

@@ -106,6 +106,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddTxnCommand(app, context, outcome);
   AddWatchCommand(app, context, outcome);
   AddHistoryCommands(app, context, outcome);
+  AddUndoCommand(app, context, outcome);
   AddLeaseCommands(app, context, outcome);
   AddLockCommands(app, context, outcome);
   AddServiceCommands(app, context, outcome);
@@ -119,6 +120,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddNamespaceCommands(app, context, outcome);
   AddCheckCommands(app, context, outcome);
   AddMirrorCommand(app, context, outcome);
+  AddMigrateCommands(app, context, outcome);
   AddTopCommand(app, context, outcome);
   AddDoctorCommand(app, context, outcome);
   AddCertCommands(app, context, outcome);
@@ -128,11 +130,11 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddContextCommands(app, context, outcome);
   AddToolCommands(app, context, outcome);
   KeepWordsAsTyped(app);
-  PutIntoGroup(app, kKeyValueGroup, {"put", "get", "del", "txn", "watch", "history", "diff", "compaction"});
+  PutIntoGroup(app, kKeyValueGroup, {"put", "get", "del", "txn", "watch", "history", "diff", "undo", "compaction"});
   PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "elect", "service", "config"});
   PutIntoGroup(app, kOperationsGroup,
                {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot", "archive",
-                "restore", "namespace", "make-mirror", "check", "top", "doctor", "scrub", "cert", "cluster"});
+                "restore", "namespace", "make-mirror", "migrate", "check", "top", "doctor", "scrub", "cert", "cluster"});
   PutIntoGroup(app, kAccessGroup, {"auth", "user", "role", "can", "audit"});
   PutIntoGroup(app, kToolGroup, {"context", "completion", "man", "version"});
 }

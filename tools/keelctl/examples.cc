@@ -132,6 +132,13 @@ keelctl doctor -w json)"},
     {"keelctl check perf", R"(keelctl check perf --load=s
 keelctl check perf --load=m --auto-compact)"},
     {"keelctl check datascale", R"(keelctl check datascale --load=s)"},
+    {"keelctl undo", R"(keelctl undo /config/ --before-delete
+keelctl undo /config/ --to-time 2026-03-01T12:00:04Z --overwrite --delete-new
+keelctl undo /config/ --to-revision 1200 --archive /backup/keel --dry-run)"},
+    {"keelctl migrate start", R"(keelctl migrate start --from 10.0.0.1:2379,10.0.0.2:2379 --from-user root)"},
+    {"keelctl migrate status", R"(keelctl migrate status --from 10.0.0.1:2379)"},
+    {"keelctl migrate cutover", R"(keelctl migrate cutover --from 10.0.0.1:2379,10.0.0.2:2379 --max-pause 2s)"},
+    {"keelctl migrate abort", R"(keelctl migrate abort --from 10.0.0.1:2379)"},
     {"keelctl make-mirror", R"(keelctl make-mirror 10.1.0.1:2379          # until interrupted
 keelctl make-mirror --prefix=/config/ --dest-prefix=/mirror/config/ 10.1.0.1:2379
 keelctl make-mirror --resume=/_mirror/position 10.1.0.1:2379)"},
@@ -146,7 +153,7 @@ zstd -dc backup.zst | keelctl snapshot status -)"},
     {"keelctl snapshot export-etcd", R"(keelctl snapshot export-etcd backup etcd.db
 etcdutl snapshot restore etcd.db --data-dir=/var/lib/etcd)"},
     {"keelctl snapshot import-etcd", R"(etcdctl snapshot save etcd.db
-keelctl snapshot import-etcd etcd.db --name=n1 --data-dir=/var/lib/keel)"},
+keelctl snapshot import-etcd etcd.db --name=n1 --data-dir=/var/lib/keel --bump-revision=1000000000 --mark-compacted)"},
     {"keelctl restore", R"(keelctl restore --from /backup/keel --to-time 2026-03-01T12:00:04Z --data-dir=/var/lib/keel
 keelctl restore --from s3://backups/keel --identity=key.txt --to-before-delete /config/ --prefix
 keelctl restore --from /backup/keel --to-before-delete /config/leader --name=n1 --data-dir=/var/lib/keel \

@@ -14,7 +14,7 @@ namespace keel::server {
 namespace {
 
 constexpr uint32_t kMinorsPerMajor = 1000;
-constexpr VersionedFeature kVersionedFeatures[] = {kUsersAndRoles, kObservers, kNamespaces};
+constexpr VersionedFeature kVersionedFeatures[] = {kUsersAndRoles, kObservers, kNamespaces, kMigrations, kSizeAndZones};
 
 // Returns whether the member affects the cluster version. A non-voter that has never started does not: if its binary is
 // too old, it will refuse its first snapshot.
@@ -90,7 +90,7 @@ absl::Status CheckDowngrade(std::span<const MemberVersion> members, uint32_t tar
   if (RecordedTarget(members) != 0) {
     return errors::kDowngradeInProgress();
   }
-  if (target < kFirstVersion || target + 1 != ClusterVersion(members)) {
+  if (target < kFirstVersion || target >= ClusterVersion(members)) {
     return errors::kBadDowngradeTarget();
   }
   for (const MemberVersion& member : members) {

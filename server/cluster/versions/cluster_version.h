@@ -30,6 +30,7 @@ inline constexpr VersionedFeature kSizeAndZones = {.name = "joining and zones", 
 inline constexpr VersionedFeature kUsersAndRoles = {.name = "users and roles", .since = 2};
 inline constexpr VersionedFeature kObservers = {.name = "observers", .since = 2};
 inline constexpr VersionedFeature kNamespaces = {.name = "namespaces", .since = 2};
+inline constexpr VersionedFeature kMigrations = {.name = "migrations from etcd", .since = 3};
 
 // The known facts about one member's version.
 struct MemberVersion {

@@ -11,12 +11,10 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "base/errors.h"
-#include "base/job.h"
 #include "base/run_queue.h"
 #include "server/frontend/console/json_text.h"
 #include "server/frontend/console/key_finder.h"
 #include "server/frontend/console/overview.h"
-#include "server/frontend/console/revision_times.h"
 #include "server/frontend/console/static_files.h"
 #include "server/frontend/etcd/gateway/errors.h"
 #include "server/frontend/etcd/gateway/gateway_call.h"
@@ -31,7 +29,6 @@ namespace {
 
 // However many pages are open, the members are sampled no more often than this.
 constexpr absl::Duration kOverviewLifetime = absl::Milliseconds(900);
-constexpr absl::Duration kRevisionSampleInterval = absl::Seconds(1);
 constexpr int kQueuedRequestsMax = 64;  // The limit applies to each worker.
 constexpr size_t kLockNamesMax = 100;
 constexpr size_t kRevisionsMax = 500;
@@ -70,9 +67,7 @@ struct RequestWorker {
 
 class ConsoleImpl final : public Console {
  public:
-  ConsoleImpl(Store* store, std::unique_ptr<ClusterSampler> sampler) : store_(*store), sampler_(std::move(sampler)) {
-    revision_sampler_.Start();
-  }
+  ConsoleImpl(Store* store, std::unique_ptr<ClusterSampler> sampler) : store_(*store), sampler_(std::move(sampler)) {}
   ~ConsoleImpl() override { ConsoleImpl::Stop(); }
 
   void Handle(HttpRequest request, HttpDone plain) override {
@@ -106,7 +101,6 @@ class ConsoleImpl final : public Console {
   }
 
   void Stop() override {
-    revision_sampler_.Stop();
     sampler_->Stop();
     gatherer_.queue.Stop();
     searcher_.queue.Stop();
@@ -198,14 +192,13 @@ class ConsoleImpl final : public Console {
       return ErrorResponse(absl::InvalidArgumentError(absl::StrCat("ask for at most ", kRevisionsMax, " revisions")));
     }
     nlohmann::json json = nlohmann::json::object();
-    absl::MutexLock lock(&times_mu_);
     const absl::Time now = store_.clock().Now();
     for (const std::string& text : revisions) {
       int64_t revision = 0;
       if (!absl::SimpleAtoi(text, &revision)) {
         return ErrorResponse(absl::InvalidArgumentError(absl::StrCat("'", text, "' is not a revision")));
       }
-      const std::optional<RevisionTimes::Interval> applied = times_.Find(revision);
+      const std::optional<RevisionTimes::Interval> applied = store_.revision_times().Find(revision);
       if (!applied.has_value()) continue;
       json[text]["min"] = absl::ToDoubleSeconds(now - std::min(applied->latest, now));
       if (applied->earliest != absl::InfinitePast()) json[text]["max"] = absl::ToDoubleSeconds(now - applied->earliest);
@@ -222,15 +215,6 @@ class ConsoleImpl final : public Console {
     return JsonResponse(overview_json_);
   }
 
-  absl::Duration SampleRevision() {
-    // Skips sampling while the member is partitioned or catching up, because old revisions would be dated too late.
-    if (!store_.IsFollowing()) return kRevisionSampleInterval;
-    const int64_t revision = (*store_.Read(Caller::Internal(), {}))->current_revision().value();
-    absl::MutexLock lock(&times_mu_);
-    times_.Sample(revision, store_.clock().Now());
-    return kRevisionSampleInterval;
-  }
-
   Store& store_;
 
   // Only gatherer_ uses these fields.
@@ -239,12 +223,8 @@ class ConsoleImpl final : public Console {
   std::string overview_json_;
   absl::Time overview_made_ = absl::InfinitePast();
 
-  absl::Mutex times_mu_;
-  RevisionTimes times_ ABSL_GUARDED_BY(times_mu_);
-
   RequestWorker gatherer_;  // Runs the requests that wait for peers.
   RequestWorker searcher_;
-  Job revision_sampler_{"console-times", [this] { return SampleRevision(); }};
 };
 
 }  // namespace

@@ -20,6 +20,8 @@ std::span<const EtcdMethod> EtcdMethods() {
   constexpr const char* kHealth = "grpc.health.v1.Health";
   constexpr const char* kKeelCluster = "keel.api.Cluster";
   constexpr const char* kNamespaces = "keel.api.Namespaces";
+  constexpr const char* kMigration = "keel.api.Migration";
+  constexpr const char* kHistory = "keel.api.History";
   // clang-format off
   static constexpr EtcdMethod kMethods[] = {
     {{kKv, "Range"}, kUnary, "kv/range", ServeUnary<pb::RangeRequest, WireReply>},
@@ -122,6 +124,14 @@ std::span<const EtcdMethod> EtcdMethods() {
      ServeUnary<api::NamespaceRemoveRequest, api::NamespaceRemoveResponse>},
     {{kNamespaces, "NamespaceList"}, kUnary, "keel/namespace/list",
      ServeUnary<api::NamespaceListRequest, api::NamespaceListResponse>},
+
+    {{kMigration, "MigrationStep"}, kUnary, "keel/migration/step",
+     ServeUnary<api::MigrationStepRequest, api::MigrationResponse>},
+    {{kMigration, "MigrationStatus"}, kUnary, "keel/migration/status",
+     ServeUnary<api::MigrationStatusRequest, api::MigrationResponse>},
+
+    {{kHistory, "RevisionAt"}, kUnary, "keel/history/revision",
+     ServeUnary<api::RevisionAtRequest, api::RevisionAtResponse>},
   };
   // clang-format on
   return kMethods;

@@ -66,6 +66,7 @@ bool IsSafeToApply(const command::Command& command) {
   if (command.has_namespace_change()) {
     return command.namespace_change().change_case() != command::NamespaceChange::CHANGE_NOT_SET;
   }
+  if (command.has_migration()) return command.migration().step_case() != api::MigrationStepRequest::STEP_NOT_SET;
   if (command.has_member_attributes()) {
     const command::MemberAttributes& member = command.member_attributes();
     return IsUtf8(member.name()) && std::all_of(member.client_urls().begin(), member.client_urls().end(), IsUtf8);
@@ -197,6 +198,7 @@ class ApplierImpl final : public Applier {
     }
     if (effects.flush) KEEL_RETURN_IF_ERROR(store_->FlushForDowngrade());
     if (effects.rights) watch_->ReviewRights();
+    if (effects.history_imported) watch_->OnStateReplaced();
     // Watchers first: whoever is told that a write is done may ask for the progress of a watch that must show it. Lease
     // deadlines before the calls, so that a lease can be renewed once its grant is answered.
     if (!revisions.empty()) watch_->Publish(revisions);

@@ -2,15 +2,16 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/cluster/versions/cluster_version.h"
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/namespace_commands.h"
 
 namespace keel::server {
 
 absl::Status CommandExecutor::NamespaceChange(const command::NamespaceChange& change, Step* step) {
-  // Cancels any downgrade, because version 0.1 could not replay this entry. A downgrade can have been enabled just
+  // Cancels a downgrade to version 0.1, which could not replay this entry. A downgrade can have been enabled just
   // after the entry was proposed.
-  SetDowngradeTarget(0, step);
+  CancelDowngradeBelow(kNamespaces.since, step);
   // Entries that count a namespace's existing keys ignore alarms, or the leader would propose them again and again.
   if (!change.has_count()) step->result->status = alarms_.Gate(-1);
   if (!step->result->status.ok()) return absl::OkStatus();

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/status_macros.h"
+#include "server/cluster/versions/cluster_version.h"
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/namespace_commands.h"
 #include "server/store/rights/auth_errors.h"
@@ -20,7 +21,7 @@ absl::Status CommandExecutor::VersionChange(const command::VersionChange& change
     step->batch->SetMemberVersion(member->id, member->version);
     return absl::OkStatus();
   }
-  if (change.downgrade_target() != 0) {
+  if (change.downgrade_target() == kFirstVersion) {
     // Checks again for observers, since one may have been added after the proposal. Version 0.1 lacks this check, but
     // no member runs 0.1 while an observer exists, so apply stays deterministic.
     for (const storage::MemberRecord& member : step->batch->Members()) {
@@ -37,10 +38,14 @@ absl::Status CommandExecutor::VersionChange(const command::VersionChange& change
       }));
     }
     step->batch->UseReleasedFormat();
-    step->effects->flush = true;
   }
+  step->effects->flush |= change.downgrade_target() != 0;
   SetDowngradeTarget(change.downgrade_target(), step);
   return absl::OkStatus();
+}
+
+void CommandExecutor::CancelDowngradeBelow(uint32_t version, Step* step) {
+  if (storage::DowngradeTarget(step->batch->Members()) < version) SetDowngradeTarget(0, step);
 }
 
 void CommandExecutor::SetDowngradeTarget(uint32_t target, Step* step) {

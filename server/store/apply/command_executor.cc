@@ -4,6 +4,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/cluster/joining/layout.h"
+#include "server/cluster/versions/cluster_version.h"
+#include "server/store/apply/migration_state.h"
 #include "server/store/apply/request_check.h"
 #include "server/store/rights/auth_change.h"
 #include "server/store/rights/authorize.h"
@@ -34,6 +36,7 @@ CommandExecutor::CommandExecutor(const Options& options, const storage::StateSto
 
 void CommandExecutor::Reload() {
   alarms_.Reset(store_->alarms());
+  migration_ = MigrationOf(*store_);
   measured_bytes_ = store_->sizes().in_use_bytes;
   written_bytes_ = 0;
 }
@@ -54,6 +57,7 @@ absl::Status CommandExecutor::Execute(const command::Command& command, storage::
             .effects = effects};
   room_ = {.bytes = options_.answer_bytes_max};
   result->status = Authorize(*batch, command);
+  if (result->status.ok()) result->status = MigrationGate(command);
   absl::Status status = result->status.ok() ? Dispatch(command, &step) : absl::OkStatus();
   if (!room_.exceeded) answered_bytes_ += options_.answer_bytes_max - room_.bytes;
   result->revision = batch->revision().value();
@@ -92,11 +96,13 @@ absl::Status CommandExecutor::Dispatch(const command::Command& command, Step* st
       return MemberAttributes(command.member_attributes(), step);
     case Command::kAuth:  // Under any alarm too: root has to log in to disarm it.
       // Refused during a downgrade, unless proposed just before it. Version 0.1 could not replay this entry.
-      SetDowngradeTarget(0, step);
+      CancelDowngradeBelow(kUsersAndRoles.since, step);
       step->effects->rights |= MayRevoke(command.auth());
       return step->batch->EditAuth([&](storage::AuthBook* book) { return ApplyAuthChange(command.auth(), book); });
     case Command::kNamespaceChange:
       return NamespaceChange(command.namespace_change(), step);
+    case Command::kMigration:
+      return Migrate(command.migration(), step);
     case Command::BODY_NOT_SET:
       break;
   }

@@ -29,6 +29,7 @@ struct ApplyEffects {
   bool members = false;             // Who the members are, or what they say of themselves, has changed.
   bool rights = false;              // Somebody may have lost a right.
   bool flush = false;               // The entries so far must not be replayed: an older version may start next.
+  bool history_imported = false;    // A migration has ended. Its changes were not published to watchers.
   OperationCounts operations;
 };
 
@@ -84,15 +85,22 @@ class CommandExecutor {
   absl::Status MemberAttributes(const command::MemberAttributes& attributes, Step* step);
   // apply_namespace.cc
   absl::Status NamespaceChange(const command::NamespaceChange& change, Step* step);
+  // apply_migration.cc
+  absl::Status Migrate(const api::MigrationStepRequest& request, Step* step);
+  // Returns the answer to a command that a migration under way forbids, and otherwise OK.
+  absl::Status MigrationGate(const command::Command& command) const;
   // apply_version.cc
   static absl::Status VersionChange(const command::VersionChange& change, Step* step);
   static void SetDowngradeTarget(uint32_t target, Step* step);
+  // Cancels a downgrade to a version before `version`.
+  static void CancelDowngradeBelow(uint32_t version, Step* step);
   // Counts `cost` bytes as written; true when that takes this member over its quota.
   bool TakesOverQuota(int64_t cost);
 
   const Options options_;
   const storage::StateStore* const store_;
   AlarmBoard alarms_;
+  api::MigrationState migration_;  // A copy of the stored state, as of the entry being applied.
 
   // In-use bytes when last measured, and the cost of what was written since: never less than the real use, so that the
   // store is asked again only when this says that the quota is reached, and then once a batch.

@@ -28,6 +28,8 @@ const char* CommandName(command::Command::BodyCase body) {
       return "Auth";
     case Command::kNamespaceChange:
       return "Namespace";
+    case Command::kMigration:
+      return "Migration";
     case Command::BODY_NOT_SET:
       break;
   }

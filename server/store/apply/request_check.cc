@@ -19,7 +19,6 @@ using etcdserverpb::RequestOp;
 using etcdserverpb::TxnRequest;
 using OpList = google::protobuf::RepeatedPtrField<RequestOp>;
 
-constexpr int64_t kLeaseTtlMax = 9'000'000'000;  // Seconds.
 constexpr int64_t kPutOverheadBytes = 256;
 constexpr int64_t kLeaseGrantBytes = 64;
 

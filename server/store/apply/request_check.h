@@ -15,6 +15,8 @@
 
 namespace keel::server {
 
+inline constexpr int64_t kLeaseTtlMax = 9'000'000'000;  // Seconds.
+
 // All of them: OK, or what the caller has to fix.
 //   kInvalidArgument  key is not provided | key not found (an operation with nothing set) | value is provided |
 //                     lease is provided | invalid sort option | too many operations in txn request |

@@ -5,6 +5,7 @@
 
 #include "base/errors.h"
 #include "base/utf8.h"
+#include "server/store/apply/migration_state.h"
 #include "server/store/apply/request_check.h"
 #include "server/store/space_alarm.h"
 
@@ -32,7 +33,11 @@ absl::Status Admission::Admit(const Caller& caller, CallClass call_class) const 
   if (call_class != CallClass::kLearnersToo && spared_.load(std::memory_order_relaxed)) {
     return call_class == CallClass::kStream ? errors::kNoLeader() : errors::kNotForLearners();
   }
-  return absl::OkStatus();
+  return call_class == CallClass::kStream && IsClosed() ? MigratingError() : absl::OkStatus();
+}
+
+bool Admission::IsClosed() const {
+  return may_be_closed_.load(std::memory_order_relaxed) && IsMigrating(MigrationOf(*member_->state));
 }
 
 absl::Status Admission::AdmitBytes(int64_t cost) {
@@ -64,6 +69,9 @@ void Admission::Refresh() {
     leader_seen_nanos_.store(absl::ToUnixNanos(member_->clock->Now()), std::memory_order_relaxed);
   }
   bytes_estimate_.store(member_->state->sizes().in_use_bytes, std::memory_order_relaxed);
+  // A migration can begin only at revision 1, so the revision is read first.
+  const bool is_new = member_->state->current_revision() == storage::Revision(1);
+  may_be_closed_.store(is_new || IsMigrating(MigrationOf(*member_->state)), std::memory_order_relaxed);
   learner_.store(member_->IsLearner(), std::memory_order_relaxed);
   spared_.store(member_->IsSpared(), std::memory_order_relaxed);
   joining_.store(!member_->state->bootstrapped(), std::memory_order_relaxed);

@@ -35,6 +35,9 @@ class Admission {
   //   kInvalidArgument     invalid client api version
   absl::Status Admit(const Caller& caller, CallClass call_class = CallClass::kOrdinary) const;
 
+  // Returns whether a migration keeps clients out. Admit() then refuses streams.
+  bool IsClosed() const;
+
   // Before the validation of Put, Txn and LeaseGrant: do `cost` more bytes fit? kResourceExhausted when not; the call
   // then ends by RefuseBytes().
   absl::Status AdmitBytes(int64_t cost);
@@ -56,6 +59,7 @@ class Admission {
   std::atomic<bool> learner_{false};
   std::atomic<bool> joining_{false};
   std::atomic<bool> spared_{false};
+  std::atomic<bool> may_be_closed_{true};  // False while no migration is under way and none can begin.
   // When the last look found a leader, as absl::ToUnixNanos(); at first, the start.
   std::atomic<int64_t> leader_seen_nanos_;
   // Bytes in use as of the last look, plus what was admitted since. Apply checks exactly; this keeps what cannot fit

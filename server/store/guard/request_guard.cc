@@ -4,6 +4,7 @@
 #include <optional>
 #include "base/errors.h"
 #include "base/status_macros.h"
+#include "server/store/apply/migration_state.h"
 #include "server/store/auth/audit_log.h"
 #include "server/store/auth/tokens.h"
 #include "server/store/guard/client_shares.h"
@@ -51,11 +52,14 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
     caller_.identity = nullptr;
     if (absl::Status status = parts_.admission->Admit(caller_, terms_.call_class); !status.ok())
       return done_(std::move(status));
+    if (AwaitsCutover()) return done_(MigratingError());
     const absl::Status allowed = CheckRights();
     allowed.ok() ? Limit() : ConfirmRefusal(allowed);
   }
 
  private:
+  bool AwaitsCutover() const { return terms_.uses_live_data && parts_.admission->IsClosed(); }
+
   absl::Status CheckRights() {
     if (needs_.who == Needs::Who::kAnybody) return absl::OkStatus();
     // Never skips the check before the member has caught up, because the member may still replay the entry that enables
@@ -141,6 +145,8 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
     if (caller_.timeline != nullptr && caller_.timeline->is_handling()) {
       EndStage(member_, caller_.timeline, RequestTimeline::Stage::kHandle);
     }
+    // A member that was catching up may have learned of a migration while the read waited.
+    if (needs_.kind == Needs::Kind::kRead && AwaitsCutover()) status = MigratingError();
     const size_t named = needs_.keys.size();
     const int64_t revision = status.ok() && terms_.examine ? terms_.examine(&needs_) : 0;
     if (needs_.keys.size() > named) book_ = nullptr;

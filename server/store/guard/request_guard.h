@@ -18,6 +18,8 @@ struct RequestTerms {
   CallClass call_class = CallClass::kOrdinary;
   int64_t stored_bytes = 0;  // The bytes to be stored, which must fit in the quota.
   bool makes_lease = false;  // The request creates its own lease to wait for a lock or election.
+  // Such a request is refused during a migration.
+  bool uses_live_data = false;
   // Returns an error if the request is malformed. That error takes precedence over a permission error.
   std::function<absl::Status(const Limits&)> check_form = nullptr;
   // Adds the keys listed in the response (as by LeaseTimeToLive) to the rights to check. Returns the response's
@@ -29,9 +31,10 @@ struct RequestTerms {
 template <typename Request, typename Response>
 RequestTerms TermsOf(Needs&& needs, const Request& request, Response* response) {
   RequestTerms terms{.needs = std::move(needs), .call_class = ClassOf(request)};
+  terms.uses_live_data = UsesLiveData(request, terms.needs);
   terms.check_form = [&request](const Limits& limits) { return CheckForm(request, limits); };
   terms.examine = [=]([[maybe_unused]] Needs* revealed) -> int64_t {
-    if constexpr (requires { response->keys(); }) {
+    if constexpr (requires { response->keys().begin(); }) {
       for (const std::string& key : response->keys()) revealed->keys.push_back({Access::kRead, key});
     }
     if constexpr (requires { response->header(); }) return response->header().revision();

@@ -6,6 +6,7 @@
 #include "base/status_macros.h"
 #include "base/version.h"
 #include "server/cluster/versions/version_keeper.h"
+#include "server/store/apply/migration_state.h"
 #include "server/store/apply/namespace_commands.h"
 #include "server/store/guard/request_guard.h"
 #include "server/store/handlers.h"
@@ -44,6 +45,7 @@ absl::StatusOr<DowngradePlan> PlanDowngrade(const DowngradeRequest& request, std
     return DowngradePlan{.version = protocol};
   }
   KEEL_RETURN_IF_ERROR(CheckDowngrade(members, *target));
+  if (IsMigrating(MigrationOf(store))) return MigrationPreventsDowngradeError();
   if (*target < kUsersAndRoles.since && !store.auth()->empty()) return UsersPreventDowngradeError();
   if (*target < kNamespaces.since) {
     KEEL_RETURN_IF_ERROR(CheckNamespacesAllowDowngrade(*store.namespaces(), store.compact_revisions()));

@@ -7,6 +7,8 @@
 #include "proto/etcdserver_watch.pb.h"
 #include "proto/health.pb.h"
 #include "proto/keel_cluster.pb.h"
+#include "proto/keel_history.pb.h"
+#include "proto/keel_migration.pb.h"
 #include "proto/keel_namespace.pb.h"
 #include "server/store/apply/request_check.h"
 #include "server/store/guard/admission.h"
@@ -75,6 +77,16 @@ inline Needs NeedsOf(const api::NamespaceListRequest&) {
   return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
 }
 
+// --- Migration and history.
+
+inline Needs NeedsOf(const api::MigrationStepRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const api::MigrationStatusRequest&) {
+  return {.who = Needs::Who::kRoot, .kind = Needs::Kind::kRead};
+}
+inline Needs NeedsOf(const api::RevisionAtRequest&) {
+  return {.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead};
+}
+
 // --- Users and roles.
 
 inline Needs NeedsOf(const etcdserverpb::AuthStatusRequest&) {
@@ -134,6 +146,17 @@ inline CallClass ClassOf(const etcdserverpb::LeaseKeepAliveRequest&) { return Ca
 inline CallClass ClassOf(const api::ScrubRequest&) { return CallClass::kLearnersToo; }
 inline CallClass ClassOf(const etcdserverpb::RangeRequest& request) {
   return request.serializable() ? CallClass::kLearnersToo : CallClass::kOrdinary;
+}
+
+// Returns whether the request is about the current keys or leases, which etcd has until a migration's cut-over.
+inline bool UsesLiveData(const google::protobuf::MessageLite&, const Needs& needs) {
+  // A watch is refused with its stream, which clients open again.
+  return (needs.who == Needs::Who::kKeyUser && !needs.creates_watch) || !needs.leases.empty() || needs.reads_all_leases;
+}
+inline bool UsesLiveData(const etcdserverpb::LeaseTimeToLiveRequest&, const Needs&) { return true; }
+// A serializable read of a given revision lets an operator compare the copy with etcd.
+inline bool UsesLiveData(const etcdserverpb::RangeRequest& request, const Needs&) {
+  return !request.serializable() || request.revision() <= 0;
 }
 
 // Checks for the kinds of malformed request that etcd's protocol reports ahead of missing rights.

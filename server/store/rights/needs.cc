@@ -99,6 +99,7 @@ Needs NeedsOf(const command::Command& command) {
       return {.who = Needs::Who::kAnybody};  // Clients cannot cause these commands.
     case Command::kAuth:
     case Command::kNamespaceChange:
+    case Command::kMigration:
     case Command::BODY_NOT_SET:
       break;
   }

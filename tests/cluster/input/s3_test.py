@@ -84,6 +84,9 @@ class RealServer(S3Case):
 
     def test_a_cluster_is_restored_from_the_bucket_alone(self):
         old = self.cluster("--archive-dir=s3://backups/whole", "--archive-interval=100ms", "--archive-recipient=" + new_identity("key"))
+        must("openssl", "rand", "-out", "data.key", "-base64", "32")
+        for each in old:
+            each.set("--encryption-key-file=data.key")
         self.start_all(old)
         for i in range(20):
             old[0].do("put", f"{KEY}/{i}", VALUE)
@@ -105,6 +108,16 @@ class RealServer(S3Case):
             must(KEELCTL, "restore", "--from=s3://backups/whole", "--identity=key", *restore_flags(each), env={"AWS_ACCESS_KEY_ID": "reader"})
         self.start_all(new)
         self.assertEqual(json.loads(new[2].do("get", "--prefix", KEY, "-wjson"))["kvs"], pairs)
+
+        # Members with --join do the same by themselves, and write nothing plain on the way.
+        joining = self.cluster("--restore-from=s3://backups/whole", "--restore-identity=key", "--encryption-key-file=data.key")
+        addresses = ",".join(f"127.0.0.1:{each.peer}" for each in joining)
+        for each in joining:
+            del each.settings["initial-cluster"], each.settings["initial-advertise-peer-urls"]
+            each.set(f"--join={addresses}", "--cluster-size=3", "--join-secret-file=data.key", "--listen-peer-urls=https://127.0.0.1:{peer}")
+        self.start_all(joining)
+        self.assertEqual(json.loads(joining[2].do("get", "--prefix", KEY, "-wjson"))["kvs"], pairs)
+        self.assertEqual(run("grep", "-rlF", "-e", KEY, "-e", VALUE, *(each.name for each in joining)).text, "")
 
     def test_the_server_is_killed_in_the_middle_of_a_base(self):
         server = self.started()

@@ -42,6 +42,7 @@ TEST(ClusterVersionTest, TheOldestMemberHoldsFeaturesBack) {
   EXPECT_THAT(WhyNoUsers(mixed), HasSubstr("member n2 runs an older version"));
   const Versions upgraded = {Answering("n1", "0.2.0"), Answering("n2", "0.2.7")};
   EXPECT_EQ(ClusterVersion(upgraded), 2u);
+  EXPECT_FALSE(CheckFeature(upgraded, kMigrations).ok());
   EXPECT_EQ(WhyNoUsers(upgraded), "");
 }
 
@@ -60,7 +61,7 @@ TEST(ClusterVersionTest, AMemberThatWasAddedAndNeverStartedDoesNotCount) {
   EXPECT_EQ(WhyNoUsers({Answering("n1", "0.2.0"), added}), "");
 }
 
-TEST(ClusterVersionTest, ADowngradeGoesBackOneVersionAndOnlyOnce) {
+TEST(ClusterVersionTest, ADowngradeGoesToAnOlderVersionAndOnlyOnce) {
   const Versions members = {Answering("n1", "0.2.0")};
   EXPECT_TRUE(CheckDowngrade(members, 1).ok());
   for (const uint32_t target : {0u, 2u, 3u}) {

@@ -36,7 +36,8 @@ struct Replica {
       const absl::Status executed = executor.Execute(command, position, response, &batch, &result, &effects);
       KEEL_CHECK(executed.ok()) << "this entry would end every member: " << executed << " "
                                 << command.ShortDebugString();
-      KEEL_CHECK(result.revision == before || (result.status.ok() && result.revision == before + 1));
+      KEEL_CHECK(result.revision == before || (result.status.ok() && result.revision == before + 1) ||
+                 (command.has_migration() && result.revision > before));
       answers.push_back(result.status);
       batch.EndEntry();
     }
@@ -99,6 +100,17 @@ std::vector<std::string> Seeds() {
   return {
       Encode({R"(request_id: 1 put { key: "a" value: "1" })", R"(put { key: "b" value: "2" })", txn,
               "compaction { revision: 3 }", R"(delete_range { key: "a" })"}),
+      Encode({"migration { driver: 1 claim { epoch: 1 } }",
+              R"(migration { driver: 1 sequence: 1 accounts { users { name: "a" roles: "b" } roles { name: "b" } } })",
+              R"(migration { driver: 1 sequence: 2 changes { snapshot_compact_revision: 5 ends_snapshot: true
+                   changes { kv { key: "a" create_revision: 2 mod_revision: 3 version: 2 lease: 1 } sub: 2 }
+                   changes { kv { key: "b" mod_revision: 5 } } } })",
+              R"(migration { driver: 1 sequence: 3 changes { ends_revision: true
+                   changes { kv { key: "b" create_revision: 6 mod_revision: 6 version: 1 } }
+                   changes { kv { key: "b" mod_revision: 6 } sub: 1 } } })",
+              R"(put { key: "a" })", "migration { driver: 1 sequence: 4 compact_revision: 6 }",
+              "migration { driver: 1 sequence: 5 open { revision: 6 lease_id_deltas: 1 lease_ttls: 5 } }",
+              "lease_revoke { ID: 1 }"}),
       Encode({"lease_grant { ID: 1 TTL: 5 }", "lease_grant { ID: 2 TTL: 5 }", R"(put { key: "a" lease: 1 })",
               R"(put { key: "b" lease: 2 })", "lease_checkpoint { term: 1 leases { id: 1 remaining_ttl: 3 } }",
               "lease_expire { term: 1 leases { id: 2 grant_index: 3 } }", "lease_revoke { ID: 1 }"}),

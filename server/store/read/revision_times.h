@@ -5,18 +5,24 @@
 #include <optional>
 #include <vector>
 
+#include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
 
 namespace keel::server {
 
 // Estimates when this member applied a revision. The store keeps no times, so the answer is an interval between two
 // samples of the current revision. Old samples are merged to bound the table, which widens intervals but never makes
-// one wrong. Pure; thread-compatible.
+// one wrong. Thread-safe.
 class RevisionTimes {
  public:
   struct Interval {
     absl::Time earliest;  // InfinitePast if the revision was applied before the first sample.
     absl::Time latest;    // InfiniteFuture if the revision is newer than the last sample.
+  };
+
+  struct Bounds {
+    int64_t at_least = 0;
+    int64_t at_most = 0;  // INT64_MAX if the time is after the last sample.
   };
 
   // REQUIRES: `entries_max` >= 8.
@@ -27,7 +33,9 @@ class RevisionTimes {
 
   // Returns when `revision` was applied, or nullopt if there is no sample yet.
   std::optional<Interval> Find(int64_t revision) const;
-  size_t size() const { return entries_.size(); }
+  // Returns which revision was current at `time`, or nullopt if that is before the first sample.
+  std::optional<Bounds> At(absl::Time time) const;
+  size_t size() const;
 
  private:
   // An entry covers the revisions after the previous entry's, up to `revision`.
@@ -39,6 +47,7 @@ class RevisionTimes {
   void MergeOldEntries();
 
   size_t entries_max_;
+  mutable absl::Mutex mu_;      // Guards the fields below.
   std::vector<Entry> entries_;  // Sorted by revision.
   absl::Time last_sample_ = absl::InfinitePast();
 };

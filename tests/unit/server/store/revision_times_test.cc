@@ -1,4 +1,4 @@
-#include "server/frontend/console/revision_times.h"
+#include "server/store/read/revision_times.h"
 
 #include <gtest/gtest.h>
 
@@ -26,6 +26,19 @@ TEST(RevisionTimesTest, ARevisionLiesBetweenTheSamplesAroundIt) {
   ExpectApplied(times, 13, Second(500), Second(501));
   ExpectApplied(times, 14, Second(502), absl::InfiniteFuture());
   EXPECT_EQ(times.size(), 2u);
+}
+
+TEST(RevisionTimesTest, ATimeIsExactUnlessTheRevisionChangedBetweenTheSamplesAroundIt) {
+  RevisionTimes times;
+  times.Sample(5, Second(10));
+  times.Sample(5, Second(20));
+  times.Sample(9, Second(30));
+  const int64_t cases[][3] = {{9, 0, 0}, {15, 5, 5}, {25, 5, 9}, {30, 9, 9}, {31, 9, INT64_MAX}};
+  for (const auto& [seconds, at_least, at_most] : cases) {
+    const RevisionTimes::Bounds found = times.At(Second(seconds)).value_or(RevisionTimes::Bounds{});
+    EXPECT_EQ(found.at_least, at_least) << seconds;
+    EXPECT_EQ(found.at_most, at_most) << seconds;
+  }
 }
 
 TEST(RevisionTimesTest, AWeekOfWritesFitsAndKeepsEveryAgeWithinOnePercent) {

@@ -1,0 +1,59 @@
+#include "tools/keelctl/keel_calls.h"
+
+#include <grpcpp/generic/generic_stub.h>
+
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/src/unary_call.h"
+
+namespace keel::ctl {
+namespace {
+
+constexpr char kMigrationStepPath[] = "/keel.api.Migration/MigrationStep";
+constexpr char kMigrationStatusPath[] = "/keel.api.Migration/MigrationStatus";
+constexpr char kRevisionAtPath[] = "/keel.api.History/RevisionAt";
+
+// Calls a method that may safely be repeated.
+template <const char* kPath, typename Response, typename Request>
+absl::StatusOr<Response> CallByPath(Client& client, const Request& request, const CallOptions& options) {
+  const auto send = [](client::Connection& connection, grpc::ClientContext* context, const Request& sent,
+                       grpc::CompletionQueue* queue) {
+    static const std::string path = kPath;  // gRPC keeps a pointer to it.
+    auto reader =
+        grpc::TemplatedGenericStub<Request, Response>(connection.channel).PrepareUnaryCall(context, path, sent, queue);
+    reader->StartCall();
+    return reader;
+  };
+  return client::Await<Response>([&](Callback<Response> done) {
+    auto finish = [done = std::move(done)](const absl::Status& status, Response& response) {
+      if (status.ok()) return done(std::move(response));
+      if (!absl::IsUnimplemented(status)) return done(status);
+      done(absl::UnimplementedError(absl::StrCat("--endpoints must name Keel 0.3 or newer: ", status.message())));
+    };
+    // The call deletes itself when it has finished.
+    auto* const call = new client::UnaryCall<Request, Response, decltype(finish)>(
+        client.core().shared_from_this(), client::kHarmlessWrite, options, send, std::move(finish));
+    call->request() = request;
+    call->Start();
+  });
+}
+
+}  // namespace
+
+absl::StatusOr<api::MigrationResponse> CallMigrationStep(Client& client, const api::MigrationStepRequest& request) {
+  return CallByPath<kMigrationStepPath, api::MigrationResponse>(client, request, {});
+}
+
+absl::StatusOr<api::MigrationResponse> CallMigrationStatus(Client& client) {
+  return CallByPath<kMigrationStatusPath, api::MigrationResponse>(client, api::MigrationStatusRequest(), {});
+}
+
+absl::StatusOr<api::RevisionAtResponse> CallRevisionAt(Client& client, absl::Time time, const CallOptions& call) {
+  api::RevisionAtRequest request;
+  request.set_unix_micros(absl::ToUnixMicros(time));
+  return CallByPath<kRevisionAtPath, api::RevisionAtResponse>(client, request, call);
+}
+
+}  // namespace keel::ctl

@@ -1,0 +1,16 @@
+#pragma once
+
+// Calls the methods that only keelctl uses, over a client's connections and with its login and retries.
+
+#include "absl/status/statusor.h"
+#include "keel/client.h"
+#include "proto/keel_history.pb.h"
+#include "proto/keel_migration.pb.h"
+
+namespace keel::ctl {
+
+absl::StatusOr<api::MigrationResponse> CallMigrationStep(Client& client, const api::MigrationStepRequest& request);
+absl::StatusOr<api::MigrationResponse> CallMigrationStatus(Client& client);
+absl::StatusOr<api::RevisionAtResponse> CallRevisionAt(Client& client, absl::Time time, const CallOptions& call);
+
+}  // namespace keel::ctl

@@ -1,0 +1,155 @@
+#include <signal.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "base/log.h"
+#include "tools/keelctl/age_flags.h"
+#include "tools/keelctl/commands.h"
+#include "tools/keelctl/event_line.h"
+#include "tools/keelctl/target_time.h"
+#include "tools/keelctl/undo_preview.h"
+#include "tools/keelctl/undo_writer.h"
+
+namespace keel::ctl {
+namespace {
+
+struct UndoFlags {
+  UndoTarget target;
+  UndoPreviewOptions preview;
+  std::string time;
+  std::string revision;
+  const CLI::Option* to_time = nullptr;
+  const CLI::Option* to_revision = nullptr;
+  bool before_delete = false;
+  bool dry_run = false;
+  bool yes = false;
+};
+
+Outcome ResolveUndoTarget(const UndoFlags& flags, UndoTarget* target) {
+  // An unset shell variable must not select every key.
+  if (target->prefix.empty()) return Outcome::BadArguments("the prefix is empty");
+  if (flags.preview.shown_keys < 0) return Outcome::BadArguments("--show must not be negative");
+  if (flags.to_time->count() + flags.to_revision->count() + (flags.before_delete ? 1 : 0) != 1) {
+    return Outcome::BadArguments("name one of --to-time, --to-revision and --before-delete");
+  }
+  if (flags.to_revision->count() > 0 &&
+      (!absl::SimpleAtoi(flags.revision, &target->revision) || target->revision < 1)) {
+    return Outcome::BadArguments(absl::StrCat("--to-revision: '", flags.revision, "' is no number from 1 on"));
+  }
+  if (flags.to_time->count() == 0) return Outcome::Ok();
+  target->time = ParseTargetTime(flags.time);
+  if (target->time.has_value()) return Outcome::Ok();
+  return Outcome::BadArguments(
+      absl::StrCat("--to-time: '", flags.time, "' is no time with a zone; write it as 2026-03-01T12:00:04Z"));
+}
+
+// Lets a signal end the process for as long as this object lives.
+class FatalSignal {
+ public:
+  explicit FatalSignal(int number) : number_(number) {
+    struct sigaction fatal = {};
+    fatal.sa_handler = SIG_DFL;
+    sigaction(number, &fatal, &before_);
+  }
+  ~FatalSignal() { sigaction(number_, &before_, nullptr); }
+
+ private:
+  const int number_;
+  struct sigaction before_ = {};
+};
+
+Outcome ConfirmUndo(Context& context, int64_t keys) {
+  // The stream would resume its read after a handled signal. Nothing needs cleaning up at this point.
+  const FatalSignal interrupt(SIGINT);
+  const FatalSignal terminate(SIGTERM);
+  context.out << std::flush;
+  context.err << "Change " << keys << (keys == 1 ? " key" : " keys") << "? [y/N] " << std::flush;
+  std::string answer;
+  if (!std::getline(context.in, answer)) context.err << "\n";
+  answer = absl::AsciiStrToLower(absl::StripAsciiWhitespace(answer));
+  if (answer == "y" || answer == "yes") return Outcome::Ok();
+  return {kExitError, "nothing was changed; answer y, or pass --yes"};
+}
+
+Outcome UndoFailure(const absl::Status& status) {
+  return Outcome::Of(status, Interrupt::happened() ? kExitInterrupted : kExitError);
+}
+
+Outcome WriteUndo(Context& context, Client& client, UndoPlan& plan, int64_t revision) {
+  UndoWriter writer(client.kv(), context.err);
+  absl::Status status;
+  {
+    ProgressBar bar(context.err.raw(), "undoing");
+    status = writer.Run(plan, bar);
+  }
+  context.out << "changed " << writer.written() << " of " << plan.size() << " keys\n";
+  if (status.ok() && writer.conflicts() == 0) return Outcome::Ok();
+  Outcome outcome = status.ok() ? Outcome{kExitError, "some keys were left alone"} : UndoFailure(status);
+  absl::StrAppend(&outcome.message, "; to go on, run the command again with --to-revision ", revision);
+  return outcome;
+}
+
+Outcome RunUndo(Context& context, const UndoFlags& flags) {
+  UndoTarget target = flags.target;
+  if (Outcome refused = ResolveUndoTarget(flags, &target); refused.code != kExitOk) return refused;
+  const auto connected = context.client();
+  if (!connected.ok()) return Outcome::Of(connected.status(), kExitBadConnection);
+  Client& client = **connected;
+  const auto now = client.kv().Get(target.prefix, {.prefix = true, .count_only = true});
+  if (!now.ok()) return Outcome::Of(now.status());
+  // A replay of the archive would log old alarms and membership changes as if they happened now.
+  if (!context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
+  Interrupt::Install();
+
+  absl::StatusOr<UndoPast> past = OpenUndoPast(client, now->header, target, context.err.raw());
+  if (!past.ok()) return UndoFailure(past.status());
+  const int64_t revision = past->revision;
+  if (!past->warning.empty()) context.err << "Warning: " << past->warning << "\n";
+  context.out << Shown(target.prefix) << " at revision " << revision << ", from the "
+              << (past->is_from_archive ? "archive" : "history") << ":\n";
+  absl::StatusOr<UndoPlan> plan =
+      PreviewUndo(client.leases(), *std::move(past), PairCursor(client, target.prefix, {.prefix = true}), flags.preview,
+                  context.out, context.err.raw());
+  if (!plan.ok()) return UndoFailure(plan.status());
+  if (plan->size() == 0 || flags.dry_run) {
+    context.out << "nothing was changed\n";
+    return Outcome::Ok();
+  }
+  if (!flags.yes) {
+    if (Outcome refused = ConfirmUndo(context, plan->size()); refused.code != kExitOk) return refused;
+  }
+  return WriteUndo(context, client, *plan, revision);
+}
+
+}  // namespace
+
+void AddUndoCommand(CLI::App& app, Context& context, Outcome& outcome) {
+  const auto flags = std::make_shared<UndoFlags>();
+  CLI::App* const command =
+      AddCommand(app, "undo", "bring back the keys under a prefix as they were at an earlier moment", Formats::kIgnored,
+                 context, outcome, [&context, flags] { return RunUndo(context, *flags); });
+  command->add_option("prefix", flags->target.prefix, "the beginning of the keys")->required();
+  flags->to_time = command->add_option("--to-time", flags->time, "as they were at this time, with its zone");
+  flags->to_revision = command->add_option("--to-revision", flags->revision, "as they were at this revision");
+  command->add_flag("--before-delete", flags->before_delete, "as they were before the last deletion under the prefix");
+  UndoRules& rules = flags->preview.rules;
+  command->add_flag("--overwrite", rules.overwrite, "also reset the keys that have been changed since");
+  command->add_flag("--delete-new", rules.delete_new, "also delete the keys that have been created since");
+  command->add_flag("--drop-ended-leases", rules.drop_ended_leases,
+                    "also restore the keys whose lease has ended, without a lease");
+  command->add_option("--archive", flags->target.archive, "the archive to read if the history has been compacted");
+  AddIdentityFlag(command, &flags->target.identity_files);
+  command->add_option("--history", flags->target.history, "the id of a history, as `archive status` shows it");
+  command->add_option("--show", flags->preview.shown_keys, "how many keys of each kind to list; 0: all")
+      ->capture_default_str();
+  command->add_flag("--dry-run", flags->dry_run, "only show the difference");
+  command->add_flag("-y,--yes", flags->yes, "do not ask");
+}
+
+}  // namespace keel::ctl
