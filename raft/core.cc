@@ -133,6 +133,9 @@ void Core::Impl::Campaign() {
   ResetElectionTimer();
   // An election would make this member forget its leader, and its clients and its log go by that.
   if (abstention_ && !observing_) return BecomeFollower(term_, kNobody);
+  // The same goes for a learner, which would otherwise report a dead leader for ever.
+  const bool has_silent_leader = leader() != kNobody && !IsSticky() && !is_installing();
+  if (has_silent_leader && !observing_ && !MayCampaign()) return BecomeFollower(term_, kNobody);
   // A member that cannot write could win no election and lead nobody; it would only raise the term.
   if (!MayCampaign() || is_installing() || DiskIsStalled() || LeavesElectionToOthers()) return;
   StartElection(KEEL_MUTANT(kNoPreVote) ? Election::Kind::kVote : Election::Kind::kPreVote, Reason::kTimeout);

@@ -50,7 +50,7 @@ def measure(options: argparse.Namespace, encrypted: bool) -> dict[str, Any]:
             ready = [options.build / "tools/keelctl/keelctl", "--endpoints=" + ",".join(cluster.endpoints)]
             subprocess.run([*ready, "--command-timeout=30s", "put", "ready", "1"], check=True, stdout=subprocess.DEVNULL)
             run_load(options.build, cluster, *LARGE, "--clients=8", "--sequential", "--total=1000", "txn", "--ops=100")
-            timed = ["--clients=256", "--total=0", "--warm-up=500ms", f"--duration={options.seconds}s"]
+            timed = ["--clients=256", "--warm-up=500ms", f"--duration={options.seconds}s"]
             return {name: run_load(options.build, cluster, *timed, *load) for name, load in LOADS.items()}
         finally:
             cluster.stop()

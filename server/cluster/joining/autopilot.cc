@@ -98,6 +98,8 @@ Autopilot::Step Autopilot::Shrink() const {
   if (facts_.layout.size() == 0 || Seats() <= WantedSize()) return {};
   const std::vector<storage::MemberRecord>& members = facts_.view.members;
   const storage::MemberRecord& last = *std::find_if(members.rbegin(), members.rend(), HasSeat);
+  // A newcomer's name is not known yet, and may be among the lowest.
+  if (last.awaits_vote && last.name.empty()) return {};
   if (!HasQuorumWithout(last.id)) return {};
   if (last.id != facts_.view.self) return Removal(last, "is beyond the cluster's size");
   for (const storage::MemberRecord& member : members) {

@@ -41,6 +41,15 @@ class HealingTest(JoinCase):
         self.assertIn("keeps its former data", a.ctl("doctor").text)
         self.assertIn("keel.peer.Members", read(a.name + ".audit"))
 
+        # Encryption covers the former data too.
+        self.assertIn("former-", run("grep", "-rlF", "kept", c.name).text)
+        must("openssl", "rand", "-out", "data.key", "32")
+        c.stop()
+        c.set("--encryption-key-file=data.key")
+        self.launch(c)
+        self.wait(lambda: c.metric("keel_encryption_rewriting") == 0)
+        self.assertEqual(run("grep", "-rlF", "kept", c.name).stdout, b"")
+
     def test_resizing_goes_by_names_and_outlives_the_flags(self):
         members = self.members(5, "--wal-dir={name}.wal")
         a = self.launch(*members[:3])[0]

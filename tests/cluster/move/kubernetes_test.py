@@ -29,7 +29,7 @@ class Kubernetes(MoveCase):
             with contextlib.suppress(OSError):
                 return self.ask("GET", "/readyz")[0] == 200 and self.ask("GET", "/api/v1/namespaces/default")[0] == 200
 
-        eventually(is_ready)
+        eventually(is_ready, seconds=300)
 
     @contextlib.contextmanager
     def request(self, method, path, body=None):

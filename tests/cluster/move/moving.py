@@ -56,6 +56,14 @@ def repeating(step):
         running.result()
 
 
+class Etcd(Server):
+    def send(self, method, token="", body=None):
+        """Leaves out the empty Authorization header, which etcd 3.4 takes for an invalid token."""
+        connection = self.connect()
+        connection.request("POST", "/v3/" + method, json.dumps(body))
+        return connection
+
+
 class Balancer:
     """Forwards TCP connections to a server. It drops a connection when passes(data, is_request) returns False."""
 
@@ -105,7 +113,7 @@ class MoveCase(Case):
         return f"{done.stdout.strip()}/{program}"
 
     def cluster(self, size, *flags, program=KEELD):
-        servers = [Server(self, *flags, program=program) for _ in range(size)]
+        servers = [(Etcd if program == ETCD else Server)(self, *flags, program=program) for _ in range(size)]
         for server in servers:
             server.set("--initial-cluster=" + ",".join(f"{other.name}={other.peer_url}" for other in servers))
             server.launch()

@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 
+from backups import new_identity
 from harness import KEELCTL, Case, b64, eventually
 from keelctl_test import on_terminal
 from moving import fill, revision
@@ -96,10 +97,10 @@ class Undo(Case):
         self.assertTrue(server.ctl("get", "--prefix", "p/").stdout == before)
 
     def test_the_archive_takes_over_from_the_history(self):
-        server = self.started("--archive-dir=archive")
-        eventually(lambda: server.ctl("archive", "status", "archive").returncode == 0)
+        server = self.started("--archive-dir=archive", "--archive-recipient=" + new_identity("key"))
+        eventually(lambda: server.ctl("archive", "status", "archive", "--identity=key").returncode == 0)
         fill(server, "p/", 128)
-        server.do("put", "p/", "v")
+        server.do("put", "p/last", "v")
         targets = ["--to-revision=3", f"--to-time={sampled_time(server)}", "--before-delete"]
         do_all(server, "del --prefix p/; put q 1; put q 2")
         for target in targets:
@@ -110,15 +111,15 @@ class Undo(Case):
         os.mkdir("tmp")
         for target in targets:
             self.assertIn("with --archive", server.ctl("undo", "p/", target).text)
-            shown = server.do("undo", "p/", target, "--archive=archive", "--dry-run", env={"TMPDIR": "tmp"})
+            shown = server.do("undo", "p/", target, "--archive=archive", "--identity=key", "--dry-run", env={"TMPDIR": "tmp"})
             self.assertRegex(shown, "(?s)revision 3, from the archive.*129 keys to restore")
         self.assertEqual(os.listdir("tmp"), [])
-        server.do("undo", "p/", targets[0], "--archive=archive", "-y")
+        server.do("undo", "p/", targets[0], "--archive=archive", "--identity=key", "-y")
         self.assertEqual(len(pairs(server)), 129)
 
         other = self.started()
         do_all(other, "put q 1; put q 2; put q 3; compaction 4")
-        self.assertEqual(other.ctl("undo", "p/", targets[0], "--archive=archive", "-y").returncode, 1)
+        self.assertEqual(other.ctl("undo", "p/", targets[0], "--archive=archive", "--identity=key", "-y").returncode, 1)
         self.assertEqual(pairs(other), {})
 
     def test_bad_input_and_rights(self):

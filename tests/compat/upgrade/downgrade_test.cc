@@ -148,6 +148,26 @@ TEST_F(DowngradeTest, AClusterThatHadUsersGoesBackAndUpAgain) {
   EXPECT_THAT(LogOf(0), HasSubstr("has format 3"));
 }
 
+TEST_F(DowngradeTest, UsersAndNamespacesStayOnTheWayToThePreviousVersion) {
+  const auto previous = UnpackKeeld("a74aae2", dir_.path());
+  ASSERT_TRUE(previous.ok()) << previous.status();
+  ASSERT_NO_FATAL_FAILURE(Begin(KEELD_PATH));
+  KeelctlOk({"user", "add", "ann:secret"});
+  KeelctlOk({"namespace", "set", "/a/", "--max-keys=1"});
+  KeelctlOk({"downgrade", "enable", "0.2"});
+  KeelctlOk({"role", "add", "app"});
+  WaitHealthy();
+  EXPECT_EQ(Versions(0), "0.2; new ready to be downgraded; new ready to be downgraded; new ready to be downgraded");
+  for (int i = 0; i < kSize; ++i) {
+    Replace(i, *previous, SIGKILL);
+    KeelctlOk({"put", "/a/k", "v"});
+    ExpectSameState(*Connect());
+  }
+  EXPECT_EQ(Versions(0), "0.2; 0.2.0 up to date; 0.2.0 up to date; 0.2.0 up to date");
+  EXPECT_EQ(KeelctlOk({"user", "list"}), "ann\n");
+  EXPECT_EQ(KeelctlOk({"alarm", "list"}), "");
+}
+
 TEST_F(DowngradeTest, ADowngradeSurvivesRestartsUntilItIsCancelled) {
   ASSERT_NO_FATAL_FAILURE(Begin(KEELD_PATH));
   KeelctlOk({"downgrade", "enable", "0.1"});

@@ -8,7 +8,7 @@ if(KEEL_LIBFUZZER)
   # linker drops the functions that no target reaches.
   set(parsers
     server/upkeep/auto_compactor.cc server/member/config.cc server/member/member_archive.cc server/member/reconcile.cc server/member/tls_config.cc
-    server/upkeep/archive/shell_command.cc
+    server/upkeep/archive/shell_command.cc server/member/joining/join_flags.cc server/member/joining/shorthands.cc
     server/frontend/etcd/gateway/call_headers.cc server/frontend/etcd/gateway/json_codec.cc
     tools/keelctl/command_line.cc tools/keelctl/kv_flags.cc tools/keelctl/text.cc tools/keelctl/txn_script.cc
     tools/keelctl/typed_lines.cc

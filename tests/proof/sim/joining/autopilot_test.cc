@@ -80,6 +80,9 @@ TEST_F(AutopilotTest, ShrinkingTakesTheHighestNumberAndKeepsAQuorum) {
   EXPECT_EQ(After(1), "");
   facts_.unfit = {2};
   EXPECT_THAT(After(1), HasSubstr("removed member n10"));
+  facts_.view.members[1].name.clear();
+  facts_.view.members[1].awaits_vote = true;
+  EXPECT_EQ(After(1), "") << "a replacement has yet to say its name";
 }
 
 TEST_F(AutopilotTest, DeadMembersLeaveAMajorityOfTheWantedSize) {

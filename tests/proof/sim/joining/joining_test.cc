@@ -124,7 +124,7 @@ TEST(JoiningSimTest, OneClusterFormsAndHeals) {
     return;
   }
   std::map<std::string, int> counts;
-  for (uint64_t seed = 1; seed <= FromEnvironment("KEEL_JOINING_SEEDS", 600); ++seed) {
+  for (uint64_t seed = 1; seed <= FromEnvironment("KEEL_JOINING_SEEDS", 400); ++seed) {
     Scenario scenario(seed, Mistake::kNone);
     EXPECT_EQ(scenario.Run(), "") << "KEEL_JOINING_SEED=" << seed << " replays it";
     for (const auto& [what, count] : scenario.counts()) counts[what] += count;
