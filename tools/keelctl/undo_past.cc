@@ -172,7 +172,9 @@ class PastFinder {
       options.target = server::archive::ToRevision{target_.revision};
     } else {
       // An archive that ends before the history begins may lack the last deletion, and would offer an earlier one.
-      KEEL_ASSIGN_OR_RETURN(auto planner, server::archive::Planner::Open(options.archive_dir, options.selection));
+      KEEL_ASSIGN_OR_RETURN(const auto identities, server::archive::age::ReadIdentities(target_.identity_files));
+      const server::archive::Location archive(target_.archive, {.identities = identities});
+      KEEL_ASSIGN_OR_RETURN(auto planner, server::archive::Planner::Open(archive, options.selection));
       KEEL_RETURN_IF_ERROR(planner.PlanFor(server::archive::ToRevision{searched_from_}).status());
       options.target = server::ToBeforeDelete{.key = target_.prefix, .is_prefix = true};
     }
