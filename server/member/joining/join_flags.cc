@@ -18,6 +18,12 @@ namespace {
 
 constexpr size_t kZoneBytesMax = 128;
 
+// A list of this member alone is the default that Config::Validate() fills in, so it conflicts with nothing.
+bool ListsOtherMembers(const Config& config) {
+  return std::any_of(config.initial_cluster.begin(), config.initial_cluster.end(),
+                     [&](const InitialMember& member) { return member.name != config.name; });
+}
+
 absl::Status CheckWithoutJoin(const Config& config) {
   for (const auto& [flag, is_set] :
        {std::pair("cluster-size", config.cluster_size != 0 || !config.cluster_size_file.empty()),
@@ -54,7 +60,7 @@ absl::Status CheckJoinFlags(const Config& config) {
     return bad("--zone must be one name of at most ", kZoneBytesMax, " bytes of UTF-8");
   if (config.stabilization_time < absl::Seconds(1))
     return bad("--stabilization-time=", absl::FormatDuration(config.stabilization_time), " must be at least 1s");
-  if (int{!config.join.empty()} + int{!config.discovery_srv.empty()} + int{!config.initial_cluster.empty()} > 1) {
+  if (int{!config.join.empty()} + int{!config.discovery_srv.empty()} + int{ListsOtherMembers(config)} > 1) {
     return bad(
         "multiple discovery or bootstrap flags are set; choose one of --join, --discovery-srv and --initial-cluster");
   }

@@ -85,20 +85,27 @@ TEST(CommandLineTest, EveryArgumentAndValueOfEveryCommandArrivesAsTyped) {
   };
   CommandTree tree;
   for (const std::string word : {"[0-9]", "[]", "[[a]", "{}", "++", "%%", "", "- a", "a=b="}) {
+    // An empty key flag is refused, because an unset variable must not switch encryption off.
+    const auto takes_word = [&](const CLI::Option* option) {
+      return is_text(option) && !(word.empty() && option->get_name().starts_with("--encryption-key-"));
+    };
     Visit(tree.app, [&](const CLI::App& command) {
       if (!CommandsOf(command).empty()) return;
       Words args = absl::StrSplit(CommandPath(command).substr(tree.app.get_name().size() + 1), ' ');
       for (const CLI::Option* option : command.get_options()) {
         if (option->get_items_expected_max() == 0) continue;
         if (!option->get_positional()) args.push_back(absl::StrCat("--", option->get_lnames().front()));
-        args.push_back(is_text(option) ? word : "1");
+        args.push_back(takes_word(option) ? word : "1");
       }
       Parse(tree, args);
       for (const CLI::Option* option : command.get_options()) {
-        if (option->get_items_expected_max() == 0 || !is_text(option)) continue;
+        if (option->get_items_expected_max() == 0 || !takes_word(option)) continue;
         EXPECT_THAT(option->results(), ElementsAre(word)) << option->get_name() << " of " << CommandPath(command);
       }
     });
+  }
+  for (const char* flag : {"--encryption-key-file", "--encryption-key-command"}) {
+    EXPECT_THROW(tree.app.parse(Words{"backup", "", flag, "restore", "snapshot"}), CLI::ValidationError);
   }
   Parse(tree, {"lock", "l", "--", "grep", "[a,b]", "-e", "--", "f"});
   EXPECT_THAT(FindCommand(tree.app, "lock")->get_option("command")->results(),

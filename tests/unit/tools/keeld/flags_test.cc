@@ -145,7 +145,7 @@ TEST(FlagsTest, TheSpellingOfOlderReleasesIsUnderstood) {
 
 TEST(EnvironmentTest, StandsForAFlagThatIsNotGiven) {
   EXPECT_EQ(Parsed({}, {{"ETCD_NAME", "n1"}, {"ETCD_DATA_DIR", ""}}).name, "n1");
-  EXPECT_EQ(ParseCommandLine({}, {{"ETCD_DISCOVERY_SRV", "x"}}).status().code(), absl::StatusCode::kFailedPrecondition);
+  EXPECT_EQ(ParseCommandLine({}, {{"ETCD_DISCOVERY", "x"}}).status().code(), absl::StatusCode::kFailedPrecondition);
   EXPECT_EQ(ParseCommandLine({}, {{"ETCD_ELECTION_TIMEOUT", "x"}}).status().message(),
             "invalid value \"x\" for ETCD_ELECTION_TIMEOUT: parse error: not a whole number");
 }
