@@ -127,7 +127,8 @@ absl::Status ExpandJoinSecret(Config* config) {
   KEEL_ASSIGN_OR_RETURN(files.trusted_ca_file, MemoryFileOf(bundle, config));
   KEEL_ASSIGN_OR_RETURN(files.cert_file, MemoryFileOf(pair.certificate, config));
   KEEL_ASSIGN_OR_RETURN(files.key_file, MemoryFileOf(pair.key, config));
-  config->peer_skip_client_san_verification = true;  // Whoever knows the secret can make a certificate for any host.
+  // Host names in peer certificates prove nothing here, because any holder of the secret can issue one for any host.
+  config->peer_skip_client_san_verification = true;
   return absl::OkStatus();
 }
 

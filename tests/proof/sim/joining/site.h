@@ -55,8 +55,10 @@ class Site {
   std::vector<Host> hosts;
   std::array<std::array<bool, kHostsMax>, kHostsMax> is_cut = {};  // Messages from the first to the second are lost.
   std::array<std::array<bool, kHostsMax>, kHostsMax> is_unnamed = {};  // The first one's DNS lacks the second.
-  double crash_chance = 0;                                             // Before and after each step of the protocol.
-  double delay_chance = 0;                                             // Of a request that arrives seconds late.
+  // The probability that a member crashes before or after a step of the protocol.
+  double crash_chance = 0;
+  // The probability that a request arrives seconds late.
+  double delay_chance = 0;
   server::Autopilot::Options rules{.stable = absl::Seconds(2)};
   std::string token;
   bool may_remove = false;  // A volume has been lost, the size has changed, or there is a limit for dead members.
