@@ -23,6 +23,12 @@ std::string AlarmReason(const std::vector<etcdserverpb::AlarmMember>& alarms,
   return "";
 }
 
+// Raft uses a promotion as soon as it is in the log, where it can still be lost. The state has it once it is committed.
+bool LacksItsVote(const Member& member) {
+  return member.node->status().core.membership.IsLearner(raft::MemberId{member.member_id}) ||
+         std::ranges::count(member.state->membership().learners, member.member_id) > 0;
+}
+
 }  // namespace
 
 const char* NameOf(ProbeKind kind) { return kind == ProbeKind::kLive ? "livez" : "readyz"; }
@@ -99,7 +105,7 @@ absl::Status HealthChecks::RunLocal(ProbeKind kind, ProbeCheck check) const {
     case ProbeCheck::kSerializableRead:
       return ReadLocally();
     case ProbeCheck::kNonLearner:
-      if (member_.node->status().core.membership.IsLearner(raft::MemberId{member_.member_id})) {
+      if (LacksItsVote(member_)) {
         return absl::FailedPreconditionError("not supported for learner");
       }
       return absl::OkStatus();

@@ -93,6 +93,7 @@ class HealingTest(JoinCase):
         self.ready(b)
         self.assertTrue(glob.glob(f"{c.name}/former-*/MEMBER"))
         self.assertEqual(c.do("get", "kept"), "kept\nyes\n")
+        self.wait(lambda: voters(a) == 3)
         b.stop()
         c.stop()
         self.wait(lambda: "the token that is set now is another one" in a.log())
