@@ -20,7 +20,7 @@ namespace keel::mutants {
 
 struct Check {
   std::string name;
-  double seconds_max = 0;  // Longer, and it does not end.
+  double seconds_max = 0;  // A check that makes no progress for so long counts as endless.
   // What it found, empty when nothing; counts seeds or states in its argument.
   std::function<std::string(volatile uint64_t*)> run;
 };

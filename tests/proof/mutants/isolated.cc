@@ -56,8 +56,15 @@ Outcome RunIsolated(const std::function<std::string(volatile uint64_t*)>& check,
   close(ends[1]);
   std::string output;
   bool timed_out = false;
+  uint64_t seen = 0;
+  auto seen_at = start;
   for (;;) {
-    const double left = seconds_max - std::chrono::duration<double>(Clock::now() - start).count();
+    // A long search is no livelock, so the limit counts from the last progress.
+    if (*progress != seen) {
+      seen = *progress;
+      seen_at = Clock::now();
+    }
+    const double left = seconds_max - std::chrono::duration<double>(Clock::now() - seen_at).count();
     if (left <= 0) {
       timed_out = true;
       kill(child, SIGKILL);

@@ -16,8 +16,8 @@ struct Outcome {
 };
 
 // `check` returns what it found, empty when nothing is wrong; it keeps its progress in the counter (seeds, states),
-// from where it is known even if the process dies. Longer than `seconds_max`: caught, it does not end; unless it says
-// that its time is limited anyway. REQUIRES: one thread.
+// from where it is known even if the process dies. A check whose counter stands still for `seconds_max` has caught a
+// livelock. REQUIRES: one thread.
 Outcome RunIsolated(const std::function<std::string(volatile uint64_t*)>& check, double seconds_max);
 
 }  // namespace keel::mutants
