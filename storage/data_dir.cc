@@ -25,6 +25,7 @@
 #include "base/random.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
+#include "storage/data_files.h"
 #include "storage/disk.h"
 #include "storage/encryption/keyring.h"
 #include "storage/log_link.h"
@@ -37,7 +38,6 @@ namespace fs = std::filesystem;
 
 constexpr int kMemberFileFormat = 2;
 constexpr int kEncryptedMemberFileFormat = 3;
-constexpr char kIdentityCopyName[] = "MEMBER.copy";
 
 // A name goes into a line of text, so it must stay on it.
 bool IsMemberNameSafe(std::string_view name) {
@@ -172,7 +172,7 @@ class DataDirImpl final : public DataDir {
   const std::string& path() const override { return path_; }
 
  private:
-  std::string OutgrownMark() const { return path_ + "/OUTGROWN"; }
+  std::string OutgrownMark() const { return path_ + "/" + kOutgrownName; }
 
   absl::Status Replace(const MemberIdentity& identity) {
     KEEL_RETURN_IF_ERROR(ReplaceFile(disk_, absl::StrCat(path_, "/", kIdentityName), EncodeIdentity(identity)));

@@ -9,11 +9,12 @@
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "server/cluster/founding/record_file.h"
+#include "storage/data_files.h"
 
 namespace keel::server {
 namespace {
 
-std::string FoundingPath(const std::string& data_dir) { return data_dir + "/FOUNDING"; }
+std::string FoundingPath(const std::string& data_dir) { return data_dir + "/" + storage::kFoundingName; }
 
 bool RecordsDirectories(const storage::StateStore& store) {
   return std::ranges::any_of(store.members(), [](const auto& member) { return member.directory.id != 0; });

@@ -6,12 +6,13 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "base/status_macros.h"
+#include "storage/data_files.h"
 #include "storage/disk.h"
 
 namespace keel::server {
 namespace {
 
-std::string SettledPath(const std::string& data_dir) { return absl::StrCat(data_dir, "/ADVERTISED"); }
+std::string SettledPath(const std::string& data_dir) { return absl::StrCat(data_dir, "/", storage::kAdvertisedName); }
 
 }  // namespace
 

@@ -10,17 +10,14 @@
 #include "server/cluster/founding/record_file.h"
 #include "server/upkeep/archive/options.h"
 #include "storage/data_dir.h"
+#include "storage/data_files.h"
 
 namespace keel::server {
 namespace {
 
 // The directory may also hold the operator's files, such as certificates and the audit log.
 bool IsMembersOwn(const std::string& name) {
-  for (const char* const own : {"MEMBER", "MEMBER.copy", "VOTE", "FOUNDING", "PEERS", "DAMAGE", "OUTGROWN",
-                                "ADVERTISED", "RESET_ROOT", "log", "state", archive::kSpoolName}) {
-    if (name == own) return true;
-  }
-  return false;
+  return name == archive::kSpoolName || std::ranges::count(storage::kMemberFileNames, name) > 0;
 }
 
 bool IsLogOrStateFile(const std::string& name) {

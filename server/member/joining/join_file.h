@@ -17,7 +17,8 @@ class JoinFile {
  public:
   explicit JoinFile(std::string data_dir) : data_dir_(std::move(data_dir)) {}
 
-  // A missing or damaged file counts as an empty record.
+  // A missing or damaged file counts as an empty record. Only an empty process acts on a promise, so one that forgets
+  // its promise equals one that has lost its volume, which forming tolerates.
   absl::Status Read();
   joining::Record record() const;
   // Makes the result of `edit` durable. After an error the record is unchanged.

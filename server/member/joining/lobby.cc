@@ -12,6 +12,7 @@
 #include "server/member/joining/join_flags.h"
 #include "server/member/joining/waiting_log.h"
 #include "server/member/returning_member.h"
+#include "storage/data_files.h"
 
 namespace keel::server {
 namespace {
@@ -74,7 +75,7 @@ class Lobby {
   // Data that has lost its file MEMBER must not count as empty at the other members.
   static absl::Status CheckIsEmpty(const Config& config) {
     KEEL_RETURN_IF_ERROR(CheckFirstStart(config));
-    if (!storage::Disk::Real().Open(config.data_dir + "/FOUNDING").ok()) return absl::OkStatus();
+    if (!storage::Disk::Real().Open(config.data_dir + "/" + storage::kFoundingName).ok()) return absl::OkStatus();
     return absl::DataLossError(absl::StrCat(
         "data directory ", config.data_dir,
         " holds data but no file MEMBER that says whose; restore that file, or give this member an empty directory"));

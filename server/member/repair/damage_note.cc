@@ -14,6 +14,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/status_macros.h"
+#include "storage/data_files.h"
 #include "storage/member_disk.h"
 
 namespace keel::server {
@@ -21,7 +22,7 @@ namespace {
 
 constexpr std::array<const char*, 4> kNoteKinds = {"abstaining", "replace-state", "halted", "forgotten"};
 
-std::string NotePath(const std::string& data_dir) { return data_dir + "/DAMAGE"; }
+std::string NotePath(const std::string& data_dir) { return data_dir + "/" + storage::kDamageName; }
 
 }  // namespace
 

@@ -8,6 +8,7 @@
 #include "base/status_macros.h"
 #include "server/member/member_encryption.h"
 #include "server/member/repair/peers_file.h"
+#include "storage/data_files.h"
 #include "storage/member_disk.h"
 #include "storage/state/medium.h"
 
@@ -70,7 +71,7 @@ absl::Status DataOpener::ReplaceState(const std::string& what) {
 
 absl::StatusOr<std::unique_ptr<storage::RaftLog>> DataOpener::OpenLog(const storage::StateStore& store) {
   storage::RaftLogOptions options = LogOptionsOf(config_, dir_, observer_);
-  options.vote_path = dir_.path() + "/VOTE";
+  options.vote_path = dir_.path() + "/" + storage::kVoteName;
   options.starts = dir_.identity()->starts;
   options.applied = {raft::Term(store.applied().term), raft::Index(store.applied().index)};
   options.on_damage = [&](const storage::LogDamage& damage) { return OnLogDamage(damage, store); };

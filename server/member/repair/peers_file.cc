@@ -4,12 +4,13 @@
 
 #include "absl/strings/str_format.h"
 #include "base/crc32c.h"
+#include "storage/data_files.h"
 #include "storage/disk.h"
 
 namespace keel::server {
 namespace {
 
-std::string PeersPath(const std::string& data_dir) { return data_dir + "/PEERS"; }
+std::string PeersPath(const std::string& data_dir) { return data_dir + "/" + storage::kPeersName; }
 
 std::string EncodePeers(const std::vector<PeerStart>& peers) {
   std::string text;

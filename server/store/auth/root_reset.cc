@@ -14,23 +14,24 @@
 #include "server/store/auth/audit_log.h"
 #include "server/store/auth/password.h"
 #include "server/store/member.h"
+#include "storage/data_files.h"
 #include "storage/disk.h"
 #include "storage/state/auth_book.h"
 
 namespace keel::server {
 namespace {
 
-constexpr char kResetFile[] = "/RESET_ROOT";
 constexpr size_t kBcryptHashBytes = 60;
 
 // Reads the new hash and deletes its file before the proposal, so that a later start cannot reset the password again.
 absl::StatusOr<std::string> TakeRequestedHash(const std::string& data_dir) {
   storage::Disk& disk = storage::Disk::Real();
-  KEEL_ASSIGN_OR_RETURN(const auto file, disk.Open(data_dir + kResetFile));
+  KEEL_ASSIGN_OR_RETURN(const auto file, disk.Open(data_dir + "/" + storage::kRootResetName));
   KEEL_ASSIGN_OR_RETURN(std::string hash, storage::ReadWhole(*file));
-  KEEL_RETURN_IF_ERROR(disk.Remove(data_dir + kResetFile));
+  KEEL_RETURN_IF_ERROR(disk.Remove(data_dir + "/" + storage::kRootResetName));
   KEEL_RETURN_IF_ERROR(disk.SyncDir(data_dir));
-  if (hash.size() != kBcryptHashBytes) return absl::DataLossError(data_dir + kResetFile + " held no password hash");
+  if (hash.size() != kBcryptHashBytes)
+    return absl::DataLossError(data_dir + "/" + storage::kRootResetName + " held no password hash");
   return hash;
 }
 
@@ -48,11 +49,11 @@ void ReportReset(const Member& member, const absl::Status& status) {
 
 absl::Status RequestRootReset(const std::string& data_dir, const std::string& password) {
   struct stat owner {};
-  if (stat((data_dir + "/MEMBER").c_str(), &owner) != 0) {
+  if (stat((data_dir + "/" + storage::kIdentityName).c_str(), &owner) != 0) {
     return storage::ErrnoStatus(errno, "find a member's data in " + data_dir);
   }
   KEEL_ASSIGN_OR_RETURN(const std::string hash, HashPassword(password, kBcryptCostDefault));
-  const std::string path = data_dir + kResetFile;
+  const std::string path = data_dir + "/" + storage::kRootResetName;
   // Creates the file anew without following symbolic links, because root may run this in a directory that the service's
   // user controls.
   unlink(path.c_str());
