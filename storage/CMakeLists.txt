@@ -1,7 +1,7 @@
 # Two halves: the log knows Raft's value types, the state machine's data knows nothing of Raft.
 keel_room(keel_storage_files UNITY
   DIRS . encryption snapshot
-  PUBLIC keel_base
+  PUBLIC keel_base keel_crc32c
   PRIVATE OpenSSL::Crypto)
 keel_room(keel_storage_log UNITY
   DIRS log

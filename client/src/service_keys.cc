@@ -12,7 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "base/crc32c.h"
+#include "base/bitwise_crc32c.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "base/url.h"
@@ -45,7 +45,7 @@ std::string InstanceLabel(const std::string& host, uint16_t port) {
     return absl::StrCat(absl::BytesToHexString({bytes, sizeof bytes}), "-", port);
   }
   if (!std::ranges::all_of(DnsLabels(absl::AsciiStrToLower(host)), IsDnsLabel)) return "";
-  return absl::StrCat("host-", absl::Hex(Crc32c(host), absl::kZeroPad8), "-", port);
+  return absl::StrCat("host-", absl::Hex(BitwiseCrc32c(host), absl::kZeroPad8), "-", port);
 }
 
 }  // namespace
