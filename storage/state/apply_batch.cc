@@ -29,6 +29,11 @@ ApplyBatch::Impl::~Impl() { busy_->store(false); }
 
 std::optional<IndexEntry> ApplyBatch::Impl::Latest(std::string_view key) const {
   if (const KeyChange* const change = ChangeOf(key)) return change->entry;
+  // A guarded update compares the key that it is about to put.
+  if (next_expected_ < expected_.size() && expected_[next_expected_].key() == key) {
+    const std::optional<KeyIndex::Latest>& latest = expected_[next_expected_].latest();
+    return latest.has_value() ? std::optional(latest->entry) : std::nullopt;
+  }
   return generation_->Latest(key);
 }
 

@@ -35,7 +35,7 @@ constexpr int64_t kBatchBytesMax = 64 << 20;
 using Stopwatch = std::chrono::steady_clock;
 
 // Larger ones are not worth the look.
-constexpr size_t kQuickBytesMax = 4096;
+constexpr size_t kQuickBytesMax = 8u << 10;
 constexpr int kQuickOpsMax = 8;
 
 bool TouchesFewKeys(const google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>& ops) {
@@ -199,6 +199,9 @@ class ApplierImpl final : public Applier {
     if (effects.flush) KEEL_RETURN_IF_ERROR(store_->FlushForDowngrade());
     if (effects.rights) watch_->ReviewRights();
     if (effects.history_imported) watch_->OnStateReplaced();
+    if (effects.members && member_events_.applied) member_events_.applied();
+    // A client that watches its own write gets the event and the answer in one packet.
+    const BatchScope answers;
     // Watchers first: whoever is told that a write is done may ask for the progress of a watch that must show it. Lease
     // deadlines before the calls, so that a lease can be renewed once its grant is answered.
     if (!revisions.empty()) watch_->Publish(revisions);
@@ -209,10 +212,8 @@ class ApplierImpl final : public Applier {
         leases_->OnRevoked(std::get<storage::LeaseId>(change));
       }
     }
-    if (effects.members && member_events_.applied) member_events_.applied();
     if (options_.observer != nullptr) options_.observer->OnBatchApplied(absl::FromChrono(Stopwatch::now() - began));
     if (effects.over_quota) AnswerRefused(&completions);
-    const BatchScope answers;
     for (Completion& completion : completions) {
       proposer_->Complete(completion.request_id, std::move(completion.result));
     }
@@ -249,13 +250,16 @@ class ApplierImpl final : public Applier {
     return absl::OkStatus();
   }
 
-  // The keys that it changes, one by one, whatever else it does. Those of transactions are left out: which of them are
-  // changed is not known before.
+  // The keys that it changes, one by one, whatever else it does. A transaction is expected to succeed.
   static void AddKeysOf(const command::Command& command, std::vector<std::string_view>* keys) {
     if (command.body_case() == command::Command::kPut) {
       keys->push_back(command.put().key());
     } else if (command.body_case() == command::Command::kDeleteRange && command.delete_range().range_end().empty()) {
       keys->push_back(command.delete_range().key());
+    } else if (command.body_case() == command::Command::kTxn) {
+      for (const etcdserverpb::RequestOp& op : command.txn().success()) {
+        if (op.has_request_put()) keys->push_back(op.request_put().key());
+      }
     }
   }
 

@@ -27,6 +27,13 @@ constexpr size_t kDirectBytesMax = 8u << 10;
 
 const std::string kFirstKey(1, '\0');
 
+// An older pair may have to be read from the disk. The store's cache of recent records reaches further than the ring.
+bool ReplacesOnlyRecentPairs(const storage::RevisionEvents& revision, const EventRing& ring) {
+  return std::ranges::all_of(revision.events, [&ring](const storage::Event& event) {
+    return !event.previous.exists() || ring.Covers(event.previous.revision);
+  });
+}
+
 // False: the range is empty.
 bool ParseRange(const WatchCreateRequest& request, KeyRange* keys) {
   keys->begin = request.key().empty() ? kFirstKey : request.key();
@@ -295,8 +302,8 @@ void WatchHubImpl::Publish(const std::vector<storage::RevisionEventsPtr>& revisi
         revisions.size() == 1 && touched_.size() <= kDirectWatchersMax && revision->bytes <= kDirectBytesMax;
     for (Watcher* watcher : touched_) {
       const std::function<void()>& sender = watcher->stream->state().direct_sender;
-      // A previous value may have to be read from the disk.
-      if (is_light && sender && !watcher->spec->prev_kv && watcher->stream->queue().Disarm()) {
+      if (is_light && sender && (!watcher->spec->prev_kv || ReplacesOnlyRecentPairs(*revision, ring_)) &&
+          watcher->stream->queue().Disarm()) {
         direct_senders.push_back(sender);
       }
       EventBatch batch;

@@ -266,7 +266,8 @@ TEST(ApplierTest, QuickIsWhatTouchesFewKeysByItsWords) {
   Replica replica;
   const auto is_quick = [&](Command command) { return replica.applier->IsQuick(replica.Next(std::move(command))); };
   EXPECT_TRUE(is_quick(PutCommand("k", "v")));
-  EXPECT_FALSE(is_quick(PutCommand("k", std::string(5000, 'v'))));
+  EXPECT_FALSE(is_quick(PutCommand("k", std::string(9000, 'v'))));
+  EXPECT_TRUE(is_quick(PutCommand("k", std::string(6000, 'v'))));
   EXPECT_TRUE(is_quick(DeleteCommand("k")));
   EXPECT_FALSE(is_quick(DeleteCommand("k", "l")));
   EXPECT_FALSE(is_quick(GrantCommand(5)));

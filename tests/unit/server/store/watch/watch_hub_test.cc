@@ -878,7 +878,23 @@ TEST_F(WatchHubTest, ThePublisherSendsALightEventItself) {
   EXPECT_EQ(ready_calls, 1);
 }
 
+TEST_F(WatchHubTest, ThePublisherSendsARecentPreviousPairItself) {
+  Open();
+  const auto stream = hub_->OpenStream([] {});
+  etcdserverpb::WatchResponse response;
+  std::vector<std::string> previous;
+  stream->SetDirectSender([&] {
+    while (stream->Next(&response)) previous.push_back(response.events(0).prev_kv().value());
+  });
+  stream->Create(WatchArgs{.key = "k", .prev_kv = true}.Request());
+  while (stream->Next(&response)) continue;
+  Put("k", "1");
+  Put("k", "2");
+  EXPECT_EQ(previous, (std::vector<std::string>{"", "1"}));
+}
+
 TEST_F(WatchHubTest, ThePublisherLeavesHeavyWorkToTheStreamsOwner) {
+  store_.Put("previous", "older than the ring");
   Open();
   int ready_calls = 0;
   const auto stream = hub_->OpenStream([&] { ++ready_calls; });
