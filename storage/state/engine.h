@@ -141,6 +141,15 @@ class Engine {
 
   // Everything written before becomes durable, as one; blocks.
   virtual absl::Status Flush() = 0;
+  // The space of removed records returns when the files that hold them are written anew. An engine does that after
+  // each flush, unless it is told to defer it.
+  virtual void DeferReclaiming(bool /*defers*/) {}
+  // False while the disk may need that space.
+  virtual bool MayDeferReclaiming() const { return false; }
+  // True if the disk needs space that may have been deferred, also by an earlier process. Reclaim() ends that.
+  virtual bool OwesSpace() const { return false; }
+  // Reclaims in the background the space of all removals that have been flushed.
+  virtual absl::Status Reclaim() { return absl::OkStatus(); }
   // `dir` must not exist. Includes everything written before the call.
   virtual absl::Status Checkpoint(const std::string& dir) = 0;
   // Reads the files from the device and checks them. An engine without files has nothing to do.

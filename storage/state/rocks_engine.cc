@@ -15,6 +15,7 @@
 #include "rocksdb/cache.h"
 #include "rocksdb/db.h"
 #include "rocksdb/env.h"
+#include "rocksdb/experimental.h"
 #include "rocksdb/filter_policy.h"
 #include "rocksdb/listener.h"
 #include "rocksdb/sst_file_manager.h"
@@ -35,6 +36,12 @@ constexpr char kHistName[] = "hist";
 // to look at.
 constexpr size_t kShortReadahead = 64u << 10;
 constexpr size_t kLongReadahead = 256u << 10;
+// Every release reads it, because each block names its compression.
+constexpr rocksdb::CompressionType kHistCompression = rocksdb::kLZ4Compression;
+// A file in which half of so many consecutive entries are removals is compacted at once.
+constexpr size_t kRemovalWindow = 256;
+// Reclaiming is deferred only while the disk has so much free space, and twice the size of the state beside it.
+constexpr uint64_t kAmpleFreeBytes = 1u << 30;
 constexpr uint64_t kTableBytes = 32u << 20;
 // Of files that are made one. Looking for them costs RocksDB their number times that of all, with its mutex held.
 constexpr size_t kMergedFilesMin = 8;
@@ -59,14 +66,16 @@ rocksdb::ColumnFamilyOptions HistOptions(const StateOptions& options) {
   cf.min_write_buffer_number_to_merge = 1;  // Atomic flush needs it; 7.8 does not enforce it.
   cf.level_compaction_dynamic_level_bytes = true;
   cf.target_file_size_base = kTableBytes;
-  cf.level0_file_num_compaction_trigger = 4;
+  // Removals wait in level 0 while reclaiming is deferred.
+  cf.level0_file_num_compaction_trigger = 12;
   NeverWait(&cf);
-  // It would have to be the same for all levels: only then files move down without being written again, and that is all
-  // that happens to most of them. LZ4 took a tenth of the CPU of a put, and its part of each cold read.
-  cf.compression = rocksdb::kNoCompression;
+  // All levels have the same compression, because only then do files move down without being written again.
+  cf.compression = kHistCompression;
+  // A block holds one large value or a few small ones, so what values share is found only through a dictionary. Each
+  // file samples its own from its first blocks. LZ4 then packs as tightly as zstd alone, with half the CPU.
+  cf.compression_opts.max_dict_bytes = 8u << 10;
+  cf.compression_opts.max_dict_buffer_bytes = 1u << 20;
   cf.force_consistency_checks = true;
-  // A file with a dense run of deletions is compacted soon, so that compacted history gives its space back.
-  cf.table_properties_collector_factories.push_back(rocksdb::NewCompactOnDeletionCollectorFactory(256, 128));
   rocksdb::BlockBasedTableOptions table;
   // A record that is read again comes from the value cache. Its block holds a dozen others, which nobody asked for, and
   // to look for it and to keep it costs nearly as much as to read it from the system's page cache.
@@ -77,7 +86,9 @@ rocksdb::ColumnFamilyOptions HistOptions(const StateOptions& options) {
   table.index_block_restart_interval = 16;
   table.format_version = 5;
   table.cache_index_and_filter_blocks = false;
-  table.filter_policy = nullptr;  // Files do not overlap; a filter would exclude nothing.
+  // A file with removals spans the older files. Its filter keeps the reads of their records out of it.
+  table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+  cf.optimize_filters_for_hits = true;
   cf.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return cf;
 }
@@ -379,6 +390,11 @@ class RocksEngine final : public Engine {
   bool IsFlushing() const override { return listener_ != nullptr && listener_->is_flushing(); }
 
   absl::Status Flush() override;
+  void DeferReclaiming(bool defers) override;
+  // Reclaim() skips the lowest level that has files, so that must not be level 0.
+  bool MayDeferReclaiming() const override { return HasFilesInLastLevel() && HasAmpleFreeSpace(); }
+  bool OwesSpace() const override { return has_deferred_ && !HasAmpleFreeSpace(); }
+  absl::Status Reclaim() override;
   absl::Status Checkpoint(const std::string& dir) override;
   absl::Status Scrub(const ScrubPace& pace) const override { return ScrubDatabase(db_.get(), pace); }
   absl::Status RewriteTable(const std::string& path) override;
@@ -393,10 +409,15 @@ class RocksEngine final : public Engine {
   // Every flush leaves a file of the history, however little was written, and RocksDB merges only files that overlap.
   // Each one takes a file descriptor.
   void MergeSmallFiles();
+  bool HasFilesInLastLevel() const;
+  bool HasAmpleFreeSpace() const;
 
   std::unique_ptr<rocksdb::Env> env_;  // Outlives the database.
   std::shared_ptr<FlushSignal> signal_ = std::make_shared<FlushSignal>();
   std::shared_ptr<Listener> listener_;
+  const std::shared_ptr<rocksdb::CompactOnDeletionCollectorFactory> dense_removals_ =
+      rocksdb::NewCompactOnDeletionCollectorFactory(kRemovalWindow, kRemovalWindow / 2);
+  std::atomic<bool> has_deferred_ = false;
   std::unique_ptr<rocksdb::DB> db_;
   rocksdb::ColumnFamilyHandle* meta_ = nullptr;  // Owned by handles_.
   rocksdb::ColumnFamilyHandle* hist_ = nullptr;
@@ -418,9 +439,10 @@ absl::StatusOr<std::unique_ptr<Engine>> RocksEngine::Open(const std::string& dir
   rocksdb::DB* db = nullptr;
   KEEL_RETURN_IF_ERROR(CheckManifestExists(dir));
   KEEL_ASSIGN_OR_RETURN(const std::optional<ManifestTail> tail, ManifestTail::Cut(dir));
+  rocksdb::ColumnFamilyOptions hist = HistOptions(options);
+  hist.table_properties_collector_factories.push_back(engine->dense_removals_);
   rocksdb::Status status = rocksdb::DB::Open(
-      db_options, dir, {{rocksdb::kDefaultColumnFamilyName, MetaOptions()}, {kHistName, HistOptions(options)}},
-      &engine->handles_, &db);
+      db_options, dir, {{rocksdb::kDefaultColumnFamilyName, MetaOptions()}, {kHistName, hist}}, &engine->handles_, &db);
   if (tail.has_value()) {
     if (!status.ok()) KEEL_RETURN_IF_ERROR(tail->Restore());
     KEEL_LOG_INFO("cut an unfinished write off the database's manifest",
@@ -431,6 +453,7 @@ absl::StatusOr<std::unique_ptr<Engine>> RocksEngine::Open(const std::string& dir
   engine->meta_ = engine->handles_[0];
   engine->hist_ = engine->handles_[1];
   engine->write_options_.disableWAL = true;
+  engine->has_deferred_ = engine->HasFilesInLastLevel();
   return engine;
 }
 
@@ -517,11 +540,35 @@ absl::Status RocksEngine::Flush() {
   return absl::OkStatus();
 }
 
+bool RocksEngine::HasFilesInLastLevel() const {
+  const std::string property =
+      absl::StrCat(rocksdb::DB::Properties::kNumFilesAtLevelPrefix, db_->NumberLevels(hist_) - 1);
+  std::string files;
+  return db_->GetProperty(hist_, property, &files) && files != "0";
+}
+
+bool RocksEngine::HasAmpleFreeSpace() const {
+  uint64_t free = 0;
+  return env_->GetFreeSpace(db_->GetName(), &free).ok() &&
+         free >= kAmpleFreeBytes + 2 * static_cast<uint64_t>(AllocatedBytes());
+}
+
+void RocksEngine::DeferReclaiming(bool defers) {
+  dense_removals_->SetWindowSize(defers ? 0 : kRemovalWindow);
+  if (defers) has_deferred_ = true;
+}
+
+absl::Status RocksEngine::Reclaim() {
+  if (!has_deferred_.exchange(false)) return absl::OkStatus();
+  return FromRocks(rocksdb::experimental::SuggestCompactRange(db_.get(), hist_, nullptr, nullptr),
+                   "reclaiming of space");
+}
+
 void RocksEngine::MergeSmallFiles() {
   rocksdb::ColumnFamilyMetaData hist;
   db_->GetColumnFamilyMetaData(hist_, &hist);
   rocksdb::CompactionOptions options;
-  options.compression = rocksdb::kNoCompression;
+  options.compression = kHistCompression;
   for (const rocksdb::LevelMetaData& level : hist.levels) {
     if (level.level == 0) continue;  // They are on their way down.
     uint64_t free = 0;

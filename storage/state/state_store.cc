@@ -111,6 +111,7 @@ class StateStoreImpl final : public StateStore {
   absl::Status Close() override;
 
  private:
+  int64_t DeferrableBytes(const Generation& generation) const;
   absl::Status Found(const Founding& founding, const StatePoint& point);
   // `next` is in dir_->next(), and durable.
   absl::Status SwitchTo(std::shared_ptr<Generation> next);
@@ -132,8 +133,8 @@ class StateStoreImpl final : public StateStore {
   std::atomic<bool> failed_ = false;  // A write failed: what is in memory and what is on disk may differ.
 
   mutable absl::Mutex compacting_;  // One slice, or one piece of the index file, at a time.
-  // Bytes of history whose removal may not be in a file yet.
-  int64_t removed_in_memory_ ABSL_GUARDED_BY(compacting_) = 0;
+  // Bytes of removed history whose space the engine may still hold.
+  int64_t unreclaimed_ ABSL_GUARDED_BY(compacting_) = 0;
   mutable absl::Mutex mu_;  // Not held while anything else is called.
   std::shared_ptr<Generation> current_ ABSL_GUARDED_BY(mu_);
 };
@@ -338,21 +339,38 @@ bool StateStoreImpl::LeaseKeysWithin(LeaseId id, const KeySet& keys) const {
   return keys.CoversAll(generation->published.leases.KeysOf(id), [](const std::string&) { return true; });
 }
 
+// Removed records lie scattered over all files, so reclaiming them writes all that is kept once more. Waiting until
+// they amount to half of that limits the cost to two bytes for each byte reclaimed. A small history is not worth the
+// wait.
+int64_t StateStoreImpl::DeferrableBytes(const Generation& generation) const {
+  if (!generation.engine().MayDeferReclaiming()) return 0;
+  absl::ReaderMutexLock lock(&generation.mu);
+  const int64_t kept = generation.published.stored_bytes;
+  return std::cmp_less(kept, options_.write_buffer_bytes) ? 0 : kept / 2;
+}
+
 absl::StatusOr<bool> StateStoreImpl::CompactStep(int64_t revisions_max) {
   absl::MutexLock lock(&compacting_);
   RemovedHistory removed;
   const std::shared_ptr<Generation> generation = Current();
+  Engine& engine = generation->engine();
+  engine.DeferReclaiming(DeferrableBytes(*generation) > 0);
+  if (engine.OwesSpace()) KEEL_RETURN_IF_ERROR(engine.Reclaim());
   absl::StatusOr<bool> more = CompactSlice(generation.get(), revisions_max, &removed);
   if (more.ok() && !*more) more = CompactRangesSlice(generation.get(), revisions_max, &removed);
   compacted_records_.fetch_add(removed.records, std::memory_order_relaxed);
-  removed_in_memory_ += removed.bytes;
+  unreclaimed_ += removed.bytes;
   if (!more.ok() || *more) return more;
   more = generation->sweep().Step(revisions_max);
-  if (!more.ok() || *more || removed_in_memory_ < static_cast<int64_t>(options_.write_buffer_bytes)) return more;
+  if (!more.ok() || *more) return more;
+  if (unreclaimed_ < std::max(static_cast<int64_t>(options_.write_buffer_bytes), DeferrableBytes(*generation)))
+    return false;
   // The engine gives space back when it meets the removals in a file, which for a store that is written to no more
   // would be never.
-  KEEL_RETURN_IF_ERROR(generation->engine().Flush());
-  removed_in_memory_ = 0;
+  engine.DeferReclaiming(false);
+  KEEL_RETURN_IF_ERROR(engine.Flush());
+  KEEL_RETURN_IF_ERROR(engine.Reclaim());
+  unreclaimed_ = 0;
   return false;
 }
 
@@ -383,7 +401,7 @@ Revision StateStoreImpl::compacted_physically() const {
 bool StateStoreImpl::HasToCompact() const {
   absl::MutexLock lock(&compacting_);
   return compacted_physically() < compact_revision() || HasRangesToCompact(*Current()) ||
-         Current()->sweep().HasToStep();
+         Current()->sweep().HasToStep() || Current()->engine().OwesSpace();
 }
 
 absl::StatusOr<AppliedPosition> StateStoreImpl::Checkpoint(const std::string& dir) {

@@ -73,7 +73,8 @@ void FillStatus(const Member& member, etcdserverpb::StatusResponse* response) {
   const raft::CoreStatus core = member.node->status().core;
   const storage::StateSizes sizes = member.state->sizes();
   response->set_version(kProtocolVersion);
-  response->set_dbsize(sizes.allocated_bytes);
+  // Clients take the difference for free space, which compression must not make negative.
+  response->set_dbsize(std::max(sizes.allocated_bytes, sizes.in_use_bytes));
   response->set_dbsizeinuse(sizes.in_use_bytes);
   response->set_dbsizequota(member.SizeLimit(sizes.in_use_bytes));
   response->set_leader(core.leader.value());

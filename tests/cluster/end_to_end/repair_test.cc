@@ -9,6 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "tests/cluster/end_to_end/fixture.h"
+#include "tests/support/noise.h"
 #include "tools/local_cluster/metric.h"
 
 namespace keel::test {
@@ -19,11 +20,12 @@ class RepairTest : public ClusterTest {
   static constexpr int kKeys = 40;
 
   // Starts a cluster and writes kKeys keys, so that every member has them in both its SST files and its log.
+  // The values do not compress, so Flip() finds them.
   void StartWithData(int members, std::vector<std::string> flags = {}) {
     StartCluster(members, std::move(flags));
     const auto client = Connect();
     for (int key = 0; key < kKeys; ++key) {
-      ASSERT_TRUE(client->kv().Put(absl::StrCat("k", key), absl::StrCat("value-", key, std::string(2000, '.'))).ok());
+      ASSERT_TRUE(client->kv().Put(absl::StrCat("k", key), absl::StrCat("value-", key, Noise(2000, key))).ok());
     }
     WaitHealthy();
     for (int member = 0; member < members; ++member) Stop(member);

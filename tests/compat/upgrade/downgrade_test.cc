@@ -168,6 +168,27 @@ TEST_F(DowngradeTest, UsersAndNamespacesStayOnTheWayToThePreviousVersion) {
   EXPECT_EQ(KeelctlOk({"alarm", "list"}), "");
 }
 
+TEST_F(DowngradeTest, EveryReleaseReadsCompressedTables) {
+  const auto previous = UnpackKeeld("a74aae2", dir_.path());
+  ASSERT_TRUE(previous.ok()) << previous.status();
+  ASSERT_NO_FATAL_FAILURE(Begin(KEELD_PATH));
+  const auto client = Connect();
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(client->kv().Put(absl::StrCat("k", i), std::string(5000 + i, 'v')).ok());
+  const std::string pairs = KeelctlOk({"get", "--prefix", "k"});
+  KeelctlOk({"downgrade", "enable", "0.1"});  // This flushes.
+  WaitHealthy();
+  const auto status = nlohmann::json::parse(KeelctlOk({"endpoint", "status", "-w=json"})).at(0).at("Status");
+  EXPECT_GE(status.at("dbSize"), status.at("dbSizeInUse"));
+  Replace(0, old_);
+  Replace(1, *previous);
+  for (const int i : {0, 1}) {
+    const std::string at = "--endpoints=" + cluster_->endpoint(i);
+    EXPECT_TRUE(KeelctlOk({at, "get", "--prefix", "k"}) == pairs);
+    const auto old_status = nlohmann::json::parse(KeelctlOk({at, "endpoint", "status", "-w=json"})).at(0).at("Status");
+    EXPECT_LT(old_status.at("dbSize"), pairs.size() / 4) << "the tables were not compressed";
+  }
+}
+
 TEST_F(DowngradeTest, ADowngradeSurvivesRestartsUntilItIsCancelled) {
   ASSERT_NO_FATAL_FAILURE(Begin(KEELD_PATH));
   KeelctlOk({"downgrade", "enable", "0.1"});

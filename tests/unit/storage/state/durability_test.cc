@@ -16,6 +16,7 @@
 #include "storage/state/file_check.h"
 #include "storage/state/state_format.h"
 #include "store_fixture.h"
+#include "tests/support/noise.h"
 
 namespace keel::storage {
 namespace {
@@ -97,7 +98,7 @@ TEST_F(DurabilityTest, NobodyReadsPastADamagedBlock) {
   options.value_cache_bytes = 0;
   store_ = *StateStore::Open(options);
   constexpr int64_t kLast = 121;
-  const auto value = [](int64_t revision) { return absl::StrCat("<", revision, ">", std::string(300, '.')); };
+  const auto value = [](int64_t revision) { return absl::StrCat("<", revision, ">", Noise(300, revision)); };
   while (store_->current_revision().value() < kLast) {
     ApplyBatch batch = store_->BeginBatch();
     for (int i = 0; i < 12; ++i) {
@@ -207,17 +208,11 @@ TEST_F(DurabilityTest, CompactionRemovesWhatIsDeadAndKeepsTheTombstoneAtTheFloor
 }
 
 TEST_F(DurabilityTest, CompactedSpaceGoesBackToTheDisk) {
-  const std::string value = [] {
-    Random random(7);
-    std::string bytes(1000, ' ');
-    for (char& c : bytes) c = static_cast<char>(random.Below(256));
-    return bytes;
-  }();
   for (int round = 0; round < 40; ++round) {
     ApplyBatch batch = store_->BeginBatch();
     batch.BeginEntry({.index = store_->applied().index + 1, .term = 1});
     for (int i = 0; i < 100; ++i) {
-      ASSERT_TRUE(batch.Put(PutOf(absl::StrCat("k", i), absl::StrCat(round, value)), nullptr).ok());
+      ASSERT_TRUE(batch.Put(PutOf(absl::StrCat("k", i), Noise(1000, 100 * round + i)), nullptr).ok());
     }
     batch.EndEntry();
     ASSERT_TRUE(batch.Commit().ok());
@@ -238,7 +233,7 @@ TEST_F(DurabilityTest, CompactedSpaceGoesBackToTheDisk) {
 
 // Each flush makes a file, which overlaps with none before it.
 TEST_F(DurabilityTest, ManyFlushesOfLittleLeaveFewFiles) {
-  Put("large", std::string(500000, 'x'));
+  Put("large", Noise(500000));
   ASSERT_TRUE(store_->Flush().ok());
   std::string large;
   for (const auto& [name, size] : Tables()) {

@@ -12,6 +12,8 @@
 
 #include "storage/state/medium.h"
 #include "store_fixture.h"
+#include "tests/support/eventually.h"
+#include "tests/support/noise.h"
 #include "tests/unit/storage/log/faulty_disk.h"
 
 namespace {
@@ -129,7 +131,7 @@ TEST_F(SmallDiskTest, ACompactionThatFindsNoRoomHarmsNobody) {
 // Small files are merged by a compaction of ours, which RocksDB does not announce.
 TEST_F(SmallDiskTest, SmallFilesAreMergedOnlyWhereTheNextFlushStillFits) {
   constexpr int kFiles = 24;
-  const std::string value(150 << 10, 'v');
+  const std::string value = Noise(150 << 10);
   const auto flush_often = [&] {
     for (int i = 0; i < kFiles; ++i) {
       Put(absl::StrCat("k", i), value);
@@ -178,6 +180,61 @@ TEST_F(SmallDiskTest, ACompactionDoesNotTakeTheRoomThatIsKeptForOthers) {
   EXPECT_GT(refused_compactions, 0);
   EXPECT_EQ(disk.room_to_make(), kRoom);
   store_.reset();
+}
+
+// It begins with eight write buffers' worth of values, and no history.
+class ReclaimTest : public SmallDiskTest {
+ protected:
+  static constexpr int kValues = 2000;
+  static constexpr int64_t kValueBytes = 4200;
+  static constexpr int64_t kKeptBytes = kValues * kValueBytes;
+
+  void SetUp() override {
+    if (std::filesystem::space(dir_.path()).available < (2u << 30)) GTEST_SKIP() << "needs 2 GiB of free space";
+    ReplaceEvery(1);
+    ReplaceEvery(1);
+    ASSERT_TRUE(Shrinks());
+  }
+  void ReplaceEvery(int nth, int first = 0) {
+    for (int i = first; i < kValues; i += nth) Put(absl::StrCat("k", i), Noise(kValueBytes, ++seed_));
+    Compact(store_->current_revision().value());
+    CompactPhysically();
+  }
+  bool Shrinks() {
+    return Eventually([this] { return store_->sizes().allocated_bytes < kKeptBytes * 11 / 10; });
+  }
+
+  uint64_t seed_ = 0;
+};
+
+TEST_F(ReclaimTest, WhatIsKeptIsRewrittenOnlyOnceHalfAsMuchIsRemoved) {
+  for (int round = 0; round < 3; ++round) {
+    ReplaceEvery(7, round);
+    ASSERT_TRUE(store_->Flush().ok());
+  }
+  EXPECT_GT(store_->sizes().allocated_bytes, kKeptBytes * 14 / 10);
+  ReplaceEvery(7, 3);
+  EXPECT_TRUE(Shrinks());
+}
+
+TEST_F(ReclaimTest, DeferredSpaceReturnsWhenTheDiskFills) {
+  ReplaceEvery(3);
+  ASSERT_TRUE(store_->Flush().ok());
+  EXPECT_FALSE(store_->HasToCompact());
+  free_bytes = 500u << 20;
+  ASSERT_TRUE(store_->HasToCompact());
+  CompactPhysically();
+  EXPECT_TRUE(Shrinks());
+  EXPECT_FALSE(store_->HasToCompact());
+}
+
+TEST_F(ReclaimTest, ARestartDoesNotForgetDeferredSpace) {
+  ReplaceEvery(3);
+  Reopen();
+  free_bytes = 500u << 20;
+  ASSERT_TRUE(store_->HasToCompact());
+  CompactPhysically();
+  EXPECT_TRUE(Shrinks());
 }
 
 TEST_F(SmallDiskTest, TheIndexFileIsNotWorthTheLastRoom) {

@@ -4,20 +4,13 @@
 #include "base/sha256.h"
 #include "base/version.h"
 #include "storage/snapshot/snapshot_stream.h"
+#include "tests/support/noise.h"
 #include "tests/unit/server/frontend/etcd/member_fixture.h"
 
 namespace keel::server {
 namespace {
 
 namespace fs = std::filesystem;
-
-// A value that no compression makes smaller.
-std::string Noise(size_t bytes) {
-  static Random random(7);
-  std::string value;
-  while (value.size() < bytes) value.push_back(static_cast<char>(random.Next()));
-  return value;
-}
 
 bool ScratchIsEmpty(TestMember* member) {
   return Eventually([member] { return fs::is_empty(fs::path(member->member().scratch_dir)); });
@@ -59,7 +52,7 @@ Received Receive(TestMember* member, const std::string& format = "") {
 
 TEST(SnapshotTest, TheImageIsTheStateAndEndsWithItsDigest) {
   TestMember member;
-  for (int i = 0; i < 300; ++i) MustPut(&member, absl::StrCat("key", i), Noise(1000));
+  for (int i = 0; i < 300; ++i) MustPut(&member, absl::StrCat("key", i), Noise(1000, i));
   const Received received = Receive(&member);
   EXPECT_GT(received.pieces, 2u);
   EXPECT_EQ(received.image.size() % 512, 0u);
@@ -133,7 +126,7 @@ TEST(SnapshotTest, NeitherLeaderNorVoteIsNeeded) {
 TEST(SnapshotTest, AClientThatLeavesOrIsTooSlowLeavesNothingBehind) {
   TestMember member;
   // More than the windows between client and server take in.
-  for (int i = 0; i < 24; ++i) MustPut(&member, absl::StrCat("key", i), Noise(1 << 20));
+  for (int i = 0; i < 24; ++i) MustPut(&member, absl::StrCat("key", i), Noise(1 << 20, i));
   etcdserverpb::SnapshotResponse piece;
   for (const char* format : {"keel", "etcd"}) {
     Context context;
@@ -158,7 +151,7 @@ TEST(SnapshotTest, AClientThatLeavesOrIsTooSlowLeavesNothingBehind) {
 
 TEST(SnapshotTest, AMemberSendsAFewAtATime) {
   TestMember member;
-  for (int i = 0; i < 24; ++i) MustPut(&member, absl::StrCat("key", i), Noise(1 << 20));
+  for (int i = 0; i < 24; ++i) MustPut(&member, absl::StrCat("key", i), Noise(1 << 20, i));
   etcdserverpb::SnapshotResponse piece;
   std::vector<std::unique_ptr<Context>> contexts;
   std::vector<std::unique_ptr<grpc::ClientReader<etcdserverpb::SnapshotResponse>>> streams;
