@@ -48,22 +48,26 @@ def _free_ports(count):
 class Cluster:
     """Started by its construction, with a data folder for each member; stop() leaves nothing behind."""
 
-    def __init__(self, system, parent, more_flags=None):
+    def __init__(self, system, parent, more_flags=None, *, scheme="http", relayed=False, wrapper=()):
+        """With `relayed`, the members reach each other only once the caller serves `relays`. `wrapper` is a command
+        that the members run under."""
         self.system = system
         self.dir = os.path.join(parent, system.folder)
         os.makedirs(self.dir)
-        ports = _free_ports(2 * MEMBERS)
+        ports = _free_ports(3 * MEMBERS)
         self.endpoints = [f"127.0.0.1:{port}" for port in ports[:MEMBERS]]
-        peers = [f"http://127.0.0.1:{port}" for port in ports[MEMBERS:]]
+        listening = [f"127.0.0.1:{port}" for port in ports[MEMBERS:2 * MEMBERS]]
+        self.relays = {f"127.0.0.1:{port}": to for port, to in zip(ports[2 * MEMBERS:], listening) if relayed}
+        peers = [f"{scheme}://{address}" for address in self.relays or listening]
         self.members = []
         for i in range(MEMBERS):
-            client = f"http://{self.endpoints[i]}"
+            client = f"{scheme}://{self.endpoints[i]}"
             flags = {
                 "name": f"m{i}",
                 "data-dir": os.path.join(self.dir, f"m{i}"),
                 "listen-client-urls": client,
                 "advertise-client-urls": client,
-                "listen-peer-urls": peers[i],
+                "listen-peer-urls": f"{scheme}://{listening[i]}",
                 "initial-advertise-peer-urls": peers[i],
                 "initial-cluster": ",".join(f"m{k}={peer}" for k, peer in enumerate(peers)),
                 "initial-cluster-token": system.folder,
@@ -73,7 +77,7 @@ class Cluster:
             }
             with open(self.log(i), "w") as log:
                 self.members.append(processes.start(
-                    [system.binary] + [f"--{name}={value}" for name, value in flags.items()],
+                    [*wrapper, system.binary] + [f"--{name}={value}" for name, value in flags.items()],
                     env={"PATH": os.environ["PATH"], "HOME": self.dir}, stdout=log, stderr=subprocess.STDOUT))
 
     @property

@@ -7,6 +7,11 @@ find_program(KEEL_PYTHON3 python3 REQUIRED)
 add_test(NAME Bench.Compare COMMAND ${KEEL_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/compare_test.py)
 set_tests_properties(Bench.Compare PROPERTIES TIMEOUT 120 ENVIRONMENT PYTHONPATH=${PROJECT_SOURCE_DIR}/benchmarks/compare)
 
+keel_tests_need(keeld keelctl)
+add_test(NAME Bench.Loads COMMAND ${KEEL_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/loads_test.py ${PROJECT_BINARY_DIR})
+# Serial, because the members' ports are not claimed against other tests.
+set_tests_properties(Bench.Loads PROPERTIES TIMEOUT 1200 RUN_SERIAL TRUE SKIP_REGULAR_EXPRESSION "OK \\(skipped=")
+
 if(TARGET keel-bench)
   keel_tests_need(keeld keel-bench keel-measure)
   add_test(NAME Bench.KeelBench COMMAND ${KEEL_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/keel_bench_test.py
