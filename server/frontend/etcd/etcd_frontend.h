@@ -1,7 +1,9 @@
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <utility>
+#include "base/processors.h"
 #include "base/run_queue.h"
 #include "server/frontend/etcd/methods.h"
 #include "server/frontend/etcd/trace/request_observer.h"
@@ -39,8 +41,9 @@ struct EtcdFrontend {
   Locks& locks;
   Metrics& metrics;
   RequestObserver observer;
-  // A serial queue, so that the watch hub can notify many streams with one thread wake-up.
-  RunQueue senders{"watch-send"};
+  // On a small machine it is serial, so that the watch hub notifies many streams with one wake-up. A stream has one
+  // sender at a time in any case.
+  RunQueue senders{"watch-send", &Scheduler::Real(), std::max(1, UsableProcessors() / 4)};
   RpcMethods methods;
 };
 
