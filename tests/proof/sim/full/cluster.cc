@@ -29,7 +29,7 @@ FullCluster::FullCluster(const FullOptions& options, const RunOptions& run, Ledg
     : options_(options),
       ledger_(*ledger),
       world_({.seed = options.sim.seed, .until = run.until, .trace = run.trace}),
-      foundings_(&world_, ledger, options.waits_for_all),
+      foundings_(&world_, ledger, options.waits_for_all, options.sim.members),
       oracle_(foundings_.OracleOf(0)),
       random_(world_.Stream("cluster")),
       network_(&world_, ledger, run.message_faults ? options.sim.network : NetworkOptions(), options.nodes() + 1,

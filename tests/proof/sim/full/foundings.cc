@@ -4,10 +4,11 @@
 
 namespace keel::sim {
 
-Foundings::Foundings(World* world, Ledger* ledger, bool waits_for_all)
+Foundings::Foundings(World* world, Ledger* ledger, bool waits_for_all, int initial_members)
     : world_(*world),
       ledger_(*ledger),
       waits_for_all_(waits_for_all),
+      initial_members_(initial_members),
       one_cluster_(ledger, "no-second-cluster"),
       one_directory_(ledger, "one-directory-per-member"),
       never_mix_(ledger, "foundings-never-mix"),
@@ -26,6 +27,9 @@ void Foundings::OnAdmitted(int node, uint64_t directory_id, uint64_t id) {
   for (const auto& other : ids_) {
     second_founding_.Reached(other.second != id);
     if (has_damage_ && !waits_for_all_) continue;
+    // The flags name no member that joined later. So nothing can stop initial members that have all lost their data.
+    const bool has_later_member = node > initial_members_ || other.first > initial_members_;
+    if (has_later_member && std::cmp_equal(damaged_initial_members_.size(), initial_members_)) continue;
     one_cluster_.Require(other.second == id, [&] {
       return absl::StrCat("members ", node, " and ", other.first, " belong to different foundings");
     });
@@ -39,6 +43,7 @@ void Foundings::OnAccepted(int node, uint64_t id, int caller, uint64_t callers_i
 
 void Foundings::OnDamaged(int node) {
   has_damage_ = true;
+  if (node <= initial_members_) damaged_initial_members_.insert(node);
   ids_.erase(node);
 }
 

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "tests/proof/sim/full/oracle.h"
@@ -13,7 +14,7 @@ namespace keel::sim {
 
 class Foundings {
  public:
-  Foundings(World* world, Ledger* ledger, bool waits_for_all);
+  Foundings(World* world, Ledger* ledger, bool waits_for_all, int initial_members);
 
   // Returns the founding id of the first cluster bootstrapped, or zero if no member has been admitted yet.
   uint64_t first() const { return first_; }
@@ -33,6 +34,8 @@ class Foundings {
   World& world_;
   Ledger& ledger_;
   const bool waits_for_all_;
+  const int initial_members_;  // They are the nodes from 1 up to this one.
+  std::set<int> damaged_initial_members_;
   bool has_damage_ = false;
   uint64_t first_ = 0;
   uint64_t fingerprint_ = 0;
