@@ -55,7 +55,8 @@ keel_optimize_less(-Og keel_archive_io)
 
 server_unit(frontend hot etcd ops/metrics)
 server_unit(frontend -O1 console ops etcd/gateway etcd/trace)
-target_link_libraries(keel_server_frontend PUBLIC keel_server_recipes PRIVATE keel_checkup prometheus-cpp::core)
+server_unit(frontend -O1 dns)
+target_link_libraries(keel_server_frontend PUBLIC keel_server_recipes PRIVATE keel_checkup PkgConfig::LDNS prometheus-cpp::core)
 keel_embed(keel_server_frontend frontend/console/web server/frontend/console/web_files.inc)
 # A change of the page's files compiles nothing else.
 set_source_files_properties(frontend/console/static_files.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -13,6 +13,7 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "base/utf8.h"
+#include "server/frontend/dns/names.h"
 #include "server/member/joining/join_flags.h"
 #include "server/member/member_archive.h"
 #include "server/upkeep/auto_compactor.h"
@@ -45,6 +46,22 @@ absl::Status CheckListen(const char* flag, const std::vector<Url>& urls) {
     }
   }
   return absl::OkStatus();
+}
+
+absl::Status CheckDns(const Config& config) {
+  constexpr size_t kDomainBytesMax = 100;  // The names below it must still be short enough for DNS.
+  const dns::Labels domain = dns::HostLabels(config.dns_domain);
+  if (domain.empty() || domain.back() == "consul" || config.dns_domain.size() > kDomainBytesMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--dns-domain='", config.dns_domain, "': give a name such as keel.internal, of at most ",
+                     kDomainBytesMax, " characters and outside the domain consul, which is always served"));
+  }
+  const std::string& datacenter = config.datacenter;
+  if (dns::HostLabels(datacenter) != dns::Labels{datacenter} || datacenter == "service" || datacenter == "addr") {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--datacenter='", datacenter, "': give one lower-case DNS label such as dc1, other than service and addr"));
+  }
+  return CheckListen("listen-dns-addresses", config.listen_dns_addresses);
 }
 
 absl::Status CheckTimers(const Config& config) {
@@ -172,6 +189,7 @@ absl::Status Config::Validate() {
   if (initial_advertise_peer_urls.empty()) initial_advertise_peer_urls = LocalUrl(2380);
   KEEL_RETURN_IF_ERROR(CheckListen("listen-client-urls", listen_client_urls));
   KEEL_RETURN_IF_ERROR(CheckTls(client_tls, "", "listen-client-urls", listen_client_urls));
+  KEEL_RETURN_IF_ERROR(CheckDns(*this));
   KEEL_RETURN_IF_ERROR(CheckListen("listen-metrics-urls", listen_metrics_urls));
   KEEL_RETURN_IF_ERROR(CheckTls(client_tls, "", "listen-metrics-urls", listen_metrics_urls));
   KEEL_RETURN_IF_ERROR(CheckTlsLimits(tls_limits));

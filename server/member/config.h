@@ -39,6 +39,10 @@ struct Config {
   std::vector<Url> listen_client_http_urls;  // Validate() moves them to the client URLs.
   std::vector<Url> advertise_client_urls;
   std::vector<Url> listen_metrics_urls;  // Beside the client URLs; for probes and scrapers.
+  std::vector<Url> listen_dns_addresses;  // Their scheme means nothing.
+  std::string dns_domain = "keel.internal";
+  std::string dns_user;
+  std::string datacenter = "dc1";
   // See HttpAccess.
   std::vector<std::string> cors;
   std::vector<std::string> host_whitelist;

@@ -30,6 +30,7 @@
 #include "server/cluster/peer/peer_network.h"
 #include "server/cluster/proposer.h"
 #include "server/frontend/console/console.h"
+#include "server/frontend/dns/frontend.h"
 #include "server/frontend/etcd/etcd_errors.h"
 #include "server/frontend/etcd/etcd_frontend.h"
 #include "server/frontend/etcd/gateway/gateway.h"
@@ -197,6 +198,7 @@ class ServerImpl final : public Server {
     KEEL_ASSIGN_OR_RETURN(root_hash_, HashRootPassword(config_, auth_.bcrypt_cost));
     auth_.check_members = [this] { return versions_->Require(kUsersAndRoles); };
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_peer_urls));
+    KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_dns_addresses));
     storage::DataDir::RemoveLeftovers(config_.data_dir);
     KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
     KEEL_ASSIGN_OR_RETURN(data_, OpenData());
@@ -721,6 +723,16 @@ class ServerImpl final : public Server {
     StopLater(repairer_);
   }
 
+  absl::Status StartDns() {
+    dns_.emplace(dns::Frontend::Options{.addresses = config_.listen_dns_addresses,
+                                        .zones = {dns::HostLabels(config_.dns_domain), config_.datacenter},
+                                        .user = config_.dns_user,
+                                        .has_caught_up = [this] { return start_gate_.is_open(); }},
+                 &*store_, metrics_.get());
+    StopLater(dns_);
+    return dns_->Start();
+  }
+
   void AdmitClients() {
     client_front_->Listen(tls_.client_port());
     metrics_front_->Listen(tls_.client_port());
@@ -789,6 +801,7 @@ class ServerImpl final : public Server {
     if (archiver_ != nullptr) archiver_->Start();
     joining_->Start(&member_, peers_.get());
     StopLater(joining_);
+    KEEL_RETURN_IF_ERROR(StartDns());
     AdmitClients();
     sample_service_.Serve(&member_);
 
@@ -923,6 +936,7 @@ class ServerImpl final : public Server {
   std::optional<Locks> locks_;
   std::optional<ServiceGuard> service_guard_;
   std::optional<EtcdFrontend> etcd_;
+  std::optional<dns::Frontend> dns_;
   std::unique_ptr<RpcServer> rpc_;
   std::unique_ptr<Gateway> gateway_;
   std::unique_ptr<Console> console_;  // Null: switched off.

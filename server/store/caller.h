@@ -5,6 +5,7 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <string_view>
 #include <utility>
 #include "absl/functional/any_invocable.h"
@@ -60,6 +61,9 @@ struct Caller {
   std::string_view token = {};           // Empty: the caller has sent none.
   const ClientOrigin* origin = nullptr;  // Null: not known.
   size_t request_bytes = 0;
+  // A protocol without credentials sets this to the user that the operator has assigned to its port, or to "" for none.
+  // Store::Guard() then admits or refuses a read before it returns, so that such callers cannot fill a queue.
+  const std::string* port_user = nullptr;
 
   // When the caller gives up, by Store::clock(); InfiniteFuture: never. Bounds only what may wait for ever.
   absl::Time client_deadline = absl::InfiniteFuture();

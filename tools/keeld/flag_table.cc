@@ -289,6 +289,16 @@ absl::Status SetOptionalUrls(std::string_view text, Config* config) {
   return text.empty() ? absl::OkStatus() : SetUrls<field>(text, config);
 }
 
+absl::Status SetDnsAddresses(std::string_view text, Config* config) {
+  config->listen_dns_addresses.clear();
+  for (const absl::string_view each : absl::StrSplit(ToAbsl(text), ',', absl::SkipWhitespace())) {
+    const absl::StatusOr<Url> address = ParseUrl(absl::StrCat("http://", absl::StripAsciiWhitespace(each)));
+    if (!address.ok() || address->port == 0) return Bad("must be addresses with ports, such as 127.0.0.1:8600");
+    config->listen_dns_addresses.push_back(*address);
+  }
+  return absl::OkStatus();
+}
+
 absl::Status SetLogger(std::string_view text, Config*) {
   return text == "zap" ? absl::OkStatus() : Bad("must be zap, the only format of log lines");
 }
@@ -406,9 +416,7 @@ constexpr Flag kFlags[] = {
      .default_text = "false",
      .help = "With --join, form an empty cluster even if --archive-dir holds an earlier one.",
      .set = SetBool<&Config::form_empty>},
-    {.name = "zone",
-     .help = "Name of this member's failure zone.",
-     .set = SetText<&Config::zone>},
+    {.name = "zone", .help = "Name of this member's failure zone.", .set = SetText<&Config::zone>},
     {.name = "leader-zones",
      .help = "Zones that should have the leader, the first choice first.",
      .set = SetNames<&Config::leader_zones>},
@@ -492,6 +500,20 @@ constexpr Flag kFlags[] = {
     {.name = "listen-metrics-urls",
      .help = "Further URLs that serve only /metrics and the health checks.",
      .set = SetOptionalUrls<&Config::listen_metrics_urls>},
+    {.name = "listen-dns-addresses",
+     .help = "Addresses, such as 127.0.0.1:8600, that answer DNS queries for services over UDP and TCP.",
+     .set = SetDnsAddresses},
+    {.name = "dns-domain",
+     .default_text = "keel.internal",
+     .help = "The domain that DNS serves beside the domain consul.",
+     .set = SetText<&Config::dns_domain>},
+    {.name = "dns-user",
+     .help = "The user whose rights DNS queries have while authentication is on. Without one they are refused.",
+     .set = SetText<&Config::dns_user>},
+    {.name = "datacenter",
+     .default_text = "dc1",
+     .help = "The cluster's name in DNS names such as web.service.dc1.consul.",
+     .set = SetText<&Config::datacenter>},
     {.name = "listen-client-http-urls",
      .help = "Further URLs to listen on for clients. Keel serves HTTP and gRPC on all of them.",
      .set = SetOptionalUrls<&Config::listen_client_http_urls>},

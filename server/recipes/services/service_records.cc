@@ -7,13 +7,12 @@
 #include <optional>
 #include <utility>
 
+#include "base/url.h"
+
 namespace keel::server {
 namespace {
 
-// This path may occur anywhere in a key, because a client can prepend its own key prefix.
-constexpr std::string_view kCatalogPath = "/keel/services/";
-constexpr size_t kServiceKeyBytesMax = 32768;  // The limit applies to key and value together.
-constexpr size_t kServiceKeysMax = 4;          // The most keys of one registration.
+constexpr size_t kServiceKeysMax = 4;  // The most keys of one registration.
 constexpr double kRetainSecondsMax = 86400;
 
 const google::protobuf::Value& JsonMember(const google::protobuf::Struct& object, const char* name) {
@@ -52,6 +51,21 @@ std::optional<ServiceRecord> ReadServiceRecord(const storage::ReadView& view, co
 }
 
 }  // namespace
+
+std::optional<CatalogInstance> ParseUsableInstance(std::string_view address, const std::string& catalog_value) {
+  if (address.size() + catalog_value.size() > kServiceKeyBytesMax) return std::nullopt;
+  const absl::StatusOr<Url> url = ParseUrl("http://" + std::string(address));
+  google::protobuf::Struct json;
+  if (!url.ok() || !google::protobuf::util::JsonStringToMessage(catalog_value, &json).ok()) return std::nullopt;
+  const std::string& health = JsonMember(json, "health").string_value();
+  if (health == "failing" || health == "leaving") return std::nullopt;
+  const double weight = JsonMember(json, "weight").number_value();
+  CatalogInstance instance{.host = url->host, .port = url->port, .weight = weight > 0 ? weight : 1};
+  for (const auto& [name, value] : JsonMember(json, "metadata").struct_value().fields()) {
+    if (value.has_string_value()) instance.metadata.emplace_back(name, value.string_value());
+  }
+  return instance;
+}
 
 std::optional<GuardRequest> ParseGuardRequest(const std::string& catalog_value) {
   google::protobuf::Struct json;

@@ -1,23 +1,38 @@
 #pragma once
 
-// The registrations of service instances that are attached to a lease, as the mass-expiry guard reads them
-// (docs/services.md, "Stored format").
+// The registrations of service instances, as the server reads them (docs/services.md, "Stored format").
 
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "storage/state/state_store.h"
 
 namespace keel::server {
 
+// This path may occur anywhere in a key, because a client can prepend its own key prefix.
+inline constexpr std::string_view kCatalogPath = "/keel/services/";
+inline constexpr size_t kServiceKeyBytesMax = 32768;  // The limit applies to key and value together.
+
 // Every value of a registration contains one of these JSON fields. ServiceGuard moves or deletes only keys that have
 // one, so a client cannot make it change a key that the client may not write.
 inline constexpr std::string_view kNotRetainedMark = R"("retained":false)";
 inline constexpr std::string_view kRetainedMark = R"("retained":true)";
+
+// What the catalog says of an instance that clients should use.
+struct CatalogInstance {
+  std::string host;
+  uint16_t port = 0;
+  double weight = 1;
+  std::vector<std::pair<std::string, std::string>> metadata;
+};
+
+// Returns nullopt if the instance is failing or leaving, or if its address or its catalog value is malformed.
+std::optional<CatalogInstance> ParseUsableInstance(std::string_view address, const std::string& catalog_value);
 
 struct ServiceRecord {
   struct Key {

@@ -18,9 +18,15 @@
 namespace keel::server {
 namespace {
 
-// Returns null if the caller has neither a token nor a certificate.
+// Returns null if the caller has no token, no certificate and no user of its port.
 absl::StatusOr<std::shared_ptr<const auth::Identity>> Identify(const StoreParts& parts, const Caller& caller,
                                                                const storage::AuthBook& book) {
+  if (caller.port_user != nullptr) {
+    auto identity = std::make_shared<auth::Identity>();
+    identity->set_user(*caller.port_user);
+    identity->set_revision(book.revision());  // No change of a password outdates it.
+    return identity;
+  }
   if (!caller.token.empty()) {
     if (!book.enabled()) return nullptr;
     std::shared_ptr<const auth::Identity> identity =
@@ -75,6 +81,7 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
   // Catches up with the leader and checks the rights again before refusing. The login or grant may just have been made
   // through another member.
   void ConfirmRefusal(const absl::Status& refusal) {
+    if (caller_.port_user != nullptr) return Refuse(refusal);
     // A caller without credentials is refused at once, instead of waiting for an election.
     if (refusal == errors::kUserNameEmpty() && member_.node->leader() == raft::kNobody) return Refuse(Phrase(refusal));
     const Caller waiting{.client_deadline = caller_.client_deadline, .deadline = caller_.deadline};
@@ -92,6 +99,7 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
   void Limit() {
     std::optional<NamespaceRates::Refusal> refusal = TakeToken();
     if (!refusal.has_value()) return Work();
+    if (caller_.port_user != nullptr) return Refuse(refusal->status);
     if (caller_.timeline != nullptr) caller_.timeline->was_delayed = true;
     // Delays by at most half the client's remaining time, so that the refusal arrives before its deadline.
     const absl::Time now = member_.clock->Now();

@@ -10,6 +10,8 @@ if(KEEL_LIBFUZZER)
     server/upkeep/auto_compactor.cc server/member/config.cc server/member/member_archive.cc server/member/reconcile.cc server/member/tls_config.cc
     server/upkeep/archive/shell_command.cc server/member/joining/join_flags.cc server/member/joining/shorthands.cc
     server/frontend/etcd/gateway/call_headers.cc server/frontend/etcd/gateway/json_codec.cc
+    server/frontend/dns/message.cc server/frontend/dns/names.cc server/frontend/dns/resolve.cc
+    server/recipes/services/service_records.cc
     tools/keelctl/command_line.cc tools/keelctl/kv_flags.cc tools/keelctl/text.cc tools/keelctl/txn_script.cc
     tools/keelctl/typed_lines.cc
     tools/keeld/config_file.cc tools/keeld/flag_table.cc tools/keeld/setting_text.cc)
@@ -23,7 +25,7 @@ if(KEEL_LIBFUZZER)
   endforeach()
   target_include_directories(keel_fuzz_parsers PUBLIC ${root}/client/include)
   target_link_libraries(keel_fuzz_parsers PUBLIC keel_certificate keel_server_store keel_storage_log OpenSSL::SSL
-                        PkgConfig::NGHTTP2 ZLIB::ZLIB absl::flat_hash_map absl::flat_hash_set keel_yaml keel_archive_io)
+                        PkgConfig::LDNS PkgConfig::NGHTTP2 ZLIB::ZLIB absl::flat_hash_map absl::flat_hash_set keel_yaml keel_archive_io)
   # Do not instrument generated protobuf code, because the protobuf library is not instrumented either.
   target_compile_options(keel_proto PRIVATE -fno-sanitize=all)
 
@@ -49,6 +51,6 @@ endif()
 
 target_sources(${driver} PRIVATE ${sources} ${target_sources} ${root}/tests/proof/sim/disk.cc)
 keel_compile_together(${driver})
-target_link_libraries(${driver} PRIVATE keel_storage_import GTest::gtest keel_test_support keel_warnings)
+target_link_libraries(${driver} PRIVATE keel_storage_import PkgConfig::LDNS GTest::gtest keel_test_support keel_warnings)
 # Redirect recv() and sendmsg() to memory_connection.cc.
 target_link_options(${driver} PRIVATE -Wl,--wrap=recv,--wrap=sendmsg)

@@ -22,6 +22,7 @@ struct Target {
 
 Target AgeFileTarget();
 Target CommandTarget();
+Target DnsTarget();
 Target EnvelopeTarget();
 Target EtcdDatabaseTarget();
 Target GrpcFramingTarget();

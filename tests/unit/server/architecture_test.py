@@ -32,6 +32,7 @@ ARROWS = {
     "server/recipes": ON_STORE,
     "server/upkeep": [*BELOW_STORE, "server/store"],
     "server/frontend": FRONT_END,
+    "server/frontend/dns": [*FRONT_END, "server/recipes/services"],
     "server/frontend/etcd": FRONT_END,
     "server/frontend/ops": [*BELOW_STORE, "server/store", "server/frontend/etcd"],
     "server/member": [*BELOW_STORE, "server"],

@@ -1,0 +1,25 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+#include "absl/status/statusor.h"
+#include "base/url.h"
+#include "server/frontend/dns/message.h"
+
+namespace keel::server::dns {
+
+// The UDP and TCP sockets of some addresses, and the one thread that serves them.
+class Port {
+ public:
+  // Returns the reply to a packet from `sender`, or an empty string for none. It runs on the port's thread.
+  using Handler = std::function<std::string(std::string_view packet, Transport transport, const std::string& sender)>;
+
+  static absl::StatusOr<std::unique_ptr<Port>> Open(const std::vector<Url>& addresses, Handler handler);
+  // Closes all sockets, and waits for the thread.
+  virtual ~Port() = default;
+};
+
+}  // namespace keel::server::dns
