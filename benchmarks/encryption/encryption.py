@@ -1,11 +1,14 @@
 """What encryption at rest costs puts and reads, on three members.
 
-    python3 benchmarks/encryption/encryption.py [--rounds 3] [--seconds 2] [--data DIR]
+    python3 benchmarks/encryption/encryption.py [--rounds 3] [--seconds 1] [--data DIR]
 
-Every round starts new clusters, because one start differs from the next by more than the cost.
+Every round starts new clusters, because one start differs from the next by more than the cost. Both clusters
+of a round take short turns, because so does the speed of a shared machine.
 """
 
 import argparse
+import base64
+import contextlib
 import importlib
 import json
 import os
@@ -13,7 +16,9 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import urllib.request
 from collections import defaultdict
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +27,9 @@ sys.path.insert(0, str(ROOT / "benchmarks" / "compare"))
 clusters = importlib.import_module("cluster")
 
 # These pairs take four times the cache of records, so most reads of them decrypt a block.
-LARGE = ["--key-prefix=/large/", "--key-space=100000", "--value-size=2048"]
+LARGE_PAIRS = 100_000
+LARGE = ["--key-prefix=/large/", f"--key-space={LARGE_PAIRS}", "--key-size=16"]
+TURNS = 4
 LOADS = {
     "puts": ["--key-space=10000", "put"],
     "cached reads": ["--key-space=10000", "range"],
@@ -40,7 +47,16 @@ def run_load(build: Path, cluster: Any, *args: str) -> Any:
     return result
 
 
-def measure(options: argparse.Namespace, encrypted: bool) -> dict[str, Any]:
+def store_large_pairs(cluster: Any) -> None:
+    """keel-bench would repeat one value, of which compression leaves next to nothing to decrypt."""
+    for first in range(0, LARGE_PAIRS, 100):
+        pairs = [(f"/large/{number:016}".encode(), os.urandom(2048)) for number in range(first, first + 100)]
+        puts = [{"request_put": {"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()}} for key, value in pairs]
+        urllib.request.urlopen(f"http://{cluster.endpoints[0]}/v3/kv/txn", json.dumps({"success": puts}).encode(), timeout=60).close()
+
+
+@contextlib.contextmanager
+def filled_cluster(options: argparse.Namespace, encrypted: bool) -> Iterator[Any]:
     with tempfile.TemporaryDirectory(dir=options.data) as data:
         key = Path(data, "key")
         key.write_bytes(os.urandom(32))
@@ -49,9 +65,8 @@ def measure(options: argparse.Namespace, encrypted: bool) -> dict[str, Any]:
         try:
             ready = [options.build / "tools/keelctl/keelctl", "--endpoints=" + ",".join(cluster.endpoints)]
             subprocess.run([*ready, "--command-timeout=30s", "put", "ready", "1"], check=True, stdout=subprocess.DEVNULL)
-            run_load(options.build, cluster, *LARGE, "--clients=8", "--sequential", "--total=1000", "txn", "--ops=100")
-            timed = ["--clients=256", "--warm-up=500ms", f"--duration={options.seconds}s"]
-            return {name: run_load(options.build, cluster, *timed, *load) for name, load in LOADS.items()}
+            store_large_pairs(cluster)
+            yield cluster
         finally:
             cluster.stop()
 
@@ -61,18 +76,21 @@ def main() -> None:
     parser.add_argument("--build", type=Path, default=ROOT / "build/release")
     parser.add_argument("--data", help="a directory on the disk to measure")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=int, default=2)
+    parser.add_argument("--seconds", type=int, default=1)
     options = parser.parse_args()
     results = defaultdict(list)
-    for number in range(options.rounds):
-        for encrypted in (False, True) if number % 2 == 0 else (True, False):
-            for name, result in measure(options, encrypted).items():
-                results[name, encrypted].append(result)
-    for name in LOADS:
-        for figure in "per_second", "server_cpu_us_per_op":
-            plain, secret = ([round(each[figure], 1) for each in results[name, side]] for side in (False, True))
-            change = statistics.median(secret) / statistics.median(plain) - 1
-            print(f"{name}, {figure}: {change:+.1%} in the median; plain {plain}, encrypted {secret}")
+    timed = ["--clients=256", "--warm-up=300ms", f"--duration={options.seconds}s"]
+    for _ in range(options.rounds):
+        with filled_cluster(options, False) as plain, filled_cluster(options, True) as secret:
+            for name, load in LOADS.items():
+                for turn in range(TURNS):
+                    order = (plain, secret) if turn % 2 == 0 else (secret, plain)
+                    pair = {cluster: run_load(options.build, cluster, *timed, *load) for cluster in order}
+                    for figure in "per_second", "server_cpu_us_per_op":
+                        results[name, figure].append(pair[secret][figure] / pair[plain][figure])
+    for (name, figure), ratios in results.items():
+        low, median, high = statistics.quantiles(ratios)
+        print(f"{name}, {figure}, encrypted to plain: {median:.2f}; quartiles {low:.2f} and {high:.2f}")
 
 
 if __name__ == "__main__":
