@@ -144,8 +144,11 @@ TEST_F(SmallDiskTest, SmallFilesAreMergedOnlyWhereTheNextFlushStillFits) {
   flush_often();
   EXPECT_GE(Tables().size(), kFiles) << "some were merged";
   free_bytes = kAsItIs;
-  flush_often();
-  EXPECT_LT(Tables().size(), kFiles);
+  // Files are merged by the first flush after RocksDB has moved them out of level 0.
+  EXPECT_TRUE(Eventually([&] {
+    Put("k", value);
+    return store_->Flush().ok() && Tables().size() < kFiles;
+  }));
 }
 
 TEST_F(SmallDiskTest, AFlushBeyondAQuotaIsRepeatedWhenThereIsRoom) {
