@@ -52,7 +52,7 @@ absl::StatusOr<CatalogReader::Instances> CatalogReader::Read(const storage::Stat
     bytes_ += fresh.bytes;
     found = services_.emplace(prefix, std::move(fresh)).first;
   }
-  if (found->second.is_too_large) {
+  if (found->second.bytes > kServiceBytesMax) {
     return absl::OutOfRangeError(absl::StrCat("the records below ", prefix, " take more than ", kServiceBytesMax >> 20,
                                               " MiB; split the service"));
   }
@@ -85,8 +85,7 @@ absl::StatusOr<CatalogReader::Service> CatalogReader::Refreshed(Service old, con
     } else {
       read = value.status();
     }
-    fresh.is_too_large = fresh.bytes > kServiceBytesMax;
-    return read.ok() && !fresh.is_too_large;
+    return read.ok() && fresh.bytes <= kServiceBytesMax;
   };
   KEEL_RETURN_IF_ERROR(view.ForEach(prefix, PrefixEnd(prefix), add));
   KEEL_RETURN_IF_ERROR(read);

@@ -30,9 +30,8 @@ class CatalogReader {
   };
   struct Service {
     int64_t revision = 0;  // The store's revision when `records` were last checked.
-    size_t bytes = 0;
+    size_t bytes = 0;      // Reading stops once this passes the limit for a service, which leaves `records` incomplete.
     std::map<std::string, Record, std::less<>> records;  // By key.
-    bool is_too_large = false;                           // Then `records` has only the first of them.
   };
 
   absl::StatusOr<Instances> Read(const storage::StateStore& state, const std::string& prefix);

@@ -23,15 +23,16 @@ namespace {
 
 constexpr size_t kBcryptHashBytes = 60;
 
+std::string RequestPath(const std::string& data_dir) { return data_dir + "/" + storage::kRootResetName; }
+
 // Reads the new hash and deletes its file before the proposal, so that a later start cannot reset the password again.
 absl::StatusOr<std::string> TakeRequestedHash(const std::string& data_dir) {
   storage::Disk& disk = storage::Disk::Real();
-  KEEL_ASSIGN_OR_RETURN(const auto file, disk.Open(data_dir + "/" + storage::kRootResetName));
+  KEEL_ASSIGN_OR_RETURN(const auto file, disk.Open(RequestPath(data_dir)));
   KEEL_ASSIGN_OR_RETURN(std::string hash, storage::ReadWhole(*file));
-  KEEL_RETURN_IF_ERROR(disk.Remove(data_dir + "/" + storage::kRootResetName));
+  KEEL_RETURN_IF_ERROR(disk.Remove(RequestPath(data_dir)));
   KEEL_RETURN_IF_ERROR(disk.SyncDir(data_dir));
-  if (hash.size() != kBcryptHashBytes)
-    return absl::DataLossError(data_dir + "/" + storage::kRootResetName + " held no password hash");
+  if (hash.size() != kBcryptHashBytes) return absl::DataLossError(RequestPath(data_dir) + " held no password hash");
   return hash;
 }
 
@@ -53,7 +54,7 @@ absl::Status RequestRootReset(const std::string& data_dir, const std::string& pa
     return storage::ErrnoStatus(errno, "find a member's data in " + data_dir);
   }
   KEEL_ASSIGN_OR_RETURN(const std::string hash, HashPassword(password, kBcryptCostDefault));
-  const std::string path = data_dir + "/" + storage::kRootResetName;
+  const std::string path = RequestPath(data_dir);
   // Creates the file anew without following symbolic links, because root may run this in a directory that the service's
   // user controls.
   unlink(path.c_str());
