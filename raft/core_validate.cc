@@ -31,6 +31,8 @@ absl::Status Core::Impl::Validate(const Message& message) const {
   const bool asks_to_vote =
       std::holds_alternative<VoteRequest>(message.body) || std::holds_alternative<TimeoutNow>(message.body);
   if (asks_to_vote && membership().IsObserver(options_.id)) {
+    // The sender may be right: the entries that this member has lost may have made it a voter.
+    if (abstention_) return absl::FailedPreconditionError(Why(message, "this member's membership may be out of date"));
     return absl::PermissionDeniedError(Why(message, "this member is an observer, which neither votes nor leads"));
   }
   if (const auto* request = std::get_if<FeedRequest>(&message.body)) {

@@ -126,5 +126,15 @@ TEST_F(RaftAbstainTest, AMemberThatHasCommittedWhatItsLeaderLacksServesNoRead) {
   }
 }
 
+TEST_F(RaftAbstainTest, AVoterThatHasLostItsPromotionDoesNotClaimToBeAnObserver) {
+  InitialState initial = Abstaining(3);
+  initial.membership.voters = Ids({2, 3});
+  initial.membership.observers = Ids({1});
+  Rig rig(RigOptions(), initial);
+  EXPECT_TRUE(absl::IsFailedPrecondition(rig.Receive(2, 5, VoteRequest{.last = {Term(4), Index(9)}})));
+  rig.Sync();
+  EXPECT_TRUE(rig.Sent<VoteResponse>(2).empty());
+}
+
 }  // namespace
 }  // namespace keel::raft
