@@ -1,5 +1,6 @@
 #include "storage/state/read_view.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/errors.h"
@@ -65,5 +66,26 @@ absl::Status ReadView::ForEach(std::string_view key, std::string_view range_end,
 }
 
 Revision ReadView::revision() const { return impl_->pin.current(); }
+
+Revision ReadView::UnchangedSince(std::string_view key, std::string_view range_end) const {
+  constexpr size_t kEntriesAtOnce = 256;
+  const KeyInterval interval = IntervalOf(key, range_end);
+  const VersionSource& index = impl_->pin.generation();
+  Revision newest = std::max(Revision(1), impl_->pin.compact_revisions().Of(interval));
+  if (interval.single) {
+    const std::optional<IndexEntry> entry = index.Latest(key);
+    if (entry.has_value() && (entry->is_live() || entry->mod.revision > newest)) newest = entry->mod.revision;
+  } else if (!interval.empty()) {
+    EntryChunk chunk;
+    std::optional<std::string> after;
+    for (bool is_at_end = false; !is_at_end && newest < revision(); chunk.Clear()) {
+      // The index may leave out the deletions up to `newest`, which cannot raise it.
+      is_at_end = index.ReadEntries(interval, after, newest, kEntriesAtOnce, &chunk);
+      for (size_t i = 0; i < chunk.size(); ++i) newest = std::max(newest, chunk.entry(i).mod.revision);
+      if (chunk.size() > 0) after = chunk.key(chunk.size() - 1);
+    }
+  }
+  return std::min(newest, revision());
+}
 
 }  // namespace keel::storage

@@ -89,6 +89,10 @@ class ReadView final : public KeyspaceReader {
                        const std::function<bool(std::string_view key, const KeyFacts& facts)>& visit) const override;
   Revision revision() const override;
 
+  // Returns a revision, at most revision(), since which no key of the interval has been put or deleted. It is that of
+  // the last such change, unless a compaction or a change after this view hides it.
+  Revision UnchangedSince(std::string_view key, std::string_view range_end) const;
+
  private:
   std::unique_ptr<Impl> impl_;
 };
