@@ -5,8 +5,8 @@ if(KEEL_CLIENT_ONLY)
   keel_proto(keel_proto PROTOS ${client_messages} GRPC ${client_services} CLIENT ${client_messages} ${client_services})
 else()
   keel_proto(keel_proto
-    PROTOS ${client_messages} command console founding health joining keel_auth keel_history keel_migration
-           otlp/trace renewals
+    PROTOS ${client_messages} command console consul founding health joining keel_auth keel_history keel_import
+           keel_migration keel_token otlp/trace renewals
     GRPC ${client_services}
     TEST_GRPC lock election raft peer integrity
     CLIENT ${client_messages} ${client_services})

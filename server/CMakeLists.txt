@@ -38,6 +38,7 @@ target_link_libraries(keel_server_cluster
 
 server_unit(store hot . guard handlers read auth)
 server_unit(store hot apply lease rights watch)
+server_unit(store -O1 consul)
 target_link_libraries(keel_server_store
   PUBLIC keel_server_cluster
   PRIVATE keel_certificate keel_storage_export OpenSSL::Crypto PkgConfig::CRYPT absl::btree)

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <string>
 #include <variant>
 
 #include "absl/status/status.h"
@@ -19,8 +20,8 @@ struct ApplyResult {
   int64_t revision = 0;  // Keyspace revision after the command.
   std::variant<std::monostate, etcdserverpb::PutResponse, etcdserverpb::DeleteRangeResponse, etcdserverpb::TxnResponse,
                etcdserverpb::CompactionResponse, etcdserverpb::LeaseGrantResponse, etcdserverpb::LeaseRevokeResponse,
-               etcdserverpb::AlarmResponse>
-      response;
+               etcdserverpb::AlarmResponse, std::string>
+      response;  // The string is the reply of a command family.
   ApplyTiming timing = {};  // Unlike the fields above, local to this member.
 };
 

@@ -59,6 +59,10 @@ void Handle(const StoreParts&, const Caller&, const pb::RangeRequest&, PieceSour
 void Handle(const StoreParts&, const Caller&, const pb::PutRequest&, pb::PutResponse*, Done);
 void Handle(const StoreParts&, const Caller&, const pb::DeleteRangeRequest&, pb::DeleteRangeResponse*, Done);
 void Handle(const StoreParts&, const Caller&, const pb::TxnRequest&, TxnReply*, Done);
+// Implements Store::View().
+enum class Consistency { kLinearizable, kSerializable };
+using ViewAttempt = std::function<absl::Status(const storage::ReadView&, const std::shared_ptr<ReplyShare>&)>;
+void ReadInView(const StoreParts&, const Caller&, Consistency, ViewAttempt, Done);
 // A physical compaction is limited by the client's deadline, not by the server's request timeout.
 void Handle(const StoreParts&, const Caller&, const pb::CompactionRequest&, pb::CompactionResponse*, Done);
 
@@ -122,6 +126,21 @@ std::vector<api::NamespaceStatus> NamespaceStatuses(const StoreParts& parts);
 void Handle(const StoreParts&, const Caller&, const api::MigrationStepRequest&, api::MigrationResponse*, Done);
 void Handle(const StoreParts&, const Caller&, const api::MigrationStatusRequest&, api::MigrationResponse*, Done);
 
+// --- family_handlers.cc
+
+// A request of a command family (apply/command_family.h).
+struct FamilyRequest {
+  Needs needs;  // The rights that can be named without the state. The family checks all of them at apply.
+  command::FamilyCommand command;
+  bool grants_lease = false;
+};
+struct FamilyReply {
+  std::string bytes;
+  int64_t revision = 0;
+};
+void Handle(const StoreParts&, const Caller&, const FamilyRequest&, FamilyReply*, Done);
+void Handle(const StoreParts&, const Caller&, const api::ImportRequest&, api::ImportResponse*, Done);
+
 // --- history_handlers.cc
 
 void Handle(const StoreParts&, const Caller&, const api::RevisionAtRequest&, api::RevisionAtResponse*, Done);
@@ -134,6 +153,8 @@ void Handle(const StoreParts&, const Caller&, const pb::AuthUserGetRequest&, pb:
 void Handle(const StoreParts&, const Caller&, const pb::AuthUserListRequest&, pb::AuthUserListResponse*, Done);
 void Handle(const StoreParts&, const Caller&, const pb::AuthRoleGetRequest&, pb::AuthRoleGetResponse*, Done);
 void Handle(const StoreParts&, const Caller&, const pb::AuthRoleListRequest&, pb::AuthRoleListResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const api::TokenListRequest&, api::TokenResponse*, Done);
+void Handle(const StoreParts&, const Caller&, const api::TokenChangeRequest&, api::TokenResponse*, Done);
 
 constexpr auto OperationOf(const pb::AuthEnableRequest&) { return auth::Change::ENABLE; }
 constexpr auto OperationOf(const pb::AuthDisableRequest&) { return auth::Change::DISABLE; }

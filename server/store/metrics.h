@@ -2,6 +2,7 @@
 
 // Counters and gauges under the names that etcd's dashboards and alerts query (docs/compatibility.md, "Metrics").
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -136,6 +137,10 @@ class Metrics {
     std::function<double()> value;
   };
   virtual void AddSeries(const Series& /*series*/) {}
+  // `count` must outlive the last scrape.
+  void AddCounter(const std::string& name, const std::string& help, const std::atomic<uint64_t>* count) {
+    AddSeries({name, help, Series::Kind::kCounter, [count] { return static_cast<double>(*count); }});
+  }
   // Adds a gauge that tells its facts in labels. It is 1 while there are labels, and otherwise 0.
   using Labels = std::map<std::string, std::string>;
   virtual void AddInfo(const std::string& /*name*/, const std::string& /*help*/, const std::function<Labels()>& /*labels*/) {}

@@ -27,6 +27,8 @@ int64_t CostOf(const command::Command& command) {
       return server::QuotaCost(command.txn());
     case Command::kLeaseGrant:
       return server::QuotaCost(command.lease_grant());
+    case Command::kFamily:
+      return command.family().stored_bytes();
     default:
       return 0;
   }

@@ -88,6 +88,18 @@ Store::~Store() {
   Join();
 }
 
+void Store::Execute(const Caller& caller, FamilyRequest request, absl::AnyInvocable<void(absl::StatusOr<FamilyReply>)> done) {
+  const auto reply = std::make_shared<FamilyReply>();
+  RequestTerms terms{.needs = request.needs, .stored_bytes = request.command.stored_bytes(), .uses_live_data = true,
+                     .examine = [reply](Needs*) { return reply->revision; }};
+  auto work = [this, request = std::move(request), reply](const Caller& checked, Done end) {
+    Handle(parts_, checked, request, reply.get(), std::move(end));
+  };
+  Guard(caller, std::move(terms), std::move(work), [reply, done = std::move(done)](const absl::Status& status) mutable {
+    status.ok() ? done(std::move(*reply)) : done(status);
+  });
+}
+
 absl::StatusOr<std::shared_ptr<void>> Store::AdmitStream(const Caller& caller, CallClass call_class,
                                                          std::weak_ptr<OpenStream> stream) {
   KEEL_RETURN_IF_ERROR(impl_->admission.Admit(caller, call_class));
@@ -115,6 +127,11 @@ absl::StatusOr<const storage::StateStore*> Store::Read(const Caller& caller, con
   return impl_->member.state;
 }
 
+void Store::View(Caller caller, Consistency consistency, ViewAttempt attempt, Done done) const {
+  caller.deadline = clock_.Now() + impl_->member.limits.request_timeout;
+  ReadInView(parts_, caller, consistency, std::move(attempt), std::move(done));
+}
+
 void Store::Barrier(Done done) const {
   const absl::Time deadline = clock_.Now() + impl_->member.limits.request_timeout;
   impl_->member.AwaitCurrent(deadline, [deadline, done = std::move(done)](const absl::Status& status) mutable {
@@ -133,6 +150,14 @@ void Store::FillHeader(int64_t revision, etcdserverpb::ResponseHeader* header) c
 }
 
 bool Store::IsFollowing() const { return impl_->IsFollowing(); }
+
+uint64_t Store::leader() const { return impl_->member.node->leader().value(); }
+
+bool Store::IsLeader() const { return impl_->member.HasCaughtUp() && leader() == impl_->member.member_id; }
+
+absl::Duration Store::TimeWithoutLeader() const { return impl_->admission.TimeWithoutLeader(); }
+
+std::optional<LeaseTable::Facts> Store::FindLease(storage::LeaseId id) const { return impl_->member.leases->Find(id); }
 
 const RevisionTimes& Store::revision_times() const { return impl_->revision_times; }
 

@@ -47,6 +47,8 @@ class Store {
     Guard(caller, TermsOf(NeedsOf(request), request, response), work, std::move(done));
   }
 
+  void Execute(const Caller& caller, FamilyRequest request, absl::AnyInvocable<void(absl::StatusOr<FamilyReply>)> done);
+
   // Does the same for a request that the store does not know, such as a recipe's. `work` takes the steps below.
   void Guard(const Caller& caller, RequestTerms terms, RequestWork work, Done done) {
     RunGuarded(parts_, caller, std::move(terms), std::move(work), std::move(done));
@@ -65,6 +67,9 @@ class Store {
   void Propose(const Caller& caller, command::Command command, Proposer::Done done);
   // Returns this member's state, of which the caller must reveal no more than `needs` names.
   absl::StatusOr<const storage::StateStore*> Read(const Caller& caller, const Needs& needs) const;
+  // Calls `attempt` on a reader thread, within the request timeout. It must check with Read() what it reveals. If the
+  // reply's share of memory refuses to grow, `attempt` must return, and may be called again with a larger share.
+  void View(Caller caller, Consistency consistency, ViewAttempt attempt, Done done) const;
   // Waits, within the request timeout, until Read() shows all that was committed before this call.
   void Barrier(Done done) const;
   // Waits, for as long as the caller does, until Read() shows all that this member knew before its last start.
@@ -79,6 +84,11 @@ class Store {
   void FillHeader(int64_t revision, etcdserverpb::ResponseHeader* header) const;
   // Returns false while the state may be far behind, after a start or without a leader.
   bool IsFollowing() const;
+  uint64_t leader() const;  // Zero if none is known.
+  bool IsLeader() const;
+  absl::Duration TimeWithoutLeader() const;  // Zero while a leader is known.
+  // Returns nullopt unless this member leads and the lease exists.
+  std::optional<LeaseTable::Facts> FindLease(storage::LeaseId id) const;
   const RevisionTimes& revision_times() const;
   const Clock& clock() const { return clock_; }
   Scheduler* scheduler() const;

@@ -14,7 +14,8 @@ namespace keel::server {
 namespace {
 
 constexpr uint32_t kMinorsPerMajor = 1000;
-constexpr VersionedFeature kVersionedFeatures[] = {kUsersAndRoles, kObservers, kNamespaces, kMigrations, kSizeAndZones};
+constexpr VersionedFeature kVersionedFeatures[] = {kUsersAndRoles, kObservers,    kNamespaces,    kMigrations,
+                                                   kSizeAndZones,  kStaticTokens, kOtherProtocols};
 
 // Returns whether the member affects the cluster version. A non-voter that has never started does not: if its binary is
 // too old, it will refuse its first snapshot.

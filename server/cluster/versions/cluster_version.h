@@ -31,6 +31,8 @@ inline constexpr VersionedFeature kUsersAndRoles = {.name = "users and roles", .
 inline constexpr VersionedFeature kObservers = {.name = "observers", .since = 2};
 inline constexpr VersionedFeature kNamespaces = {.name = "namespaces", .since = 2};
 inline constexpr VersionedFeature kMigrations = {.name = "migrations from etcd", .since = 3};
+inline constexpr VersionedFeature kStaticTokens = {.name = "static tokens", .since = 3};
+inline constexpr VersionedFeature kOtherProtocols = {.name = "writes through other protocols than etcd's", .since = 3};
 
 // The known facts about one member's version.
 struct MemberVersion {

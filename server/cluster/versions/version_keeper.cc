@@ -39,6 +39,13 @@ absl::Status VersionKeeper::Require(const VersionedFeature& feature) const {
   return CheckFeature(Ask(), feature);
 }
 
+void VersionKeeper::Require(const VersionedFeature& feature, absl::AnyInvocable<void(absl::Status)> done) {
+  if (options_.has_caught_up() && CheckFeature(Recorded(), feature).ok()) return done(absl::OkStatus());
+  Survey([feature, done = std::move(done)](const absl::StatusOr<std::vector<MemberVersion>>& members) mutable {
+    done(members.ok() ? CheckFeature(*members, feature) : members.status());
+  });
+}
+
 void VersionKeeper::Stop() {
   job_.Stop();
   absl::ReleasableMutexLock lock(&mu_);

@@ -46,6 +46,8 @@ class VersionKeeper {
 
   // Returns OK if `feature` may be used. If the stored versions do not prove that, blocks to query the members.
   absl::Status Require(const VersionedFeature& feature) const;
+  // Does the same without blocking.
+  void Require(const VersionedFeature& feature, absl::AnyInvocable<void(absl::Status)> done);
 
   // Idempotent. Only one thread may call it.
   void Stop();

@@ -22,6 +22,8 @@ std::span<const EtcdMethod> EtcdMethods() {
   constexpr const char* kNamespaces = "keel.api.Namespaces";
   constexpr const char* kMigration = "keel.api.Migration";
   constexpr const char* kHistory = "keel.api.History";
+  constexpr const char* kTokens = "keel.api.Tokens";
+  constexpr const char* kImports = "keel.api.Imports";
   // clang-format off
   static constexpr EtcdMethod kMethods[] = {
     {{kKv, "Range"}, kUnary, "kv/range", ServeUnary<pb::RangeRequest, WireReply>},
@@ -132,6 +134,11 @@ std::span<const EtcdMethod> EtcdMethods() {
 
     {{kHistory, "RevisionAt"}, kUnary, "keel/history/revision",
      ServeUnary<api::RevisionAtRequest, api::RevisionAtResponse>},
+
+    {{kTokens, "TokenChange"}, kUnary, "keel/token/change", ServeUnary<api::TokenChangeRequest, api::TokenResponse>},
+    {{kTokens, "TokenList"}, kUnary, "keel/token/list", ServeUnary<api::TokenListRequest, api::TokenResponse>},
+
+    {{kImports, "Import"}, kUnary, "keel/import", ServeUnary<api::ImportRequest, api::ImportResponse>},
   };
   // clang-format on
   return kMethods;

@@ -18,6 +18,7 @@
 #include "raft/membership.h"
 #include "server/cluster/membership/stored_membership.h"
 #include "server/store/apply/command_executor.h"
+#include "server/store/apply/command_family.h"
 #include "server/store/apply/command_name.h"
 #include "server/store/apply/parse_command.h"
 #include "server/store/apply/request_check.h"
@@ -66,6 +67,7 @@ bool IsSafeToApply(const command::Command& command) {
   if (command.has_namespace_change()) {
     return command.namespace_change().change_case() != command::NamespaceChange::CHANGE_NOT_SET;
   }
+  if (command.has_family()) return IsUnderstood(command.family());
   if (command.has_migration()) return command.migration().step_case() != api::MigrationStepRequest::STEP_NOT_SET;
   if (command.has_member_attributes()) {
     const command::MemberAttributes& member = command.member_attributes();

@@ -13,6 +13,7 @@
 #include "base/utf8.h"
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/migration_state.h"
+#include "server/store/rights/static_tokens.h"
 #include "storage/state/auth_book.h"
 #include "storage/state/namespace_book.h"
 
@@ -46,7 +47,9 @@ absl::Status ReplaceAccounts(const MigrationStepRequest::Accounts& accounts, sto
   // A new password ends the tokens that this cluster has issued. There are none before the first copy.
   const uint64_t password_revision = book->in_use() ? settings.revision() : 0;
   for (const std::string& name : book->UserNames()) {
-    if (!users.contains(name)) book->DeleteUser(name);
+    if (users.contains(name)) continue;
+    book->DeleteUser(name);
+    RemoveStaticTokens(name, nullptr, &settings);
   }
   for (const std::string& name : book->RoleNames()) {
     if (!roles.contains(name)) book->DeleteRole(name);

@@ -8,6 +8,7 @@
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/namespace_commands.h"
 #include "server/store/rights/auth_errors.h"
+#include "server/store/rights/static_tokens.h"
 #include "storage/state/auth_book.h"
 
 namespace keel::server {
@@ -21,6 +22,8 @@ absl::Status CommandExecutor::VersionChange(const command::VersionChange& change
     step->batch->SetMemberVersion(member->id, member->version);
     return absl::OkStatus();
   }
+  // Older versions lack this check, but no member runs one while static tokens exist.
+  KEEL_RETURN_IF_ERROR(CheckTokensAllowDowngrade(step->batch->auth().settings(), change.downgrade_target()));
   if (change.downgrade_target() == kFirstVersion) {
     // Checks again for observers, since one may have been added after the proposal. Version 0.1 lacks this check, but
     // no member runs 0.1 while an observer exists, so apply stays deterministic.

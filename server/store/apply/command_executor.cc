@@ -96,13 +96,15 @@ absl::Status CommandExecutor::Dispatch(const command::Command& command, Step* st
       return MemberAttributes(command.member_attributes(), step);
     case Command::kAuth:  // Under any alarm too: root has to log in to disarm it.
       // Refused during a downgrade, unless proposed just before it. Version 0.1 could not replay this entry.
-      CancelDowngradeBelow(kUsersAndRoles.since, step);
+      CancelDowngradeBelow((command.auth().has_static_token() ? kStaticTokens : kUsersAndRoles).since, step);
       step->effects->rights |= MayRevoke(command.auth());
       return step->batch->EditAuth([&](storage::AuthBook* book) { return ApplyAuthChange(command.auth(), book); });
     case Command::kNamespaceChange:
       return NamespaceChange(command.namespace_change(), step);
     case Command::kMigration:
       return Migrate(command.migration(), step);
+    case Command::kFamily:
+      return ExecuteFamily(command, step);
     case Command::BODY_NOT_SET:
       break;
   }

@@ -85,6 +85,8 @@ class CommandExecutor {
   absl::Status MemberAttributes(const command::MemberAttributes& attributes, Step* step);
   // apply_namespace.cc
   absl::Status NamespaceChange(const command::NamespaceChange& change, Step* step);
+  // apply_family.cc
+  absl::Status ExecuteFamily(const command::Command& command, Step* step);
   // apply_migration.cc
   absl::Status Migrate(const api::MigrationStepRequest& request, Step* step);
   // Returns the answer to a command that a migration under way forbids, and otherwise OK.

@@ -30,6 +30,8 @@ const char* CommandName(command::Command::BodyCase body) {
       return "Namespace";
     case Command::kMigration:
       return "Migration";
+    case Command::kFamily:
+      return "OtherProtocol";
     case Command::BODY_NOT_SET:
       break;
   }

@@ -6,6 +6,7 @@
 #include "base/errors.h"
 #include "base/string_view.h"
 #include "server/store/auth/token_codec.h"
+#include "server/store/rights/static_tokens.h"
 
 namespace keel::server {
 namespace {
@@ -55,6 +56,13 @@ std::shared_ptr<const auth::Identity> Tokens::Identify(std::string_view token, c
     absl::MutexLock lock(&verified_mu_);
     const auto found = verified_.find(ToAbsl(token));
     if (found != verified_.end()) return now < found->second.expires ? use(found->second) : nullptr;
+  }
+  if (const auth::StaticToken* known = FindStaticToken(book.settings(), HashOfToken(token))) {
+    auto identity = std::make_shared<auth::Identity>();
+    identity->set_user(known->user());
+    identity->set_proof(auth::Identity::STATIC_TOKEN);
+    identity->set_token_hash(known->hash());
+    return identity;
   }
   const std::optional<Claims> claims =
       is_jwt_ ? DecodeJwt(token, key_) : DecodeSimpleToken(token, cluster_id_, book.settings());

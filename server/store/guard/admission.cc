@@ -58,10 +58,13 @@ void Admission::RefuseBytes(absl::Status refusal, Done done) const {
       [refusal = std::move(refusal), done = std::move(done)]() mutable { done(std::move(refusal)); });
 }
 
+absl::Duration Admission::TimeWithoutLeader() const {
+  if (member_->node->leader() != raft::kNobody) return absl::ZeroDuration();
+  return member_->clock->Now() - absl::FromUnixNanos(leader_seen_nanos_.load(std::memory_order_relaxed));
+}
+
 bool Admission::IsLeaderless() const {
-  if (member_->node->leader() != raft::kNobody) return false;
-  const absl::Time seen = absl::FromUnixNanos(leader_seen_nanos_.load(std::memory_order_relaxed));
-  return member_->clock->Now() - seen >= election_timeout_;
+  return member_->node->leader() == raft::kNobody && TimeWithoutLeader() >= election_timeout_;
 }
 
 void Admission::Refresh() {

@@ -50,6 +50,8 @@ class Admission {
   // From now on nobody is admitted.
   void Stop() { stopped_.store(true, std::memory_order_release); }
 
+  absl::Duration TimeWithoutLeader() const;  // Zero while a leader is known.
+
  private:
   bool IsLeaderless() const;
 

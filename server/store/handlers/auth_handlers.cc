@@ -2,6 +2,7 @@
 
 #include "base/errors.h"
 #include "base/status_macros.h"
+#include "server/cluster/versions/version_keeper.h"
 #include "server/store/auth/auth_options.h"
 #include "server/store/auth/login_handler.h"
 #include "server/store/auth/password.h"
@@ -37,6 +38,7 @@ absl::Status PrepareAuthChange(const StoreParts& parts, const Caller& caller, co
     return errors::kRequestTooLarge();
   }
   if (!parts.member->state->auth()->in_use()) KEEL_RETURN_IF_ERROR(parts.auth->check_members());
+  if (change->has_static_token()) KEEL_RETURN_IF_ERROR(parts.member->versions->Require(kStaticTokens));
   if (password == nullptr) return absl::OkStatus();
   KEEL_ASSIGN_OR_RETURN(*change->mutable_password_hash(), HashPassword(*password, parts.auth->bcrypt_cost));
   return absl::OkStatus();
@@ -100,6 +102,20 @@ void Handle(const StoreParts& parts, const Caller& caller, const pb::AuthRoleLis
     for (std::string& name : book.RoleNames()) response->add_roles(std::move(name));
     return absl::OkStatus();
   });
+}
+
+void Handle(const StoreParts& parts, const Caller& caller, const api::TokenListRequest&, api::TokenResponse* response, Done done) {
+  ReadAuth(parts, caller, response->mutable_header(), std::move(done), [response](const AuthBook& book) {
+    *response->mutable_tokens() = book.settings().static_tokens();
+    return absl::OkStatus();
+  });
+}
+
+void Handle(const StoreParts& parts, const Caller& caller, const api::TokenChangeRequest& request, api::TokenResponse* response, Done done) {
+  auth::Change change;
+  change.set_operation(request.revoke() ? auth::Change::REVOKE_STATIC_TOKEN : auth::Change::ADD_STATIC_TOKEN);
+  *change.mutable_static_token() = request.token();
+  ChangeAuth(parts, caller, std::move(change), nullptr, response->mutable_header(), std::move(done));
 }
 
 void ChangeAuth(const StoreParts& parts, const Caller& caller, auth::Change change, const std::string* password,

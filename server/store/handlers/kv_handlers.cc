@@ -215,4 +215,12 @@ void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::C
   Propose(*parts.member, caller, std::move(command), response, std::move(compacted));
 }
 
+void ReadInView(const StoreParts& parts, const Caller& caller, Consistency consistency, ViewAttempt attempt,
+                Done done) {
+  WhenReadable(parts, caller, consistency == Consistency::kSerializable, ReadSize::kMany, std::move(done),
+               [&parts, attempt = std::move(attempt)](const std::shared_ptr<ReplyShare>& share) {
+                 return attempt(parts.member->state->View(), share);
+               });
+}
+
 }  // namespace keel::server

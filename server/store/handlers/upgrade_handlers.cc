@@ -11,6 +11,7 @@
 #include "server/store/guard/request_guard.h"
 #include "server/store/handlers.h"
 #include "server/store/rights/auth_errors.h"
+#include "server/store/rights/static_tokens.h"
 #include "server/store/store_parts.h"
 #include "storage/state/auth_book.h"
 
@@ -47,6 +48,7 @@ absl::StatusOr<DowngradePlan> PlanDowngrade(const DowngradeRequest& request, std
   KEEL_RETURN_IF_ERROR(CheckDowngrade(members, *target));
   if (IsMigrating(MigrationOf(store))) return MigrationPreventsDowngradeError();
   if (*target < kUsersAndRoles.since && !store.auth()->empty()) return UsersPreventDowngradeError();
+  KEEL_RETURN_IF_ERROR(CheckTokensAllowDowngrade(store.auth()->settings(), *target));
   if (*target < kNamespaces.since) {
     KEEL_RETURN_IF_ERROR(CheckNamespacesAllowDowngrade(*store.namespaces(), store.compact_revisions()));
   }

@@ -141,6 +141,11 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     Enter({NewCall(Kind::kTimeToLive, Route::kThisMember, id, deadline, std::move(done))});
   }
 
+  std::optional<LeaseTable::Facts> Find(storage::LeaseId id) const override {
+    absl::MutexLock lock(&mutex_);
+    return IsPromoted() ? table_.Find(id, clock_->Now()) : std::nullopt;
+  }
+
   std::vector<storage::LeaseId> Leases() const override {
     {
       absl::MutexLock lock(&mutex_);

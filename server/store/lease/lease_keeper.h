@@ -19,6 +19,7 @@
 #include "server/cluster/lease_calls.h"
 #include "server/cluster/proposer.h"
 #include "server/store/lease/expiry_hook.h"
+#include "server/store/lease/lease_table.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
@@ -60,6 +61,9 @@ class LeaseKeeper : public LeaseTarget {
 
   virtual void TimeToLive(storage::LeaseId id, absl::Time deadline,
                           absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) = 0;
+
+  // Returns nullopt unless this member leads and the lease exists. It asks no quorum.
+  virtual std::optional<LeaseTable::Facts> Find(storage::LeaseId /*id*/) const { return std::nullopt; }
 
   // All ids; on the leader by remaining time, soonest first.
   virtual std::vector<storage::LeaseId> Leases() const = 0;

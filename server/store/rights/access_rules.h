@@ -8,8 +8,10 @@
 #include "proto/health.pb.h"
 #include "proto/keel_cluster.pb.h"
 #include "proto/keel_history.pb.h"
+#include "proto/keel_import.pb.h"
 #include "proto/keel_migration.pb.h"
 #include "proto/keel_namespace.pb.h"
+#include "proto/keel_token.pb.h"
 #include "server/store/apply/request_check.h"
 #include "server/store/guard/admission.h"
 #include "server/store/rights/needs.h"
@@ -80,6 +82,7 @@ inline Needs NeedsOf(const api::NamespaceListRequest&) {
 // --- Migration and history.
 
 inline Needs NeedsOf(const api::MigrationStepRequest&) { return {.who = Needs::Who::kRoot}; }
+inline Needs NeedsOf(const api::ImportRequest&) { return {.who = Needs::Who::kRoot}; }
 inline Needs NeedsOf(const api::MigrationStatusRequest&) {
   return {.who = Needs::Who::kRoot, .kind = Needs::Kind::kRead};
 }
@@ -129,6 +132,10 @@ inline Needs NeedsOf(const etcdserverpb::AuthRoleAddRequest& request) {
 }
 inline Needs NeedsOf(const etcdserverpb::AuthRoleDeleteRequest& request) {
   return {.who = Needs::Who::kRoot, .role = request.role()};
+}
+inline Needs NeedsOf(const api::TokenListRequest&) { return {.who = Needs::Who::kRoot, .kind = Needs::Kind::kRead}; }
+inline Needs NeedsOf(const api::TokenChangeRequest& request) {
+  return {.who = Needs::Who::kRoot, .user = request.token().user()};
 }
 // These two include the permission's key range, only so that the audit log records it.
 Needs NeedsOf(const etcdserverpb::AuthRoleGrantPermissionRequest& request);

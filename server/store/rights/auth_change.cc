@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "base/status_macros.h"
+#include "server/store/rights/static_tokens.h"
 
 namespace keel::server {
 namespace {
@@ -53,6 +55,7 @@ class AuthEditor {
     if (book_.enabled() && change_.user() == kRootName) return errors::kInvalidAuthManagement();
     if (user_ == nullptr) return errors::kUserNotFound();
     book_.DeleteUser(change_.user());
+    RemoveStaticTokens(change_.user(), nullptr, &settings_);
     return NextRevision();
   }
 
@@ -130,6 +133,17 @@ class AuthEditor {
     return SaveSettings();
   }
 
+  absl::Status ChangeStaticToken() {
+    const auth::StaticToken& token = change_.static_token();
+    if (book_.FindUser(token.user()) == nullptr) return errors::kUserNotFound();
+    if (change_.operation() == auth::Change::ADD_STATIC_TOKEN) {
+      KEEL_RETURN_IF_ERROR(AddStaticToken(token, &settings_));
+    } else {
+      RemoveStaticTokens(token.user(), &token.hash(), &settings_);
+    }
+    return NextRevision();
+  }
+
  private:
   authpb::Role RoleWithoutPermission() const {
     authpb::Role role;
@@ -201,6 +215,9 @@ absl::Status ApplyAuthChange(const auth::Change& change, storage::AuthBook* book
       return editor.RevokePermission();
     case auth::Change::ADD_TOKEN_KEY:
       return editor.AddTokenKey();
+    case auth::Change::ADD_STATIC_TOKEN:
+    case auth::Change::REVOKE_STATIC_TOKEN:
+      return editor.ChangeStaticToken();
     default:
       return absl::InternalError(
           "the log holds a change of users or roles that this version does not know; run the version the rest of the "

@@ -2,6 +2,7 @@
 
 #include "base/errors.h"
 #include "base/status_macros.h"
+#include "server/store/rights/static_tokens.h"
 
 namespace keel::server {
 namespace {
@@ -15,6 +16,11 @@ absl::Status CheckIdentity(const storage::AuthBook& book, const auth::Identity& 
     if (caller.revision() < book.revision()) return errors::kAuthRevisionOld();
   }
   const authpb::User* const user = book.FindUser(caller.user());
+  if (caller.proof() == auth::Identity::STATIC_TOKEN) {
+    const auth::StaticToken* const token = FindStaticToken(book.settings(), caller.token_hash());
+    const bool is_valid = user != nullptr && token != nullptr && token->user() == caller.user();
+    return is_valid ? absl::OkStatus() : errors::kInvalidToken();
+  }
   if (caller.proof() == auth::Identity::TOKEN &&
       (user == nullptr || caller.revision() < book.settings().disabled_revision())) {
     return errors::kInvalidToken();
@@ -34,6 +40,7 @@ bool IsGranted(const storage::AuthBook& book, const State& state, const std::str
   if (needs.who == Needs::Who::kRoot) return false;
   if (needs.who == Needs::Who::kNamedUser) return user == needs.user;
   if (needs.who == Needs::Who::kRoleHolder) return storage::HasRole(*book.FindUser(user), needs.role);
+  if (needs.is_checked_later) return true;
   const auto granted = [&](Access access) -> const storage::KeySet& {
     return access == Access::kRead ? grants.read : grants.write;
   };
@@ -66,6 +73,10 @@ absl::Status AuthorizeIn(const storage::AuthBook& book, const State& state, cons
 absl::Status Authorize(const storage::AuthBook& book, const storage::StateStore& store, const auth::Identity& caller,
                        const Needs& needs, CallStage stage) {
   return book.enabled() ? AuthorizeIn(book, store, caller, needs, stage) : absl::OkStatus();
+}
+
+absl::Status Authorize(const storage::ApplyBatch& batch, const auth::Identity& caller, const Needs& needs) {
+  return batch.auth().enabled() ? AuthorizeIn(batch.auth(), batch, caller, needs, CallStage::kNew) : absl::OkStatus();
 }
 
 absl::Status Authorize(const storage::ApplyBatch& batch, const command::Command& command) {

@@ -18,5 +18,6 @@ absl::Status Authorize(const storage::AuthBook& book, const storage::StateStore&
                        const Needs& needs, CallStage stage = CallStage::kNew);
 // Checks the rights of a command against the state at its position in the log.
 absl::Status Authorize(const storage::ApplyBatch& batch, const command::Command& command);
+absl::Status Authorize(const storage::ApplyBatch& batch, const auth::Identity& caller, const Needs& needs);
 
 }  // namespace keel::server

@@ -91,6 +91,8 @@ Needs NeedsOf(const command::Command& command) {
       return NeedsOf(command.lease_revoke());
     case Command::kAlarm:
       return NeedsOf(command.alarm());
+    case Command::kFamily:
+      return {.who = Needs::Who::kAnyUser};  // The family checks the rest.
     case Command::kLeaseCheckpoint:
       if (!command.layout_change().empty()) break;
       [[fallthrough]];
@@ -104,6 +106,24 @@ Needs NeedsOf(const command::Command& command) {
       break;
   }
   return {.who = Needs::Who::kRoot};
+}
+
+void Needs::Add(const Needs& other) {
+  if (other.kind == Kind::kChange) kind = Kind::kChange;
+  keys.insert(keys.end(), other.keys.begin(), other.keys.end());
+  kept.insert(kept.end(), other.kept.begin(), other.kept.end());
+}
+
+Needs NeedsOfKey(Access access, std::string key) {
+  Needs needs{.who = Needs::Who::kKeyUser, .kind = access == Access::kRead ? Needs::Kind::kRead : Needs::Kind::kChange};
+  needs.keys.push_back({access, needs.Keep(std::move(key))});
+  return needs;
+}
+
+Needs NeedsOfPrefix(Access access, const std::string& prefix) {
+  Needs needs = NeedsOfKey(access, prefix);
+  needs.keys.back().range_end = needs.Keep(PrefixEnd(prefix));
+  return needs;
 }
 
 std::string PrefixEnd(std::string_view prefix) {

@@ -45,6 +45,9 @@ struct Needs {
   // Stores `text` and returns a view that is valid as long as this object.
   std::string_view Keep(std::string text) { return *kept.emplace_back(std::make_shared<std::string>(std::move(text))); }
 
+  // Adds the keys of `other`. The request becomes a change if `other` is one.
+  void Add(const Needs& other);
+
   Who who = Who::kRoot;
   Kind kind = Kind::kChange;
   absl::InlinedVector<Keys, 2> keys = {};
@@ -52,6 +55,8 @@ struct Needs {
   bool reads_all_leases = false;
   bool stores = false;         // The request may put a key, as opposed to only deleting.
   bool creates_watch = false;  // The request watches `keys`, so namespaces count it against their rate of watches.
+  // The work checks the right to each key that it uses, so `keys` count only for rates and the audit log.
+  bool is_checked_later = false;
   std::string_view user = {};  // The user that the request is about.
   std::string_view role = {};
   std::vector<std::shared_ptr<const std::string>> kept = {};
@@ -59,6 +64,10 @@ struct Needs {
 
 // Returns the range end that covers all keys with `prefix`, or "\0" if that range is unbounded.
 std::string PrefixEnd(std::string_view prefix);
+
+// Returns the needs of a request that reads or writes one key, or all keys with a prefix.
+Needs NeedsOfKey(Access access, std::string key);
+Needs NeedsOfPrefix(Access access, const std::string& prefix);
 
 Needs NeedsOf(const etcdserverpb::RangeRequest& request);
 Needs NeedsOf(const etcdserverpb::PutRequest& request);

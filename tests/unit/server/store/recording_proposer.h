@@ -28,7 +28,7 @@ class RecordingProposer final : public Proposer {
     if (!result.status.ok()) text += result.status.ToString();
     std::visit(
         [&](const auto& response) {
-          if constexpr (!std::is_same_v<std::decay_t<decltype(response)>, std::monostate>) {
+          if constexpr (requires { response.ShortDebugString(); }) {
             text += response.ShortDebugString();
           }
         },

@@ -1,0 +1,94 @@
+// Runs the request of a command family, and stores its net effect.
+
+#include <utility>
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "server/cluster/versions/cluster_version.h"
+#include "server/store/apply/command_executor.h"
+#include "server/store/apply/command_family.h"
+#include "server/store/consul/family.h"
+#include "server/store/rights/authorize.h"
+
+namespace keel::server {
+namespace {
+
+absl::Status CheckNamespaceLimits(const Overlay& keys, const storage::ApplyBatch& batch) {
+  std::vector<storage::KeyWrite> writes;
+  for (const auto& [key, stored] : keys.changes()) {
+    writes.push_back({.keys = storage::IntervalOf(key, "")});
+    if (stored.has_value()) writes.back().value_bytes = stored->value.size();
+  }
+  return batch.CheckLimits(writes);
+}
+
+absl::Status WriteOverlay(const Overlay& keys, int64_t lease, storage::ApplyBatch* batch, ApplyEffects* effects) {
+  for (const auto& [key, stored] : keys.changes()) {
+    if (!stored.has_value()) {
+      etcdserverpb::DeleteRangeRequest request;
+      request.set_key(key);
+      KEEL_RETURN_IF_ERROR(batch->DeleteRange(request, nullptr));
+      ++effects->operations.deletes;
+      continue;
+    }
+    etcdserverpb::PutRequest request;
+    request.set_key(key);
+    request.set_value(stored->value);
+    if (stored->new_lease_seconds > 0) {
+      while (lease == 0 || batch->LeaseExists(storage::LeaseId(lease))) lease = lease == INT64_MAX ? 1 : lease + 1;
+      KEEL_RETURN_IF_ERROR(batch->LeaseGrant(storage::LeaseId(lease), stored->new_lease_seconds));
+      effects->leases.emplace_back(batch->Lease(storage::LeaseId(lease)).value());
+      request.set_lease(lease);
+    }
+    KEEL_RETURN_IF_ERROR(batch->Put(request, nullptr));
+    ++effects->operations.puts;
+    effects->operations.put_bytes += key.size() + stored->value.size();
+  }
+  // The keys above have left their old leases, so no key changes twice.
+  for (const storage::LeaseId id : keys.revoked()) {
+    if (batch->LeaseRevoke(id).ok()) effects->leases.emplace_back(id);
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+bool IsUnderstood(const command::FamilyCommand& command) {
+  return command.family() == kConsulFamily && consul::ParseRequest(command.request()).has_value();
+}
+
+absl::Status CommandExecutor::ExecuteFamily(const command::Command& command, Step* step) {
+  const command::FamilyCommand& family = command.family();
+  const std::optional<consulpb::Request> request = consul::ParseRequest(family.request());
+  if (family.family() != kConsulFamily || !request.has_value()) {
+    return absl::InternalError(
+        "the log holds a request that this version does not know; run the version the rest of the cluster runs");
+  }
+  // It was proposed just before a downgrade was enabled. An older version could not replay it.
+  CancelDowngradeBelow(kOtherProtocols.since, step);
+  const int64_t cost = std::clamp<int64_t>(family.stored_bytes(), 0, INT32_MAX);
+  if (step->result->status = alarms_.Gate(cost); !step->result->status.ok()) return absl::OkStatus();
+
+  storage::ApplyBatch& batch = *step->batch;
+  Overlay keys(&batch);
+  const auto authorize = [&](const Needs& needs) {
+    return command.internal() ? absl::OkStatus() : Authorize(batch, command.caller(), needs);
+  };
+  absl::StatusOr<std::string> reply =
+      consul::Execute(*request, {keys, batch.auth().enabled() ? command.caller().user() : "", authorize});
+  // No failed read may pass for an answer, because the other members have not met it.
+  if (!keys.status().ok())
+    return absl::IsNotFound(keys.status()) ? absl::DataLossError(keys.status().message()) : keys.status();
+  if (step->result->status = reply.status(); !reply.ok()) return absl::OkStatus();
+  if (cost > 0) KEEL_RETURN_IF_ERROR(CheckNamespaceLimits(keys, batch));
+  KEEL_RETURN_IF_ERROR(WriteOverlay(keys, family.first_lease(), &batch, step->effects));
+  if (TakesOverQuota(cost)) {
+    step->effects->over_quota = true;
+    step->result->status = errors::kNoSpace();
+  } else if (step->wants_response) {
+    answered_bytes_ += reply->size();
+    step->result->response = *std::move(reply);
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace keel::server

@@ -1,0 +1,56 @@
+#pragma once
+
+// The keys under which the data of Consul's and Eureka's clients is stored (README.md).
+
+#include <string>
+#include <string_view>
+
+namespace keel::server::consul {
+
+inline constexpr char kKvPrefix[] = "/consul/";
+inline constexpr char kSidePrefix[] = "/keel/consul/sides/";
+inline constexpr char kDelayPrefix[] = "/keel/consul/delays/";
+inline constexpr char kSpentKey[] = "/keel/consul/spent";
+inline constexpr char kSessionPrefix[] = "/keel/consul/sessions/";
+inline constexpr char kRegistrationPrefix[] = "/keel/consul/catalog/";
+inline constexpr char kNodePrefix[] = "/keel/consul/catalog/nodes/";
+inline constexpr char kPublicPrefix[] = "/keel/services/";
+// No key is stored below this prefix. The rights to PREFIX + NODE are the rights to the node.
+inline constexpr char kNodeRightsPrefix[] = "/keel/nodes/";
+
+// Every node has this check, and it always passes.
+inline constexpr char kSerfHealth[] = "serfHealth";
+
+// Makes a name one part of a key, by escaping '%', '/' and '#'.
+std::string Escape(std::string_view name);
+std::string Unescape(std::string_view part);
+
+inline std::string SessionKey(std::string_view id) { return kSessionPrefix + Escape(id); }
+inline std::string HeldPrefix(std::string_view session) { return "/keel/consul/held/" + Escape(session) + "/"; }
+inline std::string BoundPrefix(std::string_view node) { return "/keel/consul/bound/" + Escape(node) + "/"; }
+inline std::string BoundPrefix(std::string_view node, std::string_view check) {
+  return BoundPrefix(node) + Escape(check) + "/";
+}
+
+inline std::string InstancePrefix(std::string_view node) {
+  return "/keel/consul/catalog/instances/" + Escape(node) + "/";
+}
+// An empty `id` names the node's own record.
+inline std::string RegistrationKey(std::string_view node, std::string_view id) {
+  return id.empty() ? kNodePrefix + Escape(node) : InstancePrefix(node) + Escape(id);
+}
+inline std::string NodesOfIdPrefix(std::string_view id) { return "/keel/consul/ids/" + Escape(id) + "/"; }
+inline std::string CheckOwnerKey(std::string_view node, std::string_view check) {
+  return "/keel/consul/checks/" + Escape(node) + "/" + Escape(check);
+}
+// Returns the prefix of a service's records in the catalog that all clients read (docs/services.md).
+std::string PublicPrefix(std::string_view service);
+
+// A lease key is on the lease of a session or of a TTL check. It disappears when the time is up.
+inline std::string LeaseKey(const std::string& record_key, std::string_view check = "") {
+  return record_key + "#" + Escape(check);
+}
+inline std::string_view RecordKeyOf(std::string_view key) { return key.substr(0, key.find('#')); }
+inline bool IsLeaseKey(std::string_view key) { return RecordKeyOf(key).size() < key.size(); }
+
+}  // namespace keel::server::consul

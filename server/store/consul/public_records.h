@@ -1,0 +1,38 @@
+#pragma once
+
+// Translates between registrations and the public keys, by which DNS, the console and the clients of etcd's protocol
+// find an instance (docs/services.md, "Stored format").
+
+#include <optional>
+#include <string>
+#include "proto/consul.pb.h"
+#include "server/store/apply/overlay.h"
+
+namespace keel::server::consul {
+
+// A service's public keys have its name in lower case.
+struct PublicPrefixes {
+  explicit PublicPrefixes(const std::string& service);
+
+  std::string catalog;
+  std::string endpoints;
+  std::string core_dns;  // Empty if the name is no DNS label.
+};
+
+// Returns kInvalidArgument if the instance's tags and meta data are too large for its public keys.
+absl::Status CheckPublishable(const consulpb::Registration& instance);
+// Returns false if the instance's catalog record is gone, or another client has overwritten it.
+bool IsPublished(Overlay& keys, const consulpb::Registration& instance);
+// Writes the instance's public keys, and sets its slot. Those in its former slot are withdrawn.
+void Publish(Overlay& keys, const consulpb::Registration& node, consulpb::Registration* instance);
+void Withdraw(Overlay& keys, const consulpb::Registration& instance);
+
+// An instance of a service, however it was registered.
+struct Listing {
+  consulpb::Registration instance;
+  consulpb::Registration node;
+};
+// Reads the instance that a key of the catalog stands for. Returns nullopt if it is malformed or leaving.
+std::optional<Listing> ReadListing(Overlay& keys, const std::string& key);
+
+}  // namespace keel::server::consul

@@ -1,0 +1,102 @@
+#include "server/store/consul/sessions.h"
+
+#include <algorithm>
+#include <vector>
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "server/store/consul/entries.h"
+#include "server/store/consul/layout.h"
+#include "server/store/consul/registrations.h"
+
+namespace keel::server::consul {
+namespace {
+
+constexpr uint64_t kNanosPerSecond = 1'000'000'000;
+constexpr uint64_t kLockDelayNanosMax = 60 * kNanosPerSecond;
+constexpr size_t kSessionBytesMax = 4096;
+
+std::vector<std::string> BoundChecks(const consulpb::Session& session) {
+  std::vector<std::string> checks(session.node_checks().begin(), session.node_checks().end());
+  checks.insert(checks.end(), session.service_checks().begin(), session.service_checks().end());
+  return checks;
+}
+
+void Invalidate(Overlay& keys, const consulpb::Session& session) {
+  const uint64_t delay = std::min(session.lock_delay_nanos(), kLockDelayNanosMax);
+  for (const std::string& key : keys.Below(HeldPrefix(session.id()))) {
+    keys.Delete(HeldPrefix(session.id()) + key);
+    const std::optional<consulpb::Entry> held = ReadEntry(keys, key);
+    if (!held.has_value() || held->session() != session.id()) continue;
+    if (session.deletes_keys()) {
+      DeleteEntry(keys, key);
+    } else {
+      consulpb::Entry freed = *held;
+      freed.clear_session();
+      WriteEntry(keys, held, std::move(freed));
+    }
+    // Clients ask for a delay of a millisecond when they want none, because they cannot send zero.
+    if (delay >= kNanosPerSecond)
+      keys.Put(kDelayPrefix + key, "", static_cast<int64_t>((delay - 1) / kNanosPerSecond + 1));
+  }
+  for (const std::string& check : BoundChecks(session))
+    keys.Delete(BoundPrefix(session.node(), check) + Escape(session.id()));
+  keys.Delete(SessionKey(session.id()));
+  keys.DeleteWithLease(LeaseKey(SessionKey(session.id())));
+}
+
+absl::Status CheckBinding(const std::string& node, const std::string& id, const FamilyContext& context) {
+  if (id == kSerfHealth) return absl::OkStatus();
+  const std::optional<consulpb::Registration> owner = OwnerOfCheck(context.keys, node, id);
+  if (!owner.has_value() || !context.authorize(NeedsOf(Access::kRead, *owner)).ok()) {
+    return absl::FailedPreconditionError(absl::StrCat("Missing check '", id, "' registration"));
+  }
+  if (FindCheck(*owner, id)->health() != consulpb::CRITICAL) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat("Check '", id, "' is in critical state"));
+}
+
+}  // namespace
+
+bool IsExpired(Overlay& keys, const consulpb::Session& session) {
+  return session.lease_seconds() > 0 && !keys.Has(LeaseKey(SessionKey(session.id())));
+}
+
+Needs NeedsToUse(const consulpb::Session& session) {
+  return {.who = session.user().empty() ? Needs::Who::kAnyUser : Needs::Who::kNamedUser, .user = session.user()};
+}
+
+absl::Status CreateSession(consulpb::Session session, const FamilyContext& context) {
+  Overlay& keys = context.keys;
+  const std::string key = SessionKey(session.id());
+  if (session.id().empty() || keys.Has(key))
+    return absl::FailedPreconditionError("the session's id is in use; try again");
+  if (session.ByteSizeLong() > kSessionBytesMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the session's name and checks take more than ", kSessionBytesMax, " bytes"));
+  }
+  for (const std::string& check : BoundChecks(session)) {
+    KEEL_RETURN_IF_ERROR(CheckBinding(session.node(), check, context));
+    keys.Put(BoundPrefix(session.node(), check) + Escape(session.id()), "");
+  }
+  session.set_user(context.user);
+  session.set_index(static_cast<uint64_t>(keys.revision()));
+  keys.Put(key, session.SerializeAsString());
+  if (session.lease_seconds() > 0) keys.Put(LeaseKey(key), "", session.lease_seconds());
+  return absl::OkStatus();
+}
+
+absl::Status EndSession(const consulpb::EndSession& request, const FamilyContext& context) {
+  const auto session = context.keys.Load<consulpb::Session>(SessionKey(request.id()));
+  if (!session.has_value()) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(context.authorize(NeedsToUse(*session)));
+  if (!request.only_if_expired() || IsExpired(context.keys, *session)) Invalidate(context.keys, *session);
+  return absl::OkStatus();
+}
+
+void EndBoundSessions(Overlay& keys, const std::string& prefix) {
+  for (const std::string& name : keys.Below(prefix)) {
+    if (const auto session = keys.Load<consulpb::Session>(kSessionPrefix + name.substr(name.rfind('/') + 1)))
+      Invalidate(keys, *session);
+  }
+}
+
+}  // namespace keel::server::consul
