@@ -44,7 +44,8 @@ target_link_libraries(keel_server_store
   PRIVATE keel_certificate keel_storage_export OpenSSL::Crypto PkgConfig::CRYPT absl::btree)
 
 server_unit(recipes -O1 . lock services)
-target_link_libraries(keel_server_recipes PUBLIC keel_server_store)
+server_unit(recipes -O1 consul)
+target_link_libraries(keel_server_recipes PUBLIC keel_server_store CURL::libcurl)
 
 server_unit(upkeep -O1 . archive)
 target_link_libraries(keel_server_upkeep PUBLIC keel_server_store keel_storage_log keel_archive_io)
@@ -57,7 +58,9 @@ keel_optimize_less(-Og keel_archive_io)
 server_unit(frontend hot etcd ops/metrics)
 server_unit(frontend -O1 console ops etcd/gateway etcd/trace)
 server_unit(frontend -O1 dns)
-target_link_libraries(keel_server_frontend PUBLIC keel_server_recipes PRIVATE keel_checkup PkgConfig::LDNS prometheus-cpp::core)
+server_unit(frontend -O1 rest consul eureka)
+target_link_libraries(keel_server_frontend PUBLIC keel_server_recipes
+  PRIVATE keel_checkup PkgConfig::LDNS PkgConfig::RE2 prometheus-cpp::core)
 keel_embed(keel_server_frontend frontend/console/web server/frontend/console/web_files.inc)
 # A change of the page's files compiles nothing else.
 set_source_files_properties(frontend/console/static_files.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -109,6 +109,8 @@ std::optional<CatalogEntry> CatalogFromJson(std::string_view key, std::string_vi
   if (slash == std::string_view::npos || !record.is_object()) return std::nullopt;
   CatalogEntry entry{.service = absl::StrReplaceAll(ToAbsl(key.substr(0, slash)), {{"%25", "%"}, {"%2F", "/"}}),
                      .instance = {.address = std::string(key.substr(slash + 1))}};
+  // If registrations of other protocols share an address, their keys differ by a suffix.
+  if (record.contains("id")) entry.instance.address = entry.instance.address.substr(0, entry.instance.address.find('#'));
   DetailsFromJson(record, &entry.instance);
   return entry;
 }

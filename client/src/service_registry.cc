@@ -274,8 +274,11 @@ absl::StatusOr<std::map<std::string, std::vector<ServiceInstance>>> ServiceRegis
   KEEL_ASSIGN_OR_RETURN(const TxnResponse found, client_.kv().Commit(read));
   std::map<std::string, std::map<std::string, ServiceInstance>> by_address;
   for (const KeyValue& kv : found.responses.front().range().kvs) {
-    if (auto entry = client::CatalogFromJson(kv.key, kv.value))
-      by_address[entry->service][entry->instance.address] = entry->instance;
+    const auto entry = client::CatalogFromJson(kv.key, kv.value);
+    if (!entry) continue;
+    // An address with several records passes if one of them does.
+    const auto listed = by_address[entry->service].try_emplace(entry->instance.address, entry->instance).first;
+    if (entry->instance.report.health == InstanceHealth::kPassing) listed->second = entry->instance;
   }
   if (!service.empty()) {
     for (const KeyValue& kv : found.responses.back().range().kvs) {

@@ -1,5 +1,7 @@
 #include "server/member/config.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <set>
 
@@ -10,6 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/ip_address.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "base/utf8.h"
@@ -61,7 +64,29 @@ absl::Status CheckDns(const Config& config) {
     return absl::InvalidArgumentError(absl::StrCat(
         "--datacenter='", datacenter, "': give one lower-case DNS label such as dc1, other than service and addr"));
   }
+  if (std::ranges::any_of(config.listen_dns_addresses, &Url::is_tls) && !config.client_tls.any_certificate()) {
+    return absl::InvalidArgumentError("--listen-dns-addresses asks for TLS; set --cert-file and --key-file");
+  }
   return CheckListen("listen-dns-addresses", config.listen_dns_addresses);
+}
+
+absl::Status CheckDiscovery(const Config& config) {
+  for (const auto& [flag, urls] : {std::pair("listen-consul-urls", &config.listen_consul_urls),
+                                   std::pair("listen-eureka-urls", &config.listen_eureka_urls)}) {
+    KEEL_RETURN_IF_ERROR(CheckListen(flag, *urls));
+    KEEL_RETURN_IF_ERROR(CheckTls(config.client_tls, "", flag, *urls));
+  }
+  for (const auto& [flag, networks] : {std::pair("--consul-trusted-proxies: ", &config.consul_trusted_proxies),
+                                       std::pair("--check-networks: ", &config.check_networks)}) {
+    const absl::Status parsed = IpNetworks::Parse(*networks).status();
+    if (!parsed.ok()) return absl::InvalidArgumentError(absl::StrCat(flag, parsed.message()));
+  }
+  if (!config.check_ca_file.empty() && access(config.check_ca_file.c_str(), R_OK) != 0) {
+    return absl::InvalidArgumentError(absl::StrCat("--check-ca-file: cannot read ", config.check_ca_file));
+  }
+  if (config.check_guard_percent <= 100) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("--check-guard-percent=", config.check_guard_percent, ": give a number from 0 to 100"));
 }
 
 absl::Status CheckTimers(const Config& config) {
@@ -163,6 +188,14 @@ void FillZeros(Config* config) {
 
 }  // namespace
 
+std::vector<Url> Config::DataUrls() const {
+  std::vector<Url> all;
+  for (const auto* urls : {&listen_client_urls, &listen_consul_urls, &listen_eureka_urls}) {
+    all.insert(all.end(), urls->begin(), urls->end());
+  }
+  return all;
+}
+
 absl::Status Config::Validate() {
   if (name.empty()) return absl::InvalidArgumentError("--name is empty; give this member a name");
   if (data_dir.empty()) data_dir = absl::StrCat(name, ".keel");
@@ -190,6 +223,7 @@ absl::Status Config::Validate() {
   KEEL_RETURN_IF_ERROR(CheckListen("listen-client-urls", listen_client_urls));
   KEEL_RETURN_IF_ERROR(CheckTls(client_tls, "", "listen-client-urls", listen_client_urls));
   KEEL_RETURN_IF_ERROR(CheckDns(*this));
+  KEEL_RETURN_IF_ERROR(CheckDiscovery(*this));
   KEEL_RETURN_IF_ERROR(CheckListen("listen-metrics-urls", listen_metrics_urls));
   KEEL_RETURN_IF_ERROR(CheckTls(client_tls, "", "listen-metrics-urls", listen_metrics_urls));
   KEEL_RETURN_IF_ERROR(CheckTlsLimits(tls_limits));

@@ -39,10 +39,16 @@ struct Config {
   std::vector<Url> listen_client_http_urls;  // Validate() moves them to the client URLs.
   std::vector<Url> advertise_client_urls;
   std::vector<Url> listen_metrics_urls;  // Beside the client URLs; for probes and scrapers.
-  std::vector<Url> listen_dns_addresses;  // Their scheme means nothing.
+  std::vector<Url> listen_dns_addresses;  // The scheme https stands for tls://.
   std::string dns_domain = "keel.internal";
   std::string dns_user;
   std::string datacenter = "dc1";
+  std::vector<Url> listen_consul_urls;
+  std::vector<Url> listen_eureka_urls;
+  std::vector<std::string> consul_trusted_proxies;  // Networks, such as "10.0.0.0/8".
+  std::vector<std::string> check_networks;
+  std::string check_ca_file;
+  uint32_t check_guard_percent = 50;
   // See HttpAccess.
   std::vector<std::string> cors;
   std::vector<std::string> host_whitelist;
@@ -148,6 +154,8 @@ struct Config {
   // (localhost:2379 and 2380) and initial_cluster (this member alone). Call it once; nothing on disk or network is
   // touched.
   absl::Status Validate();
+  // Returns the URLs at which clients can change data, whatever their protocol.
+  std::vector<Url> DataUrls() const;
   // What only a first start needs: initial_cluster names this member, at the URLs it advertises. A member that has data
   // knows its cluster from there and these flags are not looked at any more.
   // REQUIRES: Validate() was OK.

@@ -4,9 +4,9 @@
 
 namespace keel::server {
 
-HttpAccess HttpAccessOf(const Config& config) {
+HttpAccess HttpAccessOf(const Config& config, const std::vector<Url>& urls) {
   HttpAccess access{.origins = config.cors, .hosts = config.host_whitelist};
-  if (!access.hosts.empty() || !PlainTextForOthers(config.listen_client_urls).empty()) return access;
+  if (!access.hosts.empty() || !PlainTextForOthers(urls).empty()) return access;
   access.admits_local_hosts = true;
   for (const Url& url : config.advertise_client_urls)
     access.hosts.push_back(url.is_unix() ? "localhost" : url.Target());

@@ -9,9 +9,9 @@
 
 namespace keel::server {
 
-// Returns the rules of --cors and --host-whitelist. If no whitelist is set and all non-TLS client URLs are on loopback,
+// Returns the rules of --cors and --host-whitelist. If no whitelist is set and all non-TLS `urls` are on loopback,
 // only local and advertised host names are accepted.
-HttpAccess HttpAccessOf(const Config& config);
+HttpAccess HttpAccessOf(const Config& config, const std::vector<Url>& urls);
 
 // Records a change of membership that was asked for at the peer port, with the caller's address and certificate.
 void AuditPeerChange(const RpcHeaders& headers, const absl::Status& outcome, AuditLog* audit);

@@ -52,8 +52,9 @@ absl::Status MemberTls::MakeCertificates() {
 }
 
 absl::Status MemberTls::OpenClientPort() {
-  std::vector<Url> urls = config_.listen_client_urls;
+  std::vector<Url> urls = config_.DataUrls();
   urls.insert(urls.end(), config_.listen_metrics_urls.begin(), config_.listen_metrics_urls.end());
+  urls.insert(urls.end(), config_.listen_dns_addresses.begin(), config_.listen_dns_addresses.end());
   if (!AnyTls(urls)) return absl::OkStatus();
   urls.insert(urls.end(), config_.advertise_client_urls.begin(), config_.advertise_client_urls.end());
   KEEL_ASSIGN_OR_RETURN(client_port_, OpenTls(config_.client_tls, config_.tls_limits, "client",

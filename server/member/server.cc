@@ -40,6 +40,7 @@
 #include "server/frontend/ops/sample_service.h"
 #include "server/frontend/ops/starting_handler.h"
 #include "server/member/bootstrap.h"
+#include "server/member/discovery_ports.h"
 #include "server/member/first_start.h"
 #include "server/member/joining/lobby.h"
 #include "server/member/joining/member_joining.h"
@@ -112,9 +113,9 @@ void LogStart(const Config& config) {
   if (config.name == "default") {
     KEEL_LOG_WARN("the member has the name 'default'; give each member of a cluster a name of its own (--name)");
   }
-  WarnOfUnusedCertificates(config.client_tls, "listen-client-urls", config.listen_client_urls);
+  WarnOfUnusedCertificates(config.client_tls, "listen-client-urls", config.DataUrls());
   WarnOfUnusedCertificates(config.peer_tls, "listen-peer-urls", config.listen_peer_urls);
-  WarnOfPlainText(config.listen_client_urls, config.listen_peer_urls);
+  WarnOfPlainText(config.DataUrls(), config.listen_peer_urls);
   if (config.quota_backend_bytes > kQuotaWarnBytes) {
     KEEL_LOG_WARN("quota is above the recommended maximum",
                   {{"quota-bytes", config.quota_backend_bytes}, {"recommended-maximum-bytes", kQuotaWarnBytes}});
@@ -199,6 +200,8 @@ class ServerImpl final : public Server {
     auth_.check_members = [this] { return versions_->Require(kUsersAndRoles); };
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_peer_urls));
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_dns_addresses));
+    KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_consul_urls));
+    KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_eureka_urls));
     storage::DataDir::RemoveLeftovers(config_.data_dir);
     KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
     KEEL_ASSIGN_OR_RETURN(data_, OpenData());
@@ -677,7 +680,8 @@ class ServerImpl final : public Server {
       gateway_ = Gateway::Create({.methods = &etcd_->methods, .message_bytes_max = message_bytes_max});
       StopLater(gateway_);
     }
-    http_ = CreateHttpRouter(&member_, HttpScope::kClient, gateway_.get(), HttpAccessOf(config_), console_.get());
+    http_ = CreateHttpRouter(&member_, HttpScope::kClient, gateway_.get(),
+                             HttpAccessOf(config_, config_.listen_client_urls), console_.get());
     metrics_http_ = CreateHttpRouter(&member_, HttpScope::kMetrics);
   }
 
@@ -725,6 +729,7 @@ class ServerImpl final : public Server {
 
   absl::Status StartDns() {
     dns_.emplace(dns::Frontend::Options{.addresses = config_.listen_dns_addresses,
+                                        .tls = tls_.client_port(),
                                         .zones = {dns::HostLabels(config_.dns_domain), config_.datacenter},
                                         .user = config_.dns_user,
                                         .has_caught_up = [this] { return start_gate_.is_open(); }},
@@ -743,6 +748,7 @@ class ServerImpl final : public Server {
   }
 
   void OpenToClients() {
+    discovery_->Start();
     client_front_->Open(http_.get(), std::bind_front(&RpcServer::TakeOver, rpc_.get()));
     metrics_front_->Open(metrics_http_.get());
     for (const Url& url : listener_->addresses()) {
@@ -773,7 +779,7 @@ class ServerImpl final : public Server {
     metrics_->SetPeers([this] { return peers_->counters(); });
     metrics_->SetLateHeartbeats([this] { return peers_->late_heartbeats(); });
     metrics_->SetFeatures(Features());
-    metrics_->SetPlainTextUrls("client", PlainTextForOthers(config_.listen_client_urls).size());
+    metrics_->SetPlainTextUrls("client", PlainTextForOthers(config_.DataUrls()).size());
     metrics_->SetPlainTextUrls("peer", PlainTextForOthers(config_.listen_peer_urls).size());
     metrics_->SetRefusals([this] {
       return Metrics::Refusals{.connections = peers_->refused_callers(),
@@ -802,6 +808,9 @@ class ServerImpl final : public Server {
     joining_->Start(&member_, peers_.get());
     StopLater(joining_);
     KEEL_RETURN_IF_ERROR(StartDns());
+    discovery_.emplace(config_, DiscoveryPorts::Parts{&*store_, metrics_.get(), &connections_, tls_.client_port()});
+    StopLater(discovery_);
+    KEEL_RETURN_IF_ERROR(discovery_->Bind());
     AdmitClients();
     sample_service_.Serve(&member_);
 
@@ -948,6 +957,7 @@ class ServerImpl final : public Server {
   std::unique_ptr<ClientListener> metrics_listener_;
   std::optional<StartingHandler> client_front_;
   std::optional<StartingHandler> metrics_front_;
+  std::optional<DiscoveryPorts> discovery_;
   std::unique_ptr<Maintenance> maintenance_;
   std::unique_ptr<IntegrityChecker> integrity_;
   std::optional<Opening> opening_;

@@ -292,7 +292,9 @@ absl::Status SetOptionalUrls(std::string_view text, Config* config) {
 absl::Status SetDnsAddresses(std::string_view text, Config* config) {
   config->listen_dns_addresses.clear();
   for (const absl::string_view each : absl::StrSplit(ToAbsl(text), ',', absl::SkipWhitespace())) {
-    const absl::StatusOr<Url> address = ParseUrl(absl::StrCat("http://", absl::StripAsciiWhitespace(each)));
+    absl::string_view target = absl::StripAsciiWhitespace(each);
+    const bool is_tls = absl::ConsumePrefix(&target, "tls://");
+    const absl::StatusOr<Url> address = ParseUrl(absl::StrCat(is_tls ? "https://" : "http://", target));
     if (!address.ok() || address->port == 0) return Bad("must be addresses with ports, such as 127.0.0.1:8600");
     config->listen_dns_addresses.push_back(*address);
   }
@@ -501,7 +503,7 @@ constexpr Flag kFlags[] = {
      .help = "Further URLs that serve only /metrics and the health checks.",
      .set = SetOptionalUrls<&Config::listen_metrics_urls>},
     {.name = "listen-dns-addresses",
-     .help = "Addresses, such as 127.0.0.1:8600, that answer DNS queries for services over UDP and TCP.",
+     .help = "Addresses, such as 127.0.0.1:8600, that answer DNS queries over UDP and TCP, or with tls:// over TLS.",
      .set = SetDnsAddresses},
     {.name = "dns-domain",
      .default_text = "keel.internal",
@@ -512,8 +514,27 @@ constexpr Flag kFlags[] = {
      .set = SetText<&Config::dns_user>},
     {.name = "datacenter",
      .default_text = "dc1",
-     .help = "The cluster's name in DNS names such as web.service.dc1.consul.",
+     .help = "The cluster's name for Consul's clients, and in DNS names such as web.service.dc1.consul.",
      .set = SetText<&Config::datacenter>},
+    {.name = "listen-consul-urls",
+     .help = "URLs, such as http://127.0.0.1:8500, that serve Consul's HTTP API.",
+     .set = SetOptionalUrls<&Config::listen_consul_urls>},
+    {.name = "consul-trusted-proxies",
+     .help = "Addresses or networks of proxies whose X-Forwarded-For names the node of a Consul client.",
+     .set = SetNames<&Config::consul_trusted_proxies>},
+    {.name = "check-networks",
+     .help = "Networks that health checks may call besides their instance's address.",
+     .set = SetNames<&Config::check_networks>},
+    {.name = "check-ca-file",
+     .help = "The authorities that health checks trust, in place of the system's.",
+     .set = SetText<&Config::check_ca_file>},
+    {.name = "check-guard-percent",
+     .default_text = "50",
+     .help = "If more of a service's instances fall silent together, they stay listed for ten minutes. 100: never.",
+     .set = SetNumber<&Config::check_guard_percent>},
+    {.name = "listen-eureka-urls",
+     .help = "URLs, such as http://127.0.0.1:8761, that serve Eureka's REST API.",
+     .set = SetOptionalUrls<&Config::listen_eureka_urls>},
     {.name = "listen-client-http-urls",
      .help = "Further URLs to listen on for clients. Keel serves HTTP and gRPC on all of them.",
      .set = SetOptionalUrls<&Config::listen_client_http_urls>},

@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/version.h"
-#include "server/frontend/console/json_text.h"
+#include "server/frontend/rest/json_text.h"
 
 namespace keel::server {
 namespace {

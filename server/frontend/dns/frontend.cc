@@ -9,17 +9,14 @@ namespace keel::server::dns {
 
 Frontend::Frontend(Options options, Store* store, Metrics* metrics)
     : options_(std::move(options)), clock_(store->clock()), catalog_(store) {
-  const auto add = [metrics](const char* name, const char* help, const std::atomic<uint64_t>* count) {
-    metrics->AddSeries({name, help, Metrics::Series::Kind::kCounter, [count] { return static_cast<double>(*count); }});
-  };
-  add("keel_dns_queries_total", "DNS queries that got a reply.", &queries_);
-  add("keel_dns_refusals_total", "DNS queries that got REFUSED.", &refusals_);
-  add("keel_dns_failures_total", "DNS queries that got SERVFAIL.", &failures_);
+  metrics->AddCounter("keel_dns_queries_total", "DNS queries that got a reply.", &queries_);
+  metrics->AddCounter("keel_dns_refusals_total", "DNS queries that got REFUSED.", &refusals_);
+  metrics->AddCounter("keel_dns_failures_total", "DNS queries that got SERVFAIL.", &failures_);
 }
 
 absl::Status Frontend::Start() {
   if (options_.addresses.empty()) return absl::OkStatus();
-  KEEL_ASSIGN_OR_RETURN(port_, Port::Open(options_.addresses, std::bind_front(&Frontend::Answer, this)));
+  KEEL_ASSIGN_OR_RETURN(port_, Port::Open(options_.addresses, options_.tls, std::bind_front(&Frontend::Answer, this)));
   for (const Url& address : options_.addresses) KEEL_LOG_INFO("serving DNS", {{"address", address.Target()}});
   return absl::OkStatus();
 }

@@ -17,6 +17,7 @@ class Frontend {
  public:
   struct Options {
     std::vector<Url> addresses;
+    std::shared_ptr<TlsSource> tls;
     Zones zones;
     std::string user;
     // Until this is true after a start, the state may be older than what the member has answered before.

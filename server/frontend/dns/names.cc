@@ -4,6 +4,7 @@
 #include <utility>
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "base/string_view.h"
 
@@ -37,13 +38,12 @@ Subject::Kind ReadAddress(const Labels& name, Subject* subject) {
 // Reads NAME, TAG.NAME or _NAME._TAG.
 Subject::Kind ReadService(const Labels& name, Subject* subject) {
   if (name.empty() || (name.size() == 1 && name.back().starts_with('_'))) return Subject::Kind::kBranch;
-  if (name.size() > 2) return Subject::Kind::kNothing;
   if (name.back().starts_with('_')) {
-    if (name.front().starts_with('_')) subject->service = name.front().substr(1);
+    if (name.size() == 2 && name.front().starts_with('_')) subject->service = name.front().substr(1);
     if (name.back() != "_tcp") subject->tag = name.back().substr(1);
   } else {
     subject->service = name.back();
-    if (name.size() == 2) subject->tag = name.front();
+    subject->tag = absl::StrJoin(name.begin(), name.end() - 1, ".");
   }
   return IsHostLabel(subject->service) ? Subject::Kind::kService : Subject::Kind::kNothing;
 }

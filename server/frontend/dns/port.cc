@@ -10,10 +10,12 @@
 #include <utility>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/transport/http/http_transport.h"
 #include "server/transport/net/acceptor.h"
 #include "server/transport/net/fair_share.h"
 #include "server/transport/net/io_loop.h"
 #include "server/transport/net/peer_address.h"
+#include "server/transport/net/tls_handshakes.h"
 
 namespace keel::server::dns {
 namespace {
@@ -31,18 +33,11 @@ constexpr auto kExchangeTime = std::chrono::seconds(10);
 // Answers the queries of one connection in order. Each message has its length before it (RFC 7766).
 class TcpClient : public std::enable_shared_from_this<TcpClient> {
  public:
-  TcpClient(Acceptor::Connection socket, std::string sender, FairShare::Ticket ticket, const Port::Handler* handler)
-      : socket_(std::move(socket)),
-        timer_(socket_.get_executor()),
-        sender_(std::move(sender)),
-        ticket_(std::move(ticket)),
-        handler_(*handler) {}
+  TcpClient(asio::io_context& context, Connection connection, std::string sender, const Port::Handler* handler)
+      : socket_(context, std::move(connection)), sender_(std::move(sender)), handler_(*handler) {}
 
   void ReadLength() {
-    timer_.expires_after(kExchangeTime);
-    timer_.async_wait([weak = weak_from_this()](error_code error) {
-      if (const auto self = weak.lock(); self != nullptr && !error) self->socket_.close(error);
-    });
+    socket_.expires_after(kExchangeTime);
     asio::async_read(socket_, asio::buffer(&length_, sizeof length_), Then(&TcpClient::ReadQuery));
   }
 
@@ -68,10 +63,8 @@ class TcpClient : public std::enable_shared_from_this<TcpClient> {
     asio::async_write(socket_, asio::buffer(message_), Then(&TcpClient::ReadLength));
   }
 
-  Acceptor::Connection socket_;
-  asio::steady_timer timer_;
+  HttpTransport socket_;  // It is a plain stream with TLS and timeouts.
   const std::string sender_;
-  const FairShare::Ticket ticket_;
   const Port::Handler& handler_;
   uint16_t length_ = 0;  // In network byte order.
   std::string message_;
@@ -118,6 +111,7 @@ class PortImpl final : public Port {
   explicit PortImpl(Handler handler) : handler_(std::move(handler)) {}
 
   ~PortImpl() override {
+    if (handshakes_.has_value()) handshakes_->Stop();
     loop_.Post([this] {
       handler_ = [](auto&&...) { return std::string(); };  // This ends a connection that keeps asking.
       for (Acceptor& acceptor : acceptors_) acceptor.Close();
@@ -128,10 +122,19 @@ class PortImpl final : public Port {
     loop_.Join();
   }
 
-  absl::Status Bind(const Url& address) {
+  absl::Status Bind(const Url& address, const std::shared_ptr<TlsSource>& tls) {
     KEEL_ASSIGN_OR_RETURN(const ListenSocket tcp, OpenListenSocket(address));
-    acceptors_.emplace_back(loop_.context(), tcp, Acceptor::Options{"DNS", kDescriptorsKept},
-                            [this](int fd) { Adopt(fd); });
+    acceptors_.emplace_back(loop_.context(), tcp, Acceptor::Options{"DNS", kDescriptorsKept}, [this, address](int fd) {
+      address.is_tls() ? handshakes_->Begin(fd) : Adopt(Connection(fd));
+    });
+    if (address.is_tls()) {
+      const auto adopt = [this](Connection connection) {
+        loop_.Post([this, shared = std::make_shared<Connection>(std::move(connection))] { Adopt(std::move(*shared)); });
+      };
+      if (!handshakes_.has_value())
+        handshakes_.emplace(TlsHandshakes::Options{.endpoint = "DNS", .http2 = false}, tls, adopt);
+      return absl::OkStatus();
+    }
     const error_code error = BindBeside(tcp.fd, &sockets_.emplace_back(loop_.context()));
     return error ? absl::UnavailableError(absl::StrCat("listen udp ", address.Target(), ": bind: ", error.message()))
                  : absl::OkStatus();
@@ -144,11 +147,11 @@ class PortImpl final : public Port {
   }
 
  private:
-  void Adopt(int fd) {
-    const std::string sender = RemoteAddress(fd);
-    Acceptor::Connection socket = Acceptor::ToConnection(loop_.context(), fd);
+  void Adopt(Connection connection) {
+    const std::string sender = RemoteAddress(connection.fd());
     if (const absl::StatusOr<FairShare::Ticket> ticket = connections_.Take(HolderAt(sender)); ticket.ok()) {
-      std::make_shared<TcpClient>(std::move(socket), sender, *ticket, &handler_)->ReadLength();
+      connection.ticket() = *ticket;
+      std::make_shared<TcpClient>(loop_.context(), std::move(connection), sender, &handler_)->ReadLength();
     }
   }
 
@@ -184,15 +187,17 @@ class PortImpl final : public Port {
   Handler handler_;
   IoLoop loop_;  // It owns the connections, through their pending steps.
   FairShare connections_{"DNS connections", kConnectionsMax};
+  std::optional<TlsHandshakes> handshakes_;
   std::list<Acceptor> acceptors_;
   std::list<udp::socket> sockets_;
 };
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<Port>> Port::Open(const std::vector<Url>& addresses, Handler handler) {
+absl::StatusOr<std::unique_ptr<Port>> Port::Open(const std::vector<Url>& addresses,
+                                                 const std::shared_ptr<TlsSource>& tls, Handler handler) {
   auto port = std::make_unique<PortImpl>(std::move(handler));
-  for (const Url& address : addresses) KEEL_RETURN_IF_ERROR(port->Bind(address));
+  for (const Url& address : addresses) KEEL_RETURN_IF_ERROR(port->Bind(address, tls));
   port->Start();
   return port;
 }

@@ -8,6 +8,7 @@
 #include "absl/status/statusor.h"
 #include "base/url.h"
 #include "server/frontend/dns/message.h"
+#include "server/transport/net/tls_source.h"
 
 namespace keel::server::dns {
 
@@ -17,7 +18,9 @@ class Port {
   // Returns the reply to a packet from `sender`, or an empty string for none. It runs on the port's thread.
   using Handler = std::function<std::string(std::string_view packet, Transport transport, const std::string& sender)>;
 
-  static absl::StatusOr<std::unique_ptr<Port>> Open(const std::vector<Url>& addresses, Handler handler);
+  // An address with the scheme https serves DNS over TLS (RFC 7858) and no UDP. `tls` may be null if there is none.
+  static absl::StatusOr<std::unique_ptr<Port>> Open(const std::vector<Url>& addresses,
+                                                    const std::shared_ptr<TlsSource>& tls, Handler handler);
   // Closes all sockets, and waits for the thread.
   virtual ~Port() = default;
 };

@@ -46,6 +46,7 @@ Reply ResolveService(const Query& query, const Subject& subject, std::vector<con
                      Random* random) {
   Reply reply{.rcode = Rcode::kNxDomain, .zone = subject.zone};
   std::set<std::string> addresses;
+  std::set<std::pair<std::string_view, uint16_t>> endpoints;
   Labels alias;
   // One answer too many makes the encoder set the TC bit.
   for (size_t i = 0; i < instances.size() && reply.answers.size() <= AnswersMax(query); ++i) {
@@ -55,7 +56,8 @@ Reply ResolveService(const Query& query, const Subject& subject, std::vector<con
     if (srv.target.empty()) continue;
     reply.rcode = Rcode::kOk;
     if (query.type == Type::kSrv) {
-      reply.answers.push_back(std::move(srv));
+      // Several registrations may share an address and a port.
+      if (endpoints.emplace(instances[i]->host, srv.port).second) reply.answers.push_back(std::move(srv));
     } else if (srv.address.empty()) {
       alias = srv.target;
     } else if (addresses.insert(srv.address).second && Asks(query, TypeOfAddress(srv.address))) {

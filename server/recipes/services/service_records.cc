@@ -54,7 +54,7 @@ std::optional<ServiceRecord> ReadServiceRecord(const storage::ReadView& view, co
 
 std::optional<CatalogInstance> ParseUsableInstance(std::string_view address, const std::string& catalog_value) {
   if (address.size() + catalog_value.size() > kServiceKeyBytesMax) return std::nullopt;
-  const absl::StatusOr<Url> url = ParseUrl("http://" + std::string(address));
+  const absl::StatusOr<Url> url = ParseUrl("http://" + std::string(address.substr(0, address.find('#'))));
   google::protobuf::Struct json;
   if (!url.ok() || !google::protobuf::util::JsonStringToMessage(catalog_value, &json).ok()) return std::nullopt;
   const std::string& health = JsonMember(json, "health").string_value();

@@ -25,6 +25,7 @@ class ClientListener {
   struct Options {
     std::vector<Url> listen;  // --listen-client-urls
     size_t http_body_bytes_max = 2u << 20;
+    std::string too_large_text;  // The answer to a larger body. Empty: the name of the status 413.
     // Connections of any kind are closed at once when fewer are left to the process, so that the log and the peers can
     // always open theirs (docs/compatibility.md, "The process").
     int descriptors_kept_for_else = 150;

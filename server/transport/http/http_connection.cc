@@ -263,7 +263,9 @@ void HttpConnection::RefuseRequest(int status) {
   keep_alive_ = false;
   Respond({.status = status,
            .headers = {{"Content-Type", "text/plain; charset=utf-8"}},
-           .body = std::to_string(status) + " " + ReasonOf(static_cast<unsigned>(status))});
+           .body = status == 413 && !context_.options.too_large_text.empty()
+                       ? context_.options.too_large_text
+                       : std::to_string(status) + " " + ReasonOf(static_cast<unsigned>(status))});
 }
 
 void HttpConnection::WatchForLeaving() {

@@ -70,21 +70,6 @@ void Acceptor::Close() {
   pause_.cancel();
 }
 
-Acceptor::Connection Acceptor::ToConnection(boost::asio::io_context& context, int fd) {
-  Connection connection(context);
-  boost::system::error_code error;
-  connection.assign(boost::asio::generic::stream_protocol(FamilyOf(fd), 0), fd, error);
-  if (error) close(fd);
-  return connection;
-}
-
-int Acceptor::Release(Connection* connection) {
-  boost::system::error_code error;
-  connection->native_non_blocking(true, error);
-  const int fd = connection->release(error);
-  return error ? -1 : fd;
-}
-
 void Acceptor::AcceptAllWaiting() {
   while (true) {
     const int fd = accept4(descriptor_.native_handle(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);

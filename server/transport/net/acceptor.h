@@ -36,12 +36,6 @@ class Acceptor {
   void Accept();
   void Close();
 
-  // For who wants Asio's kind of socket; closed when there is no room for another one.
-  using Connection = boost::asio::generic::stream_protocol::socket;
-  static Connection ToConnection(boost::asio::io_context& context, int fd);
-  // Takes the descriptor, which does not block, out of a connection; -1: it is not to be had.
-  static int Release(Connection* connection);
-
  private:
   void AcceptAllWaiting();
   void Hand(int fd);

@@ -5,7 +5,21 @@ import re
 import socket
 import struct
 
-from harness import KEELCTL, KEELD, Case, Server, b64, eventually, must, read, run
+from harness import (
+    AUTHORITY,
+    KEELCTL,
+    KEELD,
+    LOOPBACK,
+    Case,
+    Server,
+    b64,
+    certify,
+    eventually,
+    must,
+    read,
+    run,
+    serving,
+)
 
 QUERY = b"id\1\0\0\1\0\0\0\0\0\0\3web\7service\6consul\0\0\1\0\1"
 
@@ -60,6 +74,18 @@ class AnswerTest(DnsCase):
         eventually(lambda: records(server, "zone-a.web.keel.internal", "SRV") == ["1 100 8080 7f000001.addr.keel.internal."])
         must("touch", "broken")
         eventually(lambda: status(server, "web.service.consul") == "NXDOMAIN")
+
+    def test_over_tls_with_a_client_certificate(self):
+        certify("ca", AUTHORITY, by="ca")
+        certify("both", LOOPBACK)
+        server = self.serving(*serving("both"), host="tls://127.0.0.1")
+        register(server, "web", "10.0.0.1:80")
+        question = ("web.service.consul", "+tls-ca=ca.crt", "+tries=1")
+        self.assertEqual(records(server, *question, "+tls-certfile=both.crt", "+tls-keyfile=both.key"), ["10.0.0.1"])
+        self.assertRaises(AssertionError, records, server, *question)
+        self.assertRaises(AssertionError, records, server, "web.service.consul", "+tcp", "+tries=1")
+        server.stop()
+        self.assertIn("stopped", server.log().splitlines()[-1])
 
     def test_every_form_of_name(self):
         server = self.serving("--datacenter=west", "--dns-domain=Sd.Example.")
@@ -196,6 +222,7 @@ class GuardTest(DnsCase):
         for flag, text in {
             "--listen-dns-addresses=8600": "such as 127.0.0.1:8600",
             "--listen-dns-addresses=udp://127.0.0.1:8600": "such as 127.0.0.1:8600",
+            "--listen-dns-addresses=tls://127.0.0.1:853": "--cert-file",
             "--dns-domain=a..b": "such as keel.internal",
             "--dns-domain=consul": "always served",
             "--datacenter=eu.west": "one lower-case DNS label",

@@ -17,6 +17,8 @@ BELOW_STORE = ["base", "certificate", "proto", "raft", "storage", "server/transp
 STORE_HEADERS = "store caller metrics member_activity request_timeline rights/needs apply/request_check auth/password"
 ON_STORE = ["base", "proto", "storage/revision.h", "storage/state"]
 ON_STORE += [f"server/store/{name}.h" for name in STORE_HEADERS.split()]
+# It may also use the pure functions of the command families, which know their records.
+ON_STORE += ["server/store/consul"]
 FRONT_END = [*ON_STORE, "server/transport", "server/recipes/locks.h"]
 # Maps a folder to what its files may include from outside it. The longest matching folder applies.
 ARROWS = {
@@ -32,8 +34,11 @@ ARROWS = {
     "server/recipes": ON_STORE,
     "server/upkeep": [*BELOW_STORE, "server/store"],
     "server/frontend": FRONT_END,
+    "server/frontend/consul": [*FRONT_END, "server/frontend/rest", "server/recipes/consul"],
     "server/frontend/dns": [*FRONT_END, "server/recipes/services"],
     "server/frontend/etcd": FRONT_END,
+    "server/frontend/eureka": [*FRONT_END, "server/frontend/rest"],
+    "server/frontend/rest": [*FRONT_END, "server/recipes/change_waiters.h"],
     "server/frontend/ops": [*BELOW_STORE, "server/store", "server/frontend/etcd"],
     "server/member": [*BELOW_STORE, "server"],
 }

@@ -30,7 +30,8 @@ function instanceOf(pair) {
   return {
     pair,
     service: unescapeName(service),
-    address: rest.join('/'),
+    // If registrations of other protocols share an address, their keys differ by a suffix.
+    address: 'id' in record ? rest.join('/').split('#')[0] : rest.join('/'),
     health,
     state: record.retained === true ? 'retained' : health,
     output: typeof record.output === 'string' ? record.output : '',

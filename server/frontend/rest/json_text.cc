@@ -1,4 +1,4 @@
-#include "server/frontend/console/json_text.h"
+#include "server/frontend/rest/json_text.h"
 
 #include <nlohmann/json.hpp>
 

@@ -1,0 +1,25 @@
+#pragma once
+
+#include <functional>
+#include <string>
+#include "server/frontend/rest/call.h"
+
+namespace keel::server::rest {
+
+// A read whose answer has an index, the revision of the last change of its keys. It may wait for a higher index.
+struct BlockingQuery {
+  using Render = std::function<absl::StatusOr<HttpResponse>(Reading&)>;
+
+  Needs needs;  // The answer may change only together with one of these keys.
+  Render render;
+  // Queries of one name and user share their answers. An empty name shares nothing.
+  std::string name;
+  Consistency consistency = Consistency::kLinearizable;
+  uint64_t known_index = 0;  // The query waits until its index is above this one, or for `wait`.
+  absl::Duration wait;
+  std::function<void(int64_t index, HttpResponse*)> add_headers = [](int64_t, HttpResponse*) {};
+};
+
+void Answer(Call& call, BlockingQuery query);
+
+}  // namespace keel::server::rest

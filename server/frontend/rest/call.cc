@@ -1,0 +1,144 @@
+#include "server/frontend/rest/call.h"
+
+#include <utility>
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "base/status_macros.h"
+#include "server/store/consul/catalog_commands.h"
+#include "server/store/consul/family.h"
+#include "server/store/consul/layout.h"
+#include "server/store/consul/registrations.h"
+
+namespace keel::server::rest {
+namespace {
+
+// Eureka's clients can send only a user and a password, so the password is the token.
+std::string TokenOf(const HttpRequest& request, const Query& query) {
+  if (std::string token = query.First("token"); !token.empty()) return token;
+  if (std::string token = HeaderOf(request, "X-Consul-Token"); !token.empty()) return token;
+  const std::string header = HeaderOf(request, "Authorization");
+  std::string credentials = header.substr(header.rfind(' ') + 1);
+  if (absl::StartsWithIgnoreCase(header, "Bearer ")) return credentials;
+  std::string login;
+  if (!absl::StartsWithIgnoreCase(header, "Basic ") || !absl::Base64Unescape(credentials, &login)) return "";
+  return login.substr(login.find(':') + 1);
+}
+
+HttpResponse ErrorResponse(const absl::Status& why) {
+  const std::string text(why.message());
+  if (absl::IsUnauthenticated(why) || why == errors::kAuthRevisionOld()) return Text(403, "ACL not found");
+  if (absl::IsPermissionDenied(why) || why == errors::kUserNameEmpty() || why == errors::kUserNotFound())
+    return Text(403, "Permission denied");
+  if (why == errors::kRequestTooLarge()) return Text(413, text);
+  if (absl::IsInvalidArgument(why)) return Text(400, text);
+  if (absl::IsNotFound(why)) return text.empty() ? HttpResponse{.status = 404} : Text(404, text);
+  if (absl::IsResourceExhausted(why)) return Text(429, text);
+  if (absl::IsCancelled(why)) return Text(499, text);
+  if (absl::IsUnimplemented(why)) return Text(501, text);
+  const bool lacks_quorum = absl::IsDeadlineExceeded(why) || why == errors::kNoLeader() || why == errors::kTimedOut();
+  return Text(500, lacks_quorum ? "No cluster leader" : text);
+}
+
+}  // namespace
+
+Call::Call(Backend* of, HttpRequest given, HttpDone done)
+    : backend(*of),
+      request(std::move(given)),
+      query(ParseQuery(request.query)),
+      // A certificate names no user here, because it may be a proxy's.
+      origin{.address = request.origin != nullptr ? request.origin->address : ""},
+      token(TokenOf(request, query)),
+      caller{.token = token,
+             .origin = &origin,
+             .request_bytes = request.path.size() + request.query.size() + request.body.size()},
+      done_(std::move(done)) {}
+
+void Call::Respond(HttpResponse response) {
+  if (share_ != nullptr) response.held = std::move(share_);
+  std::exchange(done_, nullptr)(std::move(response));
+}
+
+void Call::Fail(const absl::Status& why) {
+  Respond(has_changed_ ? Text(500, "the request has been carried out, but " + std::string(why.message()))
+                       : ErrorResponse(why));
+}
+
+void Call::Read(Needs needs, Consistency consistency, std::function<absl::Status(Reading&)> look,
+                std::function<void()> then) {
+  auto work = [this, consistency, look = std::move(look)](const Caller& checked, Done end) {
+    const auto attempt = [this, checked, look](const storage::ReadView& view,
+                                               const std::shared_ptr<ReplyShare>& share) {
+      Reading reading(&backend.store, &checked, &view, share.get());
+      const absl::Status status = look(reading);
+      share_ = share;
+      return reading.status().ok() ? status : reading.status();
+    };
+    backend.store.View(checked, consistency, attempt, std::move(end));
+  };
+  backend.store.Guard(caller, {.needs = std::move(needs), .uses_live_data = true}, std::move(work),
+                      [self = shared_from_this(), then = std::move(then)](const absl::Status& status) {
+                        status.ok() ? then() : self->Fail(status);
+                      });
+}
+
+void Call::Change(const consulpb::Request& change, std::function<void(const std::string&)> then) {
+  if (const absl::Status valid = change.has_add() ? consul::Validate(change.add()) : absl::OkStatus(); !valid.ok())
+    return Fail(valid);
+  backend.store.Execute(caller, consul::ToFamilyRequest(change),
+                        [self = shared_from_this(), then = std::move(then)](const absl::StatusOr<FamilyReply>& reply) {
+                          self->has_changed_ = reply.ok();
+                          reply.ok() ? then(reply->bytes) : self->Fail(reply.status());
+                        });
+}
+
+void Call::Change(const consulpb::Request& change, HttpResponse success) {
+  Change(change, [this, success = std::move(success)](const std::string&) { Respond(success); });
+}
+
+void Call::ReadThenChange(const consulpb::Request& draft, const HttpResponse& success,
+                          const std::function<absl::Status(Reading&, consulpb::Request*)>& prepare) {
+  const auto change = std::make_shared<consulpb::Request>(draft);
+  const auto look = [change, prepare](Reading& reading) { return prepare(reading, change.get()); };
+  Read(NeedsToList({}), Consistency::kLinearizable, look, [this, change, success] { Change(*change, success); });
+}
+
+void Call::Renew(int64_t lease, std::function<void(bool)> then) {
+  if (lease == 0) return then(false);
+  const auto renewal = std::make_shared<std::pair<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>>();
+  renewal->first.set_id(lease);
+  backend.store.Execute(Caller::Internal(), renewal->first, &renewal->second,
+                        [self = shared_from_this(), renewal, then = std::move(then)](const absl::Status& status) {
+                          status.ok() ? then(renewal->second.ttl() > 0) : self->Fail(status);
+                        });
+}
+
+void Call::Heartbeat(std::function<absl::Status(Reading&, consulpb::Report*)> describe) {
+  struct Plan {
+    consulpb::Request change;
+    int64_t lease = 0;  // Zero if a renewal is not enough.
+  };
+  const auto plan = std::make_shared<Plan>();
+  const auto look = [plan, describe = std::move(describe)](Reading& reading) {
+    consulpb::Report& report = *plan->change.mutable_report();
+    KEEL_RETURN_IF_ERROR(describe(reading, &report));
+    const auto owner = consul::OwnerOfCheck(reading.keys(), report.node(), report.check());
+    if (!owner.has_value()) return consul::NoTtlCheckError(report.check());
+    KEEL_RETURN_IF_ERROR(reading.Authorize(consul::NeedsOf(Access::kWrite, *owner)));
+    const bool is_unchanged = report.kind() == consulpb::Report::RENEWAL ||
+                              consul::FindCheck(*owner, report.check())->health() == report.health();
+    const auto alive =
+        reading.keys().Get(consul::LeaseKey(consul::RegistrationKey(owner->node(), owner->id()), report.check()));
+    plan->lease = is_unchanged && alive.has_value() ? alive->lease : 0;
+    return absl::OkStatus();
+  };
+  Read(NeedsToList({}), Consistency::kLinearizable, look, [this, plan] {
+    Renew(plan->lease,
+          [this, plan](bool is_renewed) { is_renewed ? Respond({}) : Change(plan->change, HttpResponse()); });
+  });
+}
+
+HttpResponse JsonResponse(std::string body, int status) {
+  return {.status = status, .headers = {{"Content-Type", "application/json"}}, .body = std::move(body)};
+}
+
+}  // namespace keel::server::rest

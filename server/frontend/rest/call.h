@@ -1,0 +1,60 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include "server/frontend/rest/answer_cache.h"
+#include "server/frontend/rest/reading.h"
+#include "server/recipes/change_waiters.h"
+#include "server/transport/http/http_text.h"
+#include "server/transport/http/query.h"
+
+namespace keel::server::rest {
+
+// What the calls of one port share.
+struct Backend {
+  explicit Backend(Store* of) : store(*of), waiters(of) {}
+
+  Store& store;
+  ChangeWaiters waiters;
+  AnswerCache answers;
+};
+
+// One HTTP request on its way through the store. Its steps run one after another, on any thread, and keep the call
+// alive. A step that fails answers the request, and does not call its continuation. A continuation must not block.
+class Call : public std::enable_shared_from_this<Call> {
+ public:
+  Call(Backend* of, HttpRequest given, HttpDone done);
+
+  void Respond(HttpResponse response);
+  void Fail(const absl::Status& why);
+
+  // Runs `look` on a reader thread, perhaps more than once.
+  void Read(Needs needs, Consistency consistency, std::function<absl::Status(Reading&)> look,
+            std::function<void()> then);
+  void Change(const consulpb::Request& change, std::function<void(const std::string& reply)> then);
+  void Change(const consulpb::Request& change, HttpResponse success);
+  // Sends the change after `prepare` has completed or refused it in a linearizable read.
+  void ReadThenChange(const consulpb::Request& draft, const HttpResponse& success,
+                      const std::function<absl::Status(Reading&, consulpb::Request*)>& prepare);
+  // Tells whether the lease still exists. REQUIRES: a step has checked the caller's right to the lease's subject.
+  void Renew(int64_t lease, std::function<void(bool)> then);
+  // Feeds the TTL check that `describe` names in the report, and answers with 200. It writes only if the check changes.
+  void Heartbeat(std::function<absl::Status(Reading&, consulpb::Report*)> describe);
+
+  Backend& backend;
+  HttpRequest request;
+  const Query query;
+  ClientOrigin origin;
+  const std::string token;
+  Caller caller;
+
+ private:
+  HttpDone done_;
+  bool has_changed_ = false;
+  std::shared_ptr<ReplyShare> share_;
+};
+
+HttpResponse JsonResponse(std::string body, int status = 200);
+
+}  // namespace keel::server::rest
