@@ -121,10 +121,12 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddCheckCommands(app, context, outcome);
   AddMirrorCommand(app, context, outcome);
   AddMigrateCommands(app, context, outcome);
+  AddImportCommand(app, context, outcome);
   AddTopCommand(app, context, outcome);
   AddDoctorCommand(app, context, outcome);
   AddCertCommands(app, context, outcome);
   AddAuthCommands(app, context, outcome);
+  AddTokenCommands(app, context, outcome);
   AddCanCommand(app, context, outcome);
   AddAuditCommand(app, context, outcome);
   AddContextCommands(app, context, outcome);
@@ -134,8 +136,9 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "elect", "service", "config"});
   PutIntoGroup(app, kOperationsGroup,
                {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot", "archive",
-                "restore", "namespace", "make-mirror", "migrate", "check", "top", "doctor", "scrub", "cert", "cluster"});
-  PutIntoGroup(app, kAccessGroup, {"auth", "user", "role", "can", "audit"});
+                "restore", "namespace", "make-mirror", "migrate", "import", "check", "top", "doctor", "scrub", "cert",
+                "cluster"});
+  PutIntoGroup(app, kAccessGroup, {"auth", "user", "role", "token", "can", "audit"});
   PutIntoGroup(app, kToolGroup, {"context", "completion", "man", "version"});
 }
 

@@ -139,6 +139,10 @@ keelctl undo /config/ --to-revision 1200 --archive /backup/keel --dry-run)"},
     {"keelctl migrate status", R"(keelctl migrate status --from 10.0.0.1:2379)"},
     {"keelctl migrate cutover", R"(keelctl migrate cutover --from 10.0.0.1:2379,10.0.0.2:2379 --max-pause 2s)"},
     {"keelctl migrate abort", R"(keelctl migrate abort --from 10.0.0.1:2379)"},
+    {"keelctl import consul", R"(keelctl import consul --from http://10.0.0.1:8500)"},
+    {"keelctl token create", R"(keelctl token create prometheus --note discovery)"},
+    {"keelctl token list", R"(keelctl token list)"},
+    {"keelctl token revoke", R"(keelctl token revoke 3f9a1c0e5b7d2a46)"},
     {"keelctl make-mirror", R"(keelctl make-mirror 10.1.0.1:2379          # until interrupted
 keelctl make-mirror --prefix=/config/ --dest-prefix=/mirror/config/ 10.1.0.1:2379
 keelctl make-mirror --resume=/_mirror/position 10.1.0.1:2379)"},

@@ -15,11 +15,14 @@
 namespace keel::ctl {
 namespace {
 
-constexpr size_t kPageBytesMax = 64 * 1024 * 1024;
+struct PageSink {
+  std::string* body;
+  size_t bytes_max;
+};
 
 size_t AppendTo(char* data, size_t size, size_t count, void* page) {
-  auto* body = static_cast<std::string*>(page);
-  if (body->size() + size * count > kPageBytesMax) return 0;  // Ends the transfer with an error.
+  const auto [body, bytes_max] = *static_cast<PageSink*>(page);
+  if (body->size() + size * count > bytes_max) return 0;  // Ends the transfer with an error.
   body->append(data, size * count);
   return size * count;
 }
@@ -55,7 +58,8 @@ std::vector<Certificate> CertificatesOf(CURL* curl) {
 }  // namespace
 
 absl::StatusOr<HttpPage> HttpGet(const std::string& endpoint, const std::string& path,
-                                 const std::optional<TlsOptions>& tls, absl::Duration timeout) {
+                                 const std::optional<TlsOptions>& tls, absl::Duration timeout,
+                                 const HttpGetOptions& options) {
   KEEL_ASSIGN_OR_RETURN(const Url url, ParseEndpoint(endpoint));
   static const CURLcode initialised = curl_global_init(CURL_GLOBAL_DEFAULT);
   const std::unique_ptr<CURL, void (*)(CURL*)> curl(curl_easy_init(), curl_easy_cleanup);
@@ -70,7 +74,12 @@ absl::StatusOr<HttpPage> HttpGet(const std::string& endpoint, const std::string&
   curl_easy_setopt(curl.get(), CURLOPT_FAILONERROR, 1L);
   curl_easy_setopt(curl.get(), CURLOPT_TIMEOUT_MS, static_cast<long>(absl::ToInt64Milliseconds(timeout)));
   curl_easy_setopt(curl.get(), CURLOPT_WRITEFUNCTION, AppendTo);
-  curl_easy_setopt(curl.get(), CURLOPT_WRITEDATA, &page.body);
+  PageSink sink{&page.body, options.bytes_max};
+  curl_easy_setopt(curl.get(), CURLOPT_WRITEDATA, &sink);
+  if (!options.bearer_token.empty()) {
+    curl_easy_setopt(curl.get(), CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+    curl_easy_setopt(curl.get(), CURLOPT_XOAUTH2_BEARER, options.bearer_token.c_str());
+  }
   curl_easy_setopt(curl.get(), CURLOPT_HEADERFUNCTION, ReadDate);
   curl_easy_setopt(curl.get(), CURLOPT_HEADERDATA, &page.server_time);
   curl_easy_setopt(curl.get(), CURLOPT_CERTINFO, 1L);

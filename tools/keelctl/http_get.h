@@ -21,9 +21,15 @@ struct HttpPage {
   std::vector<Certificate> certificates = {};            // The server's own first.
 };
 
+struct HttpGetOptions {
+  std::string bearer_token = {};
+  size_t bytes_max = 64u << 20;
+};
+
 // `endpoint` as a Client takes it; unix sockets too. kUnavailable names the endpoint and the cause; also for a status
 // other than 200.
 absl::StatusOr<HttpPage> HttpGet(const std::string& endpoint, const std::string& path,
-                                 const std::optional<TlsOptions>& tls, absl::Duration timeout);
+                                 const std::optional<TlsOptions>& tls, absl::Duration timeout,
+                                 const HttpGetOptions& options = {});
 
 }  // namespace keel::ctl

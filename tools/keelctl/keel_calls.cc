@@ -14,6 +14,9 @@ namespace {
 constexpr char kMigrationStepPath[] = "/keel.api.Migration/MigrationStep";
 constexpr char kMigrationStatusPath[] = "/keel.api.Migration/MigrationStatus";
 constexpr char kRevisionAtPath[] = "/keel.api.History/RevisionAt";
+constexpr char kTokenChangePath[] = "/keel.api.Tokens/TokenChange";
+constexpr char kTokenListPath[] = "/keel.api.Tokens/TokenList";
+constexpr char kImportPath[] = "/keel.api.Imports/Import";
 
 // Calls a method that may safely be repeated.
 template <const char* kPath, typename Response, typename Request>
@@ -54,6 +57,18 @@ absl::StatusOr<api::RevisionAtResponse> CallRevisionAt(Client& client, absl::Tim
   api::RevisionAtRequest request;
   request.set_unix_micros(absl::ToUnixMicros(time));
   return CallByPath<kRevisionAtPath, api::RevisionAtResponse>(client, request, call);
+}
+
+absl::StatusOr<api::TokenResponse> CallTokenChange(Client& client, const api::TokenChangeRequest& request) {
+  return CallByPath<kTokenChangePath, api::TokenResponse>(client, request, {});
+}
+
+absl::StatusOr<api::TokenResponse> CallTokenList(Client& client) {
+  return CallByPath<kTokenListPath, api::TokenResponse>(client, api::TokenListRequest(), {});
+}
+
+absl::StatusOr<api::ImportResponse> CallImport(Client& client, const api::ImportRequest& request) {
+  return CallByPath<kImportPath, api::ImportResponse>(client, request, {});
 }
 
 }  // namespace keel::ctl

@@ -5,12 +5,17 @@
 #include "absl/status/statusor.h"
 #include "keel/client.h"
 #include "proto/keel_history.pb.h"
+#include "proto/keel_import.pb.h"
 #include "proto/keel_migration.pb.h"
+#include "proto/keel_token.pb.h"
 
 namespace keel::ctl {
 
 absl::StatusOr<api::MigrationResponse> CallMigrationStep(Client& client, const api::MigrationStepRequest& request);
 absl::StatusOr<api::MigrationResponse> CallMigrationStatus(Client& client);
 absl::StatusOr<api::RevisionAtResponse> CallRevisionAt(Client& client, absl::Time time, const CallOptions& call);
+absl::StatusOr<api::TokenResponse> CallTokenChange(Client& client, const api::TokenChangeRequest& request);
+absl::StatusOr<api::TokenResponse> CallTokenList(Client& client);
+absl::StatusOr<api::ImportResponse> CallImport(Client& client, const api::ImportRequest& request);
 
 }  // namespace keel::ctl

@@ -1,0 +1,155 @@
+#include "tools/keelctl/consul_import.h"
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "server/frontend/consul/definitions.h"
+#include "server/store/consul/layout.h"
+#include "server/store/consul/txn.h"
+#include "tools/keelctl/http_get.h"
+#include "tools/keelctl/keel_calls.h"
+
+namespace keel::ctl {
+namespace {
+
+using server::rest::JsonFields;
+
+constexpr size_t kConsulPageBytesMax = size_t{2} << 30;
+
+class ConsulImporter {
+ public:
+  ConsulImporter(const ConsulImportOptions& options, Client& client, ConsulImportReport* report)
+      : options_(options), client_(client), report_(*report) {}
+
+  absl::Status CopyKeys() {
+    // Unlike the read below, this one does not answer 404 for an empty store.
+    KEEL_ASSIGN_OR_RETURN(const nlohmann::json folders, Fetch("kv/?consistent&keys&separator=/"));
+    if (folders.empty()) return absl::OkStatus();
+    KEEL_ASSIGN_OR_RETURN(const nlohmann::json entries, Fetch("kv/?consistent&recurse"));
+    consulpb::Request batch;
+    for (const nlohmann::json& entry : entries) {
+      absl::Status error;
+      const JsonFields fields(entry, &error);
+      consulpb::Operation& op = *batch.mutable_txn()->add_operations();
+      op.set_verb(options_.overwrites ? consulpb::Operation::SET : consulpb::Operation::CAS);
+      op.set_key(fields.Text("Key"));
+      op.set_flags(fields.Number("Flags"));
+      if (!absl::Base64Unescape(fields.Text("Value"), op.mutable_value())) fields.Refuse("Value", "base64");
+      KEEL_RETURN_IF_ERROR(error);
+      report_.locks += fields.Has("Session");
+      if (batch.txn().operations_size() == server::consul::kTxnOperationsMax ||
+          batch.ByteSizeLong() > server::consul::kValueBytesMax) {
+        KEEL_RETURN_IF_ERROR(WriteKeys(std::exchange(batch, {})));
+      }
+    }
+    return WriteKeys(batch);
+  }
+
+  absl::Status CopyServices() {
+    KEEL_ASSIGN_OR_RETURN(const nlohmann::json services, Fetch("catalog/services?consistent"));
+    for (const auto& [name, tags] : services.items()) {
+      if (name == "consul") continue;
+      std::string path = "health/service/";
+      for (const char c : name) absl::StrAppend(&path, "%", absl::Hex(static_cast<uint8_t>(c), absl::kZeroPad2));
+      KEEL_ASSIGN_OR_RETURN(const nlohmann::json entries, Fetch(path + "?consistent"));
+      for (const nlohmann::json& entry : entries) {
+        absl::Status error;
+        const JsonFields fields(entry, &error);
+        const absl::StatusOr<consulpb::Request> request = RegistrationOf(fields);
+        error.Update(request.status());
+        if (error.ok()) {
+          error = WriteInstance(*request);
+          if (!absl::IsInvalidArgument(error)) KEEL_RETURN_IF_ERROR(error);
+        }
+        if (error.ok()) continue;
+        report_.left_out.push_back(absl::StrCat(fields.Object("Service").Text("ID"), " on ",
+                                                fields.Object("Node").Text("Node"), ": ", error.message()));
+      }
+    }
+    return absl::OkStatus();
+  }
+
+ private:
+  absl::StatusOr<nlohmann::json> Fetch(const std::string& path) const {
+    KEEL_ASSIGN_OR_RETURN(const HttpPage page, HttpGet(options_.url, "/v1/" + path, options_.tls, absl::Minutes(10),
+                                                       {options_.token, kConsulPageBytesMax}));
+    nlohmann::json json = nlohmann::json::parse(page.body, nullptr, /*allow_exceptions=*/false);
+    if (!json.is_structured())
+      return absl::FailedPreconditionError(options_.url + " does not answer as Consul does; check --from");
+    return json;
+  }
+
+  absl::StatusOr<api::ImportResponse> Send(const consulpb::Request& request) {
+    api::ImportRequest wrapped;
+    wrapped.set_family(server::kConsulFamily);
+    wrapped.set_request(request.SerializeAsString());
+    return CallImport(client_, wrapped);
+  }
+
+  // Sends the batch again without the keys that exist, until it passes.
+  absl::Status WriteKeys(consulpb::Request batch) {
+    auto& operations = *batch.mutable_txn()->mutable_operations();
+    while (!operations.empty()) {
+      KEEL_ASSIGN_OR_RETURN(const api::ImportResponse response, Send(batch));
+      consulpb::TxnReply reply;
+      if (!reply.ParseFromString(response.reply())) return absl::DataLossError("the member's reply is malformed");
+      if (reply.failures().empty()) break;
+      for (auto failure = reply.failures().rbegin(); failure != reply.failures().rend(); ++failure) {
+        if (!failure->is_conflict() || std::cmp_greater_equal(failure->operation(), operations.size()))
+          return absl::FailedPreconditionError(failure->text());
+        operations.DeleteSubrange(static_cast<int>(failure->operation()), 1);
+        ++report_.existing;
+      }
+    }
+    report_.keys += operations.size();
+    return absl::OkStatus();
+  }
+
+  // A node that has an agent is named by its address, so that its programs find their own registrations.
+  static absl::StatusOr<consulpb::Request> RegistrationOf(const JsonFields& entry) {
+    const JsonFields node = entry.Object("Node");
+    nlohmann::json body = node.json();
+    body["NodeMeta"] = node.At("Meta");
+    body["Service"] = entry.At("Service");
+    for (const JsonFields& check : entry.Objects("Checks")) {
+      if (check.Text("CheckID") != server::consul::kSerfHealth) {
+        body["Checks"].push_back(check.json());
+      } else if (check.Text("Status") == "passing") {
+        body["Node"] = node.Text("Address");
+      } else {
+        return absl::FailedPreconditionError("its node is down");
+      }
+    }
+    return server::consul::ParseCatalogRegistration(body);
+  }
+
+  absl::Status WriteInstance(const consulpb::Request& request) {
+    const consulpb::Add& add = request.add();
+    for (const consulpb::Registration& record : add.registrations()) {
+      if (record.id().empty() || options_.overwrites) continue;
+      KEEL_ASSIGN_OR_RETURN(const auto known,
+                            client_.kv().Get(server::consul::RegistrationKey(add.node(), record.id())));
+      if (known.kvs.empty()) continue;
+      ++report_.existing;
+      return absl::OkStatus();
+    }
+    KEEL_RETURN_IF_ERROR(Send(request).status());
+    ++report_.instances;
+    report_.checks += add.checks_size();
+    return absl::OkStatus();
+  }
+
+  const ConsulImportOptions& options_;
+  Client& client_;
+  ConsulImportReport& report_;
+};
+
+}  // namespace
+
+absl::Status ImportConsul(const ConsulImportOptions& options, Client& client, ConsulImportReport* report) {
+  ConsulImporter importer(options, client, report);
+  KEEL_RETURN_IF_ERROR(importer.CopyKeys());
+  return importer.CopyServices();
+}
+
+}  // namespace keel::ctl

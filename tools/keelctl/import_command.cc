@@ -1,0 +1,58 @@
+// The command `import consul`.
+
+#include <memory>
+#include "tools/keelctl/commands.h"
+#include "tools/keelctl/consul_import.h"
+#include "tools/keelctl/json_line.h"
+#include "tools/keelctl/text.h"
+
+namespace keel::ctl {
+namespace {
+
+Outcome RunConsulImport(Context& context, ConsulImportOptions options) {
+  const auto client = context.client();
+  if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
+  if (options.url.ends_with('/')) options.url.pop_back();
+  ConsulImportReport report;
+  const absl::Status imported = ImportConsul(options, **client, &report);
+  if (context.flags.format == Format::kJson) {
+    context.out << JsonLine({{"keys", report.keys},
+                             {"instances", report.instances},
+                             {"existing", report.existing},
+                             {"locks", report.locks},
+                             {"checks", report.checks},
+                             {"left_out", report.left_out}});
+  } else {
+    context.out << "Keys copied: " << report.keys << "\nInstances copied: " << report.instances << "\n";
+    if (report.existing > 0)
+      context.out << "Kept as they were in Keel (--overwrite replaces them): " << report.existing << "\n";
+    if (report.locks > 0) context.out << "Keys that are locked in Consul, but free in Keel: " << report.locks << "\n";
+    if (report.checks > 0)
+      context.out << "Checks that keep their status and do not run until they are registered again: " << report.checks
+                  << "\n";
+    for (const std::string& instance : report.left_out) context.out << "Left out: " << Printable(instance) << "\n";
+  }
+  if (!imported.ok()) return Outcome::Of(imported);
+  if (!report.left_out.empty()) return {kExitError, "some instances were left out; all else is copied"};
+  if (report.keys + report.instances + report.existing > 0) return Outcome::Ok();
+  return {kExitError,
+          "Consul shows no key and no service; if it has ACLs, give --from-token a token that may read everything"};
+}
+
+}  // namespace
+
+void AddImportCommand(CLI::App& app, Context& context, Outcome& outcome) {
+  const auto options = std::make_shared<ConsulImportOptions>();
+  CLI::App* command = AddCommand(*AddGroup(app, "import", "take over the data of another store"), "consul",
+                                 "copy the keys and services of a running Consul", Formats::kTextOrJson, context,
+                                 outcome, [&context, options] { return RunConsulImport(context, *options); });
+  command->add_option("--from", options->url, "the URL of Consul's HTTP API")->required();
+  command->add_option("--from-token", options->token, "a token that may read everything; or CONSUL_HTTP_TOKEN")
+      ->envname("CONSUL_HTTP_TOKEN");
+  command->add_option("--from-cacert", options->tls.ca_file, "the CA bundle for Consul")->type_name("FILE");
+  command->add_option("--from-cert", options->tls.cert_file, "the client certificate for Consul")->type_name("FILE");
+  command->add_option("--from-key", options->tls.key_file, "the key of --from-cert")->type_name("FILE");
+  command->add_flag("--overwrite", options->overwrites, "replace the keys and instances that Keel has already");
+}
+
+}  // namespace keel::ctl
