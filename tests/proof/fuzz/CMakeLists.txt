@@ -11,6 +11,9 @@ if(KEEL_LIBFUZZER)
     server/upkeep/archive/shell_command.cc server/member/joining/join_flags.cc server/member/joining/shorthands.cc
     server/frontend/etcd/gateway/call_headers.cc server/frontend/etcd/gateway/json_codec.cc
     server/frontend/dns/message.cc server/frontend/dns/names.cc server/frontend/dns/resolve.cc
+    server/frontend/consul/definitions.cc server/frontend/consul/filter.cc server/frontend/consul/shapes.cc
+    server/frontend/eureka/instances.cc server/frontend/eureka/xml.cc
+    server/frontend/rest/json_fields.cc server/frontend/rest/json_text.cc server/recipes/consul/probe.cc
     server/recipes/services/service_records.cc
     tools/keelctl/command_line.cc tools/keelctl/kv_flags.cc tools/keelctl/text.cc tools/keelctl/txn_script.cc
     tools/keelctl/typed_lines.cc
@@ -24,7 +27,7 @@ if(KEEL_LIBFUZZER)
     set_source_files_properties(${file} PROPERTIES UNITY_GROUP ${folder})
   endforeach()
   target_include_directories(keel_fuzz_parsers PUBLIC ${root}/client/include)
-  target_link_libraries(keel_fuzz_parsers PUBLIC keel_certificate keel_server_store keel_storage_log OpenSSL::SSL
+  target_link_libraries(keel_fuzz_parsers PUBLIC keel_certificate keel_server_store keel_storage_log OpenSSL::SSL CURL::libcurl PkgConfig::RE2
                         PkgConfig::LDNS PkgConfig::NGHTTP2 ZLIB::ZLIB absl::flat_hash_map absl::flat_hash_set keel_yaml keel_archive_io)
   # Do not instrument generated protobuf code, because the protobuf library is not instrumented either.
   target_compile_options(keel_proto PRIVATE -fno-sanitize=all)
@@ -51,6 +54,6 @@ endif()
 
 target_sources(${driver} PRIVATE ${sources} ${target_sources} ${root}/tests/proof/sim/disk.cc)
 keel_compile_together(${driver})
-target_link_libraries(${driver} PRIVATE keel_storage_import PkgConfig::LDNS GTest::gtest keel_test_support keel_warnings)
+target_link_libraries(${driver} PRIVATE keel_storage_import PkgConfig::LDNS EXPAT::EXPAT GTest::gtest keel_test_support keel_warnings)
 # Redirect recv() and sendmsg() to memory_connection.cc.
 target_link_options(${driver} PRIVATE -Wl,--wrap=recv,--wrap=sendmsg)

@@ -18,10 +18,10 @@ Target PrepareTarget(std::string_view name) {
   if (access("/dev/shm", W_OK) == 0) setenv("TMPDIR", "/dev/shm", 1);
 
   const Target targets[] = {
-      CommandTarget(),   DnsTarget(),         EtcdDatabaseTarget(), GrpcFramingTarget(), IndexFileTarget(),
-      JsonTarget(),      LogRecoveryTarget(), RaftMessageTarget(),  RpcSessionTarget(),  SnapshotStreamTarget(),
-      TxnScriptTarget(), UrlTarget(),         WebSocketTarget(),    YamlTarget(),        AgeFileTarget(),
-      S3TextTarget(),    EnvelopeTarget()};
+      CommandTarget(),   DnsTarget(),         EtcdDatabaseTarget(), GrpcFramingTarget(),  IndexFileTarget(),
+      JsonTarget(),      LogRecoveryTarget(), RaftMessageTarget(),  RpcSessionTarget(),   SnapshotStreamTarget(),
+      TxnScriptTarget(), UrlTarget(),         WebSocketTarget(),    YamlTarget(),         AgeFileTarget(),
+      S3TextTarget(),    EnvelopeTarget(),    ConsulFilterTarget(), ConsulRequestTarget()};
   for (const Target& target : targets) {
     if (target.name == name) return target;
   }

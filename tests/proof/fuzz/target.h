@@ -22,6 +22,8 @@ struct Target {
 
 Target AgeFileTarget();
 Target CommandTarget();
+Target ConsulFilterTarget();
+Target ConsulRequestTarget();
 Target DnsTarget();
 Target EnvelopeTarget();
 Target EtcdDatabaseTarget();

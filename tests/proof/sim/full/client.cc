@@ -104,6 +104,7 @@ void Client::Step() {
   world_.At(1 + static_cast<SimTime>(random_.Below(2 * static_cast<uint64_t>(shared_.options.sim.think))),
             [this] { Step(); });
   if (!BeginStep()) return;
+  if (shared_.options.has_sessions && random_.Chance(0.5)) return DoSessionCall();
   if (random_.Chance(shared_.options.lease_calls)) return leases_.empty() ? DoGrant() : DoKeepAlive();
   using Do = void (Client::*)();
   static constexpr std::pair<int, Do> kThings[] = {

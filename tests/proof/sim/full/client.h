@@ -128,6 +128,8 @@ class Client {
   void DoProclaim();
   void DoLeader();
   void DoResign();
+  void DoSessionCall();
+  void CheckSessionCall(const Op<consulpb::Request, server::FamilyReply>& op, const absl::Status& status);
 
   void TendWatches();
   void OpenWatch(size_t i);
@@ -164,6 +166,7 @@ class Client {
   uint64_t values_ = 0;
   uint64_t lease_ids_ = 0;
   std::vector<LeaseHeld> leases_;
+  std::string session_;  // The last one that this client has asked for.
   std::optional<Holding> lock_;
   std::optional<v3electionpb::LeaderKey> leadership_;
   std::shared_ptr<server::PendingCall> pending_;

@@ -45,6 +45,7 @@ FullCluster::FullCluster(const FullOptions& options, const RunOptions& run, Ledg
       watches_catch_up_(ledger, "watches-catch-up"),
       lost_member_replaced_(ledger, "lost-member-replaced") {
   schedule_ = run.schedule ? *run.schedule : DrawFullSchedule(options_, world_.Stream("faults"));
+  oracle_.set_clock_rate_max(options_.max_clock_rate());
   if (run.client_operations_max) shared_.operations_max = *run.client_operations_max;
   for (int node = 1; node <= nodes(); ++node) {
     Replica::Host host{
@@ -312,6 +313,13 @@ void FullCluster::CheckLiveness() {
   const auto slowest = static_cast<SimTime>(static_cast<double>(kLeaseTtlMax) / (1 - options_.sim.clock_skew));
   leases_end_.Require(world_.RunUntil([this] { return oracle_.model().leases().empty(); }, 2 * slowest + 30 * kSecond),
                       [this] { return absl::StrCat(oracle_.model().leases().size(), " leases do not end"); });
+  if (options_.has_sessions) {
+    // The end of a session may start a lock delay, which is a lease again.
+    const Model& model = oracle_.model();
+    Invariant(&ledger_, "expired-sessions-free-their-locks")
+        .Require(world_.RunUntil([&] { return model.sessions().empty() && model.leases().empty(); }, kCatchUpMax),
+                 [&] { return absl::StrCat(model.sessions().size(), " sessions do not end"); });
+  }
   if (random_.Chance(0.25)) CheckLeaseKeepsItsTime();
   const auto all_there = [this] {
     return std::ranges::all_of(Survivors(), [this](Replica* member) {
@@ -357,16 +365,19 @@ void FullCluster::CheckLiveness() {
 
 // --- The profile.
 
-Profile FullProfile() {
+namespace {
+
+Profile ProfileOfMembers(bool has_sessions) {
   Profile profile;
   profile.name = "full";
   profile.description = "whole members: keyspace, transactions, compaction, leases, watches, locks, elections";
   profile.breakable = {BrokenRule::kSyncDoesNothing, BrokenRule::kReadWithoutQuorum, BrokenRule::kDropApplied,
                        BrokenRule::kLoseWatchEvent, BrokenRule::kHurryLeases};
-  profile.run = [](uint64_t seed, const RunOptions& run) {
+  profile.run = [has_sessions](uint64_t seed, const RunOptions& run) {
     RunResult result;
     FullOptions options = DrawFullOptions(seed);
     options.sim.broken_rule = run.broken_rule;
+    options.has_sessions = has_sessions;
     result.options = options.ToString();
     FullCluster cluster(options, run, &result.ledger);
     result.schedule = cluster.schedule();
@@ -385,6 +396,18 @@ Profile FullProfile() {
     result.client_operations = cluster.client_operations();
     return result;
   };
+  return profile;
+}
+
+}  // namespace
+
+Profile FullProfile() { return ProfileOfMembers(/*has_sessions=*/false); }
+
+Profile ConsulProfile() {
+  Profile profile = ProfileOfMembers(/*has_sessions=*/true);
+  profile.name = "consul";
+  profile.description = "whole members, with Consul's sessions and locks";
+  profile.enough_seeds *= 4;  // The other calls are rarer here.
   return profile;
 }
 

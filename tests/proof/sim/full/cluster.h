@@ -92,5 +92,7 @@ class FullCluster {
 
 // The profile "full" of the runner.
 Profile FullProfile();
+// The same worlds, in which half of the clients' calls are about Consul's sessions and locks.
+Profile ConsulProfile();
 
 }  // namespace keel::sim

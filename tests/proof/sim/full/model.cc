@@ -372,6 +372,9 @@ Model::Outcome Model::Apply(uint64_t index, uint64_t term, const command::Comman
       answer(&response);
       break;
     }
+    case command::Command::kFamily:
+      outcome.response = ApplyFamily(index, command.family());
+      break;
     case command::Command::kLeaseExpire:
       if (command.lease_expire().term() != term) {
         outcome.status = OldLeader();

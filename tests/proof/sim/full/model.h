@@ -17,6 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "proto/command.pb.h"
+#include "proto/consul.pb.h"
 #include "proto/etcdserver_kv.pb.h"
 
 namespace keel::sim {
@@ -47,6 +48,10 @@ class Model {
     bool wrote = false;    // It made a new revision.
     std::string response;  // Wire bytes, header with nothing but the revision; empty when not OK.
   };
+  struct Session {
+    consulpb::Session record;
+    int64_t lease = 0;
+  };
   using Pairs = std::map<std::string, Pair>;
 
   Outcome Apply(uint64_t index, uint64_t term, const command::Command& command);
@@ -54,6 +59,7 @@ class Model {
   int64_t revision() const { return revision_; }
   int64_t compact() const { return compact_; }
   const std::map<int64_t, Lease>& leases() const { return leases_; }
+  const std::map<std::string, Session>& sessions() const { return sessions_; }
   const Pairs& current() const { return current_; }
   Pairs At(int64_t revision) const;
   // By revision; those from 2 on exist.
@@ -90,12 +96,23 @@ class Model {
   void Run(const etcdserverpb::TxnRequest& txn, const std::vector<bool>& choices, size_t* next,
            etcdserverpb::TxnResponse* response);
   bool Revoke(int64_t id);
+  // model_sessions.cc. The first two return a part of the refusal's text, or an empty string.
+  struct FamilyWrite {
+    std::optional<std::string> value;  // Nullopt deletes the key.
+    int64_t lease_seconds = 0;
+  };
+  using FamilyWrites = std::map<std::string, FamilyWrite>;
+  std::string ApplyFamily(uint64_t index, const command::FamilyCommand& command);
+  std::string Lock(const consulpb::Operation& op, FamilyWrites* writes);
+  void FreeLocks(const consulpb::Session& session, FamilyWrites* writes);
   int64_t now() const { return revision_ + (changes_.empty() ? 0 : 1); }
 
   int64_t revision_ = 1;
   int64_t compact_ = -1;
   Pairs current_;
   std::map<int64_t, Lease> leases_;
+  std::map<std::string, Session> sessions_;
+  std::map<std::string, consulpb::Entry> locks_;  // The side records, by the key of a Consul client.
   std::vector<Event> changes_;  // Of the command being executed.
   std::vector<std::vector<Event>> events_ = std::vector<std::vector<Event>>(2);
   std::map<std::string, std::vector<std::pair<int64_t, std::optional<Pair>>>> versions_;

@@ -65,6 +65,10 @@ void Oracle::Execute(const raft::Entry& entry) {
     for (const int64_t id : before) {
       if (!model_.leases().contains(id)) gone_.emplace(id, world_.now());
     }
+    // A session and a lock delay last their whole time from the moment at which any member knows of them.
+    for (const auto& [id, lease] : model_.leases()) {
+      if (command.has_family() && !before.contains(id)) OnLeaseHeld(id, lease.ttl, world_.now(), clock_rate_max_);
+    }
     if (outcome.wrote) CheckFences();
     if (command.has_lease_expire()) {
       former_leader_.Reached(!outcome.status.ok());

@@ -46,6 +46,7 @@ class Oracle {
 
   // A lease was granted or renewed for `ttl` seconds by a call sent at `sent`; no clock runs faster than `rate`.
   void OnLeaseHeld(int64_t id, int64_t ttl, SimTime sent, double rate);
+  void set_clock_rate_max(double rate) { clock_rate_max_ = rate; }
   // The end of a lease by which it must be known to be gone; 0: it lives.
   SimTime LeaseGoneSince(int64_t id) const;
   void OnRevoked(int64_t id) { revoked_.insert(id); }
@@ -74,6 +75,7 @@ class Oracle {
   std::vector<Executed> log_;  // By index; nothing is executed at 0 and 1.
   std::map<uint64_t, Model::Outcome> outcomes_;
   uint64_t last_proposed_ = 0;
+  double clock_rate_max_ = 1;
   std::map<uint64_t, SimTime> expiry_proposed_;  // By request.
   std::map<int64_t, SimTime> expired_;           // When it was decided that the lease is over.
   std::map<int64_t, SimTime> gone_;              // When a lease was first seen to be gone, whatever ended it.

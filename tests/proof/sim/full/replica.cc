@@ -141,6 +141,7 @@ absl::Status Replica::Open(Parts* parts) {
   p.queue = server::OwnershipQueue::Create(&*p.front, {.withdrawal_max = absl::ZeroDuration()});
   p.lock = std::make_unique<server::LockApi>(&*p.front, p.queue.get());
   p.election = std::make_unique<server::ElectionApi>(&*p.front, p.queue.get());
+  if (options_.has_sessions) p.reaper.emplace(&*p.front);
   return absl::OkStatus();
 }
 
@@ -154,6 +155,7 @@ void Replica::Stop(const std::function<void()>& crash_disk, Ending ending) {
     disk_.StopAfter(random_.Below(kOperationsOfOneWrite));
     parts->node->Crash();
   }
+  if (parts->reaper.has_value()) parts->reaper->Stop();
   parts->queue->Stop();
   server::ReplicatedParts stopping = parts->replicated();
   if (ending != Ending::kOrderly) stopping.node = nullptr;  // A crashed node answers nobody.

@@ -7,7 +7,7 @@ target_link_libraries(keel-sim PRIVATE keel_sim keel_sim_full keel_warnings)
 keel_tests_need(keel-sim)
 
 # keel_sim_profile(NAME SEEDS): so many fixed seeds, and fresh ones for a minute and a quarter (KEEL_SIM_MINUTES says
-# otherwise), which is five minutes for all four profiles; each on two processes (KEEL_SIM_JOBS), and alone: scripts/test
+# otherwise); each on two processes (KEEL_SIM_JOBS), and alone: scripts/test
 # runs three tests at a time.
 option(KEEL_FRESH_SEEDS "Let ctest run simulation seeds that nobody has seen" ON)
 function(keel_sim_profile name seeds)
@@ -22,6 +22,7 @@ keel_sim_profile(core 1000)
 keel_sim_profile(member 1000)
 keel_sim_profile(disk 1000)
 keel_sim_profile(full 1000)
+keel_sim_profile(consul 200)
 
 # Every seed that has ever failed, and what was left of it.
 file(GLOB scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/../seeds/*.txt)

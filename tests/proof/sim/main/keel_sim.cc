@@ -196,5 +196,6 @@ int Main(int argc, char** argv) {
 
 int main(int argc, char** argv) {
   keel::sim::Profiles().push_back(keel::sim::FullProfile());
+  keel::sim::Profiles().push_back(keel::sim::ConsulProfile());
   return keel::sim::Main(argc, argv);
 }
