@@ -38,9 +38,14 @@ void ObserverChecker::OnSend(const raft::Message& message) {
 void ObserverChecker::OnEvent(const Member& member, std::span<const raft::FollowerStatus> followers) {
   const raft::CoreStatus& status = member.status();
   if (status.membership.IsObserver(member.id())) {
-    no_elections_.Require(
-        status.role == raft::Role::kFollower && member.durable_hard_state().vote == raft::kNobody,
-        [&] { return absl::StrCat("observer ", member.node(), " stands for election or has voted"); });
+    // Damage can take a promotion back. The member must then keep the vote that it has given as a voter.
+    const raft::HardState stored = member.durable_hard_state();
+    const bool has_voted = stored.vote != raft::kNobody && stored.term > last_term_as_replica_[member.id()];
+    no_elections_.Require(status.role == raft::Role::kFollower && !has_voted, [&] {
+      return absl::StrCat("observer ", member.node(), " stands for election or has voted");
+    });
+  } else if (status.membership.IsReplica(member.id())) {
+    last_term_as_replica_[member.id()] = status.term;
   }
   if (status.role == raft::Role::kLeader && !status.membership.observers.empty()) {
     for (const raft::FollowerStatus& follower : followers) {

@@ -49,6 +49,7 @@ class ObserverChecker {
   // For each observer, the member that it last replicated from. Other nodes have nullopt.
   std::vector<std::optional<raft::MemberId>> last_feeders_;
   SimTime feeders_changed_at_ = 0;
+  std::map<raft::MemberId, raft::Term> last_term_as_replica_;  // A replica is a voter or a learner.
   Invariant no_elections_;
   Invariant no_progress_;
   Invariant settle_;
