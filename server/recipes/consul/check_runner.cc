@@ -70,8 +70,9 @@ absl::Status CheckRunner::Load(const std::set<std::string>& changed) {
   }
   const storage::ReadView view = watch_.state().View();
   Overlay keys(&view);
-  for (const std::string& each : changed) {
-    const std::string key(RecordKeyOf(each));
+  std::set<std::string> records;  // A record and its lease keys often change together.
+  for (const std::string& key : changed) records.emplace(RecordKeyOf(key));
+  for (const std::string& key : records) {
     const auto record = keys.Load<consulpb::Registration>(key).value_or(consulpb::Registration());
     std::vector<MonitoredCheck> checks;
     for (const consulpb::Check& check : record.checks()) {
