@@ -78,6 +78,11 @@ enum class Mutant {
   kFoundingsShareIdentity,
   kFoundsWithoutAll,
   kMovedHelloOmitsBeginning,
+  // ZooKeeper's sessions.
+  kFormerConnectionWrites,
+  kResumeWithoutLog,
+  kReplyBeforeEvents,
+  kAnswerWithoutRenewal,
 };
 
 // Set once, before anything else happens in the process.

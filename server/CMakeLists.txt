@@ -39,6 +39,7 @@ target_link_libraries(keel_server_cluster
 server_unit(store hot . guard handlers read auth)
 server_unit(store hot apply lease rights watch)
 server_unit(store -O1 consul)
+server_unit(store hot zookeeper)
 target_link_libraries(keel_server_store
   PUBLIC keel_server_cluster
   PRIVATE keel_certificate keel_storage_export OpenSSL::Crypto PkgConfig::CRYPT absl::btree)
@@ -59,8 +60,11 @@ server_unit(frontend hot etcd ops/metrics)
 server_unit(frontend -O1 console ops etcd/gateway etcd/trace)
 server_unit(frontend -O1 dns)
 server_unit(frontend -O1 rest consul eureka)
+server_unit(frontend hot zookeeper)
+# The simulation links the protocol without its sockets.
+set_source_files_properties(frontend/zookeeper/port.cc frontend/zookeeper/subject_name.cc PROPERTIES UNITY_GROUP zookeeper_port)
 target_link_libraries(keel_server_frontend PUBLIC keel_server_recipes
-  PRIVATE keel_checkup PkgConfig::LDNS PkgConfig::RE2 prometheus-cpp::core)
+  PRIVATE keel_checkup OpenSSL::Crypto absl::node_hash_map PkgConfig::LDNS PkgConfig::RE2 prometheus-cpp::core)
 keel_embed(keel_server_frontend frontend/console/web server/frontend/console/web_files.inc)
 # A change of the page's files compiles nothing else.
 set_source_files_properties(frontend/console/static_files.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -70,6 +70,39 @@ absl::Status CheckDns(const Config& config) {
   return CheckListen("listen-dns-addresses", config.listen_dns_addresses);
 }
 
+absl::Status CheckZooKeeper(const Config& config) {
+  const auto refuse = [](const auto&... parts) { return absl::InvalidArgumentError(absl::StrCat(parts...)); };
+  const absl::Duration shortest = config.zookeeper_min_session_timeout, longest = config.zookeeper_max_session_timeout;
+  if (shortest < absl::Seconds(1) || longest < shortest || longest > absl::Hours(24 * 20)) {
+    return refuse("--zookeeper-min-session-timeout=", absl::FormatDuration(shortest),
+                  " and --zookeeper-max-session-timeout=", absl::FormatDuration(longest),
+                  " must be in this order, and between 1s and 480h");
+  }
+  if (config.zookeeper_sweep_interval < absl::Milliseconds(100)) {
+    return refuse("--zookeeper-sweep-interval=", absl::FormatDuration(config.zookeeper_sweep_interval),
+                  ": give at least 100ms");
+  }
+  const uint64_t request_bytes = config.zookeeper_max_request_bytes;
+  if (request_bytes < 1024 || request_bytes > 256 << 20) {
+    return refuse("--zookeeper-max-request-bytes=", request_bytes, ": give 1024 to ", 256 << 20);
+  }
+  if (const uint64_t least = std::max<uint64_t>(4 * request_bytes, 1 << 20); config.zookeeper_memory_bytes < least) {
+    return refuse("--zookeeper-memory-bytes=", config.zookeeper_memory_bytes, ": give at least ", least);
+  }
+  // The error leaves the value out, which may be a password.
+  constexpr size_t kHashCharacters = 28;
+  const std::string& digest = config.zookeeper_super_digest;
+  const size_t colon = digest.find(':');
+  if (!digest.empty() && (colon == std::string::npos || digest.size() != colon + 1 + kHashCharacters)) {
+    return refuse("--zookeeper-super-digest must be USER:HASH; `printf USER:PASSWORD | openssl sha1 -binary | base64` ",
+                  "prints the hash");
+  }
+  if (std::ranges::any_of(config.listen_zookeeper_addresses, &Url::is_tls) && !config.client_tls.any_certificate()) {
+    return refuse("--listen-zookeeper-addresses asks for TLS; set --cert-file and --key-file");
+  }
+  return CheckListen("listen-zookeeper-addresses", config.listen_zookeeper_addresses);
+}
+
 absl::Status CheckDiscovery(const Config& config) {
   for (const auto& [flag, urls] : {std::pair("listen-consul-urls", &config.listen_consul_urls),
                                    std::pair("listen-eureka-urls", &config.listen_eureka_urls)}) {
@@ -190,7 +223,7 @@ void FillZeros(Config* config) {
 
 std::vector<Url> Config::DataUrls() const {
   std::vector<Url> all;
-  for (const auto* urls : {&listen_client_urls, &listen_consul_urls, &listen_eureka_urls}) {
+  for (const auto* urls : {&listen_client_urls, &listen_consul_urls, &listen_eureka_urls, &listen_zookeeper_addresses}) {
     all.insert(all.end(), urls->begin(), urls->end());
   }
   return all;
@@ -223,6 +256,7 @@ absl::Status Config::Validate() {
   KEEL_RETURN_IF_ERROR(CheckListen("listen-client-urls", listen_client_urls));
   KEEL_RETURN_IF_ERROR(CheckTls(client_tls, "", "listen-client-urls", listen_client_urls));
   KEEL_RETURN_IF_ERROR(CheckDns(*this));
+  KEEL_RETURN_IF_ERROR(CheckZooKeeper(*this));
   KEEL_RETURN_IF_ERROR(CheckDiscovery(*this));
   KEEL_RETURN_IF_ERROR(CheckListen("listen-metrics-urls", listen_metrics_urls));
   KEEL_RETURN_IF_ERROR(CheckTls(client_tls, "", "listen-metrics-urls", listen_metrics_urls));

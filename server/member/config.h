@@ -49,6 +49,14 @@ struct Config {
   std::vector<std::string> check_networks;
   std::string check_ca_file;
   uint32_t check_guard_percent = 50;
+  std::vector<Url> listen_zookeeper_addresses;  // The scheme https stands for tls://.
+  std::string zookeeper_user;
+  std::string zookeeper_super_digest;
+  absl::Duration zookeeper_min_session_timeout = absl::Seconds(4);
+  absl::Duration zookeeper_max_session_timeout = absl::Seconds(40);
+  absl::Duration zookeeper_sweep_interval = absl::Minutes(1);
+  uint32_t zookeeper_max_request_bytes = (1 << 20) - 1;
+  uint64_t zookeeper_memory_bytes = 1 << 30;
   // See HttpAccess.
   std::vector<std::string> cors;
   std::vector<std::string> host_whitelist;

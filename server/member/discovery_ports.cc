@@ -6,7 +6,7 @@
 #include "server/frontend/rest/port.h"
 #include "server/member/member_ports.h"
 #include "server/recipes/consul/check_runner.h"
-#include "server/recipes/consul/session_reaper.h"
+#include "server/recipes/session_reaper.h"
 
 namespace keel::server {
 namespace {
@@ -31,7 +31,7 @@ struct DiscoveryPorts::Impl {
   Impl(const Config& config, const Parts& parts)
       : api{config.datacenter, *IpNetworks::Parse(config.consul_trusted_proxies),
             *IpNetworks::Parse(config.check_networks)},
-        sessions(parts.store),
+        sessions(parts.store, SessionReaper::Protocol::kConsul),
         checks({.may_probe = !config.listen_consul_urls.empty(),
                 .networks = api.check_networks,
                 .ca_file = config.check_ca_file,
@@ -44,7 +44,7 @@ struct DiscoveryPorts::Impl {
                     parts.metrics) {}
 
   const consul::ApiOptions api;
-  consul::SessionReaper sessions;
+  SessionReaper sessions;
   consul::CheckRunner checks;
   rest::Port consul_port;
   rest::Port eureka_port;

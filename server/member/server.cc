@@ -53,6 +53,7 @@
 #include "server/member/member_ports.h"
 #include "server/member/member_tls.h"
 #include "server/member/member_versions.h"
+#include "server/member/member_zookeeper.h"
 #include "server/member/plain_text.h"
 #include "server/member/repair/peers_file.h"
 #include "server/member/repair/repairer.h"
@@ -202,6 +203,7 @@ class ServerImpl final : public Server {
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_dns_addresses));
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_consul_urls));
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_eureka_urls));
+    KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_zookeeper_addresses));
     storage::DataDir::RemoveLeftovers(config_.data_dir);
     KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
     KEEL_ASSIGN_OR_RETURN(data_, OpenData());
@@ -749,6 +751,7 @@ class ServerImpl final : public Server {
 
   void OpenToClients() {
     discovery_->Start();
+    zookeeper_->Start();
     client_front_->Open(http_.get(), std::bind_front(&RpcServer::TakeOver, rpc_.get()));
     metrics_front_->Open(metrics_http_.get());
     for (const Url& url : listener_->addresses()) {
@@ -808,9 +811,13 @@ class ServerImpl final : public Server {
     joining_->Start(&member_, peers_.get());
     StopLater(joining_);
     KEEL_RETURN_IF_ERROR(StartDns());
-    discovery_.emplace(config_, DiscoveryPorts::Parts{&*store_, metrics_.get(), &connections_, tls_.client_port()});
+    const DiscoveryPorts::Parts port_parts{&*store_, metrics_.get(), &connections_, tls_.client_port()};
+    discovery_.emplace(config_, port_parts);
     StopLater(discovery_);
     KEEL_RETURN_IF_ERROR(discovery_->Bind());
+    zookeeper_.emplace(config_, &*store_);
+    StopLater(zookeeper_);
+    KEEL_RETURN_IF_ERROR(zookeeper_->Bind(config_, port_parts, member_.node));
     AdmitClients();
     sample_service_.Serve(&member_);
 
@@ -958,6 +965,7 @@ class ServerImpl final : public Server {
   std::optional<StartingHandler> client_front_;
   std::optional<StartingHandler> metrics_front_;
   std::optional<DiscoveryPorts> discovery_;
+  std::optional<MemberZooKeeper> zookeeper_;
   std::unique_ptr<Maintenance> maintenance_;
   std::unique_ptr<IntegrityChecker> integrity_;
   std::optional<Opening> opening_;

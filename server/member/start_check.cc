@@ -67,7 +67,7 @@ absl::Status CheckPorts(const Config& config) {
   std::vector<Url> earlier;
   for (const auto* const urls :
        {&config.listen_client_urls, &config.listen_metrics_urls, &config.listen_peer_urls, &config.listen_dns_addresses,
-        &config.listen_consul_urls, &config.listen_eureka_urls}) {
+        &config.listen_consul_urls, &config.listen_eureka_urls, &config.listen_zookeeper_addresses}) {
     for (const Url& url : OnePerPort(*urls)) {
       for (const Url& other : earlier) {
         if (!Collide(url, other)) continue;

@@ -289,14 +289,17 @@ absl::Status SetOptionalUrls(std::string_view text, Config* config) {
   return text.empty() ? absl::OkStatus() : SetUrls<field>(text, config);
 }
 
-absl::Status SetDnsAddresses(std::string_view text, Config* config) {
-  config->listen_dns_addresses.clear();
+template <auto field, int usual_port>
+absl::Status SetAddresses(std::string_view text, Config* config) {
+  (config->*field).clear();
   for (const absl::string_view each : absl::StrSplit(ToAbsl(text), ',', absl::SkipWhitespace())) {
     absl::string_view target = absl::StripAsciiWhitespace(each);
     const bool is_tls = absl::ConsumePrefix(&target, "tls://");
     const absl::StatusOr<Url> address = ParseUrl(absl::StrCat(is_tls ? "https://" : "http://", target));
-    if (!address.ok() || address->port == 0) return Bad("must be addresses with ports, such as 127.0.0.1:8600");
-    config->listen_dns_addresses.push_back(*address);
+    if (!address.ok() || address->port == 0) {
+      return Bad(absl::StrCat("must be addresses with ports, such as 127.0.0.1:", usual_port));
+    }
+    (config->*field).push_back(*address);
   }
   return absl::OkStatus();
 }
@@ -504,7 +507,7 @@ constexpr Flag kFlags[] = {
      .set = SetOptionalUrls<&Config::listen_metrics_urls>},
     {.name = "listen-dns-addresses",
      .help = "Addresses, such as 127.0.0.1:8600, that answer DNS queries over UDP and TCP, or with tls:// over TLS.",
-     .set = SetDnsAddresses},
+     .set = SetAddresses<&Config::listen_dns_addresses, 8600>},
     {.name = "dns-domain",
      .default_text = "keel.internal",
      .help = "The domain that DNS serves beside the domain consul.",
@@ -516,6 +519,38 @@ constexpr Flag kFlags[] = {
      .default_text = "dc1",
      .help = "The cluster's name for Consul's clients, and in DNS names such as web.service.dc1.consul.",
      .set = SetText<&Config::datacenter>},
+    {.name = "listen-zookeeper-addresses",
+     .help = "Addresses, such as 127.0.0.1:2181, that serve ZooKeeper's clients, or with tls:// over TLS.",
+     .set = SetAddresses<&Config::listen_zookeeper_addresses, 2181>},
+    {.name = "zookeeper-user",
+     .help = "The user whose rights ZooKeeper's clients have while authentication is on. Without one they are refused.",
+     .set = SetText<&Config::zookeeper_user>},
+    {.name = "zookeeper-super-digest",
+     .help = "The digest, USER:HASH, of a ZooKeeper login that passes every ACL.",
+     .set = SetText<&Config::zookeeper_super_digest>},
+    {.name = "zookeeper-min-session-timeout",
+     .kind = kDuration,
+     .default_text = "4s",
+     .help = "The shortest timeout that a ZooKeeper session gets.",
+     .set = SetDuration<&Config::zookeeper_min_session_timeout>},
+    {.name = "zookeeper-max-session-timeout",
+     .kind = kDuration,
+     .default_text = "40s",
+     .help = "The longest timeout that a ZooKeeper session gets.",
+     .set = SetDuration<&Config::zookeeper_max_session_timeout>},
+    {.name = "zookeeper-sweep-interval",
+     .kind = kDuration,
+     .default_text = "1m0s",
+     .help = "Interval at which the leader deletes ZooKeeper's empty containers and expired TTL nodes.",
+     .set = SetDuration<&Config::zookeeper_sweep_interval>},
+    {.name = "zookeeper-max-request-bytes",
+     .default_text = "1048575",
+     .help = "The largest request of a ZooKeeper client, like jute.maxbuffer. --max-request-bytes applies too.",
+     .set = SetNumber<&Config::zookeeper_max_request_bytes>},
+    {.name = "zookeeper-memory-bytes",
+     .default_text = "1073741824",
+     .help = "Memory for the buffers and watches of ZooKeeper's clients. One address may take half of what is free.",
+     .set = SetNumber<&Config::zookeeper_memory_bytes>},
     {.name = "listen-consul-urls",
      .help = "URLs, such as http://127.0.0.1:8500, that serve Consul's HTTP API.",
      .set = SetOptionalUrls<&Config::listen_consul_urls>},

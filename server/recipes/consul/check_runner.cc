@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "server/recipes/consul/address_rule.h"
+#include "server/store/consul/family.h"
 #include "server/store/consul/layout.h"
 #include "server/store/consul/registrations.h"
 
@@ -56,7 +57,7 @@ absl::Duration CheckRunner::Step() {
     if (report.kind() == consulpb::Report::RETAIN) ++retentions_;
     consulpb::Request request;
     *request.mutable_report() = std::move(report);
-    requests_.Send(request);
+    requests_.Send(ToFamilyRequest(request));
   }
   return std::max(absl::ZeroDuration(), now + kCheckTick - store_.clock().Now());
 }

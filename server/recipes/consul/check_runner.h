@@ -7,9 +7,9 @@
 #include "base/ip_address.h"
 #include "base/job.h"
 #include "server/recipes/consul/check_monitor.h"
-#include "server/recipes/consul/own_requests.h"
 #include "server/recipes/consul/prober.h"
 #include "server/recipes/leader_watch.h"
+#include "server/recipes/own_requests.h"
 #include "server/store/metrics.h"
 
 namespace keel::server::consul {

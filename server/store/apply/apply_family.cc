@@ -6,11 +6,44 @@
 #include "server/cluster/versions/cluster_version.h"
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/command_family.h"
+#include "server/store/apply/namespace_commands.h"
 #include "server/store/consul/family.h"
 #include "server/store/rights/authorize.h"
+#include "server/store/zookeeper/family.h"
+#include "storage/state/namespace_book.h"
 
 namespace keel::server {
 namespace {
+
+using FamilyCall = std::function<absl::StatusOr<std::string>(const FamilyContext&)>;
+
+// Returns null for a command that only a later version knows.
+FamilyCall ParseFamilyCommand(const command::FamilyCommand& command) {
+  const auto bind = [](auto execute, auto parsed) -> FamilyCall {
+    if (!parsed.has_value()) return nullptr;
+    return std::bind_front(execute, *std::move(parsed));
+  };
+  if (command.family() == kConsulFamily) return bind(consul::Execute, consul::ParseRequest(command.request()));
+  if (command.family() == kZooKeeperFamily) return bind(zookeeper::Execute, zookeeper::ParseCommand(command.request()));
+  return nullptr;
+}
+
+// Gives a new ZooKeeper tree a namespace with a short history, because its users never compact. What the operator has
+// defined before stays as it is.
+absl::Status DefineTreeNamespace(const Overlay& keys, storage::ApplyBatch* batch) {
+  constexpr int64_t kHistorySeconds = 300;
+  const auto change = keys.changes().find(zookeeper::kHeadKey);
+  if (change == keys.changes().end()) return absl::OkStatus();
+  if (const auto& head = change->second; !head.has_value() || head->create != head->mod) return absl::OkStatus();
+  api::Namespace definition;
+  definition.set_prefix(zookeeper::kTreePrefix);
+  definition.set_history_seconds(kHistorySeconds);
+  if (const auto* const known = batch->namespaces().Find(definition.prefix()))
+    definition.MergeFrom(known->definition());
+  // The definition is refused if it overlaps another namespace.
+  if (!batch->PutNamespace(definition).ok()) return absl::OkStatus();
+  return batch->CountNamespace(definition.prefix(), kNamespaceCountKeys);
+}
 
 absl::Status CheckNamespaceLimits(const Overlay& keys, const storage::ApplyBatch& batch) {
   std::vector<storage::KeyWrite> writes;
@@ -52,14 +85,12 @@ absl::Status WriteOverlay(const Overlay& keys, int64_t lease, storage::ApplyBatc
 
 }  // namespace
 
-bool IsUnderstood(const command::FamilyCommand& command) {
-  return command.family() == kConsulFamily && consul::ParseRequest(command.request()).has_value();
-}
+bool IsUnderstood(const command::FamilyCommand& command) { return ParseFamilyCommand(command) != nullptr; }
 
 absl::Status CommandExecutor::ExecuteFamily(const command::Command& command, Step* step) {
   const command::FamilyCommand& family = command.family();
-  const std::optional<consulpb::Request> request = consul::ParseRequest(family.request());
-  if (family.family() != kConsulFamily || !request.has_value()) {
+  const FamilyCall execute = ParseFamilyCommand(family);
+  if (execute == nullptr) {
     return absl::InternalError(
         "the log holds a request that this version does not know; run the version the rest of the cluster runs");
   }
@@ -73,16 +104,18 @@ absl::Status CommandExecutor::ExecuteFamily(const command::Command& command, Ste
   const auto authorize = [&](const Needs& needs) {
     return command.internal() ? absl::OkStatus() : Authorize(batch, command.caller(), needs);
   };
-  absl::StatusOr<std::string> reply =
-      consul::Execute(*request, {keys, batch.auth().enabled() ? command.caller().user() : "", authorize});
+  absl::StatusOr<std::string> reply = execute({keys, batch.auth().enabled() ? command.caller().user() : "", authorize});
   // No failed read may pass for an answer, because the other members have not met it.
   if (!keys.status().ok())
     return absl::IsNotFound(keys.status()) ? absl::DataLossError(keys.status().message()) : keys.status();
   if (step->result->status = reply.status(); !reply.ok()) return absl::OkStatus();
   if (cost > 0) KEEL_RETURN_IF_ERROR(CheckNamespaceLimits(keys, batch));
+  KEEL_RETURN_IF_ERROR(DefineTreeNamespace(keys, &batch));
   KEEL_RETURN_IF_ERROR(WriteOverlay(keys, family.first_lease(), &batch, step->effects));
-  if (TakesOverQuota(cost)) {
-    step->effects->over_quota = true;
+  const bool is_over_quota = TakesOverQuota(cost);
+  step->effects->over_quota |= is_over_quota;
+  // ZooKeeper's clients take every error to mean that nothing has changed.
+  if (is_over_quota && family.family() != kZooKeeperFamily) {
     step->result->status = errors::kNoSpace();
   } else if (step->wants_response) {
     answered_bytes_ += reply->size();

@@ -12,6 +12,7 @@ namespace keel::server {
 
 // These numbers are in the log.
 inline constexpr uint32_t kConsulFamily = 1;
+inline constexpr uint32_t kZooKeeperFamily = 2;
 
 // What a family may use besides the request.
 struct FamilyContext {

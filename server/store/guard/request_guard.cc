@@ -13,6 +13,7 @@
 #include "server/store/guard/namespace_rates.h"
 #include "server/store/rights/authorize.h"
 #include "server/store/store_parts.h"
+#include "server/store/zookeeper/family.h"
 #include "storage/state/namespace_errors.h"
 
 namespace keel::server {
@@ -134,6 +135,8 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
   void Work() {
     EndStage(member_, caller_.timeline, RequestTimeline::Stage::kAdmit);
     Done end = [self = shared_from_this()](absl::Status status) { self->End(std::move(status)); };
+    if (absl::Status status = zookeeper::CheckSparesTree(needs_, *member_.state); !status.ok())
+      return end(std::move(status));
     if (absl::Status status = TakeWaiterShare(); !status.ok()) return end(std::move(status));
     if (const absl::Status status = parts_.admission->AdmitBytes(terms_.stored_bytes); !status.ok()) {
       return parts_.admission->RefuseBytes(Phrase(status), std::move(end));

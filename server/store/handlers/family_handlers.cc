@@ -4,8 +4,20 @@
 #include "server/store/guard/client_shares.h"
 #include "server/store/handlers.h"
 #include "server/store/store_parts.h"
+#include "server/store/zookeeper/commands.h"
 
 namespace keel::server {
+namespace {
+
+// An operator must be able to drop the ZooKeeper tree while the store is full.
+bool OnlyDeletes(const api::ImportRequest& request) {
+  if (request.family() != kZooKeeperFamily) return false;
+  const std::optional<zookeeper::Command> command = zookeeper::ParseCommand(request.request());
+  const auto* const replace = command.has_value() ? std::get_if<zookeeper::Replace>(&*command) : nullptr;
+  return replace != nullptr && replace->nodes.empty() && replace->sessions.empty();
+}
+
+}  // namespace
 
 void Handle(const StoreParts& parts, const Caller& caller, const FamilyRequest& request, FamilyReply* reply,
             Done done) {
@@ -46,7 +58,7 @@ void Handle(const StoreParts& parts, const Caller& caller, const api::ImportRequ
   FamilyRequest wrapped;
   wrapped.command.set_family(request.family());
   wrapped.command.set_request(request.request());
-  wrapped.command.set_stored_bytes(static_cast<int64_t>(request.request().size()));
+  if (!OnlyDeletes(request)) wrapped.command.set_stored_bytes(static_cast<int64_t>(request.request().size()));
   if (!IsUnderstood(wrapped.command)) return done(errors::kUnknownCommand());
   const auto reply = std::make_shared<FamilyReply>();
   Handle(parts, caller, wrapped, reply.get(),

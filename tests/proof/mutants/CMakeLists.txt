@@ -6,7 +6,11 @@ file(GLOB sources CONFIGURE_DEPENDS ${root}/raft/*.cc ${root}/storage/log/*.cc $
      ${root}/server/cluster/peer/peer_identity.cc)
 list(FILTER sources EXCLUDE REGEX "scenario_test\\.cc$|topology_test\\.cc$")
 
-add_executable(keel-mutants ${sources})
+# These replace two whole units of the server.
+file(GLOB zookeeper CONFIGURE_DEPENDS ${root}/server/store/zookeeper/*.cc ${root}/server/frontend/zookeeper/*.cc)
+list(FILTER zookeeper EXCLUDE REGEX "/(port|subject_name)\\.cc$")
+
+add_executable(keel-mutants ${sources} ${zookeeper})
 target_include_directories(keel-mutants PRIVATE ${root})
 keel_compile_together(keel-mutants)
 set_source_files_properties(${root}/tests/unit/raft/fast_election_test.cc ${root}/tests/proof/scenarios/interpreter.cc

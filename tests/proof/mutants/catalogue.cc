@@ -67,6 +67,10 @@ const std::vector<Planted>& Catalogue() {
       PLANTED(FoundingsShareIdentity, "-", "a founding's identity follows from the flags and the initial state"),
       PLANTED(FoundsWithoutAll, "-", "a majority founds a cluster in spite of --initial-cluster-wait-for-all"),
       PLANTED(MovedHelloOmitsBeginning, "-", "the hello of a member with a new address does not name its founding"),
+      PLANTED(FormerConnectionWrites, "-", "a late write of a ZooKeeper session's former connection takes effect"),
+      PLANTED(ResumeWithoutLog, "-", "a member resumes a ZooKeeper session without catching up"),
+      PLANTED(ReplyBeforeEvents, "-", "a ZooKeeper client is answered from a view whose events have not come"),
+      PLANTED(AnswerWithoutRenewal, "-", "a ZooKeeper client is answered although its lease cannot be renewed"),
   };
 #undef PLANTED
   return catalogue;

@@ -137,7 +137,7 @@ std::vector<std::string> ExplorerChecks(uint64_t states_max) {
 
 std::vector<std::string> SimChecks(uint64_t seeds_max) {
   std::vector<std::string> names;
-  for (const char* profile : {"core", "member", "disk", "full"}) {
+  for (const char* profile : {"core", "member", "disk", "full", "zookeeper"}) {
     names.push_back(absl::StrCat("sim/", profile, "/1/", seeds_max));
   }
   return names;

@@ -212,5 +212,6 @@ int Main(int argc, char** argv) {
 int main(int argc, char** argv) {
   KEEL_CHECK_OK(keel::ConfigureLog({.level = keel::LogLevel::kError}));  // The driver logs every election.
   keel::sim::Profiles().push_back(keel::sim::FullProfile());
+  keel::sim::Profiles().push_back(keel::sim::ZooKeeperProfile());
   return keel::mutants::Main(argc, argv);
 }

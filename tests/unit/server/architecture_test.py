@@ -18,7 +18,7 @@ STORE_HEADERS = "store caller metrics member_activity request_timeline rights/ne
 ON_STORE = ["base", "proto", "storage/revision.h", "storage/state"]
 ON_STORE += [f"server/store/{name}.h" for name in STORE_HEADERS.split()]
 # It may also use the pure functions of the command families, which know their records.
-ON_STORE += ["server/store/consul"]
+ON_STORE += ["server/store/consul", "server/store/zookeeper"]
 FRONT_END = [*ON_STORE, "server/transport", "server/recipes/locks.h"]
 # Maps a folder to what its files may include from outside it. The longest matching folder applies.
 ARROWS = {
@@ -39,6 +39,7 @@ ARROWS = {
     "server/frontend/etcd": FRONT_END,
     "server/frontend/eureka": [*FRONT_END, "server/frontend/rest"],
     "server/frontend/rest": [*FRONT_END, "server/recipes/change_waiters.h"],
+    "server/frontend/zookeeper": [*FRONT_END, "raft/mutant.h"],
     "server/frontend/ops": [*BELOW_STORE, "server/store", "server/frontend/etcd"],
     "server/member": [*BELOW_STORE, "server"],
 }

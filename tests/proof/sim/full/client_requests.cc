@@ -17,8 +17,8 @@ void Client::RandomInterval(std::string* key, std::string* end) {
     *end = "l";
   }
   if (kind == 3) *key = *end = kToTheEnd;
-  // Only an administrator may touch the records below /keel/consul/.
-  if (kind == 3 && shared_.options.has_sessions) *key = "0";
+  // Only an administrator may touch the records below /keel/.
+  if (kind == 3 && (shared_.options.has_sessions || shared_.options.has_tree)) *key = "0";
 }
 
 std::string Client::FreshValue() { return absl::StrCat(id_, "-", ++values_); }

@@ -84,6 +84,9 @@ void FullCluster::Run() {
   }
   if (options_.sim.spares > 0) Operate();
   for (const auto& client : clients_) client->Start();
+  for (int id = 0; options_.has_tree && id < TreeClient::kCount; ++id) {
+    tree_clients_.emplace_back(&shared_, &tree_, id).Step();
+  }
   for (const FaultEvent& event : schedule_) {
     world_.At(event.at, [this, event] {
       if (faults_) Apply(event);
@@ -320,6 +323,17 @@ void FullCluster::CheckLiveness() {
         .Require(world_.RunUntil([&] { return model.sessions().empty() && model.leases().empty(); }, kCatchUpMax),
                  [&] { return absl::StrCat(model.sessions().size(), " sessions do not end"); });
   }
+  if (options_.has_tree) {
+    // Only sessions and their ephemeral nodes have keys with these prefixes.
+    const auto is_gone = [this](const std::string& prefix) {
+      const auto next = oracle_.model().current().lower_bound(prefix);
+      return next == oracle_.model().current().end() || !next->first.starts_with(prefix);
+    };
+    const auto are_gone = [&] { return is_gone("/keel/zookeeper/sessions/") && is_gone("/keel/zookeeper/nodes/n"); };
+    Invariant(&ledger_, "expired-sessions-lose-their-nodes").Require(world_.RunUntil(are_gone, kCatchUpMax), [] {
+      return "sessions or ephemeral nodes remain";
+    });
+  }
   if (random_.Chance(0.25)) CheckLeaseKeepsItsTime();
   const auto all_there = [this] {
     return std::ranges::all_of(Survivors(), [this](Replica* member) {
@@ -367,17 +381,18 @@ void FullCluster::CheckLiveness() {
 
 namespace {
 
-Profile ProfileOfMembers(bool has_sessions) {
+// `extra` names the option to switch on, or is null.
+Profile ProfileOfMembers(bool FullOptions::*extra) {
   Profile profile;
   profile.name = "full";
   profile.description = "whole members: keyspace, transactions, compaction, leases, watches, locks, elections";
   profile.breakable = {BrokenRule::kSyncDoesNothing, BrokenRule::kReadWithoutQuorum, BrokenRule::kDropApplied,
                        BrokenRule::kLoseWatchEvent, BrokenRule::kHurryLeases};
-  profile.run = [has_sessions](uint64_t seed, const RunOptions& run) {
+  profile.run = [extra](uint64_t seed, const RunOptions& run) {
     RunResult result;
     FullOptions options = DrawFullOptions(seed);
     options.sim.broken_rule = run.broken_rule;
-    options.has_sessions = has_sessions;
+    if (extra != nullptr) options.*extra = true;
     result.options = options.ToString();
     FullCluster cluster(options, run, &result.ledger);
     result.schedule = cluster.schedule();
@@ -401,13 +416,21 @@ Profile ProfileOfMembers(bool has_sessions) {
 
 }  // namespace
 
-Profile FullProfile() { return ProfileOfMembers(/*has_sessions=*/false); }
+Profile FullProfile() { return ProfileOfMembers(nullptr); }
 
 Profile ConsulProfile() {
-  Profile profile = ProfileOfMembers(/*has_sessions=*/true);
+  Profile profile = ProfileOfMembers(&FullOptions::has_sessions);
   profile.name = "consul";
   profile.description = "whole members, with Consul's sessions and locks";
   profile.enough_seeds *= 4;  // The other calls are rarer here.
+  return profile;
+}
+
+Profile ZooKeeperProfile() {
+  Profile profile = ProfileOfMembers(&FullOptions::has_tree);
+  profile.name = "zookeeper";
+  profile.description = "whole members, with ZooKeeper's sessions, pipelines and watches";
+  profile.enough_seeds *= 4;
   return profile;
 }
 

@@ -17,6 +17,7 @@
 #include "tests/proof/sim/full/options.h"
 #include "tests/proof/sim/full/oracle.h"
 #include "tests/proof/sim/full/replica.h"
+#include "tests/proof/sim/full/tree_client.h"
 #include "tests/proof/sim/ledger.h"
 #include "tests/proof/sim/link_cuts.h"
 #include "tests/proof/sim/network.h"
@@ -81,6 +82,8 @@ class FullCluster {
   std::vector<std::unique_ptr<Replica>> replicas_;
   Clientele shared_;
   std::vector<std::unique_ptr<Client>> clients_;
+  TreeTruth tree_;
+  std::deque<TreeClient> tree_clients_;
 
   Invariant live_;
   Invariant converged_;
@@ -94,5 +97,7 @@ class FullCluster {
 Profile FullProfile();
 // The same worlds, in which half of the clients' calls are about Consul's sessions and locks.
 Profile ConsulProfile();
+// The same worlds, with further clients that speak ZooKeeper's protocol.
+Profile ZooKeeperProfile();
 
 }  // namespace keel::sim

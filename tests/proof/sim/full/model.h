@@ -105,6 +105,9 @@ class Model {
   std::string ApplyFamily(uint64_t index, const command::FamilyCommand& command);
   std::string Lock(const consulpb::Operation& op, FamilyWrites* writes);
   void FreeLocks(const consulpb::Session& session, FamilyWrites* writes);
+  void StoreFamilyWrites(uint64_t index, int64_t lease, const FamilyWrites& writes);
+  // model_tree.cc
+  void ApplyTreeCommand(uint64_t index, const command::FamilyCommand& command);
   int64_t now() const { return revision_ + (changes_.empty() ? 0 : 1); }
 
   int64_t revision_ = 1;

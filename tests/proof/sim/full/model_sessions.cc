@@ -2,11 +2,16 @@
 
 #include "absl/time/time.h"
 #include "base/check.h"
+#include "server/store/apply/command_family.h"
 #include "tests/proof/sim/full/model.h"
 
 namespace keel::sim {
 
 std::string Model::ApplyFamily(uint64_t index, const command::FamilyCommand& command) {
+  if (command.family() == server::kZooKeeperFamily) {
+    ApplyTreeCommand(index, command);
+    return "";
+  }
   consulpb::Request request;
   KEEL_CHECK(request.ParseFromString(command.request()));
   FamilyWrites writes;
@@ -27,7 +32,12 @@ std::string Model::ApplyFamily(uint64_t index, const command::FamilyCommand& com
     for (const char* suffix : {"", "#"}) writes["/keel/consul/sessions/" + session->first + suffix] = {};
     sessions_.erase(session);
   }
-  int64_t lease = command.first_lease();
+  StoreFamilyWrites(index, command.first_lease(), writes);
+  Revoke(ended_lease);
+  return "";
+}
+
+void Model::StoreFamilyWrites(uint64_t index, int64_t lease, const FamilyWrites& writes) {
   for (const auto& [key, write] : writes) {
     if (!write.value.has_value()) {
       Delete(key, "", nullptr);
@@ -43,8 +53,6 @@ std::string Model::ApplyFamily(uint64_t index, const command::FamilyCommand& com
     }
     Put(put, &unused);
   }
-  Revoke(ended_lease);
-  return "";
 }
 
 std::string Model::Lock(const consulpb::Operation& op, FamilyWrites* writes) {

@@ -30,6 +30,7 @@ struct FullOptions {
   SimTime volumes_lost_at = 0;   // If not zero, member 1 is cut off at this time and the others lose their directories.
   bool members_move = false;     // Members say in their hellos that they have new addresses.
   bool has_sessions = false;     // Clients also use Consul's sessions and locks.
+  bool has_tree = false;         // Further clients speak ZooKeeper's protocol.
 
   int nodes() const { return sim.members + sim.spares; }
   double max_clock_rate() const { return 1 + sim.clock_skew; }

@@ -141,7 +141,15 @@ absl::Status Replica::Open(Parts* parts) {
   p.queue = server::OwnershipQueue::Create(&*p.front, {.withdrawal_max = absl::ZeroDuration()});
   p.lock = std::make_unique<server::LockApi>(&*p.front, p.queue.get());
   p.election = std::make_unique<server::ElectionApi>(&*p.front, p.queue.get());
-  if (options_.has_sessions) p.reaper.emplace(&*p.front);
+  if (options_.has_sessions) p.reaper.emplace(&*p.front, server::SessionReaper::Protocol::kConsul);
+  if (options_.has_tree) {
+    p.reaper.emplace(&*p.front, server::SessionReaper::Protocol::kZooKeeper);
+    const server::zookeeper::Service::Host host{
+        .post = [this](std::function<void()> work) { After(random_.Between(0, kMillisecond), std::move(work)); },
+        .random = [this] { return static_cast<int64_t>(random_.Next()); },
+        .unix_millis = [this] { return world_.now() / kMillisecond; }};
+    p.zookeeper = std::make_unique<server::zookeeper::Service>(server::zookeeper::Options(), host, &*p.front);
+  }
   return absl::OkStatus();
 }
 
@@ -155,6 +163,7 @@ void Replica::Stop(const std::function<void()>& crash_disk, Ending ending) {
     disk_.StopAfter(random_.Below(kOperationsOfOneWrite));
     parts->node->Crash();
   }
+  if (parts->zookeeper != nullptr) parts->zookeeper->AbortAll();
   if (parts->reaper.has_value()) parts->reaper->Stop();
   parts->queue->Stop();
   server::ReplicatedParts stopping = parts->replicated();
@@ -229,6 +238,7 @@ server::WatchHub& Replica::hub() { return *parts_->hub; }
 server::Store& Replica::front() { return *parts_->front; }
 server::LockApi& Replica::lock() { return *parts_->lock; }
 server::ElectionApi& Replica::election() { return *parts_->election; }
+server::zookeeper::Service& Replica::zookeeper() { return *parts_->zookeeper; }
 bool Replica::has_caught_up() const { return parts_->member.HasCaughtUp(); }
 absl::Duration Replica::request_timeout() const { return options_.request_timeout; }
 
@@ -248,6 +258,7 @@ void Replica::PollSoon() {
 
 void Replica::PollNowAndThen() {
   After(kPollInterval + random_.Between(0, 5 * kMillisecond), [this] { PollNowAndThen(); });
+  if (parts_->zookeeper != nullptr) parts_->zookeeper->Tick();
   PollSoon();
 }
 

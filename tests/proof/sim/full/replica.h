@@ -20,6 +20,7 @@
 #include "proto/founding.pb.h"
 #include "server/cluster/peer/peer_identity.h"
 #include "server/cluster/proposer.h"
+#include "server/frontend/zookeeper/service.h"
 #include "server/recipes/lock/election_api.h"
 #include "server/recipes/lock/lock_api.h"
 #include "server/store/apply/applier.h"
@@ -147,6 +148,7 @@ class Replica final : public SimNode::Process {
            server::Done done);
   server::LockApi& lock();
   server::ElectionApi& election();
+  server::zookeeper::Service& zookeeper();
   bool has_caught_up() const;
   const Clock& clock() const { return *clock_; }
   absl::Duration request_timeout() const;

@@ -23,6 +23,7 @@ keel_sim_profile(member 1000)
 keel_sim_profile(disk 1000)
 keel_sim_profile(full 1000)
 keel_sim_profile(consul 200)
+keel_sim_profile(zookeeper 100)
 
 # Every seed that has ever failed, and what was left of it.
 file(GLOB scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/../seeds/*.txt)

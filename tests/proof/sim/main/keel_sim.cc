@@ -197,5 +197,6 @@ int Main(int argc, char** argv) {
 int main(int argc, char** argv) {
   keel::sim::Profiles().push_back(keel::sim::FullProfile());
   keel::sim::Profiles().push_back(keel::sim::ConsulProfile());
+  keel::sim::Profiles().push_back(keel::sim::ZooKeeperProfile());
   return keel::sim::Main(argc, argv);
 }

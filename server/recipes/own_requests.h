@@ -2,10 +2,9 @@
 
 #include <atomic>
 #include <memory>
-#include "server/store/consul/family.h"
 #include "server/store/store.h"
 
-namespace keel::server::consul {
+namespace keel::server {
 
 // Sends the requests of a leader's job, and limits how many are under way. The job learns of their effect from its
 // watch, and repeats those that had none.
@@ -17,10 +16,9 @@ class OwnRequests {
 
   // Returns how many requests may be sent now.
   size_t available() const { return *available_; }
-  void Send(const consulpb::Request& request) {
+  void Send(FamilyRequest request) {
     --*available_;
-    store_.Execute(Caller::Internal(), ToFamilyRequest(request),
-                   [available = available_](const auto&) { ++*available; });
+    store_.Execute(Caller::Internal(), std::move(request), [available = available_](const auto&) { ++*available; });
   }
 
  private:
@@ -28,4 +26,4 @@ class OwnRequests {
   const std::shared_ptr<std::atomic<size_t>> available_ = std::make_shared<std::atomic<size_t>>(500);
 };
 
-}  // namespace keel::server::consul
+}  // namespace keel::server

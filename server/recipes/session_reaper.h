@@ -3,21 +3,24 @@
 #include <map>
 #include <string>
 #include "base/job.h"
-#include "server/recipes/consul/own_requests.h"
 #include "server/recipes/leader_watch.h"
+#include "server/recipes/own_requests.h"
 
-namespace keel::server::consul {
+namespace keel::server {
 
 // Ends the sessions whose leases have expired, which frees their locks. It runs on every member, and acts on the
 // leader.
 class SessionReaper {
  public:
-  explicit SessionReaper(Store* store);
+  enum class Protocol { kConsul, kZooKeeper };
+
+  SessionReaper(Store* store, Protocol protocol);
   void Stop();
 
  private:
   absl::Duration Step();
 
+  const Protocol protocol_;
   const Clock& clock_;
   LeaderWatch watch_;
   OwnRequests requests_;
@@ -25,4 +28,4 @@ class SessionReaper {
   Job job_;
 };
 
-}  // namespace keel::server::consul
+}  // namespace keel::server

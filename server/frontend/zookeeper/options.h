@@ -1,0 +1,19 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include "absl/time/time.h"
+
+namespace keel::server::zookeeper {
+
+// What the operator decides about the port.
+struct Options {
+  std::string user;          // The user whose rights all clients have while authentication is on.
+  std::string super_digest;  // A login with this digest passes every ACL. Empty if there is none.
+  absl::Duration session_timeout_min = absl::Seconds(4);
+  absl::Duration session_timeout_max = absl::Seconds(40);
+  size_t frame_bytes_max = (1 << 20) - 1;
+  size_t memory_bytes_max = size_t{1} << 30;  // This limits the buffers and watches of all connections.
+};
+
+}  // namespace keel::server::zookeeper

@@ -1,0 +1,145 @@
+#include "server/frontend/zookeeper/reads.h"
+
+#include "absl/strings/ascii.h"
+#include "base/status_macros.h"
+#include "server/store/rights/needs.h"
+#include "server/store/zookeeper/acl.h"
+
+namespace keel::server::zookeeper {
+namespace {
+
+class Reading {
+ public:
+  explicit Reading(const Reader& reader) : reader_(reader), keys_(&reader.keys) {}
+
+  absl::StatusOr<ReadResult> Run(const Request& request) {
+    if (request.type == Op::kMultiRead) {
+      ReadAll(request.operations);
+    } else {
+      result_.error = ReadOne(request.operations[0]);
+    }
+    KEEL_RETURN_IF_ERROR(keys_.status());
+    KEEL_RETURN_IF_ERROR(counted_.status());
+    return std::move(result_);
+  }
+
+ private:
+  bool MayGoOn() {
+    result_.was_stopped = result_.was_stopped || !reader_.may_take(out_->size() + unsent_bytes_);
+    return !result_.was_stopped;
+  }
+
+  void ReadAll(const std::vector<Operation>& operations) {
+    for (const Operation& op : operations) {
+      const size_t before = out_->size();
+      AppendResultHeader(out_, op.type);
+      // A watch is refused rather than dropped, since its client would wait for ever.
+      if (const Error error = op.watches ? Error::kBadArguments : ReadOne(op); error != Error::kOk) {
+        out_->resize(before);
+        AppendErrorResult(out_, error);
+      }
+      if (!MayGoOn()) return;
+    }
+    AppendEndOfResults(out_);
+  }
+
+  Error ReadOne(const Operation& op) {
+    if (op.type == Op::kGetEphemerals) {
+      const std::string beginning = absl::StripAsciiWhitespace(op.path).empty() ? "" : op.path;
+      AppendNames(EphemeralPrefix(reader_.session) + beginning, beginning);
+      return Error::kOk;
+    }
+    if (op.type == Op::kExists && op.path.find('\0') != std::string::npos) return Error::kBadArguments;
+    Data data;
+    const std::optional<NodeFacts> facts = LoadNode(keys_, op.path, op.type == Op::kGetData ? &data : nullptr);
+    if (!facts.has_value()) {
+      if (op.type == Op::kExists && op.watches) result_.watch = kDataWatch;
+      return Error::kNoNode;
+    }
+    const std::string& acl = facts->node.acl;
+    const bool is_allowed = Allows(acl, reader_.client, op.type == Op::kGetAcl ? kRead | kAdmin : kRead);
+    unsent_bytes_ += acl.size();
+    if (!is_allowed || op.type != Op::kGetData) unsent_bytes_ += static_cast<size_t>(facts->data_bytes);
+    if (!is_allowed) return Error::kNoAuth;
+    if (op.type == Op::kGetAllChildrenNumber) {
+      counted_ = CountKeys(reader_.keys, DescendantPrefix(op.path));
+      Append(out_, static_cast<int32_t>(counted_.value_or(0)));
+      return Error::kOk;
+    }
+    const bool lists = op.type == Op::kGetChildren || op.type == Op::kGetChildren2;
+    if (op.watches) result_.watch = lists ? kChildWatch : kDataWatch;
+    if (lists) AppendNames(ChildPrefix(op.path), "");
+    if (op.type == Op::kGetData) Append(out_, data);
+    if (op.type == Op::kGetAcl)
+      Append(out_, Allows(acl, reader_.client, kAdmin) ? UnpackAcl(acl) : WithoutHashes(UnpackAcl(acl)));
+    if (op.type != Op::kGetChildren) facts->AppendStat(out_);
+    return Error::kOk;
+  }
+
+  // Appends the keys below `prefix` as a vector, each with `beginning` in place of the prefix.
+  void AppendNames(const std::string& prefix, const std::string& beginning) {
+    const size_t count_at = out_->size();
+    int32_t count = 0;
+    Append(out_, count);
+    keys_.ForEach(prefix, [&](std::string_view name) {
+      ++count;
+      Append(out_, static_cast<int32_t>(beginning.size() + name.size()));
+      out_->append(beginning).append(name);
+      return MayGoOn();
+    });
+    out_->replace(count_at, sizeof count, Encode(count));
+  }
+
+  const Reader& reader_;
+  Overlay keys_;
+  absl::StatusOr<int64_t> counted_ = 0;
+  size_t unsent_bytes_ = 0;
+  ReadResult result_;
+  std::string* const out_ = &result_.body;
+};
+
+}  // namespace
+
+absl::StatusOr<ReadResult> ExecuteRead(const Request& request, const Reader& reader) {
+  return Reading(reader).Run(request);
+}
+
+absl::StatusOr<int64_t> CountKeys(const storage::KeyspaceReader& keys, const std::string& prefix) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(prefix);
+  request.set_range_end(PrefixEnd(prefix));
+  request.set_count_only(true);
+  etcdserverpb::RangeResponse response;
+  KEEL_RETURN_IF_ERROR(keys.Range(request, &response));
+  return response.count();
+}
+
+void RestoreWatches(const SavedWatches& saved, Overlay& keys, const Identities& client,
+                    absl::FunctionRef<void(EventType, const std::string& path)> fire,
+                    absl::FunctionRef<void(WatchKinds, const std::string& path)> keep) {
+  const auto restore = [&](const std::vector<std::string>& paths, EventType change, WatchKinds kind) {
+    std::set<std::string_view> seen;
+    for (const std::string& path : paths) {
+      if (!seen.insert(path).second) continue;
+      const std::optional<NodeFacts> facts = LoadNode(keys, path);
+      if (!keys.status().ok()) return;
+      if (!facts.has_value()) {
+        change == EventType::kCreated ? keep(kind, path) : fire(EventType::kDeleted, path);
+        continue;
+      }
+      const int64_t changed_at = kind == kChildWatch ? facts->children.pzxid : facts->node.mzxid;
+      if (change != EventType::kCreated && changed_at <= saved.zxid_seen) {
+        keep(kind, path);
+      } else if (Allows(facts->node.acl, client, kRead)) {
+        fire(change, path);
+      }
+    }
+  };
+  restore(saved.data, EventType::kDataChanged, kDataWatch);
+  restore(saved.missing, EventType::kCreated, kDataWatch);
+  restore(saved.children, EventType::kChildrenChanged, kChildWatch);
+  for (const std::string& path : saved.persistent) keep(kPersistentWatch, path);
+  for (const std::string& path : saved.recursive) keep(kRecursiveWatch, path);
+}
+
+}  // namespace keel::server::zookeeper
