@@ -1,7 +1,8 @@
 # The files that declare commands and flags are a unit of their own: CLI11 is then compiled once.
 file(GLOB parsers CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_command.cc *_commands.cc *_flags.cc)
 list(APPEND parsers cli.cc command_line.cc completion.cc help_page.cc suggestion.cc txn_script.cc)
-set(rooms keel_proto keel_certificate keel_server_member keel_storage_export CURL::libcurl OpenSSL::SSL keel_document)
+set(rooms keel_proto keel_certificate keel_server_member keel_storage_export CURL::libcurl OpenSSL::SSL keel_document
+          ZLIB::ZLIB snappy)
 keel_room(keel_ctl UNITY EXCEPT ${parsers} PUBLIC keel_base keel_client keel_checkup PRIVATE ${rooms})
 keel_optimize_less(-Og keel_ctl)
 add_library(keel_ctl_parsers OBJECT ${parsers})

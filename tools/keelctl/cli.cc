@@ -122,6 +122,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddMirrorCommand(app, context, outcome);
   AddMigrateCommands(app, context, outcome);
   AddImportCommand(app, context, outcome);
+  AddZooKeeperCommands(app, context, outcome);
   AddTopCommand(app, context, outcome);
   AddDoctorCommand(app, context, outcome);
   AddCertCommands(app, context, outcome);
@@ -136,7 +137,8 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "elect", "service", "config"});
   PutIntoGroup(app, kOperationsGroup,
                {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot", "archive",
-                "restore", "namespace", "make-mirror", "migrate", "import", "check", "top", "doctor", "scrub", "cert",
+                "restore", "namespace", "make-mirror", "migrate", "import", "zookeeper",
+                "check", "top", "doctor", "scrub", "cert",
                 "cluster"});
   PutIntoGroup(app, kAccessGroup, {"auth", "user", "role", "token", "can", "audit"});
   PutIntoGroup(app, kToolGroup, {"context", "completion", "man", "version"});

@@ -1,10 +1,12 @@
-// The command `import consul`.
+// The commands `import consul` and `import zookeeper`.
 
 #include <memory>
+#include "absl/strings/str_cat.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/consul_import.h"
 #include "tools/keelctl/json_line.h"
 #include "tools/keelctl/text.h"
+#include "tools/keelctl/zookeeper_import.h"
 
 namespace keel::ctl {
 namespace {
@@ -39,13 +41,61 @@ Outcome RunConsulImport(Context& context, ConsulImportOptions options) {
           "Consul shows no key and no service; if it has ACLs, give --from-token a token that may read everything"};
 }
 
+struct ZooKeeperImportFlags {
+  ZooKeeperSource source;
+  bool overwrites = false;
+  bool is_dry_run = false;
+};
+
+Outcome RunZooKeeperImport(Context& context, const ZooKeeperImportFlags& flags) {
+  std::vector<std::string> warnings;
+  const absl::StatusOr<ZooKeeperImage> image = ReadZooKeeperDirectory(flags.source, &warnings);
+  for (const std::string& warning : warnings) context.err << "Warning: " << Printable(warning) << "\n";
+  if (!image.ok()) return {kExitError, Printable(std::string(image.status().message()))};
+  if (!flags.is_dry_run) {
+    const auto client = context.client();
+    if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
+    const absl::Status imported = ImportZooKeeperTree(*image, flags.overwrites, **client);
+    if (!imported.ok()) return Outcome::Of(imported);
+  }
+  const size_t nodes = image->nodes().size(), sessions = image->session_timeouts().size();
+  if (context.flags.format == Format::kJson) {
+    context.out << JsonLine({{"imported", !flags.is_dry_run},
+                             {"nodes", nodes},
+                             {"sessions", sessions},
+                             {"zxid", image->zxid()},
+                             {"warnings", warnings}});
+  } else {
+    context.out << absl::StrCat(
+        "Nodes: ", nodes, "\nSessions: ", sessions, "\nLast zxid: 0x", absl::Hex(image->zxid()),
+        flags.is_dry_run ? "\nNothing was imported.\n" : "\nThe tree is imported and open to clients.\n");
+  }
+  return Outcome::Ok();
+}
+
+void AddZooKeeperImport(CLI::App& group, Context& context, Outcome& outcome) {
+  const auto flags = std::make_shared<ZooKeeperImportFlags>();
+  CLI::App* command =
+      AddCommand(group, "zookeeper", "take over the nodes and sessions of a stopped ZooKeeper", Formats::kTextOrJson,
+                 context, outcome, [&context, flags] { return RunZooKeeperImport(context, *flags); });
+  command->add_option("datadir", flags->source.data_dir, "the dataDir of the server that led last")
+      ->type_name("DIR")
+      ->required();
+  command->add_option("--log-dir", flags->source.log_dir, "its dataLogDir, if it has one")->type_name("DIR");
+  command->add_flag("--snapshot-only", flags->source.is_snapshot_only,
+                    "read no log, and so lose the changes since the snapshot");
+  command->add_flag("--overwrite", flags->overwrites, "delete the nodes that Keel's tree has already");
+  command->add_flag("--dry-run", flags->is_dry_run, "only read and check the files");
+}
+
 }  // namespace
 
 void AddImportCommand(CLI::App& app, Context& context, Outcome& outcome) {
   const auto options = std::make_shared<ConsulImportOptions>();
-  CLI::App* command = AddCommand(*AddGroup(app, "import", "take over the data of another store"), "consul",
-                                 "copy the keys and services of a running Consul", Formats::kTextOrJson, context,
-                                 outcome, [&context, options] { return RunConsulImport(context, *options); });
+  CLI::App& group = *AddGroup(app, "import", "take over the data of another store");
+  CLI::App* command =
+      AddCommand(group, "consul", "copy the keys and services of a running Consul", Formats::kTextOrJson, context,
+                 outcome, [&context, options] { return RunConsulImport(context, *options); });
   command->add_option("--from", options->url, "the URL of Consul's HTTP API")->required();
   command->add_option("--from-token", options->token, "a token that may read everything; or CONSUL_HTTP_TOKEN")
       ->envname("CONSUL_HTTP_TOKEN");
@@ -53,6 +103,7 @@ void AddImportCommand(CLI::App& app, Context& context, Outcome& outcome) {
   command->add_option("--from-cert", options->tls.cert_file, "the client certificate for Consul")->type_name("FILE");
   command->add_option("--from-key", options->tls.key_file, "the key of --from-cert")->type_name("FILE");
   command->add_flag("--overwrite", options->overwrites, "replace the keys and instances that Keel has already");
+  AddZooKeeperImport(group, context, outcome);
 }
 
 }  // namespace keel::ctl
