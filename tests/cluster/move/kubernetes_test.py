@@ -11,14 +11,16 @@ from moving import Balancer, MoveCase, repeating
 MAPS = "/api/v1/namespaces/default/configmaps"
 
 
-class Kubernetes(MoveCase):
-    def start_apiserver(self, program, store):
+class ApiServer:
+    """Lets a test case run and call a kube-apiserver."""
+
+    def start_apiserver(self, program, store_urls):
         certify("ca", AUTHORITY, by="ca")
         certify("api", LOOPBACK)
         write("tokens.csv", "secret,admin,1,system:masters\n")
         self.api_port, self.tls = self.port(), ssl.create_default_context(cafile="ca.crt")
         self.tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
-        flags = f"""--etcd-servers={store.url} --bind-address=127.0.0.1 --advertise-address=127.0.0.1 --secure-port={self.api_port}
+        flags = f"""--etcd-servers={store_urls} --bind-address=127.0.0.1 --advertise-address=127.0.0.1 --secure-port={self.api_port}
             --permit-address-sharing --endpoint-reconciler-type=none --tls-cert-file=api.crt --tls-private-key-file=api.key
             --token-auth-file=tokens.csv --service-account-key-file=api.crt --service-account-signing-key-file=api.key
             --service-account-issuer=https://127.0.0.1 --service-cluster-ip-range=10.0.0.0/24"""
@@ -41,12 +43,14 @@ class Kubernetes(MoveCase):
         with self.request(*request) as response:
             return response.status, response.read()
 
+
+class Kubernetes(MoveCase, ApiServer):
     def test_an_open_watch_sees_every_write_once_and_in_order(self):
         program = self.tool("kubernetes-server", "kube-apiserver")
         etcd, keel = self.begin(keels=3)
         print("moving from etcd", etcd.call("maintenance/status")["version"])
         balancer = Balancer(self, etcd)
-        self.start_apiserver(program, balancer)
+        self.start_apiserver(program, balancer.url)
         first = json.loads(self.ask("GET", MAPS)[1])["metadata"]["resourceVersion"]
         # kube-apiserver ends this watch if its own watch of the store cannot resume.
         watch = self.enterContext(self.request("GET", f"{MAPS}?watch=1&resourceVersion={first}"))

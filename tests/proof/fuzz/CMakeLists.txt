@@ -16,7 +16,7 @@ if(KEEL_LIBFUZZER)
     server/frontend/rest/json_fields.cc server/frontend/rest/json_text.cc server/recipes/consul/probe.cc
     server/recipes/services/service_records.cc
     tools/keelctl/command_line.cc tools/keelctl/kv_flags.cc tools/keelctl/text.cc tools/keelctl/txn_script.cc
-    tools/keelctl/typed_lines.cc
+    tools/keelctl/typed_lines.cc tools/keelctl/zookeeper_files.cc server/frontend/zookeeper/reads.cc
     tools/keeld/config_file.cc tools/keeld/flag_table.cc tools/keeld/setting_text.cc)
   list(TRANSFORM parsers PREPEND ${root}/)
   add_library(keel_fuzz_parsers STATIC ${parsers})
@@ -28,7 +28,7 @@ if(KEEL_LIBFUZZER)
   endforeach()
   target_include_directories(keel_fuzz_parsers PUBLIC ${root}/client/include)
   target_link_libraries(keel_fuzz_parsers PUBLIC keel_certificate keel_server_store keel_storage_log OpenSSL::SSL CURL::libcurl PkgConfig::RE2
-                        PkgConfig::LDNS PkgConfig::NGHTTP2 ZLIB::ZLIB absl::flat_hash_map absl::flat_hash_set keel_yaml keel_archive_io)
+                        PkgConfig::LDNS PkgConfig::NGHTTP2 ZLIB::ZLIB absl::flat_hash_map absl::flat_hash_set keel_yaml keel_archive_io snappy)
   # Do not instrument generated protobuf code, because the protobuf library is not instrumented either.
   target_compile_options(keel_proto PRIVATE -fno-sanitize=all)
 

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/check.h"
+#include "server/store/apply/command_executor.h"
 #include "storage/state/auth_book.h"
 
 namespace keel::fuzz {
@@ -54,6 +55,23 @@ void CheckStateSurvivesRestart(std::unique_ptr<storage::StateStore> store,
   store.reset();
   const std::string after = DescribeState(*OpenState(medium));
   KEEL_CHECK(after == before) << "\n" << absl::CHexEscape(before) << "\n" << absl::CHexEscape(after);
+}
+
+bool ApplyFamilyCommand(const command::FamilyCommand& family, storage::StateStore* store) {
+  command::Command command;
+  *command.mutable_family() = family;
+  server::CommandExecutor executor({}, store);
+  const storage::AppliedPosition position{store->applied().index + 1, 1};
+  storage::ApplyBatch batch = store->BeginBatch();
+  batch.BeginEntry(position);
+  server::ApplyResult result;
+  server::ApplyEffects effects;
+  KEEL_CHECK_OK(
+      executor.Execute(command, position, server::CommandExecutor::Response::kWanted, &batch, &result, &effects));
+  batch.EndEntry();
+  KEEL_CHECK(result.status.ok() || batch.revision() == store->current_revision());
+  KEEL_CHECK_OK(batch.Commit());
+  return result.status.ok();
 }
 
 }  // namespace keel::fuzz

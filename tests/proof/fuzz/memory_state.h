@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "proto/command.pb.h"
 #include "proto/etcdserver_kv.pb.h"
 #include "storage/state/memory_medium.h"
 #include "storage/state/state_store.h"
@@ -21,5 +22,8 @@ std::string DescribeState(const storage::StateStore& store);
 // Aborts unless the state is the same after the pending compaction and a restart.
 void CheckStateSurvivesRestart(std::unique_ptr<storage::StateStore> store,
                                const std::shared_ptr<storage::MemoryMedium>& medium);
+
+// Returns false if the command is refused. Aborts if it would stop a member, or if a refusal has changed keys.
+bool ApplyFamilyCommand(const command::FamilyCommand& family, storage::StateStore* store);
 
 }  // namespace keel::fuzz

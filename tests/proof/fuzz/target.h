@@ -39,6 +39,8 @@ Target TxnScriptTarget();
 Target UrlTarget();
 Target WebSocketTarget();
 Target YamlTarget();
+Target ZooKeeperFilesTarget();
+Target ZooKeeperRequestTarget();
 
 // Returns the target called `name`, or lists the targets and exits if there is none. Also turns off logging and keeps
 // temporary files in memory.

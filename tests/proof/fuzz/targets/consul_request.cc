@@ -7,7 +7,6 @@
 #include "server/frontend/consul/shapes.h"
 #include "server/frontend/eureka/instances.h"
 #include "server/frontend/eureka/xml.h"
-#include "server/store/apply/command_executor.h"
 #include "server/store/consul/family.h"
 #include "server/store/consul/layout.h"
 #include "tests/proof/fuzz/input.h"
@@ -40,20 +39,7 @@ absl::StatusOr<consulpb::Request> Parse(std::string_view record) {
 }
 
 bool Apply(const consulpb::Request& request, storage::StateStore* store) {
-  command::Command command;
-  *command.mutable_family() = consul::ToFamilyRequest(request).command;
-  server::CommandExecutor executor({}, store);
-  const storage::AppliedPosition position{store->applied().index + 1, 1};
-  storage::ApplyBatch batch = store->BeginBatch();
-  batch.BeginEntry(position);
-  server::ApplyResult result;
-  server::ApplyEffects effects;
-  KEEL_CHECK_OK(
-      executor.Execute(command, position, server::CommandExecutor::Response::kWanted, &batch, &result, &effects));
-  batch.EndEntry();
-  KEEL_CHECK(result.status.ok() || batch.revision() == store->current_revision());
-  KEEL_CHECK_OK(batch.Commit());
-  return result.status.ok();
+  return ApplyFamilyCommand(consul::ToFamilyRequest(request).command, store);
 }
 
 void CheckListings(const storage::StateStore& store) {
