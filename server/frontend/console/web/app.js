@@ -6,6 +6,7 @@ import {address, currentAddress} from './address.js';
 import {showKey} from './bytes.js';
 import {monitorConnection} from './connection.js';
 import {fill, h} from './dom.js';
+import {hasDraft, mayDiscard} from './drafts.js';
 import {restartable} from './scope.js';
 import {session} from './session.js';
 import {askToSignIn} from './sign_in.js';
@@ -53,6 +54,8 @@ async function showView() {
   );
   const subject = parameters.key ?? parameters.prefix ?? parameters.name;
   document.title = [subject && showKey(subject), SECTIONS[section]?.[0], 'Keel'].filter(Boolean).join(' · ');
+  // A question about the view that is left must not be answered on the next one.
+  document.querySelectorAll('dialog:not(.sign-in)').forEach((dialog) => dialog.close(''));
   const root = h('div');
   fill(main, root);
   if (section === -1) return fill(root, empty('There is no such view.', h('a', {href: '#/'}, 'Go to the overview')));
@@ -94,7 +97,9 @@ function themeButton() {
 }
 
 function showUser() {
-  const signOut = () => {
+  const signOut = async () => {
+    if (!(await mayDiscard())) return;
+    fill(main);
     session.end();
     location.reload();
   };
@@ -105,8 +110,8 @@ session.renew = async () => {
   const earlier = session.user;
   await askToSignIn();
   showUser();
-  // Redraws the view for a new user, whose rights may differ.
-  if (session.user !== earlier) showView();
+  // Redraws the view for a new user, whose rights may differ. A view with a draft stays.
+  if (session.user !== earlier && !hasDraft()) showView();
 };
 
 document.addEventListener('keydown', (event) => {
@@ -116,7 +121,14 @@ document.addEventListener('keydown', (event) => {
   search.select();
   search.focus();
 });
-addEventListener('hashchange', () => {
+
+let isAskingToLeave = false;
+addEventListener('hashchange', async ({oldURL}) => {
+  if (isAskingToLeave) return;
+  isAskingToLeave = true;
+  const leaves = await mayDiscard();
+  isAskingToLeave = false;
+  if (!leaves) return history.pushState(null, '', oldURL);
   main.focus({preventScroll: true});
   scrollTo(0, 0);
   showView();

@@ -41,32 +41,14 @@ export function heading(title, ...actions) {
 }
 
 // A column is a title, or {title, numeric}. A row is an array of cells, or a <tr>.
+// On a narrow screen each row becomes a card, in which a cell is labelled with its column's title.
 export function table(columns, rows) {
   const align = (column) => (column.numeric ? '.numeric' : '');
-  return h(
-    'div.table',
-    h(
-      'table',
-      h(
-        'thead',
-        h(
-          'tr',
-          columns.map((column) => h(`th${align(column)}`, {scope: 'col'}, column.title ?? column)),
-        ),
-      ),
-      h(
-        'tbody',
-        rows.map((row) =>
-          Array.isArray(row)
-            ? h(
-                'tr',
-                row.map((cell, i) => h(`td${align(columns[i])}`, [cell])),
-              )
-            : row,
-        ),
-      ),
-    ),
-  );
+  const title = (column) => column.title ?? column;
+  const cell = (content, i) => h(`td${align(columns[i])}`, {'data-label': title(columns[i])}, [content]);
+  const head = columns.map((column) => h(`th${align(column)}`, {scope: 'col'}, title(column)));
+  const body = rows.map((row) => (Array.isArray(row) ? h('tr', row.map(cell)) : row));
+  return h('div.table', h('table', h('thead', h('tr', head)), h('tbody', body)));
 }
 
 export const numeric = (title) => ({title, numeric: true});
@@ -143,20 +125,27 @@ export function toast(text) {
   toastTimer = setTimeout(() => fill(element), TOAST_MS);
 }
 
-// Shows a confirmation dialog. Resolves to true if the user chose `action`.
-export function confirmAction(title, content, action) {
+// Shows a confirmation dialog. Resolves to true if the user chose `action`. With `typed`, the user must first type that
+// text.
+export function confirmAction(title, content, action, {typed, cancel = 'Cancel'} = {}) {
   return new Promise((resolve) => {
     const choose = (value) => () => dialog.close(value);
+    const needsText = typed !== undefined;
+    const proceed = h('button.danger', {onclick: choose('yes'), disabled: needsText}, action);
+    const proof = h('input.key', {
+      name: 'confirmation',
+      autofocus: true,
+      autocomplete: 'off',
+      autocapitalize: 'off',
+      oninput: () => (proceed.disabled = proof.value !== typed),
+    });
     const dialog = h(
       'dialog.wide',
       {'aria-label': title},
       h('h2', title),
       content,
-      h(
-        'div.actions',
-        h('button', {autofocus: true, onclick: choose('')}, 'Cancel'),
-        h('button.danger', {onclick: choose('yes')}, action),
-      ),
+      needsText && h('label', h('span', 'Type ', h('code', typed), ' to confirm'), proof),
+      h('div.actions', h('button', {autofocus: true, onclick: choose('')}, cancel), proceed),
     );
     dialog.addEventListener('close', () => {
       dialog.remove();
