@@ -109,6 +109,10 @@ void AddArchiveSeries(const archive::Archiver* archiver, Metrics* metrics) {
       {.name = "keel_archive_last_base_timestamp_seconds",
        .help = "When this member took the newest base snapshot that the archive has; 0: there is none yet.",
        .value = [archiver] { return absl::ToDoubleSeconds(archiver->stats().last_base - absl::UnixEpoch()); }});
+  metrics->AddSeries(
+      {.name = "keel_archive_first_base_timestamp_seconds",
+       .help = "When this member took its oldest base snapshot in --archive-dir; 0: not known.",
+       .value = [archiver] { return absl::ToDoubleSeconds(archiver->stats().first_base - absl::UnixEpoch()); }});
   metrics->AddSeries({.name = "keel_archive_backlog_bytes",
                       .help = "Bytes of pieces that wait on this member's disk for the archive.",
                       .value = [archiver] { return static_cast<double>(archiver->stats().backlog_bytes); }});

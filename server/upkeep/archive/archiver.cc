@@ -104,7 +104,8 @@ class ArchiverImpl final : public Archiver {
             .lag_limit = std::max(3 * options_.interval, absl::Seconds(5)),
             .failures = sealer_.failures() + uploader_->failures(),
             .last_base = sealer_.last_base_time(),
-            .backlog_bytes = backlog.piece_bytes};
+            .backlog_bytes = backlog.piece_bytes,
+            .first_base = sealer_.first_base_time()};
   }
 
  private:

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
@@ -35,12 +36,16 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
   for (auto base = history->files.rbegin(); base != history->files.rend(); ++base) {
     if (!base->is_base() || !base->is_usable() || base->name.directory_id != rule.origin.directory_id) continue;
     pruned->has_base = true;
+    const absl::Time newer_base = std::exchange(pruned->first_base, base->header.first.time);
     if (base->header.first.time > rule.taken_by || base->header.running > rule.running_by) continue;
     const std::vector<const ArchiveFile*> expired = FilesBefore(*history, base->name, rule.origin);
     if (expired.empty()) break;
     // Verifies this base before removing older files, because restores will depend on it.
     KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &*base));
-    if (!base->is_usable()) continue;
+    if (!base->is_usable()) {
+      pruned->first_base = newer_base;
+      continue;
+    }
     for (const ArchiveFile* file : expired) {
       const absl::Status removed = dir.Remove(file->name.ToString());
       if (absl::IsNotFound(removed)) continue;  // Another member has removed the file.

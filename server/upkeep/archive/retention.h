@@ -26,6 +26,7 @@ struct RetentionRule {
 struct Pruned {
   bool has_base = false;  // The archive holds a base of this member.
   uint64_t files = 0;     // The number of removed files.
+  absl::Time first_base;  // When the member's oldest remaining base was taken, or the epoch if there is none.
 };
 
 absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rule);

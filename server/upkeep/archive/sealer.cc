@@ -403,6 +403,7 @@ void Sealer::JobEnded(const BaseWriter::Outcome& outcome) {
   const absl::StatusOr<Pruned>& pruned = *outcome.retention;
   retention_retry_.Record(pruned.status(), now);
   if (!pruned.ok()) return;
+  first_base_micros_ = absl::ToUnixMicros(pruned->first_base);
   if (pruned->files > 0) KEEL_LOG_INFO("removed expired files from the archive", {{"files", pruned->files}});
   if (!pruned->has_base && !progress_.needs_base) {
     KEEL_LOG_WARN("the archive has lost this member's base snapshots; a new one is taken", {{"dir", options_.dir}});

@@ -51,6 +51,7 @@ class Sealer {
   absl::Time without_base_since() const;
   absl::Time last_base_time() const;  // The time of the archive's newest base, or the epoch if it has none.
   uint64_t failures() const;          // Counts failed attempts and gaps.
+  absl::Time first_base_time() const { return absl::FromUnixMicros(first_base_micros_); }
 
  private:
   absl::Status Open();
@@ -106,6 +107,7 @@ class Sealer {
   std::atomic<uint64_t> held_after_ = 0;
   std::atomic<uint64_t> held_bytes_max_;
   std::atomic<uint64_t> gaps_ = 0;
+  std::atomic<int64_t> first_base_micros_ = 0;  // The time of the oldest base that retention last found.
   mutable absl::Mutex mu_;
   absl::Time without_base_since_ ABSL_GUARDED_BY(mu_);
   absl::Time last_base_time_ ABSL_GUARDED_BY(mu_);
