@@ -57,6 +57,10 @@ std::optional<std::string_view> LockNameOf(std::string_view key, int64_t lease) 
   const std::string_view last = key.substr(slash + 1);
   // Accepts the lease id, alone or with a suffix such as "-2". A session that queues more than once adds the suffix.
   const std::string own = OwnershipKey("", lease);
+  // A semaphore's waiter has the time in nanoseconds as its suffix.
+  if (folder.ends_with("/queue") && last.starts_with(own + "-") && last.size() > own.size() + 16) {
+    return folder.substr(0, folder.rfind('/'));
+  }
   if (last == own || last.starts_with(own + "-")) return folder;
   if (last.empty() || last.find_first_not_of("0123456789") != std::string_view::npos) return std::nullopt;
   for (const std::string_view part : {"/read", "/write", "/places", "/queue"}) {

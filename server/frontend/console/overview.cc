@@ -36,12 +36,32 @@ const char* RoleOf(const storage::MemberRecord& record, const MemberFacts& facts
   return facts.status->is_leader() ? "leader" : "follower";
 }
 
+// Adds the figures of repairs and of the archive, if the member reports them. Times are in Unix seconds, or 0.
+void AddUpkeep(const MetricsPage& page, nlohmann::json& json) {
+  json["compact_revision"] = page.Sum("etcd_debugging_mvcc_compact_revision");
+  if (page.has("keel_member_damaged")) {
+    json["repair"] = {{"damaged", page.Sum("keel_member_damaged") > 0},
+                      {"abstains", page.Sum("keel_member_abstains") > 0},
+                      {"repaired", page.Sum("keel_repair_last_timestamp_seconds")},
+                      {"set_aside_bytes", page.Sum("keel_repair_set_aside_bytes")},
+                      {"scrubbed", page.Sum("keel_scrub_last_success_timestamp_seconds")}};
+  }
+  if (page.has("keel_archive_lag_seconds")) {
+    json["archive"] = {{"first_base", page.Sum("keel_archive_first_base_timestamp_seconds")},
+                       {"last_base", page.Sum("keel_archive_last_base_timestamp_seconds")},
+                       {"lag_seconds", page.Sum("keel_archive_lag_seconds")},
+                       {"lag_limit_seconds", page.Sum("keel_archive_lag_limit_seconds")},
+                       {"failures", page.Sum("keel_archive_failures_total")}};
+  }
+}
+
 // Describes one member. 64-bit integers become strings, as in the gateway's JSON.
 nlohmann::json MemberJson(const storage::MemberRecord& record, const MemberFacts& facts, const MemberRates& rates) {
   nlohmann::json json = {{"id", absl::StrCat(absl::Hex(record.id))},
                          {"name", facts.name},
                          {"role", RoleOf(record, facts)},
                          {"started", !record.client_urls.empty()},
+                         {"peer_urls", record.peer_urls},
                          {"client_urls", record.client_urls}};
   if (!facts.status.ok()) {
     json["older_version"] = absl::IsUnimplemented(facts.status.status());
@@ -59,6 +79,7 @@ nlohmann::json MemberJson(const storage::MemberRecord& record, const MemberFacts
   json["lag"] = rates.lag;
   json["watchers"] = rates.watchers;
   json["resident_bytes"] = rates.resident_bytes;
+  AddUpkeep(*facts.metrics, json);
   return json;
 }
 
