@@ -26,7 +26,7 @@ CHANGING = (exceptions.StaleElementReferenceException, exceptions.ElementNotInte
             exceptions.ElementClickInterceptedException)
 
 FIND_CONTROL = """
-    const scope = document.querySelector('dialog[open]') ?? document;
+    const scope = [...document.querySelectorAll('dialog[open]')].at(-1) ?? document;
     return [...scope.querySelectorAll('a, button, label')].find((element) => element.checkVisibility() &&
         (element.textContent.trim() === arguments[0] || element.ariaLabel === arguments[0]));"""
 
@@ -41,6 +41,13 @@ AIM_AT = """
         event.stopPropagation();
     };
     addEventListener('click', window.checkClick, true);"""
+
+PHONE = {"width": 360, "height": 900, "deviceScaleFactor": 1, "mobile": False}
+# This script lists what needs sideways scrolling, and the cells whose content is hidden.
+CUT_OFF = """
+    const wide = [...document.querySelectorAll('html, .table, dialog')].filter((e) => e.scrollWidth > e.clientWidth);
+    const hidden = [...document.querySelectorAll('td:not(:has(.edit))')].filter((e) => e.textContent && !e.checkVisibility());
+    return [...wide, ...hidden].map((element) => element.outerHTML.slice(0, 200));"""
 
 
 class Browser:
@@ -125,5 +132,18 @@ class Browser:
         return [entry["message"] for entry in self.driver.get_log("browser") if entry["source"] != "network"]
 
     def screenshot(self, name):
+        """Pictures the page as it is and on a phone, and checks that nothing is cut off there."""
+        self.save_picture(name)
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", PHONE)
+        try:
+            self.wait(lambda: self.run("return innerWidth") == PHONE["width"], "the phone's width")
+            self.save_picture(f"{name}-phone")
+            cut = self.run(CUT_OFF)
+            assert not cut, f"{name} is cut off on a phone: {cut}"
+        finally:
+            self.driver.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
+        self.wait(lambda: self.run("return innerWidth") > PHONE["width"], "the window's width")
+
+    def save_picture(self, name):
         if folder := os.environ.get("KEEL_SCREENSHOTS"):
             self.driver.save_screenshot(os.path.join(folder, f"{name}.png"))

@@ -126,6 +126,8 @@ class FailuresTest(unittest.TestCase):
         page.click("Allow edits")
         page.click("Edit")
         page.type("textarea", "a draft")
+        page.click("Sign out")
+        page.click("Keep editing")
         cluster.call("auth/user/changepw", name="alice", password="new-secret")
         page.see("Your session has ended.")
         page.sign_in("alice", "new-secret")

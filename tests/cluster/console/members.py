@@ -157,7 +157,7 @@ class Cluster:
         self.call("auth/enable")
         self.token = self.sign_in("root", "root-secret")
 
-    def keelctl(self, *arguments):
+    def keelctl(self, *arguments, stderr=None):
         """Starts the command, and returns its process."""
         return subprocess.Popen([*END_WITH_PARENT, os.environ["KEELCTL"], f"--endpoints={self.url}", *arguments],
-                                stdout=subprocess.DEVNULL)
+                                stdout=subprocess.DEVNULL, stderr=stderr)

@@ -332,7 +332,7 @@ class ViewsTest(unittest.TestCase):
             page.see(text)
             self.assertEqual(page.run("return document.documentElement.dataset.theme"), "dark")
             self.assertLessEqual(page.run("return document.documentElement.scrollWidth"), 420, view)
-            page.screenshot(f"narrow-{view or 'overview'}-{len(parameters)}")
+            page.save_picture(f"narrow-{view or 'overview'}-{len(parameters)}")
 
     def test_pure_modules_hold_their_invariants_on_random_input(self):
         self.open("access")

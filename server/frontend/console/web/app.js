@@ -21,6 +21,9 @@ const SECTIONS = [
   ['Locks', {locks: ['locks', 'locksView']}],
   ['Leases', {leases: ['leases', 'leasesView'], lease: ['leases', 'leaseView']}],
   ['Access', {access: ['access', 'accessView']}],
+  ['Namespaces', {namespaces: ['namespaces', 'namespacesView']}],
+  ['Members', {members: ['members', 'membersView']}],
+  ['Undo', {undo: ['undo', 'undoView']}],
 ];
 const PRELOAD_AFTER_MS = 500;
 
@@ -116,7 +119,7 @@ session.renew = async () => {
 
 document.addEventListener('keydown', (event) => {
   const search = main.querySelector('input.search');
-  if (event.key !== '/' || search === null || event.target.matches('input, textarea')) return;
+  if (event.key !== '/' || search === null || event.target.matches('input, textarea, select')) return;
   event.preventDefault();
   search.select();
   search.focus();

@@ -53,9 +53,9 @@ export function diffLines(before, after) {
 function linesOf(before, after) {
   const values = [before, after];
   const split = (text) => (text === '' ? [] : text.split('\n'));
-  if (values.some((value) => toText(value) === null)) return values.map((value) => split(hexDump(value)));
   const json = values.map((value) => value && laidOut(value));
   const useJson = !json.includes(null) && json[0] !== json[1];
+  if (!useJson && values.some((value) => toText(value) === null)) return values.map((value) => split(hexDump(value)));
   return (useJson ? json : values).map((value) => split(showValue(value)));
 }
 

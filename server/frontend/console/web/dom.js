@@ -1,6 +1,14 @@
 // Builds DOM elements. Strings become text nodes or attribute values, and are never parsed as HTML.
 
 const SVG_TAGS = new Set(['svg', 'path']);
+const listeners = new WeakMap(); // Maps an element to the [type, listener] pairs that h() gave it.
+
+function setListeners(element, wanted = []) {
+  for (const [type, listener] of listeners.get(element) ?? []) element.removeEventListener(type, listener);
+  for (const [type, listener] of wanted) element.addEventListener(type, listener);
+  listeners.set(element, wanted);
+}
+
 const present = (children) =>
   children
     .flat(Infinity)
@@ -16,7 +24,7 @@ export function h(selector, ...children) {
   if (classes.length > 0) element.classList.add(...classes);
   const attributes = children[0]?.constructor === Object ? children.shift() : {};
   for (const [name, value] of Object.entries(attributes)) {
-    if (name.startsWith('on')) element.addEventListener(name.slice(2), value);
+    if (name.startsWith('on')) setListeners(element, [...(listeners.get(element) ?? []), [name.slice(2), value]]);
     else if (value !== false && value !== undefined) element.setAttribute(name, value === true ? '' : value);
   }
   for (const child of present(children)) element.append(child);
@@ -27,8 +35,8 @@ export function fill(parent, ...children) {
   parent.replaceChildren(...present(children));
 }
 
-// Like fill(), but patches the DOM in place, so that focus and selection survive a refresh. Reused elements keep their
-// old event listeners, so listeners must not capture data that changes.
+// Like fill(), but patches the DOM in place, so that focus and selection survive a refresh. Reused elements take over
+// the new listeners, so a button always acts on the row that it is shown in.
 export function update(parent, ...children) {
   patchChildren(parent, h('div', children));
 }
@@ -41,11 +49,14 @@ function patchChildren(parent, model) {
 }
 
 function patch(node, model) {
-  if (node.isEqualNode(model)) return;
+  if (node.nodeType === Node.TEXT_NODE && node.isEqualNode(model)) return;
   if (node.nodeName !== model.nodeName || node.nodeType === Node.TEXT_NODE) return node.replaceWith(model);
   for (const name of node.getAttributeNames()) {
     if (!model.hasAttribute(name)) node.removeAttribute(name);
   }
-  for (const {name, value} of model.attributes) node.setAttribute(name, value);
+  for (const {name, value} of model.attributes) {
+    if (node.getAttribute(name) !== value) node.setAttribute(name, value);
+  }
+  if (listeners.has(node) || listeners.has(model)) setListeners(node, listeners.get(model));
   patchChildren(node, model);
 }

@@ -5,6 +5,10 @@ export const count = (value, noun) => `${number(value)} ${noun}${Number(value) =
 export const rate = (value) => (value > 0 && value < 10 ? value.toFixed(1) : number(Math.round(value)));
 export const milliseconds = (seconds) => (seconds > 0 ? `${rate(seconds * 1000)} ms` : '–');
 export const clockTime = (date) => date.toLocaleTimeString('en-GB');
+// Formats Unix seconds in the browser's time zone, as in "2026-03-01 12:00:04".
+export const dateTime = (seconds) => new Date(seconds * 1000).toLocaleString('sv-SE');
+// Quotes a word of a command that the user may paste into a shell.
+export const shellWord = (text) => (/^[\w/.:,=@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
 export function size(bytes) {
   const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];

@@ -1,6 +1,23 @@
 // Derives holders and waiters from the keys of locks, elections, read-write locks and semaphores.
 
+import {toText} from './bytes.js';
 import {leaseHex} from './format.js';
+
+const HOLDER_BYTES_MAX = 16384;
+
+// Parses what a lock's holder or waiter says about itself into {host, pid, program, user, note}, all of them text.
+// Returns null for any other value.
+export function holderOf(value) {
+  if (!value.startsWith('{"keel_holder":1,') || value.length > HOLDER_BYTES_MAX) return null;
+  try {
+    const record = JSON.parse(toText(value));
+    const text = (name) => [name, typeof record[name] === 'string' ? record[name] : ''];
+    const pid = Number.isInteger(record.pid) ? String(record.pid) : '';
+    return {pid, ...Object.fromEntries(['host', 'program', 'user', 'note'].map(text))};
+  } catch {
+    return null;
+  }
+}
 
 // Parses a lock's key into {name, part}, or returns null for any other key. `part` is the subfolder, such as 'read' or
 // 'write', and is '' for a plain lock or an election. LockNameOf in key_finder.cc has the same rule.
@@ -8,6 +25,14 @@ export function placeOf(key, lease) {
   const slash = key.lastIndexOf('/');
   if (slash === -1 || lease === 0n) return null;
   const [folder, last] = [key.slice(0, slash), key.slice(slash + 1)];
+  // A semaphore's waiter has the time in nanoseconds as its suffix, where a lock has a small count.
+  if (
+    folder.endsWith('/queue') &&
+    last.startsWith(`${leaseHex(lease)}-`) &&
+    last.length > leaseHex(lease).length + 16
+  ) {
+    return {name: folder.slice(0, -'/queue'.length), part: 'queue'};
+  }
   if (last === leaseHex(lease) || last.startsWith(`${leaseHex(lease)}-`)) return {name: folder, part: ''};
   if (!/^\d+$/.test(last)) return null;
   const match = /\/(read|write|places|queue)$/.exec(folder);
@@ -38,7 +63,7 @@ export function queueOf(name, pairs) {
     };
   }
   // Includes unrelated keys under the lock's prefix, because a waiter is blocked by every older key with that prefix.
-  const isElection = own.some(({pair}) => pair.value !== '');
+  const isElection = own.some(({pair}) => pair.value !== '' && holderOf(pair.value) === null);
   const role = isElection ? 'leader' : 'holder';
   return {
     kind: isElection ? 'election' : 'lock',

@@ -29,11 +29,20 @@ export async function whileHidden() {
   }
 }
 
+let pauses = new AbortController();
+
+// Ends the current pause of every poll(), so that the page shows a change that it has made.
+export function refreshSoon() {
+  pauses.abort();
+  pauses = new AbortController();
+}
+
 // Calls refresh() until `signal` aborts, but not while the tab is hidden. After a failure the last data stays and
 // `errors` says what is wrong. refresh() may return the pause that it wants, in milliseconds.
 export async function poll(refresh, errors, signal) {
   while (!signal.aborted) {
     const before = {...traffic};
+    const woken = AbortSignal.any([signal, pauses.signal]);
     let pause;
     try {
       pause = await refresh();
@@ -47,7 +56,7 @@ export async function poll(refresh, errors, signal) {
       (traffic.requests - before.requests) * PAUSE_PER_REQUEST_MS +
       (traffic.bytes - before.bytes) * PAUSE_PER_BYTE_MS +
       INTERVAL_MS;
-    await sleep(Math.min(pause, INTERVAL_MAX_MS), signal);
+    if (!woken.aborted) await sleep(Math.min(pause, INTERVAL_MAX_MS), woken);
     await whileHidden();
   }
 }

@@ -12,11 +12,13 @@ const EVERYTHING = [prefixSpan('')];
 
 let known = {token: null};
 
-// Returns the role's permissions as [{access: 'READ' | 'WRITE' | 'READWRITE', span}].
+// Returns the role's permissions as [{access: 'READ' | 'WRITE' | 'READWRITE', span, wire}]. `wire` is the range as
+// it was granted.
 export async function permissionsOf(role, signal) {
   const {perm = []} = await call('auth/role/get', {role}, signal);
   return perm.map((each) => ({
     access: each.permType ?? 'READ',
+    wire: {key: each.key, range_end: each.range_end},
     span: spanOf(atob(each.key ?? ''), atob(each.range_end ?? '')),
   }));
 }

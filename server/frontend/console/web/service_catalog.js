@@ -29,11 +29,12 @@ function instanceOf(pair) {
   const health = ['passing', 'failing', 'leaving'].includes(record.health) ? record.health : 'unknown';
   return {
     pair,
+    record,
     service: unescapeName(service),
     // If registrations of other protocols share an address, their keys differ by a suffix.
     address: 'id' in record ? rest.join('/').split('#')[0] : rest.join('/'),
     health,
-    state: record.retained === true ? 'retained' : health,
+    state: isObject(record.drained) ? 'drained' : record.retained === true ? 'retained' : health,
     output: typeof record.output === 'string' ? record.output : '',
     weight: typeof record.weight === 'number' ? record.weight : 1,
     tags: Object.entries(isObject(record.metadata) ? record.metadata : {})

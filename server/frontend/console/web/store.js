@@ -28,6 +28,12 @@ export async function range(span, options, signal) {
   return resultOf(await call('kv/range', {...toWire(span), serializable: true, ...options}, signal));
 }
 
+// Returns {count, revision}: how many keys `span` has now. The read is linearizable unless `options` say otherwise.
+export async function census(span, signal, options) {
+  const {count = 0, header} = await call('kv/range', {...toWire(span), count_only: true, ...options}, signal);
+  return {count: Number(count), revision: BigInt(header.revision)};
+}
+
 // Returns null if the key does not exist.
 export async function get(key, options, signal) {
   const answer = await call('kv/range', {key: btoa(key), serializable: true, ...options}, signal);
@@ -71,6 +77,16 @@ export async function* pages(spans, options, signal) {
   }
 }
 
+// These build the parts of a transaction. `seen` is the pair that was read, or nothing if the key was absent.
+export const unchanged = (key, seen) => ({
+  key: btoa(key),
+  target: 'MOD',
+  result: 'EQUAL',
+  mod_revision: seen?.modified ?? 0n,
+});
+export const put = (key, value, lease) => ({request_put: {key: btoa(key), value: btoa(value), lease}});
+export const deletion = (key) => ({request_delete_range: {key: btoa(key)}});
+
 // Puts `value`, or deletes the key if `value` is null, provided that the key still matches `seen` (null if absent). A
 // put keeps the lease. Returns {done, current}; `current` is the conflicting pair, or null.
 export async function replace(key, seen, value) {
@@ -80,7 +96,7 @@ export async function replace(key, seen, value) {
       ? {request_delete_range: wire}
       : {request_put: {...wire, value: btoa(value), ignore_lease: Boolean(seen?.lease)}};
   const answer = await call('kv/txn', {
-    compare: [{...wire, target: 'MOD', result: 'EQUAL', mod_revision: seen?.modified ?? 0n}],
+    compare: [unchanged(key, seen)],
     success: [change],
     failure: [{request_range: wire}],
   });

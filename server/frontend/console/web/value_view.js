@@ -1,10 +1,11 @@
 // A value as text, JSON, YAML or bytes.
 
-import {fromText, hexByte, showValue, toArray, toText} from './bytes.js';
+import {fromText, hexByte, preview, showValue, toArray, toText} from './bytes.js';
 import {fill, h} from './dom.js';
 import {size} from './format.js';
 import {asJson, asYaml, parseJson} from './json_text.js';
-import {muted, notice} from './widgets.js';
+import {encryptionProvider, kubernetesObject, objectTitle} from './kubernetes.js';
+import {keyText, muted, notice} from './widgets.js';
 
 const FORMATS = {text: 'Text', json: 'JSON', yaml: 'YAML', bytes: 'Bytes'};
 // Only this much of a value is shown at first, because a megabyte of text blocks a browser for about a second.
@@ -23,13 +24,30 @@ const SYNTAX = new RegExp(
 
 function jsonOf(bytes) {
   try {
-    return parseJson(toText(bytes) ?? '');
+    return kubernetesObject(bytes)?.tree ?? parseJson(toText(bytes) ?? '');
   } catch {
     return null;
   }
 }
 
+// Describes a value on one line.
+export function valueSummary(bytes, length) {
+  const object = kubernetesObject(bytes);
+  return preview(object ? objectTitle(object) : bytes, length);
+}
+
+function kubernetesNote(bytes) {
+  const provider = encryptionProvider(bytes);
+  if (provider) return notice('plain', `Kubernetes has encrypted this object with the provider ${provider}.`);
+  const object = kubernetesObject(bytes);
+  return (
+    object &&
+    notice('plain', h('strong', keyText(objectTitle(object))), ' is a Kubernetes object. Change it with kubectl.')
+  );
+}
+
 function guessFormat(key, bytes) {
+  if (kubernetesObject(bytes)) return 'yaml';
   if (toText(bytes) === null || /[\0-\x08\x0e-\x1a]/.test(bytes)) return 'bytes';
   if (jsonOf(bytes)?.members) return 'json';
   return /\.ya?ml$/.test(key) ? 'yaml' : 'text';
@@ -56,8 +74,8 @@ export function hexDump(bytes) {
   return lines.join('\n');
 }
 
-// Spreads JSON over several lines, so that versions can be compared line by line. Returns null if the bytes are not
-// JSON.
+// Spreads JSON or a Kubernetes object over several lines, so that versions can be compared line by line. Returns null
+// for other bytes.
 export function laidOut(bytes, layout = asJson) {
   const json = jsonOf(bytes);
   return json === null ? null : fromText(layout(json));
@@ -85,18 +103,14 @@ function render(target, bytes, format, showsAll) {
   );
 }
 
-function download(key, bytes) {
-  const href = URL.createObjectURL(new Blob([toArray(bytes)], {type: 'application/octet-stream'}));
-  h('a', {
-    href,
-    download:
-      key
-        .split('/')
-        .at(-1)
-        .replace(/[^\w.-]/g, '_') || 'value',
-  }).click();
+// Hands the strings or arrays `parts` to the browser as one download.
+export function saveFile(name, parts) {
+  const href = URL.createObjectURL(new Blob(parts, {type: 'application/octet-stream'}));
+  h('a', {href, download: name.replace(/[^\w.-]/g, '_')}).click();
   URL.revokeObjectURL(href);
 }
+
+const download = (key, bytes) => saveFile(key.split('/').at(-1) || 'value', [toArray(bytes)]);
 
 // Builds a group of buttons that act like radio buttons. `choices` maps names to labels.
 export function segments(label, choices, chosen, onChoose) {
@@ -129,6 +143,7 @@ export function valueView({key, value}, format, onFormat, ...actions) {
   };
   return h(
     'div',
+    kubernetesNote(value),
     h(
       'div.toolbar',
       segments('Show the value as', FORMATS, first, choose),

@@ -36,6 +36,14 @@ export function problem(error, advice) {
   );
 }
 
+// Explains a failed write. An error with `advice` knows better what has been changed.
+export function writeProblem(error) {
+  const outcome = error.isTransient
+    ? 'The change may or may not have been made; look before you repeat it.'
+    : 'Nothing was changed.';
+  return problem(error, error.advice ?? outcome);
+}
+
 export function heading(title, ...actions) {
   return h('div.heading', h('h1', title), h('div.actions', actions));
 }
@@ -45,7 +53,7 @@ export function heading(title, ...actions) {
 export function table(columns, rows) {
   const align = (column) => (column.numeric ? '.numeric' : '');
   const title = (column) => column.title ?? column;
-  const cell = (content, i) => h(`td${align(columns[i])}`, {'data-label': title(columns[i])}, [content]);
+  const cell = (content, i) => h(`td${align(columns[i])}`, {'data-label': title(columns[i])}, h('div', [content]));
   const head = columns.map((column) => h(`th${align(column)}`, {scope: 'col'}, title(column)));
   const body = rows.map((row) => (Array.isArray(row) ? h('tr', row.map(cell)) : row));
   return h('div.table', h('table', h('thead', h('tr', head)), h('tbody', body)));
@@ -125,26 +133,45 @@ export function toast(text) {
   toastTimer = setTimeout(() => fill(element), TOAST_MS);
 }
 
+export function inform(title, content) {
+  const close = h('button', {autofocus: true, onclick: () => dialog.close()}, 'Close');
+  const dialog = h(
+    'dialog.wide',
+    {'aria-label': title, onclose: () => dialog.remove()},
+    h('h2', title),
+    content,
+    h('div.actions', close),
+  );
+  document.body.append(dialog);
+  dialog.showModal();
+}
+
+// Builds a field that keeps `button` disabled until it holds `text`.
+export function typedProof(text, button) {
+  button.disabled = true;
+  const oninput = ({target}) => (button.disabled = target.value !== text);
+  const input = h('input.key', {
+    name: 'confirmation',
+    autofocus: true,
+    autocomplete: 'off',
+    autocapitalize: 'off',
+    oninput,
+  });
+  return h('label', h('span', 'Type ', h('code.key', text), ' to confirm'), input);
+}
+
 // Shows a confirmation dialog. Resolves to true if the user chose `action`. With `typed`, the user must first type that
 // text.
 export function confirmAction(title, content, action, {typed, cancel = 'Cancel'} = {}) {
   return new Promise((resolve) => {
     const choose = (value) => () => dialog.close(value);
-    const needsText = typed !== undefined;
-    const proceed = h('button.danger', {onclick: choose('yes'), disabled: needsText}, action);
-    const proof = h('input.key', {
-      name: 'confirmation',
-      autofocus: true,
-      autocomplete: 'off',
-      autocapitalize: 'off',
-      oninput: () => (proceed.disabled = proof.value !== typed),
-    });
+    const proceed = h('button.danger', {onclick: choose('yes')}, action);
     const dialog = h(
       'dialog.wide',
       {'aria-label': title},
       h('h2', title),
       content,
-      needsText && h('label', h('span', 'Type ', h('code', typed), ' to confirm'), proof),
+      typed !== undefined && typedProof(typed, proceed),
       h('div.actions', h('button', {autofocus: true, onclick: choose('')}, cancel), proceed),
     );
     dialog.addEventListener('close', () => {

@@ -3,13 +3,13 @@
 import {address} from '../address.js';
 import {call, forAll} from '../api.js';
 import {h, update} from '../dom.js';
+import {editButton, rowActions} from '../forms.js';
 import {poll} from '../poll.js';
 import {permissionsOf, rolesOf} from '../rights.js';
 import {session} from '../session.js';
 import {prefixEnd} from '../spans.js';
 import {badge, empty, errorArea, heading, keyLink, keyText, muted, notice, table} from '../widgets.js';
-
-const ACCESS = {READ: 'read', WRITE: 'write', READWRITE: 'read and write'};
+import * as forms from './access_forms.js';
 
 function spanText({start, end}) {
   if (start === '\0' && end === null) return 'all keys';
@@ -37,32 +37,87 @@ async function readAccess(signal) {
   return {users, roles, isComplete: roleNames !== null};
 }
 
-function permissionList(permissions) {
+const revokeButton = (label, onclick) => h('button.revoke.edit', {onclick, title: label, 'aria-label': label});
+
+function permissionList({name, permissions}, mayChange) {
   if (permissions === null) return 'everything, including administration';
   if (permissions.length === 0) return muted('none');
-  return h(
-    'ul.plain',
-    permissions.map(({access, span}) => h('li', badge('plain', ACCESS[access]), ' ', spanText(span))),
-  );
+  const item = (permission) => {
+    const keys = h('span', spanText(permission.span));
+    const revoke = () => forms.revokePermission(name, permission, keys.textContent);
+    return h(
+      'li',
+      badge('plain', forms.ACCESS[permission.access]),
+      ' ',
+      spanText(permission.span),
+      mayChange && revokeButton(`Revoke ${keys.textContent} from ${name}`, revoke),
+    );
+  };
+  return h('ul.plain', permissions.map(item));
 }
 
-const nameList = (names) =>
+const nameList = (names, controlOf) =>
   names.length === 0
     ? muted('none')
     : h(
         'span.tags',
-        names.map((name) => h('bdi.tag', name)),
+        names.map((name) => h('span.tag', h('bdi', name), controlOf?.(name))),
       );
+
+function userRow({name, roles}, allRoles, mayChange) {
+  // The role root can be granted without having been added.
+  const grantable = [...new Set([...allRoles.map((role) => role.name), 'root'])].filter(
+    (role) => !roles.includes(role),
+  );
+  return [
+    [h('strong', h('bdi', name)), name === session.user && muted(' (you)')],
+    nameList(
+      roles,
+      (role) => mayChange && revokeButton(`Revoke ${role} from ${name}`, () => forms.revokeRole(name, role)),
+    ),
+    mayChange &&
+      rowActions(
+        grantable.length > 0 && editButton('Grant role', `to ${name}`, () => forms.grantRole(name, grantable)),
+        editButton('Change password', `of ${name}`, () => forms.changePassword(name)),
+        editButton('Delete', `user ${name}`, () => forms.deleteUser(name)),
+      ),
+  ];
+}
+
+function roleRow(role, users, mayChange) {
+  const {name} = role;
+  const holders = users.filter((user) => user.roles.includes(name)).map((user) => user.name);
+  return [
+    h('strong', h('bdi', name)),
+    permissionList(role, mayChange),
+    nameList(holders),
+    mayChange &&
+      rowActions(
+        name !== 'root' && editButton('Add permission', `to ${name}`, () => forms.grantPermission(name)),
+        editButton('Delete', `role ${name}`, () => forms.deleteRole(name, holders)),
+      ),
+  ];
+}
 
 export function accessView({root, signal}) {
   const errors = errorArea();
   const content = h('div');
-  root.append(heading('Users and roles'), errors, content);
+  const actions = rowActions();
+  root.append(heading('Users and roles', actions), errors, content);
   return poll(
     async () => {
       const {enabled} = await call('auth/status', {}, signal);
       const {users, roles, isComplete} = await readAccess(signal);
-      const holders = (role) => users.filter((user) => user.roles.includes(role)).map((user) => user.name);
+      update(
+        actions,
+        isComplete && [
+          enabled
+            ? h('button', {onclick: forms.disableAuthentication}, 'Switch authentication off')
+            : h('button', {onclick: forms.enableAuthentication}, 'Switch authentication on'),
+          h('button', {onclick: forms.addRole}, 'New role'),
+          h('button.primary', {onclick: forms.addUser}, 'New user'),
+        ],
+      );
       update(
         content,
         !enabled &&
@@ -75,28 +130,18 @@ export function accessView({root, signal}) {
         users.length + roles.length === 0
           ? empty(
               'No users or roles',
-              h('code', 'keelctl user add root'),
-              ' and ',
-              h('code', 'keelctl auth enable'),
-              ' switch authentication on.',
+              'To switch authentication on, allow edits and add the user root with the role root.',
             )
           : [
               h('h2', 'Users'),
               table(
-                ['User', 'Roles'],
-                users.map((user) => [
-                  [h('strong', h('bdi', user.name)), user.name === session.user && muted(' (you)')],
-                  nameList(user.roles),
-                ]),
+                ['User', 'Roles', ''],
+                users.map((user) => userRow(user, roles, isComplete)),
               ),
               h('h2', 'Roles'),
               table(
-                ['Role', 'Permissions', 'Users'],
-                roles.map((role) => [
-                  h('strong', h('bdi', role.name)),
-                  permissionList(role.permissions),
-                  nameList(holders(role.name)),
-                ]),
+                ['Role', 'Permissions', 'Users', ''],
+                roles.map((role) => roleRow(role, users, isComplete)),
               ),
             ],
       );

@@ -72,6 +72,7 @@ export async function keyView({root, parameters, signal}) {
     fill(outcome);
     const onClose = () => {
       isEditing = false;
+      fill(outcome);
       showCurrent();
       refreshNow();
     };
@@ -145,6 +146,7 @@ export async function keyView({root, parameters, signal}) {
       // Shows the metadata without waiting for the revisions' ages, to avoid a layout shift later.
       if (current === null || !summary.hasChildNodes()) update(summary, current && pairFacts(current));
       if (!isEditing) showCurrent();
+      else fill(outcome, notice('warning', 'This key has changed while you were editing it. Your draft is kept.'));
     }
     const shown = current;
     update(summary, shown && pairFacts(shown, await ages([shown.created, shown.modified], signal)));

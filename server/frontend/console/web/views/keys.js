@@ -3,12 +3,14 @@
 import {address, remember} from '../address.js';
 import {preview} from '../bytes.js';
 import {fill, h} from '../dom.js';
+import {deleteFolder, exportFolder} from '../folder_actions.js';
 import {count, number} from '../format.js';
 import {FolderReader, folderSizes, lowerCase, searchKeys, searchValues} from '../key_listing.js';
 import {persist} from '../poll.js';
 import {readable} from '../rights.js';
 import {restartable} from '../scope.js';
 import {countKeys} from '../store.js';
+import {followArrowKeys} from '../tree_keys.js';
 import {
   breadcrumbs,
   empty,
@@ -36,9 +38,9 @@ function row(depth, name, cells) {
 function pairRow(pair, depth, name) {
   return row(depth, h('div.entry.leaf', name), [
     h('td'),
-    h('td.numeric', pair.version),
-    h('td.numeric', pair.modified),
-    h('td', pair.lease !== 0n && leaseLink(pair.lease)),
+    h('td.numeric', {'data-label': 'Version'}, pair.version),
+    h('td.numeric', {'data-label': 'Revision'}, pair.modified),
+    h('td', {'data-label': 'Lease'}, pair.lease !== 0n && leaseLink(pair.lease)),
   ]);
 }
 
@@ -55,7 +57,10 @@ function folderRow(folder, parent, depth, context) {
   const restart = restartable(context.signal);
   const toggle = h('button.disclosure', {'aria-expanded': 'false', 'aria-label': 'Show the contents here'});
   const link = h('a', {href: address('keys', {prefix: folder})}, keyText(folder.slice(parent.length)));
-  const element = row(depth, h('div.entry.folder', toggle, link), [h('td.numeric'), h('td', {colspan: 3})]);
+  const element = row(depth, h('div.entry.folder', toggle, link), [
+    h('td.numeric', {'data-label': 'Keys'}),
+    h('td', {colspan: 3}),
+  ]);
   toggle.addEventListener('click', () => {
     const signal = restart();
     const opens = toggle.getAttribute('aria-expanded') === 'false';
@@ -188,15 +193,38 @@ export function keysView({root, parameters, signal}) {
     text = typed;
     show();
   });
+  const outcome = errorArea();
+  const action = (work) => ({
+    async onclick({target}) {
+      target.disabled = true;
+      await reporting(work, {errors: outcome, signal});
+      target.disabled = false;
+    },
+  });
   listing.classList.add('tree');
+  followArrowKeys(listing, signal);
   root.append(
     heading(
       breadcrumbs(prefix),
       h('a.button', {href: address('live', {prefix})}, 'Watch changes'),
+      h(
+        'button',
+        action(() => exportFolder(prefix, outcome, signal)),
+        'Export',
+      ),
+      prefix !== '' && [
+        h('a.button.edit', {href: address('undo', {prefix})}, 'Undo changes'),
+        h(
+          'button.edit',
+          action(() => deleteFolder(prefix, outcome, show, signal)),
+          'Delete folder',
+        ),
+      ],
       h('a.button.primary.edit', {href: address('new-key', {prefix})}, 'New key'),
     ),
     h('div.toolbar', box, h('label.check', values, 'in values'), status),
     errors,
+    outcome,
     listing,
   );
   show();

@@ -2,13 +2,14 @@
 
 import {address, go} from '../address.js';
 import {needsSignIn} from '../api.js';
-import {parseKey, preview, showKey} from '../bytes.js';
+import {parseKey, showKey} from '../bytes.js';
 import {currentRevision} from '../connection.js';
 import {fill, h, update} from '../dom.js';
 import {clockTime, count, parseRevision} from '../format.js';
 import {persist, sleep, whileHidden} from '../poll.js';
 import {readable} from '../rights.js';
 import {restartable} from '../scope.js';
+import {valueSummary} from '../value_view.js';
 import {CompactedError, watch} from '../watch.js';
 import {badge, empty, errorArea, heading, keyLink, muted, numeric, problem, table} from '../widgets.js';
 
@@ -30,13 +31,14 @@ function changeRow(change, isReplayed) {
     h('td.muted', isReplayed ? 'earlier' : clockTime(new Date())),
     h(
       'td.numeric',
+      {'data-label': 'Revision'},
       change.deleted
         ? change.modified
         : h('a', {href: address('key', {key: change.key, revision: change.modified})}, change.modified),
     ),
-    h('td', kind),
-    h('td', keyLink(change.key)),
-    h('td.key.muted', preview(change.value)),
+    h('td', {'data-label': 'Change'}, kind),
+    h('td', {'data-label': 'Key'}, keyLink(change.key)),
+    h('td.key.muted', {'data-label': 'Value'}, valueSummary(change.value)),
   );
 }
 

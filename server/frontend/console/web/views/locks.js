@@ -2,12 +2,12 @@
 
 import {address, remember} from '../address.js';
 import {ask} from '../api.js';
-import {preview} from '../bytes.js';
+import {fromText, preview} from '../bytes.js';
 import {h, update} from '../dom.js';
 import {age, count, number} from '../format.js';
 import {HoldingTimes} from '../holding_times.js';
 import {lowerCase} from '../key_listing.js';
-import {placeOf, queueOf} from '../lock_recipes.js';
+import {holderOf, placeOf, queueOf} from '../lock_recipes.js';
 import {poll} from '../poll.js';
 import {leasedKeys, readable} from '../rights.js';
 import {restartable} from '../scope.js';
@@ -31,6 +31,8 @@ import {
 const LOCKS_MAX = 100;
 const PLACES_IN_LIST = 20;
 const PLACES_MAX = 500;
+const NOTE_IN_LIST = 80;
+const NOTE_MAX = 1024;
 const TIMED_PLACES_MAX = 20;
 
 // Scans leased keys for locks whose names contain `text`. Returns {names, total, note}.
@@ -79,6 +81,20 @@ async function whollyReadable(names, signal) {
   return kept;
 }
 
+// Shows who has a place in a lock, or a candidate's proposal.
+function occupant(value, noteLength) {
+  const holder = holderOf(value);
+  if (holder === null) return h('bdi.key', preview(value, 60));
+  const {host, pid, program, user, note} = holder;
+  const shown = (text, length) => h('bdi.output', preview(fromText(text), length));
+  return [
+    h('strong', shown([user, host].filter(Boolean).join('@'))),
+    ' ',
+    muted(shown(`${program}${pid && `[${pid}]`}`)),
+    note !== '' && h('div', shown(note, noteLength)),
+  ];
+}
+
 function lockRow({name, kind, places, unread}, since) {
   const holders = places.filter(({holds}) => holds);
   const first = holders[0]?.pair;
@@ -88,7 +104,7 @@ function lockRow({name, kind, places, unread}, since) {
     kind,
     first
       ? [
-          first.value === '' ? leaseLink(first.lease) : h('bdi.key', preview(first.value, 60)),
+          first.value === '' ? leaseLink(first.lease) : occupant(first.value, NOTE_IN_LIST),
           holders.length > 1 && muted(` and ${holders.length - 1} more`),
         ]
       : muted('nobody'),
@@ -168,7 +184,7 @@ function queueView(root, name, signal) {
           const waitsAs = ['reader', 'writer', 'other key'].includes(role) ? ` (${role})` : '';
           return [
             holds ? badge(role === 'other key' ? 'warning' : 'ok', role) : `waits, no. ${++position}${waitsAs}`,
-            [keyLink(pair.key, pair.key.slice(name.length + 1) || pair.key), h('div.key', preview(pair.value, 60))],
+            [keyLink(pair.key, pair.key.slice(name.length + 1) || pair.key), h('div', occupant(pair.value, NOTE_MAX))],
             age(times[pair.created]),
             since.get(pair.key),
             pair.created,
@@ -182,7 +198,7 @@ function queueView(root, name, signal) {
             'h2',
             queue.kind.replace(/^./, (letter) => letter.toUpperCase()),
           ),
-          table(['Place', 'Key and value', 'Requested', 'Acquired', numeric('Token'), 'Lease', 'Time left'], rows),
+          table(['Place', 'Key and client', 'Requested', 'Acquired', numeric('Token'), 'Lease', 'Time left'], rows),
           queue.unread > 0 && h('p.muted', `${count(queue.unread, 'further key')} not shown.`),
         );
       };

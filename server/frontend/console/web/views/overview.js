@@ -42,7 +42,7 @@ function charts() {
   );
 }
 
-function stateOf(member) {
+export function stateOf(member) {
   if (member.older_version) return badge('warning', 'older version');
   if (!member.started) return badge('warning', 'never started');
   if (member.error !== undefined) return badge('problem', 'unreachable');
@@ -85,7 +85,7 @@ function memberRow(member) {
   if (member.error !== undefined) {
     return h(
       'tr',
-      identity.map((cell) => h('td', [cell])),
+      identity.map((cell, i) => h('td', {'data-label': MEMBER_COLUMNS[i]}, h('div', [cell]))),
       h('td.muted', {colspan: MEMBER_COLUMNS.length - identity.length}, !member.older_version && member.error),
     );
   }
@@ -105,7 +105,7 @@ function memberRow(member) {
 // Renders text between backquotes as code. The findings quote commands that way.
 const withCode = (text) => text.split('`').map((part, i) => (i % 2 === 1 ? h('code', part) : part));
 
-function findingList(findings) {
+export function findingList(findings) {
   return h(
     'ul.findings.card',
     findings.map(({severity, subject, text, advice}) =>

@@ -3,7 +3,9 @@
 import {address, remember} from '../address.js';
 import {fromText, showKey} from '../bytes.js';
 import {h, update} from '../dom.js';
+import {canDrain, drain, inMaintenance, resume, survivesRestart} from '../drain.js';
 import {age, count, number} from '../format.js';
+import {changeDialog, editButton, rowActions} from '../forms.js';
 import {poll} from '../poll.js';
 import {RECORDS_MAX, ServiceCatalog} from '../service_catalog.js';
 import {ages} from '../store.js';
@@ -13,6 +15,7 @@ import {
   errorArea,
   heading,
   keyLink,
+  keyText,
   leaseLink,
   muted,
   notice,
@@ -24,7 +27,14 @@ import {
 const ROWS_MAX = 300;
 const REDRAW_MS = 500;
 // The states are ordered from most to least urgent.
-const STATES = {failing: 'problem', retained: 'warning', unknown: 'warning', leaving: 'plain', passing: 'ok'};
+const STATES = {
+  failing: 'problem',
+  retained: 'warning',
+  unknown: 'warning',
+  drained: 'accent',
+  leaving: 'plain',
+  passing: 'ok',
+};
 
 const urgency = (instance) => Object.keys(STATES).indexOf(instance.state);
 const tagList = (tags) =>
@@ -72,7 +82,41 @@ function serviceTable(instances) {
   ];
 }
 
-function instanceTable(instances, times) {
+function askToDrain(instance, catalog) {
+  const left = catalog.instances.filter(
+    ({pair, health}) => health === 'passing' && pair.key !== instance.pair.key,
+  ).length;
+  const end = survivesRestart(instance) ? 'it deregisters' : 'its program restarts';
+  changeDialog({
+    title: 'Drain this instance?',
+    content: [
+      h('p', keyText(instance.address), ` leaves DNS and discovery until you resume it or ${end}. It keeps running.`),
+      left === 0
+        ? notice('warning', 'No passing instance of this service will be left.')
+        : h('p', `${count(left, 'passing instance')} will be left.`),
+    ],
+    action: 'Drain',
+    isDangerous: true,
+    run: () => drain(instance),
+  });
+}
+
+function askToResume(instance) {
+  changeDialog({
+    title: 'Resume this instance?',
+    content: h('p', 'Clients find ', keyText(instance.address), ' again while it is healthy.'),
+    action: 'Resume',
+    run: () => resume(instance),
+  });
+}
+
+function drainButton(instance, catalog) {
+  const subject = showKey(instance.address);
+  if (instance.state === 'drained') return editButton('Resume', subject, () => askToResume(instance));
+  return canDrain(instance) && editButton('Drain', subject, () => askToDrain(instance, catalog));
+}
+
+function instanceTable(instances, times, catalog) {
   return [
     instances.some(({state}) => state === 'retained') &&
       notice(
@@ -81,7 +125,7 @@ function instanceTable(instances, times) {
         'The store keeps their records for a while, in case they only lost their connection to it.',
       ),
     table(
-      ['Instance', 'Health', 'Check', 'Tags', numeric('Weight'), 'Last change', 'Lease'],
+      ['Instance', 'Health', 'Check', 'Tags', numeric('Weight'), 'Last change', 'Lease', ''],
       instances
         .slice(0, ROWS_MAX)
         .map((instance) => [
@@ -94,6 +138,7 @@ function instanceTable(instances, times) {
           instance.weight,
           instance.pair.modified in times && age(times[instance.pair.modified]),
           leaseLink(instance.pair.lease),
+          rowActions(drainButton(instance, catalog)),
         ]),
     ),
     instances.length > ROWS_MAX &&
@@ -109,10 +154,12 @@ export function servicesView({root, parameters, signal}) {
   const content = h('div');
   let text = parameters.search ?? '';
   let times = {};
+  let maintained = new Set();
   let isLoaded = false;
 
   const shownInstances = () =>
     catalog.instances
+      .map((instance) => (maintained.has(instance.pair.key) ? {...instance, state: 'drained'} : instance))
       .filter((instance) => text === '' || matches(instance, showKey(text).toLowerCase()))
       .sort((a, b) => urgency(a) - urgency(b) || (a.pair.key < b.pair.key ? -1 : 1));
 
@@ -122,7 +169,7 @@ export function servicesView({root, parameters, signal}) {
     if (instances.length > 0) {
       return update(
         content,
-        name === undefined ? serviceTable(instances) : instanceTable(instances, times),
+        name === undefined ? serviceTable(instances) : instanceTable(instances, times, catalog),
         catalog.isFull && h('p.muted', `Only the first ${count(RECORDS_MAX, 'instance')} were read.`),
       );
     }
@@ -154,6 +201,7 @@ export function servicesView({root, parameters, signal}) {
   let redraw = null;
   const refresh = async () => {
     const shown = name === undefined ? [] : shownInstances().slice(0, ROWS_MAX);
+    if (name !== undefined) maintained = await inMaintenance(catalog.instances, signal);
     times = await ages(
       shown.map(({pair}) => pair.modified),
       signal,
