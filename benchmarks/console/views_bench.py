@@ -17,6 +17,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/cluster/console"))
 from browser import Browser  # type: ignore[import-not-found]  # noqa: E402
 from members import Cluster, b64  # type: ignore[import-not-found]  # noqa: E402
+from zookeeper_nodes import plant_tree  # type: ignore[import-not-found]  # noqa: E402
 
 # The page's query is the text that a load waits for. shown() resolves after the first frame that has the text.
 PROBE = """
@@ -53,6 +54,7 @@ def populate(cluster: Cluster) -> dict[str, str]:
     (files / "app.yaml").write_text("workers: 4\n")
     if cluster.keelctl("config", "apply", files, "/released/").wait() != 0:
         sys.exit("the release was refused")
+    plant_tree(cluster)
     return {
         "": "voters answer",
         "keys?prefix=/flat/": "key-00199",
@@ -74,6 +76,7 @@ def populate(cluster: Cluster) -> dict[str, str]:
         "members": "no damage found",
         "undo": "The store has",
         f"undo?prefix=/gone/&revision={revision}": "100 to restore",
+        "zookeeper?path=/app": "n099",
     }
 
 

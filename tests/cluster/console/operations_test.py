@@ -13,6 +13,7 @@ import unittest
 from browser import Browser
 from members import PATIENCE_SECONDS, Cluster, Member, b64, fetch, free_port, until
 from selenium.webdriver.common.keys import Keys
+from zookeeper_nodes import CHILDREN, DATA, plant_tree
 
 MARKUP = "<img src=x onerror=alert(1)><b>&amp;"
 # protoc encoded this pod with the definitions of k8s.io/api v0.31.0.
@@ -308,6 +309,30 @@ class OneMemberTest(PageTest):
         page.click("Resume a:1")
         self.finish("Resume")
         self.assertEqual(list(self.pairs("/keel/services/odd/")), ["b:1"])
+
+    def test_the_zookeeper_tree_is_offered_once_it_exists(self):
+        self.open("zookeeper", path="/app")
+        page.see("There is no such node")
+        self.assertIsNone(page.run("return document.querySelector('nav [href$=zookeeper]:not([hidden])')"))
+        plant_tree(self.cluster)
+        page.click("Locks")
+        page.see("Locks and elections")
+        page.click("ZooKeeper")
+        page.click("app")
+        page.see('"motd": "<b>hello"', "numChildren\n120", "cversion\n120", f"dataLength\n{len(DATA)}")
+        acl = [["digest:ann:x", "read, write, create, delete, admin"], ["world:anyone", "read"]]
+        self.assertCountEqual(page.rows(), [[name] for name in CHILDREN[:100]] + acl)
+        page.click("Next page")
+        page.row("n119")
+        self.assertCountEqual(page.rows(), [[name] for name in CHILDREN[100:]] + acl)
+        self.look("zookeeper")
+        page.click("n119")
+        page.click("<b>e")
+        page.see("Kind\nephemeral")
+        self.assertRegex(page.text(), "ephemeralOwner\n0x[1-9a-f]")
+        self.open("key", key="/keel/zookeeper/head")
+        page.see("Download")
+        self.assertEqual([page.control("Edit"), page.control("Delete")], [None, None])
 
 
 class OwnClusterTest(PageTest):

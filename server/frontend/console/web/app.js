@@ -24,6 +24,7 @@ const SECTIONS = [
   ['Namespaces', {namespaces: ['namespaces', 'namespacesView']}],
   ['Members', {members: ['members', 'membersView']}],
   ['Undo', {undo: ['undo', 'undoView']}],
+  ['ZooKeeper', {zookeeper: ['zookeeper', 'zookeeperView']}],
 ];
 const PRELOAD_AFTER_MS = 500;
 
@@ -48,6 +49,17 @@ const userControls = h('span.user');
 
 const links = SECTIONS.map(([title, views]) => h('a', {href: address(Object.keys(views)[0])}, title));
 
+const zookeeperLink = links.find((link) => link.text === 'ZooKeeper');
+zookeeperLink.hidden = true;
+
+async function offerZookeeper() {
+  try {
+    zookeeperLink.hidden &&= !(await (await import('./zookeeper_tree.js')).treeExists());
+  } catch {
+    // The next change of view tries again.
+  }
+}
+
 async function showView() {
   const {view, parameters} = currentAddress();
   const signal = restartView();
@@ -55,15 +67,18 @@ async function showView() {
   links.forEach((link, i) =>
     i === section ? link.setAttribute('aria-current', 'page') : link.removeAttribute('aria-current'),
   );
-  const subject = parameters.key ?? parameters.prefix ?? parameters.name;
+  const subject = parameters.key ?? parameters.prefix ?? parameters.name ?? parameters.path;
   document.title = [subject && showKey(subject), SECTIONS[section]?.[0], 'Keel'].filter(Boolean).join(' · ');
   // A question about the view that is left must not be answered on the next one.
   document.querySelectorAll('dialog:not(.sign-in)').forEach((dialog) => dialog.close(''));
   const root = h('div');
   fill(main, root);
+  // The store refuses writes to the keys of the ZooKeeper tree.
+  root.classList.toggle('closed', subject?.startsWith('/keel/zookeeper/') ?? false);
   if (section === -1) return fill(root, empty('There is no such view.', h('a', {href: '#/'}, 'Go to the overview')));
   try {
     const show = await loadView(SECTIONS[section][1][view]);
+    offerZookeeper();
     if (!signal.aborted) await show({root, parameters, signal});
   } catch (error) {
     if (!signal.aborted) root.append(h('div', {role: 'alert'}, problem(error)));
