@@ -11,8 +11,6 @@ import {replace} from './store.js';
 import {laidOut, segments} from './value_view.js';
 import {confirmAction, errorArea, keyText, notice, problem, toast, writeProblem} from './widgets.js';
 
-export {writeProblem};
-
 // Whether the bytes survive editing as text. A text area would turn carriage returns into line feeds.
 const isEditableText = (bytes) => toText(bytes) !== null && !/[\0\r]/.test(bytes);
 

@@ -3,7 +3,6 @@
 import {address, go, remember} from '../address.js';
 import {call} from '../api.js';
 import {fill, h, update} from '../dom.js';
-import {writeProblem} from '../editor.js';
 import {count, leaseHex, number, parseLease} from '../format.js';
 import {poll} from '../poll.js';
 import {leasedKeys} from '../rights.js';
@@ -22,6 +21,7 @@ import {
   table,
   timeLeft,
   toast,
+  writeProblem,
 } from '../widgets.js';
 
 const PAGE = 25;
