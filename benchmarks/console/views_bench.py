@@ -15,9 +15,9 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/cluster/console"))
-from browser import Browser  # type: ignore[import-not-found]  # noqa: E402
-from members import Cluster, b64  # type: ignore[import-not-found]  # noqa: E402
-from zookeeper_nodes import plant_tree  # type: ignore[import-not-found]  # noqa: E402
+from browser import Browser  # type: ignore[import-not-found]
+from members import Cluster, b64  # type: ignore[import-not-found]
+from zookeeper_nodes import plant_tree  # type: ignore[import-not-found]
 
 # The page's query is the text that a load waits for. shown() resolves after the first frame that has the text.
 PROBE = """
@@ -62,7 +62,8 @@ def populate(cluster: Cluster) -> dict[str, str]:
         "key?key=/settings&tab=history": "From revision",
         "new-key": "Save",
         "releases": "/released/",
-        "release?prefix=/released/": "app.yaml",
+        "release?prefix=/released/": "Author",
+        "release?prefix=/released/&number=1": "app.yaml",
         "release-edit?prefix=/released/": "app.yaml",
         "live": "watching",
         "services": "1,000 passing",
@@ -100,7 +101,7 @@ def measure(cluster: Cluster, page: Browser, rounds: int) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("build", type=Path, help="the build folder")
-    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     for program in ("keeld", "keelctl"):
         os.environ[program.upper()] = str(options.build.resolve() / "tools" / program / program)
