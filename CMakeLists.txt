@@ -31,6 +31,7 @@ add_subdirectory(certificate)
 add_subdirectory(client)
 if(NOT KEEL_CLIENT_ONLY)
   add_subdirectory(tools)  # Ninja goes in this order; with keelctl's large units last, one processor would end idle.
+  add_subdirectory(document)
   add_subdirectory(raft)
   add_subdirectory(storage)
   add_subdirectory(server)

@@ -13,7 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "base/utf8.h"
-#include "tools/document/check.h"
+#include "document/check.h"
 
 namespace keel::ctl {
 namespace {

@@ -12,7 +12,7 @@
 #include "base/did_you_mean.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
-#include "tools/document/yaml.h"
+#include "document/yaml.h"
 #include "tools/keeld/flag_table.h"
 #include "tools/keeld/setting_text.h"
 

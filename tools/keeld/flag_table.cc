@@ -13,7 +13,7 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "server/cluster/joining/layout.h"
-#include "tools/document/yaml.h"
+#include "document/yaml.h"
 #include "tools/keeld/setting_text.h"
 
 namespace keel::keeld {

@@ -16,7 +16,7 @@
 #include "tests/cluster/monitoring/fake_collector.h"
 #include "tests/cluster/monitoring/query_check.h"
 #include "tests/support/paths.h"
-#include "tools/document/json.h"
+#include "document/json.h"
 
 namespace keel::test {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/document/check.h"
+#include "document/check.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

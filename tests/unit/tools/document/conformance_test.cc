@@ -14,8 +14,8 @@
 #include "absl/strings/str_replace.h"
 #include "tests/support/paths.h"
 #include "tests/support/temp_dir.h"
-#include "tools/document/validator.h"
-#include "tools/document/yaml.h"
+#include "document/validator.h"
+#include "document/yaml.h"
 #include "tools/local_cluster/child_process.h"
 
 namespace keel::document {

@@ -1,4 +1,4 @@
-#include "tools/document/schema.h"
+#include "document/schema.h"
 
 #include <algorithm>
 #include <cmath>
@@ -12,7 +12,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "base/status_macros.h"
-#include "tools/document/formats.h"
+#include "document/formats.h"
 
 namespace keel::document {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/document/pattern.h"
+#include "document/pattern.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>

@@ -1,4 +1,4 @@
-#include "tools/document/validator.h"
+#include "document/validator.h"
 
 #include <algorithm>
 #include <cmath>
@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "tools/document/formats.h"
+#include "document/formats.h"
 
 namespace keel::document {
 namespace {

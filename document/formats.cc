@@ -1,4 +1,4 @@
-#include "tools/document/formats.h"
+#include "document/formats.h"
 
 #include <arpa/inet.h>
 
@@ -6,7 +6,7 @@
 #include <map>
 
 #include "absl/time/civil_time.h"
-#include "tools/document/pattern.h"
+#include "document/pattern.h"
 
 namespace keel::document {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/document/yaml.h"
+#include "document/yaml.h"
 
 #include <libfyaml.h>
 

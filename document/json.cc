@@ -1,4 +1,4 @@
-#include "tools/document/json.h"
+#include "document/json.h"
 
 #include <charconv>
 #include <cmath>
@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "base/status_macros.h"
-#include "tools/document/yaml.h"
+#include "document/yaml.h"
 
 namespace keel::document {
 namespace {

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "tools/document/schema.h"
+#include "document/schema.h"
 
 namespace keel::document {
 

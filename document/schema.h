@@ -9,8 +9,8 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "tools/document/json.h"
-#include "tools/document/pattern.h"
+#include "document/json.h"
+#include "document/pattern.h"
 
 namespace keel::document {
 

@@ -1,4 +1,4 @@
-#include "tools/document/check.h"
+#include "document/check.h"
 
 #include <vector>
 
@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
-#include "tools/document/validator.h"
+#include "document/validator.h"
 
 namespace keel::document {
 namespace {
