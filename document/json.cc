@@ -5,7 +5,6 @@
 #include <limits>
 #include <optional>
 #include <set>
-#include <stdexcept>
 
 #include "absl/numeric/int128.h"
 #include "absl/strings/numbers.h"
@@ -97,26 +96,59 @@ Decimal DecimalOf(const Json& number) {
   return decimal;
 }
 
+// Finds syntax errors, duplicate keys and deep nesting. A callback of Json::parse() could do the same, but takes
+// quadratic time for a long list of objects.
+class JsonScreen final : public Json::json_sax_t {
+ public:
+  bool null() override { return IsShallow(); }
+  bool boolean(bool) override { return IsShallow(); }
+  bool number_integer(number_integer_t) override { return IsShallow(); }
+  bool number_unsigned(number_unsigned_t) override { return IsShallow(); }
+  bool number_float(number_float_t, const string_t&) override { return IsShallow(); }
+  bool string(string_t&) override { return IsShallow(); }
+  bool binary(binary_t&) override { return IsShallow(); }
+  bool start_object(size_t size) override { return start_array(size); }
+  bool end_object() override { return end_array(); }
+  bool start_array(size_t) override {
+    if (!IsShallow()) return false;
+    keys_.emplace_back();
+    return true;
+  }
+  bool end_array() override {
+    keys_.pop_back();
+    return true;
+  }
+  bool key(string_t& name) override {
+    return keys_.back().insert(name).second ||
+           Fail(absl::StrCat("the key ", Excerpt(name), " appears twice in one object"));
+  }
+  bool parse_error(size_t, const std::string&, const Json::exception& error) override {
+    const std::string what = error.what();
+    return Fail(what.starts_with("[json.exception") ? what.substr(what.find(']') + 2) : what);
+  }
+
+  const absl::Status& status() const { return status_; }
+
+ private:
+  bool IsShallow() {
+    return keys_.size() <= kNestingMax || Fail(absl::StrCat("nested deeper than ", kNestingMax, " levels"));
+  }
+  bool Fail(const std::string& problem) {
+    status_ = absl::InvalidArgumentError(problem);
+    return false;
+  }
+
+  std::vector<std::set<std::string>> keys_;  // The keys seen so far in each collection that is still open.
+  absl::Status status_;
+};
+
 }  // namespace
 
 absl::StatusOr<Json> ReadJson(const std::string& text) {
-  std::vector<std::set<std::string>> keys;  // The keys seen so far in each object that is still open.
-  const auto check = [&](int depth, Json::parse_event_t event, Json& parsed) {
-    if (depth > kNestingMax) throw std::runtime_error(absl::StrCat("nested deeper than ", kNestingMax, " levels"));
-    if (event == Json::parse_event_t::object_start) keys.emplace_back();
-    if (event == Json::parse_event_t::object_end) keys.pop_back();
-    if (event == Json::parse_event_t::key && !keys.back().insert(parsed.get<std::string>()).second) {
-      throw std::runtime_error(absl::StrCat("the key ", Excerpt(parsed), " appears twice in one object"));
-    }
-    return true;
-  };
-  try {
-    return absl::StatusOr<Json>(absl::in_place, Json::parse(text, check));
-  } catch (const std::exception& error) {
-    std::string what = error.what();
-    if (what.starts_with("[json.exception")) what.erase(0, what.find(']') + 2);
-    return absl::InvalidArgumentError(what);
-  }
+  if (JsonScreen screen; !Json::sax_parse(text, &screen)) return screen.status();
+  // The parser takes a null byte for the end of the text.
+  if (text.find('\0') != std::string::npos) return absl::InvalidArgumentError("JSON allows no null byte");
+  return absl::StatusOr<Json>(absl::in_place, Json::parse(text, nullptr, /*allow_exceptions=*/false));
 }
 
 absl::StatusOr<std::vector<Json>> ReadYaml(const std::string& text) {

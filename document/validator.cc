@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
 #include "document/formats.h"
 
 namespace keel::document {
@@ -14,12 +13,21 @@ namespace {
 
 constexpr size_t kFindingsMax = 20;
 constexpr size_t kEvaluationDepthMax = 1200;
-constexpr absl::Duration kValidationTimeMax = absl::Seconds(20);
 
 // The state that all evaluations of one validation share.
 struct Validation {
+  // Returns false once the validation has failed or its time is up.
+  bool MayContinue() {
+    if (failure.ok() && Clock::Real().Now() - began > time_max) {
+      failure = absl::InvalidArgumentError(
+          absl::StrCat("the check takes longer than ", absl::FormatDuration(time_max), "; simplify the schema"));
+    }
+    return failure.ok();
+  }
+
   const Schema& schema;
-  absl::Time deadline = absl::Now() + kValidationTimeMax;
+  absl::Duration time_max;
+  absl::Time began;
   std::vector<const SchemaResource*> dynamic_scope = {};  // The resource of each evaluation in progress.
   absl::Status failure = absl::OkStatus();
 };
@@ -82,7 +90,7 @@ class Evaluation {
   }
 
   bool Search(const std::string& pattern, const std::string& text) {
-    if (!validation_.failure.ok()) return false;
+    if (!validation_.MayContinue()) return false;
     const absl::StatusOr<bool> found = validation_.schema.patterns.at(pattern).Search(text);
     validation_.failure.Update(found.status());
     return found.value_or(false);
@@ -238,6 +246,7 @@ class Evaluation {
   }
 
   void CheckProperty(const std::string& name, const Json& child) {
+    if (!validation_.failure.ok()) return;
     if (const Json* const names = rules_.Find("propertyNames")) {
       for (const std::string& finding : Evaluate(&validation_, *names, Json(name)).findings) {
         Report(absl::StrCat("[", name, "]: the name is invalid", finding));
@@ -272,13 +281,10 @@ Verdict Evaluate(Validation* validation, const Json& schema, const Json& value) 
   if (validation->dynamic_scope.size() >= kEvaluationDepthMax) {
     validation->failure.Update(
         absl::InvalidArgumentError("a \"$ref\" leads back to itself, or the references nest too deeply"));
-  } else if (absl::Now() > validation->deadline) {
-    validation->failure.Update(absl::InvalidArgumentError(absl::StrCat(
-        "the check takes longer than ", absl::FormatDuration(kValidationTimeMax), "; simplify the schema")));
   }
   Verdict verdict;
   if (schema == false) verdict.findings.emplace_back(": the schema allows no value here");
-  if (schema.is_boolean() || !validation->failure.ok()) return verdict;
+  if (!validation->MayContinue() || schema.is_boolean()) return verdict;
   const Subschema& rules = validation->schema.subschemas.at(&schema);
   validation->dynamic_scope.push_back(rules.resource);
   verdict = Evaluation(validation, rules, value).Run();
@@ -288,8 +294,9 @@ Verdict Evaluate(Validation* validation, const Json& schema, const Json& value) 
 
 }  // namespace
 
-absl::StatusOr<std::vector<std::string>> Validate(const Schema& schema, const Json& value) {
-  Validation validation{.schema = schema};
+absl::StatusOr<std::vector<std::string>> Validate(const Schema& schema, const Json& value, absl::Duration time_max,
+                                                  absl::Time began) {
+  Validation validation{.schema = schema, .time_max = time_max, .began = began};
   std::vector<std::string> findings = Evaluate(&validation, *schema.root, value).findings;
   if (!validation.failure.ok()) return validation.failure;
   for (std::string& finding : findings) finding.insert(0, "<root>");

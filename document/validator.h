@@ -4,12 +4,16 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/clock.h"
 #include "document/schema.h"
 
 namespace keel::document {
 
 // Returns up to 20 ways in which `value` breaks the schema, each as "<root>[key][0]: problem", or none if it is valid.
 // An error means that there is no verdict, because references form a cycle or the work exceeds a limit.
-absl::StatusOr<std::vector<std::string>> Validate(const Schema& schema, const Json& value);
+// `time_max` counts from `began`.
+absl::StatusOr<std::vector<std::string>> Validate(const Schema& schema, const Json& value,
+                                                  absl::Duration time_max = absl::Seconds(20),
+                                                  absl::Time began = Clock::Real().Now());
 
 }  // namespace keel::document
