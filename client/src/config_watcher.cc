@@ -11,6 +11,7 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "base/timed_wait.h"
+#include "client/src/config_reporter.h"
 #include "client/src/config_stage.h"
 #include "client/src/retry_policy.h"
 #include "keel/client.h"
@@ -41,6 +42,7 @@ class ConfigCore::State {
   }
 
   absl::Status Start() {
+    if (options_.report) KEEL_RETURN_IF_ERROR(StartReporter());
     KEEL_ASSIGN_OR_RETURN(
         cache_,
         CachedPrefix::Open(client_, prefix_, {.on_update = [this](const auto& update) { TakeReleased(update); }}));
@@ -74,6 +76,10 @@ class ConfigCore::State {
   bool is_staged() const {
     absl::MutexLock lock(&mu_);
     return is_staged_;
+  }
+  absl::Status report_status() const {
+    absl::MutexLock lock(&mu_);
+    return report_status_;
   }
   absl::Status WaitUntil(int64_t revision, absl::Time deadline) {
     KEEL_RETURN_IF_ERROR(cache_->WaitUntil(revision, deadline));
@@ -125,6 +131,29 @@ class ConfigCore::State {
  private:
   bool follows_stages() const { return !options_.instance.empty() || !options_.labels.empty(); }
 
+  absl::Status StartReporter() {
+    KEEL_RETURN_IF_ERROR(CheckInstanceName(options_.instance));
+    if (!prefix_.ends_with('/'))
+      return absl::InvalidArgumentError(absl::StrCat("to report, the prefix '", prefix_, "' must end with a slash"));
+    reporter_ = std::make_unique<ConfigReporter>(client_, prefix_, [this](const absl::Status& status) {
+      absl::MutexLock lock(&mu_);
+      report_status_ = status;
+    });
+    return absl::OkStatus();
+  }
+
+  void Report(const PrefixView& keys) ABSL_EXCLUSIVE_LOCKS_REQUIRED(merge_mu_) {
+    if (reporter_ == nullptr) return;
+    const std::string id = IdOfFiles(FilesBelow(prefix_, keys));
+    const absl::Status parsed = rejected();
+    if (parsed.ok()) running_id_ = id;
+    reporter_->Set({.instance = options_.instance,
+                    .labels = options_.labels,
+                    .running = running_id_,
+                    .refused = parsed.ok() ? "" : id,
+                    .reason = std::string(parsed.message())});
+  }
+
   void TakeReleased(const PrefixUpdate& update) {
     if (!follows_stages()) return Take(update.after, /*is_staged=*/false);
     absl::MutexLock lock(&merge_mu_);
@@ -168,7 +197,8 @@ class ConfigCore::State {
     const auto same = [](const KeyValue& a, const KeyValue& b) { return a.key == b.key && a.value == b.value; };
     if (!taken_.has_value() || !std::equal(keys.begin(), keys.end(), taken_->begin(), taken_->end(), same)) {
       taken_ = keys;
-      return Take(keys, is_staged);
+      Take(keys, is_staged);
+      return Report(keys);
     }
     absl::MutexLock lock(&mu_);
     rejected_ = parse_status_;
@@ -204,6 +234,7 @@ class ConfigCore::State {
   int64_t read_revision_ ABSL_GUARDED_BY(merge_mu_) = 0;  // Of the last read of both ranges; 0 during Start().
   bool has_stage_ ABSL_GUARDED_BY(merge_mu_) = false;
   std::optional<PrefixView> taken_ ABSL_GUARDED_BY(merge_mu_);
+  std::string running_id_ ABSL_GUARDED_BY(merge_mu_);
 
   mutable absl::Mutex mu_;
   bool closing_ ABSL_GUARDED_BY(mu_) = false;
@@ -213,7 +244,9 @@ class ConfigCore::State {
   int64_t revision_ ABSL_GUARDED_BY(mu_) = 0;
   absl::Status rejected_ ABSL_GUARDED_BY(mu_);
   std::deque<ConfigVersion> history_ ABSL_GUARDED_BY(mu_);
+  absl::Status report_status_ ABSL_GUARDED_BY(mu_);
   // Last: their threads use the others.
+  std::unique_ptr<ConfigReporter> reporter_;  // Null unless the options ask for reports.
   std::unique_ptr<CachedPrefix> cache_;
   std::unique_ptr<CachedPrefix> stage_cache_;  // Null unless follows_stages().
 };
@@ -233,6 +266,7 @@ ConfigCore::Value ConfigCore::value() const { return state_->value(); }
 int64_t ConfigCore::revision() const { return state_->revision(); }
 absl::Status ConfigCore::rejected() const { return state_->rejected(); }
 bool ConfigCore::is_staged() const { return state_->is_staged(); }
+absl::Status ConfigCore::report_status() const { return state_->report_status(); }
 std::vector<ConfigVersion> ConfigCore::history() const { return state_->history(); }
 absl::StatusOr<int64_t> ConfigCore::Rollback(int64_t revision) { return state_->Rollback(revision); }
 absl::Status ConfigCore::WaitUntil(int64_t revision, absl::Time deadline) {

@@ -47,6 +47,9 @@ struct ConfigOptions {
   // thread and must be permitted to read "/keel/config/staged/" followed by its prefix.
   std::string instance = {};
   std::map<std::string, std::string> labels = {};
+  // Tells `keelctl config status` and `apply --auto` which release is in force here, and what `parse` has refused. It
+  // needs `instance`, a prefix that ends with a slash, and the right to write "/keel/config/instances/" followed by it.
+  bool report = false;
 };
 
 namespace client {
@@ -66,6 +69,7 @@ class ConfigCore {
   int64_t revision() const;
   absl::Status rejected() const;
   bool is_staged() const;
+  absl::Status report_status() const;
   std::vector<ConfigVersion> history() const;
   absl::StatusOr<int64_t> Rollback(int64_t revision);
   absl::Status WaitUntil(int64_t revision, absl::Time deadline);
@@ -119,6 +123,8 @@ class ConfigWatcher {
   absl::Status rejected() const { return core_->rejected(); }
   // value() comes from a staged release.
   bool is_staged() const { return core_->is_staged(); }
+  // Returns why the last attempt to store a report failed, or OK. The watcher keeps trying.
+  absl::Status report_status() const { return core_->report_status(); }
   // The newest last.
   std::vector<ConfigVersion> history() const { return core_->history(); }
 
