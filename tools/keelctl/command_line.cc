@@ -65,6 +65,9 @@ const CLI::App* FindCommand(const CLI::App& parent, const std::string& word) {
     const size_t oldest = GenerationOf(std::ranges::min(matches, {}, GenerationOf));
     std::erase_if(matches, [oldest](const CLI::App* each) { return GenerationOf(each) > oldest; });
   }
+  // `config p` and `config r` keep meaning promote and rollback.
+  if (matches.size() > 1 && parent.get_name() == "config")
+    std::erase_if(matches, [](const CLI::App* each) { return each->get_name() == "pull" || each->get_name() == "run"; });
   return matches.size() == 1 ? matches.front() : nullptr;
 }
 

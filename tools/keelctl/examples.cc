@@ -83,12 +83,19 @@ keelctl service resolve web --tag zone=a)"},
     {"keelctl config apply", R"(keelctl config apply conf /config/web/ --dry-run      # check, and show the difference
 keelctl config apply conf /config/web/
 keelctl config apply conf /config/web/ --percent 10   # to a tenth of the instances first
-keelctl config apply conf /config/web/ --label zone=a)"},
+keelctl config apply conf /config/web/ --label zone=a
+keelctl config apply conf /config/web/ --percent 10 --auto -m 'more workers')"},
     {"keelctl config promote", R"(keelctl config promote /config/web/)"},
     {"keelctl config abort", R"(keelctl config abort /config/web/)"},
     {"keelctl config rollback", R"(keelctl config rollback /config/web/
+keelctl config rollback /config/web/ --to 7
 keelctl config rollback /config/web/ --to-revision 42)"},
     {"keelctl config status", R"(keelctl config status /config/web/)"},
+    {"keelctl config log", R"(keelctl config log /config/web/
+keelctl config log /config/web/ 7          # what release 7 changed)"},
+    {"keelctl config run", R"(keelctl config run /config/web/ --dir conf --signal HUP -- ./web conf/app.yaml)"},
+    {"keelctl config pull", R"(keelctl config pull /config/web/ --dir conf
+keelctl config pull /config/web/ --dir conf --watch --exec 'nginx -s reload')"},
     {"keelctl member list", R"(keelctl member list -w table)"},
     {"keelctl member add", R"(keelctl member add n4 --peer-urls=http://10.0.0.4:2380
 keelctl member add n4 --peer-urls=http://10.0.0.4:2380 --learner

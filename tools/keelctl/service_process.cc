@@ -93,6 +93,7 @@ class ServiceSupervisor {
   void OnStart(pid_t pid) {
     pid_ = pid;
     watchdog_.emplace(pid, process_.grace);
+    process_.on_start(pid);
     process_.announce();
   }
   void OnExit() {
@@ -107,7 +108,9 @@ class ServiceSupervisor {
       if (TakeSignal(signal)) kill(pid_, signal);
     }
     for (const int signal : kStoppingSignals) {
-      if (TakeSignal(signal)) BeginStop(signal);
+      if (!TakeSignal(signal)) continue;
+      process_.on_interrupt();
+      BeginStop(signal);
     }
     if (!is_stopping_ && process_.must_stop()) BeginStop(SIGTERM);
     if (const absl::Time now = Clock::Real().Now(); now >= signal_at_) {

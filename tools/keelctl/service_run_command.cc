@@ -13,6 +13,7 @@
 #include "base/url.h"
 #include "client/src/service_instances.h"
 #include "client/src/service_keys.h"
+#include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/labels.h"
 #include "tools/keelctl/service_announcer.h"
 #include "tools/keelctl/service_process.h"
@@ -41,17 +42,6 @@ struct ServiceRunFlags {
   double guard_share = RegisterOptions().guard_share;
   std::string retain = "10m";
 };
-
-// Parses a duration flag. A bare number means seconds, as in the --ttl of `lock`.
-absl::StatusOr<absl::Duration> ServiceDuration(const char* flag, const std::string& text, absl::Duration least) {
-  absl::Duration duration;
-  if ((absl::ParseDuration(text, &duration) || absl::ParseDuration(text + "s", &duration)) && duration >= least &&
-      duration <= absl::Hours(24)) {
-    return duration;
-  }
-  return absl::InvalidArgumentError(
-      absl::StrCat(flag, ": '", text, "' is not a duration from ", absl::FormatDuration(least), " to 24h, such as 5s"));
-}
 
 // Returns the local address from which this machine would reach `endpoint`, or an empty string if it is unknown. It
 // connects a UDP socket to find out, which sends no packet.
@@ -119,11 +109,10 @@ absl::StatusOr<Announcement> AnnouncementOf(const ServiceRunFlags& flags, const 
                             .failures = flags.failures};
   KEEL_ASSIGN_OR_RETURN(announcement.instance.address, InstanceAddress(flags, endpoints));
   KEEL_ASSIGN_OR_RETURN(announcement.instance.metadata, ParseLabels("--tag", flags.tags));
-  KEEL_ASSIGN_OR_RETURN(announcement.interval, ServiceDuration("--interval", flags.interval, absl::Milliseconds(10)));
-  KEEL_ASSIGN_OR_RETURN(announcement.limits.timeout,
-                        ServiceDuration("--timeout", flags.timeout, absl::Milliseconds(10)));
-  KEEL_ASSIGN_OR_RETURN(announcement.options.ttl, ServiceDuration("--ttl", flags.ttl, absl::Seconds(1)));
-  KEEL_ASSIGN_OR_RETURN(announcement.options.retain_max, ServiceDuration("--retain", flags.retain, absl::Seconds(1)));
+  KEEL_ASSIGN_OR_RETURN(announcement.interval, DurationFlag("--interval", flags.interval, absl::Milliseconds(10)));
+  KEEL_ASSIGN_OR_RETURN(announcement.limits.timeout, DurationFlag("--timeout", flags.timeout, absl::Milliseconds(10)));
+  KEEL_ASSIGN_OR_RETURN(announcement.options.ttl, DurationFlag("--ttl", flags.ttl, absl::Seconds(1)));
+  KEEL_ASSIGN_OR_RETURN(announcement.options.retain_max, DurationFlag("--retain", flags.retain, absl::Seconds(1)));
   KEEL_RETURN_IF_ERROR(client::CheckPublishOptions(announcement.options));
   for (const std::string& url : flags.checks) {
     KEEL_ASSIGN_OR_RETURN(announcement.checks.emplace_back(), ParseCheckUrl(url));
@@ -137,8 +126,8 @@ absl::StatusOr<Announcement> AnnouncementOf(const ServiceRunFlags& flags, const 
 
 Outcome RunService(Context& context, const ServiceRunFlags& flags) {
   const auto announcement = AnnouncementOf(flags, context.flags.endpoints);
-  const auto drain = ServiceDuration("--drain", flags.drain, absl::ZeroDuration());
-  const auto grace = ServiceDuration("--grace", flags.grace, absl::ZeroDuration());
+  const auto drain = DurationFlag("--drain", flags.drain, absl::ZeroDuration());
+  const auto grace = DurationFlag("--grace", flags.grace, absl::ZeroDuration());
   if (!announcement.ok()) return Outcome::Of(announcement.status(), kExitBadArguments);
   if (!drain.ok()) return Outcome::Of(drain.status(), kExitBadArguments);
   if (!grace.ok()) return Outcome::Of(grace.status(), kExitBadArguments);
