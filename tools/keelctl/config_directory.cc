@@ -13,13 +13,13 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "base/utf8.h"
-#include "document/check.h"
+#include "release/file_rules.h"
 
 namespace keel::ctl {
 namespace {
 
-// These limits stop the scan if the user names a wrong, huge directory. They are far above the limits of a release.
-constexpr size_t kConfigEntriesMax = 10000;
+// These limits stop the scan if the user names a wrong, huge directory.
+constexpr size_t kConfigEntriesMax = 200000;
 constexpr uintmax_t kConfigBytesMax = 64U << 20U;
 
 bool IsLeftover(const std::string& name) {
@@ -29,14 +29,6 @@ bool IsLeftover(const std::string& name) {
   return name.starts_with('.') || (name.starts_with('#') && name.ends_with('#')) || lower == "thumbs.db" ||
          lower == "desktop.ini" || lower == "__macosx" ||
          std::ranges::any_of(endings, [&](const char* ending) { return lower.ends_with(ending); });
-}
-
-// Returns whether the file is schema.json or NAME.schema.*. A bare schema.yaml does not count, because many programs
-// keep their own settings under that name.
-bool IsSchemaFile(const std::string& path) {
-  const std::string lower = absl::AsciiStrToLower("/" + path);
-  return lower.ends_with("/schema.json") ||
-         (document::IsDocumentName(path) && lower.substr(0, lower.rfind('.')).ends_with(".schema"));
 }
 
 // Reads a directory tree, following symbolic links. Owned by one thread.
@@ -94,19 +86,6 @@ class ConfigWalk {
   uintmax_t bytes_ = 0;
 };
 
-// The schema of a/app.yaml is a/app.yaml.schema.*, else a/app.schema.*, else a/schema.json.
-std::optional<document::NamedText> SchemaFor(const std::string& path,
-                                             const std::map<std::string, std::string>& schemas) {
-  for (const std::string& stem :
-       {path + ".", path.substr(0, path.rfind('.') + 1), path.substr(0, path.rfind('/') + 1)}) {
-    for (const char* const ending : {"schema.json", "schema.yaml", "schema.yml"}) {
-      const auto found = schemas.find(stem + ending);
-      if (found != schemas.end()) return document::NamedText{.name = found->first, .text = found->second};
-    }
-  }
-  return std::nullopt;
-}
-
 }  // namespace
 
 absl::StatusOr<ConfigDirectory> ReadConfigDirectory(const std::string& dir) {
@@ -114,10 +93,10 @@ absl::StatusOr<ConfigDirectory> ReadConfigDirectory(const std::string& dir) {
   KEEL_RETURN_IF_ERROR(walk.Visit(dir, ""));
   ConfigDirectory found = std::move(walk.found);
   std::ranges::sort(found.skipped);
-  std::map<std::string, std::string> schemas;
+  release::Files& schemas = found.schemas;
   for (auto it = found.files.begin(); it != found.files.end();) {
     const auto file = it++;
-    if (IsSchemaFile(file->first)) schemas.insert(found.files.extract(file));
+    if (release::IsSchemaFile(file->first)) schemas.insert(found.files.extract(file));
   }
   if (found.files.empty()) return absl::InvalidArgumentError(absl::StrCat(dir, " holds no configuration file"));
 
@@ -129,13 +108,12 @@ absl::StatusOr<ConfigDirectory> ReadConfigDirectory(const std::string& dir) {
       found.unchecked.insert(path +
                              " is released as a file; to use it as the schema of NAME.yaml, call it NAME.schema.yaml");
     }
-    const std::optional<document::NamedText> schema = SchemaFor(path, schemas);
+    const std::optional<document::NamedText> schema = release::SchemaFor(path, schemas);
     if (schema.has_value()) {
       used.insert(schema->name);
       ++found.validated;
     }
-    const absl::Status checked = document::CheckDocument({.name = path, .text = text},
-                                                         schema.has_value() ? &*schema : nullptr, &found.unchecked);
+    const absl::Status checked = release::CheckFile({.name = path, .text = text}, schemas, &found.unchecked);
     if (!checked.ok()) findings.emplace_back(checked.message());
   }
   // Reports unused schemas, because a misspelt file name would otherwise disable validation unnoticed.

@@ -13,9 +13,10 @@ namespace keel::ctl {
 
 struct ConfigDirectory {
   std::map<std::string, std::string> files;  // Maps each relative path to its contents. Schemas are left out.
-  std::vector<std::string> skipped;          // Hidden files and editors' backups.
-  int validated = 0;                         // The number of files checked against a schema.
-  std::set<std::string> unchecked;           // Warnings about parts of a schema that had no effect.
+  std::map<std::string, std::string> schemas;
+  std::vector<std::string> skipped;  // Hidden files and editors' backups.
+  int validated = 0;                 // The number of files checked against a schema.
+  std::set<std::string> unchecked;   // Warnings about parts of a schema that had no effect.
 };
 
 // Reads and validates the files below `dir`. Returns kInvalidArgument, listing every malformed or invalid file.

@@ -1,0 +1,23 @@
+#pragma once
+
+// The texts of `keelctl config`: differences, the history, the instances, and default names.
+
+#include <string>
+#include <vector>
+
+#include "release/instances.h"
+#include "tools/keelctl/terminal_filter.h"
+
+namespace keel::ctl {
+
+void PrintConfigChanges(TerminalFilter& out, const std::string& prefix, const release::Files& files,
+                        const release::Changes& changes);
+std::string ReleaseEntryText(const release::Entry& entry, bool is_in_force);
+std::string StandingsText(const std::vector<release::Standing>& standings);
+
+// Returns the host's name.
+std::string DefaultInstanceName();
+// Returns `user`, or LOGIN@HOST if it is empty.
+std::string DefaultAuthor(const std::string& user);
+
+}  // namespace keel::ctl
