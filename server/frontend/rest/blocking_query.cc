@@ -14,7 +14,7 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
 
   void Start() {
     Caller& caller = call_->caller;
-    caller.waits = query_.known_index > 0;
+    caller.waits = query_.known_index > 0 || query_.is_known != nullptr;
     if (caller.waits && call_->request.caller != nullptr) {
       call_->request.caller->OnGone([weak = weak_from_this()] {
         if (const auto self = weak.lock()) self->Cancel();
@@ -56,7 +56,12 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
 
   // Sets the response, unless the query has to wait.
   absl::Status Evaluate(const storage::ReadView& view, const std::shared_ptr<ReplyShare>& share) {
-    KEEL_ASSIGN_OR_RETURN(const std::string key, CacheKey());
+    KEEL_ASSIGN_OR_RETURN(std::string key, CacheKey());
+    if (query_.variant != nullptr && !key.empty()) {
+      Reading reading(&store_, caller_, &view, share.get());
+      key += query_.variant(reading);
+      KEEL_RETURN_IF_ERROR(reading.status());
+    }
     AnswerCache& cache = call_->backend.answers;
     AnswerCache::Entry entry = key.empty() ? AnswerCache::Entry() : cache.Find(key);
     seen_ = view.revision();
@@ -77,6 +82,10 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
       is_news = true;
     }
     if (is_news && !key.empty()) cache.Put(key, entry);
+    if (is_due && query_.is_known != nullptr && query_.is_known(*entry.response)) {
+      if (is_time_up_) response_ = HttpResponse{.status = 304};
+      return absl::OkStatus();
+    }
     if (!is_due || !share->Grow(entry.response->body.size())) return absl::OkStatus();
     response_.emplace(*entry.response).held = share;
     query_.add_headers(entry.index, &*response_);

@@ -18,6 +18,10 @@ struct BlockingQuery {
   uint64_t known_index = 0;  // The query waits until its index is above this one, or for `wait`.
   absl::Duration wait;
   std::function<void(int64_t index, HttpResponse*)> add_headers = [](int64_t, HttpResponse*) {};
+  // If set, it returns the part of the name that depends on the keys.
+  std::function<std::string(Reading&)> variant = nullptr;
+  // If set, the query also waits while the client has its answer already, and ends with the status 304 after `wait`.
+  std::function<bool(const HttpResponse&)> is_known = nullptr;
 };
 
 void Answer(Call& call, BlockingQuery query);

@@ -51,6 +51,7 @@ Call::Call(Backend* of, HttpRequest given, HttpDone done)
       caller{.token = token,
              .origin = &origin,
              .request_bytes = request.path.size() + request.query.size() + request.body.size()},
+      word_error(ErrorResponse),
       done_(std::move(done)) {}
 
 void Call::Respond(HttpResponse response) {
@@ -60,7 +61,7 @@ void Call::Respond(HttpResponse response) {
 
 void Call::Fail(const absl::Status& why) {
   Respond(has_changed_ ? Text(500, "the request has been carried out, but " + std::string(why.message()))
-                       : ErrorResponse(why));
+                       : word_error(why));
 }
 
 void Call::Read(Needs needs, Consistency consistency, std::function<absl::Status(Reading&)> look,

@@ -48,6 +48,7 @@ class Call : public std::enable_shared_from_this<Call> {
   ClientOrigin origin;
   const std::string token;
   Caller caller;
+  HttpResponse (*word_error)(const absl::Status&);  // It begins as Consul's wording.
 
  private:
   HttpDone done_;
