@@ -58,13 +58,14 @@ keel_optimize_less(-Og keel_archive_io)
 
 server_unit(frontend hot etcd ops/metrics)
 server_unit(frontend -O1 console ops etcd/gateway etcd/trace)
+server_unit(frontend -Og config)
 server_unit(frontend -O1 dns)
 server_unit(frontend -O1 rest consul eureka)
 server_unit(frontend hot zookeeper)
 # The simulation links the protocol without its sockets.
 set_source_files_properties(frontend/zookeeper/port.cc frontend/zookeeper/subject_name.cc PROPERTIES UNITY_GROUP zookeeper_port)
 target_link_libraries(keel_server_frontend PUBLIC keel_server_recipes
-  PRIVATE keel_checkup OpenSSL::Crypto absl::node_hash_map PkgConfig::LDNS PkgConfig::RE2 prometheus-cpp::core)
+  PRIVATE keel_checkup OpenSSL::Crypto absl::node_hash_map keel_release PkgConfig::LDNS PkgConfig::RE2 prometheus-cpp::core)
 keel_embed(keel_server_frontend frontend/console/web server/frontend/console/web_files.inc)
 # A change of the page's files compiles nothing else.
 set_source_files_properties(frontend/console/static_files.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

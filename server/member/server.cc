@@ -29,6 +29,7 @@
 #include "server/cluster/membership/reachability.h"
 #include "server/cluster/peer/peer_network.h"
 #include "server/cluster/proposer.h"
+#include "server/frontend/config/config_api.h"
 #include "server/frontend/console/console.h"
 #include "server/frontend/dns/frontend.h"
 #include "server/frontend/etcd/etcd_errors.h"
@@ -681,8 +682,10 @@ class ServerImpl final : public Server {
     if (config_.gateway) {
       gateway_ = Gateway::Create({.methods = &etcd_->methods, .message_bytes_max = message_bytes_max});
       StopLater(gateway_);
+      config_api_ = ConfigApi::Start(&*store_, gateway_.get(), config_.console);
+      StopLater(config_api_);
     }
-    http_ = CreateHttpRouter(&member_, HttpScope::kClient, gateway_.get(),
+    http_ = CreateHttpRouter(&member_, HttpScope::kClient, config_api_.get(),
                              HttpAccessOf(config_, config_.listen_client_urls), console_.get());
     metrics_http_ = CreateHttpRouter(&member_, HttpScope::kMetrics);
   }
@@ -955,6 +958,7 @@ class ServerImpl final : public Server {
   std::optional<dns::Frontend> dns_;
   std::unique_ptr<RpcServer> rpc_;
   std::unique_ptr<Gateway> gateway_;
+  std::unique_ptr<ConfigApi> config_api_;
   std::unique_ptr<Console> console_;  // Null: switched off.
   std::unique_ptr<HttpHandler> http_;
   std::unique_ptr<HttpHandler> metrics_http_;

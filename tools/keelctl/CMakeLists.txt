@@ -3,10 +3,10 @@ file(GLOB parsers CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_comma
 list(APPEND parsers cli.cc command_line.cc completion.cc help_page.cc suggestion.cc txn_script.cc)
 set(rooms keel_proto keel_certificate keel_server_member keel_storage_export CURL::libcurl OpenSSL::SSL keel_document
           ZLIB::ZLIB snappy)
-keel_room(keel_ctl UNITY EXCEPT ${parsers} PUBLIC keel_base keel_client keel_checkup PRIVATE ${rooms})
+keel_room(keel_ctl UNITY EXCEPT ${parsers} PUBLIC keel_base keel_client keel_checkup keel_release PRIVATE ${rooms})
 keel_optimize_less(-Og keel_ctl)
 add_library(keel_ctl_parsers OBJECT ${parsers})
-target_link_libraries(keel_ctl_parsers PRIVATE keel_client keel_checkup ${rooms} keel_warnings)
+target_link_libraries(keel_ctl_parsers PRIVATE keel_client keel_checkup keel_release ${rooms} keel_warnings)
 keel_compile_together(keel_ctl_parsers)
 set_target_properties(keel_ctl_parsers PROPERTIES UNITY_BUILD_BATCH_SIZE 80)
 keel_optimize_less(-Og keel_ctl_parsers)

@@ -52,6 +52,7 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/store/auth/audit_log.cc",
       "server/store/auth/tokens.h",
       "server/store/handlers/history_handlers.cc",
+      "server/frontend/config/console_routes.cc",
       "server/frontend/ops/cluster_sampler.cc",
       "server/frontend/ops/sample_service.cc",
       "server/transport/http/http_connection.cc",

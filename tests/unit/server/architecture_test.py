@@ -7,7 +7,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 SOURCES = {
     str(path.relative_to(ROOT)): re.sub(r"(^|\s)//.*", "", path.read_text(encoding="utf-8"))
-    for top in ("base", "certificate", "raft", "storage", "server", "client")
+    for top in ("base", "certificate", "raft", "storage", "server", "client", "document", "release")
     for path in (ROOT / top).rglob("*")
     if path.suffix in (".h", ".cc")
 }
@@ -28,12 +28,15 @@ ARROWS = {
     "storage": ["base", "proto", "raft"],
     "storage/state": ["base", "proto", "storage"],
     "client": ["base", "certificate", "proto"],
+    "document": ["base"],
+    "release": ["base", "document", "client/src/config_records.h", "client/src/config_stage.h"],
     "server/transport": ["base", "certificate"],
     "server/cluster": BELOW_STORE,
     "server/store": BELOW_STORE,
     "server/recipes": ON_STORE,
     "server/upkeep": [*BELOW_STORE, "server/store"],
     "server/frontend": FRONT_END,
+    "server/frontend/config": [*FRONT_END, "release", "server/frontend/etcd", "server/frontend/rest"],
     "server/frontend/consul": [*FRONT_END, "server/frontend/rest", "server/recipes/consul"],
     "server/frontend/dns": [*FRONT_END, "server/recipes/services"],
     "server/frontend/etcd": FRONT_END,
