@@ -1,7 +1,8 @@
 #include "absl/strings/str_cat.h"
 #include "keel/config_watcher.h"
+#include "release/writes.h"
 #include "tests/cluster/services/keelctl_fixture.h"
-#include "tools/keelctl/config_release.h"
+#include "tests/support/eventually.h"
 
 namespace keel::test {
 namespace {
@@ -82,7 +83,7 @@ TEST_F(ConfigTest, ReadsFilesAsPeopleSaveThem) {
   WriteFile("elsewhere/b.yml", "b: 1");
   std::filesystem::create_symlink("../elsewhere", Path("conf/linked"));
   EXPECT_THAT(Ctl(Apply()).err, HasSubstr("skipped a.json~"));
-  EXPECT_THAT(Keys(), ElementsAre("/c/a.JSON", "/c/linked/b.yml"));
+  EXPECT_THAT(Keys("/c/"), ElementsAre("/c/a.JSON", "/c/linked/b.yml"));
   EXPECT_EQ(Value("/c/a.JSON"), "{}\r\n");
 
   const auto refusal_of = [&](const std::string& name) {
@@ -108,7 +109,7 @@ TEST_F(ConfigTest, UsesASchemaWrittenInYamlAndSaysWhatItLeavesUnchecked) {
   EXPECT_THAT(Fails(Apply()), HasSubstr("does not match app.schema.yml"));
   WriteFile("conf/app.yaml", "workers: 4");
   EXPECT_THAT(Ctl(Apply()).err, HasSubstr("not checked: app.schema.yml: \"maximun\""));
-  EXPECT_THAT(Keys(), ElementsAre("/c/app.yaml"));
+  EXPECT_THAT(Keys("/c/"), ElementsAre("/c/app.yaml"));
 }
 
 TEST_F(ConfigTest, PromotionAndRollbackKeepLaterEdits) {
@@ -155,8 +156,6 @@ TEST_F(ConfigTest, RefusesWhatWouldDeleteTooMuch) {
 
 TEST_F(ConfigTest, ReleasesUpToTheLimitsOfATransaction) {
   for (int i = 0; i < 127; ++i) WriteFile(absl::StrCat("conf/", i), "1");
-  EXPECT_THAT(Fails(Apply()), HasSubstr("changes 127 keys"));
-  std::filesystem::remove(Path("conf/0"));
   Succeeds(Apply({"--percent=50"}));
   Succeeds({"config", "promote", "/c/"});
   WriteFile("conf/large", std::string(1600000, 'a'));
@@ -168,16 +167,20 @@ TEST_F(ConfigTest, ReleasesUpToTheLimitsOfATransaction) {
   Succeeds({"config", "rollback", "/c/"});
   EXPECT_EQ(Value("/c/large").front(), 'a');
   ASSERT_TRUE(client_->kv().Compact(Revision()).ok());
-  EXPECT_THAT(Fails({"config", "rollback", "/c/"}), HasSubstr("too large to be saved"));
+  Succeeds({"config", "rollback", "/c/"});
+  EXPECT_EQ(Value("/c/large").front(), 'b');
 }
 
 TEST_F(ConfigTest, AReleaseFailsAfterAnyConcurrentChange) {
   Kv& kv = client_->kv();
-  for (const Op& change : std::vector<Op>{Put("/c/new", ""), Put("/c/a", "2"), Delete("/c/a"),
-                                          Put("/keel/config/staged//c/a", ""), Delete("/keel/config/staged//c/a")}) {
-    const Txn release = ctl::ReleaseTxn(ctl::ReadStoredConfig(kv, "/c/").value(), {{"/c/b", "1"}}).value();
+  for (const Op& change :
+       std::vector<Op>{Put("/c/new", ""), Put("/c/a", "2"), Delete("/c/a"), Put("/keel/config/staged//c/a", ""),
+                       Delete("/keel/config/staged//c/a"), Put(release::HeadKey("/c/"), "")}) {
+    const release::Commit commit = [&kv](const Txn& txn) { return kv.Commit(txn); };
+    const release::StoredConfig stored = release::ReadStoredConfig(commit, "/c/").value();
+    const release::Writes writes = release::PlanWrites(stored, {.changes = {{"b", "1"}}}, {}).value();
     ASSERT_TRUE(kv.Commit(Txn().Then(change)).ok());
-    EXPECT_FALSE(kv.Commit(release).value().succeeded);
+    EXPECT_EQ(release::Write(commit, stored, writes).status().code(), absl::StatusCode::kAborted);
   }
 }
 
@@ -215,6 +218,26 @@ TEST_F(ConfigTest, WatchersFollowAStageToAllOrToNone) {
   EXPECT_THAT(Keys("/keel/config/staged/"), IsEmpty());
   Succeeds({"config", "rollback", "/c/"});
   EXPECT_EQ(Seen(*canary), before);
+}
+
+TEST_F(ConfigTest, AWatcherReportsWhatItsParserAcceptsAndRefuses) {
+  WriteFile("conf/a", "1");
+  Succeeds(Apply());
+  const auto parse = [](const PrefixView& keys) -> absl::StatusOr<std::string> {
+    if (keys.begin()->value == "bad") return absl::InvalidArgumentError("not a number");
+    return keys.begin()->value;
+  };
+  EXPECT_FALSE(Watcher::Open(*client_, "/c/", parse, nullptr, {.report = true}).ok());
+  auto watcher = Watcher::Open(*client_, "/c/", parse, nullptr, {.instance = "w", .report = true}).value();
+  ASSERT_TRUE(Eventually([&] { return !Keys("/keel/config/instances/").empty(); }));
+  WriteFile("conf/a", "2");
+  Succeeds(Apply({"--percent=100", "--auto", "--healthy-for=0"}));
+  WriteFile("conf/a", "bad");
+  EXPECT_THAT(Fails(Apply({"--percent=100", "--auto"})), HasSubstr("w refused it: not a number"));
+  EXPECT_EQ(Seen(*watcher), "2");
+  EXPECT_EQ(watcher->report_status(), absl::OkStatus());
+  watcher = nullptr;
+  EXPECT_THAT(Keys("/keel/config/instances/"), IsEmpty());
 }
 
 TEST_F(ConfigTest, TheDocumentedPermissionsAreEnough) {

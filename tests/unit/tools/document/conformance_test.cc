@@ -12,10 +12,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "tests/support/paths.h"
-#include "tests/support/temp_dir.h"
 #include "document/validator.h"
 #include "document/yaml.h"
+#include "tests/support/paths.h"
+#include "tests/support/temp_dir.h"
 #include "tools/local_cluster/child_process.h"
 
 namespace keel::document {

@@ -1,0 +1,133 @@
+"""Measures how long a release takes to reach its instances, on three members on loopback.
+
+Each HTTP instance has a connection of its own, on which it waits for the next release. Each agent is a process of
+`keelctl config pull --watch`. The time runs from the start of `keelctl config apply` until the last instance has the
+files, and then until the reports of all are stored.
+"""
+
+import argparse
+import asyncio
+import contextlib
+import json
+import os
+import resource
+import socket
+import statistics
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+
+BUILD = Path(__file__).resolve().parents[2] / "build/release/tools"
+PREFIX = "/config/bench/"
+FILES = 5
+FILE_BYTES = 2000
+
+
+class HttpInstance:
+    def __init__(self, name: str, streams: tuple[asyncio.StreamReader, asyncio.StreamWriter]) -> None:
+        self.name, (self.reader, self.writer), self.known = name, streams, ""
+
+    async def request(self, line: str, body: str = "") -> bytes:
+        self.writer.write(f"{line} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        head = (await self.reader.readuntil(b"\r\n\r\n")).lower()
+        if not head.startswith(b"http/1.1 200"):
+            raise RuntimeError(f"{line}: {head!r}")
+        return await self.reader.readexactly(int(head.partition(b"content-length:")[2].split()[0]))
+
+    async def take(self, number: int) -> float:
+        """Waits for the release and reports it. Returns the time of its arrival."""
+        offer = json.loads(await self.request(f"GET /v3/config/release?prefix={PREFIX}&instance={self.name}&known={self.known}"))
+        arrived = time.monotonic()
+        if offer["release"] != number or len(offer["files"]) != FILES:
+            raise RuntimeError(f"{self.name} got release {offer['release']} instead of {number}")
+        self.known = offer["id"]
+        await self.request("POST /v3/config/report", json.dumps({"prefix": PREFIX, "instance": self.name, "running": self.known}))
+        return arrived
+
+
+async def agent_takes(folder: str, number: int) -> float:
+    path = Path(folder, "0.txt")
+    while not (path.exists() and path.read_text().startswith(f"{number} ")):
+        await asyncio.sleep(0.01)
+    return time.monotonic()
+
+
+def reserve_port(stack: contextlib.ExitStack) -> int:
+    held = stack.enter_context(socket.socket())
+    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    held.bind(("127.0.0.1", 0))
+    return int(held.getsockname()[1])
+
+
+def spawn(stack: contextlib.ExitStack, *argv: str) -> None:
+    stack.callback(stack.enter_context(subprocess.Popen(argv, stderr=subprocess.DEVNULL)).kill)
+
+
+def start_members(stack: contextlib.ExitStack, keeld: str) -> list[int]:
+    ports = [reserve_port(stack) for _ in range(3)]
+    peers = [f"http://127.0.0.1:{reserve_port(stack)}" for _ in ports]
+    cluster = ",".join(f"n{i}={peer}" for i, peer in enumerate(peers))
+    for i, peer in enumerate(peers):
+        url = f"http://127.0.0.1:{ports[i]}"
+        spawn(stack, keeld, f"--name=n{i}", f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
+              f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}", f"--initial-cluster={cluster}")
+    return ports
+
+
+async def measure(stack: contextlib.ExitStack, args: argparse.Namespace) -> None:
+    ports = start_members(stack, args.keeld)
+    keelctl = [args.keelctl, "--endpoints=" + ",".join(f"127.0.0.1:{port}" for port in ports)]
+
+    async def run(*words: str) -> bytes:
+        return await asyncio.to_thread(subprocess.check_output, [*keelctl, *words], stderr=subprocess.STDOUT)
+
+    async def apply(number: int) -> None:
+        for i in range(FILES):
+            Path(f"conf/{i}.txt").write_text(f"{number} ".ljust(FILE_BYTES, "x"))
+        await run("config", "apply", "conf", PREFIX)
+
+    await run("endpoint", "health", "--wait=30s")
+    os.mkdir("conf")
+    await apply(1)
+    agents = [f"agent-{i}" for i in range(args.agents)]
+    for name in agents:
+        spawn(stack, *keelctl, "config", "pull", PREFIX, "--watch", f"--dir={name}", f"--instance={name}")
+    instances = [HttpInstance(f"http-{i}", await asyncio.open_connection("127.0.0.1", ports[i % 3])) for i in range(args.http)]
+
+    def all_take(number: int) -> asyncio.Future[list[float]]:
+        return asyncio.gather(*(each.take(number) for each in instances), *(agent_takes(name, number) for name in agents))
+
+    await asyncio.wait_for(all_take(1), 60)
+    reached, reported = [], []
+    for number in range(2, 2 + args.rounds):
+        arrivals = all_take(number)
+        await asyncio.sleep(1)  # The requests reach the members and begin to wait.
+        began = time.monotonic()
+        await apply(number)
+        reached.append(max(await asyncio.wait_for(arrivals, 60)) - began)
+        while (await run("config", "status", PREFIX)).count(b" accepted ") < args.http + args.agents:
+            if time.monotonic() > began + 60:
+                raise RuntimeError("some instances have not reported within a minute")
+        reported.append(time.monotonic() - began)
+    print(f"{args.http} HTTP instances, {args.agents} agents, {FILES} files of {FILE_BYTES} bytes, {args.rounds} releases")
+    for what, times in ("the last instance has the files", reached), ("config status shows all as accepted", reported):
+        print(f"{what}: median {statistics.median(times) * 1000:.0f} ms, worst {max(times) * 1000:.0f} ms")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--keeld", type=os.path.abspath, default=str(BUILD / "keeld/keeld"))
+    parser.add_argument("--keelctl", type=os.path.abspath, default=str(BUILD / "keelctl/keelctl"))
+    parser.add_argument("--http", type=int, default=980)
+    parser.add_argument("--agents", type=int, default=20)
+    parser.add_argument("--rounds", type=int, default=7)
+    args = parser.parse_args()
+    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    with tempfile.TemporaryDirectory(prefix="keel-bench-") as folder, contextlib.chdir(folder), contextlib.ExitStack() as stack:
+        asyncio.run(measure(stack, args))
+
+
+if __name__ == "__main__":
+    main()

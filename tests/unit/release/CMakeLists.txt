@@ -1,0 +1,1 @@
+keel_test(release_test PROGRAM client LIBS keel_release QUICK .)

@@ -1,0 +1,101 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "release/file_rules.h"
+#include "release/stage_judge.h"
+#include "release/writes.h"
+
+namespace keel::release {
+namespace {
+
+using ::testing::ElementsAre;
+using Decision = StageJudge::Decision;
+
+class StageJudgeTest : public ::testing::Test {
+ protected:
+  static Instance Running(const char* id, int64_t created, int64_t modified) {
+    return {{.instance = "a", .running = id}, created, modified};
+  }
+  Decision At(int seconds, const std::vector<Instance>& instances) {
+    return judge_.Judge(instances, absl::Seconds(seconds)).decision;
+  }
+
+ private:
+  StageJudge judge_{{.id = "new", .healthy_for = absl::Seconds(10), .timeout = absl::Seconds(60)}};
+};
+
+TEST_F(StageJudgeTest, CountsHealthFromTheLastReport) {
+  EXPECT_EQ(At(0, {Running("new", 1, 3), Running("old", 2, 2)}), Decision::kWait);
+  EXPECT_EQ(At(50, {Running("new", 1, 3), Running("old", 2, 2)}), Decision::kWait);
+  EXPECT_EQ(At(55, {Running("new", 1, 3), Running("new", 2, 4)}), Decision::kWait);
+  EXPECT_EQ(At(64, {Running("new", 1, 3), Running("new", 2, 4)}), Decision::kWait);
+  EXPECT_EQ(At(65, {Running("new", 1, 3), Running("new", 2, 4)}), Decision::kPromote);
+}
+
+TEST_F(StageJudgeTest, AbortsForARestartBetweenTwoLooks) {
+  EXPECT_EQ(At(0, {Running("new", 1, 1)}), Decision::kWait);
+  EXPECT_EQ(At(1, {Running("new", 2, 2)}), Decision::kAbort);
+}
+
+TEST_F(StageJudgeTest, DoesNotWaitForEverForAFlappingInstance) {
+  for (int second = 0; second <= 60; ++second) EXPECT_EQ(At(second, {Running("new", 1, second)}), Decision::kWait);
+  EXPECT_EQ(At(61, {Running("new", 1, 61)}), Decision::kAbort);
+}
+
+TEST(ReleaseHistoryTest, DropsTheOldestButNeverTheReleaseInForce) {
+  StoredConfig stored;
+  stored.prefix = "/c/";
+  for (int64_t n = 1; n <= 103; ++n)
+    stored.history[n] = {.number = n, .state = n <= 3 ? kReleased : kAborted, .base = n - 1};
+  stored.recorded = stored.history;
+  const Writes writes = PlanWrites(stored, {.changes = {{"a", "1"}}, .selector = client::StageSelector()}, {}).value();
+  std::vector<std::string> deleted;
+  for (const Op& op : writes.txns.back().then_ops()) {
+    if (const DeleteOp* const del = op.del()) deleted.push_back(del->key);
+  }
+  EXPECT_THAT(deleted,
+              ElementsAre(EntryKey("/c/", 4), SavedPrefix("/c/", 4), EntryKey("/c/", 1), SavedPrefix("/c/", 1)));
+
+  History large;
+  for (int64_t n = 1; n <= 4; ++n) large[n] = {.number = n, .base = n - 1, .bytes = 20U << 20U};
+  EXPECT_THAT(Surplus(large), ElementsAre(1));
+}
+
+TEST(ReleaseRecordsTest, EveryCutAndChangedByteIsReadOrRefused) {
+  const Entry entry{.number = 7, .message = "why"};
+  const client::ConfigReport report{.instance = "a", .labels = {{"zone", "b"}}};
+  EXPECT_EQ(DecodeEntry(EncodeEntry(entry)), entry);
+  EXPECT_EQ(client::EncodeReport(report),
+            R"({"healthy":true,"instance":"a","labels":{"zone":"b"},"reason":"","refused":"","running":""})");
+  const auto is_read = [](const std::string& text) {
+    return DecodeEntry(text) || client::DecodeReport(text) || client::DecodeFiles(text) || NumberInHead(text, "") != 0;
+  };
+  for (const std::string& whole : {EncodeEntry(entry), client::EncodeReport(report), EncodeHead({{7, entry}}),
+                                   client::EncodeFiles({{"a", "text"}})}) {
+    EXPECT_TRUE(is_read(whole)) << whole;
+    for (size_t i = 1; i < whole.size(); ++i) {
+      EXPECT_FALSE(is_read(whole.substr(0, i))) << whole.substr(0, i);
+      for (const char byte : "9-\"[:\xff") EXPECT_NO_THROW(is_read(std::string(whole).replace(i, 1, 1, byte)));
+    }
+  }
+}
+
+TEST(ReleaseFileRulesTest, FindingsHaveTheirLines) {
+  const auto lines = [](const document::NamedText& file, absl::Duration time_max = absl::Minutes(1)) {
+    const Files schemas = {{"schema.json", R"({"properties": {"ports": {"items": {"type": "integer"}}}})"}};
+    std::vector<document::Finding> findings;
+    std::set<std::string> unchecked;
+    EXPECT_FALSE(CheckFile(file, schemas, &unchecked, {time_max, &findings}).ok());
+    std::vector<int> numbers(findings.size());
+    std::ranges::transform(findings, numbers.begin(), &document::Finding::line);
+    return numbers;
+  };
+  EXPECT_THAT(lines({"a.yaml", "ports: []\n---\nports:\n- x\n- 1\n- y\n"}), ElementsAre(4, 6));
+  EXPECT_THAT(lines({"a.json", "{\n\t\"ports\": [1,\n\t\tnull]\n}"}), ElementsAre(3));
+  EXPECT_THAT(lines({"a.yaml", "a: 1\na: 2"}), ElementsAre(2));
+  EXPECT_THAT(lines({"a.json", std::string("{}\0x", 4)}), ElementsAre(0));
+  EXPECT_THAT(lines({"a.json", "{}"}, -absl::Seconds(1)), ElementsAre(0));
+}
+
+}  // namespace
+}  // namespace keel::release
