@@ -8,13 +8,13 @@ if(NOT KEEL_SANITIZE)
 endif()
 
 keel_test_folders(. support)
-keel_test_folders(unit base certificate raft raft/node server client benchmarks scripts docs)
+keel_test_folders(unit base certificate raft raft/node release server client benchmarks scripts docs)
 keel_test_folders(unit/storage log state import)
 keel_test_folders(unit/server transport/net transport/rpc transport/http cluster cluster/peer cluster/integrity
                   store store/auth store/watch recipes upkeep frontend/etcd frontend/etcd/gateway frontend/console
                   frontend/ops member)
 keel_test_folders(unit/tools keeld keelctl document)
 keel_test_folders(cluster end_to_end archive auth console input install monitoring namespaces observers pages services
-                  joining move wall_clock)
+                  config joining move wall_clock)
 keel_test_folders(proof scenarios explorer mutants sim sim/full sim/joining sim/main crash member_crash faults fuzz)
 keel_test_folders(compat consul differential contract interop upgrade export zookeeper)
