@@ -21,6 +21,8 @@ constexpr size_t kListedConfigsMax = 1000;
 constexpr size_t kListedEntryBytesMax = 16U << 10U;
 constexpr size_t kListedInstancesMax = 200;
 constexpr absl::Duration kEditCheckTimeMax = absl::Seconds(3);
+// The YAML parser may take several hundred bytes of memory for each byte of text.
+constexpr size_t kCheckedBytesMax = 256U << 10U;
 
 std::string BytesAt(const rest::JsonFields& fields, const char* name) {
   std::string bytes;
@@ -74,10 +76,15 @@ Json ProblemsOf(const release::Files& files, const release::Files& schemas) {
   Json problems = Json::array();
   const absl::Time deadline = Clock::Real().Now() + kEditCheckTimeMax;
   for (const auto& [name, text] : files) {
+    if (!document::IsDocumentName(name)) continue;
     std::vector<document::Finding> findings;
     std::set<std::string> unchecked;
     if (Clock::Real().Now() > deadline) {
       findings.push_back({0, "the other files took too long to check; release fewer at once, or use keelctl"});
+    } else if (text.size() > kCheckedBytesMax ||
+               release::SchemaFor(name, schemas).value_or(document::NamedText()).text.size() > kCheckedBytesMax) {
+      findings.push_back(
+          {0, "not checked, because the file or its schema exceeds 256 KiB; keelctl checks larger ones"});
     } else {
       release::CheckFile({name, text}, schemas, &unchecked, {kEditCheckTimeMax, &findings}).IgnoreError();
     }

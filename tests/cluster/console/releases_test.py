@@ -160,7 +160,8 @@ class ReleasesTest(unittest.TestCase):
         checked = call("config/console/check", key=b64("/loose.json"), value=b64("{\n\n]"))
         self.assertEqual((checked["releases"], checked["problems"][0]["line"]), ([], 3))
         seen = call("config/console/files", prefix=b64(prefix))["fingerprint"]
-        for name, text, refusal in ("app.yaml", settings(0), "at least 1"), ("app.schema.json", "{}", "name of a schema"):
+        for name, text, refusal in (("app.yaml", settings(0), "at least 1"), ("app.schema.json", "{}", "name of a schema"),
+                                    ("app.yaml", "#" * 300000, "exceeds 256 KiB")):
             with self.assertRaisesRegex(AssertionError, refusal):
                 edits = [{"name": b64(name), "value": b64(text)}]
                 call("config/console/change", prefix=b64(prefix), action="edit", fingerprint=seen, edits=edits)
