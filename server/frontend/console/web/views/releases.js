@@ -36,7 +36,7 @@ export function releasesView({root, signal}) {
     newest ? [`Release ${newest.number} `, newest.state === 'aborted' && stateBadge('aborted')] : muted('no history'),
     newest && timeOf(newest),
     newest && authorOf(newest),
-    newest && h('bdi', newest.message),
+    newest?.message ? h('bdi', newest.message) : muted('–'),
   ];
   const refresh = async () => {
     const {configs, is_cut: isCut} = await askAbout('', 'list', {}, signal);
@@ -123,7 +123,7 @@ function historyPart(prefix, {history, in_force: inForce, stage}, step) {
 
 async function differenceView(root, prefix, wanted, signal) {
   const errors = errorArea();
-  fill(root, heading([listLink(), configLink(prefix), ` release ${wanted}`]), errors);
+  fill(root, heading([listLink(), configLink(prefix), ` release\u00a0${wanted}`]), errors);
   const {entry, changes} = await persist(() => askAbout(prefix, 'difference', {number: wanted}, signal), errors, signal);
   const about = [
     ['State', stateBadge(entry.state)],
