@@ -93,7 +93,10 @@ async def measure(stack: contextlib.ExitStack, args: argparse.Namespace) -> None
     agents = [f"agent-{i}" for i in range(args.agents)]
     for name in agents:
         spawn(stack, *keelctl, "config", "pull", PREFIX, "--watch", f"--dir={name}", f"--instance={name}")
-    instances = [HttpInstance(f"http-{i}", await asyncio.open_connection("127.0.0.1", ports[i % 3])) for i in range(args.http)]
+    instances = []
+    for i in range(args.http):
+        instances.append(HttpInstance(f"http-{i}", await asyncio.open_connection("127.0.0.1", ports[i % 3])))
+        await instances[-1].request("GET /version")  # A member closes a new connection that stays silent.
 
     def all_take(number: int) -> asyncio.Future[list[float]]:
         return asyncio.gather(*(each.take(number) for each in instances), *(agent_takes(name, number) for name in agents))
