@@ -58,7 +58,7 @@ keel_optimize_less(-Og keel_archive_io)
 
 server_unit(frontend hot etcd ops/metrics)
 server_unit(frontend -O1 console ops etcd/gateway etcd/trace)
-server_unit(frontend -Og config)
+server_unit(frontend -O1 config)
 server_unit(frontend -O1 dns)
 server_unit(frontend -O1 rest consul eureka)
 server_unit(frontend hot zookeeper)
