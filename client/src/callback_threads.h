@@ -25,6 +25,10 @@ class CallbackThreads {
 
   // False (and dropped) after Stop().
   bool Post(std::function<void()> fn);
+  // For a completion that must not be dropped: after Stop(), it runs on this thread.
+  void PostOrRun(const std::function<void()>& fn) {
+    if (!Post(fn)) fn();
+  }
   // Runs what was posted before, then ends the threads. Idempotent.
   void Stop();
 

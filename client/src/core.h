@@ -17,6 +17,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
 #include "base/random.h"
 #include "client/src/callback_threads.h"
@@ -157,6 +158,12 @@ class Core : public std::enable_shared_from_this<Core> {
 
   std::vector<std::string> endpoints() const;
   absl::Status SetEndpoints(const std::vector<std::string>& endpoints);
+
+  // Concatenates the pieces for Hooks::log.
+  template <typename... Pieces>
+  void Log(absl::LogSeverity severity, const Pieces&... pieces) const {
+    if (options_.hooks.log != nullptr) options_.hooks.log(severity, absl::StrCat(pieces...));
+  }
 
   double Jitter();
   TokenSource& tokens() { return tokens_; }

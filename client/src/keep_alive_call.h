@@ -21,6 +21,7 @@ class KeepAliveCall final : public CallBase {
  private:
   enum class Phase { kWriting, kReading, kFinishing };
 
+  std::string_view method_name() const override { return "etcdserverpb.Lease/LeaseKeepAlive"; }
   void Send(Connection& connection, grpc::ClientContext* context) override;
   void DropAttempt() override { stream_.reset(); }
   bool Advance(bool ok) override;

@@ -2,25 +2,40 @@
 
 #include <utility>
 
-#include "base/status_macros.h"
+#include "client/src/holder_record.h"
 #include "client/src/turn.h"
 
 namespace keel {
+namespace {
+
+absl::Status UnlockStatus(const absl::StatusOr<bool>& was_locked) {
+  if (!was_locked.ok()) return was_locked.status();
+  return *was_locked ? absl::OkStatus() : absl::FailedPreconditionError("mutex: lock has already been released");
+}
+
+}  // namespace
 
 using client::Turn;
 
-Mutex::Mutex(Client& client, Session& session, std::string_view name)
-    : turn_(std::make_unique<Turn>(client, session.core(), name, "mutex")) {}
+Mutex::Mutex(Client& client, Session& session, std::string_view name) : Mutex(client, session, name, {}) {}
 
-Mutex::~Mutex() = default;
+Mutex::Mutex(Client& client, Session& session, std::string_view name, const LockOptions& options)
+    : record_(client::HolderRecord(options)), turn_(std::make_unique<Turn>(client, session.core(), name, "mutex")) {}
 
-absl::Status Mutex::Lock(absl::Time deadline) { return turn_->Take("", Turn::Wait::kYes, deadline).status(); }
+Mutex::~Mutex() { turn_->EndAsyncCalls(); }
 
-absl::StatusOr<bool> Mutex::TryLock(absl::Time deadline) { return turn_->Take("", Turn::Wait::kNo, deadline); }
+absl::Status Mutex::Lock(absl::Time deadline) { return turn_->Take(record_, Turn::Wait::kYes, deadline).status(); }
 
-absl::Status Mutex::Unlock() {
-  KEEL_ASSIGN_OR_RETURN(const bool was_locked, turn_->Leave());
-  return was_locked ? absl::OkStatus() : absl::FailedPreconditionError("mutex: lock has already been released");
+absl::StatusOr<bool> Mutex::TryLock(absl::Time deadline) { return turn_->Take(record_, Turn::Wait::kNo, deadline); }
+
+absl::Status Mutex::Unlock() { return UnlockStatus(turn_->Leave()); }
+
+void Mutex::LockAsync(absl::Time deadline, std::function<void(absl::Status)> done) {
+  turn_->TakeAsync(record_, deadline, std::move(done));
+}
+
+void Mutex::UnlockAsync(std::function<void(absl::Status)> done) {
+  turn_->LeaveAsync(UnlockStatus(false), std::move(done));
 }
 
 bool Mutex::held() const { return turn_->has_turn(); }

@@ -92,8 +92,33 @@ absl::StatusOr<WatchResponse> Patience::AwaitChange(std::string_view key, const 
     absl::MutexLock lock(&hooked->mu);
     hooked->watcher = nullptr;
   }
+  return EndWait(watcher.get(), std::move(next));
+}
+
+void Patience::AwaitChangeAsync(std::string_view key, const WatchOptions& options, Deadline deadline,
+                                Callback<WatchResponse> done) {
+  const std::shared_ptr<Watcher> watcher = client_.Watch(key, options);
+  {
+    absl::MutexLock lock(&mu_);
+    if (called_off_) watcher->Cancel();
+    waiting_on_.insert(watcher.get());
+  }
+  const uint64_t hook = session_->AddLossHook([watcher] { watcher->Cancel(); });
+  const TimerThread::Id timer =
+      client_.core().timers().Schedule(deadline.left(), [watcher](TimerThread::Outcome) { watcher->Cancel(); });
+  watcher->NextAsync([=, this, done = std::move(done)](absl::StatusOr<WatchResponse> next) {
+    watcher->Cancel();
+    session_->RemoveLossHook(hook);
+    client_.core().timers().Cancel(timer);
+    // After the timer, the caller looks again. Try() then decides by the deadline's own clock whether it has passed.
+    if (absl::IsCancelled(next.status()) && !client_.core().stopping()) next = WatchResponse{};
+    done(EndWait(watcher.get(), std::move(next)));
+  });
+}
+
+absl::StatusOr<WatchResponse> Patience::EndWait(Watcher* watcher, absl::StatusOr<WatchResponse> next) {
   absl::MutexLock lock(&mu_);
-  waiting_on_.erase(watcher.get());
+  waiting_on_.erase(watcher);
   if (called_off_) return CalledOff();
   if (session_lost()) return Expired();
   if (absl::IsOutOfRange(next.status())) return WatchResponse{};  // Compacted.

@@ -69,6 +69,10 @@ class Patience {
   absl::StatusOr<WatchResponse> AwaitChange(
       std::string_view key, const WatchOptions& options, Deadline deadline,
       const std::function<bool(const WatchResponse&)>& counts = [](const WatchResponse&) { return true; });
+  // Like AwaitChange(), without a thread. `done` runs on a callback thread, and this object must live until then.
+  // REQUIRES: a session.
+  void AwaitChangeAsync(std::string_view key, const WatchOptions& options, Deadline deadline,
+                        Callback<WatchResponse> done);
 
   // For a place that must be given up: as long as it is there it is in everybody's way, our own included, and no server
   // may be in reach when we leave it. `leave` takes it away, and bears being executed twice, and late. Abandon() does
@@ -109,6 +113,8 @@ class Patience {
   }
   // How long one attempt may take; an error if there may be none. `last`: how the one before it ended.
   absl::StatusOr<absl::Duration> AttemptTimeout(Deadline deadline, const absl::Status& last) const;
+  // Forgets `watcher`, and turns its result into that of AwaitChange().
+  absl::StatusOr<WatchResponse> EndWait(Watcher* watcher, absl::StatusOr<WatchResponse> next);
   // Between attempts that failed at once.
   absl::Status Pause(Deadline deadline);
   absl::Status GiveUp(const CallOptions& call);

@@ -8,6 +8,7 @@
 #include "base/string_view.h"
 #include "client/src/deadline.h"
 #include "client/src/grant.h"
+#include "client/src/holder_record.h"
 #include "client/src/ledger.h"
 
 namespace keel {
@@ -19,10 +20,11 @@ class RwTurn {
   enum Mode { kShared, kAlone };
   enum class Wait { kYes, kNo };
 
-  RwTurn(Client& client, Session& session, std::string_view name)
+  RwTurn(Client& client, Session& session, std::string_view name, const LockOptions& options)
       : grant_(client, session.core(), "rwmutex"),
         ledger_(grant_.patience(), name),
-        prefix_(absl::StrCat(ToAbsl(name), "/")) {}
+        prefix_(absl::StrCat(ToAbsl(name), "/")),
+        record_(HolderRecord(options)) {}
 
   absl::StatusOr<bool> Take(Mode mode, Wait wait, Deadline deadline) {
     return grant_.Acquire(mode, deadline, [&] { return Acquire(mode, wait, deadline); });
@@ -50,7 +52,7 @@ class RwTurn {
       Txn enqueue =
           Txn()
               .If(CreateRevisionOf(key) == 0)
-              .Then(Get(blockers, LastBefore(0)), Put(key, "").WithLease(grant_.patience().session()->lease()))
+              .Then(Get(blockers, LastBefore(0)), Put(key, record_).WithLease(grant_.patience().session()->lease()))
               .Else(Get(key));
       if (wait == Wait::kNo) enqueue.If((CreateRevisionOf(blockers) == 0).ForPrefix());  // There is none.
       Txn leave = Txn().Then(Delete(key));
@@ -108,14 +110,17 @@ class RwTurn {
   Grant grant_;
   Ledger ledger_;
   const std::string prefix_;
+  const std::string record_;  // The value of the key.
 };
 
 }  // namespace client
 
 using client::RwTurn;
 
-RwMutex::RwMutex(Client& client, Session& session, std::string_view name)
-    : turn_(std::make_unique<RwTurn>(client, session, name)) {}
+RwMutex::RwMutex(Client& client, Session& session, std::string_view name) : RwMutex(client, session, name, {}) {}
+
+RwMutex::RwMutex(Client& client, Session& session, std::string_view name, const LockOptions& options)
+    : turn_(std::make_unique<RwTurn>(client, session, name, options)) {}
 
 RwMutex::~RwMutex() = default;
 

@@ -11,6 +11,7 @@
 #include "base/string_view.h"
 #include "client/src/deadline.h"
 #include "client/src/grant.h"
+#include "client/src/holder_record.h"
 #include "client/src/ledger.h"
 
 namespace keel {
@@ -21,13 +22,14 @@ class Places {
  public:
   enum class Wait { kYes, kNo };
 
-  Places(Client& client, Session& session, std::string_view name, int places)
+  Places(Client& client, Session& session, std::string_view name, int places, const LockOptions& options)
       : grant_(client, session.core(), "semaphore"),
         ledger_(grant_.patience(), name),
         name_(name),
         places_prefix_(absl::StrCat(ToAbsl(name), "/places/")),
         queue_prefix_(absl::StrCat(ToAbsl(name), "/queue/")),
         limit_key_(absl::StrCat(ToAbsl(name), "/limit")),
+        record_(HolderRecord(options)),
         places_(places),
         guess_(static_cast<int>(static_cast<uint64_t>(session.lease()) % static_cast<uint64_t>(std::max(places, 1)))) {}
 
@@ -55,7 +57,7 @@ class Places {
   Compare IsAgreed() const { return ValueOf(limit_key_) == std::to_string(places_); }
   // In this order Read() expects the answers.
   Txn WithLook(Txn txn) const {
-    return std::move(txn).Else(Get(limit_key_), Get(places_prefix_, {.prefix = true}),
+    return std::move(txn).Else(Get(limit_key_), Get(places_prefix_, {.prefix = true, .keys_only = true}),
                                Get(queue_prefix_, {.prefix = true, .limit = 1, .keys_only = true}));
   }
 
@@ -96,7 +98,7 @@ class Places {
       absl::StatusOr<Ledger::Outcome> entered = ledger_.Commit(
           WithLook(Txn()
                        .If(IsAgreed(), CreateRevisionOf(key) == 0, (CreateRevisionOf(queue_prefix_) == 0).ForPrefix())
-                       .Then(Put(key, mark).WithLease(lease()))),
+                       .Then(Put(key, record_).WithLease(lease()))),
           deadline, &leave);
       if (!entered.ok()) {
         if (absl::IsUnknown(entered.status())) grant_.Abandon(leave);
@@ -115,7 +117,7 @@ class Places {
     const std::string key = queue_prefix_ + mark;
     Txn leave = Txn().Then(Delete(key));
     absl::StatusOr<Ledger::Outcome> queued = ledger_.Commit(
-        Txn().If(IsAgreed(), CreateRevisionOf(key) == 0).Then(Put(key, "").WithLease(lease())).Else(Get(limit_key_)),
+        Txn().If(IsAgreed(), CreateRevisionOf(key) == 0).Then(Put(key, record_).WithLease(lease())).Else(Get(limit_key_)),
         deadline, &leave);
     if (!queued.ok()) {
       if (absl::IsUnknown(queued.status())) grant_.Abandon(leave);
@@ -125,7 +127,7 @@ class Places {
       return absl::FailedPreconditionError(absl::StrCat("semaphore: the number of places of '", name_, "' (",
                                                         limit_key_, ") was changed while it was being used"));
     }
-    absl::StatusOr<Held> entered = AwaitPlace(key, queued->header.revision, mark, deadline, &leave);
+    absl::StatusOr<Held> entered = AwaitPlace(key, queued->header.revision, deadline, &leave);
     if (!entered.ok()) {
       grant_.Abandon(leave);
       return entered.status();
@@ -134,8 +136,7 @@ class Places {
   }
 
   // `leave` takes our place in the queue away; on errors, whatever we then have.
-  absl::StatusOr<Held> AwaitPlace(const std::string& queue_key, int64_t queued, const std::string& mark,
-                                  Deadline deadline, Txn* leave) {
+  absl::StatusOr<Held> AwaitPlace(const std::string& queue_key, int64_t queued, Deadline deadline, Txn* leave) {
     Patience& patience = grant_.patience();
     // First wait to be the first: nobody can come before us any more.
     while (true) {
@@ -159,7 +160,7 @@ class Places {
       const std::string key = PlaceKey(place);
       Txn enter = WithLook(Txn()
                                .If(IsAgreed(), CreateRevisionOf(key) == 0, CreateRevisionOf(queue_key) == queued)
-                               .Then(Put(key, mark).WithLease(lease()), Delete(queue_key)))
+                               .Then(Put(key, record_).WithLease(lease()), Delete(queue_key)))
                       .Else(Get(queue_key));
       Txn undo = Txn().Then(Delete(key)).Else(Delete(queue_key));
       const absl::StatusOr<Ledger::Outcome> entered = ledger_.Commit(enter, deadline, &undo);
@@ -202,6 +203,7 @@ class Places {
   const std::string places_prefix_;
   const std::string queue_prefix_;
   const std::string limit_key_;
+  const std::string record_;  // The value of our keys.
   const int places_;
   const int guess_;  // Where to look first: spreads those who come at once.
 };
@@ -211,7 +213,10 @@ class Places {
 using client::Places;
 
 Semaphore::Semaphore(Client& client, Session& session, std::string_view name, int places)
-    : places_(std::make_unique<Places>(client, session, name, places)) {}
+    : Semaphore(client, session, name, places, {}) {}
+
+Semaphore::Semaphore(Client& client, Session& session, std::string_view name, int places, const LockOptions& options)
+    : places_(std::make_unique<Places>(client, session, name, places, options)) {}
 
 Semaphore::~Semaphore() = default;
 

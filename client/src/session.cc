@@ -28,6 +28,7 @@ void SessionCore::End() {
   std::optional<TimerThread::Id> timer;
   {
     absl::MutexLock lock(&mu_);
+    closed_ = true;
     clock_.End();
     Look(&lost);
     ++tick_;
@@ -181,6 +182,12 @@ SessionState SessionCore::Look(std::map<uint64_t, std::function<void()>>* lost) 
   const SessionState state = clock_.StateAt(time_.Now());
   if (state == told_) return state;
   told_ = state;
+  if (!closed_) {
+    const absl::LogSeverity severity = state == SessionState::kLost     ? absl::LogSeverity::kError
+                                       : state == SessionState::kAtRisk ? absl::LogSeverity::kWarning
+                                                                        : absl::LogSeverity::kInfo;
+    core_->Log(severity, "the session of lease ", absl::Hex(lease_), " is ", std::string(SessionStateName(state)));
+  }
   if (on_change_ != nullptr) {
     untold_.push_back(state);
     if (!tell_posted_) tell_posted_ = core_->callbacks().Post([self = shared_from_this()] { self->Tell(); });

@@ -86,6 +86,7 @@ class SessionCore : public std::enable_shared_from_this<SessionCore> {
   std::set<std::string> keys_ ABSL_GUARDED_BY(mu_);       // Given out by OwnKey().
   std::deque<SessionState> untold_ ABSL_GUARDED_BY(mu_);  // Changes of which `on_change` is still to be told, in order.
   bool tell_posted_ ABSL_GUARDED_BY(mu_) = false;         // Tell() runs, or will.
+  bool closed_ ABSL_GUARDED_BY(mu_) = false;              // End() was called.
   bool muted_ ABSL_GUARDED_BY(mu_) = false;
   std::thread::id running_callback_ ABSL_GUARDED_BY(mu_);
   uint64_t tick_ ABSL_GUARDED_BY(mu_) = 0;  // Number of the latest scheduled tick; earlier ones do nothing.

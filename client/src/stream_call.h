@@ -63,6 +63,8 @@ class StreamCall final : public CallBase {
     StreamCall* call ABSL_GUARDED_BY(mu) = nullptr;
   };
 
+  std::string_view method_name() const override { return MethodName<Request, Response>(); }
+
   void Send(Connection& connection, grpc::ClientContext* context) override {
     absl::MutexLock lock(&shared_->mu);
     phase_ = Phase::kOpening;

@@ -37,27 +37,49 @@ absl::StatusOr<bool> Turn::Take(std::string_view value, Wait wait, Deadline dead
     if (!AwaitFor(&mu_, absl::Condition(this, &Turn::IsFree), deadline.left())) {
       return absl::DeadlineExceededError(absl::StrCat(patience_.recipe(), ": another thread is taking it"));
     }
-    taking_ = true;
-    patience_.Begin();
-    place.revision = queued_;
+    place = Begin();
   }
-  if (absl::Status left = patience_.GiveUpWhatIsLeft(deadline); !left.ok()) {
+  KEEL_RETURN_IF_ERROR(Prepare(deadline));
+  if (const absl::Status queued = Enqueue(value, deadline, &place); !queued.ok()) return Conclude(place, queued);
+  if (place.is_first) return Conclude(place, place.header);
+  if (wait == Wait::kNo) return Conclude(place, absl::UnknownError(""), /*is_behind=*/true);
+  return Conclude(place, WaitForTurn(place, deadline));
+}
+
+void Turn::TakeAsync(const std::string& value, Deadline deadline, PendingCallbacks::Done done) {
+  absl::ReleasableMutexLock lock(&mu_);
+  if (!IsFree()) {
+    lock.Release();
+    return done(absl::FailedPreconditionError(
+        absl::StrCat(patience_.recipe(), ": another call is taking or releasing it; wait until that has ended")));
+  }
+  Place place = Begin();
+  lock.Release();
+  patience_.client().core().callbacks().PostOrRun([=, this, done = callbacks_.Track(std::move(done))]() mutable {
+    if (const absl::Status prepared = Prepare(deadline); !prepared.ok()) return done(prepared);
+    const absl::Status queued = Enqueue(value, deadline, &place);
+    if (!queued.ok()) return done(Conclude(place, queued).status());
+    if (place.is_first) return done(Conclude(place, place.header).status());
+    WaitForTurnAsync(place, {}, deadline, done);
+  });
+}
+
+Turn::Place Turn::Begin() {
+  taking_ = true;
+  patience_.Begin();
+  return {.revision = queued_};
+}
+
+absl::Status Turn::Prepare(Deadline deadline) {
+  absl::Status left = patience_.GiveUpWhatIsLeft(deadline);
+  if (!left.ok()) {
     absl::MutexLock lock(&mu_);
     taking_ = false;
-    return left;
   }
-  absl::StatusOr<ResponseHeader> turn = absl::UnknownError("");
-  bool is_behind = false;
-  const absl::Status queued = Enqueue(value, deadline, &place);
-  if (!queued.ok()) {
-    turn = queued;
-  } else if (place.is_first) {
-    turn = place.header;
-  } else if (wait == Wait::kNo) {
-    is_behind = true;
-  } else {
-    turn = WaitForTurn(place, deadline);
-  }
+  return left;
+}
+
+absl::StatusOr<bool> Turn::Conclude(const Place& place, absl::StatusOr<ResponseHeader> turn, bool is_behind) {
   if (turn.ok() && session_lost()) turn = patience_.Expired();
 
   const bool is_ours = turn.ok();
@@ -139,16 +161,35 @@ absl::Status Turn::PutValue(std::string_view value, int64_t revision, Deadline d
 }
 
 absl::StatusOr<ResponseHeader> Turn::WaitForTurn(const Place& place, Deadline deadline) {
-  int64_t deleted = 0;  // A revision at which somebody before us went.
+  WatchResponse change;
   while (true) {
-    KEEL_ASSIGN_OR_RETURN(const TxnResponse look, Look(place, deleted, deadline));
-    const std::vector<KeyValue>& before = look.responses[0].range().kvs;
-    const std::vector<KeyValue>& own = look.responses[1].range().kvs;
-    if (own.empty() || own[0].create_revision != place.revision) return patience_.Expired();
-    if (before.empty()) return look.header;
-    const int64_t seen = deleted != 0 ? deleted : look.header.revision;
-    KEEL_ASSIGN_OR_RETURN(deleted, WaitForDelete(before[0].key, seen + 1, deadline));
+    KEEL_ASSIGN_OR_RETURN(const Predecessor before, FindPredecessor(place, change, deadline));
+    if (before.key.empty()) return before.header;
+    KEEL_ASSIGN_OR_RETURN(change, patience_.AwaitChange(before.key, before.watch, deadline));
   }
+}
+
+void Turn::WaitForTurnAsync(const Place& place, const WatchResponse& change, Deadline deadline,
+                            const PendingCallbacks::Done& done) {
+  const absl::StatusOr<Predecessor> before = FindPredecessor(place, change, deadline);
+  if (!before.ok()) return done(Conclude(place, before.status()).status());
+  if (before->key.empty()) return done(Conclude(place, before->header).status());
+  patience_.AwaitChangeAsync(before->key, before->watch, deadline, [=, this](absl::StatusOr<WatchResponse> next) {
+    if (!next.ok()) return done(Conclude(place, next.status()).status());
+    WaitForTurnAsync(place, *next, deadline, done);
+  });
+}
+
+absl::StatusOr<Turn::Predecessor> Turn::FindPredecessor(const Place& place, const WatchResponse& change,
+                                                        Deadline deadline) {
+  int64_t deleted = change.events.empty() ? 0 : change.events.back().kv.mod_revision;
+  KEEL_ASSIGN_OR_RETURN(const TxnResponse look, Look(place, deleted, deadline));
+  const std::vector<KeyValue>& before = look.responses[0].range().kvs;
+  const std::vector<KeyValue>& own = look.responses[1].range().kvs;
+  if (own.empty() || own[0].create_revision != place.revision) return patience_.Expired();
+  if (before.empty()) return Predecessor{.header = look.header};
+  const int64_t seen = deleted != 0 ? deleted : look.header.revision;
+  return Predecessor{.key = before[0].key, .watch = {.start_revision = seen + 1, .without_puts = true}};
 }
 
 absl::StatusOr<TxnResponse> Turn::Look(const Place& place, int64_t& revision, Deadline deadline) {
@@ -173,13 +214,6 @@ absl::StatusOr<TxnResponse> Turn::Look(const Place& place, int64_t& revision, De
     return patience_.NoAnswerFits();
   }
   return look;
-}
-
-absl::StatusOr<int64_t> Turn::WaitForDelete(const std::string& key, int64_t from_revision, Deadline deadline) {
-  // A delete, a compaction: the caller looks again.
-  KEEL_ASSIGN_OR_RETURN(const WatchResponse next,
-                        patience_.AwaitChange(key, {.start_revision = from_revision, .without_puts = true}, deadline));
-  return next.events.empty() ? 0 : next.events.back().kv.mod_revision;
 }
 
 absl::Status Turn::Replace(std::string_view value, Deadline deadline) {
@@ -260,6 +294,33 @@ absl::StatusOr<bool> Turn::Leave() {
   taking_ = false;
   if (!left.ok()) return left;
   return true;
+}
+
+void Turn::LeaveAsync(const absl::Status& if_nothing, PendingCallbacks::Done done) {
+  absl::ReleasableMutexLock lock(&mu_);
+  const bool was_taking = taking_;
+  if (was_taking) patience_.CallOff();
+  ours_ = false;
+  ++leaving_;  // A Take() that began before the Leave() below would lose its turn to it.
+  lock.Release();
+  patience_.client().core().callbacks().PostOrRun([=, this, done = callbacks_.Track(std::move(done))] {
+    const absl::StatusOr<bool> left = Leave();
+    {
+      absl::MutexLock ended(&mu_);
+      --leaving_;
+    }
+    done(left.ok() && !*left && !was_taking ? if_nothing : left.status());
+  });
+}
+
+void Turn::EndAsyncCalls() {
+  absl::ReleasableMutexLock lock(&mu_);
+  const bool was_taking = taking_;
+  if (was_taking) patience_.CallOff();
+  ++leaving_;  // A callback must not begin another Take().
+  lock.Release();
+  if (was_taking) Leave().IgnoreError();
+  callbacks_.Wait();
 }
 
 bool Turn::has_turn() const {

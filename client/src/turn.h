@@ -16,6 +16,7 @@
 #include "client/src/deadline.h"
 #include "client/src/ledger.h"
 #include "client/src/patience.h"
+#include "client/src/pending_callbacks.h"
 #include "client/src/session_core.h"
 #include "keel/client.h"
 #include "keel/kv.h"
@@ -48,6 +49,13 @@ class Turn {
   // False if there was nothing.
   absl::StatusOr<bool> Leave();
 
+  // These run the steps of Take() and Leave() on the callback threads; see Mutex::LockAsync. `if_nothing` is the result
+  // where Leave() returns false.
+  void TakeAsync(const std::string& value, Deadline deadline, PendingCallbacks::Done done);
+  void LeaveAsync(const absl::Status& if_nothing, PendingCallbacks::Done done);
+  // Cancels a TakeAsync() and waits for all callbacks. A user of the two calls above must call it before destruction.
+  void EndAsyncCalls();
+
   // By the session's clock; see Session.
   bool has_turn() const;
   int64_t token() const { return token_.load(std::memory_order_acquire); }
@@ -67,17 +75,33 @@ class Turn {
     ResponseHeader header;
   };
 
+  // The key to wait for, as one look at the queue has shown it.
+  struct Predecessor {
+    std::string key;  // It is empty if the turn is ours.
+    WatchOptions watch;
+    ResponseHeader header;
+  };
+
+  // Begins a Take(). REQUIRES: IsFree().
+  Place Begin() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // Gives up what an earlier Take() has left. An error ends this Take().
+  absl::Status Prepare(Deadline deadline);
+  // Ends a Take(): keeps the turn if `turn` is OK, and otherwise gives up the place.
+  absl::StatusOr<bool> Conclude(const Place& place, absl::StatusOr<ResponseHeader> turn, bool is_behind = false);
   // On errors `place` tells what there is to give up, unless it has been abandoned.
   absl::Status Enqueue(std::string_view value, Deadline deadline, Place* place);
   // Into our key, if it has this create_revision. kFailedPrecondition: it has not.
   absl::Status PutValue(std::string_view value, int64_t revision, Deadline deadline);
   // Until nobody is before `place`. Returns the header of the answer that showed it.
   absl::StatusOr<ResponseHeader> WaitForTurn(const Place& place, Deadline deadline);
+  // Like WaitForTurn() and then Conclude(). `change` is as for FindPredecessor().
+  void WaitForTurnAsync(const Place& place, const WatchResponse& change, Deadline deadline,
+                        const PendingCallbacks::Done& done);
+  // `change` is what the watch of the last predecessor has reported, if there was one.
+  absl::StatusOr<Predecessor> FindPredecessor(const Place& place, const WatchResponse& change, Deadline deadline);
   // Who is before us, and our own key. At `revision` if a member has it at once; else, and for 0, now, with `revision`
   // set to 0.
   absl::StatusOr<TxnResponse> Look(const Place& place, int64_t& revision, Deadline deadline);
-  // The revision at which it was deleted, or 0: look anew.
-  absl::StatusOr<int64_t> WaitForDelete(const std::string& key, int64_t from_revision, Deadline deadline);
   // Deletes our key if it has this create_revision.
   Txn Leaving(int64_t revision) const { return Txn().If(CreateRevisionOf(*key_) == revision).Then(Delete(*key_)); }
   LeaseId lease() const { return patience_.session()->lease(); }
@@ -90,6 +114,7 @@ class Turn {
   const std::string prefix_;  // name + "/"
   const std::shared_ptr<const std::string> key_;
   Ledger ledger_;
+  PendingCallbacks callbacks_;
 
   std::atomic<int64_t> token_ = 0;  // create_revision of the last turn we had.
   mutable absl::Mutex mu_;

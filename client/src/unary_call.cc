@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "base/clock.h"
 #include "base/grpc_deadline.h"
@@ -24,6 +25,7 @@ constexpr int kRejectedTokensMax = 10;
 // A member that is behind gets so long to catch up when there are others to ask.
 constexpr absl::Duration kCatchUpMax = absl::Milliseconds(500);
 constexpr char kFutureRevision[] = "etcdserver: mvcc: required revision is a future revision";
+constexpr size_t kTraceHeaderBytesMax = 512;
 
 }  // namespace
 
@@ -57,8 +59,34 @@ void CallBase::Start() {
   context_.emplace();  // Of the first attempt; nobody can cancel it yet.
   registered_ = core_->Register(this);
   if (!registered_) return End(Core::ClosedError());
+  StartSpan();
   if (options_.cancel.stop_possible()) on_cancel_.emplace(options_.cancel, [this] { CancelFromCaller(); });
   Attempt(now);
+}
+
+void CallBase::StartSpan() {
+  const Hooks& hooks = core_->options().hooks;
+  if (hooks.start_span != nullptr) span_ = hooks.start_span(method_name(), options_.traceparent);
+  if (span_.traceparent.empty()) span_.traceparent = options_.traceparent;
+  // These headers often come from the application's own callers, and gRPC aborts the process on an illegal one.
+  for (std::string* header : {&span_.traceparent, &span_.tracestate}) {
+    if (header->size() <= kTraceHeaderBytesMax && std::ranges::all_of(*header, absl::ascii_isprint)) continue;
+    core_->Log(absl::LogSeverity::kWarning, "a trace header is not sent: it must be printable ASCII of at most ",
+               kTraceHeaderBytesMax, " bytes");
+    header->clear();
+  }
+}
+
+void CallBase::Report(const absl::Status& status) const {
+  const Hooks& hooks = core_->options().hooks;
+  if (hooks.on_call == nullptr && span_.on_end == nullptr) return;
+  if (!registered_ && core_->stopping()) return;  // The Client may be gone, and with it what the hooks refer to.
+  CallReport report = {
+      .method = method_name(), .status = status, .attempts = attempts_ + rejected_tokens_ + catch_ups_};
+  if (route_.connection != nullptr) report.endpoint = route_.connection->endpoint;
+  if (registered_) report.duration = Clock::Real().Now() - started_;
+  if (span_.on_end != nullptr) span_.on_end(report);
+  if (hooks.on_call != nullptr) hooks.on_call(report);
 }
 
 void CallBase::Attempt(absl::Time now) {
@@ -94,6 +122,8 @@ void CallBase::Attempt(absl::Time now) {
   if (attempt_deadline_ < absl::InfiniteFuture()) context_->set_deadline(GrpcDeadlineIn(attempt_deadline_ - now));
   if (options_.require_leader || catches_up_) context_->AddMetadata("hasleader", "true");
   if (token_ != nullptr && !token_->empty()) context_->AddMetadata("token", *token_);
+  if (!span_.traceparent.empty()) context_->AddMetadata("traceparent", span_.traceparent);
+  if (!span_.tracestate.empty()) context_->AddMetadata("tracestate", span_.tracestate);
   ConnectOrSend();
 }
 
@@ -234,6 +264,8 @@ void CallBase::AttemptEnded(const grpc::Status& status, bool sent) {
                                             oldest_acceptable_, ": ", Explanation(result))));
   }
   if (!decision.retry) return End(absl::Status(decision.code, Explanation(result)));
+  core_->Log(absl::LogSeverity::kWarning, std::string(method_name()), " is retried, because attempt ", attempts_,
+             " at ", route_.connection->endpoint, " failed: ", message);
   if (decision.delay <= absl::ZeroDuration()) return Attempt(now);
   AttemptAfter(decision.delay);
 }
@@ -287,6 +319,7 @@ void CallBase::End(absl::Status status) {
   on_cancel_.reset();
   const std::shared_ptr<Core> core = core_;  // Outlives us for Unregister.
   if (counted_) core->Leave();               // Before Finish, which may start the next.
+  Report(status);
   Finish(std::move(status));
   if (registered_) core->Unregister(this);
   delete this;

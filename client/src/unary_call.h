@@ -17,6 +17,7 @@
 #include "absl/synchronization/notification.h"
 #include "client/src/convert.h"
 #include "client/src/core.h"
+#include "client/src/method_name.h"
 #include "client/src/retry_policy.h"
 #include "client/src/serializable.h"
 #include "client/src/tour.h"
@@ -61,6 +62,8 @@ class CallBase : public QueueTag, public Activity {
  protected:
   CallBase(std::shared_ptr<Core> core, const CallTraits& traits, const CallOptions& options);
 
+  // Returns CallReport::method.
+  virtual std::string_view method_name() const = 0;
   // Begins one attempt on `connection` with `context`; its end, when Advance() says so, is in `status_`.
   virtual void Send(Connection& connection, grpc::ClientContext* context) = 0;
   // Lets go of what the last attempt left in its context's memory, before the context goes.
@@ -111,6 +114,9 @@ class CallBase : public QueueTag, public Activity {
   // The text for the caller of the attempt that was the last.
   std::string Explanation(const AttemptResult& last) const;
   size_t endpoint_count() const { return options_.endpoint.empty() ? core_->endpoint_count() : 1; }
+  void StartSpan();
+  // Tells the application's hooks that the call has ended.
+  void Report(const absl::Status& status) const;
   void End(absl::Status status);
 
   const std::shared_ptr<Core> core_;
@@ -122,6 +128,7 @@ class CallBase : public QueueTag, public Activity {
   absl::Time attempt_deadline_;  // Of this attempt.
   bool registered_ = false;
   bool counted_ = false;
+  CallSpan span_;
   Route route_;
   Tour tour_;
   TokenSource::Token token_;  // Of this attempt.
@@ -163,6 +170,7 @@ class UnaryCall final : public CallBase {
     reader_ = method_(connection, context, request_, connection.queue);
     reader_->Finish(&response_, &status_, static_cast<QueueTag*>(this));
   }
+  std::string_view method_name() const override { return MethodName<Request, Response>(); }
   void DropAttempt() override { reader_.reset(); }
   bool Advance(bool ok) override {
     is_response_malformed_ = status_.ok() && (!ok || AnsweredRevision() == kNoResponse);

@@ -15,6 +15,8 @@ Watcher::~Watcher() {
 
 absl::StatusOr<WatchResponse> Watcher::Next(absl::Time deadline) { return stream_->Next(deadline); }
 
+void Watcher::NextAsync(Callback<WatchResponse> done) { stream_->NextAsync(std::move(done)); }
+
 absl::Status Watcher::RequestProgress() { return stream_->RequestProgress(); }
 
 void Watcher::Cancel() { stream_->Cancel(); }

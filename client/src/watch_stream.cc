@@ -312,6 +312,8 @@ void WatchStream::Disconnected(const Route& route, const grpc::Status& status, b
     if (failures_ < endpoints) delay = absl::ZeroDuration();
   }
   if (is_over) return Settle();
+  core_->Log(absl::LogSeverity::kWarning, "a watch reconnects, because its stream to ", route.connection->endpoint,
+             " ended: ", FromGrpc(status).ToString());
   core_->Failed(route);
   if (delay <= absl::ZeroDuration()) return Connect();
   ConnectAfter(delay);
@@ -323,6 +325,7 @@ void WatchStream::EndWith(absl::Status status) {
   end_status_ = std::move(status);
   if (last_error_.ok()) down_since_ = absl::Now();
   if (callback_ != nullptr) PostDrain();
+  PostDeliver();
 }
 
 void WatchStream::CancelFromCore() {
@@ -416,6 +419,7 @@ void WatchStream::Push(WatchResponse response, size_t bytes) {
   buffered_bytes_ += bytes;
   buffer_.push_back({.response = std::move(response), .bytes = bytes, .next_revision = received_next_});
   if (callback_ != nullptr) PostDrain();
+  PostDeliver();
 }
 
 std::optional<WatchResponse> WatchStream::Take() {
@@ -436,6 +440,40 @@ absl::StatusOr<WatchResponse> WatchStream::Next(Deadline deadline) {
     if (last_error_.ok()) return absl::DeadlineExceededError("nothing has changed");
     return absl::DeadlineExceededError(absl::StrCat("the watch is not connected: ", last_error_.message()));
   }
+  return TakeOrEnd();
+}
+
+void WatchStream::NextAsync(Callback<WatchResponse> done) {
+  const std::shared_ptr<WatchStream> self = shared_from_this();  // `done` may destroy the Watcher.
+  absl::ReleasableMutexLock lock(&mu_);
+  if (callback_ != nullptr || next_done_ != nullptr) {
+    lock.Release();
+    return done(absl::FailedPreconditionError("the watch already has a callback, or a NextAsync() that waits"));
+  }
+  next_done_ = std::move(done);
+  if (!HasNext()) return;
+  PostDeliver();
+  if (deliver_posted_) return;
+  lock.Release();
+  Deliver();  // The client's threads have ended.
+}
+
+void WatchStream::PostDeliver() {
+  if (next_done_ == nullptr || deliver_posted_) return;
+  deliver_posted_ = core_->callbacks().Post([watch = shared_from_this()] { watch->Deliver(); });
+}
+
+void WatchStream::Deliver() {
+  absl::ReleasableMutexLock lock(&mu_);
+  deliver_posted_ = false;
+  if (!HasNext()) return;  // A blocking Next() has taken the response.
+  const Callback<WatchResponse> done = std::exchange(next_done_, nullptr);
+  absl::StatusOr<WatchResponse> next = TakeOrEnd();
+  lock.Release();
+  done(std::move(next));
+}
+
+absl::StatusOr<WatchResponse> WatchStream::TakeOrEnd() {
   // What was received before the end is still good, unless the application itself ended it.
   if (!muted_) {
     if (std::optional<WatchResponse> response = Take()) return *std::move(response);

@@ -31,6 +31,7 @@ class WatchStream final : public Activity, public std::enable_shared_from_this<W
                                             const WatchOptions& options, WatchCallback callback);
 
   absl::StatusOr<WatchResponse> Next(Deadline deadline);
+  void NextAsync(Callback<WatchResponse> done);
   absl::Status RequestProgress();
   void Cancel();
   // After Cancel(): waits for a callback that runs, unless this is the thread that runs it.
@@ -60,6 +61,8 @@ class WatchStream final : public Activity, public std::enable_shared_from_this<W
   // `refused`: no connection was made.
   void Disconnected(const Route& route, const grpc::Status& status, bool refused);
   void Drain();
+  // Completes the waiting NextAsync().
+  void Deliver();
 
   void EndWith(absl::Status status) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void Receive(etcdserverpb::WatchResponse& in) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
@@ -69,6 +72,9 @@ class WatchStream final : public Activity, public std::enable_shared_from_this<W
   ResponseHeader NoteHeader(const etcdserverpb::WatchResponse& in) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void Push(WatchResponse response, size_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void PostDrain() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  void PostDeliver() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // REQUIRES: HasNext().
+  absl::StatusOr<WatchResponse> TakeOrEnd() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   std::optional<WatchResponse> Take() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // For one response always, however small the buffer is.
   bool has_room() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
@@ -106,6 +112,8 @@ class WatchStream final : public Activity, public std::enable_shared_from_this<W
   absl::Status end_status_ ABSL_GUARDED_BY(mu_);
   bool muted_ ABSL_GUARDED_BY(mu_) = false;  // Cancelled by the application: no more callbacks.
   bool drain_posted_ ABSL_GUARDED_BY(mu_) = false;
+  Callback<WatchResponse> next_done_ ABSL_GUARDED_BY(mu_);  // It is set while a NextAsync() waits.
+  bool deliver_posted_ ABSL_GUARDED_BY(mu_) = false;
   bool end_told_ ABSL_GUARDED_BY(mu_) = false;
   std::thread::id running_callback_ ABSL_GUARDED_BY(mu_);
 };

@@ -11,6 +11,7 @@
 //   return mutex.Unlock();
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "keel/client.h"
+#include "keel/lock_holder.h"
 #include "keel/session.h"
 #include "keel/txn.h"
 
@@ -38,10 +40,12 @@ class Turn;
 // second one that exists at the same time has "-2" after its key, and so on. Two sessions that were given the same
 // lease (SessionOptions::lease) are not told apart: lock with one of them only. Thread-safe; `client` and `session`
 // must outlive it. The destructor does not unlock: the lock goes with Unlock(), also of a later object that has the key
-// and locks again, or with the session.
+// and locks again, or with the session. ScopedLock unlocks by itself.
 class Mutex {
  public:
   Mutex(Client& client, Session& session, std::string_view name);
+  // The value of the key names this process (see LockHolder). `options` adds a note, or leaves the value empty.
+  Mutex(Client& client, Session& session, std::string_view name, const LockOptions& options);
   ~Mutex();
   Mutex(const Mutex&) = delete;
   Mutex& operator=(const Mutex&) = delete;
@@ -60,6 +64,14 @@ class Mutex {
   // other errors held() is false all the same; the key then goes as above, or with another Unlock().
   absl::Status Unlock();
 
+  // Like Lock(), without blocking. A waiter occupies no thread; only its calls to the cluster borrow a callback thread.
+  // `done` runs once on such a thread, where it may block or destroy this object. Unlocking ends the wait with
+  // kCancelled. So does the destructor, which waits for `done`. While another call is locking or unlocking this object,
+  // `done` gets kFailedPrecondition at once.
+  void LockAsync(absl::Time deadline, std::function<void(absl::Status)> done);
+  // Like Unlock(), without blocking. held() is false on return, and `done` runs as for LockAsync().
+  void UnlockAsync(std::function<void(absl::Status)> done);
+
   // False before anyone else can hold the lock: the answer goes by the session's clock (see Session), not by messages.
   // Between the answer and what is done with it time passes; only the token or Guard() closes that gap.
   bool held() const;
@@ -76,6 +88,7 @@ class Mutex {
   Txn Guard(Txn txn) const;
 
  private:
+  const std::string record_;  // The value of the key.
   std::unique_ptr<client::Turn> turn_;
 };
 

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "keel/hooks.h"
 #include "keel/types.h"
 
 namespace keel {
@@ -97,6 +98,8 @@ struct ClientOptions {
   // Reads and watches prefer the members whose --zone is this one, and go by `read_from` among them. A zone turns
   // ReadFrom::kAny into kNearest.
   std::string zone = {};
+  // Connects the client to the application's logs, metrics and traces.
+  Hooks hooks = {};
 };
 
 // When a call whose outcome is unknown may be sent again by the client.
@@ -123,6 +126,8 @@ struct CallOptions {
   // A read of keys answers from this revision or a later one: for one that another client has seen. kOutOfRange: the
   // cluster has not reached it.
   int64_t min_revision = 0;
+  // The W3C trace context that the member continues. See also Hooks::start_span.
+  std::string traceparent = {};
 };
 
 enum class SortOrder { kNone, kAscend, kDescend };

@@ -21,6 +21,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "keel/client.h"
+#include "keel/lock_holder.h"
 #include "keel/session.h"
 #include "keel/txn.h"
 
@@ -42,6 +43,8 @@ class RwTurn;
 class RwMutex {
  public:
   RwMutex(Client& client, Session& session, std::string_view name);
+  // The value of the key names this process (see LockHolder). `options` adds a note, or leaves the value empty.
+  RwMutex(Client& client, Session& session, std::string_view name, const LockOptions& options);
   ~RwMutex();
   RwMutex(const RwMutex&) = delete;
   RwMutex& operator=(const RwMutex&) = delete;

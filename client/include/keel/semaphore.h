@@ -18,6 +18,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "keel/client.h"
+#include "keel/lock_holder.h"
 #include "keel/session.h"
 #include "keel/txn.h"
 
@@ -43,6 +44,8 @@ class Semaphore {
 
   // REQUIRES nothing: a number of places outside [1, kPlacesMax] is reported by Acquire.
   Semaphore(Client& client, Session& session, std::string_view name, int places);
+  // The value of the key names this process (see LockHolder). `options` adds a note, or leaves the value empty.
+  Semaphore(Client& client, Session& session, std::string_view name, int places, const LockOptions& options);
   ~Semaphore();
   Semaphore(const Semaphore&) = delete;
   Semaphore& operator=(const Semaphore&) = delete;

@@ -82,6 +82,10 @@ class Watcher {
   //   kCancelled           Cancel() was called, or the Client is gone
   // kDeadlineExceeded: nothing came until `deadline`; the watch goes on. The text says if the stream is down, and why.
   absl::StatusOr<WatchResponse> Next(absl::Time deadline = absl::InfiniteFuture());
+  // Like Next(), without blocking. `done` runs once on a callback thread, where it may block. Cancel() and the
+  // destructor end the wait with kCancelled, and do not wait for `done`. It gets kFailedPrecondition at once if the
+  // watch was made with a callback, or if another NextAsync() is waiting.
+  void NextAsync(Callback<WatchResponse> done);
 
   // Asks the member how far the watch has come; the answer comes as a response with is_progress(). A member may
   // ignore the request while the watch is not caught up. kUnavailable: not connected just now.

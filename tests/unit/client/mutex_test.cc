@@ -68,7 +68,7 @@ TEST(MutexTest, KeyAndErrorsAreThoseOfOtherClients) {
   ASSERT_TRUE(mutex.Lock(Soon()).ok());
   const auto key = client->kv().Get(mutex.key());
   ASSERT_EQ(key->kvs.size(), 1u);
-  EXPECT_EQ(key->kvs[0].value, "");
+  EXPECT_TRUE(ParseLockHolder(key->kvs[0].value).has_value());
   EXPECT_EQ(key->kvs[0].lease, session->lease());
   EXPECT_EQ(key->kvs[0].create_revision, mutex.fencing_token());
   EXPECT_TRUE(mutex.Lock(Soon()).ok());  // It is ours.
