@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <future>
+#include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
@@ -8,12 +9,15 @@
 #include "keel/session.h"
 #include "tools/keelctl/child_command.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/lock_text.h"
 #include "tools/keelctl/printer.h"
 
 namespace keel::ctl {
 namespace {
 
 constexpr absl::Duration kLockLook = absl::Milliseconds(100);
+// This is EX_TEMPFAIL of sysexits.h. It lets a script tell a busy lock from an error.
+constexpr int kExitLockBusy = 75;
 
 // Waits in `attempt` until it succeeds, fails, or somebody interrupts: then `leave`, which ends it, gives up the place
 // in the queue, so that it is not blocked for the rest of the lease.
@@ -34,6 +38,11 @@ struct LockArguments {
   std::vector<std::string> command;
   int64_t ttl = 10;
   std::string grace = "2s";
+  std::string note;
+  std::optional<std::string> timeout;
+  bool try_once = false;
+  bool anonymous = false;
+  bool show = false;
 };
 
 // When to end a command that runs under a lock: so early that it is gone before anybody else can have the lock. Asked
@@ -96,6 +105,7 @@ Outcome HoldLock(Context& context, Client& client, const Mutex& mutex) {
   auto response = client.kv().Get(mutex.key());
   if (!response.ok()) return Outcome::Of(response.status());
   if (response->kvs.empty()) return {kExitError, "lock lost on init"};
+  response->kvs[0].value.clear();  // Scripts expect the key and an empty value, as from etcdctl.
   PrinterFor(context)->Get(*response, {});
   context.out.flush();
   while (mutex.held()) {
@@ -104,14 +114,57 @@ Outcome HoldLock(Context& context, Client& client, const Mutex& mutex) {
   return {kExitError, "session expired"};
 }
 
+Outcome ShowLock(Context& context, const std::string& name) {
+  const bool is_json = context.flags.format == Format::kJson;
+  if (!is_json && context.flags.format != Format::kSimple) {
+    return Outcome::BadArguments("--show has only the formats -w simple and -w json");
+  }
+  auto client = context.client();
+  if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
+  const auto queue = ReadLockQueue(**client, name);
+  if (!queue.ok()) return Outcome::Of(queue.status());
+  context.out << (is_json ? LockQueueJson(name, *queue) : LockQueueText(name, *queue));
+  return Outcome::Ok();
+}
+
+// Waits up to `timeout` for other holders. If the lock stays busy, the outcome names its holder.
+Outcome AcquireLock(Context& context, Client& client, Mutex& mutex, const std::string& name, absl::Duration timeout) {
+  bool is_busy = false;
+  const auto attempt = [&] {
+    if (timeout == absl::InfiniteDuration()) return mutex.Lock();
+    if (timeout > absl::ZeroDuration()) {
+      absl::Status waited = mutex.Lock(absl::Now() + timeout);
+      if (!absl::IsDeadlineExceeded(waited)) return waited;
+    }
+    // After a timeout, this tells a busy lock from a cluster that is slow or away.
+    const absl::StatusOr<bool> locked = mutex.TryLock(absl::Now() + context.flags.command_timeout);
+    is_busy = locked.ok() && !*locked;
+    return locked.status();
+  };
+  Outcome outcome = WaitFor(attempt, [&] { mutex.Unlock().IgnoreError(); });
+  if (outcome.code != kExitOk || !is_busy) return outcome;
+  const auto queue = ReadLockQueue(client, name);
+  return {kExitLockBusy, absl::StrCat("the lock ", name, " is held by ",
+                                      queue.ok() && !queue->empty() ? LockEntryText(queue->front()) : "somebody else")};
+}
+
 Outcome RunLock(Context& context, const LockArguments& arguments) {
+  if (arguments.show) return ShowLock(context, arguments.name);
+  absl::Duration timeout = arguments.try_once ? absl::ZeroDuration() : absl::InfiniteDuration();
+  if (arguments.timeout && (!absl::ParseDuration(*arguments.timeout, &timeout) || timeout < absl::ZeroDuration())) {
+    return Outcome::BadArguments(absl::StrCat("--timeout: '", *arguments.timeout, "' is not a duration such as 30s"));
+  }
+  if (arguments.note.size() > LockOptions::kNoteBytesMax) {
+    return Outcome::BadArguments(
+        absl::StrCat("--note has ", arguments.note.size(), " bytes; shorten it to ", LockOptions::kNoteBytesMax));
+  }
   auto client = context.client();
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
   Interrupt::Install();
   auto session = Session::Open(**client, {.ttl = absl::Seconds(arguments.ttl)});
   if (!session.ok()) return Outcome::Of(session.status());
-  Mutex mutex(**client, **session, arguments.name);
-  Outcome outcome = WaitFor([&] { return mutex.Lock(); }, [&] { mutex.Unlock().IgnoreError(); });
+  Mutex mutex(**client, **session, arguments.name, {.note = arguments.note, .anonymous = arguments.anonymous});
+  Outcome outcome = AcquireLock(context, **client, mutex, arguments.name, timeout);
   if (outcome.code == kExitOk) {
     outcome = arguments.command.empty() ? HoldLock(context, **client, mutex)
                                         : RunUnderLock(context, arguments, **session, mutex);
@@ -199,6 +252,16 @@ void AddLockCommands(CLI::App& app, Context& context, Outcome& outcome) {
       ->capture_default_str();
   command->add_option("--grace", lock->grace, "from SIGTERM to SIGKILL, when the command must end")
       ->capture_default_str();
+  command->add_flag("--try", lock->try_once, "do not wait: if the lock is held, name its holder and exit with 75");
+  command
+      ->add_option_function<std::string>(
+          "--timeout", [lock](const std::string& text) { lock->timeout = text; }, "wait this long, then act as --try")
+      ->type_name("DURATION")
+      ->excludes("--try");
+  command->add_option("--note", lock->note, "tell others what the lock is taken for");
+  command->add_flag("--anonymous", lock->anonymous, "do not record host, process and user")->excludes("--note");
+  command->add_flag("--show", lock->show, "only print who holds the lock and who waits")
+      ->excludes("command", "--try", "--timeout", "--note", "--anonymous");
 
   auto elect = std::make_shared<ElectArguments>();
   command = AddCommand(app, "elect", "take part in an election, or look on", Formats::kNoTable, context, outcome,
