@@ -116,9 +116,11 @@ class Places {
   absl::StatusOr<std::optional<Held>> QueueUp(const std::string& mark, Deadline deadline) {
     const std::string key = queue_prefix_ + mark;
     Txn leave = Txn().Then(Delete(key));
-    absl::StatusOr<Ledger::Outcome> queued = ledger_.Commit(
-        Txn().If(IsAgreed(), CreateRevisionOf(key) == 0).Then(Put(key, record_).WithLease(lease())).Else(Get(limit_key_)),
-        deadline, &leave);
+    const Txn enqueue = Txn()
+                            .If(IsAgreed(), CreateRevisionOf(key) == 0)
+                            .Then(Put(key, record_).WithLease(lease()))
+                            .Else(Get(limit_key_));
+    absl::StatusOr<Ledger::Outcome> queued = ledger_.Commit(enqueue, deadline, &leave);
     if (!queued.ok()) {
       if (absl::IsUnknown(queued.status())) grant_.Abandon(leave);
       return SessionIsGone(queued.status());
