@@ -30,6 +30,7 @@ add_subdirectory(base)
 add_subdirectory(proto)
 add_subdirectory(certificate)
 add_subdirectory(client)
+add_subdirectory(tools/testing)
 if(NOT KEEL_CLIENT_ONLY)
   add_subdirectory(tools)  # Ninja goes in this order; with keelctl's large units last, one processor would end idle.
   add_subdirectory(document)

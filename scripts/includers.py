@@ -20,7 +20,8 @@ class IncludeGraph:
             if not Path(file).exists():
                 continue
             for name in INCLUDE.findall(Path(file).read_text(encoding="utf-8")):
-                path = f"client/include/{name}" if name.startswith("keel/") else name
+                module = "tools/testing" if name == "keel/testing.h" else "client"
+                path = f"{module}/include/{name}" if name.startswith("keel/") else name
                 self._includers[re.sub(r"(\.grpc)?\.pb\.h$", ".proto", path)].add(file)
 
     def with_includers(self, files: Iterable[str]) -> set[str]:

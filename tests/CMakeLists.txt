@@ -15,6 +15,6 @@ keel_test_folders(unit/server transport/net transport/rpc transport/http cluster
                   frontend/ops member)
 keel_test_folders(unit/tools keeld keelctl document)
 keel_test_folders(cluster end_to_end archive auth console input install monitoring namespaces observers pages services
-                  config joining move wall_clock)
+                  config joining library move wall_clock)
 keel_test_folders(proof scenarios explorer mutants sim sim/full sim/joining sim/main crash member_crash faults fuzz)
 keel_test_folders(compat consul differential contract interop upgrade export zookeeper)

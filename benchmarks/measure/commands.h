@@ -14,6 +14,7 @@ namespace list_command { int Main(int argc, char** argv); }
 namespace locks_command { int Main(int argc, char** argv); }
 namespace services_command { int Main(int argc, char** argv); }
 namespace streams_command { int Main(int argc, char** argv); }
+namespace testing_command { int Main(int argc, char** argv); }
 namespace tls_command { int Main(int argc, char** argv); }
 // clang-format on
 

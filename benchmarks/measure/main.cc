@@ -24,6 +24,7 @@ constexpr Subcommand kSubcommands[] = {
     {"locks", locks_command::Main, "what waiting for a lock costs"},
     {"services", services_command::Main, "what registered instances cost"},
     {"streams", streams_command::Main, "what many watchers and many leases cost"},
+    {"testing", testing_command::Main, "how long keel::testing takes to start a member"},
     {"tls", tls_command::Main, "what TLS costs"},
 };
 

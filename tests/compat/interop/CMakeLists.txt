@@ -36,3 +36,14 @@ foreach(pair "etcdctl;go" "gateway;go" "python;node" "go;java" "go;rust" "rust;j
   list(GET pair 1 other)
   interop_case(${one}_and_${other} COMMAND pair ${one} ${other} NEEDS ${one} ${other} TIMEOUT 120)
 endforeach()
+
+# The guarded writes of docs/safe-locks.md.
+find_program(KEEL_PYTHON3 python3 REQUIRED)
+set(environment "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/pages:${PROJECT_SOURCE_DIR}/tests/cluster/input"
+    "KEEL_CLIENTS=${CMAKE_CURRENT_BINARY_DIR}/clients" "KEELD=$<TARGET_FILE:keeld>" "KEELCTL=$<TARGET_FILE:keelctl>")
+foreach(client go python java)
+  add_test(NAME Interop.${client}.guarded_write
+           COMMAND ${KEEL_PYTHON3} -B -m unittest -v guarded_write_test.GuardedWriteTest.test_${client})
+  set_tests_properties(Interop.${client}.guarded_write PROPERTIES TIMEOUT 300 FIXTURES_REQUIRED interop_${client}
+                       SKIP_REGULAR_EXPRESSION "OK \\(skipped=" ENVIRONMENT "${environment}")
+endforeach()

@@ -2,7 +2,7 @@
 keel_snippet("${CMAKE_SOURCE_DIR}/README.md" "${CMAKE_CURRENT_BINARY_DIR}/readme")
 file(GLOB keel_headers CONFIGURE_DEPENDS "${CMAKE_SOURCE_DIR}/client/include/keel/*.h")
 keel_example_tests("${CMAKE_CURRENT_BINARY_DIR}/examples_test.cc" tests/unit/client/examples_fixture.h ${keel_headers}
-                   "${CMAKE_SOURCE_DIR}/docs/safe-locks.md")
+                   "${CMAKE_SOURCE_DIR}/docs/safe-locks.md" "${CMAKE_SOURCE_DIR}/docs/library.md")
 keel_test(client_test PROGRAM client
   LIBS keel_client keel_proto_grpc keel_local_cluster OpenSSL::Crypto
   DEPENDS keeld recipe_worker
