@@ -1,5 +1,5 @@
 # What `cmake --install` puts in place: keeld and keelctl, and the client library for other projects, which find it by
-# find_package(keel) as keel::client, or by pkg-config as keel.
+# find_package(keel) as keel::client, or by pkg-config as keel. keel::testing starts a member for their tests.
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 
@@ -15,8 +15,12 @@ function(keel_install)
   set_target_properties(keel_proto_grpc PROPERTIES EXPORT_NAME proto_grpc)
   set_target_properties(keel_base PROPERTIES EXPORT_NAME base)
   set_target_properties(keel_certificate PROPERTIES EXPORT_NAME certificate)
+  set_target_properties(keel_testing PROPERTIES EXPORT_NAME testing)
+  set_target_properties(keel_local_cluster PROPERTIES EXPORT_NAME local_cluster)
+  install(TARGETS keel_testing keel_local_cluster EXPORT keel ARCHIVE)
   install(TARGETS keel_client keel_certificate keel_proto_grpc keel_proto keel_base EXPORT keel ARCHIVE)
-  install(DIRECTORY client/include/keel DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} FILES_MATCHING PATTERN "*.h")
+  install(DIRECTORY client/include/keel tools/testing/include/keel DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}
+          FILES_MATCHING PATTERN "*.h")
 
   set(package_dir "${CMAKE_INSTALL_LIBDIR}/cmake/keel")
   install(EXPORT keel NAMESPACE keel:: FILE keelTargets.cmake DESTINATION ${package_dir})

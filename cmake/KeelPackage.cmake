@@ -57,6 +57,7 @@ set(CPACK_DEBIAN_DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEV_DESCRIPTION "C++ client library of the Keel coordination store
  Keys and values, transactions, watches, leases, locks, leader election and service discovery.")
 set(CPACK_DEBIAN_DEV_PACKAGE_DEPENDS "libabsl-dev, libgrpc++-dev, libprotobuf-dev, libspdlog-dev, libssl-dev")
+set(CPACK_DEBIAN_DEV_PACKAGE_SUGGESTS keel-server)  # keel::testing runs keeld.
 
 include(CPack)
 cpack_add_component_group(server)

@@ -106,6 +106,14 @@ TEST_F(InstallTest, TheExampleBuildsByFindPackageAndRuns) {
   ExpectItWorks(build + "/keel_example");
 }
 
+TEST_F(InstallTest, AnotherProjectsTestStartsTheInstalledMember) {
+  const std::string build = *dir_ / "testing";
+  Run({KEEL_CMAKE, "-S", SourcePath("tests/cluster/install/testing"), "-B", build, "-DCMAKE_PREFIX_PATH=" + Prefix(),
+       "-DCMAKE_CXX_COMPILER=" KEEL_CXX});
+  Run({KEEL_CMAKE, "--build", build});
+  EXPECT_THAT(Run({"env", "--unset=KEELD", "PATH=", build + "/report_test"}), HasSubstr("[  PASSED  ] 1 test."));
+}
+
 TEST_F(InstallTest, TheExampleBuildsByPkgConfigAndRuns) {
   const std::string program = *dir_ / "by_pkg_config";
   std::string pkgconfig;
