@@ -67,6 +67,8 @@ keelctl diff /config/app /config/app.new   # two keys)"},
 keelctl lease keep-alive --once 694d81417acd4f10)"},
     {"keelctl lock", R"(keelctl lock /locks/backup -- ./backup.sh  # run a command under the lock, then let go
 keelctl lock /locks/backup                 # hold it until Ctrl-C
+keelctl lock --try --note nightly /locks/backup -- ./backup.sh
+keelctl lock --show /locks/backup          # who holds it, and who waits
 keelctl lock --ttl=30 /locks/backup -- sh -c 'upload --token "$KEEL_FENCING_TOKEN"'
 # The lock is held until everything in the command's process group has ended. If it cannot be kept that long, they get
 # SIGTERM and, before anybody else can have the lock, SIGKILL.)"},
