@@ -100,10 +100,13 @@ class Cluster:
         self.members = [Member(f"n{i + 1}", self.folder) for i in range(size)]
         self.url = self.members[0].url
         self.token = None
+        self.zookeeper_port = free_port()
         peers = ",".join(f"{member.name}={member.peer_url}" for member in self.members)
         for member in self.members:
             # The long election timeout keeps a busy machine from changing the leader in the middle of a test.
             member.flags = [f"--initial-cluster={peers}", "--election-timeout=3000", "--bcrypt-cost=4", *flags]
+            if member is self.members[0]:
+                member.flags += [f"--listen-zookeeper-addresses=127.0.0.1:{self.zookeeper_port}", "--zookeeper-max-session-timeout=10m"]
             member.start()
         for member in self.members:
             member.await_health()

@@ -16,6 +16,8 @@ import {empty, problem} from './widgets.js';
 const SECTIONS = [
   ['Overview', {'': ['overview', 'overviewView']}],
   ['Keys', {keys: ['keys', 'keysView'], key: ['key', 'keyView'], 'new-key': ['key', 'newKeyView']}],
+  ['Releases', {releases: ['releases', 'releasesView'], release: ['releases', 'releaseView'],
+    'release-edit': ['release_edit', 'releaseEditView']}],
   ['Live', {live: ['live', 'liveView']}],
   ['Services', {services: ['services', 'servicesView']}],
   ['Locks', {locks: ['locks', 'locksView']}],
