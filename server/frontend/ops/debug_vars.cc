@@ -28,7 +28,7 @@ Json CommandLine() {
     // Hides the values of flags that may hold credentials, because this page needs no login.
     const std::string flag = word.substr(0, word.find('='));
     const bool is_secret = flag.starts_with('-') && (flag.ends_with("-command") || flag.ends_with("-password") ||
-                                                     flag.ends_with("discovery-proxy"));
+                                                     flag.ends_with("discovery-proxy") || flag.ends_with("-digest"));
     if (std::exchange(follows_secret_flag, is_secret && flag == word)) {
       word = "[hidden]";
     } else if (is_secret && flag != word) {

@@ -6,7 +6,7 @@ import socket
 import ssl
 
 import wire
-from ensemble import Member, ZooKeeperCase
+from ensemble import SUPER, Member, ZooKeeperCase
 from harness import AUTHORITY, LOOPBACK, certify, eventually, read, run, serving
 from script import Script
 from wire import pack, word
@@ -86,6 +86,11 @@ class RightsTest(ZooKeeperCase):
         self.assertEqual(connect("bob").ask(wire.GET, "/own", False).error, wire.NO_AUTH)
         self.assertRaises(OSError, connect, "forged")
         self.assertRaises(OSError, self.client, port)
+
+    def test_the_superusers_digest_is_not_shown(self):
+        member = self.member()
+        self.assertIn("--zookeeper-super-digest=[hidden]", member.get("/debug/vars")[1])
+        self.assertNotIn(SUPER, member.log())
 
     def test_bad_flags_are_explained(self):
         for flag, text in [("listen-zookeeper-addresses=2181", "such as 127.0.0.1:2181"), ("listen-zookeeper-addresses=tls://127.0.0.1:1", "--cert-file"),
