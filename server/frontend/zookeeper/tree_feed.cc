@@ -29,7 +29,10 @@ absl::StatusOr<std::optional<TreeView>> TreeFeed::Next(const Caller& reader,
     heads_.pop_front();
     KEEL_RETURN_IF_ERROR(Poll());
   }
-  if (delivered_revision_ < shown && !KEEL_MUTANT(kReplyBeforeEvents)) return std::nullopt;
+  if (delivered_revision_ < shown) {
+    if (!KEEL_MUTANT(kReplyBeforeEvents)) return std::nullopt;
+    KEEL_RETURN_IF_ERROR(LoadHead());
+  }
   if (!heads_.empty()) {
     if (heads_.front().mod_revision() <= next_view_->revision().value()) return absl::AbortedError("the tree is gone");
     ready_();
@@ -44,6 +47,10 @@ absl::Status TreeFeed::Open() {
   request.mutable_create_request()->set_key(kHeadKey);
   request.mutable_create_request()->set_start_revision(next_view_->revision().value() + 1);
   store_.Execute(Caller::Internal(), request, watch_.get(), [](const absl::Status&) {});
+  return LoadHead();
+}
+
+absl::Status TreeFeed::LoadHead() {
   Overlay keys(next_view_.get());
   head_ = Load<Head>(keys, kHeadKey).value_or(Head());
   return keys.status();

@@ -32,6 +32,7 @@ class TreeFeed {
 
  private:
   absl::Status Open();
+  absl::Status LoadHead();
   absl::Status Poll();
 
   Store& store_;

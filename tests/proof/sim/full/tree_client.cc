@@ -27,9 +27,10 @@ void TreeClient::Step() {
   LearnTruth();
   CheckSessionLives();
   if (!shared_.open || shared_.operations >= shared_.operations_max) return;
-  const bool stalls = random_.Chance(0.003);
-  world_.At(stalls ? 2 * timeout_ : random_.Between(0, 200 * kMillisecond), [this] { Step(); });
-  const bool is_impatient = random_.Chance(asked_.empty() ? 0.01 : 0.05);
+  world_.At(random_.Between(0, 200 * kMillisecond), [this] { Step(); });
+  if (world_.now() < stalled_until_) return;
+  if (random_.Chance(0.003)) stalled_until_ = world_.now() + 2 * timeout_;
+  const bool is_impatient = random_.Chance(asked_.empty() ? 0.01 : 0.1);
   if (link_ == nullptr || is_impatient || world_.now() - heard_at_ > timeout_ * 2 / 3) return Connect();
   for (int64_t left = random_.Between(1, 4); is_greeted_ && left > 0; --left) AskAtRandom();
 }
@@ -51,8 +52,7 @@ void TreeClient::Disconnect() {
 
 void TreeClient::AskAtRandom() {
   ++shared_.operations;
-  // The first client seldom needs the leader, so it stays with a member that is cut off.
-  const uint64_t kind = own_path_ == "/n0" && random_.Chance(0.99) ? 5 + random_.Below(5) : random_.Below(10);
+  const uint64_t kind = is_reader_ && random_.Chance(0.99) ? 5 + random_.Below(5) : random_.Below(10);
   const std::string path = absl::StrCat("/n", random_.Below(kCount));
   if (kind < 4) return Ask(Op::kSetData, own_path_, zk::Encode(own_path_, zk::Encode(++last_number_), zk::kAnyVersion));
   if (kind == 4) return Ask(Op::kSync, path, zk::Encode(path));
@@ -98,7 +98,10 @@ void TreeClient::OnOutput(const std::shared_ptr<Link>& link) {
           sent + static_cast<SimTime>(static_cast<double>(timeout_) * (1 / (1 + skew) - 1 / (3 - 3 * skew)));
     }
     CheckSessionLives();
-    if (has_ended && link == link_) Disconnect();
+    if (!has_ended || link != link_) return;
+    // A client that is cut off together with its member cannot save its session elsewhere.
+    if (is_reader_ && is_greeted_ && random_.Chance(0.7)) stalled_until_ = trusted_until_;
+    Disconnect();
   });
 }
 
@@ -133,7 +136,9 @@ void TreeClient::OnFrame(std::string_view frame) {
   in.Read(xid, zxid, error);
   if (xid == -1) {
     std::string path;
-    in.Read(unused, unused, path);
+    zk::EventType type = {};
+    in.Read(type, unused, path);
+    never_back_.Require(type != zk::EventType::kDeleted, [&] { return "the member does not know " + path + " yet"; });
     restored_watch_fired_.Reached(zxid == -1);
     notified_first_.Require(watches_.contains(path) && truth_.nodes[path].rbegin()->first > watches_[path],
                             [&] { return own_path_ + " is notified of " + path + " without a watch or a change"; });

@@ -62,11 +62,14 @@ class TreeClient {
   TreeTruth& truth_;
   const std::string own_path_;
   Random random_;
-  const SimTime timeout_ = random_.Between(4, 8) * kSecond;
+  // The first client seldom needs the leader, so it stays with a member that is cut off.
+  const bool is_reader_ = own_path_ == "/n0";
+  const SimTime timeout_ = (is_reader_ ? 4 : random_.Between(4, 8)) * kSecond;
 
   std::shared_ptr<Link> link_;  // Null between connections.
   bool is_greeted_ = false;
   SimTime heard_at_ = 0;
+  SimTime stalled_until_ = 0;
   int32_t last_xid_ = 0;
   std::deque<Asked> asked_;
 
