@@ -34,6 +34,7 @@ Target LogRecoveryTarget();
 Target RaftMessageTarget();
 Target RpcSessionTarget();
 Target S3TextTarget();
+Target SchemaTarget();
 Target SnapshotStreamTarget();
 Target TxnScriptTarget();
 Target UrlTarget();
