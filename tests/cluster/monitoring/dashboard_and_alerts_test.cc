@@ -12,11 +12,11 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "document/json.h"
 #include "tests/cluster/end_to_end/fixture.h"
 #include "tests/cluster/monitoring/fake_collector.h"
 #include "tests/cluster/monitoring/query_check.h"
 #include "tests/support/paths.h"
-#include "document/json.h"
 
 namespace keel::test {
 namespace {

@@ -43,10 +43,18 @@ TEST(ShellBlocksTest, FindsTheCommandsAndWhyTheyAreLeftOut) {
   EXPECT_EQ(blocks[2].left_out, "");
 }
 
-constexpr const char* kPages[] = {"README.md",         "docs/keelctl.md", "docs/operations.md",
-                                  "docs/tls.md",       "docs/auth.md",    "docs/archive.md",
-                                  "docs/services.md",  "docs/dns.md",     "docs/configuration.md",
-                                  "docs/observers.md", "docs/joining.md", "docs/consul.md",
+constexpr const char* kPages[] = {"README.md",
+                                  "docs/keelctl.md",
+                                  "docs/operations.md",
+                                  "docs/tls.md",
+                                  "docs/auth.md",
+                                  "docs/archive.md",
+                                  "docs/services.md",
+                                  "docs/dns.md",
+                                  "docs/configuration.md",
+                                  "docs/observers.md",
+                                  "docs/joining.md",
+                                  "docs/consul.md",
                                   "docs/configuration-instances.md"};
 
 std::string Contents(const std::string& path) {

@@ -99,7 +99,7 @@ class ClickHouse:
     def __init__(self, case, name, members):
         self.api = discovery.Api(case.port(), "/")
         nodes = "".join(f"<node><host>127.0.0.1</host><port>{member.zookeeper}</port></node>" for member in members)
-        write(f"{name}.xml", f"""<yandex><listen_host>127.0.0.1</listen_host><http_port>{self.api.port}</http_port><path>./{name}/</path>
+        write(f"{name}.xml", f"""<yandex><listen_host>127.0.0.1</listen_host><http_port>{self.api.port}</http_port><tcp_port>{case.port()}</tcp_port><path>./{name}/</path>
             <interserver_http_host>127.0.0.1</interserver_http_host><interserver_http_port>{case.port()}</interserver_http_port>
             <logger><level>warning</level><console>1</console></logger><mark_cache_size>1000000</mark_cache_size><zookeeper>{nodes}</zookeeper>
             <users><default><password/><networks><ip>127.0.0.1</ip></networks><profile>default</profile><quota>default</quota></default></users>

@@ -55,6 +55,8 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/frontend/config/console_routes.cc",
       "server/frontend/ops/cluster_sampler.cc",
       "server/frontend/ops/sample_service.cc",
+      "server/frontend/zookeeper/port.cc",
+      "server/recipes/node_sweeper.cc",
       "server/transport/http/http_connection.cc",
       "server/cluster/membership/member_changer.cc",
       "server/frontend/ops/metrics/metrics.cc",
