@@ -93,6 +93,30 @@ class ClientsTest(ZooKeeperCase):
         self.assertLess(self.members[0].memory(), 500)
 
 
+class EnsembleTest(ZooKeeperCase):
+    def test_import_after_a_change_of_leader(self):
+        ports, servers = [self.port() for _ in range(3)], {}
+        peers = "".join(f"server.{n}=127.0.0.1:{self.port()}:{self.port()};127.0.0.1:{port}\n" for n, port in enumerate(ports, 1))
+        for n, port in enumerate(ports, 1):
+            os.mkdir(str(port))
+            write(f"{port}/myid", str(n))
+            write(f"{port}.cfg", f"dataDir=./{port}\ninitLimit=20\nsyncLimit=20\nadmin.enableServer=false\n{peers}")
+            servers[port] = self.spawn("ensemble.log", *java(), "org.apache.zookeeper.server.quorum.QuorumPeerMain", f"{port}.cfg")
+        former = None
+        for _ in range(2):
+            leader = eventually(lambda: [port for port in ports if "Mode: leader" in wire.word(port, "srvr", seconds=2)], 180)[0]
+            former = self.client(leader, of=former)
+            former.pipeline([wire.create("/a"), wire.create("/a/", flags=3), (wire.SET, "/a", b"x", -1)] * 50)
+            nodes = former.dump("/a")
+            servers[leader].kill()
+            servers[leader].wait()
+        member = self.member()
+        self.assertIn(f"Last zxid: {former.zxid:#x}", member.do("import", "zookeeper", str(leader)))
+        client = self.client(member, of=former)
+        self.assertEqual((client.dump("/a"), client.must(wire.GET, "/zookeeper/config", False)[0]), (nodes, b""))
+        self.assertGreater(client.zxid, 2 << 32)
+
+
 class ClickHouse:
     """One replica of the table `numbers`."""
 
