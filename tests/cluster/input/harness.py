@@ -55,6 +55,22 @@ def b64(data):
     return base64.b64encode(data.encode() if isinstance(data, str) else data).decode()
 
 
+def released(name):
+    """Unpacks a program of version 0.2 into the current directory. tests/compat/upgrade/released.h says where it is found."""
+    named = os.environ.get("KEEL_RELEASED")
+    places = [pathlib.Path(named)] if named else [parent / "shared/released" for parent in SOURCE.parents]
+    packed = next((file for place in places if (file := place / f"a74aae2/{name}.zst").exists()), None)
+    if packed is None:
+        raise unittest.SkipTest("Skipped: there are no released programs: see tests/compat/upgrade/released.h")
+    program = os.path.abspath(f"{name}-0.2")
+    must("zstd", "-d", "-q", "-o", program, packed)
+    os.chmod(program, 0o700)
+    if (tried := run(program, "--help")).returncode != 0:
+        assert 'VERSION_ID="12"' not in read("/etc/os-release"), f"scripts/setup must install what {name} of 0.2 needs: {tried.text}"
+        raise unittest.SkipTest(f"Skipped: built for Debian 12: {tried.text}")
+    return program
+
+
 def certify(name, *extensions, by="ca", subject=None, key="P-256", days=2, strings="utf8only", digest="sha256"):
     """Writes NAME.crt and NAME.key with openssl. A certificate that is `by` itself is self-signed."""
     kind = ["ec", "-pkeyopt", f"ec_paramgen_curve:{key}"] if key.startswith("P-") else [key]

@@ -1,0 +1,35 @@
+"""The keelctl of version 0.2 and this one take turns on one configuration."""
+
+import json
+
+from config_case import ConfigCase, workers
+from harness import must, released
+
+
+class Upgrade(ConfigCase):
+    def test_each_version_goes_on_from_what_the_other_has_left(self):
+        older = released("keelctl"), f"--endpoints={self.server.url}", "--command-timeout=30s", "config"
+
+        def assert_released(count):
+            self.assertEqual(json.loads(self.server.get("/v3/config/release?prefix=/c/")[1])["files"], workers(count))
+
+        self.prepare(workers(1))
+        must(*older, "apply", "conf", "/c/")
+        self.apply(workers(2))
+        must(*older, "rollback", "/c/")
+        assert_released(1)
+        self.config("rollback")
+        assert_released(2)
+
+        self.apply(workers(3), "--percent=10")
+        self.assertIn(b"staged for 10% of the instances", must(*older, "status", "/c/"))
+        must(*older, "promote", "/c/")
+        assert_released(3)
+        self.assertEqual(self.history("state")[-1], ("released",))
+
+        self.prepare(workers(4))
+        must(*older, "apply", "conf", "/c/", "--percent=10")
+        self.config("promote")
+        assert_released(4)
+        self.config("rollback", "--to=1")
+        assert_released(1)
