@@ -1,6 +1,7 @@
 """Members with the port for ZooKeeper's clients, and a real ZooKeeper. All are on loopback."""
 
 import base64
+import contextlib
 import functools
 import hashlib
 import subprocess
@@ -28,6 +29,10 @@ class Member(Server):
         self.zookeeper = case.port()
         self.set(f"--listen-zookeeper-addresses=127.0.0.1:{self.zookeeper}", f"--zookeeper-super-digest={SUPER}",
                  "--zookeeper-max-session-timeout=10m", *flags)
+
+    def join(self, members):
+        self.set("--election-timeout=2500", "--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
+        self.launch()
 
     def mode(self):
         return word(self.zookeeper, "srvr").partition("Mode: ")[2].partition("\n")[0]
@@ -61,8 +66,7 @@ class ZooKeeperCase(Case):
         """Returns three members, the leader first."""
         members = members or [Member(self) for _ in range(3)]
         for member in members:
-            member.set("--election-timeout=2500", "--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
-            member.launch()
+            member.join(members)
         eventually(lambda: all("ready to serve client requests" in member.log() for member in members))
         return sorted(members, key=lambda member: eventually(member.mode) != "leader")
 
@@ -70,6 +74,14 @@ class ZooKeeperCase(Case):
         client = Client(getattr(server, "zookeeper", server), **options)
         self.addCleanup(client.close)
         return client
+
+    def connected(self, server, **options):
+        """Like client(), but it tries again while the server closes the connection."""
+        def attempt():
+            with contextlib.suppress(ConnectionError):
+                return self.client(server, **options)
+
+        return eventually(attempt)
 
     def assert_refused(self, done, text):
         self.assertNotEqual(done.returncode, 0, done.text)

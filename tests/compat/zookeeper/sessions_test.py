@@ -1,6 +1,5 @@
 """Sessions, their nodes and their watches, in clusters whose members fail."""
 
-import contextlib
 import time
 
 import wire
@@ -11,11 +10,7 @@ from wire import EPHEMERAL, OPEN, Long, word
 
 class SessionsTest(ZooKeeperCase):
     def resume(self, member, client):
-        def attempt():
-            with contextlib.suppress(ConnectionError):
-                return self.client(member, of=client)
-
-        resumed = eventually(attempt)
+        resumed = self.connected(member, of=client)
         self.assertEqual(resumed.session, client.session)
         return resumed
 
