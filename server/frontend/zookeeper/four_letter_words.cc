@@ -4,7 +4,6 @@
 #include "absl/strings/str_cat.h"
 #include "base/version.h"
 #include "server/frontend/zookeeper/conversation.h"
-#include "server/frontend/zookeeper/reads.h"
 #include "storage/state/namespace_book.h"
 
 namespace keel::server::zookeeper {
@@ -34,9 +33,10 @@ std::optional<std::string> Conversation::AnswerWord(std::string_view word, const
   if (word == "envi") return "Environment:\nzookeeper.version=" + VersionLine() + "\n";
   if (word == "isro") return store_.IsFollowing() ? "rw" : "null";
   if (std::ranges::count(kNeedLeader, word) == 0) return std::nullopt;
-  const absl::StatusOr<int64_t> nodes = CountKeys(*tree.keys, kNodePrefix);
-  const absl::StatusOr<int64_t> ephemerals = CountKeys(*tree.keys, kEphemeralsPrefix);
-  if (!store_.IsFollowing() || !nodes.ok() || !ephemerals.ok())
+  Overlay keys(tree.keys.get());
+  const int64_t nodes = keys.Count(kNodePrefix);
+  const int64_t ephemerals = keys.Count(kEphemeralsPrefix);
+  if (!store_.IsFollowing() || !keys.status().ok())
     return "This ZooKeeper instance is not currently serving requests\n";
 
   const storage::StateStore& state = **store_.Read(Caller::Internal(), {});
@@ -62,7 +62,7 @@ std::optional<std::string> Conversation::AnswerWord(std::string_view word, const
                         "\nLatency min/avg/max: ", latency.min_millis, "/", latency.mean_millis(), "/",
                         latency.max_millis, "\nReceived: ", counts.received.load(), "\nSent: ", counts.sent.load(),
                         "\nConnections: ", counts.connections.load(), "\nOutstanding: ", outstanding, "\nZxid: 0x",
-                        absl::Hex(tree.zxid), "\nMode: ", mode, "\nNode count: ", *nodes, "\n");
+                        absl::Hex(tree.zxid), "\nMode: ", mode, "\nNode count: ", nodes, "\n");
   }
   std::string text;
   const auto add = [&text](const char* name, const absl::AlphaNum& value) {
@@ -78,8 +78,8 @@ std::optional<std::string> Conversation::AnswerWord(std::string_view word, const
   add("packets_sent", counts.sent.load());
   add("num_alive_connections", counts.connections.load());
   add("outstanding_requests", outstanding);
-  add("znode_count", *nodes);
-  add("ephemerals_count", *ephemerals);
+  add("znode_count", nodes);
+  add("ephemerals_count", ephemerals);
   add("watch_count", watches.size());
   if (const auto use = state.UseOf(kTreePrefix); use.has_value()) add("approximate_data_size", use->bytes);
   if (mode == "leader") add("synced_followers", service_.host_.synced_followers());

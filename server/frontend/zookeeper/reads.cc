@@ -2,7 +2,6 @@
 
 #include "absl/strings/ascii.h"
 #include "base/status_macros.h"
-#include "server/store/rights/needs.h"
 #include "server/store/zookeeper/acl.h"
 
 namespace keel::server::zookeeper {
@@ -19,7 +18,6 @@ class Reading {
       result_.error = ReadOne(request.operations[0]);
     }
     KEEL_RETURN_IF_ERROR(keys_.status());
-    KEEL_RETURN_IF_ERROR(counted_.status());
     return std::move(result_);
   }
 
@@ -62,8 +60,7 @@ class Reading {
     if (!is_allowed || op.type != Op::kGetData) unsent_bytes_ += static_cast<size_t>(facts->data_bytes);
     if (!is_allowed) return Error::kNoAuth;
     if (op.type == Op::kGetAllChildrenNumber) {
-      counted_ = CountKeys(reader_.keys, DescendantPrefix(op.path));
-      Append(out_, static_cast<int32_t>(counted_.value_or(0)));
+      Append(out_, static_cast<int32_t>(keys_.Count(DescendantPrefix(op.path))));
       return Error::kOk;
     }
     const bool lists = op.type == Op::kGetChildren || op.type == Op::kGetChildren2;
@@ -92,7 +89,6 @@ class Reading {
 
   const Reader& reader_;
   Overlay keys_;
-  absl::StatusOr<int64_t> counted_ = 0;
   size_t unsent_bytes_ = 0;
   ReadResult result_;
   std::string* const out_ = &result_.body;
@@ -102,16 +98,6 @@ class Reading {
 
 absl::StatusOr<ReadResult> ExecuteRead(const Request& request, const Reader& reader) {
   return Reading(reader).Run(request);
-}
-
-absl::StatusOr<int64_t> CountKeys(const storage::KeyspaceReader& keys, const std::string& prefix) {
-  etcdserverpb::RangeRequest request;
-  request.set_key(prefix);
-  request.set_range_end(PrefixEnd(prefix));
-  request.set_count_only(true);
-  etcdserverpb::RangeResponse response;
-  KEEL_RETURN_IF_ERROR(keys.Range(request, &response));
-  return response.count();
 }
 
 void RestoreWatches(const SavedWatches& saved, Overlay& keys, const Identities& client,

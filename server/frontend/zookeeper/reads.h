@@ -26,8 +26,6 @@ struct ReadResult {
 // Executes a request that only reads. An error means that the state is damaged.
 absl::StatusOr<ReadResult> ExecuteRead(const Request& request, const Reader& reader);
 
-absl::StatusOr<int64_t> CountKeys(const storage::KeyspaceReader& keys, const std::string& prefix);
-
 // The watches that a client sets again after a reconnect.
 struct SavedWatches {
   int64_t zxid_seen = 0;

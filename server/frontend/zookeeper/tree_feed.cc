@@ -22,8 +22,10 @@ absl::StatusOr<std::optional<TreeView>> TreeFeed::Next(const Caller& reader,
   KEEL_RETURN_IF_ERROR(Poll());
   while (delivered_revision_ < shown && !heads_.empty()) {
     News news;
-    if (!JuteReader(heads_.front().value()).Read(head_, news) || head_.closed_by != 0)
-      return absl::AbortedError("the tree is being replaced");
+    JuteReader in(heads_.front().value());
+    if (!in.Read(head_) || head_.closed_by != 0) return absl::AbortedError("the tree is being replaced");
+    // Clients learn of the changes when they reconnect and restore their watches.
+    if (!in.Read(news)) return absl::AbortedError("one write has caused too many bytes of notifications");
     deliver(news);
     delivered_revision_ = heads_.front().mod_revision();
     heads_.pop_front();

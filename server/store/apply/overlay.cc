@@ -50,6 +50,22 @@ std::vector<std::string> Overlay::Below(const std::string& prefix) {
   return names;
 }
 
+int64_t Overlay::Count(const std::string& prefix) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(prefix);
+  request.set_range_end(PrefixEnd(prefix));
+  request.set_count_only(true);
+  etcdserverpb::RangeResponse response;
+  status_.Update(base_.Range(request, &response));
+  int64_t count = response.count();
+  for (auto each = changes_.lower_bound(prefix); each != changes_.end() && each->first.starts_with(prefix); ++each) {
+    const std::optional<Stored>& stored = each->second;
+    if (!stored.has_value()) --count;
+    if (stored.has_value() && stored->create == revision()) ++count;
+  }
+  return count;
+}
+
 const Overlay::Stored& Overlay::Put(const std::string& key, std::string value, int64_t lease_seconds) {
   const std::optional<storage::KeyFacts> facts = FindInBase(key);
   return changes_[key].emplace(Stored{.value = std::move(value),

@@ -40,6 +40,8 @@ class Overlay {
   // write.
   void ForEach(const std::string& prefix, absl::FunctionRef<bool(std::string_view)> visit);
   std::vector<std::string> Below(const std::string& prefix);
+  // Counts the keys that begin with `prefix`. It visits only those that this command has changed.
+  int64_t Count(const std::string& prefix);
 
   // The key gets no lease, or a new one of its own.
   const Stored& Put(const std::string& key, std::string value, int64_t lease_seconds = 0);

@@ -39,7 +39,7 @@ class Execution {
       const std::optional<Session> known = LiveSession(session.id);
       if (!known.has_value() || known->password_hash != session.password_hash)
         return absl::NotFoundError("the session has expired");
-      news_.news().session = session.id;
+      news_.set_session(session.id);
     } else if (keys_.Has(SessionKey(session.id))) {
       return absl::AbortedError("the session's id is in use");
     }
@@ -79,7 +79,7 @@ class Execution {
     Commit(edit);
     keys_.Delete(SessionKey(end.session));
     keys_.DeleteWithLease(LeaseKey(end.session));
-    news_.news().session = end.session;
+    news_.set_session(end.session);
     return Finish(NoResult());
   }
 
@@ -175,7 +175,7 @@ class Execution {
   }
 
   std::string Finish(std::string result) {
-    keys_.Put(kHeadKey, Encode(head_, news_.news()));
+    keys_.Put(kHeadKey, Encode(head_) + news_.Encoded());
     return result;
   }
 

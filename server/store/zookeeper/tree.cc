@@ -7,6 +7,10 @@
 namespace keel::server::zookeeper {
 namespace {
 
+// A short command can delete nodes with long paths and ACLs, so its size does not bound its news.
+constexpr size_t kNewsBytesMax = 32 << 20;
+constexpr size_t kEventOverheadBytes = 20;
+
 // ZooKeeper's counters wrap around.
 int32_t WrappingSum(int32_t a, int32_t b) { return static_cast<int32_t>(int64_t{a} + b); }
 
@@ -56,10 +60,14 @@ void PlantNode(Overlay& keys, const WholeNode& whole) {
 }
 
 void NewsWriter::Add(EventType type, int64_t zxid, std::string path, const std::string& acl) {
+  if (bytes_ > kNewsBytesMax) return;
   const auto [known, is_new] = acls_.try_emplace(acl, static_cast<int32_t>(news_.acls.size()));
   if (is_new) news_.acls.push_back(acl);
+  bytes_ += kEventOverheadBytes + path.size() + (is_new ? acl.size() : 0);
   news_.events.push_back({type, zxid, std::move(path), known->second});
 }
+
+std::string NewsWriter::Encoded() const { return bytes_ > kNewsBytesMax ? "" : Encode(news_); }
 
 TreeEdit::Entry& TreeEdit::EntryOf(const std::string& path) {
   const auto [found, is_new] = entries_.try_emplace(path);

@@ -31,15 +31,18 @@ std::optional<NodeFacts> LoadNode(Overlay& keys, std::string_view path, Data* da
 // Adds a node without touching its parent.
 void PlantNode(Overlay& keys, const WholeNode& whole);
 
-// Collects the news of one command.
+// Collects the news of one command, up to a limit on their size.
 class NewsWriter {
  public:
   void Add(EventType type, int64_t zxid, std::string path, const std::string& acl);
-  News& news() { return news_; }
+  void set_session(int64_t session) { news_.session = session; }
+  // Returns an empty string if the news have exceeded the limit.
+  std::string Encoded() const;
 
  private:
   News news_;
   std::map<std::string, int32_t> acls_;
+  size_t bytes_ = 0;
 };
 
 // The changes of one zxid. Each sees the earlier ones, and none reaches the keys before Commit(). A node is read only
@@ -50,6 +53,8 @@ class TreeEdit {
 
   // Returns null if there is no such node. The facts stay current for as long as this object lives.
   const NodeFacts* Find(const std::string& path);
+  // Returns how many ephemeral nodes the session had before this edit.
+  int64_t CountEphemerals(int64_t session) { return keys_.Count(EphemeralPrefix(session)); }
 
   // Takes only the kind, the owner and the ACL from `node`.
   const NodeFacts& Create(const std::string& path, Node node, const Data& data);

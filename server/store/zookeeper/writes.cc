@@ -10,6 +10,8 @@ namespace {
 
 // The scheme `auth` lets a short request store a long ACL, so the size of a command does not bound these bytes.
 constexpr size_t kCreatedAclBytesMax = 8 << 20;
+// A session's nodes are deleted in one step, and every other write of the cluster waits for it.
+constexpr int64_t kEphemeralsPerSessionMax = 100'000;
 
 bool HasParent(const std::string& path) {
   return path.find('/') != std::string::npos && path.find('\0') == std::string::npos;
@@ -36,6 +38,7 @@ constexpr CreateMode kCreateModes[] = {{},
 bool Writer::Execute(const Request& request, TreeEdit& edit, Reply* reply) {
   const std::vector<Operation>& operations = request.operations;
   std::string* const out = &reply->body;
+  ephemerals_.reset();
   if (request.type != Op::kMulti) {
     reply->error = ExecuteOne(operations[0], edit, out);
     return reply->error == Error::kOk;
@@ -91,6 +94,10 @@ Error Writer::Create(const Operation& op, TreeEdit& edit, std::string* out) {
   if (parent->node.kind == Kind::kEphemeral) return Error::kNoChildrenForEphemerals;
   created_acl_bytes_ += acl->size();
   if (created_acl_bytes_ > kCreatedAclBytesMax) return Error::kQuotaExceeded;
+  if (mode.is_ephemeral) {
+    if (!ephemerals_.has_value()) ephemerals_ = edit.CountEphemerals(session_);
+    if (++*ephemerals_ > kEphemeralsPerSessionMax) return Error::kQuotaExceeded;
+  }
 
   Node node;
   if (mode.is_ephemeral) node = {.kind = Kind::kEphemeral, .owner = session_};

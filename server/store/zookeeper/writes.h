@@ -31,6 +31,7 @@ class Writer {
   const int64_t session_;
   const Identities& client_;
   size_t created_acl_bytes_ = 0;
+  std::optional<int64_t> ephemerals_;  // The session's count, once the current request has needed it.
   // A long multi would hold up apply if it evaluated a long ACL for each operation.
   std::map<int32_t, std::map<std::string, bool>> verdicts_;  // By right and ACL.
 };

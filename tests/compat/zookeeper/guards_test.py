@@ -145,6 +145,37 @@ class LimitsTest(ZooKeeperCase):
         self.assertEqual(client.ask(wire.AUTH, 0, "digest", "x" * 9000).error, wire.AUTH_FAILED)
         self.assertEqual(self.client(member).ask(wire.SASL, b"").error, wire.AUTH_FAILED)
 
+    def test_a_session_has_a_limit_on_ephemeral_nodes(self):
+        member = self.member()
+        client, other = self.client(member), self.client(member)
+        one = wire.create("/e", flags=3)
+        for count in [10_000] * 9 + [9_998]:
+            client.must(*wire.multi([one] * count))
+        self.assertEqual([error for _, error, _ in client.must(*wire.multi([one] * 3))], [0, 0, wire.QUOTA_EXCEEDED])
+        replies = client.pipeline([one, one, one, wire.create("/p")])
+        self.assertEqual([reply.error for reply in replies], [0, 0, wire.QUOTA_EXCEEDED, 0])
+        other.must(wire.DELETE, replies[0].value, -1)
+        self.assertEqual([reply.error for reply in client.pipeline([one, one])], [0, wire.QUOTA_EXCEEDED])
+        kept = other.must(*one)
+        client.must(wire.CLOSE)
+        self.assertEqual(other.children("/"), [kept[1:], "p", "zookeeper"])
+
+    def test_watches_are_restored_after_a_write_with_too_many_notifications(self):
+        member = self.member()
+        client, watcher = self.client(member), self.client(member)
+        for _ in range(34):
+            client.create("/" + "x" * 1_000_000, flags=3)
+        client.create("/last", flags=wire.EPHEMERAL)
+        watcher.must(wire.GET, "/last", True)
+        client.send((wire.CLOSE,))
+        self.assertRaises(ConnectionError, watcher.receive)
+        self.assertLess(len(member.do("get", PREFIX + "head")), 100)
+        resumed = self.client(member, of=watcher)
+        resumed.must(wire.SET_WATCHES, wire.Long(watcher.zxid), ["/last"], [], [])
+        self.assertEqual([event.value for event in resumed.events], [(wire.DELETED, "/last")])
+        self.assertEqual(resumed.children("/"), ["zookeeper"])
+        eventually(lambda: "too many bytes of notifications" in member.log())
+
     def test_damaged_frames_harm_no_other_session(self):
         member, script = self.member(), Script()
         bystander = self.client(member)

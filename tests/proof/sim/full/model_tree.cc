@@ -1,6 +1,7 @@
 // Runs ZooKeeper's commands on the model's keys. Unlike the rest of the model, this is the server's own function, which
 // the differential test compares with ZooKeeper. TreeClient checks the order of requests independently of it.
 
+#include <algorithm>
 #include "base/check.h"
 #include "server/store/zookeeper/family.h"
 #include "tests/proof/sim/full/model.h"
@@ -12,9 +13,13 @@ class ModelReader final : public storage::KeyspaceReader {
  public:
   explicit ModelReader(const Model* model) : model_(*model) {}
 
-  absl::StatusOr<storage::RangeTotals> ReadRange(const etcdserverpb::RangeRequest&,
+  absl::StatusOr<storage::RangeTotals> ReadRange(const etcdserverpb::RangeRequest& request,
                                                  storage::RangeSink*) const override {
-    return absl::UnimplementedError("a family reads no ranges");
+    if (!request.count_only()) return absl::UnimplementedError("a family only counts ranges");
+    const auto is_inside = [&](const auto& pair) {
+      return Model::Inside(pair.first, request.key(), request.range_end());
+    };
+    return storage::RangeTotals{.count = std::ranges::count_if(model_.current(), is_inside)};
   }
   absl::StatusOr<std::optional<storage::KeyFacts>> Find(std::string_view key) const override {
     const auto found = model_.current().find(std::string(key));
