@@ -1,5 +1,7 @@
 #include "release/instances.h"
 
+#include <algorithm>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -34,6 +36,8 @@ absl::StatusOr<std::vector<Instance>> ReadInstances(const Commit& commit, const 
     if (std::optional<client::ConfigReport> report = client::DecodeReport(kv.value))
       instances.push_back({*std::move(report), kv.create_revision, kv.mod_revision});
   }
+  // The keys have another order, because a lease may follow the name.
+  std::ranges::stable_sort(instances, {}, [](const Instance& each) { return std::string_view(each.report.instance); });
   return instances;
 }
 

@@ -93,6 +93,13 @@ class Programs(ConfigCase):
         write("started", read("d/a"))
         self.await_status("release 1 | accepted")
 
+    def test_the_status_lists_instances_by_name(self):
+        self.apply({"a": "1"})
+        for name in "web-10", "web-1":
+            self.watch(name)
+            self.await_status(f"{name} | | release 1 | accepted")
+        self.assertRegex(self.config("status"), r"(?s)web-1 .*web-10 ")
+
     def test_commands_refuse_a_release(self):
         self.apply({"a": "1", "old/x": ""})
         self.config("pull", "--dir=d")
