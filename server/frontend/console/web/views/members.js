@@ -69,7 +69,11 @@ function replace(old, members) {
       isUp(old) && notice('warning', 'This member is running, and will exit.'),
       votes(old) && h('p', `Until you start the new one, ${remaining} of ${voters} voters answer.`),
       field('Name of the new member', 'name', {required: true, pattern: '[^=,]+', value: nameOf(old)}),
-      field('Its peer URLs', 'urls', {required: true, hint: 'separated by commas', value: old.peer_urls.join(',')}),
+      field('Its peer URLs', 'urls', {
+        required: true,
+        hint: 'such as https://10.0.0.4:2380, separated by commas',
+        value: old.peer_urls.join(','),
+      }),
     ],
     action: 'Replace',
     isDangerous: true,

@@ -200,7 +200,8 @@ export async function releaseEditView({root, parameters: {prefix, file}, signal}
       h('button.edit.primary', {onclick: () => submit('Stage')}, 'Stage'),
       h('button.edit', {onclick: () => submit('Release')}, 'Release to all'),
       h('a.button', {href: back}, 'Cancel'),
-      h('span.muted', 'Staging and releasing need "Allow edits", and show the difference first.'),
+      h('span.muted.read-only', 'Switch on “Allow edits” to stage or release.'),
+      h('span.muted.edit', 'Staging and releasing show the difference first.'),
     ),
   );
   root.append(guardDraft(form, () => draft.edits.size > 0));
