@@ -89,6 +89,7 @@ absl::Status CheckZooKeeper(const Config& config) {
   if (const uint64_t least = std::max<uint64_t>(4 * request_bytes, 1 << 20); config.zookeeper_memory_bytes < least) {
     return refuse("--zookeeper-memory-bytes=", config.zookeeper_memory_bytes, ": give at least ", least);
   }
+  if (config.zookeeper_max_ephemerals == 0) return refuse("--zookeeper-max-ephemerals=0: give at least 1");
   // The error leaves the value out, which may be a password.
   constexpr size_t kHashCharacters = 28;
   const std::string& digest = config.zookeeper_super_digest;

@@ -57,6 +57,7 @@ struct Config {
   absl::Duration zookeeper_sweep_interval = absl::Minutes(1);
   uint32_t zookeeper_max_request_bytes = (1 << 20) - 1;
   uint64_t zookeeper_memory_bytes = 1 << 30;
+  uint32_t zookeeper_max_ephemerals = 20'000;
   // See HttpAccess.
   std::vector<std::string> cors;
   std::vector<std::string> host_whitelist;

@@ -12,7 +12,8 @@ absl::Status MemberZooKeeper::Bind(const Config& config, const DiscoveryPorts::P
                                    .session_timeout_min = config.zookeeper_min_session_timeout,
                                    .session_timeout_max = config.zookeeper_max_session_timeout,
                                    .frame_bytes_max = config.zookeeper_max_request_bytes,
-                                   .memory_bytes_max = config.zookeeper_memory_bytes};
+                                   .memory_bytes_max = config.zookeeper_memory_bytes,
+                                   .ephemerals_max = config.zookeeper_max_ephemerals};
   const auto synced_followers = [node] {
     const auto status = node->status();
     return static_cast<int>(std::ranges::count_if(status.followers, [&status](const raft::FollowerStatus& follower) {

@@ -94,6 +94,7 @@ void Conversation::ServePaths(const Frame& frame, const TreeView& tree) {
 
 size_t Conversation::SubmitWrites() {
   Writes writes{session_.id, session_.connection, service_.host_.unix_millis(), identities_};
+  writes.ephemerals_max = service_.options_.ephemerals_max;
   Needs named;
   std::vector<int32_t> xids;
   size_t bytes = 0;

@@ -24,9 +24,11 @@ struct Writes {
   int64_t now_millis = 0;
   Identities client = {};
   std::vector<std::string> requests = {};  // Each is as the client sent it, from its type on.
+  // The session may own this many nodes. They are deleted in one step, for which every other write waits.
+  int64_t ephemerals_max = INT64_MAX;
 
   static auto Fields(auto& self) {
-    return std::tie(self.session, self.connection, self.now_millis, self.client, self.requests);
+    return std::tie(self.session, self.connection, self.now_millis, self.client, self.requests, self.ephemerals_max);
   }
 };
 

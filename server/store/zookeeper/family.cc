@@ -52,7 +52,7 @@ class Execution {
   absl::StatusOr<std::string> operator()(const Writes& writes) {
     KEEL_RETURN_IF_ERROR(Admit(Access::kWrite));
     KEEL_RETURN_IF_ERROR(CheckOwner(writes.session, writes.connection));
-    Writer writer(writes.session, &writes.client);
+    Writer writer(&writes);
     std::vector<Reply> replies;
     for (const std::string& bytes : writes.requests) {
       Request request;

@@ -10,8 +10,6 @@ namespace {
 
 // The scheme `auth` lets a short request store a long ACL, so the size of a command does not bound these bytes.
 constexpr size_t kCreatedAclBytesMax = 8 << 20;
-// A session's nodes are deleted in one step, and every other write of the cluster waits for it.
-constexpr int64_t kEphemeralsPerSessionMax = 100'000;
 
 bool HasParent(const std::string& path) {
   return path.find('/') != std::string::npos && path.find('\0') == std::string::npos;
@@ -38,7 +36,6 @@ constexpr CreateMode kCreateModes[] = {{},
 bool Writer::Execute(const Request& request, TreeEdit& edit, Reply* reply) {
   const std::vector<Operation>& operations = request.operations;
   std::string* const out = &reply->body;
-  ephemerals_.reset();
   if (request.type != Op::kMulti) {
     reply->error = ExecuteOne(operations[0], edit, out);
     return reply->error == Error::kOk;
@@ -65,7 +62,7 @@ Error Writer::ExecuteOne(const Operation& op, TreeEdit& edit, std::string* out) 
   if (op.type == Op::kDelete) return Delete(op, edit);
   if (!IsValidPath(op.path)) return Error::kBadArguments;
   const bool sets_acl = op.type == Op::kSetAcl;
-  std::optional<std::string> acl = sets_acl ? ResolveAcl(op.acl, client_) : "";
+  std::optional<std::string> acl = sets_acl ? ResolveAcl(op.acl, command_.client) : "";
   if (!acl.has_value()) return Error::kInvalidAcl;
   const NodeFacts* const facts = edit.Find(op.path);
   if (facts == nullptr) return Error::kNoNode;
@@ -83,7 +80,7 @@ Error Writer::Create(const Operation& op, TreeEdit& edit, std::string* out) {
   const bool is_ttl_valid =
       mode.has_ttl ? op.ttl_millis > 0 && op.ttl_millis <= kTtlMillisMax : op.type != Op::kCreateTtl;
   if (!is_ttl_valid || !HasParent(op.path)) return Error::kBadArguments;
-  std::optional<std::string> acl = ResolveAcl(op.acl, client_);
+  std::optional<std::string> acl = ResolveAcl(op.acl, command_.client);
   if (!acl.has_value()) return Error::kInvalidAcl;
   const NodeFacts* const parent = edit.Find(ParentOf(op.path));
   if (parent == nullptr) return Error::kNoNode;
@@ -95,12 +92,12 @@ Error Writer::Create(const Operation& op, TreeEdit& edit, std::string* out) {
   created_acl_bytes_ += acl->size();
   if (created_acl_bytes_ > kCreatedAclBytesMax) return Error::kQuotaExceeded;
   if (mode.is_ephemeral) {
-    if (!ephemerals_.has_value()) ephemerals_ = edit.CountEphemerals(session_);
-    if (++*ephemerals_ > kEphemeralsPerSessionMax) return Error::kQuotaExceeded;
+    if (!ephemerals_.has_value()) ephemerals_ = edit.CountEphemerals(command_.session);
+    if (++*ephemerals_ > command_.ephemerals_max) return Error::kQuotaExceeded;
   }
 
   Node node;
-  if (mode.is_ephemeral) node = {.kind = Kind::kEphemeral, .owner = session_};
+  if (mode.is_ephemeral) node = {.kind = Kind::kEphemeral, .owner = command_.session};
   if (mode.has_ttl) node = {.kind = Kind::kTtl, .owner = op.ttl_millis};
   if (op.type == Op::kCreateContainer) node = {.kind = Kind::kContainer};
   node.acl = *std::move(acl);
@@ -126,7 +123,7 @@ Error Writer::Delete(const Operation& op, TreeEdit& edit) {
 bool Writer::May(const NodeFacts& facts, int32_t right) {
   if (facts.node.acl.empty()) return true;
   const auto [verdict, is_new] = verdicts_[right].try_emplace(facts.node.acl);
-  if (is_new) verdict->second = Allows(facts.node.acl, client_, right);
+  if (is_new) verdict->second = Allows(facts.node.acl, command_.client, right);
   return verdict->second;
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "server/store/zookeeper/commands.h"
 #include "server/store/zookeeper/tree.h"
 
 namespace keel::server::zookeeper {
@@ -16,7 +17,7 @@ struct Reply {
 // Checks and executes the writes of one command. The order of the checks is ZooKeeper's, since it decides the error.
 class Writer {
  public:
-  Writer(int64_t session, const Identities* client) : session_(session), client_(*client) {}
+  explicit Writer(const Writes* command) : command_(*command) {}
 
   // Fills in the reply's error and body. Returns false if `edit` must be dropped. REQUIRES: IsWrite(request.type).
   bool Execute(const Request& request, TreeEdit& edit, Reply* reply);
@@ -28,10 +29,9 @@ class Writer {
   Error Delete(const Operation& op, TreeEdit& edit);
   bool May(const NodeFacts& facts, int32_t right);
 
-  const int64_t session_;
-  const Identities& client_;
+  const Writes& command_;
   size_t created_acl_bytes_ = 0;
-  std::optional<int64_t> ephemerals_;  // The session's count, once the current request has needed it.
+  std::optional<int64_t> ephemerals_;  // The session's nodes at the first ephemeral create, plus the attempts since.
   // A long multi would hold up apply if it evaluated a long ACL for each operation.
   std::map<int32_t, std::map<std::string, bool>> verdicts_;  // By right and ACL.
 };

@@ -95,7 +95,7 @@ class RightsTest(ZooKeeperCase):
     def test_bad_flags_are_explained(self):
         for flag, text in [("listen-zookeeper-addresses=2181", "such as 127.0.0.1:2181"), ("listen-zookeeper-addresses=tls://127.0.0.1:1", "--cert-file"),
                            ("zookeeper-super-digest=super:pw", "USER:HASH"), ("zookeeper-min-session-timeout=1h", "in this order"),
-                           ("zookeeper-memory-bytes=0", "at least"), ("zookeeper-sweep-interval=0s", "at least")]:
+                           ("zookeeper-memory-bytes=0", "at least"), ("zookeeper-sweep-interval=0s", "at least"), ("zookeeper-max-ephemerals=0", "at least")]:
             self.assert_refused(run(*Member(self, "--" + flag).argv()), text)
 
 
@@ -146,11 +146,10 @@ class LimitsTest(ZooKeeperCase):
         self.assertEqual(self.client(member).ask(wire.SASL, b"").error, wire.AUTH_FAILED)
 
     def test_a_session_has_a_limit_on_ephemeral_nodes(self):
-        member = self.member()
+        member = self.member("--zookeeper-max-ephemerals=1000")
         client, other = self.client(member), self.client(member)
         one = wire.create("/e", flags=3)
-        for count in [10_000] * 9 + [9_998]:
-            client.must(*wire.multi([one] * count))
+        client.must(*wire.multi([one] * 998))
         self.assertEqual([error for _, error, _ in client.must(*wire.multi([one] * 3))], [0, 0, wire.QUOTA_EXCEEDED])
         replies = client.pipeline([one, one, one, wire.create("/p")])
         self.assertEqual([reply.error for reply in replies], [0, 0, wire.QUOTA_EXCEEDED, 0])
