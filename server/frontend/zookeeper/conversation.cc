@@ -105,9 +105,9 @@ bool Conversation::TakeStep(const TreeView& tree) {
   if (const std::optional<Frame> frame = FrameAt(0); frame.has_value()) {
     if (output_.size() >= kBacklogBytes || !MayAnswer()) return false;
     ++service_.counts_.received;
-    const size_t submitted = phase_ == Phase::kServing && IsWrite(frame->type) ? SubmitWrites() : 0;
-    if (submitted == 0) phase_ == Phase::kGreeting ? Greet(*frame) : Serve(*frame, tree);
-    input_.Consume(std::max(submitted, frame->wire_size()));
+    const size_t write_bytes = phase_ == Phase::kServing && IsWrite(frame->type) ? ExecuteWrites() : 0;
+    if (write_bytes == 0) phase_ == Phase::kGreeting ? Greet(*frame) : Serve(*frame, tree);
+    input_.Consume(std::max(write_bytes, frame->wire_size()));
     return true;
   }
   if (HasBadLength(0)) {
@@ -159,8 +159,8 @@ void Conversation::OnEvent(const Event& event, const std::string& acl) {
   Abort();
 }
 
-void Conversation::Submit(const char* method, FamilyRequest request,
-                          std::function<void(const absl::StatusOr<FamilyReply>&, const TreeView&)> then) {
+void Conversation::Execute(const char* method, FamilyRequest request,
+                           std::function<void(const absl::StatusOr<FamilyReply>&, const TreeView&)> then) {
   is_waiting_ = true;
   Caller caller = handle_->CallerOf(method);
   caller.request_bytes = request.command.request().size();

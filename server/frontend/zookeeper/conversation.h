@@ -57,8 +57,8 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   void Answer(int32_t xid, const Reply& reply);
   void Notify(EventType type, int64_t zxid, const std::string& path);
   // Takes no further request until `then` has got the result, at a view that shows the command.
-  void Submit(const char* method, FamilyRequest request,
-              std::function<void(const absl::StatusOr<FamilyReply>&, const TreeView&)> then);
+  void Execute(const char* method, FamilyRequest request,
+               std::function<void(const absl::StatusOr<FamilyReply>&, const TreeView&)> then);
   void Drain();
   void Refuse(const absl::Status& why);
   void ChargeMemory();
@@ -76,8 +76,8 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   // conversation_requests.cc
   void Serve(const Frame& frame, const TreeView& tree);
   void ServePaths(const Frame& frame, const TreeView& tree);
-  // Submits the writes that the input begins with, and returns their size. Returns zero if the first is malformed.
-  size_t SubmitWrites();
+  // Executes the writes that the input begins with, and returns their size. Returns zero if the first is malformed.
+  size_t ExecuteWrites();
   // Answers requests that have surely had no effect. After any other failure it ends the connection.
   void AnswerFailure(const std::vector<int32_t>& xids, const absl::Status& why, const TreeView& tree);
   void ServeRead(int32_t xid, Request request, const TreeView& tree);

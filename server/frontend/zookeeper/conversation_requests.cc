@@ -92,7 +92,7 @@ void Conversation::ServePaths(const Frame& frame, const TreeView& tree) {
   ServeRead(frame.xid, std::move(request), tree);
 }
 
-size_t Conversation::SubmitWrites() {
+size_t Conversation::ExecuteWrites() {
   Writes writes{session_.id, session_.connection, service_.host_.unix_millis(), identities_};
   writes.ephemerals_max = service_.options_.ephemerals_max;
   Needs named;
@@ -118,7 +118,7 @@ size_t Conversation::SubmitWrites() {
   request.needs.stores = named.stores;
   if (named.stores)
     request.command.set_stored_bytes(static_cast<int64_t>(bytes) + std::ssize(named.keys) * kWriteOverheadBytes);
-  Submit(
+  Execute(
       "write", std::move(request),
       [this, xids = std::move(xids), began = Now()](const absl::StatusOr<FamilyReply>& result, const TreeView& tree) {
         if (!result.ok()) return AnswerFailure(xids, result.status(), tree);

@@ -65,14 +65,14 @@ void Conversation::Greet(const Frame& frame) {
     return Append(output_.tail(), greeting);
   }
   // Once this member has applied the command, it has all that the client has seen elsewhere.
-  Submit("connect", AboutSession(session_.id, Connect{session_, resumes, answered_zxid_}),
-         [this, greeting, flag](const absl::StatusOr<FamilyReply>& reply, const TreeView& tree) {
-           if (reply.ok()) return BeginSession(greeting, tree);
-           // Expiry is final for a client, so a member that cannot tell gives no answer.
-           if (!absl::IsNotFound(reply.status())) return Refuse(reply.status());
-           Append(output_.tail(), Encode(0, 0, int64_t{0}, std::string(kPasswordBytes, '\0')) + flag);
-           Drain();
-         });
+  Execute("connect", AboutSession(session_.id, Connect{session_, resumes, answered_zxid_}),
+          [this, greeting, flag](const absl::StatusOr<FamilyReply>& reply, const TreeView& tree) {
+            if (reply.ok()) return BeginSession(greeting, tree);
+            // Expiry is final for a client, so a member that cannot tell gives no answer.
+            if (!absl::IsNotFound(reply.status())) return Refuse(reply.status());
+            Append(output_.tail(), Encode(0, 0, int64_t{0}, std::string(kPasswordBytes, '\0')) + flag);
+            Drain();
+          });
 }
 
 void Conversation::BeginSession(const std::string& greeting, const TreeView& tree) {
@@ -120,11 +120,11 @@ void Conversation::Renew() {
 void Conversation::CloseSession(int32_t xid) {
   phase_ = Phase::kEndingSession;
   deadline_ = Now() + absl::Milliseconds(session_.timeout_millis);
-  Submit("closeSession", AboutSession(session_.id, EndSession{session_.id, session_.connection}),
-         [this, xid](const absl::StatusOr<FamilyReply>& reply, const TreeView& tree) {
-           if (reply.ok()) Answer(xid, {tree.zxid});
-           Drain();
-         });
+  Execute("closeSession", AboutSession(session_.id, EndSession{session_.id, session_.connection}),
+          [this, xid](const absl::StatusOr<FamilyReply>& reply, const TreeView& tree) {
+            if (reply.ok()) Answer(xid, {tree.zxid});
+            Drain();
+          });
 }
 
 void Conversation::LogIn(const Frame& frame) {
