@@ -19,8 +19,9 @@ class MonotonicClock : public Clock {
 }  // namespace
 
 const Clock& Clock::Real() {
-  static const MonotonicClock clock;
-  return clock;
+  // The clock is never destroyed, because the scheduler's threads still read it while the process exits.
+  static const auto* const clock = new MonotonicClock;
+  return *clock;
 }
 
 }  // namespace keel

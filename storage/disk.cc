@@ -155,8 +155,8 @@ class PosixDisk final : public Disk {
 }  // namespace
 
 Disk& Disk::Real() {
-  static PosixDisk disk;
-  return disk;
+  static auto* const disk = new PosixDisk;
+  return *disk;
 }
 
 absl::Status CreateDirs(const std::string& path) {

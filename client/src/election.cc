@@ -21,7 +21,7 @@ namespace {
 constexpr absl::Duration kPause = absl::Milliseconds(50);
 
 const RangeOptions& FirstCreated() {
-  static const RangeOptions options = {
+  static const RangeOptions& options = *new RangeOptions{
       .prefix = true, .limit = 1, .sort_order = SortOrder::kAscend, .sort_target = SortTarget::kCreateRevision};
   return options;
 }
@@ -181,7 +181,7 @@ bool Election::is_leader() const { return turn_ != nullptr && turn_->has_turn();
 int64_t Election::fencing_token() const { return turn_ == nullptr ? 0 : turn_->token(); }
 
 const std::string& Election::key() const {
-  static const std::string none;
+  static const std::string& none = *new std::string;
   return turn_ == nullptr ? none : turn_->key();
 }
 
