@@ -23,13 +23,11 @@ def first_failure(output: str) -> list[str]:
 
 
 def summarize(cases: Iterable[ElementTree.Element]) -> list[str]:
-    seeds: set[str] = set()
     skips: list[str] = []
     failures: list[str] = []
     passed = failed = 0
     for case in cases:
         name, output = case.get("name"), case.findtext("system-out", "")
-        seeds.update(re.findall(r"KEEL_FUZZ_SEED=\d+", output))
         reasons = SKIP_REASON.findall(output)
         if case.get("status") == "run":
             passed += 1
@@ -41,7 +39,7 @@ def summarize(cases: Iterable[ElementTree.Element]) -> list[str]:
             failures += [f"failed {name}: {line}" for line in first_failure(output)]
         skips += [f"skipped {name}: {reason}" for reason in reasons]
     totals = f"test: {passed} passed, {failed} failed, {len(skips)} skipped"
-    return [*(f"fuzzed with {seed}" for seed in sorted(seeds)), *skips, *failures, totals]
+    return [*skips, *failures, totals]
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@
 #include "server/upkeep/archive/shell_command.h"
 #include "server/upkeep/archive/timeline.h"
 #include "tests/cluster/archive/rig.h"
+#include "tests/support/seed.h"
 
 namespace keel::server::archive {
 namespace {
@@ -89,7 +90,7 @@ TEST(ArchiveFormatTest, EveryFlippedBitAndEveryCutIsDamage) {
 
 // The decoder must validate the body, because a faulty writer still produces a correct checksum.
 TEST(ArchiveFormatTest, AMalformedBodyIsRefusedOrHasTheEntriesOfItsHeader) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   FileHeader header;

@@ -11,6 +11,7 @@
 #include "server/upkeep/archive/format.h"
 #include "tests/cluster/end_to_end/fixture.h"
 #include "tests/cluster/end_to_end/writers.h"
+#include "tests/support/seed.h"
 #include "tests/unit/storage/log/mounted_image.h"
 #include "tools/local_cluster/metric.h"
 
@@ -122,7 +123,7 @@ TEST_F(ArchivingClusterTest, IsRestoredToTheSecondBeforeAMistakenDelete) {
 }
 
 TEST_F(ArchivingClusterTest, LosesNothingWhenTheMemberAndItsCommandAreKilled) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   fs::create_directory(archive_);

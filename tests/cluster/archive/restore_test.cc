@@ -13,6 +13,7 @@
 #include "server/upkeep/archive/files.h"
 #include "storage/data_dir.h"
 #include "tests/cluster/archive/rig.h"
+#include "tests/support/seed.h"
 #include "tools/keelctl/cli.h"
 
 namespace keel::server::archive {
@@ -83,7 +84,7 @@ command::Command RandomCommand(Random& random, int64_t revision) {
 // The two members batch entries differently, finish archive files at different times, and take snapshots at different
 // indexes.
 TEST_F(ArchiveRestoreTest, EveryKindOfEntryIsRestoredToAnyTimeAndRevision) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   TestMember n2(&world_, 2, 0xd2);

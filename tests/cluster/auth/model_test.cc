@@ -1,5 +1,5 @@
 // Sends random requests to real members and to the model, and expects the same responses and events. KEEL_AUTH_SECONDS
-// sets the length of the run, and KEEL_AUTH_SEED its first seed.
+// sets the length of the run, and KEEL_SEED its first seed.
 
 #include "tests/cluster/auth/model.h"
 
@@ -18,6 +18,7 @@
 #include "proto/etcdserver_watch.pb.h"
 #include "tests/cluster/auth/etcd_differences.h"
 #include "tests/cluster/end_to_end/fixture.h"
+#include "tests/support/seed.h"
 
 namespace keel::test {
 namespace {
@@ -26,11 +27,6 @@ constexpr int kStepsPerEpisode = 3000;
 constexpr size_t kOpenWatchesMax = 4;
 
 using Tally = std::map<std::string, int64_t>;
-
-uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
-  const char* const text = std::getenv(name);
-  return text == nullptr ? otherwise : std::stoull(text);
-}
 
 void ClearUnmodelled(google::protobuf::Message* message) {
   const std::set<std::string> unmodelled = {"header", "create_revision", "mod_revision", "version",
@@ -251,8 +247,8 @@ class Episode {
 Tally RunEpisodes(const std::vector<Episode::Options>& servers) {
   const absl::Time end = absl::Now() + absl::Seconds(NumberFromEnvironment("KEEL_AUTH_SECONDS", 0));
   Tally tally;
-  for (uint64_t seed = NumberFromEnvironment("KEEL_AUTH_SEED", 1);
-       !::testing::Test::HasFailure() && (tally["episodes"] == 0 || absl::Now() < end); ++seed) {
+  for (uint64_t seed = TestSeed(); !::testing::Test::HasFailure() && (tally["episodes"] == 0 || absl::Now() < end);
+       ++seed) {
     std::cout << "seed " << seed << std::endl;
     const bool whole = std::ranges::all_of(servers, [&](const Episode::Options& options) {
       SCOPED_TRACE(options.server);

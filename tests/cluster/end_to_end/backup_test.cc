@@ -18,6 +18,7 @@
 #include "storage/import/etcd_snapshot.h"
 #include "storage/state/memory_medium.h"
 #include "tests/cluster/end_to_end/fixture.h"
+#include "tests/support/seed.h"
 #include "tools/local_cluster/free_port.h"
 
 namespace keel::test {
@@ -453,7 +454,7 @@ TEST_F(EtcdImportTest, NoMutationOfARealFileDoesHarm) {
   Save(File("etcd.db"));
   std::ifstream in(File("etcd.db"), std::ios::binary);
   const std::string good((std::istreambuf_iterator<char>(in)), {});
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   int refused = 0;

@@ -12,6 +12,7 @@
 #include "keel/client.h"
 #include "tests/cluster/end_to_end/fixture.h"
 #include "tests/cluster/end_to_end/writers.h"
+#include "tests/support/seed.h"
 
 namespace keel::test {
 namespace {
@@ -147,7 +148,7 @@ TEST_F(KillTest, FollowerThatFellBehindTheLogGetsASnapshot) {
 // the states are compared.
 TEST_F(KillTest, ALoopOfKillsUnderLoadKeepsStatesEqual) {
   StartCluster(3, {"--snapshot-catchup-entries=50", "--compact-hash-check-time=100ms", "--compaction-batch-limit=100"});
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   auto client = Connect();

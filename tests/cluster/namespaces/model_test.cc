@@ -14,6 +14,7 @@
 #include "storage/state/namespace_errors.h"
 #include "tests/cluster/end_to_end/fixture.h"
 #include "tests/cluster/namespaces/replica.h"
+#include "tests/support/seed.h"
 
 namespace keel::server {
 namespace {
@@ -160,11 +161,6 @@ class NamespaceModel {
 
 class NamespaceModelTest : public ::testing::Test {
  protected:
-  static uint64_t Seed() {
-    const char* const given = std::getenv("KEEL_SEED");
-    return given != nullptr ? std::strtoull(given, nullptr, 10) : Random::EntropySeed() % 1000000;
-  }
-
   int64_t Below(int64_t bound) { return static_cast<int64_t>(random_.Below(static_cast<uint64_t>(bound))); }
   std::string AnyKey() { return absl::StrCat(std::string(1, "abcd"[Below(4)]), Below(8) == 0 ? "" : "/", Below(7)); }
   int64_t RecentRevision() { return std::max<int64_t>(model_.revision() - Below(60), 1); }
@@ -348,7 +344,7 @@ class NamespaceModelTest : public ::testing::Test {
     ASSERT_EQ(single_.store().sizes().in_use_bytes, in_use);
   }
 
-  const uint64_t seed_ = Seed();
+  const uint64_t seed_ = TestSeed();
   Random random_{seed_};
   TempDir dir_;
   NamespaceModel model_;

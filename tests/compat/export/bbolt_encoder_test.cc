@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/random.h"
 #include "storage/import/bbolt_image.h"
+#include "tests/support/seed.h"
 
 namespace keel::storage {
 namespace {
@@ -122,7 +123,7 @@ TEST(BboltEncoderTest, EveryNumberOfPairsMakesAValidTree) {
 }
 
 TEST(BboltEncoderTest, PairsAndBucketsOfAnySizeAreReadBack) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   for (int round = 0; round < 20; ++round) {

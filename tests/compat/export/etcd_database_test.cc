@@ -11,6 +11,7 @@
 #include "storage/state/apply_batch.h"
 #include "storage/state/state_store.h"
 #include "tests/compat/export/etcd_fixture.h"
+#include "tests/support/seed.h"
 
 namespace keel::test {
 namespace {
@@ -143,7 +144,7 @@ class EtcdDatabaseTest : public EtcdFixture {
     EXPECT_EQ(Connect(etcd_endpoint_)->kv().Put("next", "v").value().header.revision, current + 1);
   }
 
-  const uint64_t seed_ = Random::EntropySeed();
+  const uint64_t seed_ = TestSeed();
   const testing::ScopedTrace trace_{__FILE__, __LINE__, absl::StrCat("seed ", seed_)};
   Random random_{seed_};
   std::unique_ptr<storage::StateStore> store_;

@@ -13,6 +13,7 @@
 #include "storage/snapshot/backup_file.h"
 #include "storage/snapshot/snapshot_stream.h"
 #include "tests/proof/sim/disk.h"
+#include "tests/support/seed.h"
 #include "tests/support/temp_dir.h"
 
 namespace keel::storage {
@@ -49,7 +50,7 @@ void Mutate(Random* random, std::string* bytes) {
 }
 
 TEST(LogMutationTest, ADamagedLogIsRefusedOrCutButNeverInvents) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   sim::Ledger ledger;
@@ -120,7 +121,7 @@ TEST(LogMutationTest, ADamagedLogIsRefusedOrCutButNeverInvents) {
 }
 
 TEST(SnapshotMutationTest, ADamagedStreamNeverBecomesADirectory) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   TempDir dir;

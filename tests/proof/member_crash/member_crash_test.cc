@@ -27,6 +27,7 @@
 #include "storage/log/segment.h"
 #include "tests/proof/member_crash/disk_image.h"
 #include "tests/proof/member_crash/file_trace.h"
+#include "tests/support/seed.h"
 #include "tests/unit/server/member/member_fixture.h"
 
 namespace keel::server {
@@ -39,13 +40,6 @@ using crash::FileTrace;
 constexpr char kPrefix[] = "crash/";
 constexpr uint64_t kLogSegmentBytes = 8u << 10;
 constexpr uint64_t kCatchupEntries = 20;
-
-// A number from the environment.
-uint64_t Setting(const char* name, uint64_t otherwise) {
-  const char* const text = std::getenv(name);
-  uint64_t value = 0;
-  return text != nullptr && absl::SimpleAtoi(text, &value) ? value : otherwise;
-}
 
 // What each revision made of the keyspace.
 class Chronicle {
@@ -277,10 +271,10 @@ absl::StatusOr<int64_t> Examine(const Config& config, const Life& life) {
 }
 
 TEST(MemberCrashTest, AfterEveryFileOperationOfItsLifeAMemberComesBackWhole) {
-  const uint64_t seed = Setting("KEEL_TEST_SEED", Random::EntropySeed());
+  const uint64_t seed = TestSeed();
   // Every so many operations: 1 is all of them.
-  const uint64_t stride = Setting("KEEL_CRASH_STRIDE", 1);
-  std::cout << "seed " << seed << " (KEEL_TEST_SEED), stride " << stride << " (KEEL_CRASH_STRIDE)\n";
+  const uint64_t stride = NumberFromEnvironment("KEEL_CRASH_STRIDE", 1);
+  std::cout << "seed " << seed << " (KEEL_SEED), stride " << stride << " (KEEL_CRASH_STRIDE)\n";
 
   ASSERT_TRUE(ConfigureLog({.level = LogLevel::kError}).ok());
   TempDir dir;

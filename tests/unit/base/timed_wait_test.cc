@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "tests/support/seed.h"
 
 namespace keel {
 namespace {
@@ -83,7 +84,7 @@ TEST(TimedWaitTest, AHeldMutexKeepsNoOtherWaitFromEnding) {
 TEST(TimedWaitTest, ManyWaitsEndEachInItsOwnTimeAndWithItsOwnCondition) {
   constexpr int kThreads = 8;
   constexpr int kRounds = 300;
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   absl::Mutex mu;
   int turn = 0;  // Each thread waits until this counter reaches a number, or until its timeout.

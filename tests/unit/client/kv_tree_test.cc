@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/random.h"
+#include "tests/support/seed.h"
 
 namespace keel::client {
 namespace {
@@ -27,7 +28,7 @@ void ExpectSame(const KvTree& tree, const Model& model) {
 int Depth(const KvTree& tree) { return tree == nullptr ? 0 : 1 + std::max(Depth(tree->left), Depth(tree->right)); }
 
 TEST(KvTreeTest, DoesWhatAMapDoesAndOldTreesStayAsTheyWere) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(absl::StrCat("seed ", seed));
   Random random(seed);
   KvTree tree;

@@ -1,5 +1,5 @@
 // Every recipe at once, in three processes, while leaders are killed, processes are stopped for longer than their
-// leases last, networks are cut and answers are lost. KEEL_FAULT_SECONDS says for how long, KEEL_FAULT_SEED repeats a
+// leases last, networks are cut and answers are lost. KEEL_FAULT_SECONDS says for how long, KEEL_SEED repeats a
 // run's choices.
 
 #include <gmock/gmock.h>
@@ -23,6 +23,7 @@
 #include "keel/queue.h"
 #include "keel/task_queue.h"
 #include "tests/support/paths.h"
+#include "tests/support/seed.h"
 #include "tests/unit/client/faulty_proxy.h"
 #include "tests/unit/client/recipe_test_base.h"
 #include "tests/unit/client/test_cluster.h"
@@ -43,11 +44,6 @@ int64_t Number(const std::string& text) {
   int64_t number = 0;
   EXPECT_TRUE(absl::SimpleAtoi(text, &number)) << text;
   return number;
-}
-
-uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
-  const char* value = std::getenv(name);
-  return value == nullptr ? otherwise : std::stoull(value);
 }
 
 // A worker process behind proxies of its own, and what it reported.
@@ -197,8 +193,8 @@ struct Items {
 
 TEST(RecipeFaultsTest, NothingHappensTwiceAndNobodyIsInsideTogether) {
   KEEL_START_CLUSTER(cluster, kMembers);
-  const uint64_t seed = FromEnvironment("KEEL_FAULT_SEED", Random::EntropySeed());
-  const absl::Duration duration = absl::Seconds(FromEnvironment("KEEL_FAULT_SECONDS", 10));
+  const uint64_t seed = TestSeed();
+  const absl::Duration duration = absl::Seconds(NumberFromEnvironment("KEEL_FAULT_SECONDS", 10));
   std::cout << "seed " << seed << "\n";
   Random random(seed);
   const auto client = testing::Connect(cluster->endpoints());

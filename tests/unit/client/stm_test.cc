@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/random.h"
 #include "proto/etcdserver_kv.grpc.pb.h"
+#include "tests/support/seed.h"
 #include "tests/unit/client/fake_server.h"
 #include "tests/unit/client/recipe_test_base.h"
 #include "tests/unit/client/test_cluster.h"
@@ -169,7 +170,7 @@ TEST(StmTest, TransfersFromManyThreadsKeepTheSum) {
   KEEL_START_CLUSTER(cluster, 1);
   const auto client = Connect(cluster->endpoints());
   constexpr int kAccounts = 4, kThreads = 4, kTransfers = 12;
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   std::cout << "seed " << seed << "\n";
   std::vector<std::thread> threads;
   for (int t = 0; t < kThreads; ++t) {

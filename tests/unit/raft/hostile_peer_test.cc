@@ -1,24 +1,17 @@
 // Whatever a peer says, this member stays up, and what it had committed stays. Random messages, some of them almost
 // right, against a core in random states; then random bytes against the decoder. The seed is printed;
-// KEEL_FUZZ_SEED=n runs one.
+// KEEL_SEED=n begins with that one.
 
 #include <gtest/gtest.h>
-
-#include <cstdlib>
 
 #include "base/random.h"
 #include "raft/core.h"
 #include "raft/wire.h"
+#include "tests/support/seed.h"
 #include "tests/unit/raft/rig.h"
 
 namespace keel::raft {
 namespace {
-
-uint64_t FirstSeed() {
-  const char* const seed = std::getenv("KEEL_FUZZ_SEED");
-  return seed == nullptr ? 1 : std::strtoull(seed, nullptr, 10);
-}
-uint64_t LastSeed(uint64_t count) { return std::getenv("KEEL_FUZZ_SEED") == nullptr ? count : FirstSeed(); }
 
 class Hostile {
  public:
@@ -223,10 +216,10 @@ class Hostile {
 TEST(RaftHostilePeerTest, NoMessageBringsAMemberDown) {
   uint64_t refused = 0;
   uint64_t taken = 0;
-  const uint64_t last = LastSeed(400);
-  for (uint64_t seed = FirstSeed(); seed <= last; ++seed) {
+  const uint64_t last = TestSeed() + 400 - 1;
+  for (uint64_t seed = TestSeed(); seed <= last; ++seed) {
     // The process ends where a check fails: the last seed printed is the one.
-    SCOPED_TRACE(testing::Message() << "KEEL_FUZZ_SEED=" << seed);
+    SCOPED_TRACE(testing::Message() << "KEEL_SEED=" << seed);
     if (seed % 100 == 1 || seed == last) std::printf("seed %llu\n", static_cast<unsigned long long>(seed));
     Hostile hostile(seed);
     hostile.Run(400);
@@ -243,9 +236,9 @@ TEST(RaftHostilePeerTest, NoMessageBringsAMemberDown) {
 TEST(RaftHostilePeerTest, NoBytesBringTheDecoderDown) {
   uint64_t decoded = 0;
   uint64_t refused = 0;
-  const uint64_t last = LastSeed(20000);
-  for (uint64_t seed = FirstSeed(); seed <= last; ++seed) {
-    SCOPED_TRACE(testing::Message() << "KEEL_FUZZ_SEED=" << seed);
+  const uint64_t last = TestSeed() + 20000 - 1;
+  for (uint64_t seed = TestSeed(); seed <= last; ++seed) {
+    SCOPED_TRACE(testing::Message() << "KEEL_SEED=" << seed);
     Random random(seed);
     Message message{.from = MemberId(2), .to = MemberId(1), .term = Term(3), .body = {}};
     std::vector<Entry> entries = Entries(5, {2, 3});
@@ -297,10 +290,8 @@ TEST(RaftHostilePeerTest, NoBytesBringTheDecoderDown) {
   }
   std::printf("%llu decoded, %llu refused\n", static_cast<unsigned long long>(decoded),
               static_cast<unsigned long long>(refused));
-  if (last > FirstSeed()) {
-    EXPECT_GT(decoded, 1000u);
-    EXPECT_GT(refused, 1000u);
-  }
+  EXPECT_GT(decoded, 1000u);
+  EXPECT_GT(refused, 1000u);
 }
 
 }  // namespace

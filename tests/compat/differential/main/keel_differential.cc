@@ -10,22 +10,22 @@
 #include <string>
 #include <vector>
 
-#include "base/random.h"
 #include "tests/compat/differential/campaign.h"
 #include "tests/support/paths.h"
+#include "tests/support/seed.h"
 
 int main(int argc, char** argv) {
   using namespace keel::differential;
   CampaignOptions options;
   options.program = argv[0];
   options.servers.keeld = keel::KEELD_PATH;
-  options.seed = keel::Random::EntropySeed() % 1'000'000'000;
+  options.seed = keel::TestSeed();
   double seconds = 40;
   std::string replay;
   std::string scripts = keel::SourcePath("tests/compat/differential/sequences");
 
   CLI::App app("Compares keeld with etcd, request by request.");
-  app.add_option("--seed", options.seed, "seed of the generated sequences; printed, and by default a new one");
+  app.add_option("--seed", options.seed, "seed of the generated sequences; by default KEEL_SEED or a fixed one");
   app.add_option("--duration", seconds, "seconds to go on for");
   app.add_option("--sequences", options.sequences, "generated sequences, at most");
   app.add_option("--first", options.first, "number of the first generated sequence");

@@ -1,16 +1,14 @@
 // keel-fuzz TARGET            runs the target's regression inputs, its seeds, and mutations of the seeds
 // keel-fuzz TARGET INPUT...   runs the target on these files
 //
-// KEEL_FUZZ_SECONDS sets how long to mutate (default: 60). KEEL_FUZZ_SEED sets the random seed (default: a new one).
+// KEEL_FUZZ_MUTATIONS sets the number of mutations, and KEEL_SEED their seed.
 
-#include <sched.h>
 #include <sys/mman.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -31,12 +29,12 @@
 #include "tests/proof/fuzz/mutation.h"
 #include "tests/proof/fuzz/target.h"
 #include "tests/support/paths.h"
+#include "tests/support/seed.h"
 
 namespace keel::fuzz {
 namespace {
 
-// This many mutations always run, at normal priority. Further mutations run at idle priority.
-constexpr uint64_t kMutationsMin = 2000;
+constexpr uint64_t kDefaultMutations = 2000;
 constexpr size_t kInputBytesMax = 16u << 10;
 constexpr size_t kPoolSizeMax = 256;
 // These limit the cost of one input. scripts/fuzz gives libFuzzer the same limit for allocations.
@@ -48,12 +46,6 @@ struct CurrentInput {
   size_t size;
   char bytes[kInputBytesMax];
 };
-
-uint64_t NumberFromEnvironment(const char* name, uint64_t number) {
-  const char* const text = std::getenv(name);
-  KEEL_CHECK(text == nullptr || absl::SimpleAtoi(text, &number)) << name << "=" << text << " is not a whole number";
-  return number;
-}
 
 std::string ReadInput(const std::filesystem::path& path) {
   std::ifstream file(path, std::ios::binary);
@@ -77,21 +69,15 @@ void RunRegressions(const Target& target, CurrentInput* current) {
   }
 }
 
-void RunMutations(const Target& target, uint64_t seed, std::chrono::seconds duration, CurrentInput* current) {
-  const auto end = std::chrono::steady_clock::now() + duration;
+void RunMutations(const Target& target, uint64_t seed, uint64_t count, CurrentInput* current) {
   // The pool starts with the seeds and gains accepted mutations, so that changes add up.
   std::vector<std::string> pool = target.seeds();
   const size_t seeds = pool.size();
   for (const std::string& input : pool) KEEL_CHECK(RunOne(target, input, current)) << "a seed is refused";
 
   Random random(seed);
-  uint64_t count = 0;
   uint64_t accepted = 0;
-  while (count < kMutationsMin || std::chrono::steady_clock::now() < end) {
-    if (++count == kMutationsMin) {
-      const sched_param none = {};
-      if (sched_setscheduler(0, SCHED_IDLE, &none) != 0) std::perror("the priority stays normal");
-    }
+  for (uint64_t i = 0; i < count; ++i) {
     std::string input = pool[random.Below(random.Chance(0.3) ? seeds : pool.size())];
     do {
       Mutate(target, pool[random.Below(pool.size())], &input, &random);
@@ -119,9 +105,9 @@ int Main(int argc, char** argv) {
     }
     return 0;
   }
-  const uint64_t seed = NumberFromEnvironment("KEEL_FUZZ_SEED", Random::EntropySeed());
-  const std::chrono::seconds duration(NumberFromEnvironment("KEEL_FUZZ_SECONDS", 60));
-  std::cout << "KEEL_FUZZ_SEED=" << seed << " KEEL_FUZZ_SECONDS=" << duration.count() << std::endl;
+  const uint64_t seed = TestSeed();
+  const uint64_t mutations = NumberFromEnvironment("KEEL_FUZZ_MUTATIONS", kDefaultMutations);
+  std::cout << "KEEL_SEED=" << seed << std::endl;
 
   void* const shared = mmap(nullptr, sizeof(CurrentInput), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   KEEL_CHECK(shared != MAP_FAILED);
@@ -130,7 +116,7 @@ int Main(int argc, char** argv) {
   KEEL_CHECK_GE(child, 0);
   if (child == 0) {
     RunRegressions(target, current);
-    RunMutations(target, seed, duration, current);
+    RunMutations(target, seed, mutations, current);
     return 0;
   }
   int status = 0;

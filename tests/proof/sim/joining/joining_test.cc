@@ -6,6 +6,7 @@
 #include <stdexcept>
 #include "server/cluster/joining/layout.h"
 #include "tests/proof/sim/joining/site.h"
+#include "tests/support/seed.h"
 
 namespace keel::sim::join {
 namespace {
@@ -113,18 +114,13 @@ class Scenario {
   Site site_;
 };
 
-uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
-  const char* const text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 TEST(JoiningSimTest, OneClusterFormsAndHeals) {
-  if (const uint64_t seed = FromEnvironment("KEEL_JOINING_SEED", 0); seed != 0) {
+  if (const uint64_t seed = NumberFromEnvironment("KEEL_JOINING_SEED", 0); seed != 0) {
     EXPECT_EQ(Scenario(seed, Mistake::kNone).Run(), "");
     return;
   }
   std::map<std::string, int> counts;
-  for (uint64_t seed = 1; seed <= FromEnvironment("KEEL_JOINING_SEEDS", 400); ++seed) {
+  for (uint64_t seed = TestSeed(); seed < TestSeed() + NumberFromEnvironment("KEEL_JOINING_SEEDS", 400); ++seed) {
     Scenario scenario(seed, Mistake::kNone);
     EXPECT_EQ(scenario.Run(), "") << "KEEL_JOINING_SEED=" << seed << " replays it";
     for (const auto& [what, count] : scenario.counts()) counts[what] += count;

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/random.h"
+#include "tests/support/seed.h"
 
 namespace keel::raft {
 namespace {
@@ -66,7 +67,7 @@ TEST(MergeIntoTest, TheLaterHardStateWins) {
 
 // One write of the merged batches leaves the log as the batches one by one would.
 TEST(MergeIntoTest, MergedOrNotTheLogIsTheSame) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(absl::StrCat("seed ", seed));
   Random random(seed);
   const auto write = [](std::map<uint64_t, Entry>* log, const std::vector<Entry>& entries) {

@@ -17,6 +17,7 @@
 #include "server/store/apply/parse_command.h"
 #include "server/store/apply/request_check.h"
 #include "storage/state/apply_batch.h"
+#include "tests/support/seed.h"
 #include "tests/unit/server/member/null_lease_keeper.h"
 #include "tests/unit/server/store/one_member.h"
 #include "tests/unit/server/store/recording_proposer.h"
@@ -633,7 +634,7 @@ Command RandomCommand(Random* random, uint64_t index, uint64_t term) {
 }
 
 TEST(ApplierTest, GroupingOfEntriesChangesNothing) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(testing::Message() << "seed " << seed);
   Random random(seed);
   Replica one_by_one;

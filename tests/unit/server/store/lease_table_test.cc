@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "tests/support/seed.h"
 
 namespace keel::server {
 namespace {
@@ -149,7 +150,7 @@ TEST_F(LeaseTableTest, TtlOfTheLongestLeaseIsKept) {
 
 // Against a plain map of deadlines.
 TEST_F(LeaseTableTest, RandomStepsAgreeWithAModel) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(testing::Message() << "seed " << seed);
   Random random(seed);
   struct Lease {

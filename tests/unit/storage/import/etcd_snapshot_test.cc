@@ -13,6 +13,7 @@
 #include "storage/state/memory_medium.h"
 #include "storage/state/record_place.h"
 #include "storage/state/state_store.h"
+#include "tests/support/seed.h"
 #include "tests/unit/storage/import/bbolt_writer.h"
 
 namespace keel::storage {
@@ -230,7 +231,7 @@ TEST_F(EtcdSnapshotTest, AnAuthRevisionThatWouldWrapIsRefused) {
 
 // Whatever the bytes are: an answer, not a crash; and what is accepted can be opened.
 TEST_F(EtcdSnapshotTest, NoMutationOfAFileDoesHarm) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   const std::string good = Snapshot(512, Keys());

@@ -10,6 +10,7 @@
 #include "base/random.h"
 #include "storage/disk.h"
 #include "storage/filler.h"
+#include "tests/support/seed.h"
 #include "tests/support/temp_dir.h"
 
 namespace keel::storage {
@@ -58,7 +59,7 @@ class DirectAppendsTest : public ::testing::Test {
 };
 
 TEST_F(DirectAppendsTest, TheFileHoldsWhatWasAppendedAndFillerUpToTheNextBlock) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(absl::StrCat("seed ", seed));
   Random random(seed);
   MakeFile(8u << 20);

@@ -14,6 +14,7 @@
 #include "base/random.h"
 #include "storage/log/record.h"
 #include "storage/log/segment.h"
+#include "tests/support/seed.h"
 #include "tests/support/temp_dir.h"
 #include "tests/unit/storage/log/faulty_disk.h"
 
@@ -662,7 +663,7 @@ TEST_F(RaftLogTest, ReadsMayOverlapAppendsAndTruncation) {
 
 // Random appends, replacements, truncations, resets and reopenings against a map.
 TEST_F(RaftLogTest, RandomOperationsMatchAModel) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(absl::StrCat("seed ", seed));
   Random random(seed);
   RaftLogOptions options = Options();

@@ -14,6 +14,7 @@
 #include "base/random.h"
 #include "base/sha256.h"
 #include "storage/snapshot/backup_file.h"
+#include "tests/support/seed.h"
 #include "tests/support/temp_dir.h"
 
 namespace keel::storage {
@@ -259,7 +260,7 @@ TEST(SnapshotStreamTest, AHostileNameCannotLeaveTheDirectory) {
 }
 
 TEST(SnapshotStreamTest, RandomBytesAreRefused) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   TempDir dir;

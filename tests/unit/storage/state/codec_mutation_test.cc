@@ -7,6 +7,7 @@
 #include "storage/state/meta_codec.h"
 #include "storage/state/record.h"
 #include "storage/state/record_run.h"
+#include "tests/support/seed.h"
 
 namespace keel::storage {
 namespace {
@@ -30,7 +31,7 @@ void Mutate(Random* random, std::string* bytes) {
 }
 
 TEST(CodecMutationTest, RecordsAndPairs) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   int decoded = 0;
@@ -76,7 +77,7 @@ TEST(CodecMutationTest, RecordsAndPairs) {
 }
 
 TEST(CodecMutationTest, RecordKeysSortAsChangesDo) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   const auto change = [&random] {
@@ -92,7 +93,7 @@ TEST(CodecMutationTest, RecordKeysSortAsChangesDo) {
 }
 
 TEST(CodecMutationTest, Meta) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   for (int round = 0; round < 50000; ++round) {

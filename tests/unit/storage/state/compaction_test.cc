@@ -5,6 +5,7 @@
 #include "base/random.h"
 #include "gtest/gtest.h"
 #include "storage/state/memory_medium.h"
+#include "tests/support/seed.h"
 #include "tests/unit/storage/state/store_fixture.h"
 
 namespace keel::storage {
@@ -103,7 +104,7 @@ TEST_F(CompactionTest, ACompactionThatOvertakesAnotherInTheMiddleOfARevisionLeav
 
 // Revisions that change a key more than once, and compactions that overtake each other anywhere.
 TEST_F(CompactionTest, TheHashIsTheSameWhereverCompactionStands) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(absl::StrCat("seed ", seed));
   Random random(seed);
   for (int i = 0; i < 400; ++i) {

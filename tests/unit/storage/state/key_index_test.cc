@@ -12,6 +12,7 @@
 #include "absl/strings/str_format.h"
 #include "base/random.h"
 #include "gtest/gtest.h"
+#include "tests/support/seed.h"
 
 namespace keel::storage {
 namespace {
@@ -340,7 +341,7 @@ TEST_P(KeyIndexFuzzTest, AnswersAsAnOrderedMapDoes) {
   check();
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, KeyIndexFuzzTest, ::testing::Values(1, 2, 3, Random::EntropySeed() % 1000000));
+INSTANTIATE_TEST_SUITE_P(Seeds, KeyIndexFuzzTest, ::testing::Values(1, 2, 3, TestSeed()));
 
 class KeyIndexSizeTest : public ::testing::Test {
  protected:

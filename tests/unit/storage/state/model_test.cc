@@ -12,6 +12,7 @@
 #include "storage/state/meta_codec.h"
 #include "storage/state/record_run.h"
 #include "store_fixture.h"
+#include "tests/support/seed.h"
 
 namespace keel::storage {
 namespace {
@@ -275,7 +276,7 @@ void TakeRunsApart(const std::string& dir) {
 }
 
 TEST(FormatTest, AStateFromBeforeRunsIsReadAndGoesOn) {
-  const uint64_t seed = Random::EntropySeed() % 1000000;
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   TempDir dir;
@@ -310,7 +311,7 @@ TEST(FormatTest, AStateFromBeforeRunsIsReadAndGoesOn) {
   ExpectSameState(model, *store.store);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, ModelTest, ::testing::Values(1, 2, 3, 4, Random::EntropySeed() % 1000000));
+INSTANTIATE_TEST_SUITE_P(Seeds, ModelTest, ::testing::Values(1, 2, 3, 4, TestSeed()));
 
 // A history with every kind of succession of one key, compacted at each of its revisions in turn.
 TEST(CompactionModelTest, CompactionAtEveryRevisionKeepsEveryReadAboveIt) {

@@ -24,6 +24,7 @@
 #include "base/random.h"
 #include "server/transport/http/request_parser.h"
 #include "server/transport/rpc/rpc_server.h"
+#include "tests/support/seed.h"
 
 namespace keel::server {
 namespace {
@@ -237,7 +238,7 @@ TEST_F(ClientListenerTest, AFirstByteAtATimeIsStillUnderstood) {
 TEST_F(ClientListenerTest, RandomBytesCloseOnlyTheirOwnConnection) {
   Start();
   Client good(address());
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   for (int i = 0; i < 20; ++i) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "server/transport/rpc/rpc_session.h"
+#include "tests/support/seed.h"
 
 namespace keel::server {
 namespace {
@@ -198,7 +199,7 @@ TEST_F(ClientSessionTest, WhatIsNotHttp2IsAnError) {
 
 // Corrupted input may cause an error or be ignored, but must never cause a crash.
 TEST_F(ClientSessionTest, DamagedBytesAreHarmless) {
-  const unsigned seed = std::random_device()();
+  const unsigned seed = TestSeed();
   SCOPED_TRACE(seed);
   std::mt19937 random(seed);
   client_->Begin(kEcho, std::nullopt);

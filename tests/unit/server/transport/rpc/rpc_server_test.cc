@@ -31,6 +31,7 @@
 #include "base/batch_scope.h"
 #include "base/random.h"
 #include "server/transport/rpc/grpc_framing.h"
+#include "tests/support/seed.h"
 
 namespace keel::server {
 namespace {
@@ -710,7 +711,7 @@ class Raw {
 TEST_F(RpcServerTest, RandomBytesCloseTheirConnectionAndNothingElse) {
   Start();
   const auto channel = Dial();
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(absl::StrCat("seed ", seed));
   std::mt19937_64 random(seed);
   for (int round = 0; round < 50; ++round) {

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "base/random.h"
+#include "tests/support/seed.h"
 
 namespace keel::server {
 namespace {
@@ -70,7 +71,7 @@ grpc_slice SliceOver(const std::string& text) { return grpc_slice_from_static_bu
 
 // gRPC ends the process over metadata it finds illegal.
 TEST(CallHeadersTest, NothingIllegalReachesGrpc) {
-  const uint64_t seed = Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   SCOPED_TRACE(seed);
   Random random(seed);
   const std::vector<std::string> prefixes = {"Grpc-Metadata-", "grpc-metadata-grpc-", "Authorization", "Cookie",

@@ -18,6 +18,7 @@
 #include "proto/etcdserver_lease.pb.h"
 #include "proto/etcdserver_maintenance.pb.h"
 #include "proto/etcdserver_watch.pb.h"
+#include "tests/support/seed.h"
 
 namespace keel::server {
 namespace {
@@ -307,8 +308,7 @@ TEST_F(JsonCodecTest, DepthHasALimitAndWhatIsLetInCanBeWrittenOut) {
 
 // Mutates valid requests: whatever is accepted must read the same after a way out and in, and nothing may crash.
 TEST_F(JsonCodecTest, MutatedRequestsAreRefusedOrKeepTheirMeaning) {
-  const char* const given = std::getenv("KEEL_SEED");
-  const uint64_t seed = given != nullptr ? std::strtoull(given, nullptr, 10) : Random::EntropySeed();
+  const uint64_t seed = TestSeed();
   std::printf("seed %llu (KEEL_SEED)\n", static_cast<unsigned long long>(seed));
   Random random(seed);
   const std::vector<std::string> corpus = {
