@@ -42,8 +42,15 @@ class Side:
             client.must(wire.PING)
         return [self.events(client) for client in self.clients.values()]
 
+    def execute(self, client, requests):
+        """Only Keel gets the requests at once. ZooKeeper checks a write against the old ACL until it has applied a setACL
+        that came before, so its answers to a pipeline depend on timing."""
+        if isinstance(self.server, RealZooKeeper):
+            return [client.ask(*request) for request in requests]
+        return client.pipeline(requests)
+
     def ask(self, who, requests):
-        replies = self.clients[who].pipeline(requests)
+        replies = self.execute(self.clients[who], requests)
         return [self.plain(reply[2:]) for reply in replies], self.events(self.clients[who]), self.later_events()
 
     def end_session(self, who):
@@ -57,14 +64,14 @@ class Side:
         before = self.clients[who]
         before.must(wire.SYNC, "/")
         before.close()
-        self.root.pipeline(missed)
+        self.execute(self.root, missed)
         self.connect(who, of=before)
         return self.ask(who, [(wire.SET_WATCHES2, Long(before.zxid), *watches)])
 
     def clear(self):
         nodes = self.root.dump()
         self.root.must(wire.SET_ACL, "/", wire.OPEN, -1)
-        self.root.pipeline([(wire.DELETE, path, -1) for path in reversed(nodes) if not path.startswith("/zookeeper")])
+        self.execute(self.root, [(wire.DELETE, path, -1) for path in reversed(nodes) if not path.startswith("/zookeeper")])
         return self.plain(list(nodes.items())), self.later_events()
 
 
