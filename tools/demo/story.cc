@@ -18,6 +18,7 @@
 #include "certificate/authority.h"
 #include "keel/client.h"
 #include "keel/election.h"
+#include "tools/demo/ending.h"
 #include "tools/demo/packages.h"
 #include "tools/demo/roles.h"
 #include "tools/local_cluster/local_cluster.h"
@@ -56,7 +57,10 @@ class Story {
     KEEL_RETURN_IF_ERROR(CountUnderLock());
     KEEL_RETURN_IF_ERROR(ElectLeaders());
     KEEL_RETURN_IF_ERROR(CheckWatcher());
-    return CheckHashes();
+    KEEL_RETURN_IF_ERROR(CheckHashes());
+    const std::string keelctl_dir = std::filesystem::path(options_.self).parent_path().parent_path() / "keelctl";
+    options_.keep ? KeepUntilSignal(*cluster_, tls_, keelctl_dir) : SuggestNextSteps(keelctl_dir);
+    return absl::OkStatus();
   }
 
   std::string Logs() const { return cluster_ ? cluster_->LogTails() : ""; }

@@ -11,7 +11,8 @@ struct StoryOptions {
   std::string keeld;  // The daemon.
   std::string packages = "/var/lib/dpkg/status";
   int increments_each = 50;
-  bool tls = false;  // Mutual TLS on every port, by certificates that are made for it.
+  bool tls = false;   // Mutual TLS on every port, by certificates that are made for it.
+  bool keep = false;  // The cluster stays up after the story, until SIGINT or SIGTERM.
 };
 
 // Starts three members, puts them to work, kills the leader on the way, and checks what must hold; tells it in plain

@@ -1,7 +1,7 @@
 // keel-demo: three members at work on real input. `scripts/demo` builds and runs it.
 //
-//   keel-demo [--tls] [--keeld PATH] [--packages FILE] [--increments N]  tells the story
-//   keel-demo --endpoints LIST watcher | worker NAME N | candidate NAME  one of its processes
+//   keel-demo [--tls] [--keep] [--keeld PATH] [--packages FILE] [--increments N]  tells the story
+//   keel-demo --endpoints LIST watcher | worker NAME N | candidate NAME           one of its processes
 
 #include <unistd.h>
 
@@ -28,6 +28,7 @@ int main(int argc, char** argv) {
   app.add_option("--packages", story.packages, "package database to load")->capture_default_str();
   app.add_option("--increments", story.increments_each, "increments of each worker")->capture_default_str();
   app.add_flag("--tls", story.tls, "speak TLS on every port, and let nobody in without a certificate");
+  app.add_flag("--keep", story.keep, "leave the cluster up until Ctrl-C");
   app.add_option("--endpoints", endpoints, "for the roles: where the cluster is");
   app.add_option("--cacert", tls.ca_file, "for the roles over TLS: who signs the members' certificates");
   app.add_option("--cert", tls.cert_file, "for the roles over TLS: their own certificate");
