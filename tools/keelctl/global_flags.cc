@@ -1,5 +1,6 @@
 #include "tools/keelctl/global_flags.h"
 
+#include <CLI/CLI.hpp>
 #include <cstdint>
 #include <cstdlib>
 

@@ -2,7 +2,6 @@
 
 // The flags that every command understands: on the command line, as KEELCTL_NAME or as ETCDCTL_NAME.
 
-#include <CLI/CLI.hpp>
 #include <map>
 #include <optional>
 #include <string>
@@ -11,6 +10,10 @@
 #include "absl/time/time.h"
 #include "keel/options.h"
 #include "tools/keelctl/outcome.h"
+
+namespace CLI {
+class App;
+}
 
 namespace keel::ctl {
 

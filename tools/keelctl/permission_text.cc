@@ -1,5 +1,7 @@
 #include "tools/keelctl/permission_text.h"
 
+#include <CLI/CLI.hpp>
+
 #include "absl/strings/str_cat.h"
 
 namespace keel::ctl {

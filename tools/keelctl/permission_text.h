@@ -2,11 +2,14 @@
 
 // Parses and formats the key range of a permission.
 
-#include <CLI/CLI.hpp>
 #include <string>
 
 #include "absl/status/statusor.h"
 #include "keel/auth.h"
+
+namespace CLI {
+class App;
+}
 
 namespace keel::ctl {
 
