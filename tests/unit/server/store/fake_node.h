@@ -105,6 +105,7 @@ class FakeNode final : public raft::Node {
     status.core.last = {.term = term_, .index = Last()};
     status.core.first = raft::Index{1};
     status.core.membership.voters = {self_};
+    for (const raft::MemberId voter : other_voters_) status.core.membership.voters.push_back(voter);
     status.followers = followers_;
     status.core.room = room_;
     status.core.need = need_;
@@ -162,6 +163,10 @@ class FakeNode final : public raft::Node {
   void SetFollowers(std::vector<raft::FollowerStatus> followers) {
     std::lock_guard<std::mutex> lock(mutex_);
     followers_ = std::move(followers);
+  }
+  void SetOtherVoters(std::vector<raft::MemberId> voters) {
+    std::lock_guard<std::mutex> lock(mutex_);
+    other_voters_ = std::move(voters);
   }
   // TransferLeadership() answers this; and whom it was asked for last.
   void SetTransferAnswer(absl::Status answer) {
@@ -273,6 +278,7 @@ class FakeNode final : public raft::Node {
   std::deque<raft::ReadDone> held_reads_;
   absl::Duration raft_time_;
   std::vector<raft::FollowerStatus> followers_;
+  std::vector<raft::MemberId> other_voters_;
   raft::Term term_{1};
   raft::MemberId leader_;
   raft::Index next_;  // Of the next entry.

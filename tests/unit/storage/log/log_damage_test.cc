@@ -13,6 +13,7 @@
 #include "storage/log/segment.h"
 #include "storage/log/vote_file.h"
 #include "tests/support/temp_dir.h"
+#include "tests/unit/storage/log/faulty_disk.h"
 
 namespace keel::storage {
 namespace {
@@ -170,6 +171,20 @@ TEST_F(LogDamageTest, AScrubFindsDamageAnywhereAndMissingSegments) {
   std::filesystem::remove(PathOf(2));
   EXPECT_TRUE(absl::IsDataLoss(log_->Scrub(pace)));
   EXPECT_TRUE(absl::IsDataLoss(log_->damage()));
+}
+
+TEST_F(LogDamageTest, TheVoteFileSyncsEachNewTermAndVote) {
+  FaultyDisk disk;
+  VoteFile file(&disk, options_.vote_path);
+  const auto syncs = [&](uint64_t term, uint64_t vote) {
+    const int before = disk.syncs();
+    EXPECT_EQ(file.Write({.term = raft::Term(term), .vote = raft::MemberId(vote)}), absl::OkStatus());
+    return disk.syncs() > before;
+  };
+  EXPECT_TRUE(syncs(6, 0));
+  EXPECT_TRUE(syncs(7, 0));
+  EXPECT_TRUE(syncs(7, 2));
+  EXPECT_FALSE(syncs(7, 2));
 }
 
 TEST_F(LogDamageTest, TheVoteFileKeepsItsBytes) {
