@@ -2,6 +2,6 @@ apiVersion: v2
 name: keel
 description: A distributed key-value coordination store that speaks the etcd v3 protocol
 type: application
-version: 0.3.0
-appVersion: 0.3.0
+version: 0.4.0
+appVersion: 0.4.0
 kubeVersion: ">=1.27.0-0"

@@ -16,6 +16,7 @@ import unittest
 KEELD = os.environ["KEELD"]
 KEELCTL = os.environ["KEELCTL"]
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
+RELEASES = {"0.2": "a74aae2", "0.3": "d9ba6ca"}
 AUTHORITY = "basicConstraints=critical,CA:true"
 LOOPBACK = "subjectAltName=IP:127.0.0.1"
 _numbers = itertools.count(1)
@@ -55,18 +56,18 @@ def b64(data):
     return base64.b64encode(data.encode() if isinstance(data, str) else data).decode()
 
 
-def released(name):
-    """Unpacks a program of version 0.2 into the current directory. tests/compat/upgrade/released.h says where it is found."""
+def released(name, version="0.2"):
+    """Unpacks a released program into the current directory. tests/compat/upgrade/released.h says where it is found."""
     named = os.environ.get("KEEL_RELEASED")
     places = [pathlib.Path(named)] if named else [parent / "shared/released" for parent in SOURCE.parents]
-    packed = next((file for place in places if (file := place / f"a74aae2/{name}.zst").exists()), None)
+    packed = next((file for place in places if (file := place / f"{RELEASES[version]}/{name}.zst").exists()), None)
     if packed is None:
         raise unittest.SkipTest("Skipped: there are no released programs: see tests/compat/upgrade/released.h")
-    program = os.path.abspath(f"{name}-0.2")
+    program = os.path.abspath(f"{name}-{version}")
     must("zstd", "-d", "-q", "-o", program, packed)
     os.chmod(program, 0o700)
     if (tried := run(program, "--help")).returncode != 0:
-        assert 'VERSION_ID="12"' not in read("/etc/os-release"), f"scripts/setup must install what {name} of 0.2 needs: {tried.text}"
+        assert 'VERSION_ID="12"' not in read("/etc/os-release"), f"scripts/setup must install what {name} of {version} needs: {tried.text}"
         raise unittest.SkipTest(f"Skipped: built for Debian 12: {tried.text}")
     return program
 

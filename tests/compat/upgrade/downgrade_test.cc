@@ -91,7 +91,7 @@ TEST_F(DowngradeTest, FeaturesComeWithTheUpgradeOfTheLastMember) {
   ExpectRefused({"--endpoints=" + cluster_->endpoint(0), "namespace", "list"}, "need Keel 0.2");
   Replace(1, KEELD_PATH);
   Replace(0, KEELD_PATH);
-  EXPECT_EQ(Versions(0), "0.3; new up to date; new up to date; new up to date");
+  EXPECT_EQ(Versions(0), "0.4; new up to date; new up to date; new up to date");
 
   // n1 must know n3's version, although n1 still ran 0.1 when n3 announced that version.
   // Pause n3, so that the answer can only come from n1.
@@ -100,7 +100,7 @@ TEST_F(DowngradeTest, FeaturesComeWithTheUpgradeOfTheLastMember) {
     const std::string versions = Versions(0);
     cluster_->Signal(2, SIGCONT);
     WaitHealthy();
-    return versions == "0.3; new up to date; new up to date; 0.3 does not answer";
+    return versions == "0.4; new up to date; new up to date; 0.4 does not answer";
   }));
   Stop(2);
   KeelctlOk({"--endpoints=" + cluster_->endpoint(0), "role", "add", "app"});
@@ -116,9 +116,9 @@ TEST_F(DowngradeTest, AClusterThatHadUsersGoesBackAndUpAgain) {
   KeelctlOk({"namespace", "set", "kept", "--max-keys=1"});
   ExpectRefused({"downgrade", "enable", "0.1"}, "remove all namespaces");
   KeelctlOk({"namespace", "remove", "kept"});
-  ExpectRefused({"downgrade", "enable", "0.3"}, "invalid downgrade target version");
-  EXPECT_EQ(KeelctlOk({"downgrade", "validate", "0.1"}), "Downgrade validate success, cluster version 0.3\n");
-  EXPECT_EQ(Versions(0), "0.3; new up to date; new up to date; new up to date");
+  ExpectRefused({"downgrade", "enable", "0.4"}, "invalid downgrade target version");
+  EXPECT_EQ(KeelctlOk({"downgrade", "validate", "0.1"}), "Downgrade validate success, cluster version 0.4\n");
+  EXPECT_EQ(Versions(0), "0.4; new up to date; new up to date; new up to date");
 
   KeelctlOk({"downgrade", "enable", "0.1"});
   WaitHealthy();
@@ -137,7 +137,7 @@ TEST_F(DowngradeTest, AClusterThatHadUsersGoesBackAndUpAgain) {
   EXPECT_EQ(KeelctlOk({"get", "kept"}), "kept\nyes\n");
 
   for (int i = 0; i < kSize; ++i) Replace(i, KEELD_PATH);
-  for (int i = 0; i < kSize; ++i) EXPECT_EQ(Versions(i), "0.3; new up to date; new up to date; new up to date");
+  for (int i = 0; i < kSize; ++i) EXPECT_EQ(Versions(i), "0.4; new up to date; new up to date; new up to date");
   KeelctlOk({"role", "add", "app"});
   ExpectSameState(*Connect());
   EXPECT_EQ(KeelctlOk({"alarm", "list"}), "");
@@ -148,7 +148,7 @@ TEST_F(DowngradeTest, AClusterThatHadUsersGoesBackAndUpAgain) {
   EXPECT_THAT(LogOf(0), HasSubstr("has format 3"));
 }
 
-TEST_F(DowngradeTest, UsersAndNamespacesStayOnTheWayToThePreviousVersion) {
+TEST_F(DowngradeTest, UsersAndNamespacesStayOnTheWayToTheSecondRelease) {
   const auto previous = UnpackKeeld("a74aae2", dir_.path());
   ASSERT_TRUE(previous.ok()) << previous.status();
   ASSERT_NO_FATAL_FAILURE(Begin(KEELD_PATH));
@@ -196,9 +196,9 @@ TEST_F(DowngradeTest, ADowngradeSurvivesRestartsUntilItIsCancelled) {
   Replace(0, KEELD_PATH);
   Replace(1, KEELD_PATH);
   EXPECT_THAT(KeelctlOk({"upgrade", "status"}), HasSubstr("Cluster version: 0.1 (a downgrade is enabled)"));
-  EXPECT_EQ(KeelctlOk({"downgrade", "cancel"}), "Downgrade cancel success, cluster version 0.3\n");
+  EXPECT_EQ(KeelctlOk({"downgrade", "cancel"}), "Downgrade cancel success, cluster version 0.4\n");
   WaitHealthy();
-  for (int i = 0; i < kSize; ++i) EXPECT_EQ(Versions(i), "0.3; new up to date; new up to date; new up to date");
+  for (int i = 0; i < kSize; ++i) EXPECT_EQ(Versions(i), "0.4; new up to date; new up to date; new up to date");
   KeelctlOk({"role", "add", "app"});
 }
 

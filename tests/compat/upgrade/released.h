@@ -11,7 +11,7 @@
 namespace keel::test {
 
 // The versions whose data is in tests/compat/released.
-inline constexpr const char* kReleasesWithData[] = {"e040515", "a74aae2"};
+inline constexpr const char* kReleasesWithData[] = {"e040515", "a74aae2", "d9ba6ca"};
 
 // Returns the directory of the released programs, or an empty string if it is not found.
 std::string ReleasedDir();

@@ -63,27 +63,43 @@ TEST_P(ReleasedDataTest, TheBackupIsRestoredWhole) {
   ExpectAnswers(restored, "stopped");
 }
 
-class ReleasedSecuredDataTest : public OperatedClusterTest {};
+class ReleasedSecuredDataTest : public ReleasedDataTest {
+ protected:
+  void SetUp() override {
+    ReleasedDataTest::SetUp();
+    ASSERT_EQ(Execute({"tar", "-C", dir_.path(), "-xf", Released("secured.tar.zst")}).exit_code, 0);
+  }
 
-TEST_F(ReleasedSecuredDataTest, UsersAndNamespacesHold) {
-  Prepare(KEELD_PATH, 1);
-  const std::string from = SourcePath("tests/compat/released/a74aae2/secured");
-  ASSERT_EQ(Execute({"tar", "-C", dir_.path(), "-xf", from + ".tar.zst"}).exit_code, 0);
-  cluster_->SetFlags(0, {"--name=solo", "--data-dir=" + dir_.path() + "/secured", "--initial-cluster-state=existing",
-                         "--initial-cluster=solo=" + cluster_->peer_url(0)});
-  ASSERT_TRUE(cluster_->Start(0).ok());
-  ASSERT_TRUE(Healthy(0, absl::Seconds(60)));
-  const std::string root = "--user=root:root-secret";
-  EXPECT_EQ(nlohmann::json::parse(KeelctlOk({root, "get", "--prefix", "", "-w=json", "--base64"})).at("kvs"),
-            nlohmann::json::parse(Execute({"zstd", "-dc", from + ".answers.json.zst"}).out).at("kvs"));
-  EXPECT_THAT(KeelctlOk({root, "namespace", "list"}), ::testing::HasSubstr("app/"));
-  KeelctlOk({"--user=app:app-secret", "put", "app/new", "1"});
-  EXPECT_THAT(
-      Execute({KEELCTL_PATH, "--endpoints=" + cluster_->endpoint(0), "--user=app:app-secret", "get", "other"}).err,
-      ::testing::HasSubstr("permission denied"));
+  void ExpectUsersAndNamespaces(const std::string& data_dir) {
+    cluster_->SetFlags(0, {"--name=solo", "--data-dir=" + data_dir, "--initial-cluster-state=existing",
+                           "--initial-cluster=solo=" + cluster_->peer_url(0)});
+    ASSERT_TRUE(cluster_->Start(0).ok());
+    ASSERT_TRUE(Healthy(0, absl::Seconds(60)));
+    const std::string root = "--user=root:root-secret";
+    EXPECT_EQ(nlohmann::json::parse(KeelctlOk({root, "get", "--prefix", "", "-w=json", "--base64"})).at("kvs"),
+              nlohmann::json::parse(Execute({"zstd", "-dc", Released("secured.answers.json.zst")}).out).at("kvs"));
+    EXPECT_THAT(KeelctlOk({root, "namespace", "list"}), ::testing::HasSubstr("app/"));
+    KeelctlOk({"--user=app:app-secret", "put", "app/new", "1"});
+    EXPECT_THAT(
+        Execute({KEELCTL_PATH, "--endpoints=" + cluster_->endpoint(0), "--user=app:app-secret", "get", "other"}).err,
+        ::testing::HasSubstr("permission denied"));
+  }
+};
+
+TEST_P(ReleasedSecuredDataTest, UsersAndNamespacesHold) { ExpectUsersAndNamespaces(dir_ / "secured"); }
+
+TEST_P(ReleasedSecuredDataTest, TheArchiveIsRestoredWhole) {
+  KeelctlOk({"restore", "--from=" + dir_ / "archive", "--name=solo", "--data-dir=" + dir_ / "restored",
+             "--initial-cluster=solo=" + cluster_->peer_url(0),
+             "--initial-advertise-peer-urls=" + cluster_->peer_url(0)});
+  ExpectUsersAndNamespaces(dir_ / "restored");
 }
 
 INSTANTIATE_TEST_SUITE_P(Of, ReleasedDataTest, ::testing::ValuesIn(kReleasesWithData),
+                         [](const auto& of) { return std::string(of.param); });
+// The first release had neither users nor an archive.
+INSTANTIATE_TEST_SUITE_P(Of, ReleasedSecuredDataTest,
+                         ::testing::ValuesIn(std::begin(kReleasesWithData) + 1, std::end(kReleasesWithData)),
                          [](const auto& of) { return std::string(of.param); });
 
 }  // namespace

@@ -1,4 +1,4 @@
-"""The tree in a cluster with members of version 0.2, which would stop at any of its commands."""
+"""The tree in a cluster with released members. Those of version 0.2 would stop at any of its commands."""
 
 import wire
 from ensemble import Member, ZooKeeperCase
@@ -7,7 +7,7 @@ from harness import KEELD, eventually, released
 
 class ChangingMember(Member):
     def argv(self):
-        return [word for word in super().argv() if self.program == KEELD or "zookeeper-" not in word.partition("=")[0]]
+        return [word for word in super().argv() if not self.program.endswith("-0.2") or "zookeeper-" not in word.partition("=")[0]]
 
     def restart_as(self, program):
         self.stop()
@@ -44,3 +44,23 @@ class UpgradeTest(ZooKeeperCase):
         client = self.connected(last)
         eventually(lambda: client.children("/") == ["kept", "zookeeper"])
         self.assertEqual(client.dump("/kept"), kept)
+
+    def test_a_session_goes_on_through_an_upgrade_from_0_3_and_a_downgrade(self):
+        older, members = released("keeld", "0.3"), [ChangingMember(self) for _ in range(3)]
+        for member in members:
+            member.program = older
+        first = self.cluster(members)[0]
+        client = self.connected(first, timeout=600_000)
+        client.must(*wire.create("/lock", flags=wire.EPHEMERAL))
+        lock = client.dump("/lock")
+        for program, version in (KEELD, "0.4"), (older, "0.3"):
+            if program == older:
+                first.do("downgrade", "enable", version)
+                eventually(lambda: first.do("upgrade", "status").count("ready to be downgraded") == 3)
+            for member in members:
+                member.restart_as(program)
+                client = self.connected(member, of=client, timeout=600_000)
+                client.create(f"/{member.name}-{version}")
+                self.assertEqual(client.dump("/lock"), lock)
+            eventually(lambda version=version: f"Cluster version: {version}\n" in first.do("upgrade", "status"))
+        self.assertEqual([self.connected(member).dump() for member in members], [client.dump()] * 3)
