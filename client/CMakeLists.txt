@@ -7,14 +7,12 @@ target_link_libraries(keel_client_values PRIVATE keel_base keel_warnings)
 target_include_directories(keel_client_values PRIVATE include)
 target_include_directories(keel_client_values SYSTEM PRIVATE ${KEEL_JSON_INCLUDE})
 keel_compile_together(keel_client_values)
-keel_optimize_less(-O1 keel_client_values)
 
 keel_room(keel_client UNITY
   DIRS . src
   EXCEPT ${value_sources}
   PUBLIC keel_base
   PRIVATE keel_certificate keel_proto keel_proto_grpc gRPC::grpc++ OpenSSL::Crypto absl::flat_hash_map absl::btree absl::inlined_vector)
-keel_optimize_less(-O1 keel_client)  # Nearly all of a call's time is spent in the gRPC library.
 if(TARGET keel_client)
   get_target_property(keel_client_type keel_client TYPE)
   if(keel_client_type STREQUAL "INTERFACE_LIBRARY")

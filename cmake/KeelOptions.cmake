@@ -19,7 +19,6 @@ option(KEEL_WARNINGS_AS_ERRORS "Treat compiler warnings as errors" ${PROJECT_IS_
 if(KEEL_CLIENT_ONLY AND (KEEL_TESTS OR KEEL_BENCHMARKS))
   message(FATAL_ERROR "KEEL_TESTS and KEEL_BENCHMARKS need the servers: set KEEL_CLIENT_ONLY=OFF")
 endif()
-option(KEEL_QUICK_BUILD "Optimise less where that saves much build time: for development and CI" OFF)
 set(KEEL_SANITIZE "" CACHE STRING "Comma-separated sanitizers: address,undefined or thread")
 option(KEEL_LIBFUZZER "Instrument the code for libFuzzer; needs clang" OFF)
 
@@ -27,11 +26,16 @@ option(KEEL_LIBFUZZER "Instrument the code for libFuzzer; needs clang" OFF)
 if(PROJECT_IS_TOP_LEVEL)
   set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1")  # KEEL_CHECK does not depend on NDEBUG; line tables keep profiles readable.
   set(CMAKE_CXX_FLAGS_DEBUG "-O0 -g1")
+  set(CMAKE_CXX_FLAGS_DEV "-Og")  # g++ compiles no faster at -O0, and the programs are then several times slower.
 
   find_program(KEEL_CCACHE ccache)
   if(KEEL_CCACHE)
-    set(CMAKE_CXX_COMPILER_LAUNCHER "${KEEL_CCACHE}")
+    # Without this setting ccache stores neither a precompiled header nor what is compiled with it.
+    set(CMAKE_CXX_COMPILER_LAUNCHER CCACHE_SLOPPINESS=pch_defines,time_macros "${KEEL_CCACHE}")
   endif()
+  # Huge pages for malloc and rarer garbage collections save the compiler about a tenth of its time.
+  list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
+  add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=524288>)
 
   find_program(KEEL_MOLD mold)
   if(KEEL_MOLD)
@@ -66,10 +70,16 @@ endif()
 
 if(KEEL_LIBFUZZER)
   set(CMAKE_CXX_FLAGS_FUZZ "-O1 -gline-tables-only")
-  # The checks of dynamic types are slow to compile and to run.
-  add_compile_options(-fsanitize=fuzzer-no-link -fno-sanitize=vptr,function)
+  add_compile_options(-fsanitize=fuzzer-no-link)
   # tests/proof/fuzz links parts of rooms, which needs a section for each function.
   add_compile_options(-ffunction-sections -fdata-sections)
+endif()
+
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  if(KEEL_SANITIZE)
+    # The checks of dynamic types are slow to compile and to run.
+    add_compile_options(-fno-sanitize=vptr,function)
+  endif()
   # Some of our warnings are g++'s own, and clang reports deprecations inside libstdc++.
   add_compile_options(-Wno-unknown-warning-option -Wno-deprecated-declarations)
 endif()

@@ -36,7 +36,7 @@ function(keel_proto name)
   target_link_libraries(${name} PUBLIC protobuf::libprotobuf)
   # Protobuf's debug assertions would run for every field that is parsed or written. They check protobuf itself, not the
   # input; the debug and sanitizer builds keep them.
-  target_compile_definitions(${name} PRIVATE $<$<CONFIG:Release>:NDEBUG>)
+  target_compile_definitions(${name} PRIVATE $<$<CONFIG:Release,Dev>:NDEBUG>)
   if(KEEL_UNITY)
     # Two units, so that a program that links the client gets none of the servers' messages. Every generated file
     # defines the same two internal names.
@@ -64,7 +64,6 @@ function(keel_proto name)
   if(ARG_GRPC)
     add_library(${name}_grpc STATIC ${service_sources})
     keel_compile_together(${name}_grpc)
-    keel_optimize_less(-O1 ${name}_grpc)  # Stubs, which pass each call on to the gRPC library.
     target_link_libraries(${name}_grpc PUBLIC ${name} gRPC::grpc++)
   endif()
 endfunction()

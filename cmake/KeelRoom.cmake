@@ -1,32 +1,14 @@
 option(KEEL_UNITY "Compile many files as one unit, because most of the time goes into common headers" ON)
 
-# For targets made with UNITY. A file whose names cannot stand beside those of others has SKIP_UNITY_BUILD_INCLUSION.
+# keel_compile_together(TARGET): compiles the files of TARGET as one unit, with the precompiled header. A file whose names
+# cannot stand beside those of others has SKIP_UNITY_BUILD_INCLUSION.
 function(keel_compile_together target)
+  keel_use_precompiled(${target} keel_headers)
   if(KEEL_UNITY)
-    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 32)
+    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 80)
     # A class of one file may hold what only this file knows; there it looks like a header's.
     target_compile_options(${target} PRIVATE -Wno-subobject-linkage)
   endif()
-endfunction()
-
-# keel_optimize_less(LEVEL TARGETS...): for code that runs seldom or waits for the network, and is slow to compile at -O2.
-# It has an effect only with KEEL_QUICK_BUILD.
-function(keel_optimize_less level)
-  if(NOT KEEL_QUICK_BUILD)
-    return()
-  endif()
-  foreach(target IN LISTS ARGN)
-    target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:${level}>)
-  endforeach()
-endfunction()
-
-# keel_inline_more(TARGETS...): for rooms that every request passes. g++ stops inlining once a unit has grown by 40 %,
-# and a whole room reaches that before functions as small as the comparison of two string views are inlined.
-function(keel_inline_more)
-  foreach(target IN LISTS ARGN)
-    target_compile_options(${target} PRIVATE
-                           $<$<AND:$<CONFIG:Release>,$<CXX_COMPILER_ID:GNU>>:--param=inline-unit-growth=150>)
-  endforeach()
 endfunction()
 
 # keel_generates(TARGET FILES...): has FILES generated before TARGET is compiled. The target keel_generated makes all such
@@ -68,6 +50,5 @@ function(keel_room name)
   target_link_libraries(${name} PUBLIC ${ARG_PUBLIC} PRIVATE ${ARG_PRIVATE} $<BUILD_INTERFACE:keel_warnings>)
   if(ARG_UNITY)
     keel_compile_together(${name})
-    set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE 80)  # A room is one unit.
   endif()
 endfunction()

@@ -1,24 +1,11 @@
 # These functions build the tests and tell ctest about them. CONTRIBUTING.md describes the programs and the labels.
+# Tests with the label "extended" are the second tier. The target tests-basic builds what all other tests need.
 
-# keel_test_flags(TARGET): sets the compiler flags of test code. The precompiled header is valid only with these.
-function(keel_test_flags target)
-  # Compiles tests with -Og, because optimising takes longer than running them. The tested libraries keep their flags.
-  target_compile_options(${target} PRIVATE -fPIC -pthread "$<$<CONFIG:Release>:-Og;-g0>")
-  target_link_libraries(${target} PRIVATE GTest::gmock GTest::gtest keel_warnings)
-  if(KEEL_CCACHE)
-    # Without these settings ccache stores neither a precompiled header nor what is compiled with it.
-    set_property(TARGET ${target} PROPERTY CXX_COMPILER_LAUNCHER
-                 env CCACHE_SLOPPINESS=pch_defines,time_macros ${KEEL_CCACHE})
-  endif()
-endfunction()
-
-# keel_test_code(TARGET): compiles TARGET as test code, with the precompiled header and the support library.
+# keel_test_code(TARGET): compiles TARGET as one unit of test code, with GoogleTest and the support library.
 function(keel_test_code target)
-  keel_test_flags(${target})
-  target_link_libraries(${target} PRIVATE keel_test_support)
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    target_precompile_headers(${target} REUSE_FROM keel_test_main)
-  endif()
+  keel_compile_together(${target})
+  keel_use_precompiled(${target} keel_test_headers)
+  target_link_libraries(${target} PRIVATE GTest::gmock GTest::gtest keel_test_support keel_warnings)
 endfunction()
 
 # keel_test_program(NAME): declares the program keel-NAME-tests, to which keel_test() adds folders.
@@ -34,15 +21,19 @@ $<TARGET_PROPERTY:${program},KEEL_FOLDERS>keel_check_no_case_is_left()
   set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES "${script}")
 endfunction()
 
-# keel_test(NAME PROGRAM program [DIR dir] [FILES files...] [EXCEPT files...] [LIBS libs...] [DEPENDS targets...]
-#           [TIMEOUT seconds] [TOGETHER suites...] [QUICK patterns...] [SLOW patterns...])
+# keel_test(NAME PROGRAM program [DIR dir] [FILES files...] [EXCEPT files...] [APART files...] [LIBS libs...]
+#           [DEPENDS targets...] [TIMEOUT seconds] [TOGETHER suites...] [QUICK patterns...] [SLOW patterns...]
+#           [EXTENDED patterns...])
 # Compiles FILES, or else every source of DIR (default: this folder) but EXCEPT, as the object library NAME_cases, and
-# adds that to keel-PROGRAM-tests. The target NAME links the folder alone, and is built only on request.
+# adds that to keel-PROGRAM-tests. The files of APART form a second unit, because their names collide with those of the
+# others. The target NAME links the folder alone, and is built only on request.
 #
 # ctest runs each case in a process of its own, and each suite in TOGETHER as a whole, since its cases share a costly
-# start. A case gets the label "quick" if its name starts with a regular expression of QUICK and with none of SLOW.
+# start. A pattern is a regular expression for the start of a case's name. A case gets the label "extended" if it matches
+# EXTENDED. Otherwise it gets the label "quick" if it matches QUICK and not SLOW. The cases of a file that calls
+# TestSeed() get the label "seeded", for scripts/soak.
 function(keel_test name)
-  cmake_parse_arguments(ARG "" "PROGRAM;DIR;TIMEOUT" "FILES;EXCEPT;LIBS;DEPENDS;TOGETHER;QUICK;SLOW" ${ARGN})
+  cmake_parse_arguments(ARG "" "PROGRAM;DIR;TIMEOUT" "FILES;EXCEPT;APART;LIBS;DEPENDS;TOGETHER;QUICK;SLOW;EXTENDED" ${ARGN})
   set(program keel-${ARG_PROGRAM}-tests)
   if(NOT TARGET ${program})
     message(FATAL_ERROR "keel_test(${name}): PROGRAM is '${ARG_PROGRAM}'; name one of those in tests/CMakeLists.txt")
@@ -58,7 +49,11 @@ function(keel_test name)
   add_library(${name}_cases OBJECT ${ARG_FILES})
   target_link_libraries(${name}_cases PRIVATE ${ARG_LIBS})
   keel_test_code(${name}_cases)
-  keel_compile_together(${name}_cases)
+  if(ARG_APART)
+    set_target_properties(${name}_cases PROPERTIES UNITY_BUILD_MODE GROUP)
+    set_source_files_properties(${ARG_FILES} PROPERTIES UNITY_GROUP main)
+    set_source_files_properties(${ARG_APART} PROPERTIES UNITY_GROUP apart)
+  endif()
 
   add_executable(${name} EXCLUDE_FROM_ALL)
   target_link_libraries(${name} PRIVATE keel_test_main)
@@ -73,10 +68,39 @@ function(keel_test name)
   if(ARG_QUICK)
     keel_label_needs(quick ${program})
   endif()
+  set(seeded)
+  foreach(file IN LISTS ARG_FILES)
+    file(STRINGS ${file} calls REGEX "TestSeed\\(\\)" LIMIT_COUNT 1)
+    if(calls)
+      list(APPEND seeded ${file})
+    endif()
+  endforeach()
   file(RELATIVE_PATH folder "${PROJECT_SOURCE_DIR}" "${dir}")
   string(JOIN "]] [[" arguments ${folder} TIMEOUT ${ARG_TIMEOUT} LABELS ${keel_labels} TOGETHER ${ARG_TOGETHER}
-         QUICK ${ARG_QUICK} SLOW ${ARG_SLOW})
+         QUICK ${ARG_QUICK} SLOW ${ARG_SLOW} EXTENDED ${ARG_EXTENDED} SEEDED ${seeded})
   set_property(TARGET ${program} APPEND_STRING PROPERTY KEEL_FOLDERS "keel_add_cases([[${arguments}]])\n")
+endfunction()
+
+# keel_python_tests(PREFIX SUBJECTS... [EXTENDED subjects...] [TIMEOUT seconds]): runs each SUBJECT_test.py of this
+# folder as the test PREFIX.SUBJECT, with keeld, keelctl and the harness of tests/cluster/input.
+function(keel_python_tests prefix)
+  cmake_parse_arguments(ARG "" "TIMEOUT" "EXTENDED" ${ARGN})
+  if(NOT ARG_TIMEOUT)
+    set(ARG_TIMEOUT 900)
+  endif()
+  keel_tests_need(keeld keelctl)
+  set(environment PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${PROJECT_SOURCE_DIR}/tests/cluster/input
+                  KEELD=$<TARGET_FILE:keeld> KEELCTL=$<TARGET_FILE:keelctl>)
+  foreach(subject IN LISTS ARG_UNPARSED_ARGUMENTS ARG_EXTENDED)
+    set(name ${prefix}.${subject})
+    add_test(NAME ${name} COMMAND ${KEEL_SYSTEM_PYTHON3} -B -m unittest -v ${subject}_test)
+    # A cost makes ctest start these long tests before the short ones.
+    set_tests_properties(${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT} COST 60 ENVIRONMENT "${environment}"
+                         SKIP_REGULAR_EXPRESSION "OK \\(skipped=" SKIP_RETURN_CODE 77)
+    if(subject IN_LIST ARG_EXTENDED)
+      set_tests_properties(${name} PROPERTIES LABELS extended)
+    endif()
+  endforeach()
 endfunction()
 
 # keel_label_needs(LABEL TARGETS...): adds TARGETS to tests-LABEL, which scripts/test builds before it runs that label.
@@ -91,16 +115,27 @@ endfunction()
 
 # keel_tests_need(TARGETS...): names the programs that the add_test() calls of this folder run.
 function(keel_tests_need)
+  set(basic ${ARGN})
+  if("extended" IN_LIST keel_labels)
+    set(basic "")
+  endif()
+  keel_label_needs(basic ${basic})
   foreach(label IN LISTS keel_labels)
     keel_label_needs(${label} ${ARGN})
+    keel_label_needs(basic-${label} ${basic})
   endforeach()
 endfunction()
 
-# keel_test_folders(PARENT FOLDERS...): adds the folders of PARENT. Each part of a folder's path is a label of its tests.
+# keel_test_folders(PARENT FOLDERS... [EXTENDED folders...]): adds the folders of PARENT. Each part of a folder's path is a
+# label of its tests.
 function(keel_test_folders parent)
-  foreach(name IN LISTS ARGN)
+  cmake_parse_arguments(FOLDERS "" "" "EXTENDED" ${ARGN})
+  foreach(name IN LISTS FOLDERS_UNPARSED_ARGUMENTS FOLDERS_EXTENDED)
     cmake_path(SET folder NORMALIZE ${parent}/${name})
     string(REPLACE "/" ";" keel_labels ${folder})
+    if(name IN_LIST FOLDERS_EXTENDED)
+      list(APPEND keel_labels extended)
+    endif()
     keel_tests_need()
     add_subdirectory(${folder})
     set_property(DIRECTORY ${folder} PROPERTY LABELS ${keel_labels})

@@ -3,4 +3,3 @@
 keel_room(keel_release UNITY PUBLIC keel_base keel_document)
 target_sources(keel_release PRIVATE $<TARGET_OBJECTS:keel_client_values>)
 target_include_directories(keel_release PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/client/include>)
-keel_optimize_less(-Og keel_release)

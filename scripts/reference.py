@@ -166,7 +166,7 @@ def metrics_page(scrape: str) -> str:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("build", type=Path, help="a build folder, such as build/release")
+    parser.add_argument("build", type=Path, help="a build folder, such as build/dev")
     parser.add_argument("--check", action="store_true", help="write nothing, and fail if a page is out of date")
     arguments = parser.parse_args()
     keeld, keelctl = (arguments.build.resolve() / "tools" / name / name for name in ("keeld", "keelctl"))

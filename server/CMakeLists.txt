@@ -1,8 +1,7 @@
 # One library for each module. docs/ARCHITECTURE.md has the arrows, and tests/unit/server/architecture_test.py checks them.
 
-# server_unit(MODULE LEVEL FOLDERS...): adds the folders of MODULE to its library, to be compiled as one unit. LEVEL is
-# as in keel_optimize_less(), or "hot" for code that every request passes.
-function(server_unit module level)
+# server_unit(MODULE FOLDERS...): adds the folders of MODULE to its library, to be compiled as one unit.
+function(server_unit module)
   string(REPLACE "/" "_" target keel_server_${module})
   if(NOT TARGET ${target})
     add_library(${target} STATIC)
@@ -10,58 +9,49 @@ function(server_unit module level)
     keel_compile_together(${target})
     set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
   endif()
-  string(REPLACE "." "top" group ${ARGV2})
+  string(REPLACE "." "top" group ${ARGV1})
   list(TRANSFORM ARGN REPLACE ".+" "${module}/\\0/*.cc")
   file(GLOB sources CONFIGURE_DEPENDS ${ARGN})
   target_sources(${target} PRIVATE ${sources})
   set_source_files_properties(${sources} PROPERTIES UNITY_GROUP ${group})
-  if(level STREQUAL "hot")
-    keel_inline_more(${target})
-  elseif(KEEL_QUICK_BUILD)
-    set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_${group}_cxx.cxx
-                                PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:${level}>)
-  endif()
 endfunction()
 
-server_unit(transport hot net rpc)
-server_unit(transport -O1 http)
+server_unit(transport net rpc)
+server_unit(transport http)
 target_link_libraries(keel_server_transport
   PUBLIC keel_base Boost::headers Threads::Threads absl::flat_hash_map absl::flat_hash_set
   PRIVATE keel_certificate OpenSSL::SSL PkgConfig::NGHTTP2 ZLIB::ZLIB resolv)
 
-server_unit(cluster hot . peer)
-server_unit(cluster -Og membership founding integrity versions)
-server_unit(cluster -Og joining)
+server_unit(cluster . peer)
+server_unit(cluster membership founding integrity versions joining)
 target_link_libraries(keel_server_cluster
   PUBLIC keel_server_transport keel_raft keel_storage_state keel_storage_files
   PRIVATE OpenSSL::Crypto)
 
-server_unit(store hot . guard handlers read auth)
-server_unit(store hot apply lease rights watch)
-server_unit(store -O1 consul)
-server_unit(store hot zookeeper)
+server_unit(store . guard handlers read auth)
+server_unit(store apply lease rights watch)
+server_unit(store consul)
+server_unit(store zookeeper)
 target_link_libraries(keel_server_store
   PUBLIC keel_server_cluster
   PRIVATE keel_certificate keel_storage_export OpenSSL::Crypto PkgConfig::CRYPT absl::btree)
 
-server_unit(recipes -O1 . lock services)
-server_unit(recipes -O1 consul)
+server_unit(recipes . lock services consul)
 target_link_libraries(keel_server_recipes PUBLIC keel_server_store CURL::libcurl)
 
-server_unit(upkeep -O1 . archive)
+server_unit(upkeep . archive)
 target_link_libraries(keel_server_upkeep PUBLIC keel_server_store keel_storage_log keel_archive_io)
 # The age format and the S3 client know nothing of a member.
 keel_room(keel_archive_io UNITY DIRS upkeep/archive/age upkeep/archive/s3
   PUBLIC keel_base
   PRIVATE keel_storage_files CURL::libcurl EXPAT::EXPAT OpenSSL::Crypto)
-keel_optimize_less(-Og keel_archive_io)
 
-server_unit(frontend hot etcd ops/metrics)
-server_unit(frontend -O1 console ops etcd/gateway etcd/trace)
-server_unit(frontend -O1 config)
-server_unit(frontend -O1 dns)
-server_unit(frontend -O1 rest consul eureka)
-server_unit(frontend hot zookeeper)
+server_unit(frontend etcd ops/metrics)
+server_unit(frontend console ops etcd/gateway etcd/trace)
+server_unit(frontend config)
+server_unit(frontend dns)
+server_unit(frontend rest consul eureka)
+server_unit(frontend zookeeper)
 # The simulation links the protocol without its sockets.
 set_source_files_properties(frontend/zookeeper/port.cc frontend/zookeeper/subject_name.cc PROPERTIES UNITY_GROUP zookeeper_port)
 target_link_libraries(keel_server_frontend PUBLIC keel_server_recipes
@@ -73,13 +63,14 @@ set_source_files_properties(frontend/console/static_files.cc PROPERTIES SKIP_UNI
 # Pure, and shared with keelctl. Of the client library it uses value types only, and links nothing.
 keel_room(keel_checkup UNITY DIRS frontend/ops/checkup PUBLIC keel_base)
 target_include_directories(keel_checkup PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/client/include>)
-keel_optimize_less(-Og keel_checkup)
 
-server_unit(member -O1 . repair)
-server_unit(member -Og restore joining)
+server_unit(member . repair)
+server_unit(member restore joining)
 target_link_libraries(keel_server_member
   PUBLIC keel_server_frontend keel_server_upkeep keel_storage_import
   PRIVATE keel_certificate keel_checkup OpenSSL::Crypto)
+
+keel_inline_more(keel_server_transport keel_server_cluster keel_server_store keel_server_frontend)
 
 # keel-mutants replaces these objects by its own.
 set_source_files_properties(store/lifecycle.cc store/lease/renewal_quorum.cc cluster/founding/founder.cc

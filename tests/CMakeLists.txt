@@ -1,5 +1,5 @@
-# The folders of one program share its namespaces, so their classes and test suites need distinct names. "sim" links its
-# own build of raft/, and each of the last three programs replaces functions of the C library for the whole process.
+# The folders of one program share its namespaces, so their classes and test suites need distinct names. Each of the last
+# three programs replaces functions of the C library for the whole process.
 foreach(program core storage sim server client cluster member-crash moved-member)
   keel_test_program(${program})
 endforeach()
@@ -7,14 +7,18 @@ if(NOT KEEL_SANITIZE)
   keel_test_program(wall-clock)
 endif()
 
+find_program(KEEL_PYTHON3 python3 REQUIRED)
+# Debian's Python modules, such as YAML and Selenium, need the system's Python.
+find_program(KEEL_SYSTEM_PYTHON3 python3 HINTS /usr/bin REQUIRED)
+
 keel_test_folders(. support)
-keel_test_folders(unit base certificate raft raft/node release server client benchmarks scripts docs)
+keel_test_folders(unit base certificate raft raft/node release server client scripts docs EXTENDED benchmarks)
 keel_test_folders(unit/storage log state import)
 keel_test_folders(unit/server transport/net transport/rpc transport/http cluster cluster/peer cluster/integrity
                   store store/auth store/watch recipes upkeep frontend/etcd frontend/etcd/gateway frontend/console
-                  frontend/ops member)
+                  frontend/ops frontend/zookeeper member)
 keel_test_folders(unit/tools keeld keelctl document)
-keel_test_folders(cluster end_to_end archive auth console input install monitoring namespaces observers pages services
-                  config joining library move wall_clock)
-keel_test_folders(proof scenarios explorer mutants sim sim/full sim/joining sim/main crash member_crash faults fuzz)
-keel_test_folders(compat consul differential contract interop upgrade export zookeeper)
+keel_test_folders(cluster end_to_end archive auth console input monitoring namespaces observers pages services
+                  config joining library move wall_clock EXTENDED install)
+keel_test_folders(proof scenarios sim sim/full sim/joining sim/main crash member_crash EXTENDED explorer mutants faults fuzz)
+keel_test_folders(compat consul differential contract upgrade export zookeeper EXTENDED interop)

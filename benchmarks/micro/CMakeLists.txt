@@ -11,7 +11,7 @@ if(KEEL_TESTS)
   list(TRANSFORM sources REPLACE "_benchmark.cc" "" OUTPUT_VARIABLE subjects)
   foreach(subject IN LISTS subjects)
     add_test(NAME micro.${subject} COMMAND keel-micro --benchmark_filter=^${subject}:: --benchmark_min_time=0.001)
-    set_tests_properties(micro.${subject} PROPERTIES ENVIRONMENT KEEL_BENCHMARK_BLINK=1 TIMEOUT 120 LABELS benchmarks
+    set_tests_properties(micro.${subject} PROPERTIES ENVIRONMENT KEEL_BENCHMARK_BLINK=1 TIMEOUT 120 LABELS "benchmarks;extended"
                          FAIL_REGULAR_EXPRESSION "ERROR OCCURRED;did not match any;Failed to match any")
   endforeach()
 endif()

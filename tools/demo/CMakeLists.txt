@@ -1,5 +1,6 @@
 keel_room(keel_demo_story UNITY PUBLIC keel_base keel_local_cluster keel_client PRIVATE keel_certificate)
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main/demo_main.cc)
   add_executable(keel-demo main/demo_main.cc)
+  keel_compile_together(keel-demo)
   target_link_libraries(keel-demo PRIVATE keel_demo_story keel_warnings)
 endif()

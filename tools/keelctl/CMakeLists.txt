@@ -1,20 +1,17 @@
 # The files that declare commands and flags are a unit of their own: CLI11 is then compiled once.
 file(GLOB parsers CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_command.cc *_commands.cc *_flags.cc)
-list(APPEND parsers cli.cc command_line.cc completion.cc help_page.cc suggestion.cc txn_script.cc)
+list(APPEND parsers cli.cc command_line.cc completion.cc help_page.cc permission_text.cc suggestion.cc txn_script.cc)
 set(rooms keel_proto keel_certificate keel_server_member keel_storage_export CURL::libcurl OpenSSL::SSL keel_document
           ZLIB::ZLIB snappy)
 keel_room(keel_ctl UNITY EXCEPT ${parsers} PUBLIC keel_base keel_client keel_checkup keel_release PRIVATE ${rooms})
-keel_optimize_less(-Og keel_ctl)
 add_library(keel_ctl_parsers OBJECT ${parsers})
 target_link_libraries(keel_ctl_parsers PRIVATE keel_client keel_checkup keel_release ${rooms} keel_warnings)
 keel_compile_together(keel_ctl_parsers)
-set_target_properties(keel_ctl_parsers PROPERTIES UNITY_BUILD_BATCH_SIZE 80)
-keel_optimize_less(-Og keel_ctl_parsers)
 target_sources(keel_ctl PRIVATE $<TARGET_OBJECTS:keel_ctl_parsers>)
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main/keelctl_main.cc)
   add_executable(keelctl main/keelctl_main.cc)
+  keel_compile_together(keelctl)
   target_link_libraries(keelctl PRIVATE keel_ctl keel_warnings)
-  keel_optimize_less(-Og keelctl)
   set_target_properties(keelctl PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
   # The manual page and the shells' completions say what the program that was just built says.
   add_custom_command(TARGET keelctl POST_BUILD

@@ -4,7 +4,6 @@ target_link_libraries(keeld_flags PUBLIC keel_server_member PRIVATE keel_storage
 
 add_executable(keeld allocator_settings.cc keeld_main.cc readiness.cc)
 keel_compile_together(keeld)
-# No keel_optimize_less: these objects are linked first, so the whole member uses their copies of std::string's functions.
 keel_static_runtime(keeld)
 target_link_libraries(keeld PRIVATE keeld_flags keel_server_member keel_warnings)
 keel_fast_malloc(keeld)
@@ -12,6 +11,7 @@ install(TARGETS keeld RUNTIME)
 
 # The manual page says what the flags of this very program mean.
 add_executable(keeld_man man/man_main.cc)
+keel_compile_together(keeld_man)
 target_link_libraries(keeld_man PRIVATE keeld_flags keel_warnings)
 add_custom_command(OUTPUT keeld.8 COMMAND keeld_man > keeld.8 VERBATIM)
 add_custom_target(keeld_man_page ALL DEPENDS keeld.8)

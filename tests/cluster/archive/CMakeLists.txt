@@ -2,4 +2,5 @@
 keel_test(archive_test PROGRAM cluster
   LIBS keel_cluster_fixture keel_ctl keel_server_member keel_local_cluster
   DEPENDS keeld keelctl
-  TIMEOUT 180)
+  TIMEOUT 180
+  EXTENDED ArchivingClusterTest.CatchesUpAfterTheArchiveDiskWasFull)

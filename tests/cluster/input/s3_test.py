@@ -1,16 +1,12 @@
-"""Archives and backups in S3: against SeaweedFS, and against mocks for what that cannot do."""
+"""Archives and backups in S3, against SeaweedFS."""
 
 import json
 import os
 import shutil
-import threading
-import unittest.mock
-import urllib.parse
 
 from backups import (
     KEY,
     VALUE,
-    BackupCase,
     fill,
     keelctl,
     new_identity,
@@ -18,48 +14,20 @@ from backups import (
     reveals_secret,
 )
 from harness import (
-    AUTHORITY,
     KEELCTL,
-    LOOPBACK,
     Case,
     Server,
-    certify,
     eventually,
     must,
     run,
     write,
 )
-from s3_servers import SECRET, Relay, Seaweed
-
-NO_KEYS = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
-ONCE = {"AWS_MAX_ATTEMPTS": "1"}
-
-
-def error(status, code):
-    return status, f"<Error><Code>{code}</Code><Message>planted</Message></Error>".encode(), {}
-
-
-def page(token=""):
-    fields = f"<IsTruncated>{json.dumps(bool(token))}</IsTruncated><NextContinuationToken>{token}</NextContinuationToken>"
-    return 200, f"<ListBucketResult>{fields}</ListBucketResult>".encode(), {}
+from s3_case import NO_KEYS, ONCE, S3Case, error
+from s3_servers import SECRET, Seaweed
 
 
 def archived(server):
     eventually(lambda: server.metric("keel_archive_lag_seconds") == 0)
-
-
-class S3Case(BackupCase):
-    """Points S3 and STS at a relay on loopback, and hides the AWS settings of whoever runs the test."""
-
-    weed = None
-
-    def setUp(self):
-        super().setUp()
-        self.relay = Relay(self, self.weed)
-        env = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
-        env |= {"AWS_ENDPOINT_URL": self.relay.url, "AWS_ENDPOINT_URL_STS": self.relay.url, "no_proxy": "*", "HOME": os.getcwd()}
-        env |= {"AWS_ACCESS_KEY_ID": "member", "AWS_SECRET_ACCESS_KEY": SECRET}
-        self.enterContext(unittest.mock.patch.dict(os.environ, env, clear=True))
 
 
 class RealServer(S3Case):
@@ -211,67 +179,3 @@ class RealServer(S3Case):
         archived(server)
         self.assertNotIn(SECRET, server.log())
         self.assert_restores("restore", "--from=s3://backups/late")
-
-
-class Mocks(S3Case):
-    def assert_status(self, text, env):
-        self.assert_refused(keelctl("archive", "status", "s3://backups/a", env=env), text)
-
-    def test_a_web_identity_is_exchanged_and_renewed(self):
-        forms, tokens = [], []
-
-        def exchange(request):
-            forms.append(dict(urllib.parse.parse_qsl(request.body.decode())))
-            write("token", f"next+{len(forms)}")
-            expiry = "2001-01-01T00:00:00Z" if len(forms) == 1 else "2999-01-01T00:00:00.5Z"
-            fields = {"AccessKeyId": "role", "SecretAccessKey": "s", "SessionToken": f"t{len(forms)}", "Expiration": expiry}
-            text = "".join(f"<{name}>{value}</{name}>" for name, value in fields.items())
-            for name in "Credentials", "AssumeRoleWithWebIdentityResult", "AssumeRoleWithWebIdentityResponse":
-                text = f"<{name}>{text}</{name}>"
-            return 200, text.encode(), {}
-
-        def serve(request):
-            self.assertRegex(request.headers["Authorization"], "Credential=role/.*;x-amz-security-token,")
-            tokens.append(request.headers["x-amz-security-token"])
-            return [page("a"), page("b"), error(400, "ExpiredToken"), page()][len(tokens) - 1]
-
-        sts = Relay(self)
-        sts.hook, self.relay.hook = exchange, serve
-        role = "arn:aws:iam::1:role/keel"
-        env = {**NO_KEYS, "AWS_ENDPOINT_URL_STS": sts.url, "AWS_WEB_IDENTITY_TOKEN_FILE": "token", "AWS_ROLE_ARN": role}
-        self.assert_status("open token: No such file", env)
-        write("token", "first\n")
-        self.assert_status("no base and no piece", env)
-        self.assertEqual(tokens, ["t1", "t2", "t2", "t3"])
-        self.assertEqual([form.pop("WebIdentityToken") for form in forms], ["first", "next+1", "next+2"])
-        self.assertEqual(forms[0], {"Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15", "RoleArn": role, "RoleSessionName": "keel"})
-        sts.hook = lambda request: (400, b"<ErrorResponse><Error><Code>InvalidIdentityToken</Code></Error></ErrorResponse>", {})
-        self.assert_status("InvalidIdentityToken", env)
-
-    def test_the_certificate_is_verified(self):
-        certify("ca", AUTHORITY, by="ca")
-        certify("s3", LOOPBACK)
-        secure = Relay(self, certificate="s3")
-        secure.hook = lambda request: page()
-        self.assert_status("AWS_CA_BUNDLE", {"AWS_ENDPOINT_URL_S3": secure.url})
-        self.assert_status("no base and no piece", {"AWS_ENDPOINT_URL_S3": secure.url, "AWS_CA_BUNDLE": "ca.crt"})
-
-    def test_another_kind_of_server_is_no_success(self):
-        self.relay.hook = lambda request: (200, b"<html>Welcome</html>", {})
-        self.assert_status("without the expected content", ONCE)
-        self.assert_refused(self.started().ctl("snapshot", "save", "s3://backups/a"), "did not confirm the upload")
-        self.relay.hook = lambda request: page("again")
-        self.assert_status("has no next page", ONCE)
-
-    def test_a_server_that_never_answers(self):
-        ended = threading.Event()
-        self.addCleanup(ended.set)
-        self.relay.hook = lambda request: ended.wait() and page()
-        server = self.started("--archive-dir=s3://backups/a")
-        eventually(lambda: self.relay.seen)
-        server.do("put", KEY, VALUE)
-        server.process.terminate()
-        self.assert_status("too slow", ONCE)
-        self.assertIsNotNone(server.process.poll())
-        self.assertIn("the next start stores them", server.log())
-        self.assertNotIn("without waiting", server.log())

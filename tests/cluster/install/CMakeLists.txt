@@ -10,7 +10,7 @@ if(NOT KEEL_SANITIZE)
     KEEL_CMAKE="${CMAKE_COMMAND}"
     KEEL_CPACK="${CMAKE_CPACK_COMMAND}"
     KEEL_CXX="${CMAKE_CXX_COMPILER}"
-    KEEL_CXX_LAUNCHER="${CMAKE_CXX_COMPILER_LAUNCHER}")
+    KEEL_CXX_LAUNCHER="$<$<BOOL:${KEEL_CCACHE}>:${KEEL_CCACHE}>")
 endif()
 add_test(NAME Install.OptimisationLevels COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/levels_test.sh)
 set_tests_properties(Install.OptimisationLevels PROPERTIES TIMEOUT 300)

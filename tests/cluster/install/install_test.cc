@@ -92,7 +92,7 @@ TEST_F(InstallTest, AnotherProjectBuildsTheLibraryAloneAndRuns) {
   Run({KEEL_CMAKE, "-S", SourcePath("tests/cluster/install/fetched"), "-B", build, "-DCMAKE_BUILD_TYPE=Debug",
        "-DKEEL_REPOSITORY=none", "-DKEEL_COMMIT=none", "-DKEEL_EXAMPLE=" + SourcePath("client/example/main.cc"),
        "-DFETCHCONTENT_SOURCE_DIR_KEEL=" + SourcePath(), "-DCMAKE_CXX_COMPILER=" KEEL_CXX,
-       "-DCMAKE_CXX_COMPILER_LAUNCHER=" KEEL_CXX_LAUNCHER});
+       "-DCMAKE_CXX_FLAGS_DEBUG=-O0", "-DCMAKE_CXX_COMPILER_LAUNCHER=" KEEL_CXX_LAUNCHER});
   EXPECT_FALSE(std::filesystem::exists(build + "/_deps/keel-build/server")) << "the servers come along";
   Run({KEEL_CMAKE, "--build", build, "--parallel", "2"}, {"CCACHE_BASEDIR=" + build, "CCACHE_NOHASHDIR=1"});
   ExpectItWorks(build + "/somebody_elses");

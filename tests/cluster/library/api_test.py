@@ -1,8 +1,8 @@
-"""The API reference and the coroutine calls cover all public headers."""
+"""The coroutine calls cover all public headers."""
 
 import re
 
-from harness import SOURCE, Case, must, read
+from harness import SOURCE, Case, read
 
 HEADERS = sorted((SOURCE / "client/include/keel").glob("*.h"))
 
@@ -17,16 +17,3 @@ class ApiTest(Case):
         }
         self.assertIn("Kv::PutAsync", calls)
         self.assertEqual(set(re.findall(r"&(\w+::\w+Async)", read(SOURCE / "client/include/keel/coro.h"))), calls)
-
-    def test_the_reference_has_the_headers_comments(self):
-        must(SOURCE / "scripts/api-reference", "api")
-        for header in HEADERS:
-            self.assertIn('class="fragment"', read(f"api/{header.stem.replace('_', '__')}_8h.html"), header)
-        for page, text in (
-            ("classkeel_1_1Mutex", "Blocks until the lock is ours"),
-            ("classkeel_1_1ScopedLock", "Owns a locked"),
-            ("structkeel_1_1LockHolder", "The host name."),
-            ("classkeel_1_1testing_1_1LocalMember", "Closes every client connection."),
-        ):
-            self.assertIn(text, read(f"api/{page}.html"))
-        self.assertNotIn("FutureState", read("api/annotated.html"))

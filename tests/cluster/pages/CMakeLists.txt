@@ -2,6 +2,5 @@
 keel_test(pages_test PROGRAM cluster LIBS keel_local_cluster DEPENDS keeld keelctl TIMEOUT 300)
 
 # The pages in docs/reference match the programs.
-find_program(KEEL_PYTHON3 python3 REQUIRED)
 add_test(NAME Pages.Reference COMMAND ${KEEL_PYTHON3} -B ${PROJECT_SOURCE_DIR}/scripts/reference.py --check ${PROJECT_BINARY_DIR})
 set_tests_properties(Pages.Reference PROPERTIES TIMEOUT 600)

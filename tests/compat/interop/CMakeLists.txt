@@ -8,7 +8,7 @@ target_include_directories(keel-interop PRIVATE ${KEEL_CLI11_INCLUDE})
 target_link_libraries(keel-interop PRIVATE keel_interop_library)
 keel_test_code(keel-interop)
 keel_tests_need(keel-interop)
-keel_test(interop_test PROGRAM client DIR test LIBS keel_interop_library QUICK .)
+keel_test(interop_test PROGRAM client DIR test LIBS keel_interop_library)
 
 # interop_case(NAME COMMAND... [BUILDS client] [NEEDS clients...])
 function(interop_case name)
@@ -38,7 +38,6 @@ foreach(pair "etcdctl;go" "gateway;go" "python;node" "go;java" "go;rust" "rust;j
 endforeach()
 
 # The guarded writes of docs/safe-locks.md.
-find_program(KEEL_PYTHON3 python3 REQUIRED)
 set(environment "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/pages:${PROJECT_SOURCE_DIR}/tests/cluster/input"
     "KEEL_CLIENTS=${CMAKE_CURRENT_BINARY_DIR}/clients" "KEELD=$<TARGET_FILE:keeld>" "KEELCTL=$<TARGET_FILE:keelctl>")
 foreach(client go python java)

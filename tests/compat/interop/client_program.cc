@@ -95,10 +95,12 @@ ClientProgram Rust(const std::string& dir) {
           .folder = "rust",
           .client = "crates.io's etcd-client 0.21.1",
           .needs = {"cargo", "rustc", "cc", "protoc"},
-          .environment = {absl::StrCat("CARGO_TARGET_DIR=", dir, "/target")},
+          // Checkouts share the compiled crates. The program itself is compiled anew, because its sources may differ.
+          .environment = {absl::StrCat("CARGO_TARGET_DIR=", dir, "/target"),
+                          "CARGO_BUILD_BUILD_DIR={cargo-cache-home}/build/keel-interop"},
           .locks = {"Cargo.toml", "Cargo.lock"},
           .download = {{"cargo", "fetch", "--locked"}},
-          .compile = {{"cargo", "build", "--quiet", "--locked", "--offline"}},
+          .compile = {{"touch", "src/main.rs"}, {"cargo", "build", "--quiet", "--locked", "--offline"}},
           .run = {dir + "/target/debug/stories"},
           .stories = Stories({"election"})};
 }

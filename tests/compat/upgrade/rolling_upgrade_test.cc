@@ -3,7 +3,7 @@
 //
 // The new program is the keeld that was built with this test; KEEL_UPGRADE_TO names another one:
 //
-//   KEEL_UPGRADE_TO=/elsewhere/keeld scripts/test upgrade
+//   KEEL_UPGRADE_TO=/elsewhere/keeld scripts/test --all upgrade
 //
 // released.h finds the released programs.
 

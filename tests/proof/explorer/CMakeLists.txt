@@ -1,10 +1,9 @@
 keel_room(keel_explorer UNITY
   PUBLIC keel_raft keel_scenarios
   PRIVATE absl::flat_hash_set)
-# Look-ups by the million: unoptimised it would see a tenth of it.
-target_compile_options(keel_explorer PRIVATE $<$<CONFIG:Debug>:-O2>)
 
 add_executable(keel-explore main/keel_explore.cc)
+keel_compile_together(keel-explore)
 target_link_libraries(keel-explore PRIVATE keel_explorer keel_warnings)
 # The worlds share the time; how far that gets is printed, what it finds fails.
 add_test(NAME keel-explore COMMAND keel-explore --seconds=45)

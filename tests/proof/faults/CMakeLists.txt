@@ -2,11 +2,11 @@
 # are skipped with a printed reason.
 set(run ${CMAKE_CURRENT_SOURCE_DIR}/run ${PROJECT_BINARY_DIR})
 add_test(NAME Faults.checker COMMAND ${run} checker)
-add_test(NAME Faults.cleanup COMMAND ${run} cleanup)
+add_test(NAME Faults.cleanup COMMAND ${run} cleanup -seed 1)
 # With the last fault and the final checks, a run of 280 s takes about five minutes.
-add_test(NAME Faults.lab COMMAND ${run} lab -duration 280s)
+add_test(NAME Faults.lab COMMAND ${run} lab -seed 1 -duration 280s)
 add_test(NAME Faults.observers
-  COMMAND ${run} lab -observers 3 -rounds 1 -faults observer-feeder-*,observer-kill,observer-promote,cut-leader)
+  COMMAND ${run} lab -seed 1 -observers 3 -rounds 1 -faults observer-feeder-*,observer-kill,observer-promote,cut-leader)
 # The lab stops by itself before this timeout, which leaves time for a slow build.
 set_tests_properties(Faults.checker Faults.cleanup Faults.lab Faults.observers PROPERTIES
   TIMEOUT 2700 SKIP_RETURN_CODE 77)

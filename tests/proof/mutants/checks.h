@@ -3,7 +3,7 @@
 // The nets that a planted bug may swim into, by name:
 //
 //   script/NAME             a story of tests/proof/scenarios
-//   unit/SUITE.CASE         a directed test of tests/unit/raft or tests/unit/storage/log
+//   unit/SUITE.CASE         a directed test of the files that CMakeLists.txt names
 //   sim/PROFILE/FIRST/N     seeds [FIRST, FIRST + N) of the simulation
 //   explorer/WORLD/STATES   the bounded explorer, up to so many states
 //

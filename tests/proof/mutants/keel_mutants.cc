@@ -1,7 +1,7 @@
 // keel-mutants: shows for every planted bug which net catches it, and after how much.
 //
-//   keel-mutants                     every mutant against the check that is recorded for it, then against all others
-//                                    until one catches it; fails when one survives
+//   keel-mutants                     every mutant against the check that is recorded for it; fails when one survives
+//   keel-mutants --simulated         searches the simulation's seeds for the mutants of simulated.txt
 //   keel-mutants --all [MUTANT...]   every mutant against every kind of net, to see how wide each is
 //   keel-mutants --list
 //
@@ -46,9 +46,9 @@ struct Row {
   double seconds = 0;
 };
 
-std::map<std::string, std::vector<std::string>> Recorded() {
+std::map<std::string, std::vector<std::string>> Recorded(const std::string& file) {
   std::map<std::string, std::vector<std::string>> recorded;
-  std::ifstream in(SourcePath("tests/proof/mutants/recorded.txt"));
+  std::ifstream in(SourcePath("tests/proof/mutants/" + file));
   std::string line;
   while (std::getline(in, line)) {
     std::istringstream words(line);
@@ -103,19 +103,6 @@ Row Try(const Planted& planted, const std::vector<std::string>& names) {
   return row;
 }
 
-// Every check; first those of the same script, suite, world or profile as one of `recorded`. Any change of the
-// simulation may move a bug out of the recorded seeds, and the other profiles take minutes to find nothing.
-std::vector<std::string> SearchOrder(const std::vector<std::string>& recorded) {
-  std::vector<std::string> names = ScriptChecks();
-  for (const auto& more : {UnitChecks(), ExplorerChecks(kSearchStates), SimChecks(kSearchSeeds)}) {
-    names.insert(names.end(), more.begin(), more.end());
-  }
-  const auto subject = [](const std::string& name) { return name.substr(0, name.find('/', name.find('/') + 1)); };
-  std::ranges::stable_partition(
-      names, [&](const std::string& name) { return std::ranges::count(recorded, subject(name), subject) > 0; });
-  return names;
-}
-
 // Without a mutant nothing may be caught. The names of those that did.
 std::vector<std::string> FalseAlarms(const std::map<std::string, std::vector<std::string>>& recorded) {
   std::set<std::string> names;
@@ -124,6 +111,7 @@ std::vector<std::string> FalseAlarms(const std::map<std::string, std::vector<std
   for (const std::string& name : names) {
     const std::optional<Check> check = FindCheck(name);
     if (!check) continue;
+    KEEL_CHECK(!name.starts_with("sim/")) << "recorded.txt names " << name << "; seeds drift, so add a directed test";
     const Outcome outcome = Run(Mutant::kNone, *check);
     if (outcome.caught) alarms.push_back(absl::StrCat(name, ": ", outcome.how));
   }
@@ -132,19 +120,15 @@ std::vector<std::string> FalseAlarms(const std::map<std::string, std::vector<std
 }
 
 int RunRecorded(const std::vector<const Planted*>& chosen) {
-  const auto recorded = Recorded();
+  const auto recorded = Recorded("recorded.txt");
   const std::vector<std::string> alarms = FalseAlarms(recorded);
   for (const std::string& alarm : alarms) std::printf("  %s\n", alarm.c_str());
-  size_t caught = 0, searched = 0;
+  size_t caught = 0;
   std::vector<std::string> survivors;
   for (const Planted* planted : chosen) {
     const auto known = recorded.find(planted->name);
     const std::vector<std::string> checks = known == recorded.end() ? std::vector<std::string>() : known->second;
-    Row row = Try(*planted, checks);
-    if (row.check.empty()) {
-      ++searched;
-      row = Try(*planted, SearchOrder(checks));
-    }
+    const Row row = Try(*planted, checks);
     Print(row);
     if (row.check.empty()) {
       survivors.push_back(row.mutant);
@@ -152,10 +136,22 @@ int RunRecorded(const std::vector<const Planted*>& chosen) {
       ++caught;
     }
   }
-  std::printf("%zu mutants, %zu caught, %zu survive; %zu were not caught by what is recorded for them\n", chosen.size(),
-              caught, survivors.size(), searched);
+  std::printf("%zu mutants, %zu caught, %zu survive\n", chosen.size(), caught, survivors.size());
   for (const std::string& name : survivors) std::printf("SURVIVES: %s: %s\n", name.c_str(), FindPlanted(name)->what);
   return survivors.empty() && alarms.empty() && !chosen.empty() ? 0 : 1;
+}
+
+int RunSimulated() {
+  const auto searches = Recorded("simulated.txt");
+  bool all_caught = !searches.empty();
+  for (const auto& [name, checks] : searches) {
+    const Planted* const planted = FindPlanted(name);
+    KEEL_CHECK(planted != nullptr) << "simulated.txt names " << name << ", which does not exist";
+    const Row row = Try(*planted, checks);
+    Print(row);
+    all_caught &= !row.check.empty();
+  }
+  return all_caught ? 0 : 1;
 }
 
 // One line per mutant: for every kind of net, the first that catches it and what that took.
@@ -191,6 +187,7 @@ int Main(int argc, char** argv) {
         std::printf("%-28s bug %-3s %s\n", planted.name, planted.bug, planted.what);
       return 0;
     }
+    if (word == "--simulated") return RunSimulated();
     if (word == "--all") {
       all = true;
     } else if (const Planted* planted = FindPlanted(word)) {

@@ -1,9 +1,8 @@
-keel_test(bench_test PROGRAM client LIBS keel_client keel_base QUICK .)
+keel_test(bench_test PROGRAM client LIBS keel_client keel_base)
 target_sources(bench_test_cases PRIVATE ${CMAKE_SOURCE_DIR}/benchmarks/keel_bench/histogram.cc
                                         ${CMAKE_SOURCE_DIR}/benchmarks/keel_bench/key_source.cc
                                         ${CMAKE_SOURCE_DIR}/benchmarks/keel_bench/pump.cc)
 
-find_program(KEEL_PYTHON3 python3 REQUIRED)
 add_test(NAME Bench.Compare COMMAND ${KEEL_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/compare_test.py)
 set_tests_properties(Bench.Compare PROPERTIES TIMEOUT 120 ENVIRONMENT PYTHONPATH=${PROJECT_SOURCE_DIR}/benchmarks/compare)
 

@@ -18,7 +18,7 @@ namespace {
 using testing::Connect;
 using ::testing::ElementsAre;
 
-absl::Time Soon() { return absl::Now() + absl::Minutes(1); }
+using testing::Soon;
 
 std::vector<std::string> Keys(const PrefixView::Interval& interval) {
   std::vector<std::string> keys;

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "keel/client.h"
+#include "tests/unit/client/recipe_test_base.h"
 #include "tests/unit/client/test_cluster.h"
 
 namespace keel {
@@ -32,7 +33,7 @@ absl::StatusOr<Limits> Parse(const PrefixView& keys) {
   return limits;
 }
 
-absl::Time Soon() { return absl::Now() + absl::Minutes(1); }
+using testing::Soon;
 
 class ConfigWatcherTest : public ::testing::Test {
  protected:

@@ -15,7 +15,7 @@ namespace {
 
 using testing::Connect;
 
-absl::Time Soon() { return absl::Now() + absl::Seconds(30); }
+using testing::Soon;
 
 TEST(SessionTest, StaysAliveFarBeyondItsTtl) {
   KEEL_START_CLUSTER(cluster, 1);

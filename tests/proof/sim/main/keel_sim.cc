@@ -96,14 +96,7 @@ std::optional<Scenario> ReadScenario(const std::string& path) {
 
 int RunManySeeds(Flags flags, BrokenRule broken) {
   static constexpr double kFreshMinutes = 1.25;
-  if (flags.fresh && flags.minutes == 0) {
-    const char* const minutes = std::getenv("KEEL_SIM_MINUTES");
-    flags.minutes = minutes != nullptr ? std::atof(minutes) : kFreshMinutes;
-    if (flags.minutes <= 0) {
-      std::fprintf(stderr, "keel-sim: KEEL_SIM_MINUTES=%s is no time to run for\n", minutes);
-      return 2;
-    }
-  }
+  if (flags.fresh && flags.minutes == 0) flags.minutes = kFreshMinutes;
   RunnerOptions options{.profile = flags.profile,
                         .first_seed = flags.first,
                         .seeds = flags.minutes > 0 ? UINT64_MAX / 4 : flags.seeds,

@@ -1,6 +1,5 @@
 keel_test(state_test PROGRAM storage
   LIBS keel_storage_state RocksDB::rocksdb
   QUICK .
-  SLOW CompressionTest ReclaimTest CompactionModelTest CrashTest IndexFileTest.NoDamage KeyIndexSizeTest ManifestTailTest Seeds/ SmallDiskTest)
-set_source_files_properties(history_test.cc manifest_tail_test.cc plain_model.cc small_disk_test.cc
-                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  SLOW CompressionTest ReclaimTest CompactionModelTest CrashTest IndexFileTest.NoDamage KeyIndexSizeTest ManifestTailTest Seeds/ SmallDiskTest
+  APART history_test.cc manifest_tail_test.cc plain_model.cc small_disk_test.cc)

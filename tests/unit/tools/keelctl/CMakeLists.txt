@@ -2,4 +2,5 @@ keel_test(tools_test PROGRAM client
   LIBS keel_ctl keel_certificate keel_local_cluster
   DEPENDS keelctl
   QUICK .
-  SLOW CompletionShellsTest)
+  SLOW CompletionShellsTest
+  EXTENDED ChildCommandTest.WhoMayNotBeSignalled)

@@ -1,0 +1,1 @@
+keel_test(zookeeper_test PROGRAM server LIBS keel_server_frontend QUICK .)
