@@ -10,6 +10,6 @@ keel_test_code(keel-differential)
 list(APPEND keel_labels extended)
 keel_tests_need(keel-differential)
 # Without an etcd it fails and says so: scripts/setup installs one.
-add_test(NAME Differential.AnswersAreEtcds COMMAND keel-differential --duration 40)
-set_tests_properties(Differential.AnswersAreEtcds PROPERTIES TIMEOUT 240 LABELS "extended;seeded")
+add_test(NAME Differential.AnswersAreEtcds COMMAND keel-differential --sequences 250 --duration 600)
+set_tests_properties(Differential.AnswersAreEtcds PROPERTIES TIMEOUT 600 LABELS "extended;seeded")
 set_source_files_properties(method.cc watch_player.cc test/shrinker_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -18,6 +18,7 @@ keel_sim_profile(disk 1000)
 keel_sim_profile(full 1000)
 keel_sim_profile(consul 200)
 keel_sim_profile(zookeeper 100)
+set_tests_properties(Sim.full.fixed PROPERTIES COST 200)  # It starts early, beside tests that mostly wait.
 
 # Every seed that has ever failed, and what was left of it.
 file(GLOB scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/../seeds/*.txt)
