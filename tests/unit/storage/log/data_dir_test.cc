@@ -181,7 +181,10 @@ TEST(DataDirTest, AFileInItsPlaceIsAnErrorThatNamesIt) {
   EXPECT_THAT(DataDir::Open(parent / "data").status().ToString(), HasSubstr(parent / "data"));
   EXPECT_FALSE(DataDir::Open("").ok());
   if (::geteuid() != 0) {
-    EXPECT_EQ(DataDir::Open("/proc/nowhere").status().code(), absl::StatusCode::kPermissionDenied);
+    std::filesystem::create_directory(parent / "closed");
+    std::filesystem::permissions(parent / "closed", std::filesystem::perms::owner_write,
+                                 std::filesystem::perm_options::remove);
+    EXPECT_EQ(DataDir::Open(parent / "closed/data").status().code(), absl::StatusCode::kPermissionDenied);
   }
 }
 
