@@ -9,6 +9,7 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "base/timed_wait.h"
+#include "client/src/fence.h"
 #include "client/src/observer_core.h"
 #include "client/src/patience.h"
 #include "client/src/turn.h"
@@ -192,6 +193,6 @@ Compare Election::IsLeader() const {
   return turn_ == nullptr ? CreateRevisionOf(name_ + "/") == -1 : turn_->IsOurs();
 }
 
-Txn Election::Guard(Txn txn) const { return std::move(txn).If(IsLeader()); }
+Txn Election::Guard(Txn txn) const { return client::Fence::Add(std::move(txn), IsLeader()); }
 
 }  // namespace keel

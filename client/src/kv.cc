@@ -5,6 +5,7 @@
 #include "base/status_macros.h"
 #include "client/src/convert.h"
 #include "client/src/core.h"
+#include "client/src/fence.h"
 #include "client/src/unary_call.h"
 
 namespace keel {
@@ -59,6 +60,15 @@ void Kv::DeleteAsync(std::string_view key, const DeleteOptions& options, const C
 }
 
 void Kv::CommitAsync(const Txn& txn, const CallOptions& call, Callback<TxnResponse> done) {
+  if (client::Fence::IsIn(txn)) {
+    auto collapse = [txn, done = std::move(done)](absl::StatusOr<TxnResponse> response) {
+      if (response.ok() && !client::Fence::Collapse(txn, &*response)) {
+        response = absl::UnknownError("the server's answer does not fit the transaction, which may have been executed");
+      }
+      done(std::move(response));
+    };
+    return CommitAsync(client::Fence::Expand(txn), call, std::move(collapse));
+  }
   StartCall<&Connection::kv, &KV::Stub::AsyncTxn, TxnResponse>(
       core_, txn.is_read_only() ? client::kKeyRead : client::kWrite, call,
       [&](etcdserverpb::TxnRequest* request) {

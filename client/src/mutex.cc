@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "client/src/fence.h"
 #include "client/src/holder_record.h"
 #include "client/src/turn.h"
 
@@ -48,6 +49,6 @@ ResponseHeader Mutex::header() const { return turn_->header(); }
 
 Compare Mutex::IsOwner() const { return turn_->IsOurs(); }
 
-Txn Mutex::Guard(Txn txn) const { return std::move(txn).If(IsOwner()); }
+Txn Mutex::Guard(Txn txn) const { return client::Fence::Add(std::move(txn), IsOwner()); }
 
 }  // namespace keel

@@ -7,6 +7,7 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "client/src/deadline.h"
+#include "client/src/fence.h"
 #include "client/src/grant.h"
 #include "client/src/holder_record.h"
 #include "client/src/ledger.h"
@@ -157,6 +158,6 @@ ResponseHeader RwMutex::header() const { return turn_->grant().header(); }
 
 Compare RwMutex::IsOwner() const { return turn_->grant().IsOurs(); }
 
-Txn RwMutex::Guard(Txn txn) const { return std::move(txn).If(IsOwner()); }
+Txn RwMutex::Guard(Txn txn) const { return client::Fence::Add(std::move(txn), IsOwner()); }
 
 }  // namespace keel

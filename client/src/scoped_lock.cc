@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/status_macros.h"
+#include "client/src/fence.h"
 
 namespace keel {
 namespace {
@@ -71,7 +72,7 @@ int64_t ScopedLock::fencing_token() const { return mutex_ == nullptr ? 0 : mutex
 
 Txn ScopedLock::Guard(Txn txn) const {
   if (mutex_ != nullptr) return mutex_->Guard(std::move(txn));
-  return std::move(txn).If(CreateRevisionOf("-") == -1);  // No key has a negative revision.
+  return client::Fence::Add(std::move(txn), CreateRevisionOf("-") == -1);  // No key has a negative revision.
 }
 
 }  // namespace keel

@@ -10,6 +10,7 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "client/src/deadline.h"
+#include "client/src/fence.h"
 #include "client/src/grant.h"
 #include "client/src/holder_record.h"
 #include "client/src/ledger.h"
@@ -241,6 +242,6 @@ ResponseHeader Semaphore::header() const { return places_->grant().header(); }
 
 Compare Semaphore::IsOwner() const { return places_->grant().IsOurs(); }
 
-Txn Semaphore::Guard(Txn txn) const { return std::move(txn).If(IsOwner()); }
+Txn Semaphore::Guard(Txn txn) const { return client::Fence::Add(std::move(txn), IsOwner()); }
 
 }  // namespace keel

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "client/src/fence.h"
 #include "client/src/task_board.h"
 
 namespace keel {
@@ -23,7 +24,7 @@ int64_t Task::fencing_token() const { return claim_->facts().token; }
 
 Compare Task::IsOwner() const { return claim_->IsOwner(); }
 
-Txn Task::Guard(Txn txn) const { return std::move(txn).If(IsOwner()); }
+Txn Task::Guard(Txn txn) const { return client::Fence::Add(std::move(txn), IsOwner()); }
 
 absl::Status Task::Complete(std::vector<Op> also, absl::Time deadline) {
   also.push_back(keel::Delete(claim_->keys().Attempts(id())));

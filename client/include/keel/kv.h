@@ -62,6 +62,9 @@ struct TxnResponse {
   bool succeeded = false;  // Which branch ran.
   // One per operation of that branch, in order. Without `= {}`, for which clang would have to know OpResponse.
   std::vector<OpResponse> responses;
+  // The transaction came from a Guard(), and its lock, leadership or task is no longer held. `succeeded` is then false,
+  // the reads of Else have answered, and its writes were left out and have empty responses.
+  bool lock_lost = false;
 };
 
 // What one operation of a txn answered. Headers inside carry only the revision.

@@ -84,7 +84,8 @@ class Mutex {
 
   // Holds if and only if the lock is still ours at the moment a transaction executes.
   Compare IsOwner() const;
-  // The transaction with IsOwner() added to its conditions: a deposed holder changes nothing.
+  // The transaction with IsOwner() added to its conditions: a deposed holder changes nothing, not even by Else.
+  // TxnResponse::lock_lost tells a lost lock from a failed condition of the caller.
   Txn Guard(Txn txn) const;
 
  private:

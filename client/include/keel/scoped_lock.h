@@ -50,7 +50,7 @@ class [[nodiscard]] ScopedLock {
   bool held() const;
   // See Mutex::fencing_token.
   int64_t fencing_token() const;
-  // Returns the transaction with the added condition that this lock is still held.
+  // See Mutex::Guard.
   Txn Guard(Txn txn) const;
 
  private:

@@ -24,6 +24,9 @@
 namespace keel {
 
 class Txn;
+namespace client {
+class Fence;
+}
 
 // One condition. Made by the functions below: VersionOf(key) == 0.
 struct Compare {
@@ -166,7 +169,10 @@ class Txn {
   bool is_read_only() const;
 
  private:
+  friend class client::Fence;
+
   std::vector<Compare> compares_;
+  std::vector<Compare> fences_;  // The conditions that Guard() has added. They are also in `compares_`.
   std::vector<Op> then_;
   std::vector<Op> else_;
 };
