@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <fstream>
 #include <iterator>
-#include <optional>
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
@@ -69,14 +69,28 @@ absl::StatusOr<std::string> Text(const std::string& key, const YamlNode& node) {
   return node.text;
 }
 
-// In files durations are whole nanoseconds.
-absl::StatusOr<std::string> DurationText(const std::string& key, const std::string& text) {
-  const absl::StatusOr<WholeNumber> nanoseconds = ReadWholeNumber(text);
-  if (nanoseconds.ok()) return absl::StrCat(nanoseconds->negative ? "-" : "", nanoseconds->magnitude, "ns");
-  const std::optional<absl::Duration> meant = ReadDuration(text);
-  return absl::InvalidArgumentError(
-      absl::StrCat(key, ": '", text, "' is not a whole number of nanoseconds, as durations in a file are",
-                   meant.has_value() ? absl::StrCat("; write ", absl::ToInt64Nanoseconds(*meant)) : ""));
+// These settings say when data or a member is removed. A bare number below the bound was meant in a larger unit.
+constexpr std::pair<std::string_view, absl::Duration> kBareDurationMin[] = {
+    {"archive-retention", absl::Minutes(1)},
+    {"remove-dead-after", absl::Milliseconds(100)},
+    {"stabilization-time", absl::Milliseconds(1)},
+};
+
+// A duration in a file has a unit, or is a whole number of nanoseconds, as in etcd.
+absl::StatusOr<std::string> DurationText(const Flag& flag, const std::string& key, const std::string& text) {
+  const absl::StatusOr<WholeNumber> number = ReadWholeNumber(text);
+  if (!number.ok()) {
+    if (ReadDuration(text).has_value()) return text;
+    return absl::InvalidArgumentError(
+        absl::StrCat(key, ": '", text, "' is no duration; write it like 300ms, 5s or 168h"));
+  }
+  const uint64_t count = number->magnitude;
+  for (const auto& [name, least] : kBareDurationMin) {
+    if (flag.name != name || count == 0 || count >= static_cast<uint64_t>(absl::ToInt64Nanoseconds(least))) continue;
+    return absl::InvalidArgumentError(absl::StrCat(key, ": '", text, "' would mean nanoseconds; add the unit, as in ",
+                                                   count, "s or ", count, "h"));
+  }
+  return absl::StrCat(number->negative ? "-" : "", count, "ns");
 }
 
 // An unknown key is only a warning, as in etcd, unless it is a slip in a setting that keeps callers out.
@@ -121,7 +135,7 @@ absl::Status ReadMap(const std::string& block, const YamlNode& map, ConfigFile* 
     KEEL_ASSIGN_OR_RETURN(std::string text, Text(path, *pair.second));
     if (Unwrap(text).empty()) continue;
     if (flag->kind == FlagKind::kDuration) {
-      KEEL_ASSIGN_OR_RETURN(text, DurationText(path, text));
+      KEEL_ASSIGN_OR_RETURN(text, DurationText(*flag, path, text));
     }
     file->settings.emplace_back(name, std::move(text));
   }

@@ -14,7 +14,7 @@ namespace keel::keeld {
 struct ConfigFile {
   // (flag name, value) pairs in the file's order. Keys may be in capitals. Lists become comma-separated; keys of the
   // blocks client-transport-security, peer-transport-security, discovery-config and socket-options become the flags
-  // they stand for; durations are whole nanoseconds and become "<n>ns". Empty values are left out.
+  // they stand for; a duration without a unit becomes "<n>ns". Empty values are left out.
   std::vector<std::pair<std::string, std::string>> settings;
   // Keys with a value that stand for no flag; "block.key" in a block.
   std::vector<std::string> unknown_keys;

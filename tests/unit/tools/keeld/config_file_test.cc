@@ -83,11 +83,23 @@ TEST(ConfigFileTest, AFileWithoutASettingIsWarnedOf) {
   EXPECT_THAT(line->warnings, ElementsAre(HasSubstr("holds no setting"), HasSubstr("are ignored")));
 }
 
+TEST(ConfigFileTest, DurationsTakeUnitsAndAForgottenOneRemovesNothing) {
+  for (const std::string name : {"archive-retention", "remove-dead-after", "stabilization-time"}) {
+    const auto read = [&](const char* value) { return ParseConfigFile(name + ": " + value); };
+    EXPECT_THAT(read("168h").value().settings, ElementsAre(Pair(name, "168h")));
+    EXPECT_THAT(read("168ns").value().settings, ElementsAre(Pair(name, "168ns")));
+    EXPECT_THAT(read("0").value().settings, ElementsAre(Pair(name, "0ns")));
+    EXPECT_THAT(read("60000000000").value().settings, ElementsAre(Pair(name, "60000000000ns")));
+    for (const char* const slip : {"168", "'168'", "604800"}) {
+      EXPECT_THAT(std::string(read(slip).status().message()), HasSubstr("would mean nanoseconds; add the unit"));
+    }
+  }
+  EXPECT_FALSE(ParseConfigFile("archive-retention: 31536000000").ok()) << "a year in milliseconds";
+}
+
 TEST(ConfigFileTest, WhatIsNotUnderstoodIsNamed) {
-  EXPECT_THAT(std::string(ParseConfigFile("grpc-keepalive-timeout: 5s").status().message()),
-              HasSubstr("grpc-keepalive-timeout: '5s' is not a whole number of nanoseconds"));
-  EXPECT_THAT(std::string(ParseConfigFile("grpc-keepalive-timeout: 5s").status().message()),
-              HasSubstr("write 5000000000"));
+  EXPECT_THAT(std::string(ParseConfigFile("grpc-keepalive-timeout: 5 days").status().message()),
+              HasSubstr("grpc-keepalive-timeout: '5 days' is no duration; write it like"));
   EXPECT_THAT(std::string(ParseConfigFile("name: [unclosed").status().message()), HasSubstr("line"));
   EXPECT_FALSE(ParseConfigFile("just words").ok());
   EXPECT_FALSE(ParseConfigFile("name: {a: b}").ok());
