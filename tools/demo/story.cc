@@ -93,8 +93,10 @@ class Story {
     std::vector<std::string> endpoints;
     for (int i = 0; i < cluster_->size(); ++i) endpoints.push_back(cluster_->endpoint(i));
     KEEL_ASSIGN_OR_RETURN(client_, Client::Create({.endpoints = endpoints, .tls = tls_}));
-    KEEL_RETURN_IF_ERROR(Until("the cluster answers",
-                               [&] { return client_->kv().Get("ready", {}, {.timeout = absl::Seconds(1)}).ok(); }));
+    KEEL_RETURN_IF_ERROR(Until("the cluster answers", [&] {
+      return !cluster_->Running(0) || client_->kv().Get("ready", {}, {.timeout = absl::Seconds(1)}).ok();
+    }));
+    if (!cluster_->Running(0)) return absl::UnavailableError(options_.keeld + " did not start; its log is above");
     Say(absl::StrFormat("Started three members on loopback%s; they elected a leader and answer after %.1f s.",
                         options_.tls ? ", with TLS on every port" : "", absl::ToDoubleSeconds(absl::Now() - start)));
     return absl::OkStatus();

@@ -13,6 +13,7 @@ APT_GET = f"""[ "$1" = install ] || exit 0
     cd "$DPKG_ROOT"
     echo "$@" >>asked
     ln -sf /lib/systemd/system/etcd.service {WANTS}/
+    ln -sf /lib/systemd/system/etcd.service etc/systemd/system/etcd2.service
     ln -sf ../init.d/etcd etc/rc2.d/S01etcd
     usr/sbin/policy-rc.d etcd start
     [ $? = 101 ] || touch started
@@ -41,6 +42,7 @@ class SetupTest(unittest.TestCase):
 
     def assert_no_new_service(self):
         self.assertEqual(os.listdir(self.root / WANTS), ["ssh.service"])
+        self.assertFalse((self.root / "etc/systemd/system/etcd2.service").is_symlink())
         self.assertEqual(os.listdir(self.root / "etc/rc2.d"), ["K01etcd"])
         self.assertFalse((self.root / "started").exists())
 
@@ -65,8 +67,8 @@ class SetupTest(unittest.TestCase):
             self.assertEqual(self.asked() & known, wanted, command)
 
     def test_a_slip_installs_nothing(self):
-        for command in ["setup", "@tests"], ["demo", "--kep"], ["build", "keeld"], ["test", "rafts"], ["soak", "ten"]:
-            self.assertEqual(self.status_of(*command), 2, command)
+        for command in "setup @tests", "demo --kep", "build keeld", "test rafts", "test -R Vote raft", "test base -R", "soak ten":
+            self.assertEqual(self.status_of(*command.split()), 2, command)
         self.assertFalse((self.root / "asked").exists())
 
 

@@ -25,8 +25,12 @@ int main(int argc, char** argv) {
 
   CLI::App app("Three members at work on real input", "keel-demo");
   app.add_option("--keeld", story.keeld, "the daemon to start")->capture_default_str();
-  app.add_option("--packages", story.packages, "package database to load")->capture_default_str();
-  app.add_option("--increments", story.increments_each, "increments of each worker")->capture_default_str();
+  app.add_option("--packages", story.packages, "package database to load")
+      ->capture_default_str()
+      ->check(CLI::ExistingFile);
+  app.add_option("--increments", story.increments_each, "increments of each worker")
+      ->capture_default_str()
+      ->check(CLI::Range(1, 1'000'000));
   app.add_flag("--tls", story.tls, "speak TLS on every port, and let nobody in without a certificate");
   app.add_flag("--keep", story.keep, "leave the cluster up until Ctrl-C");
   app.add_option("--endpoints", endpoints, "for the roles: where the cluster is");
