@@ -86,11 +86,13 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   // A difference may lack a majority only because a member was at another index when it was asked. The alarm for
   // member 0 would outlast the corrupt member's removal, so the comparison is repeated first.
   Verdict BreakTie(absl::FunctionRef<Verdict()> compare) {
+    was_alarmed_ = IsAnyRaised();
     Verdict first = compare();
     if (observes_ || !first.differ || !first.suspects.empty() || first.compared >= Replicas().size()) return first;
     if (IsRaised(0)) return first;
     const absl::Time deadline = clock_.Now() + kTieBreakPauses * pause_;
     while (job_.Sleep(pause_)) {
+      was_alarmed_ |= IsAnyRaised();
       if (Verdict again = compare(); !again.suspects.empty()) return again;
       if (clock_.Now() >= deadline) break;
     }
@@ -157,6 +159,9 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
                        " at ", verdict.index, ")")));
     }
     std::vector<uint64_t> suspects = verdict.suspects;
+    // A member that awaits its repair may cause the tie, and an alarm for member 0 would outlast that repair. Its own
+    // alarm stops the writes meanwhile, and the next check after it finds a difference that remains.
+    if (suspects.empty() && was_alarmed_) return;
     if (suspects.empty()) suspects.push_back(0);  // Nobody knows who is right.
     for (const uint64_t suspect : suspects) {
       if (IsRaised(suspect)) continue;
@@ -166,6 +171,10 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
                                                                          {"corrupt-member", Hex(suspect)}});
       Raise(suspect);
     }
+  }
+
+  bool IsAnyRaised() const {
+    return std::ranges::count(store_.alarms(), etcdserverpb::CORRUPT, &etcdserverpb::AlarmMember::alarm) > 0;
   }
 
   bool IsRaised(uint64_t member_id) const {
@@ -206,6 +215,7 @@ class IntegrityCheckerImpl final : public IntegrityChecker {
   absl::Time next_check_;
   absl::Time next_history_check_;
   bool observes_ = false;
+  bool was_alarmed_ = false;  // A CORRUPT alarm stood during the latest comparison.
 
   Job job_{"integrity", [this] { return Step(); }};
 };

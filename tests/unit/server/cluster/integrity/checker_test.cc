@@ -134,6 +134,25 @@ TEST_F(IntegrityCheckerTest, ATieIsNotRepeatedOnceItsAlarmStands) {
   EXPECT_EQ(told_->asked, 2 * static_cast<int>(checker_->counts().checks)) << "each check asks both peers once";
 }
 
+TEST_F(IntegrityCheckerTest, ATieRaisesNoSecondAlarmWhileAMemberAwaitsItsRepair) {
+  const auto set_alarm = [&](etcdserverpb::AlarmRequest::AlarmAction action) {
+    command::Command command;
+    command.mutable_alarm()->set_action(action);
+    command.mutable_alarm()->set_memberid(2);
+    command.mutable_alarm()->set_alarm(etcdserverpb::CORRUPT);
+    member_.Apply(command);
+    Tell(2, 1);
+  };
+  set_alarm(etcdserverpb::AlarmRequest::ACTIVATE);
+  Start({.interval = absl::Milliseconds(5)});
+  ASSERT_TRUE(Eventually([&] { return checker_->counts().mismatches >= 3 || Corrupt().size() > 1; }));
+  ASSERT_THAT(Corrupt(), ElementsAre(2u));
+
+  set_alarm(etcdserverpb::AlarmRequest::DEACTIVATE);
+  ASSERT_TRUE(Eventually([&] { return !Corrupt().empty(); })) << "a tie that outlasts the alarm counts";
+  EXPECT_THAT(Corrupt(), ElementsAre(0u));
+}
+
 TEST_F(IntegrityCheckerTest, TheLeaderLeavesObserversOut) {
   ASSERT_TRUE(
       member_.store().Refound({.cluster_id = 7, .members = {{.id = 1}, {.id = 2}, {.id = 3, .observer = true}}}).ok());
