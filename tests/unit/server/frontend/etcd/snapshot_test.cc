@@ -139,13 +139,16 @@ TEST(SnapshotTest, AClientThatLeavesOrIsTooSlowLeavesNothingBehind) {
     EXPECT_EQ(stream->Finish().error_code(), grpc::StatusCode::CANCELLED);
   }
   EXPECT_TRUE(ScratchIsEmpty(&member));
-  {
+  // The deadline must pass after the first piece, which takes longer on a busy machine.
+  bool has_begun = false;
+  for (std::chrono::milliseconds time(300); !has_begun && time < std::chrono::seconds(30); time *= 4) {
     grpc::ClientContext context;
-    context.set_deadline(std::chrono::system_clock::now() + std::chrono::milliseconds(300));
+    context.set_deadline(std::chrono::system_clock::now() + time);
     auto stream = member.maintenance().Snapshot(&context, {});
-    ASSERT_TRUE(stream->Read(&piece));
+    has_begun = stream->Read(&piece);
     EXPECT_EQ(stream->Finish().error_code(), grpc::StatusCode::DEADLINE_EXCEEDED);
   }
+  EXPECT_TRUE(has_begun);
   EXPECT_TRUE(ScratchIsEmpty(&member));
 }
 
