@@ -21,6 +21,10 @@ function(keel_precompiled_header name)
                              $<TARGET_PROPERTY:absl::base,INTERFACE_INCLUDE_DIRECTORIES>)
   target_compile_options(${name} PUBLIC -fPIC -pthread ${ARG_OPTIONS}
                          PRIVATE "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    # Clang's file names its headers by absolute paths, so ccache must not hand it to another checkout.
+    set_property(TARGET ${name} PROPERTY CXX_COMPILER_LAUNCHER "")
+  endif()
   add_dependencies(${name} keel_proto_generated)
 endfunction()
 
