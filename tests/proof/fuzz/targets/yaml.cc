@@ -36,7 +36,9 @@ void CheckOtherEncodings(std::string_view text, const Settings& settings) {
 }
 
 std::string Line(const std::string& name, absl::string_view value) {
-  if (keeld::FindFlag(name)->kind == keeld::FlagKind::kDuration) value.remove_suffix(2);  // Removes "ns".
+  // A number that is too large for a duration can only have been written without its "ns".
+  const bool is_duration = keeld::FindFlag(name)->kind == keeld::FlagKind::kDuration;
+  if (is_duration && !keeld::ReadDuration(std::string(value)).has_value()) value.remove_suffix(2);
   return absl::StrCat(name, ": \"", absl::StrReplaceAll(value, {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}}),
                       "\"\n");
 }
@@ -80,7 +82,7 @@ std::vector<std::string> Seeds() {
   for (const keeld::Flag& flag : keeld::FlagTable()) {
     if (count++ % 8 == 0) seeds.emplace_back();
     const bool has_default = flag.kind != keeld::FlagKind::kDuration && !flag.default_text.empty();
-    absl::StrAppend(&seeds.back(), ToAbsl(flag.name), ": '", has_default ? ToAbsl(flag.default_text) : "1000000000",
+    absl::StrAppend(&seeds.back(), ToAbsl(flag.name), ": '", has_default ? ToAbsl(flag.default_text) : "60000000000",
                     "'\n");
   }
   return seeds;
