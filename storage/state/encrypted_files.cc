@@ -1,6 +1,9 @@
 #include "storage/state/encrypted_files.h"
 
+#include <unistd.h>
+#include <cerrno>
 #include <optional>
+#include <system_error>
 #include <utility>
 
 #include "rocksdb/env_encryption.h"
@@ -88,6 +91,22 @@ class EncryptingFileSystem final : public rocksdb::FileSystemWrapper {
                               std::unique_ptr<rocksdb::FSWritableFile>* file, IODebugContext* context) override {
     if (KeysOfFile(path) != nullptr) return IOStatus::IOError(path, "an encrypted file cannot be reopened for writing");
     return target()->ReopenWritableFile(path, options, file, context);
+  }
+
+  // RocksDB's own method takes a lack of rights for a missing file, and RocksDB then makes a new database over the old
+  // one. On most other errors it aborts. Every database uses this file system, with or without keys.
+  IOStatus FileExists(const std::string& path, const rocksdb::IOOptions& /*options*/,
+                      IODebugContext* /*context*/) override {
+    if (::access(path.c_str(), F_OK) == 0) return IOStatus::OK();
+    return errno == ENOENT ? IOStatus::NotFound() : IOStatus::IOError(path, std::generic_category().message(errno));
+  }
+
+  // The same goes for a directory.
+  IOStatus GetChildren(const std::string& dir, const rocksdb::IOOptions& options, std::vector<std::string>* names,
+                       IODebugContext* context) override {
+    IOStatus status = target()->GetChildren(dir, options, names, context);
+    if (!status.IsNotFound() || FileExists(dir, options, context).IsNotFound()) return status;
+    return IOStatus::IOError(dir, std::generic_category().message(EACCES));
   }
 
   IOStatus GetFileSize(const std::string& path, const rocksdb::IOOptions& options, uint64_t* size,

@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
-#include <fstream>
 #include <optional>
 #include <system_error>
 #include <utility>
@@ -106,14 +105,14 @@ std::string FileGenerationDir::PathOf(uint64_t number) const { return PathOfGene
 // The number in `dir`/CURRENT; nullopt: there is no such file.
 absl::StatusOr<std::optional<uint64_t>> ReadCurrent(const std::string& dir) {
   const std::string path = absl::StrCat(dir, "/", kCurrentName);
-  std::error_code error;
-  if (!fs::exists(path, error)) {
-    if (error) return FromErrno(error.value(), "look at", path);
-    return std::nullopt;
-  }
-  std::ifstream file(path);
-  std::string name;
-  std::getline(file, name);
+  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0 && errno == ENOENT) return std::nullopt;
+  if (fd < 0) return FromErrno(errno, "open", path);
+  std::string name(64, '\n');
+  const int error = read(fd, name.data(), name.size() - 1) < 0 ? errno : 0;
+  close(fd);
+  if (error != 0) return FromErrno(error, "read", path);
+  name.resize(name.find('\n'));
   uint64_t number = 0;
   const char* first = name.data() + std::min(name.size(), kPrefix.size());
   const char* last = name.data() + name.size();
@@ -132,7 +131,6 @@ absl::StatusOr<std::unique_ptr<GenerationDir>> FileGenerationDir::Open(const std
   if (!locked.ok()) return FromRocks(locked, absl::StrCat("cannot lock ", dir));
 
   KEEL_ASSIGN_OR_RETURN(const std::optional<uint64_t> number, ReadCurrent(dir));
-  std::error_code error;
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, Disk::Real().List(dir));
   const auto generation = std::ranges::find_if(names, [](const std::string& name) { return name.starts_with(kPrefix); });
   const bool has_generation = generation != names.end();
@@ -150,7 +148,7 @@ absl::StatusOr<std::unique_ptr<GenerationDir>> FileGenerationDir::Open(const std
   // not be removed on the word of a name that a power cut would take back.
   KEEL_RETURN_IF_ERROR(SyncDir(dir));
   // The first generation is created after CURRENT; any later one was complete before.
-  if (!fs::is_directory(self->current(), error) && (*number > 1 || has_generation)) {
+  if (!std::ranges::binary_search(names, absl::StrCat(ToAbsl(kPrefix), *number)) && (*number > 1 || has_generation)) {
     return absl::DataLossError(
         absl::StrCat("state: ", self->current(), " is missing"));
   }
@@ -241,16 +239,25 @@ absl::Status SetStateAside(const std::string& dir) {
   Disk& disk = Disk::Real();
   KEEL_RETURN_IF_ERROR(disk.CreateDir(dir));
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(dir));
+  const auto is_state = [](const std::string& name) { return name == kCurrentName || name.starts_with(kPrefix); };
+  if (std::ranges::none_of(names, is_state)) return absl::OkStatus();
   int number = 1;
   while (std::binary_search(names.begin(), names.end(), absl::StrCat(kSetAsidePrefix, number))) ++number;
   const std::string aside = absl::StrCat(dir, "/", kSetAsidePrefix, number);
   KEEL_RETURN_IF_ERROR(disk.CreateDir(aside));
   for (const std::string& name : names) {
-    if (name != kCurrentName && !name.starts_with(kPrefix)) continue;
+    if (!is_state(name)) continue;
     KEEL_RETURN_IF_ERROR(disk.Rename(absl::StrCat(dir, "/", name), absl::StrCat(aside, "/", name)));
   }
   KEEL_RETURN_IF_ERROR(disk.SyncDir(aside));
   return disk.SyncDir(dir);
+}
+
+absl::Status ReplaceState(const std::string& dir, const std::string& checkpoint) {
+  KEEL_RETURN_IF_ERROR(ReadRocksPoint(checkpoint).status());
+  KEEL_RETURN_IF_ERROR(SetStateAside(dir));
+  KEEL_RETURN_IF_ERROR(Disk::Real().Rename(checkpoint, PathOfGeneration(dir, 1)));
+  return ReplaceFile(Disk::Real(), absl::StrCat(dir, "/", kCurrentName), absl::StrCat(ToAbsl(kPrefix), "1\n"));
 }
 
 std::shared_ptr<StateMedium> FileMedium() {

@@ -70,6 +70,8 @@ absl::StatusOr<std::optional<std::string>> CurrentGeneration(const std::string& 
 // Moves the state in `dir` to a new folder there, which leaves an empty state. A crash in between leaves a damaged or an
 // empty one. REQUIRES: the state is not open.
 absl::Status SetStateAside(const std::string& dir);
+// The same, and then `checkpoint`, which is synced and on the same file system, becomes the state.
+absl::Status ReplaceState(const std::string& dir, const std::string& checkpoint);
 
 // RocksDB on the file system.
 std::shared_ptr<StateMedium> FileMedium();

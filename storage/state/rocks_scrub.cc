@@ -1,7 +1,9 @@
 #include "storage/state/rocks_scrub.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <memory>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -112,10 +114,14 @@ absl::Status CheckLiveFiles(rocksdb::DB* db,
 }  // namespace
 
 absl::Status FromOwnFiles(const rocksdb::Status& status, std::string_view what) {
+  if (status.ok()) return absl::OkStatus();
   const absl::Status converted = FromRocks(status, what);
-  // Does not treat these errors as damage, although RocksDB reports any failure to open a table as corruption.
-  for (const char* reason : {"Permission denied", "Too many open files", "Cannot allocate memory", kMissingKeyText}) {
-    if (absl::StrContains(converted.message(), reason)) return absl::InternalError(converted.message());
+  // RocksDB reports any failure to open a table as corruption, but a refusal by the system says nothing about the file.
+  if (absl::StrContains(converted.message(), kMissingKeyText)) return absl::InternalError(converted.message());
+  for (int error = 1; error <= EHWPOISON; ++error) {
+    if (error == ENOENT || error == EIO) continue;
+    if (absl::StrContains(converted.message(), ": " + std::generic_category().message(error)))
+      return absl::InternalError(converted.message());
   }
   const bool is_damage =
       status.IsPathNotFound() || status.IsNotFound() || status.IsNotSupported() || IsDeviceError(converted);

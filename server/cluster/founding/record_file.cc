@@ -19,7 +19,10 @@ absl::Status ReadRecordFile(storage::Disk& disk, const std::string& path, google
   const auto file = disk.Open(path);
   if (absl::IsNotFound(file.status())) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(file.status());
-  const std::string bytes = storage::ReadWhole(**file).value_or("");
+  absl::StatusOr<std::string> read = storage::ReadWhole(**file);
+  if (storage::IsDeviceError(read.status())) read = storage::ReadWhole(**file);  // Only a lasting error is damage.
+  if (!storage::IsDeviceError(read.status())) KEEL_RETURN_IF_ERROR(read.status());
+  const std::string bytes = read.value_or("");
   const std::string body = bytes.substr(std::min(kChecksumDigits, bytes.size()));
   if (bytes == WithChecksum(body) && record->ParseFromString(body)) return absl::OkStatus();
   record->Clear();
