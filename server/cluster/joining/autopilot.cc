@@ -42,7 +42,17 @@ void Autopilot::Observe(Facts facts) {
 
 size_t Autopilot::WantedSize() const { return facts_.layout.size() != 0 ? facts_.layout.size() : facts_.declared_size; }
 
-size_t Autopilot::Seats() const { return std::ranges::count_if(facts_.view.members, HasSeat); }
+bool Autopilot::IsDead(uint64_t id) const {
+  return options_.remove_dead_after != absl::ZeroDuration() && IsAbsent(id, options_.remove_dead_after);
+}
+
+// The seat of a dead member is free for its replacement.
+size_t Autopilot::Seats() const {
+  return std::ranges::count_if(facts_.view.members,
+                               [this](const auto& member) { return HasSeat(member) && !IsDead(member.id); });
+}
+
+size_t Autopilot::Voters() const { return std::ranges::count_if(facts_.view.members, &storage::MemberRecord::votes); }
 
 bool Autopilot::IsPresent(uint64_t id) const { return id == facts_.view.self || facts_.view.connected.contains(id); }
 
@@ -100,7 +110,7 @@ Autopilot::Step Autopilot::Shrink() const {
   const storage::MemberRecord& last = *std::find_if(members.rbegin(), members.rend(), HasSeat);
   // A newcomer's name is not known yet, and may be among the lowest.
   if (last.awaits_vote && last.name.empty()) return {};
-  if (!HasQuorumWithout(last.id)) return {};
+  if (!HasQuorumWithout(last.id) || (last.votes() && Voters() <= WantedSize())) return {};
   if (last.id != facts_.view.self) return Removal(last, "is beyond the cluster's size");
   for (const storage::MemberRecord& member : members) {
     if (!member.votes() || !IsCaughtUp(member.id, absl::ZeroDuration())) continue;
@@ -134,13 +144,12 @@ Autopilot::Step Autopilot::Grow() const {
 }
 
 Autopilot::Step Autopilot::RemoveDead() const {
-  const size_t voters = std::ranges::count_if(facts_.view.members, &storage::MemberRecord::votes);
   for (const storage::MemberRecord& member : facts_.view.members) {
     if (member.awaits_vote && member.name.empty() && IsAbsent(member.id, kPeriodsForFirstStart * options_.stable))
       return Removal(member, "has never started");
-    if (options_.remove_dead_after == absl::ZeroDuration() || !IsAbsent(member.id, options_.remove_dead_after))
-      continue;
-    if (member.votes() && (voters - 1 <= WantedSize() / 2 || !HasQuorumWithout(member.id))) continue;
+    if (!IsDead(member.id)) continue;
+    // A voter stays until its replacement votes, because it may yet return when a majority needs it.
+    if (member.votes() && (Voters() <= WantedSize() || !HasQuorumWithout(member.id))) continue;
     return Removal(member, "has been away for longer than --remove-dead-after");
   }
   return {};

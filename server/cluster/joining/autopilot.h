@@ -49,7 +49,9 @@ class Autopilot {
 
  private:
   size_t WantedSize() const;
+  bool IsDead(uint64_t id) const;
   size_t Seats() const;
+  size_t Voters() const;
   bool IsPresent(uint64_t id) const;
   bool IsCaughtUp(uint64_t id, absl::Duration since) const;
   bool IsAbsent(uint64_t id, absl::Duration since) const;

@@ -85,11 +85,20 @@ TEST_F(AutopilotTest, ShrinkingTakesTheHighestNumberAndKeepsAQuorum) {
   EXPECT_EQ(After(1), "") << "a replacement has yet to say its name";
 }
 
-TEST_F(AutopilotTest, DeadMembersLeaveAMajorityOfTheWantedSize) {
+TEST_F(AutopilotTest, ADeadVoterStaysUntilItsReplacementVotes) {
   facts_.view.connected.erase(3);
+  Add(4).observer = true;
   EXPECT_EQ(After(99), "");
+  EXPECT_THAT(After(1), HasSubstr("observer n4 will become a voter"));
+  facts_.view.members[3].observer = false;
+  facts_.view.members[3].awaits_vote = true;
+  facts_.unfit = {4};
+  EXPECT_EQ(After(1), "");
+  facts_.unfit = {};
+  EXPECT_THAT(After(1), HasSubstr("n4 has caught up"));
+  facts_.view.members[3].awaits_vote = false;
   EXPECT_THAT(After(1), HasSubstr("removed member n3"));
-  facts_.layout.set_size(5);
+  facts_.view.members.pop_back();
   EXPECT_EQ(After(1), "");
 }
 
