@@ -23,7 +23,8 @@ target_link_libraries(keel_server_transport
   PRIVATE keel_certificate OpenSSL::SSL PkgConfig::NGHTTP2 ZLIB::ZLIB resolv)
 
 server_unit(cluster . peer)
-server_unit(cluster membership founding integrity versions joining)
+server_unit(cluster membership founding integrity versions)
+server_unit(cluster joining healing)
 target_link_libraries(keel_server_cluster
   PUBLIC keel_server_transport keel_raft keel_storage_state keel_storage_files
   PRIVATE OpenSSL::Crypto)
@@ -65,7 +66,8 @@ keel_room(keel_checkup UNITY DIRS frontend/ops/checkup PUBLIC keel_base)
 target_include_directories(keel_checkup PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/client/include>)
 
 server_unit(member . repair)
-server_unit(member restore joining)
+server_unit(member restore)
+server_unit(member start joining)
 target_link_libraries(keel_server_member
   PUBLIC keel_server_frontend keel_server_upkeep keel_storage_import
   PRIVATE keel_certificate keel_checkup OpenSSL::Crypto)

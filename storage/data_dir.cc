@@ -28,6 +28,7 @@
 #include "storage/data_files.h"
 #include "storage/disk.h"
 #include "storage/encryption/keyring.h"
+#include "storage/log_claim.h"
 #include "storage/log_link.h"
 #include "storage/member_disk.h"
 
@@ -89,7 +90,8 @@ absl::StatusOr<MemberIdentity> DecodeIdentity(const std::string& path, const std
 absl::StatusOr<MemberIdentity> ReadIdentityFile(const std::string& path) {
   KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DiskFile> file, Disk::Real().Open(path));
   file->DropCache();
-  const absl::StatusOr<std::string> text = ReadWhole(*file);
+  absl::StatusOr<std::string> text = ReadWhole(*file);
+  if (IsDeviceError(text.status())) text = ReadWhole(*file);  // Only a lasting error is damage.
   if (IsDeviceError(text.status())) return absl::DataLossError(text.status().message());
   return text.ok() ? DecodeIdentity(path, *text) : text.status();
 }
@@ -274,6 +276,8 @@ absl::StatusOr<std::optional<MemberIdentity>> DataDir::ReadIdentity(const std::s
 
 void DataDir::RemoveLeftovers(const std::string& path) {
   if (::access(absl::StrCat(path, "/", kIdentityName).c_str(), F_OK) != 0) return;  // Somebody else's files.
+  // The links in a copy of a directory may lead to the files of the running original.
+  if (absl::IsFailedPrecondition(LogClaim::Take(path + "/log", 0).status())) return;
   const absl::StatusOr<int> lock = Lock(path);
   if (!lock.ok()) return;
   // Each directory by its name, which may be a link.

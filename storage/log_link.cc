@@ -52,9 +52,10 @@ absl::Status CheckLogLink(const std::string& data_dir, const std::string& wal_di
 absl::Status LinkLogDir(const std::string& data_dir, const std::string& wal_dir, bool has_run) {
   if (!NeedsLogLink(data_dir, wal_dir)) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(CheckLogLink(data_dir, wal_dir, has_run));
-  KEEL_RETURN_IF_ERROR(CreateDirs(wal_dir));
+  if (!has_run) KEEL_RETURN_IF_ERROR(CreateDirs(wal_dir));  // Otherwise its volume may still be on the way.
   const std::string link = data_dir + "/log";
   std::error_code error;
+  if (std::filesystem::read_symlink(link, error) == ResolvedDir(wal_dir)) return absl::OkStatus();
   std::filesystem::remove(link, error);  // Removes the empty directory, or the link to one, that may be in the way.
   if (!error) std::filesystem::create_directory_symlink(ResolvedDir(wal_dir), link, error);
   if (error) return ErrnoStatus(error.value(), absl::StrCat("link ", link, " to --wal-dir"));

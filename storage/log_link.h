@@ -11,8 +11,8 @@ namespace keel::storage {
 // must not adopt an existing log.
 absl::Status CheckLogLink(const std::string& data_dir, const std::string& wal_dir, bool has_run);
 
-// Creates `wal_dir` and the link, unless `wal_dir` is empty or linked already. It never moves or deletes a log.
-// REQUIRES: the caller holds the lock of the data directory.
+// Creates the link, unless `wal_dir` is empty or linked already, and `wal_dir` for a member that has not run yet. It
+// never moves or deletes a log. REQUIRES: the caller holds the lock of the data directory.
 absl::Status LinkLogDir(const std::string& data_dir, const std::string& wal_dir, bool has_run);
 
 }  // namespace keel::storage

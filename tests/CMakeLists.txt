@@ -1,6 +1,6 @@
 # The folders of one program share its namespaces, so their classes and test suites need distinct names. Each of the last
-# three programs replaces functions of the C library for the whole process.
-foreach(program core storage sim server client cluster member-crash moved-member)
+# four programs replaces functions of the C library for the whole process.
+foreach(program core storage sim server client cluster member-crash failing-files moved-member)
   keel_test_program(${program})
 endforeach()
 if(NOT KEEL_SANITIZE)
@@ -20,5 +20,5 @@ keel_test_folders(unit/server transport/net transport/rpc transport/http cluster
 keel_test_folders(unit/tools keeld keelctl document)
 keel_test_folders(cluster end_to_end archive auth console input monitoring namespaces observers pages services
                   config joining library move wall_clock EXTENDED install)
-keel_test_folders(proof scenarios sim sim/full sim/joining sim/main crash member_crash EXTENDED explorer mutants faults fuzz)
+keel_test_folders(proof scenarios sim sim/full sim/joining sim/main crash member_crash failing_files EXTENDED explorer mutants faults fuzz)
 keel_test_folders(compat consul differential contract upgrade export zookeeper EXTENDED interop)

@@ -7,15 +7,11 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
-#include "base/random.h"
 #include "base/status_macros.h"
 #include "proto/command.pb.h"
 #include "raft/membership.h"
 #include "server/cluster/membership/stored_membership.h"
-#include "server/cluster/peer/member_forward.h"
-#include "server/member/cluster_survey.h"
 #include "server/member/first_start.h"
-#include "server/member/member_encryption.h"
 #include "server/member/reconcile.h"
 #include "server/member/returning_member.h"
 #include "storage/member_disk.h"
@@ -47,18 +43,6 @@ absl::Status Refused(const std::string& path, const std::string& why) {
   return absl::FailedPreconditionError(absl::StrCat("data directory ", path, " ", why));
 }
 
-absl::Status CheckState(const std::string& path, const storage::MemberIdentity& identity,
-                        const storage::StateStore& store) {
-  if (!store.bootstrapped()) return absl::OkStatus();  // A member that joins or is repaired waits for a snapshot.
-  if (store.cluster_id() != identity.cluster_id) {
-    return Refused(path, absl::StrCat("mixes two clusters: the member belongs to ", HexId(identity.cluster_id),
-                                      ", the state to ", HexId(store.cluster_id()), "; restore one of them whole"));
-  }
-  const std::vector<uint64_t> removed = store.removed_members();
-  if (std::binary_search(removed.begin(), removed.end(), identity.member_id)) return RemovedError(identity.member_id);
-  return absl::OkStatus();
-}
-
 absl::Status CheckLearners(const Config& config, const Bootstrapped& member) {
   // The state says who the members were. Where the log has a later word, learners may have come or gone since.
   const std::vector<raft::MembershipRecord>& later = member.initial.memberships;
@@ -83,32 +67,8 @@ std::vector<PeerAddress> PeersAmong(const Members& members, uint64_t self) {
   return peers;
 }
 
-// An unfinished join goes on. The members may have changed since; whoever leads makes itself known.
-void FindPeersAgain(const Config& config, Bootstrapped* out) {
-  const std::vector<peer::ListResponse> lists = AskMembers(config);
-  if (lists.empty() || lists.front().cluster_id() != out->identity.cluster_id) return;
-  out->peers = PeersAmong(lists.front().members(), out->identity.member_id);
-}
-
-absl::Status Restart(const Config& config, DataOpener* opener, Bootstrapped* out) {
-  KEEL_ASSIGN_OR_RETURN(out->store, opener->OpenState());
-  const ReturningMember returning{.identity = out->identity,
-                                  .data_dir = out->data_dir->path(),
-                                  .has_outgrown_flags = out->data_dir->has_outgrown_flags(),
-                                  .members = out->store->members()};
-  KEEL_RETURN_IF_ERROR(CheckFlags(config, returning));
-  KEEL_RETURN_IF_ERROR(CheckState(out->data_dir->path(), out->identity, *out->store));
-  if (!out->store->bootstrapped()) FindPeersAgain(config, out);
-  out->hints = HintsOf(config, returning);
-  out->has_moved = HasMoved(config, returning);
-  return absl::OkStatus();
-}
-
 // Log and state as one start.
-absl::Status Recover(DataOpener* opener, Bootstrapped* out) {
-  out->log.reset();
-  KEEL_ASSIGN_OR_RETURN(out->log, opener->OpenLog(*out->store));
-  out->damage = opener->damage();
+absl::Status Recover(Bootstrapped* out) {
   const storage::RaftLog::Recovered& log = out->log->recovered();
   KEEL_ASSIGN_OR_RETURN(Reconciled reconciled,
                         RecoverLog(out->log.get(), out->store->applied(), FromStored(out->store->membership())));
@@ -124,8 +84,7 @@ absl::Status Recover(DataOpener* opener, Bootstrapped* out) {
 
 // Ends the log with an entry that makes this member the only one. It is in force from the start, so what the log holds,
 // committed or not, is committed by this member alone: nothing that was acknowledged is lost.
-absl::Status MakeOnlyMember(const Config& config, DataOpener* opener, Bootstrapped* out) {
-  if (!out->store->bootstrapped()) return Refused(out->data_dir->path(), "holds no state yet to found a cluster on");
+absl::Status MakeOnlyMember(const Config& config, const storage::RaftLogOptions& log_options, Bootstrapped* out) {
   const raft::MemberId self(out->identity.member_id);
   const raft::Term term = out->initial.hard_state.term + 1;
   const raft::Membership alone{.voters = {self}};
@@ -137,47 +96,11 @@ absl::Status MakeOnlyMember(const Config& config, DataOpener* opener, Bootstrapp
   hard_state.vote = self;
   KEEL_RETURN_IF_ERROR(out->log->Append({.hard_state = hard_state, .entries = {std::move(entry)}}));
   KEEL_LOG_WARN(absl::StrCat("forced a new cluster of this member alone",
-                             config.join.empty() ? "; remove --force-new-cluster before the next start" : ""),
+                             config.force_new_cluster ? "; remove --force-new-cluster before the next start" : ""),
                 {{"local-member-id", HexId(out->identity.member_id)}, {"cluster-id", HexId(out->identity.cluster_id)}});
-  return Recover(opener, out);
-}
-
-// Asks the others before anything is said or written as this member.
-absl::Status CheckWelcome(const Config& config, const Bootstrapped& member) {
-  const storage::MemberIdentity& identity = member.identity;
-  const PeerIdentity self({.cluster_id = identity.cluster_id,
-                           .id = raft::MemberId(identity.member_id),
-                           .directory = {.id = identity.directory_id, .starts = identity.starts + 1},
-                           .process = member.process,
-                           .recovered = {member.initial.hard_state.term, member.initial.last},
-                           .peer_urls = {},
-                           .beginning = member.founding->id(),
-                           .abstains = member.KnowsOfLoss()});
-  std::vector<std::pair<Url, raftpb::PeerHello>> questions;
-  for (const storage::MemberRecord& record : member.store->members()) {
-    if (record.id == identity.member_id) continue;
-    for (const Url& url : UsableUrls(record.peer_urls)) {
-      questions.emplace_back(url, self.HelloTo(raft::MemberId(record.id)));
-    }
-  }
-  for (const PeerAddress& hint : member.hints) {
-    for (const Url& url : hint.urls) questions.emplace_back(url, self.HelloTo(hint.id));
-  }
-  const std::shared_ptr<TlsSource> tls = CallerTls(config);
-  const auto answers = AskAll(questions, [&](const auto& question) {
-    return Introduce(question.first, tls, question.second, AskTimeout(config) / 2);
-  });
-  for (const auto& answer : answers) {
-    if (!answer.ok()) continue;
-    // With --join, the running member finds out whether the other founding has replaced its own.
-    if (answer->refusal() == raftpb::PeerAck::OTHER_HISTORY && !config.join.empty()) continue;
-    if (answer->refusal() == raftpb::PeerAck::REMOVED) return RemovedError(identity.member_id);
-    if (answer->refusal() == raftpb::PeerAck::FORGETFUL) NoteForgotten(*member.data_dir, answer->reason());
-    if (answer->refusal() == raftpb::PeerAck::FORGETFUL || answer->refusal() == raftpb::PeerAck::OTHER_HISTORY) {
-      return absl::FailedPreconditionError(answer->reason());
-    }
-  }
-  return absl::OkStatus();
+  out->log.reset();
+  KEEL_ASSIGN_OR_RETURN(out->log, storage::RaftLog::Open(log_options));
+  return Recover(out);
 }
 
 void NoteExpected(Bootstrapped* out) {
@@ -196,9 +119,16 @@ constexpr char kRemovedUrl[] = "keel/removed";
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<storage::RaftLog>> OpenLog(const Config& config, storage::DataDir& dir,
-                                                          storage::RaftLogObserver* observer) {
-  return storage::RaftLog::Open(LogOptionsOf(config, dir, observer));
+storage::RaftLogOptions LogOptionsOf(const Config& config, storage::DataDir& dir, storage::RaftLogObserver* observer) {
+  storage::RaftLogOptions options{.dir = dir.log_dir(), .segment_bytes = config.log_segment_bytes};
+  options.hasty_segment_bytes = std::min(options.hasty_segment_bytes, options.segment_bytes);
+  options.observer = observer;
+  options.disk = &dir.disk();
+  return options;
+}
+
+absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenStore(storage::DataDir& dir) {
+  return storage::StateStore::Open({.dir = dir.state_dir(), .medium = storage::FileMedium(&dir.disk())});
 }
 
 std::vector<NamedFeeder> NamedFeedersOf(const Config& config) {
@@ -234,32 +164,18 @@ absl::Status CheckFirstStart(const Config& config) {
   if (config.force_new_cluster) {
     return Refused(config.data_dir, "holds no member that --force-new-cluster could go on with");
   }
+  if (config.drill) return Refused(config.data_dir, "holds no copy of a member for --drill");
   return config.ValidateFirstStart();
 }
 
-absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObserver* observer,
-                                       const std::optional<Joined>& joined) {
-  KEEL_ASSIGN_OR_RETURN(const bool is_restart, storage::DataDir::HasIdentity(config.data_dir));
-  Bootstrapped out;
-  KEEL_ASSIGN_OR_RETURN(out.key_scope, UnlockDataDir(config));
-  out.process = Random::EntropySeed();
-  if (is_restart) {
-    KEEL_ASSIGN_OR_RETURN(out.data_dir, storage::DataDir::Open(config.data_dir, config.wal_dir));
-    if (!out.data_dir->identity().has_value()) return Refused(config.data_dir, "was emptied during the start");
-  } else {
-    KEEL_RETURN_IF_ERROR(StartFirstTime(config, joined, observer, &out));
-  }
-  out.identity = *out.data_dir->identity();
-  DataOpener opener(&config, out.data_dir.get(), observer);
-  if (is_restart) KEEL_RETURN_IF_ERROR(Restart(config, &opener, &out));
-  if (joined.has_value() && !out.store->bootstrapped()) out.peers = joined->peers;
-  KEEL_RETURN_IF_ERROR(Recover(&opener, &out));
-  if (is_restart) KEEL_RETURN_IF_ERROR(CheckLearners(config, out));
-  if (config.force_new_cluster) KEEL_RETURN_IF_ERROR(MakeOnlyMember(config, &opener, &out));
-  KEEL_RETURN_IF_ERROR(OpenFounding(config, &out));
-  if (is_restart && !config.force_new_cluster && out.founding->record().admitted()) {
-    KEEL_RETURN_IF_ERROR(CheckWelcome(config, out));
-  }
+absl::Status FinishBootstrap(const Config& config, const storage::RaftLogOptions& log_options, Bootstrapped* member) {
+  Bootstrapped& out = *member;
+  out.hints = HintsOf(config, out);
+  out.has_moved = HasMoved(config, out);
+  KEEL_RETURN_IF_ERROR(Recover(&out));
+  KEEL_RETURN_IF_ERROR(out.is_forced ? MakeOnlyMember(config, log_options, &out) : CheckLearners(config, out));
+  KEEL_RETURN_IF_ERROR(OpenFounding(&out));
+  KEEL_RETURN_IF_ERROR(out.join_file->Update([](joining::Record& record) { record.clear_recovers(); }));
   KEEL_RETURN_IF_ERROR(out.data_dir->CountStart());
   out.identity = *out.data_dir->identity();
   NoteExpected(&out);
@@ -270,7 +186,7 @@ absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObs
                               {"applied-index", out.initial.applied},
                               {"log-last-index", out.initial.last},
                               {"revision", out.store->current_revision()}});
-  return out;
+  return absl::OkStatus();
 }
 
 }  // namespace keel::server

@@ -1,7 +1,6 @@
 #pragma once
 
-// From a data directory and a configuration to what a member starts with: a first start of a new cluster, a first start
-// that joins a running one, or a restart.
+// What a member starts with, and the last steps of every start. start/lobby.h leads there.
 //
 // A first start writes the state (cluster and members; nothing when joining: a snapshot brings it), then the identity;
 // a crash between leaves a directory that the next first start simply begins anew. On a restart the directory says who
@@ -9,9 +8,6 @@
 // (--initial-cluster given, state "new") are refused when more than addresses speaks against them, because then either
 // the flags or the directory are a mistake: the directory is that of another member they name, the token is another, or
 // the members they name are of another cluster; unless it is known that the member has outgrown them (data_dir.h).
-//
-// Before it takes part again a member asks the others whether they would have it: one whose data is older than what it
-// has promised, or that has been removed, ends here and leaves its directory as it is.
 
 #include <memory>
 #include <optional>
@@ -23,18 +19,30 @@
 #include "server/cluster/founding/founding_file.h"
 #include "server/cluster/peer/peer_network.h"
 #include "server/member/config.h"
-#include "server/member/repair/data_opener.h"
+#include "server/member/joining/join_file.h"
+#include "server/member/repair/damage_note.h"
 #include "storage/data_dir.h"
 #include "storage/encryption/keyring.h"
 #include "storage/log/raft_log.h"
+#include "storage/log_claim.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
+
+// Describes the damage found at startup and how it was handled.
+struct StartDamage {
+  std::optional<DamageNote> doubt;  // If set, the member must not vote until this damage is repaired.
+  bool is_repaired = false;         // Damage was repaired before the member began to run.
+  bool is_accepted = false;         // The operator has accepted the damage with --accept-data-loss.
+  bool has_new_state = false;       // The state was copied from a peer.
+};
 
 // Members are in an order that allows their destruction.
 struct Bootstrapped {
   std::unique_ptr<storage::KeyScope> key_scope;
   std::unique_ptr<storage::DataDir> data_dir;
+  std::shared_ptr<JoinFile> join_file;
+  std::unique_ptr<storage::LogClaim> log_claim;
   std::unique_ptr<storage::RaftLog> log;
   std::unique_ptr<storage::StateStore> store;
   std::unique_ptr<FoundingFile> founding;
@@ -43,11 +51,13 @@ struct Bootstrapped {
   uint64_t process = 0;  // Random; of this start.
   // Without a state yet: whom to look for. Without this member.
   std::vector<PeerAddress> peers;
+  std::vector<PeerStart> seen;  // As in the file PEERS.
   // Whom the log names beyond the state, and in which entry.
   std::vector<std::pair<PeerAddress, raft::Index>> expected;
   // Where members may be by the flags, if not where the state has them.
   std::vector<PeerAddress> hints;
   bool has_moved = false;  // The flags say where this member is, and not the state.
+  bool is_forced = false;  // This start has made the member the only one.
   StartDamage damage;
 
   // The log may be shorter than the peers remember it, and this member has taken that into account.
@@ -69,9 +79,9 @@ struct InitialIds {
 };
 InitialIds ComputeIds(const Config& config);
 
-// Open the log and the state of `dir`, and create them if they are missing.
-absl::StatusOr<std::unique_ptr<storage::RaftLog>> OpenLog(const Config& config, storage::DataDir& dir,
-                                                          storage::RaftLogObserver* observer);
+// These serve to open the log and the state without any repair, and to create them if they are missing.
+storage::RaftLogOptions LogOptionsOf(const Config& config, storage::DataDir& dir, storage::RaftLogObserver* observer);
+absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenStore(storage::DataDir& dir);
 
 // Of --replicate-from.
 std::vector<NamedFeeder> NamedFeedersOf(const Config& config);
@@ -84,16 +94,8 @@ bool IsRemovedError(const absl::Status& status);
 // REQUIRES: config.Validate() was OK.
 absl::Status CheckFirstStart(const Config& config);
 
-// REQUIRES: config.Validate() was OK. `observer` may be null and outlives the log.
-//   kInvalidArgument     a first start with flags that do not fit together; nothing was created.
-//   kFailedPrecondition  the directory is in use, belongs to another cluster or member, or there is none to go on with;
-//                        the cluster does not know this member, or knows it with another directory.
-//   kPermissionDenied    the directory cannot be looked into.
-//   kUnavailable         joining: no member of the cluster answers.
-//   kDataLoss            the data is damaged, and no peer can repair it.
-//   IsRemovedError()
-// The text says what to do. `joined` is what --join has found, and takes the place of --initial-cluster.
-absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObserver* observer,
-                                       const std::optional<Joined>& joined = std::nullopt);
+// Fills in the rest of `member`, whose log and state are open, and counts the start. With `is_forced` it makes the member
+// the only one. `log_options` reopen the log.
+absl::Status FinishBootstrap(const Config& config, const storage::RaftLogOptions& log_options, Bootstrapped* member);
 
 }  // namespace keel::server

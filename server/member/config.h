@@ -78,6 +78,8 @@ struct Config {
   std::string discovery_srv;
   std::string discovery_srv_name;
   bool force_new_cluster = false;  // Of the members in the data only this one is left.
+  bool drill = false;              // The same for a copy of the data, which contacts no other member.
+  bool has_run = false;            // The process restarts its member, so the directory cannot be new. Has no flag.
 
   // ExpandShorthands() turns these into URLs and TLS settings.
   std::string address;
@@ -165,6 +167,8 @@ struct Config {
   absl::Status Validate();
   // Returns the URLs at which clients can change data, whatever their protocol.
   std::vector<Url> DataUrls() const;
+  // Returns how long another member gets to answer a question, the setup of the connection included.
+  absl::Duration AskTimeout() const { return absl::Milliseconds(election_ms > 1000 ? election_ms : 1000); }
   // What only a first start needs: initial_cluster names this member, at the URLs it advertises. A member that has data
   // knows its cluster from there and these flags are not looked at any more.
   // REQUIRES: Validate() was OK.

@@ -82,7 +82,7 @@ archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrap
           .retention = config.archive_retention,
           // Archives a new snapshot if this member may have lost entries. A restore must not replay those entries from
           // another member's files.
-          .base_at_start = config.force_new_cluster || data.damage.is_accepted,
+          .base_at_start = data.is_forced || data.damage.is_accepted,
           .is_quiet_when_idle = is_bucket,
           .recipients = *recipients,
           .backlog_bytes = config.archive_backlog_bytes,

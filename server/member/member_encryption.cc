@@ -18,8 +18,7 @@ bool HasPlainArchive(const Config& config) { return IsArchiving(config) && confi
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<storage::KeyScope>> UnlockDataDir(const Config& config) {
-  KEEL_ASSIGN_OR_RETURN(storage::Keyring keys, LoadKeys(config.encryption));
+absl::StatusOr<std::unique_ptr<storage::KeyScope>> UnlockDataDir(const Config& config, storage::Keyring keys) {
   KEEL_RETURN_IF_ERROR(storage::CheckKeys(config.data_dir, keys));
   // Even if no encrypted file is left, a forgotten flag must not make a repair fetch the data in plain.
   const auto identity = storage::DataDir::ReadIdentity(config.data_dir).value_or(std::nullopt);

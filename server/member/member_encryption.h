@@ -11,9 +11,9 @@
 
 namespace keel::server {
 
-// Loads the keys, checks that they open the data directory, and applies them to it. It changes nothing on disk. It must
+// Checks that the keys open the data directory, and applies them to it. It changes nothing on disk. It must
 // come before anything reads the log or the state, which would look damaged without their key.
-absl::StatusOr<std::unique_ptr<storage::KeyScope>> UnlockDataDir(const Config& config);
+absl::StatusOr<std::unique_ptr<storage::KeyScope>> UnlockDataDir(const Config& config, storage::Keyring keys);
 
 // Marks the directory as encrypted if it is to be, and rewrites the outdated files that the Reencryptor cannot replace
 // while the member runs. REQUIRES: `dir` has an identity, and neither its log nor its state is open.

@@ -1,12 +1,34 @@
 #include "server/member/member_versions.h"
 
 #include <algorithm>
+#include <future>
+#include <utility>
 
+#include "base/scheduler.h"
 #include "server/cluster/peer/member_forward.h"
 #include "server/cluster/peer/peer_identity.h"
-#include "server/member/cluster_survey.h"
 
 namespace keel::server {
+namespace {
+
+// Calls `ask` for all questions in parallel, and waits for all answers.
+template <typename Question, typename Ask>
+auto AskAll(const std::vector<Question>& questions, Ask ask) {
+  using Answer = decltype(ask(questions[0]));
+  std::vector<std::future<Answer>> asked;
+  asked.reserve(questions.size());
+  for (const Question& question : questions) {
+    std::packaged_task<Answer()> task([&ask, &question] { return ask(question); });
+    asked.push_back(task.get_future());
+    Scheduler::Real().Run("survey", std::move(task));
+  }
+  std::vector<Answer> answers;
+  answers.reserve(asked.size());
+  for (auto& answer : asked) answers.push_back(answer.get());
+  return answers;
+}
+
+}  // namespace
 
 VersionKeeper::Answers AskVersions(const std::vector<storage::MemberRecord>& members, uint64_t cluster_id,
                                    const std::shared_ptr<TlsSource>& tls, absl::Duration election_timeout) {

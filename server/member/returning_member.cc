@@ -4,15 +4,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
-#include "server/member/bootstrap.h"
-#include "server/member/cluster_survey.h"
 
 namespace keel::server {
 namespace {
 
 // Returns this member's peer URLs from the stored member list.
-std::vector<Url> ListedUrls(const ReturningMember& member) {
-  for (const storage::MemberRecord& record : member.members) {
+std::vector<Url> ListedUrls(const Bootstrapped& member) {
+  for (const storage::MemberRecord& record : member.store->members()) {
     if (record.id == member.identity.member_id) return UsableUrls(record.peer_urls);
   }
   return {};
@@ -22,9 +20,9 @@ bool HasUrl(const storage::MemberRecord& member, const Url& url) {
   return std::find(member.peer_urls.begin(), member.peer_urls.end(), url.ToString()) != member.peer_urls.end();
 }
 
-absl::Status Refused(const ReturningMember& member, const std::string& why) {
+absl::Status Refused(const Bootstrapped& member, const std::string& why) {
   return absl::FailedPreconditionError(absl::StrCat(
-      "data directory ", member.data_dir, " ", why,
+      "data directory ", member.data_dir->path(), " ", why,
       "; name another --data-dir, or start with --initial-cluster-state=existing to go on with this data"));
 }
 
@@ -38,7 +36,7 @@ std::vector<std::string> UrlTexts(const std::vector<Url>& urls) {
   return texts;
 }
 
-absl::Status CheckFlags(const Config& config, const ReturningMember& member) {
+absl::Status CheckFlags(const Config& config, const Bootstrapped& member, const Survey& survey) {
   if (!config.initial_cluster_given || config.initial_cluster_state != InitialClusterState::kNew) {
     return absl::OkStatus();
   }
@@ -53,10 +51,15 @@ absl::Status CheckFlags(const Config& config, const ReturningMember& member) {
     return Refused(member, absl::StrCat("belongs to member ", HexId(identity.member_id), " (", identity.name,
                                         "), but the flags name this one ", config.name));
   }
-  if (!has_same_id && !member.has_outgrown_flags && !config.force_new_cluster) {
-    // Asks the members in --initial-cluster whether they belong to this member's cluster. If none answers, a matching
-    // cluster token is enough.
-    const std::vector<peer::ListResponse> lists = AskMembers(config);
+  if (!has_same_id && !member.data_dir->has_outgrown_flags() && !config.force_new_cluster && !config.drill) {
+    // The members in --initial-cluster must belong to this member's cluster. If none answers, a matching cluster token
+    // is enough.
+    std::vector<joining::Standing> lists = survey.answers;
+    std::erase_if(lists, [&wanted](const joining::Standing& other) {
+      return other.membership_index() == 0 || std::ranges::none_of(wanted.members, [&other](const auto& named) {
+               return std::ranges::find_first_of(named.peer_urls, other.peer_urls()) != named.peer_urls.end();
+             });
+    });
     const bool others_are_ours = std::any_of(
         lists.begin(), lists.end(), [&identity](const auto& list) { return list.cluster_id() == identity.cluster_id; });
     const bool has_same_token = ComputeMemberId(ListedUrls(member), config.initial_cluster_token) == identity.member_id;
@@ -66,17 +69,19 @@ absl::Status CheckFlags(const Config& config, const ReturningMember& member) {
                                           ", but the flags describe cluster ", HexId(other)));
     }
   }
-  KEEL_LOG_INFO("keeping the cluster in the data directory; the --initial-cluster flags describe another one",
-                {{"data-dir", config.data_dir}, {"cluster-id", HexId(identity.cluster_id)}});
   return absl::OkStatus();
 }
 
-std::vector<PeerAddress> HintsOf(const Config& config, const ReturningMember& member) {
+std::vector<PeerAddress> HintsOf(const Config& config, const Bootstrapped& member) {
   std::vector<PeerAddress> hints;
   const InitialIds first = ComputeIds(config);
   const bool as_founded = first.cluster_id == member.identity.cluster_id && first.self == member.identity.member_id;
   if (!config.initial_cluster_given || as_founded) return hints;
-  for (const storage::MemberRecord& record : member.members) {
+  if (config.initial_cluster_state == InitialClusterState::kNew) {
+    KEEL_LOG_INFO("keeping the cluster in the data directory; the --initial-cluster flags describe another one",
+                  {{"data-dir", config.data_dir}, {"cluster-id", HexId(member.identity.cluster_id)}});
+  }
+  for (const storage::MemberRecord& record : member.store->members()) {
     if (record.id == member.identity.member_id) continue;
     // Matches members by name. If the state has no names yet, every address is tried, and the peer handshake shows
     // which member is there.
@@ -94,20 +99,19 @@ std::vector<PeerAddress> HintsOf(const Config& config, const ReturningMember& me
   return hints;
 }
 
-bool HasMoved(const Config& config, const ReturningMember& member) {
+bool HasMoved(const Config& config, const Bootstrapped& member) {
   const std::vector<Url> listed = ListedUrls(member);
   if (!config.advertise_peer_urls_given || listed.empty()) return false;
   const auto is_first = [&](const std::vector<Url>& urls) {
     return ComputeMemberId(urls, config.initial_cluster_token) == member.identity.member_id;
   };
-  const auto voters =
-      std::count_if(member.members.begin(), member.members.end(), [](const auto& record) { return record.votes(); });
+  const auto voters = std::ranges::count_if(member.store->members(), [](const auto& record) { return record.votes(); });
   return HasMoved(OwnAddress{.flags = UrlTexts(config.initial_advertise_peer_urls),
                              .listed = UrlTexts(listed),
-                             .settled = ReadSettledUrls(member.data_dir),
+                             .settled = ReadSettledUrls(member.data_dir->path()),
                              .flags_are_first = is_first(config.initial_advertise_peer_urls),
                              .listed_are_first = is_first(listed),
-                             .alone = config.force_new_cluster || voters == 1});
+                             .alone = member.is_forced || voters == 1});
 }
 
 }  // namespace keel::server

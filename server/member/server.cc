@@ -43,7 +43,6 @@
 #include "server/member/bootstrap.h"
 #include "server/member/discovery_ports.h"
 #include "server/member/first_start.h"
-#include "server/member/joining/lobby.h"
 #include "server/member/joining/member_joining.h"
 #include "server/member/joining/opening.h"
 #include "server/member/joining/shorthands.h"
@@ -56,9 +55,11 @@
 #include "server/member/member_versions.h"
 #include "server/member/member_zookeeper.h"
 #include "server/member/plain_text.h"
-#include "server/member/repair/peers_file.h"
 #include "server/member/repair/repairer.h"
 #include "server/member/returning_member.h"
+#include "server/member/start/lobby.h"
+#include "server/member/start/lookout.h"
+#include "server/member/start_check.h"
 #include "server/recipes/services/service_guard.h"
 #include "server/store/apply/applier.h"
 #include "server/store/auth/audit_log.h"
@@ -196,6 +197,7 @@ class ServerImpl final : public Server {
     KEEL_RETURN_IF_ERROR(ExpandShorthands(&config_));
     KEEL_RETURN_IF_ERROR(config_.Validate());
     LogStart(config_);
+    KEEL_RETURN_IF_ERROR(CheckFreeDescriptors());
     KEEL_RETURN_IF_ERROR(OpenClientPorts());
     KEEL_ASSIGN_OR_RETURN(auth_, ReadAuthOptions(config_));
     KEEL_ASSIGN_OR_RETURN(root_hash_, HashRootPassword(config_, auth_.bcrypt_cost));
@@ -209,7 +211,8 @@ class ServerImpl final : public Server {
     KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
     KEEL_ASSIGN_OR_RETURN(data_, OpenData());
     AtStop([this] { CloseState(); });
-    if (config_.initial_corrupt_check && data_.store->bootstrapped()) {
+    KEEL_RETURN_IF_ERROR(CheckFreeDescriptors());  // The state keeps all its tables open.
+    if (config_.initial_corrupt_check && !config_.drill && data_.store->bootstrapped()) {
       const std::unique_ptr<IntegrityPeers> peers = NewIntegrityPeers();
       KEEL_RETURN_IF_ERROR(CheckAgainstPeers(data_.identity.member_id, *data_.store, peers.get()));
     }
@@ -221,8 +224,8 @@ class ServerImpl final : public Server {
           audit_, AuditLog::Open({.path = config_.audit_log, .reads = config_.audit_reads, .word_error = InEtcdWords}));
       AtStop([this] { audit_->Close(); });
     }
-    repairer_.emplace(Repairer::Options{ElectionTimeout(), [this](absl::Status why) { End(std::move(why)); }}, &data_);
-    joining_.emplace(&config_, tls_.peers(), &*join_file_, std::ref(fatal_));
+    repairer_.emplace(Repairer::Options{ElectionTimeout(), std::ref(fatal_), Joins()}, &data_);
+    lookout_.emplace(&config_, tls_.peers(), &data_, std::ref(fatal_));
     CreateParts();
     KEEL_RETURN_IF_ERROR(StartPeers());
     if (IsArchiving(config_)) CreateArchiver();  // Only now: the peer network has emptied the scratch directory.
@@ -291,46 +294,38 @@ class ServerImpl final : public Server {
     KEEL_RETURN_IF_ERROR(tls_.ReadFiles());
     client_front_.emplace(listener_.get(), /*takes_http2=*/true);
     metrics_front_.emplace(metrics_listener_.get(), /*takes_http2=*/false);
-    // The certificate of --auto-tls is in the data directory, so its ports open later.
+    ListenWherePossible();
+    return absl::OkStatus();
+  }
+
+  // The certificate of --auto-tls is in the data directory, so its ports open later.
+  void ListenWherePossible() {
     const auto can_listen = [this](const std::vector<Url>& urls) {
       return tls_.client_port() != nullptr || std::ranges::none_of(urls, &Url::is_tls);
     };
     if (can_listen(config_.listen_client_urls)) client_front_->Listen(tls_.client_port());
     if (can_listen(config_.listen_metrics_urls)) metrics_front_->Listen(tls_.client_port());
-    return absl::OkStatus();
   }
 
   bool Joins() const { return !config_.join.empty(); }
 
   absl::StatusOr<Bootstrapped> OpenData() {
-    join_file_.emplace(config_.data_dir);
-    if (Joins()) {
-      return BootstrapByJoining(&config_, tls_.peers(), &*join_file_, &sync_times_, [this] {
-        for (auto* front : {&*client_front_, &*metrics_front_}) {
-          front->Refuse("the member is waiting to form or join a cluster; its log says for what");
-        }
-      });
-    }
     if (!config_.discovery_srv.empty() && !storage::DataDir::HasIdentity(config_.data_dir).value_or(true)) {
       DiscoverInitialCluster(&config_);
     }
-    KEEL_ASSIGN_OR_RETURN(Bootstrapped data, Bootstrap(config_, &sync_times_));
-    KEEL_RETURN_IF_ERROR(join_file_->Read());
-    // Whatever --join had planned for this directory is void.
-    KEEL_RETURN_IF_ERROR(join_file_->Update([](joining::Record& record) {
-      record.clear_is_new();
-      record.clear_leaves();
-      record.clear_recovers();
-    }));
-    return data;
+    const auto on_wait = [this](const std::string& reason, const std::string& metrics) {
+      for (auto* front : {&*client_front_, &*metrics_front_}) front->Refuse(reason, metrics);
+      ListenWherePossible();
+    };
+    return Bootstrap(config_, &sync_times_, {.tls = &tls_, .on_wait = on_wait});
   }
 
   // With --join, a member whose directory the cluster refuses joins anew instead of ending.
   void End(absl::Status why) {
     if (Joins() && why.message() == LostDirectoryText(data_.identity.member_id, data_.identity.cluster_id)) {
-      return joining_->Rejoin("the cluster has recorded another data directory for this member");
+      return lookout_->Rejoin("the cluster has recorded another data directory for this member");
     }
-    fatal_(Joins() && IsOutdatedCopy(config_.data_dir) ? RestartRequest() : std::move(why));
+    fatal_(std::move(why));
   }
 
   void ReportPeerTls() {
@@ -489,7 +484,7 @@ class ServerImpl final : public Server {
       removed_ = true;
       removed = std::move(on_removed_);
     }
-    if (Joins()) return joining_->Rejoin("the member has been removed");
+    if (Joins()) return lookout_->Rejoin("the member has been removed");
     KEEL_LOG_WARN("the member has been permanently removed from the cluster",
                   {{"local-member-id", absl::StrCat(absl::Hex(data_.identity.member_id))},
                    {"cluster-id", absl::StrCat(absl::Hex(data_.identity.cluster_id))},
@@ -498,11 +493,9 @@ class ServerImpl final : public Server {
   }
 
   void RefusedByPeer(raftpb::PeerAck::Refusal refusal, const std::string& reason) {
-    // With --join, MemberJoining decides on the other refusals, because they may come from a recovered cluster.
-    if (Joins() && refusal != raftpb::PeerAck::FORGETFUL) return;
-    if (refusal == raftpb::PeerAck::REMOVED) Removed();
-    if (refusal == raftpb::PeerAck::FORGETFUL) repairer_->OnForgotten(absl::FailedPreconditionError(reason));
-    if (refusal == raftpb::PeerAck::OTHER_HISTORY) fatal_(absl::FailedPreconditionError(reason));
+    // An older copy must end before it votes. The lookout weighs all other refusals against the members that run.
+    if (refusal != raftpb::PeerAck::FORGETFUL || start_gate_.is_open()) return;
+    repairer_->OnForgotten(absl::FailedPreconditionError(reason));
   }
 
   absl::Status StartPeers() {
@@ -514,12 +507,13 @@ class ServerImpl final : public Server {
     peer_options.process = data_.process;
     peer_options.recovered = {data_.initial.hard_state.term, data_.initial.last};
     peer_options.abstains = data_.KnowsOfLoss();
-    peer_options.seen = ReadPeersFile(data_.data_dir->path());
+    peer_options.seen = data_.seen;
     peer_options.peer_urls = Texts(config_.initial_advertise_peer_urls);
     peer_options.joining = !data_.store->bootstrapped();
     peer_options.beginning = data_.founding->id();
     peer_options.former_beginning = data_.founding->record().origin();
-    peer_options.is_admitted = data_.founding->record().admitted();
+    // A member that is not admitted neither calls nor accepts anybody.
+    peer_options.is_admitted = data_.founding->record().admitted() && !config_.drill;
     peer_options.peers = data_.peers;
     peer_options.hints = data_.hints;
     if (data_.has_moved) peer_options.moved_to = UrlTexts(config_.initial_advertise_peer_urls);
@@ -535,7 +529,7 @@ class ServerImpl final : public Server {
       if (audit_ != nullptr) AuditPeerChange(headers, outcome, audit_.get());
     };
     peer_options.add_methods = [this, audit = peer_options.on_member_change](RpcMethods* methods) {
-      joining_->AddTo(methods, audit);
+      lookout_->AddTo(methods, audit);
       founding_->AddTo(methods);
       integrity_service_->AddTo(methods);
       sample_service_.AddTo(methods);
@@ -748,7 +742,7 @@ class ServerImpl final : public Server {
     metrics_front_->Listen(tls_.client_port());
     metrics_->SetTls([this] { return TlsFacts(); });
     AtStop([this] { listener_->StopAccepting(); });
-    opening_.emplace(root_hash_, &*join_file_, &member_, &*store_, [this] { OpenToClients(); });
+    opening_.emplace(root_hash_, data_.join_file.get(), &member_, &*store_, [this] { OpenToClients(); });
     StopLater(opening_);
   }
 
@@ -811,8 +805,10 @@ class ServerImpl final : public Server {
     reencryptor_.emplace(&data_.key_scope->keys(), data_.data_dir.get(), data_.store.get(), metrics_.get());
     StopLater(reencryptor_);
     if (archiver_ != nullptr) archiver_->Start();
-    joining_->Start(&member_, peers_.get());
+    joining_.emplace(&config_, data_.join_file->record(), &member_, peers_.get());
     StopLater(joining_);
+    lookout_->Start({&member_, peers_.get(), &*joining_, &*repairer_, [this] { Removed(); }});
+    StopLater(lookout_);
     KEEL_RETURN_IF_ERROR(StartDns());
     const DiscoveryPorts::Parts port_parts{&*store_, metrics_.get(), &connections_, tls_.client_port()};
     discovery_.emplace(config_, port_parts);
@@ -928,9 +924,9 @@ class ServerImpl final : public Server {
   AuthOptions auth_;
   std::unique_ptr<AuditLog> audit_;
   std::string root_hash_;
-  std::optional<JoinFile> join_file_;
   Bootstrapped data_;
   std::optional<MemberJoining> joining_;
+  std::optional<Lookout> lookout_;
   std::optional<Repairer> repairer_;
   std::optional<Scrubber> scrubber_;
   std::optional<Reencryptor> reencryptor_;

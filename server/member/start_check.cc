@@ -1,5 +1,6 @@
 #include "server/member/start_check.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -8,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "base/links.h"
+#include "base/processors.h"
 #include "base/status_macros.h"
 #include "server/member/bootstrap.h"
 #include "server/member/joining/join_flags.h"
@@ -16,6 +18,7 @@
 #include "server/member/member_auth.h"
 #include "server/member/member_encryption.h"
 #include "server/member/member_tls.h"
+#include "server/transport/http/client_listener.h"
 #include "server/transport/net/listen_socket.h"
 #include "storage/data_dir.h"
 #include "storage/log/log_format.h"
@@ -86,6 +89,22 @@ absl::Status CheckPorts(const Config& config) {
 
 }  // namespace
 
+absl::Status CheckFreeDescriptors() {
+  constexpr size_t kForThreadsAndPorts = 40;
+  const size_t needed = ClientListener::Options().descriptors_kept_for_else + kForThreadsAndPorts + UsableProcessors();
+  std::vector<int> opened;
+  while (opened.size() < needed) {
+    const int fd = open("/", O_PATH | O_CLOEXEC);
+    if (fd < 0) break;
+    opened.push_back(fd);
+  }
+  for (const int fd : opened) close(fd);
+  if (opened.size() == needed) return absl::OkStatus();
+  return absl::ResourceExhaustedError(absl::StrCat(
+      "Too many open files: the member needs ", needed, " more file descriptors, but ", opened.size(),
+      " are left of its limit of ", sysconf(_SC_OPEN_MAX), "; raise the limit (ulimit -n, or LimitNOFILE)"));
+}
+
 absl::Status CheckStart(Config config) {
   KEEL_RETURN_IF_ERROR(ExpandShorthands(&config));
   KEEL_RETURN_IF_ERROR(config.Validate());
@@ -101,7 +120,8 @@ absl::Status CheckStart(Config config) {
   KEEL_RETURN_IF_ERROR(
       storage::CheckLogLink(config.data_dir, config.wal_dir, identity.has_value() && identity->starts > 0));
   KEEL_RETURN_IF_ERROR(CheckPorts(config));
-  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<storage::KeyScope> key_scope, UnlockDataDir(config));
+  KEEL_ASSIGN_OR_RETURN(const storage::Keyring keys, LoadKeys(config.encryption));
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<storage::KeyScope> key_scope, UnlockDataDir(config, keys));
   if (!identity.has_value()) return CheckFirstStart(config);
   KEEL_RETURN_IF_ERROR(storage::CheckLogFormat(config.data_dir + "/log"));
   return storage::CheckStateFormat(config.data_dir + "/state");

@@ -10,4 +10,7 @@ namespace keel::server {
 // member may be running meanwhile.
 absl::Status CheckStart(Config config);
 
+// Checks that the process has enough file descriptors left to start its threads and to accept clients.
+absl::Status CheckFreeDescriptors();
+
 }  // namespace keel::server

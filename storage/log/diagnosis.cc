@@ -52,7 +52,10 @@ absl::StatusOr<LogDiagnosis> DiagnoseLog(Disk& disk, const RaftLogOptions& optio
   KEEL_ASSIGN_OR_RETURN(const std::optional<VoteRecord> copy, VoteFile(&disk, options.vote_path).Read());
   LogDiagnosis found;
   RecoveredLog& log = found.log;
-  KEEL_ASSIGN_OR_RETURN(log, RecoverLog(disk, options.dir));
+  if (copy) found.synced = copy->last;
+  if (!absl::IsNotFound(disk.List(options.dir).status())) {
+    KEEL_ASSIGN_OR_RETURN(log, RecoverLog(disk, options.dir));
+  }
   const absl::Status first_damage = log.damage;
   if (options.applied) KEEL_RETURN_IF_ERROR(SkipAppliedDamage(disk, options.dir, options.applied->index, &log));
   const raft::Index applied = options.applied.value_or(log.facts.start).index;

@@ -3,6 +3,7 @@
 // Decides whether a log still holds every entry and vote that its member has acknowledged, by comparing the segments,
 // the vote file and the applied index. The rules are in storage/README.md, "Damage".
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,9 +21,13 @@ struct LogDiagnosis {
   RecoveredLog log;
   std::optional<LogDamage> damage;
   std::vector<std::string> to_set_aside;  // The paths of the segments that the damage has made useless.
+  raft::Index synced;                     // The log had reached this entry, as far as the vote file knows.
 };
 
-// Examines the log for damage, without changing any segment.
+// Examines the log for damage, without changing any segment. A missing directory counts as an empty one.
 absl::StatusOr<LogDiagnosis> DiagnoseLog(Disk& disk, const RaftLogOptions& options);
+
+// Does the rest of RaftLog::Open(). `found` is the result of DiagnoseLog() for the same options.
+absl::StatusOr<std::unique_ptr<RaftLog>> OpenDiagnosedLog(const RaftLogOptions& options, LogDiagnosis found);
 
 }  // namespace keel::storage

@@ -414,8 +414,13 @@ class RaftLogImpl final : public RaftLog {
 
 absl::StatusOr<std::unique_ptr<RaftLog>> RaftLog::Open(const RaftLogOptions& options) {
   Disk* const disk = options.disk != nullptr ? options.disk : &Disk::Real();
-  KEEL_RETURN_IF_ERROR(disk->CreateDir(options.dir));
   KEEL_ASSIGN_OR_RETURN(LogDiagnosis found, DiagnoseLog(*disk, options));
+  return OpenDiagnosedLog(options, std::move(found));
+}
+
+absl::StatusOr<std::unique_ptr<RaftLog>> OpenDiagnosedLog(const RaftLogOptions& options, LogDiagnosis found) {
+  Disk* const disk = options.disk != nullptr ? options.disk : &Disk::Real();
+  KEEL_RETURN_IF_ERROR(disk->CreateDir(options.dir));
   if (found.damage) {
     if (!options.on_damage) return absl::DataLossError(found.damage->what);
     KEEL_CHECK(options.applied.has_value());
@@ -427,7 +432,7 @@ absl::StatusOr<std::unique_ptr<RaftLog>> RaftLog::Open(const RaftLogOptions& opt
     }
     RaftLogOptions strict = options;
     strict.on_damage = nullptr;
-    return Open(strict);
+    return RaftLog::Open(strict);
   }
   if (KeysFor(options.dir) != nullptr) {
     // These files may hold records that are plain or under an old key, and would keep them until they are reused.

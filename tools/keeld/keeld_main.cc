@@ -155,7 +155,7 @@ int Run(CommandLine line) {
   while (true) {
     if (const std::optional<int> code = RunMember(line.config, stop)) return *code;
     KEEL_LOG_INFO("restarting the member within its process");
-    line.config.force_new_cluster = false;  // Members may have been added since.
+    line.config.has_run = true;
   }
 }
 

@@ -47,8 +47,8 @@ bool HaveSameOrigin(uint64_t a, uint64_t b) { return ((a ^ b) & kOriginBits) == 
 std::string LostDirectoryText(uint64_t member_id, uint64_t cluster_id) {
   return absl::StrFormat(
       "member %x has already been bootstrapped: it has been started before with another data directory in cluster %x, "
-      "and its votes and acknowledgements are lost with that directory; run `keelctl member replace`, then start the "
-      "new member with an empty data directory and --initial-cluster-state=existing",
+      "and its votes and acknowledgements are lost with that directory; mount it, or run `keelctl member replace`, "
+      "then start the new member with an empty data directory and --initial-cluster-state=existing",
       member_id, cluster_id);
 }
 

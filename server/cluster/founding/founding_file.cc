@@ -37,6 +37,17 @@ absl::Status FoundingFile::Remove(storage::Disk* disk, const std::string& data_d
   return storage::RemoveFile(*disk, FoundingPath(data_dir));
 }
 
+absl::StatusOr<std::optional<uint64_t>> FoundingFile::ReadId(storage::Disk* disk, const std::string& data_dir,
+                                                             const storage::StateStore* store,
+                                                             const raft::InitialState& log) {
+  founding::Record record;
+  if (const absl::Status read = ReadRecordFile(*disk, FoundingPath(data_dir), &record); !absl::IsDataLoss(read))
+    KEEL_RETURN_IF_ERROR(read);
+  const bool has_id = record.admitted() && record.charter().id() != 0;
+  if (!has_id && store != nullptr && ShowsAdmission(*store, log)) return store->beginning();
+  return record.admitted() ? std::optional(record.charter().id()) : std::nullopt;
+}
+
 absl::StatusOr<FoundingFile> FoundingFile::Open(storage::Disk* disk, std::string data_dir, storage::StateStore* store,
                                                 const raft::InitialState& log) {
   FoundingFile file(disk, std::move(data_dir), store);

@@ -4,6 +4,7 @@
 // The state store also holds the cluster's random id, so a lost copy can be restored from the other.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -19,6 +20,11 @@ namespace keel::server {
 class FoundingFile {
  public:
   static absl::Status Remove(storage::Disk* disk, const std::string& data_dir);
+  // Returns the identity that Open() would find, or nullopt if the directory is not admitted. It changes nothing.
+  // `store` is null if the state does not open.
+  static absl::StatusOr<std::optional<uint64_t>> ReadId(storage::Disk* disk, const std::string& data_dir,
+                                                        const storage::StateStore* store,
+                                                        const raft::InitialState& log);
 
   // Reads the file, and repairs it or the state store after a crash or corruption. `log` is the recovered Raft log.
   // Returns kFailedPrecondition if the file and the store belong to different clusters.

@@ -17,7 +17,7 @@ constexpr absl::Duration kYieldToLowerNames = absl::Seconds(3);
 
 bool IsEmptyProcess(const joining::Standing& standing) { return standing.cluster_id() == 0; }
 
-const joining::Standing* LowerApplicant(const JoinSurvey& survey, const std::string& name) {
+const joining::Standing* LowerApplicant(const Survey& survey, const std::string& name) {
   const joining::Standing* lowest = nullptr;
   for (const joining::Standing& other : survey.answers) {
     if (IsEmptyProcess(other) && NameLess(other.name(), lowest == nullptr ? name : lowest->name())) lowest = &other;
@@ -54,7 +54,7 @@ Applicant::Round Applicant::Begin(uint32_t size, absl::Time now) {
 }
 
 joining::Standing Applicant::Answer(const joining::Request& request) {
-  const bool is_free = record_.promised_attempt() == 0 && members_seen_.empty() && !founds_;
+  const bool is_free = record_.promised_attempt() == 0 && members_seen_.empty() && !founds_ && !record_.has_left();
   if (request.kind() == joining::Request::PROMISE && is_free && NameLess(request.name(), options_.name)) {
     record_.set_promised_name(request.name());
     record_.set_promised_attempt(request.attempt());
@@ -69,7 +69,7 @@ joining::Standing Applicant::Answer(const joining::Request& request) {
   return standing;
 }
 
-void Applicant::End(const JoinSurvey& survey, absl::Time now) {
+void Applicant::End(const Survey& survey, absl::Time now) {
   if (current_.request.kind() == joining::Request::JOIN) {
     waits_for_ = "the leader does not answer";
     if (survey.answers.empty()) return;
@@ -93,7 +93,7 @@ void Applicant::End(const JoinSurvey& survey, absl::Time now) {
   std::ranges::all_of(survey.answers, IsEmptyProcess) ? PlanForming(survey) : PlanJoin(survey, now);
 }
 
-void Applicant::TakeNote(const JoinSurvey& survey) {
+void Applicant::TakeNote(const Survey& survey) {
   for (const joining::Standing& other : survey.answers) {
     if (!IsEmptyProcess(other)) continue;
     members_seen_.erase(other.name());
@@ -109,7 +109,7 @@ void Applicant::TakeNote(const JoinSurvey& survey) {
 }
 
 // Returns null, and says why, unless the survey shows exactly one cluster that this process can mean.
-const joining::Standing* Applicant::ChooseLeader(const JoinSurvey& survey) {
+const joining::Standing* Applicant::ChooseLeader(const Survey& survey) {
   std::set<uint64_t> clusters;
   std::vector<std::string> members;
   std::map<uint64_t, const joining::Standing*> leaders;  // By founding.
@@ -137,7 +137,7 @@ const joining::Standing* Applicant::ChooseLeader(const JoinSurvey& survey) {
   return leaders.size() == 1 ? leaders.begin()->second : nullptr;
 }
 
-void Applicant::PlanJoin(const JoinSurvey& survey, absl::Time now) {
+void Applicant::PlanJoin(const Survey& survey, absl::Time now) {
   const joining::Standing* const leader = ChooseLeader(survey);
   if (leader == nullptr) return;
   leader_seen_at_ = std::min(leader_seen_at_, now);
@@ -150,7 +150,11 @@ void Applicant::PlanJoin(const JoinSurvey& survey, absl::Time now) {
 }
 
 // REQUIRES: all who answered are empty.
-std::string Applicant::WhyNotForm(const JoinSurvey& survey) const {
+std::string Applicant::WhyNotForm(const Survey& survey) const {
+  if (record_.has_left()) {
+    return "this member has left a cluster, and founds no other; start that cluster's members, or give this one an "
+           "empty data directory if they are gone for good";
+  }
   if (!members_seen_.empty()) {
     return absl::StrCat("members with data have stopped answering: ", absl::StrJoin(members_seen_, ", "),
                         "; start them, or restart this member if they are gone for good");
@@ -177,7 +181,7 @@ std::string Applicant::WhyNotForm(const JoinSurvey& survey) const {
       " is forming the cluster, and its log says how far it is; if it is gone, start an empty member of that name");
 }
 
-void Applicant::PlanForming(const JoinSurvey& survey) {
+void Applicant::PlanForming(const Survey& survey) {
   waits_for_ = WhyNotForm(survey);
   if (const joining::Standing* const lower = LowerApplicant(survey, options_.name); lower != nullptr) {
     if (waits_for_.empty()) waits_for_ = absl::StrCat(DescribeProcess(*lower), " has to form the cluster; see its log");

@@ -16,7 +16,7 @@
 #include "absl/time/time.h"
 #include "base/random.h"
 #include "proto/joining.pb.h"
-#include "server/cluster/joining/standing.h"
+#include "server/cluster/healing/standing.h"
 
 namespace keel::server {
 
@@ -38,7 +38,7 @@ class Applicant {
 
   // `size` is the current value of --cluster-size. REQUIRES: !founds() && !grant().
   Round Begin(uint32_t size, absl::Time now);
-  void End(const JoinSurvey& survey, absl::Time now);
+  void End(const Survey& survey, absl::Time now);
   joining::Standing Answer(const joining::Request& request);
 
   // Returns true once all others have promised. The owner then founds the cluster, or calls Abandon().
@@ -55,11 +55,11 @@ class Applicant {
   const std::string& waits_for() const { return waits_for_; }
 
  private:
-  void TakeNote(const JoinSurvey& survey);
-  const joining::Standing* ChooseLeader(const JoinSurvey& survey);
-  void PlanJoin(const JoinSurvey& survey, absl::Time now);
-  std::string WhyNotForm(const JoinSurvey& survey) const;
-  void PlanForming(const JoinSurvey& survey);
+  void TakeNote(const Survey& survey);
+  const joining::Standing* ChooseLeader(const Survey& survey);
+  void PlanJoin(const Survey& survey, absl::Time now);
+  std::string WhyNotForm(const Survey& survey) const;
+  void PlanForming(const Survey& survey);
 
   const Options options_;
   Random random_;

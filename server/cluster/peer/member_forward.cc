@@ -5,24 +5,12 @@
 #include <utility>
 
 #include "base/clock.h"
-#include "server/transport/net/client_io.h"
 
 namespace keel::server {
 namespace {
 
 constexpr char kNotLeaderText[] = "not leader";
 constexpr char kMembers[] = "keel.peer.Members";
-constexpr size_t kAnswerBytesMax = 4u << 20;
-
-template <typename Response, typename Request>
-absl::StatusOr<Response> AskOnce(const Url& url, const std::shared_ptr<TlsSource>& tls, const std::string& method,
-                                 const Request& request, absl::Duration timeout) {
-  ClientIo io("peer-ask");
-  const ClientConnection::Options options{.message_bytes_max = kAnswerBytesMax, .dial = {.tls = tls}};
-  RpcChannel channel(&io, {url}, options.WithTimeoutsOfAtLeast(timeout));
-  PeerCalls calls;
-  return calls.AskAndWait<Response>(&channel, method, request, Clock::Real().Now() + timeout);
-}
 
 }  // namespace
 
@@ -121,11 +109,6 @@ void MemberClient::Stop() {
 absl::StatusOr<peer::ListResponse> FetchMembers(const Url& url, const std::shared_ptr<TlsSource>& tls,
                                                 absl::Duration timeout) {
   return AskOnce<peer::ListResponse>(url, tls, "/keel.peer.Members/List", peer::ListRequest(), timeout);
-}
-
-absl::StatusOr<raftpb::PeerAck> Introduce(const Url& url, const std::shared_ptr<TlsSource>& tls,
-                                          const raftpb::PeerHello& hello, absl::Duration timeout) {
-  return AskOnce<raftpb::PeerAck>(url, tls, "/keel.peer.Members/Introduce", hello, timeout);
 }
 
 }  // namespace keel::server

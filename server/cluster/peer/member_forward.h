@@ -44,10 +44,10 @@ class MemberService {
   void AddTo(RpcMethods* methods, const PeerCallObserver& on_change);
   // Null: there is none (any more); returns when nobody is in it.
   void SetTarget(MemberChangeTarget* target);
+  raftpb::PeerAck Introduce(const raftpb::PeerHello& hello) const;
 
  private:
   peer::ListResponse List() const;
-  raftpb::PeerAck Introduce(const raftpb::PeerHello& hello) const;
   void Change(const peer::ChangeRequest& request, absl::Time deadline, const PeerAnswer<peer::ChangeResponse>& answer);
 
   const PeerIdentity& identity_;
@@ -71,11 +71,8 @@ class MemberClient {
   PeerCalls calls_;
 };
 
-// --- For a process that is not a member yet, or asks before it acts as one. Each asks one address; `tls` is a
-// client's, for URLs that ask for TLS.
+// Asks one address; `tls` is a client's, for URLs that ask for TLS.
 absl::StatusOr<peer::ListResponse> FetchMembers(const Url& url, const std::shared_ptr<TlsSource>& tls,
                                                 absl::Duration timeout);
-absl::StatusOr<raftpb::PeerAck> Introduce(const Url& url, const std::shared_ptr<TlsSource>& tls,
-                                          const raftpb::PeerHello& hello, absl::Duration timeout);
 
 }  // namespace keel::server

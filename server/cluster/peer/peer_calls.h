@@ -14,6 +14,8 @@
 #include "absl/synchronization/mutex.h"
 #include "absl/synchronization/notification.h"
 #include "absl/time/time.h"
+#include "base/clock.h"
+#include "server/transport/net/client_io.h"
 #include "server/transport/rpc/rpc_channel.h"
 
 namespace keel::server {
@@ -66,5 +68,17 @@ class PeerCalls {
   // Maps ids to pending calls. The pointer is null while Ask() is still starting the call.
   std::map<uint64_t, std::shared_ptr<ClientCall>> calls_ ABSL_GUARDED_BY(mu_);
 };
+
+// Makes one call on a connection of its own, and blocks until it has ended.
+template <typename Response, typename Request>
+absl::StatusOr<Response> AskOnce(const Url& url, const std::shared_ptr<TlsSource>& tls, const std::string& method,
+                                 const Request& request, absl::Duration timeout) {
+  constexpr size_t kAnswerBytesMax = 4U << 20;
+  ClientIo io("peer-ask");
+  const ClientConnection::Options options{.message_bytes_max = kAnswerBytesMax, .dial = {.tls = tls}};
+  RpcChannel channel(&io, {url}, options.WithTimeoutsOfAtLeast(timeout));
+  PeerCalls calls;
+  return calls.AskAndWait<Response>(&channel, method, request, Clock::Real().Now() + timeout);
+}
 
 }  // namespace keel::server

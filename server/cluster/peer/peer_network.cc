@@ -250,6 +250,11 @@ class PeerNetworkImpl final : public PeerNetwork {
   uint64_t founding_id() const override { return identity_.founding_id(); }
   bool is_admitted() const override { return identity_.is_admitted(); }
   std::vector<PeerStart> SeenStarts() const override { return identity_.SeenStarts(); }
+  raftpb::PeerHello Hello() const override { return identity_.HelloTo(raft::kNobody); }
+  raftpb::PeerAck Introduce(raftpb::PeerHello hello) const override {
+    hello.set_to(identity_.self().value());
+    return member_service_.Introduce(hello);
+  }
   void SetHasLeader(bool has_leader) override { identity_.SetHasLeader(has_leader); }
 
   void SetBook(const PeerBook& book) override {

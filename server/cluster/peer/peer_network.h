@@ -129,6 +129,9 @@ class PeerNetwork : public raft::Transport, public LeaseForwarder {
   virtual uint64_t founding_id() const = 0;
   virtual void SetHasLeader(bool has_leader) = 0;
   virtual std::vector<PeerStart> SeenStarts() const = 0;
+  // For surveys, whose hellos name no callee: this member's own, and the answer to another's. Nothing is remembered.
+  virtual raftpb::PeerHello Hello() const = 0;
+  virtual raftpb::PeerAck Introduce(raftpb::PeerHello hello) const = 0;
   // Log entry `index`, not applied yet, makes it a member or gives it this address: dialled there and welcome at once;
   // a book from `index` or later decides.
   virtual void Expect(const PeerAddress& peer, uint64_t index) = 0;

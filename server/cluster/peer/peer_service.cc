@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "base/log.h"
@@ -27,6 +28,13 @@ class PeerService::IncomingStream final : public CallHandler {
     }
     const PeerIdentity::Verdict verdict = service_.identity_.Judge(hello);
     if (!verdict.accepted()) Say(service_.Refusal(hello, verdict));
+  }
+
+  // Returns true if this stream comes from the same member as `hello`, but from another process at another address.
+  bool IsTwinOf(const raftpb::PeerHello& hello) {
+    absl::MutexLock lock(&mu_);
+    return accepted_.has_value() && accepted_->from() == hello.from() && accepted_->process() != hello.process() &&
+           !absl::c_equal(accepted_->peer_urls(), hello.peer_urls());
   }
 
  private:
@@ -127,15 +135,17 @@ void PeerService::ReceiveSnapshot(std::shared_ptr<ServerCall> call) {
   });
 }
 
-void PeerService::JudgeAgain() {
+std::vector<std::shared_ptr<PeerService::IncomingStream>> PeerService::OpenStreams() const {
   std::vector<std::shared_ptr<IncomingStream>> open;
-  {
-    absl::MutexLock lock(&mu_);
-    for (const auto& [raw, stream] : streams_) {
-      if (auto held = stream.lock()) open.push_back(std::move(held));
-    }
+  absl::MutexLock lock(&mu_);
+  for (const auto& [raw, stream] : streams_) {
+    if (auto held = stream.lock()) open.push_back(std::move(held));
   }
-  for (const auto& stream : open) stream->JudgeAgain();
+  return open;
+}
+
+void PeerService::JudgeAgain() {
+  for (const auto& stream : OpenStreams()) stream->JudgeAgain();
 }
 
 void PeerService::Forget(IncomingStream* stream) {
@@ -191,6 +201,13 @@ StreamAnswer PeerService::Refusal(const raftpb::PeerHello& hello, const PeerIden
 }
 
 PeerIdentity::Verdict PeerService::Greet(const raftpb::PeerHello& hello) {
+  // A copy of a member counts more starts than the original, but must not take its place while the original runs.
+  if (absl::c_any_of(OpenStreams(), [&hello](const auto& stream) { return stream->IsTwinOf(hello); })) {
+    return {.refusal = raftpb::PeerAck::STRANGER,
+            .reason = absl::StrFormat("member %x is connected from another address; stop it there, or start this copy "
+                                      "with --drill",
+                                      hello.from())};
+  }
   PeerIdentity::Verdict verdict = identity_.Greet(hello);
   if (verdict.newcomer.has_value()) events_.newcomer(*verdict.newcomer, verdict.newcomer_index);
   if (verdict.accepted()) events_.caller(raft::MemberId(hello.from()), verdict.moved_to);

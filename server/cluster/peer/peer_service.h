@@ -80,6 +80,7 @@ class PeerService {
   Traffic* traffic(raft::MemberId peer);
 
   void ReceiveSnapshot(std::shared_ptr<ServerCall> call);
+  std::vector<std::shared_ptr<IncomingStream>> OpenStreams() const;
   void Forget(IncomingStream* stream);
   StreamAnswer Refusal(const raftpb::PeerHello& hello, const PeerIdentity::Verdict& verdict);
 

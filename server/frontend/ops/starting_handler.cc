@@ -36,9 +36,10 @@ void StartingHandler::WhenOpen(absl::AnyInvocable<void(bool)> work) {
   work(is_open);
 }
 
-void StartingHandler::Refuse(std::string reason) {
+void StartingHandler::Refuse(std::string reason, std::string metrics) {
   absl::ReleasableMutexLock lock(&mu_);
   refusal_ = std::move(reason);
+  metrics_ = std::move(metrics);
   auto waiting = std::exchange(waiting_, {});
   lock.Release();
   for (auto& work : waiting) work(false);
@@ -49,12 +50,20 @@ std::string StartingHandler::reason() {
   return refusal_.empty() ? "the member is opening its data" : refusal_;
 }
 
+HttpResponse StartingHandler::Refusal(const HttpRequest& request) {
+  if (request.method == "GET" && request.path == "/metrics") {
+    absl::MutexLock lock(&mu_);
+    if (!metrics_.empty()) return Text(200, metrics_);
+  }
+  return ErrorText(503, reason());
+}
+
 void StartingHandler::Handle(HttpRequest request, HttpDone done) {
   if (HttpHandler* const handler = handler_) return handler->Handle(std::move(request), std::move(done));
   if (request.method == "GET" && request.path == "/livez") return done(Text(200, "ok\n"));
   if (request.method == "GET" && request.path == "/readyz") return done(ErrorText(503, reason()));
   WhenOpen([this, request = std::move(request), done = std::move(done)](bool is_open) mutable {
-    if (!is_open) return done(ErrorText(503, reason()));
+    if (!is_open) return done(Refusal(request));
     listener_.Serve(std::move(request), std::move(done));
   });
 }

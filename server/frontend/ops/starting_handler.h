@@ -22,8 +22,9 @@ class StartingHandler final : public HttpHandler {
   void Listen(const std::shared_ptr<TlsSource>& tls);
   // Forwards the waiting and all later requests to `handler`, and HTTP/2 connections to `take_http2`.
   void Open(HttpHandler* handler, TakeHttp2 take_http2 = nullptr);
-  // Stops holding requests, because the wait may be long. Until Open() they are refused with `reason`.
-  void Refuse(std::string reason);
+  // Stops holding requests, because the wait may be long. Until Open() they are refused with `reason`, except
+  // that /metrics serves the given page.
+  void Refuse(std::string reason, std::string metrics);
 
   void Handle(HttpRequest request, HttpDone done) override;
   bool TakesWebSocket(std::string_view path) const override;
@@ -33,12 +34,14 @@ class StartingHandler final : public HttpHandler {
   // Refuse().
   void WhenOpen(absl::AnyInvocable<void(bool)> work);
   std::string reason();
+  HttpResponse Refusal(const HttpRequest& request);
 
   ClientListener& listener_;
   bool is_listening_ = false;
   TakeHttp2 take_http2_;  // It is written before `handler_`, so it needs no lock once `handler_` is set.
   std::atomic<HttpHandler*> handler_{nullptr};
   absl::Mutex mu_;
+  std::string metrics_ ABSL_GUARDED_BY(mu_);
   std::string refusal_ ABSL_GUARDED_BY(mu_);
   std::vector<absl::AnyInvocable<void(bool)>> waiting_ ABSL_GUARDED_BY(mu_);
 };

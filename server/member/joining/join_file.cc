@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "server/cluster/founding/record_file.h"
+#include "server/cluster/healing/decision.h"
 #include "server/upkeep/archive/options.h"
 #include "storage/data_dir.h"
 #include "storage/data_files.h"
@@ -52,7 +53,8 @@ absl::Status JoinFile::Read() {
   absl::MutexLock lock(&mu_);
   absl::Status read = ReadRecordFile(storage::Disk::Real(), data_dir_ + "/" + kJoinFileName, &record_);
   if (!absl::IsDataLoss(read)) return read;
-  KEEL_LOG_WARN("ignoring the record of joining", {{"error", read}});
+  if (!std::exchange(has_warned_, true)) KEEL_LOG_WARN("ignoring the record of joining", {{"error", read}});
+  record_.set_was_forced(true);  // A flag that may be spent is no consent.
   return absl::OkStatus();
 }
 
@@ -71,7 +73,7 @@ absl::Status JoinFile::Update(const std::function<void(joining::Record&)>& edit)
   return absl::OkStatus();
 }
 
-absl::Status JoinFile::SetDataAside() {
+absl::Status JoinFile::SetDataAside(bool is_blank) {
   KEEL_RETURN_IF_ERROR(Update([](joining::Record& record) {
     if (record.aside_name().empty())
       record.set_aside_name(storage::kFormerDataPrefix +
@@ -79,9 +81,15 @@ absl::Status JoinFile::SetDataAside() {
   }));
   const std::string name = record().aside_name();
   KEEL_RETURN_IF_ERROR(MoveAside(data_dir_, name, IsMembersOwn));
-  KEEL_LOG_WARN("set the former member's data aside; remove it when it is no longer needed",
-                {{"path", data_dir_ + "/" + name}});
-  return Update([](joining::Record& record) { record.Clear(); });
+  if (is_blank) {
+    std::error_code ignored;
+    for (const char* const part : {"/", "/log/", "/state/"})
+      std::filesystem::remove_all(data_dir_ + part + name, ignored);
+  } else {
+    KEEL_LOG_WARN("set the former member's data aside; remove it when it is no longer needed",
+                  {{"path", data_dir_ + "/" + name}});
+  }
+  return Update([](joining::Record& record) { record = RecordAfterLeaving(record); });
 }
 
 int CountFormerData(const std::string& data_dir) {

@@ -24,14 +24,16 @@ class JoinFile {
   // Makes the result of `edit` durable. After an error the record is unchanged.
   absl::Status Update(const std::function<void(joining::Record&)>& edit);
 
-  // Moves the member's files into a directory named former-*, and empties the record. It also completes a move that a
-  // crash has interrupted. REQUIRES: record().leaves(), and the member does not run.
-  absl::Status SetDataAside();
+  // Moves the member's files into a directory named former-*, and removes that if the member `is_blank`: it has
+  // never had a state or a log entry. It also completes a move that a crash has interrupted.
+  // REQUIRES: record().leaves(), and the member does not run.
+  absl::Status SetDataAside(bool is_blank);
 
  private:
   const std::string data_dir_;
   mutable absl::Mutex mu_;
   joining::Record record_ ABSL_GUARDED_BY(mu_);
+  bool has_warned_ ABSL_GUARDED_BY(mu_) = false;
 };
 
 // Returns how many former members' data the directory holds.

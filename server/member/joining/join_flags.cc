@@ -27,7 +27,6 @@ bool ListsOtherMembers(const Config& config) {
 absl::Status CheckWithoutJoin(const Config& config) {
   for (const auto& [flag, is_set] :
        {std::pair("cluster-size", config.cluster_size != 0 || !config.cluster_size_file.empty()),
-        std::pair("recover", !config.recover.empty() || !config.recover_file.empty()),
         std::pair("remove-dead-after", config.remove_dead_after != absl::ZeroDuration()),
         std::pair("restore-from", !config.restore_from.empty()), std::pair("form-empty", config.form_empty)}) {
     if (is_set) return absl::InvalidArgumentError(absl::StrCat("--", flag, " needs --join"));
@@ -64,10 +63,15 @@ absl::Status CheckJoinFlags(const Config& config) {
     return bad(
         "multiple discovery or bootstrap flags are set; choose one of --join, --discovery-srv and --initial-cluster");
   }
+  if (!config.recover.empty() && !config.recover_file.empty()) return bad("set either --recover or --recover-file");
+  if (config.drill && (!config.join.empty() || !config.wal_dir.empty() || !config.archive_dir.empty() ||
+                       !config.archive_command.empty())) {
+    return bad(
+        "--drill takes no --join, --wal-dir, --archive-dir or --archive-command, because they lead to the original");
+  }
   if (config.join.empty()) return CheckWithoutJoin(config);
   if ((config.cluster_size == 0) == config.cluster_size_file.empty())
     return bad("--join needs either --cluster-size or --cluster-size-file");
-  if (!config.recover.empty() && !config.recover_file.empty()) return bad("set either --recover or --recover-file");
   if (!config.restore_from.empty() && config.form_empty) return bad("set either --restore-from or --form-empty");
   if (config.force_new_cluster)
     return bad("with --join, use --recover in place of --force-new-cluster; `keelctl doctor` names its value");

@@ -28,16 +28,9 @@ std::string NotePath(const std::string& data_dir) { return data_dir + "/" + stor
 
 std::string DamageNote::Token() const { return absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(start, " ", what))); }
 
-std::string DamageNote::OverrideAdvice() const {
-  return absl::StrCat(
-      "To go on with what is left, at the risk of losing acknowledged writes, start this member once with "
-      "--accept-data-loss=",
-      Token(), " (docs/damage.md)");
-}
-
 absl::StatusOr<std::optional<DamageNote>> ReadDamageNote(const std::string& data_dir) {
   const absl::StatusOr<std::string> text = storage::ReadWhole(storage::Disk::Real(), NotePath(data_dir));
-  if (absl::IsNotFound(text.status()) || storage::IsDeviceError(text.status())) return std::nullopt;
+  if (absl::IsNotFound(text.status())) return std::nullopt;
   KEEL_RETURN_IF_ERROR(text.status());
   const std::vector<std::string> lines = absl::StrSplit(absl::StripSuffix(*text, "\n"), absl::MaxSplits('\n', 2));
   const auto* const kind = std::find(kNoteKinds.begin(), kNoteKinds.end(), lines[0]);
@@ -60,6 +53,11 @@ void NoteForgotten(storage::DataDir& dir, std::string what) {
 
 absl::Status RemoveDamageNote(const std::string& data_dir) {
   return storage::RemoveFile(storage::Disk::Real(), NotePath(data_dir));
+}
+
+void LogRepair(const std::string& data_dir, const std::string& damage) {
+  KEEL_LOG_WARN("this member has been repaired from its peers; check its disk, then remove the files named damaged-*",
+                {{"damage", damage}, {"set-aside-bytes", SetAsideBytes(data_dir)}});
 }
 
 uint64_t SetAsideBytes(const std::string& data_dir) {

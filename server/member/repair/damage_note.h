@@ -15,7 +15,7 @@ namespace keel::server {
 struct DamageNote {
   enum class Kind : uint8_t {
     kAbstaining,    // The member must not vote until a leader repairs it. The note only records why.
-    kReplaceState,  // The next start sets the state aside.
+    kReplaceState,  // The state is damaged, and awaits a peer's.
     kHalted,        // The only voter's state is damaged. It starts only with --accept-data-loss.
     kForgotten,     // A peer has shown that the directory is an outdated copy.
   };
@@ -23,20 +23,26 @@ struct DamageNote {
   uint64_t start = 0;  // How many times the member had started when it found the damage.
   std::string what;
 
+  // Stands in for the note of a member whose log abstains, if that note is gone.
+  static DamageNote OfUnfinishedRepair(uint64_t start) {
+    return {.start = start, .what = "the repair of earlier damage has not been completed"};
+  }
+
   // Returns the value that --accept-data-loss needs for this incident. Each incident has its own value, so a flag left
   // in the configuration cannot accept a later loss.
   std::string Token() const;
-  // Tells an operator how to use Token().
-  std::string OverrideAdvice() const;
 };
 
-// Returns nullopt if the note is missing or unreadable. The member will detect the damage again.
+// Returns nullopt if the note is missing or garbled. The member will detect the damage again.
 absl::StatusOr<std::optional<DamageNote>> ReadDamageNote(const std::string& data_dir);
 absl::Status WriteDamageNote(storage::DataDir& dir, const DamageNote& note);
 // Records that the data directory is an outdated copy, so that later starts fail even if the peer that detected this is
 // down. A write error is only logged.
 void NoteForgotten(storage::DataDir& dir, std::string what);
 absl::Status RemoveDamageNote(const std::string& data_dir);
+
+// Logs that peers have replaced what `damage` names.
+void LogRepair(const std::string& data_dir, const std::string& damage);
 
 // Returns the bytes of all damaged files that have been set aside in the data directory.
 uint64_t SetAsideBytes(const std::string& data_dir);

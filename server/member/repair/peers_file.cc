@@ -23,8 +23,10 @@ std::string EncodePeers(const std::vector<PeerStart>& peers) {
 
 }  // namespace
 
-std::vector<PeerStart> ReadPeersFile(const std::string& data_dir) {
-  const std::string text = storage::ReadWhole(storage::Disk::Real(), PeersPath(data_dir)).value_or("");
+absl::StatusOr<std::vector<PeerStart>> ReadPeersFile(const std::string& data_dir) {
+  const absl::StatusOr<std::string> read = storage::ReadWhole(storage::Disk::Real(), PeersPath(data_dir));
+  if (!read.ok() && !absl::IsNotFound(read.status()) && !storage::IsDeviceError(read.status())) return read.status();
+  const std::string text = read.value_or("");
   std::istringstream in(text);
   std::vector<PeerStart> peers;
   for (PeerStart peer;

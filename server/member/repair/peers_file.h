@@ -6,13 +6,13 @@
 #include <string>
 #include <vector>
 
-#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "server/cluster/peer/peer_identity.h"
 
 namespace keel::server {
 
 // Returns an empty list if the file is missing or damaged.
-std::vector<PeerStart> ReadPeersFile(const std::string& data_dir);
+absl::StatusOr<std::vector<PeerStart>> ReadPeersFile(const std::string& data_dir);
 absl::Status WritePeersFile(const std::string& data_dir, const std::vector<PeerStart>& peers);
 
 }  // namespace keel::server

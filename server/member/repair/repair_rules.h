@@ -13,7 +13,7 @@ namespace keel::server {
 enum class RepairStep : uint8_t {
   kWait,      // Stay in the quorum for now, but report not ready.
   kHandOver,  // Transfer leadership to another member.
-  kRestart,   // Restart, which sets the damaged part aside.
+  kRestart,   // Restart, which has a peer replace the damaged part.
   kHalt,      // Stop, because the only voter has no peer to repair it.
 };
 

@@ -17,10 +17,6 @@ namespace keel::server {
 namespace {
 
 constexpr absl::Duration kRepairPoll = absl::Milliseconds(100);
-// A member that awaits repair logs that it has no leader after this many election timeouts, and then once every
-// kComplaintInterval.
-constexpr int kTimeoutsUntilComplaint = 3;
-constexpr absl::Duration kComplaintInterval = absl::Seconds(30);
 // The election timeouts between attempts to transfer leadership. Each attempt may block writes for one timeout.
 constexpr int kTimeoutsBetweenAttempts = 2;
 
@@ -30,8 +26,8 @@ Repairer::Repairer(Options options, const Bootstrapped* data)
     : options_(std::move(options)),
       data_(*data),
       awaits_repair_(data->damage.doubt.has_value()),
-      recorded_peers_(ReadPeersFile(data->data_dir->path())),
-      has_new_state_(!data->store->bootstrapped()) {
+      recorded_peers_(data->seen),
+      has_new_state_(data->damage.has_new_state || !data->store->bootstrapped()) {
   if (data->damage.is_repaired) repaired_at_ = absl::ToUnixSeconds(absl::Now());
   if (!data->damage.doubt) return;
   KEEL_LOG_ERROR("this member's data is damaged; it abstains from elections until a leader has repaired it",
@@ -42,7 +38,6 @@ void Repairer::Start(const Member* member, Store* store, PeerNetwork* peers) {
   member_ = member;
   store_ = store;
   peers_ = peers;
-  next_complaint_ = member->clock->Now() + kTimeoutsUntilComplaint * options_.election_timeout;
   AddMetrics();
   job_.Start(kRepairPoll);
 }
@@ -80,7 +75,7 @@ void Repairer::OnFailure(const absl::Status& why) {
 
 void Repairer::OnForgotten(const absl::Status& why) const {
   NoteForgotten(*data_.data_dir, std::string(why.message()));
-  options_.end(why);
+  options_.end(options_.joins_anew ? RestartRequest() : why);
 }
 
 absl::Status Repairer::Damage() const {
@@ -113,22 +108,11 @@ void Repairer::RecordPeers() {
 }
 
 void Repairer::WatchAbstention(const raft::CoreStatus& status) {
-  const DamageNote& doubt = *data_.damage.doubt;
-  const absl::Time now = member_->clock->Now();
-  if (!status.abstains && member_->HasCaughtUp()) {
-    RemoveDamageNote(data_.data_dir->path()).IgnoreError();  // If this fails, the next start removes the note.
-    KEEL_LOG_WARN("this member has been repaired from its peers; check its disk, then remove the files named damaged-*",
-                  {{"damage", doubt.what}, {"set-aside-bytes", SetAsideBytes(data_.data_dir->path())}});
-    repaired_at_ = absl::ToUnixSeconds(absl::Now());
-    awaits_repair_ = false;
-  } else if (status.abstains && status.leader == raft::kNobody && now >= next_complaint_) {
-    next_complaint_ = now + kComplaintInterval;
-    KEEL_LOG_ERROR("this member abstains and finds no leader to repair it; start the other members",
-                   {{"damage", doubt.what},
-                    {"log-last-index", status.last.index},
-                    {"log-last-term", status.last.term},
-                    {"if-no-sound-majority-is-left", doubt.OverrideAdvice()}});
-  }
+  if (status.abstains || !member_->HasCaughtUp()) return;
+  RemoveDamageNote(data_.data_dir->path()).IgnoreError();  // If this fails, the next start removes the note.
+  LogRepair(data_.data_dir->path(), data_.damage.doubt->what);
+  repaired_at_ = absl::ToUnixSeconds(absl::Now());
+  awaits_repair_ = false;
 }
 
 // Handles the CORRUPT alarm that the leader raises if this member's state differs from the majority's
@@ -173,13 +157,15 @@ void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
   // Keeps running if the operator has accepted the damage, so that the intact data can be read.
   if (step == RepairStep::kHalt && data_.damage.is_accepted && !has_failed) return;
   has_ended_ = true;
-  // Leaves a note if the state is damaged, because the next start does not read the whole state and could miss the
-  // damage. Log damage needs no note, since a start reads the whole log.
-  const absl::Status state_damage = data_.store->damage();
-  const DamageNote note{.kind = step == RepairStep::kHalt ? DamageNote::Kind::kHalted : DamageNote::Kind::kReplaceState,
-                        .start = data_.identity.starts,
-                        .what = std::string(state_damage.message())};
-  const absl::Status noted = state_damage.ok() ? absl::OkStatus() : WriteDamageNote(*data_.data_dir, note);
+  Restart(step == RepairStep::kHalt ? DamageNote::Kind::kHalted : DamageNote::Kind::kReplaceState);
+}
+
+// Leaves a note if the state is damaged, because the next start does not read the whole state and could miss the
+// damage. Log damage needs no note, since a start reads the whole log.
+void Repairer::Restart(DamageNote::Kind kind) const {
+  const absl::Status damage = data_.store->damage();
+  const DamageNote note{.kind = kind, .start = data_.identity.starts, .what = std::string(damage.message())};
+  const absl::Status noted = damage.ok() ? absl::OkStatus() : WriteDamageNote(*data_.data_dir, note);
   options_.end(noted.ok() ? RestartRequest() : noted);
 }
 

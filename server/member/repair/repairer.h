@@ -1,7 +1,7 @@
 #pragma once
 
 // Watches a running member for damage, and sees its repair through (docs/damage.md). A repair is a restart within the
-// process: the start sets the damaged part aside (data_opener.h), and Raft brings back what is missing.
+// process: the start has a peer replace the damaged part (server/cluster/healing/README.md).
 
 #include <atomic>
 #include <functional>
@@ -25,6 +25,7 @@ class Repairer {
     absl::Duration election_timeout;
     // Shuts the member down. The status is a fatal error, or RestartRequest() to restart it for a repair.
     std::function<void(absl::Status)> end;
+    bool joins_anew = false;  // An outdated member restarts instead of ending.
   };
 
   // `data` outlives the repairer.
@@ -42,6 +43,8 @@ class Repairer {
   void OnFailure(const absl::Status& why);
   // Stops the member and blocks later starts. Called when a peer shows that the data directory is an outdated copy.
   void OnForgotten(const absl::Status& why) const;
+  // Restarts the member, and tells that start about any damage of the state.
+  void Restart(DamageNote::Kind kind = DamageNote::Kind::kReplaceState) const;
 
   // Returns the reason why the member is not ready, or OK.
   absl::Status Health() const;
@@ -66,11 +69,10 @@ class Repairer {
 
   // Only the background job uses these fields.
   std::vector<PeerStart> recorded_peers_;
-  bool has_new_state_;  // The state was empty at startup, so an existing CORRUPT alarm is about the old state.
+  bool has_new_state_;  // The state is new, so an existing CORRUPT alarm is about the old state.
   bool has_logged_damage_ = false;
   bool has_ended_ = false;
   absl::Time next_attempt_ = absl::InfinitePast();  // When to retry a leadership transfer or disarming the alarm.
-  absl::Time next_complaint_;
 
   Job job_{"repair", [this] { return Step(); }};
 };

@@ -60,6 +60,9 @@ void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::A
 void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::StatusRequest&,
             etcdserverpb::StatusResponse* response, Done done) {
   const Member& member = *parts.member;
+  // Clients compute their compactions from the revision, and this member's may be far below what it has told them.
+  if (!member.HasCaughtUp() && (!member.state->bootstrapped() || !member.data_health().ok()))
+    return done(absl::UnavailableError("the member has yet to get its data from a leader; ask another one"));
   auto answer = [&member, response, done = std::move(done)](const absl::Status&, raft::Index) mutable {
     FillStatus(member, response);
     done(absl::OkStatus());

@@ -70,11 +70,13 @@ class RepairTest : public ClusterTest {
   bool Logs(int member, const std::string& text) {
     return Eventually([&] { return absl::StrContains(LogOf(member), text); });
   }
+  // Gives all members the token that this one advises.
   void AcceptLoss(int member) {
     ASSERT_TRUE(Logs(member, "--accept-data-loss=loss-"));
     const std::string log = LogOf(member);
     const size_t begin = log.rfind("--accept-data-loss=");
-    cluster_->SetFlags(member, {log.substr(begin, log.find(' ', begin) - begin)});
+    for (int each = 0; each < cluster_->size(); ++each)
+      cluster_->SetFlags(each, {log.substr(begin, log.find(' ', begin) - begin)});
   }
   tools::CommandResult Keelctl(const std::string& command) {
     return tools::RunCommand({.argv = {KEELCTL_PATH, "--endpoints", cluster_->endpoints(), command}}).value();
@@ -105,7 +107,7 @@ class RepairTest : public ClusterTest {
   void ExpectTheWriteIsKept() {
     Start(1);
     Start(2);
-    ASSERT_TRUE(Logs(1, "abstains and finds no leader"));
+    ASSERT_TRUE(Logs(1, "the quorum is lost"));
     EXPECT_EQ(Metric(2, "etcd_server_has_leader"), 0);
     EXPECT_EQ(HttpGet(1, "/readyz/data_corruption").first, 503);
     Start(0);
@@ -251,9 +253,11 @@ TEST_F(RepairTest, TooManyAbstainersStandStillUntilTheOverride) {
   AcceptLoss(1);
   EXPECT_EQ(Metric(0, "etcd_server_has_leader"), 0);
   EXPECT_THAT(Keelctl("doctor").out, testing::HasSubstr("--accept-data-loss"));
-  Stop(1);
-  Start(1);
-  ExpectRepaired(2);
+  for (const int member : {1, 2}) {
+    Stop(member);
+    Start(member);
+  }
+  WaitHealthy();
   EXPECT_EQ(Count(2, "last"), 1);
 }
 
@@ -285,9 +289,8 @@ TEST_F(RepairTest, ASingleMemberChangesNothingUntilTheOverrideWhichCountsOnce) {
   Copy(0, "/log", ".unmounted");
   Lose(0, "/log");
   Start(0);
-  EXPECT_EQ(ExitCode(0), 1);
-  Copy(0, ".unmounted", "/log");
-  Start(0);
+  ASSERT_TRUE(Logs(0, "it waits for the volume"));
+  std::filesystem::rename(cluster_->data_dir(0) + ".unmounted", cluster_->data_dir(0) + "/log");
   for (const std::string value : {"FIRST-LOSS", "SECOND-LOSS"}) {
     WaitHealthy();
     ASSERT_TRUE(Connect()->kv().Put("before-" + value.substr(0, 1), "v").ok());

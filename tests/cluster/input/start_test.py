@@ -56,8 +56,10 @@ class Start(Case):
         self.assertEqual(server.do("get", "a", "c").split(), ["a", "first", "b", "second"])
         server.stop()
         shutil.rmtree("wal")
-        self.assertFalse(server.start())
-        self.assertIn("accept-data-loss", server.log())
+        server.launch()
+        server.set(eventually(lambda: re.search(r"mount the log.*(--accept-data-loss=\S+)", server.log()))[1])
+        server.stop()
+        self.assertTrue(server.start(), server.log())
 
     def test_log_rotation(self):
         write("k.log", "x" * (2**20 - 100))

@@ -7,14 +7,7 @@ import re
 import shutil
 
 from harness import KEELCTL, KEELD, must, read, run, write
-from members import SECRET, JoinCase, listed
-
-
-def lose(*members):
-    for member in members:
-        member.process.kill()
-        member.process.wait()
-        shutil.rmtree(member.name)
+from members import SECRET, JoinCase, listed, lose
 
 
 def voters(member):

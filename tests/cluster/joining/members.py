@@ -1,6 +1,7 @@
 """Members that run with --join on loopback."""
 
 import glob
+import shutil
 import sys
 import time
 
@@ -46,6 +47,13 @@ class JoinCase(Case):
         """Waits until the member has logged `text`, and checks that it stays up without being ready."""
         self.wait(lambda: text in member.log() and member.probe("/livez") == 200)
         self.assertNotEqual(member.probe("/readyz?exclude=linearizable_read"), 200)
+
+
+def lose(*members):
+    for member in members:
+        member.process.kill()
+        member.process.wait()
+        shutil.rmtree(member.name)
 
 
 def listed(member):

@@ -23,6 +23,7 @@
 #include "keel/client.h"
 #include "server/member/bootstrap.h"
 #include "server/member/server.h"
+#include "server/member/start/lobby.h"
 #include "server/store/apply/applier.h"
 #include "storage/log/segment.h"
 #include "tests/proof/member_crash/disk_image.h"

@@ -125,12 +125,14 @@ class Examination {
       is_reported |= page.has("keel_member_damaged");
       const double set_aside = page.Sum("keel_repair_set_aside_bytes");
       const absl::Time repaired = absl::UnixEpoch() + absl::Seconds(page.Sum("keel_repair_last_timestamp_seconds"));
-      if (page.Sum("keel_member_abstains") > 0) {
+      if (const std::string why = WhyWaiting(member); !why.empty()) {
+        if (page.Sum("keel_member_damaged") == 0) return;
+        Say(Severity::kProblem, "damage", why.substr(0, why.find(';')), "its log names the file");
+      } else if (page.Sum("keel_member_abstains") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has lost data and abstains from elections"),
             page.Sum("etcd_server_has_leader") > 0
                 ? "wait: the leader is repairing it"
-                : "start the other members; if no sound majority is left, its log names the token for "
-                  "--accept-data-loss (docs/damage.md)");
+                : "follow the finding on recovery (docs/outage.md)");
       } else if (page.Sum("keel_member_damaged") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
             "it repairs itself once the other members form a quorum; a single member needs a restore");
@@ -169,6 +171,10 @@ class Examination {
         "directories (`member add`, or `member replace` for those that it lists)");
   }
 
+  void SayWaits(const MemberFacts& member) {
+    Say(Severity::kProblem, "members", absl::StrCat(Named(member), " is up, but serves nobody: ", WhyWaiting(member)));
+  }
+
   void Members() {
     std::vector<std::string> peer_urls;
     bool has_formed = false;  // Then at least one has told the others its client URLs.
@@ -188,6 +194,8 @@ class Examination {
         Say(Severity::kWarning, "members", absl::StrCat("member ", member.name, " has been added but never started"),
             absl::StrCat("start it with the environment that `member add` printed, or `member remove` it",
                          Votes(member) ? ": it counts for the quorum" : "; it has no vote before it has caught up"));
+      } else if (!WhyWaiting(member).empty()) {
+        SayWaits(member);
       } else if (absl::IsUnimplemented(member.status.status())) {
         Say(Severity::kProblem, "members", absl::StrCat(Named(member), " is no client port"),
             "name client URLs in --endpoints and in --advertise-client-urls; on port 2380 are usually the peers");
@@ -201,6 +209,9 @@ class Examination {
             absl::StrCat(Named(member), " serves requests but no metrics: ", member.metrics.status().message()),
             "disk, lag and other things of it are not judged here");
       }
+    }
+    for (const MemberFacts& member : facts_.other_endpoints) {
+      if (!WhyWaiting(member).empty()) SayWaits(member);
     }
     const size_t count = facts_.members.size();
     SayOkUnlessFound("members", count == 1 ? "the only one answers" : absl::StrCat("all ", count, " answer"));
@@ -276,8 +287,8 @@ class Examination {
           "an election may just have ended: ask again, and see leader and lag if it stays so");
     } else if (following < quorum) {
       Say(Severity::kProblem, "quorum", absl::StrCat(text, ": nothing can be written"),
-          absl::StrCat("bring members back; if a majority is lost for good, ",
-                       Joins() ? "follow the finding on recovery" : "start a survivor once with --force-new-cluster"));
+          "bring members back; if a majority is lost for good, follow the finding on recovery, which takes the members a "
+          "few seconds (docs/outage.md)");
     } else if (voters > 1 && following == quorum) {
       Say(Severity::kWarning, "quorum", absl::StrCat(text, ": one more failure stops the cluster"),
           voters == 2 ? "add a third voter: two tolerate no failure" : "bring the others back, or replace them");

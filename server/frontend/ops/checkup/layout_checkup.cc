@@ -3,9 +3,13 @@
 #include <algorithm>
 #include <cstdlib>
 #include <map>
+#include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 
 namespace keel {
 namespace {
@@ -52,31 +56,42 @@ void ExamineZones(const std::vector<const MemberFacts*>& voters, std::vector<Fin
 
 }  // namespace
 
+std::string WhyWaiting(const MemberFacts& member) { return InfoOf(member, "keel_member_waiting_info")["reason"]; }
+
+// Each member weighs all that it reaches (server/cluster/healing/way_out.h), so the one that reaches most knows best.
 std::vector<Finding> ExamineRecovery(const ClusterFacts& facts) {
-  const auto position = [](MetricsPage::Labels& advice) {
-    return std::pair(std::strtoull(advice["term"].c_str(), nullptr, 10),
-                     std::strtoull(advice["index"].c_str(), nullptr, 10));
+  const auto heard_by = [](MetricsPage::Labels& advice) -> std::set<std::string> {
+    return absl::StrSplit(advice["heard"], ',', absl::SkipEmpty());
   };
-  MetricsPage::Labels newest;
+  const auto rank = [&heard_by](MetricsPage::Labels& advice) {
+    return std::tuple(heard_by(advice).size(), std::strtoull(advice["term"].c_str(), nullptr, 10),
+                      std::strtoull(advice["index"].c_str(), nullptr, 10));
+  };
+  MetricsPage::Labels best;
+  std::set<std::string> alive;
   for (const auto* const list : {&facts.members, &facts.other_endpoints}) {
     for (const MemberFacts& member : *list) {
       // A member that is merely cut off must not talk the operator into a recovery.
       if (member.metrics.ok() && member.metrics->Sum("etcd_server_has_leader") > 0) return {};
-      if (MetricsPage::Labels advice = InfoOf(member, "keel_recovery_info"); position(advice) > position(newest))
-        newest = advice;
+      MetricsPage::Labels advice = InfoOf(member, "keel_recovery_info");
+      alive.merge(heard_by(advice));
+      if (rank(advice) > rank(best)) best = advice;
     }
   }
-  const std::string token = newest["token"];
-  if (token.empty()) return {};
-  const std::string command =
-      newest["file"].empty()
-          ? absl::StrCat("restart ", newest["member"], " with --recover=", token)
-          : absl::StrCat("write ", token, " into ", newest["file"], " of ", newest["member"],
-                         " (with Helm: `helm upgrade RELEASE CHART --reuse-values --set recover=", token, "`)");
-  return {{Severity::kProblem, "recovery",
-           absl::StrCat("the quorum is lost; of the members that answer, ", newest["member"],
-                        " has the newest log (term ", newest["term"], ", entry ", newest["index"], ")"),
-           absl::StrCat("bring the others back if you can, because they may hold later writes; otherwise ", command)}};
+  if (alive != heard_by(best)) {
+    return {{Severity::kProblem, "recovery",
+             absl::StrCat(absl::StrJoin(alive, ", "), " are up, but none of them reaches all the others"),
+             "mend the network or the certificates between their peer URLs, which loses nothing"}};
+  }
+  if (!best["advice"].empty()) return {{Severity::kProblem, "recovery", best["finding"], best["advice"]}};
+  if (best["token"].empty()) return {};
+  // Version 0.3 words no advice.
+  return {
+      {Severity::kProblem, "recovery",
+       absl::StrCat("the quorum is lost; of the sound members that answer, ", best["member"], " has the newest log"),
+       absl::StrCat("bring the others back if you can, because they may hold later writes; otherwise restart ",
+                    best["member"], " with --recover=", best["token"],
+                    " or write that token into its --recover-file")}};
 }
 
 std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<const MemberFacts*>& voters) {

@@ -7,6 +7,9 @@
 
 namespace keel {
 
+// Returns why the member waits before its start, or an empty string.
+std::string WhyWaiting(const MemberFacts& member);
+
 // If a cluster with --join has lost its quorum, names the member with the newest log and the command that recovers.
 std::vector<Finding> ExamineRecovery(const ClusterFacts& facts);
 

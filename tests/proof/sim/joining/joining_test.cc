@@ -1,10 +1,12 @@
-// Runs the rules of --join under crashes, partitions, late names and lost volumes (server/cluster/joining/README.md).
+// Runs the rules of joining and healing under crashes, partitions, accidents with volumes, and an operator who errs
+// (server/cluster/healing/README.md).
 
 #include <gtest/gtest.h>
 #include <cstdlib>
 #include <iostream>
 #include <stdexcept>
 #include "server/cluster/joining/layout.h"
+#include "tests/proof/sim/joining/operator.h"
 #include "tests/proof/sim/joining/site.h"
 #include "tests/support/seed.h"
 
@@ -15,8 +17,8 @@ class Scenario {
  public:
   enum class Kind : uint8_t {
     kLateNames,  // DNS lacks members. No volume is lost, and the hosts are too few for two separate clusters.
-    kOneLoss,    // Sizes change, and a volume is lost whenever the cluster has healed. No operator may be needed.
-    kAnyLoss,    // Any volume is lost at any time. The operator follows the documented recovery.
+    kOneLoss,    // Sizes change, and a volume suffers whenever the cluster has healed. No operator may be needed.
+    kAnyLoss,    // Any volume suffers at any time. The operator follows the advice.
   };
 
   Scenario(uint64_t seed, Mistake mistake)
@@ -45,11 +47,15 @@ class Scenario {
   Host& AnyHost() { return site_.hosts[random_.Below(site_.hosts.size())]; }
 
   void RunFaults() {
+    if (kind_ != Kind::kLateNames && random_.Chance(0.15)) Slip();
+    if (kind_ == Kind::kAnyLoss && random_.Chance(0.1)) LosePatience();
     Host* const leader = site_.Settled(size_);
     if (kind_ != Kind::kLateNames && leader != nullptr && random_.Chance(0.5)) Resize(*leader);
-    if (kind_ == Kind::kOneLoss && leader != nullptr && random_.Chance(0.5)) site_.Wipe(AnyHost());
-    while (kind_ == Kind::kAnyLoss && random_.Chance(0.2)) site_.Wipe(AnyHost());
+    if (kind_ == Kind::kOneLoss && leader != nullptr && random_.Chance(0.5)) Harm(AnyHost());
+    while (kind_ == Kind::kAnyLoss && random_.Chance(0.2)) Harm(AnyHost());
     if (random_.Chance(0.3)) site_.Crash(AnyHost());
+    if (random_.Chance(0.3)) EndPassingFaults();
+    if (random_.Chance(0.15)) CutPower();
     site_.crash_chance = random_.Chance(0.5) ? 0 : LogUniform(random_, 0.002, 0.1);
     site_.delay_chance = random_.Chance(0.7) ? 0 : 0.1;
     const uint64_t sides = random_.Chance(0.3) ? random_.Next() : 0;
@@ -61,6 +67,69 @@ class Scenario {
       }
     }
     world_.RunFor(random_.Between(1, 8) * kSecond);
+    if (const auto way = operator_.AskDoctor(); way.has_value() && !way->token.empty()) unused_token_ = way->token;
+  }
+
+  void Harm(Host& host) {
+    const uint64_t how = random_.Below(4);
+    if (how < 2 || host.data == nullptr) return site_.Wipe(host);
+    world_.Trace(host.name, how == 2 ? " has a damaged state" : " has a damaged log");
+    site_.Crash(host);
+    ++host.data->incidents;
+    (how == 2 ? host.data->state_is_damaged : host.data->log_is_damaged) = true;
+    std::vector<raft::Entry>& log = host.data->log;
+    if (how == 3) log.resize(log.size() - std::min<size_t>(log.size(), random_.Below(random_.Chance(0.5) ? 3 : 50)));
+  }
+
+  void CutPower() {
+    for (Host& host : site_.hosts) {
+      if (random_.Chance(0.3)) continue;
+      site_.Crash(host);
+      for (bool* const works : {&host.is_powered, &host.is_readable, &host.has_log_volume, &host.has_state_volume})
+        *works = random_.Chance(works == &host.is_readable ? 0.9 : 0.75);
+      world_.Trace(host.name, " restarts; power, rights, log, state: ", host.is_powered, host.is_readable,
+                   host.has_log_volume, host.has_state_volume);
+    }
+  }
+  void EndPassingFaults() {
+    world_.Trace("the passing faults end");
+    for (Host& host : site_.hosts)
+      host.is_powered = host.is_readable = host.has_log_volume = host.has_state_volume = true;
+  }
+
+  // The operator errs while the cluster is healthy.
+  void Slip() {
+    Heal();
+    Host& leader = *site_.Settled(size_);
+    Host& host = AnyHost();
+    site_.token = unused_token_;
+    const uint64_t how = size_ == 1 ? 0 : random_.Below(4);
+    world_.Trace("slip ", how, " with ", host.name, "; the flags have the token ", site_.token);
+    if (how == 0) return site_.StartCopy(host);
+    if (how == 1) {
+      site_.may_remove = host.has_founders_flags = true;
+      leader.member->core().ProposeMembership({.remove = {raft::MemberId(host.data->member_id)}}, {}).IgnoreError();
+      world_.RunFor(10 * kSecond);
+      host.has_founders_flags = false;
+      return;
+    }
+    const Data copy = *host.data;
+    host.forces = how == 2;
+    site_.Crash(host);
+    Heal();
+    if (how == 2 || host.data->member_id != copy.member_id) return;
+    site_.Crash(host);
+    *host.data = copy;
+    host.data->flushed = copy.state;
+    host.data->is_rolled_back = site_.may_remove = true;
+  }
+
+  // The operator takes hosts and volumes for lost, which come back later.
+  void LosePatience() {
+    Calm();
+    world_.RunFor(30 * kSecond);
+    for (int steps = 0; operator_.FollowAdvice(); ++steps) Require(steps < kStepsMax, "advice-leads-out");
+    Heal();
   }
 
   // Changes the size in every host's file, which each host sees at another time.
@@ -75,43 +144,31 @@ class Scenario {
       world_.At(random_.Between(0, 5 * kSecond), [this, &host] { host.declared_size = size_; });
   }
 
-  void Heal() {
-    world_.Trace("the faults end");
+  void Calm() {
+    world_.Trace("the crashes and partitions end");
     site_.is_cut = site_.is_unnamed = {};
     site_.crash_chance = site_.delay_chance = 0;
-    const auto settles = [this] {
-      return world_.RunUntil([this] { return site_.Settled(size_) != nullptr; }, 90 * kSecond);
-    };
-    if (!settles()) {
-      Require(kind_ == Kind::kAnyLoss, "heals-by-itself");
-      Recover();
-      Require(settles(), "heals-after-recovery");
-    }
-    if (kind_ != Kind::kAnyLoss)
-      Require(site_.Settled(size_)->data->state.writes >= site_.acknowledged(), "no-write-lost");
   }
 
-  void Recover() {
-    server::JoinSurvey members;
-    for (const Host& host : site_.hosts) {
-      if (host.member == nullptr) continue;
-      members.answers.push_back(site_.StandingOf(host));
-      Require(!members.answers.back().leads(), "heals-with-a-leader");
+  void Heal() {
+    Calm();
+    EndPassingFaults();
+    for (int steps = 0; !world_.RunUntil([this] { return site_.Settled(size_) != nullptr; }, 90 * kSecond); ++steps) {
+      Require(kind_ == Kind::kAnyLoss, "heals-by-itself");
+      Require(steps < kStepsMax && operator_.FollowAdvice(), "advice-leads-out");
     }
-    Require(!members.answers.empty(), "forms-when-all-are-empty");
-    if (const joining::Standing* const newest = server::NewestLog(members.answers.front(), members);
-        newest != nullptr) {
-      site_.token = newest->recovery_token();
-      return;
-    }
-    for (Host& host : site_.hosts) site_.Wipe(host);  // No volume holds a state.
+    operator_.CheckWrites(site_.Settled(size_)->data->state);
   }
+
+  static constexpr int kStepsMax = 8;
 
   World world_;
   Random random_;
   const Kind kind_;
   uint32_t size_ = 3;
   Site site_;
+  Operator operator_{&world_, &site_};
+  std::string unused_token_;  // It was advised in an outage that then ended by itself.
 };
 
 TEST(JoiningSimTest, OneClusterFormsAndHeals) {
@@ -125,9 +182,10 @@ TEST(JoiningSimTest, OneClusterFormsAndHeals) {
     EXPECT_EQ(scenario.Run(), "") << "KEEL_JOINING_SEED=" << seed << " replays it";
     for (const auto& [what, count] : scenario.counts()) counts[what] += count;
   }
-  for (const char* const what : {"crashes", "founds", "admits", "admits an observer", "replaces", "repeats an id",
-                                 "hands over", "the member has been removed", "--recover names this member",
-                                 "the cluster has been recovered from another member"}) {
+  for (const char* const what :
+       {"crashes", "founds", "admits", "admits an observer", "replaces", "repeats an id", "hands over",
+        "the member has been removed", "recovers", "accepts a loss", "is repaired", "copies a state", "is copied",
+        "the data directory is an older copy", "the cluster has been recovered from another member"}) {
     std::cout << what << ": " << counts[what] << "\n";
     EXPECT_GT(counts[what], 0);
   }

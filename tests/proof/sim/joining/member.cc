@@ -1,9 +1,10 @@
 #include "tests/proof/sim/joining/member.h"
 
 #include <algorithm>
+#include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "server/cluster/healing/standing.h"
 #include "server/cluster/joining/layout.h"
-#include "server/cluster/joining/standing.h"
 #include "server/cluster/membership/stored_membership.h"
 
 namespace keel::sim::join {
@@ -15,7 +16,7 @@ raft::InitialState InitialStateOf(const Data& data) {
                              .last = data.base.index + data.log.size(),
                              .applied = data.state.applied.index,
                              .membership = server::FromStored(data.state.members.membership())};
-  initial.hard_state.commit = std::max(initial.hard_state.commit, initial.applied);
+  initial.hard_state.commit = std::max(std::min(initial.hard_state.commit, initial.last), initial.applied);
   initial.hard_state.term = std::max(initial.hard_state.term, data.base.term);
   for (const raft::Entry& entry : data.log) {
     if (initial.term_runs.empty() || initial.term_runs.back().term != entry.id.term)
@@ -27,23 +28,96 @@ raft::InitialState InitialStateOf(const Data& data) {
   return initial;
 }
 
+joining::Standing Identify(const Data& data) {
+  joining::Standing standing;
+  standing.set_cluster_id(data.cluster_id);
+  standing.set_member_id(data.member_id);
+  standing.set_directory_id(data.directory_id);
+  standing.set_founding_id(data.founding_id);
+  standing.set_is_outside(data.founding_id == 0);
+  standing.set_is_outdated(data.is_marked_outdated);
+  const State& state = data.state;
+  server::DescribeState(
+      {state.applied.index.value(), state.members.membership().index, state.members.All(), state.layout}, &standing);
+  return standing;
+}
+
+joining::Standing WithLossToken(const Data& data, joining::Standing standing) {
+  if (standing.log() == joining::Standing::DOUBTFUL && standing.membership_index() == 0 &&
+      standing.state() == joining::Standing::SOUND)
+    standing.set_state(joining::Standing::MISSING);
+  if (standing.log() != joining::Standing::SOUND)
+    standing.set_loss_token(absl::StrCat("loss-", data.directory_id, "-", data.incidents, "-", standing.log()));
+  return standing;
+}
+
 }  // namespace
+
+void Reconcile(Data* data) {
+  const raft::EntryId applied = data->state.applied;
+  if (applied == data->base || std::ranges::count(data->log, applied, &raft::Entry::id) > 0) return;
+  data->log.clear();
+  data->base = applied;
+  if (data->hard_state.term < applied.term)
+    data->hard_state = {.term = applied.term, .abstains = data->hard_state.abstains};
+  data->hard_state.commit = applied.index;
+}
+
+std::vector<int64_t> WritesInLog(const Data& data) {
+  std::vector<int64_t> writes;
+  for (const raft::Entry& entry : data.log) {
+    command::Command command;
+    if (entry.type == raft::EntryType::kCommand && command.ParseFromString(std::string(entry.payload.view())) &&
+        command.has_put())
+      writes.push_back(command.put().lease());
+  }
+  return writes;
+}
+
+joining::Standing StandingAtRest(Data data, bool has_log_volume, bool has_state_volume) {
+  const raft::Index synced = data.base.index + data.log.size();
+  if (!has_log_volume) {
+    data.log.clear();
+    data.base = {};
+  }
+  if (data.state.applied.index < data.base.index) has_state_volume = false;
+  if (has_state_volume && !data.state_is_damaged) {
+    Reconcile(&data);
+  } else {
+    data.state = {};
+  }
+  joining::Standing standing = Identify(data);
+  const raft::InitialState initial = InitialStateOf(data);
+  server::DescribeLog(data.base.index, data.log.empty() ? data.base : data.log.back().id,
+                      initial.memberships.empty() ? initial.membership : initial.memberships.back().membership,
+                      &standing);
+  standing.set_waits(true);
+  standing.set_synced_index(synced.value());
+  if (data.state_is_damaged) standing.set_state(joining::Standing::DAMAGED);
+  if (!has_state_volume) standing.set_state(joining::Standing::MISSING);
+  if (data.hard_state.abstains && !initial.membership.IsObserver(raft::MemberId(data.member_id)))
+    standing.set_log(joining::Standing::DOUBTFUL);
+  if (data.log_is_damaged) standing.set_log(joining::Standing::DAMAGED);
+  if (!has_log_volume) standing.set_log(joining::Standing::MISSING);
+  return WithLossToken(data, standing);
+}
 
 Data FoundAlone(uint64_t id, const std::string& peer_url) {
   const raft::EntryId first{raft::Term(1), raft::Index(1)};
   const storage::Founding founding{.cluster_id = id,
                                    .members = {{.id = id, .peer_urls = {peer_url}, .directory = {.id = id}}}};
+  const State state{.applied = first, .members = storage::MemberBook::Found(founding, 1, id)};
   return {.cluster_id = id,
           .member_id = id,
           .directory_id = id,
           .founding_id = id,
           .base = first,
-          .state = {.applied = first, .members = storage::MemberBook::Found(founding, 1, id)}};
+          .state = state,
+          .flushed = state};
 }
 
-void RecoverAlone(uint64_t founding_id, Data* data) {
+void RecoverAlone(Data* data) {
   const raft::MemberId self(data->member_id);
-  data->founding_id = founding_id;
   data->hard_state.term = std::max(data->hard_state.term, data->base.term) + 1;
   data->hard_state.vote = self;
   data->log.push_back({.id = {data->hard_state.term, data->base.index + data->log.size() + 1},
@@ -71,7 +145,7 @@ raft::Ready Member::Drain() {
       core_.OnApplied(ready.apply->last);
     }
     if (ready.install.has_value()) {
-      data_.state = offered_;
+      data_.state = data_.flushed = offered_;
       data_.base = offered_.applied;
       data_.log.clear();
       core_.OnSnapshotInstalled(*ready.install);
@@ -108,7 +182,7 @@ void Member::Apply(const raft::Entry& entry) {
   }
   command::Command command;
   KEEL_CHECK(command.ParseFromString(std::string(entry.payload.view())));
-  if (command.has_put()) ++state.writes;
+  if (command.has_put()) state.writes.push_back(command.put().lease());
   if (const auto& said = command.member_attributes(); command.has_member_attributes()) {
     state.members.SetAttributes(said.member_id(), said.name(), {}, {said.directory_id(), said.starts()}, &unused)
         .IgnoreError();
@@ -119,14 +193,10 @@ void Member::Apply(const raft::Entry& entry) {
 }
 
 joining::Standing Member::StandingFor(uint64_t caller) const {
-  const State& state = data_.state;
-  return server::StandingOf({.cluster_id = data_.cluster_id,
-                             .founding_id = data_.founding_id,
-                             .raft = core_.status(),
-                             .membership_index = state.members.membership().index,
-                             .members = state.members.All(),
-                             .layout = state.layout,
-                             .caller_is_removed = state.members.removed().contains(caller)});
+  joining::Standing standing = Identify(data_);
+  server::DescribeRaft(core_.status(), &standing);
+  standing.set_caller_is_removed(data_.state.members.removed().contains(caller));
+  return WithLossToken(data_, standing);
 }
 
 }  // namespace keel::sim::join

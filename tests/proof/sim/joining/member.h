@@ -13,11 +13,11 @@ struct State {
   raft::EntryId applied;
   storage::MemberBook members;
   joining::Layout layout;
-  uint64_t writes = 0;  // How many writes have been applied,
-  uint64_t digest = 0;  // and a hash of the terms of all entries.
+  std::vector<int64_t> writes;  // The ids of the applied writes.
+  uint64_t digest = 0;          // A hash of the terms of all entries.
 };
 
-// What a member's directory holds. Every change is durable at once; the other profiles cover disks that lose writes.
+// What a member's directory holds. The log is durable at once; the other profiles cover disks that lose writes.
 struct Data {
   uint64_t cluster_id = 0;
   uint64_t member_id = 0;
@@ -27,12 +27,25 @@ struct Data {
   raft::EntryId base;  // The log begins after this entry.
   std::vector<raft::Entry> log;
   State state;
+  State flushed;           // A crash takes the state back to this.
+  uint64_t incidents = 0;  // Stands in for the count of starts in a token.
+  bool state_is_damaged = false;
+  bool log_is_damaged = false;  // `log` is then the part that can still be read.
+  bool is_rolled_back = false;  // Every running member knows a later start of this directory.
+  bool is_marked_outdated = false;
 };
 
 // Makes the data of a member that founds a cluster alone.
 Data FoundAlone(uint64_t id, const std::string& peer_url);
-// Does what --recover does to the data.
-void RecoverAlone(uint64_t founding_id, Data* data);
+// Does what --recover does to the log.
+void RecoverAlone(Data* data);
+
+// Lets the log go on from the state, as every start does.
+void Reconcile(Data* data);
+// Returns the ids of the writes in the log.
+std::vector<int64_t> WritesInLog(const Data& data);
+// Describes the data of a member that does not run. A part that is not mounted counts as missing.
+joining::Standing StandingAtRest(Data data, bool has_log_volume, bool has_state_volume);
 
 // A running member: the real Raft core, member book and layout on `data`, which outlives it.
 class Member {

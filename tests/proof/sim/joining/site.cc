@@ -2,13 +2,11 @@
 
 #include <algorithm>
 #include <stdexcept>
+#include "raft/divergence.h"
 #include "server/cluster/joining/layout.h"
 
 namespace keel::sim::join {
 namespace {
-
-constexpr SimTime kTick = 100 * kMillisecond;
-constexpr SimTime kRound = 300 * kMillisecond;
 
 command::Command Attributes(const Data& data, const std::string& name) {
   command::Command command;
@@ -56,6 +54,8 @@ void Site::Later(Host& host, SimTime delay, std::function<void()> action) {
 void Site::Crash(Host& host) {
   host.applicant = nullptr;
   host.member = nullptr;
+  host.waits_for.clear();
+  if (host.data != nullptr) host.data->state = host.data->flushed;
   host.process = ++last_id_;
   if (mistake_ == Mistake::kForgetsPromises) host.record.clear_promised_attempt();
   Later(host, static_cast<SimTime>(LogUniform(random_, 10 * kMillisecond, 6 * kSecond)),
@@ -73,35 +73,40 @@ void Site::Wipe(Host& host) {
   Count(host, "loses its volume");
   may_remove = true;
   Leave(host);
+  host.record.Clear();
+  host.has_founders_flags = false;
 }
 
 void Site::Leave(Host& host) {
   Crash(host);
   host.data = nullptr;
-  host.record.Clear();
+  host.forces = false;
+  host.record =
+      mistake_ == Mistake::kForgetsFormerCluster ? joining::Record() : server::RecordAfterLeaving(host.record);
 }
 
 void Site::Start(Host& host) {
+  if (!host.is_powered) return Crash(host);
   if (host.data == nullptr) {
     host.applicant = std::make_unique<server::Applicant>(
         server::Applicant::Options{.name = host.name, .peer_urls = {host.url}, .seed = random_.Next()}, host.record);
     return Apply(host);
   }
-  host.member = std::make_unique<Member>(host.data.get(), random_.Next());
+  host.waits_for = "its first survey";
   host.led_at = world_.now();
-  Later(host, kTick, [this, &host] { Tick(host); });
   Watch(host);
 }
 
 // --- The protocol of joining.
 
 void Site::Ask(Host& host, const server::Applicant::Round& round,
-               const std::function<void(const server::JoinSurvey&)>& done) {
-  const auto survey = std::make_shared<server::JoinSurvey>();
+               const std::function<void(const server::Survey&)>& done) {
+  const auto survey = std::make_shared<server::Survey>();
   for (Host& other : hosts) {
-    if (&other == &host || (round.to.empty() ? is_unnamed[host.index][other.index] : !round.to.contains(other.process)))
-      continue;
-    if (mistake_ != Mistake::kTakesSilenceForEmpty) survey->silent.push_back(other.name);
+    const bool is_named = !is_unnamed[host.index][other.index] && !(host.has_founders_flags && host.data == nullptr);
+    const bool is_known = is_named || std::ranges::count(host.record.former_peer_urls(), other.url) > 0;
+    if (&other == &host || (round.to.empty() ? !is_known : !round.to.contains(other.process))) continue;
+    if (is_named && mistake_ != Mistake::kTakesSilenceForEmpty) survey->silent.push_back(other.name);
     if (is_cut[host.index][other.index]) continue;
     const auto answer = [this, &host, &other, survey](joining::Standing standing) {
       if (MayCrash(other) || is_cut[other.index][host.index]) return;
@@ -117,12 +122,6 @@ void Site::Ask(Host& host, const server::Applicant::Round& round,
   });
 }
 
-joining::Standing Site::StandingOf(const Host& host, uint64_t caller) const {
-  joining::Standing standing = host.member->StandingFor(caller);
-  standing.set_name(host.name);
-  return standing;
-}
-
 void Site::Answer(Host& host, const joining::Request& request, const std::function<void(joining::Standing)>& answer) {
   if (host.applicant != nullptr) {
     const joining::Standing standing = host.applicant->Answer(request);
@@ -130,6 +129,7 @@ void Site::Answer(Host& host, const joining::Request& request, const std::functi
     host.record = host.applicant->record();
     return answer(standing);
   }
+  if (!host.waits_for.empty()) return answer(StandingOf(host));
   if (host.member == nullptr) return;
   if (request.kind() != joining::Request::JOIN) return answer(StandingOf(host, request.member_id()));
   if (request.founding_id() != host.data->founding_id || !Observe(host)) return;
@@ -148,44 +148,28 @@ void Site::Answer(Host& host, const joining::Request& request, const std::functi
 }
 
 void Site::Apply(Host& host) {
-  Ask(host, host.applicant->Begin(host.declared_size, Now()), [this, &host](const server::JoinSurvey& survey) {
-    host.applicant->End(survey, Now());
-    if (const std::optional<joining::Standing>& grant = host.applicant->grant(); grant.has_value()) {
-      host.data = std::make_unique<Data>(
-          Data{.cluster_id = grant->cluster_id(), .member_id = grant->granted_id(), .directory_id = ++last_id_});
-      return Crash(host);
-    }
-    if (!host.applicant->founds()) return Apply(host);
-    // A restore may take a while.
-    Later(host, random_.Between(0, 2 * kSecond), [this, &host] {
-      if (MayCrash(host)) return;
-      Count(host, "founds");
-      for (const Host& other : hosts)
-        Require(other.data == nullptr || other.data->founding_id == 0, "no-second-cluster");
-      host.data = std::make_unique<Data>(FoundAlone(++last_id_, host.url));
-      Crash(host);
-    });
-  });
-}
-
-void Site::Watch(Host& host) {
-  if (host.member->core().status().leader != raft::kNobody) {
-    host.led_at = world_.now();
-    return Later(host, kRound, [this, &host] { Watch(host); });
-  }
-  server::Applicant::Round round;
-  round.request.set_member_id(host.data->member_id);
-  Ask(host, round, [this, &host](const server::JoinSurvey& survey) {
-    const server::StandingVerdict verdict = server::JudgeStanding(
-        StandingOf(host), survey, static_cast<double>(world_.now() - host.led_at) / kSecond, token);
-    if (verdict.kind == server::StandingVerdict::Kind::kStay) return Watch(host);
-    Require(verdict.kind != server::StandingVerdict::Kind::kForeign, "own-volume-is-not-foreign");
-    Count(host, verdict.reason);
-    if (verdict.kind == server::StandingVerdict::Kind::kRejoin) return Leave(host);
-    Crash(host);
-    host.record.add_former_foundings(host.data->founding_id);
-    RecoverAlone(++last_id_, host.data.get());
-  });
+  Ask(host, host.applicant->Begin(host.has_founders_flags ? 1 : host.declared_size, Now()),
+      [this, &host](const server::Survey& survey) {
+        host.applicant->End(survey, Now());
+        if (const std::optional<joining::Standing>& grant = host.applicant->grant(); grant.has_value()) {
+          host.has_log_volume = host.has_state_volume = true;
+          host.data = std::make_unique<Data>(
+              Data{.cluster_id = grant->cluster_id(), .member_id = grant->granted_id(), .directory_id = ++last_id_});
+          return Crash(host);
+        }
+        if (!host.applicant->founds()) return Apply(host);
+        // A restore may take a while.
+        Later(host, random_.Between(0, 2 * kSecond), [this, &host] {
+          if (MayCrash(host)) return;
+          Count(host, "founds");
+          for (const Host& other : hosts)
+            Require(other.data == nullptr || other.data->founding_id == 0, "no-second-cluster");
+          acknowledged.clear();  // No volume holds any of them.
+          host.has_log_volume = host.has_state_volume = true;
+          host.data = std::make_unique<Data>(FoundAlone(++last_id_, host.url));
+          Crash(host);
+        });
+      });
 }
 
 // --- Running members.
@@ -195,7 +179,7 @@ Host* Site::Reach(const Host& from, uint64_t member_id) {
   for (Host& to : hosts) {
     if (to.member == nullptr || to.data->member_id != member_id || is_cut[from.index][to.index] || &to == &from)
       continue;
-    if (to.data->founding_id == from.data->founding_id &&
+    if (to.data->founding_id == from.data->founding_id && !from.data->is_rolled_back &&
         !to.data->state.members.removed().contains(from.data->member_id))
       return &to;
   }
@@ -205,9 +189,18 @@ Host* Site::Reach(const Host& from, uint64_t member_id) {
 void Site::Tick(Host& host) {
   Later(host, kTick, [this, &host] { Tick(host); });
   if (host.data->founding_id == 0) return Enrol(host);
-  if (host.data->state.members.removed().contains(host.data->member_id)) return Leave(host);
+  if (host.data->state.members.removed().contains(host.data->member_id)) {
+    host.record.set_leaves(true);
+    return Restart(host);
+  }
+  if (random_.Chance(0.02)) host.data->flushed = host.data->state;
   std::vector<raft::FeederHint> hints;
   for (const Host& other : hosts) {
+    // The first peer that an older copy dials refuses it.
+    if (host.data->is_rolled_back && other.member != nullptr && Reach(other, host.data->member_id) != nullptr) {
+      host.data->is_marked_outdated = true;
+      return Restart(host);
+    }
     if (other.member == nullptr || Reach(host, other.data->member_id) == nullptr) continue;
     hints.push_back({.id = raft::MemberId(other.data->member_id)});
     host.heard_at[other.data->member_id] = world_.now();
@@ -227,7 +220,10 @@ void Site::Enrol(Host& host) {
   const storage::MemberRecord record = RecordOf(sponsor, host.data->member_id);
   if (record.id == 0) return;
   if (record.directory.id == 0) return Propose(sponsor, Attributes(*host.data, ""));
-  if (record.directory.id != host.data->directory_id) return Leave(host);
+  if (record.directory.id != host.data->directory_id) {
+    host.record.set_leaves(true);
+    return Restart(host);
+  }
   host.data->founding_id = sponsor.data->founding_id;
 }
 
@@ -263,7 +259,7 @@ bool Site::Observe(Host& host) {
   }
   for (const raft::FollowerStatus& follower : host.member->core().followers()) {
     facts.view.match[follower.id.value()] = follower.match.value();
-    if (!follower.recently_active) facts.unfit.insert(follower.id.value());
+    if (!follower.recently_active || follower.abstains) facts.unfit.insert(follower.id.value());
   }
   host.autopilot.Observe(std::move(facts));
   return status.applied == status.last.index;
@@ -274,7 +270,7 @@ void Site::Lead(Host& host) {
   const State& state = host.data->state;
   if (step.what.empty()) {
     command::Command write;
-    write.mutable_put();
+    write.mutable_put()->set_lease(static_cast<int64_t>(++last_id_));
     if (state.layout.size() != 0 && random_.Chance(0.2)) Propose(host, write);
     return;
   }
@@ -310,15 +306,27 @@ void Site::Propose(Host& host, const command::Command& command) {
 void Site::Drain(Host& host) {
   raft::Ready ready = host.member->Drain();
   const State& state = host.data->state;
-  Require(
-      digests_.try_emplace({host.data->founding_id, state.applied.index}, state.digest).first->second == state.digest,
-      "state-machine-safety");
-  acknowledged_ = std::max(acknowledged_, state.writes);
+  const uint64_t founding = host.data->founding_id;
+  const raft::Term branch = lossy_foundings_.contains(founding) ? state.applied.term : raft::Term();
+  Require(digests_.try_emplace({founding, state.applied.index, branch}, state.digest).first->second == state.digest,
+          "state-machine-safety");
+  for (; host.counted_writes < state.writes.size(); ++host.counted_writes)
+    acknowledged.insert(state.writes[host.counted_writes]);
   for (raft::Message& message : ready.messages) {
     Host* const to = Reach(host, message.to.value());
     if (to == nullptr) continue;
     Later(*to, random_.Between(1, 20) * kMillisecond, [this, to, message = std::move(message)] {
-      Require(!absl::IsDataLoss(to->member->core().Step(message)), "no-vote-under-a-lost-id");
+      const absl::Status stepped = to->member->core().Step(message);
+      if (stepped == raft::DivergedError()) {
+        Require(lossy_foundings_.contains(to->data->founding_id), "no-fork-unasked");
+        to->data->state_is_damaged = true;
+        return Restart(*to);
+      }
+      if (absl::IsDataLoss(stepped)) {
+        Require(to->data->is_rolled_back, "no-vote-under-a-lost-id");
+        to->data->is_marked_outdated = true;
+        return Restart(*to);
+      }
       Drain(*to);
     });
   }
@@ -343,7 +351,8 @@ Host* Site::Settled(uint32_t size) {
   for (Host& host : hosts) {
     if (host.member == nullptr || host.data->state.members != hosts[0].data->state.members) return nullptr;
     const raft::CoreStatus status = host.member->core().status();
-    if (RecordOf(host, status.id.value()).name.empty() || status.membership.voters.size() != size ||
+    if (status.abstains || host.is_in_outage || host.data->is_rolled_back ||
+        RecordOf(host, status.id.value()).name.empty() || status.membership.voters.size() != size ||
         status.membership.observers.size() != hosts.size() - size || !status.membership.learners.empty())
       return nullptr;
     if (status.role == raft::Role::kLeader && status.applied == status.last.index) leader = &host;

@@ -20,6 +20,7 @@
 #include "proto/etcdserver_maintenance.grpc.pb.h"
 #include "proto/etcdserver_watch.grpc.pb.h"
 #include "server/member/bootstrap.h"
+#include "server/member/start/lobby.h"
 #include "tests/unit/server/member/member_fixture.h"
 
 namespace keel::server {

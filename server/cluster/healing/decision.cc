@@ -1,0 +1,388 @@
+#include "server/cluster/healing/decision.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "base/crc32c.h"
+#include "server/cluster/founding/founder.h"
+#include "storage/data_dir.h"
+
+namespace keel::server {
+namespace {
+
+using joining::Standing;
+
+// A new member gives its id up if its directory is not admitted within this many election timeouts.
+constexpr double kTimeoutsForAdmission = 20;
+
+bool IsAt(const Standing::Member& listed, const Standing& process) {
+  return absl::c_find_first_of(listed.peer_urls(), process.peer_urls()) != listed.peer_urls().end();
+}
+
+// Returns true if a start has begun a recovery, and has ended before the new founding was drawn.
+bool HasUnfinishedRecovery(const Situation& now) {
+  return now.record.recovers() && now.record.has_recovery() &&
+         now.record.recovery().founding_id() == now.own.founding_id();
+}
+
+bool IsOnlyVoter(const Standing& member) {
+  return member.voters_size() == 1 && member.voters(0) == member.member_id() && member.outgoing_voters().empty();
+}
+
+// The rules in the order of the table in README.md. Each returns nullopt if it does not apply.
+class StartRules {
+ public:
+  StartRules(const Situation& now, const Survey& survey)
+      : now_(now), own_(now.own), flags_(now.flags), survey_(survey), fellows_(now.own, survey) {}
+
+  Decision Apply() const {
+    if (own_.state() == Standing::UNREADABLE) return {kWait, TroubleOf(own_) + "; its log names the cause"};
+    if (own_.cluster_id() == 0) return Empty();
+    for (const auto rule : {&StartRules::Drill, &StartRules::Copy, &StartRules::Foreign, &StartRules::Led,
+                            &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated, &StartRules::Repair,
+                            &StartRules::Consent, &StartRules::Damaged}) {
+      if (std::optional<Decision> decision = (this->*rule)(); decision.has_value()) return *std::move(decision);
+    }
+    if (!flags_.forces || !own_.waits()) return {};
+    return {kRun, "ignoring --force-new-cluster, because the last start had it too; remove the flag"};
+  }
+
+ private:
+  using enum Decision::Step;
+  using Verdict = std::optional<Decision>;
+
+  const Standing* FindAnswer(Fellows::Test test) const {
+    const auto found = std::ranges::find_if(
+        survey_.answers, [&](const Standing& other) { return other.cluster_id() == own_.cluster_id() && test(other); });
+    return found == survey_.answers.end() ? nullptr : &*found;
+  }
+  bool HasWaited() const { return now_.waited >= kPatienceTimeouts; }
+  // A follower believes in a dead leader for a while, so its word counts only after that time.
+  bool ShowsLeader(const Standing& other) const { return other.leads() || (other.has_leader() && HasWaited()); }
+  const Standing* Leader() const {
+    return fellows_.Newest([this](const Standing& other) { return ShowsLeader(other); });
+  }
+  // Returns true if this member and those that run with it have a leader, or are about to elect one.
+  bool IsAmongTheLiving() const {
+    if (own_.waits() && IsOnlyVoter(own_)) return false;
+    const auto runs_along = [this](const Standing& other) {
+      return &other == &own_ || (!other.waits() && !other.caller_is_removed() && other.caller_is_outdated().empty() &&
+                                 other.caller_is_forked().empty());
+    };
+    return fellows_.Newest([&](const Standing& other) { return runs_along(other) && other.leads(); }) != nullptr ||
+           fellows_.CanElect([&](const Standing& other) { return runs_along(other) && CanVote(other); });
+  }
+  bool IsSound() const { return own_.state() == Standing::SOUND && own_.log() == Standing::SOUND; }
+  bool IsForced() const {
+    const bool is_spent = flags_.drills ? now_.record.is_drill() : now_.record.was_forced();
+    return (flags_.forces || flags_.drills) && own_.waits() && (!is_spent || HasUnfinishedRecovery(now_));
+  }
+  bool AsksToRecover() const {
+    return IsForced() || (!flags_.recover.empty() && flags_.recover == own_.recovery_token());
+  }
+  bool Accepts(const std::string& token) const {
+    return !token.empty() && (flags_.accept_data_loss == token || flags_.recover == token);
+  }
+
+  Decision Empty() const {
+    if (now_.has_had_data && !now_.record.has_left()) {
+      return {kWait, "the data directory has disappeared; mount it again, or restart the member to begin without it"};
+    }
+    if (flags_.joins) return {kApply};
+    const Standing* const newest = NewestList(survey_);
+    if (newest == nullptr && flags_.expects_cluster) {
+      return {.step = kRefuse,
+              .reason = absl::StrCat("could not retrieve cluster information from the given URLs: no member of "
+                                     "--initial-cluster answers (",
+                                     absl::StrJoin(survey_.errors, "; "),
+                                     "); start this one when they run. A member that refuses a certificate logs why, "
+                                     "for example that its --peer-cert-allowed-cn lacks the name"),
+              .code = absl::StatusCode::kUnavailable};
+    }
+    if (newest == nullptr) {
+      if (survey_.silent.empty()) return {kFound};
+      return {kWait, "a member of a cluster has called this address, but does not answer: " + survey_.silent.front()};
+    }
+    const bool is_meant = flags_.expects_cluster || newest->cluster_id() == flags_.cluster_id;
+    for (const Standing::Member& listed : newest->members()) {
+      if (!IsAt(listed, own_) && (listed.id() != flags_.member_id || flags_.expects_cluster || !is_meant)) continue;
+      if (listed.directory_id() != 0) return {kRefuse, LostDirectoryText(listed.id(), newest->cluster_id())};
+      if (flags_.expects_cluster || (is_meant && listed.id() == flags_.member_id) || !newest->has_leader()) continue;
+      return {kRefuse,
+              absl::StrFormat("cluster ID mismatch: cluster %x expects member %x at this address, but the flags "
+                              "describe a new one; start with --initial-cluster-state=existing, or stop %s",
+                              newest->cluster_id(), listed.id(), newest->name())};
+    }
+    return {flags_.expects_cluster ? kEnter : kFound};
+  }
+
+  Verdict Drill() const {
+    if (now_.record.is_drill() && !flags_.drills && !flags_.forces)
+      return Decision{kRefuse, "the data directory has been used for a drill; start it with --drill"};
+    const bool has_own_address =
+        absl::c_none_of(own_.members(), [this](const Standing::Member& listed) { return IsAt(listed, own_); });
+    if (!flags_.drills || now_.record.is_drill() || has_own_address) return std::nullopt;
+    return Decision{kRefuse,
+                    "--drill is for a copy, but the peer URL is that of an original member; give the copy its own"};
+  }
+
+  Verdict Copy() const {
+    if (!own_.waits() || flags_.drills) return std::nullopt;
+    const Standing* const twin = FindAnswer([this](const Standing& other) {
+      return other.member_id() == own_.member_id() && other.founding_id() == own_.founding_id() && !other.waits() &&
+             (other.directory_id() == own_.directory_id() || other.directory_id() == 0);
+    });
+    if (twin != nullptr && !now_.record.is_copy())
+      return Decision{kMarkCopy, absl::StrCat("the member already runs at ", absl::StrJoin(twin->peer_urls(), ","))};
+    if (!now_.record.is_copy() || (twin == nullptr && IsForced() && Objection().empty())) return std::nullopt;
+    return Decision{kRefuse,
+                    "the data directory is a copy of a member that was found running elsewhere; start it with --drill "
+                    "(docs/outage.md), or give this member an empty directory"};
+  }
+
+  Verdict Foreign() const {
+    const auto answering = [this](uint64_t cluster_id) {
+      return std::ranges::count(survey_.answers, cluster_id, &Standing::cluster_id);
+    };
+    if (!flags_.joins || answering(own_.cluster_id()) > 0) return std::nullopt;
+    for (const Standing& other : survey_.answers) {
+      // A single foreign member proves nothing, because it may be the one with the wrong volume.
+      if (!other.has_leader() || answering(other.cluster_id()) < 2) continue;
+      return Decision{kWait,
+                      absl::StrFormat("the data directory belongs to cluster %x, but --join leads only to cluster "
+                                      "%x; mount this member's own volume or an empty one, or correct --join",
+                                      own_.cluster_id(), other.cluster_id())};
+    }
+    return std::nullopt;
+  }
+
+  Verdict Led() const {
+    if (own_.waits() && IsSound() && IsOnlyVoter(own_) && HasUnfinishedRecovery(now_))
+      return Decision{kRecover, "completing an interrupted recovery"};
+    return own_.has_leader() ? Verdict(Decision()) : std::nullopt;
+  }
+
+  // The data stays in its place until a leader is there to give the member a new one.
+  Decision JoinAnew(const std::string& why) const {
+    if (FindAnswer([this](const Standing& other) { return ShowsLeader(other); }) != nullptr) return {kLeave, why};
+    return {kWait, why + "; it joins anew once the others have a leader"};
+  }
+
+  Verdict Removed() const {
+    const bool is_told = FindAnswer([this](const Standing& other) {
+                           const bool is_own = own_.founding_id() == 0 || other.founding_id() == own_.founding_id();
+                           return other.caller_is_removed() && is_own;
+                         }) != nullptr;
+    if (!flags_.joins)
+      return now_.is_removed || (is_told && own_.founding_id() != 0) ? Verdict(Decision{kRetire}) : std::nullopt;
+    if (now_.is_removed || is_told || now_.record.leaves()) return JoinAnew("the member has been removed");
+    if (own_.waits() || own_.founding_id() != 0 || own_.last_index() != 0 || now_.waited < kTimeoutsForAdmission)
+      return std::nullopt;
+    Decision decision = JoinAnew("the cluster has not admitted the new data directory");
+    return decision.step == kLeave ? Verdict(std::move(decision)) : std::nullopt;
+  }
+
+  Verdict Superseded() const {
+    // The founding decides about a directory that it has not admitted yet.
+    if ((own_.founding_id() == 0 && own_.is_outside()) || IsAmongTheLiving()) return std::nullopt;
+    if (!flags_.joins) {
+      if (const Standing* const fork =
+              FindAnswer([](const Standing& other) { return !other.caller_is_forked().empty(); }))
+        return Decision{kRefuse, fork->caller_is_forked()};
+      const Standing* const forced = FindAnswer([this](const Standing& other) {
+        return other.caller_is_removed() && (other.has_leader() || Replaces(other));
+      });
+      return forced != nullptr ? Verdict(Decision{kRetire}) : std::nullopt;
+    }
+    const Standing* const heir = FindAnswer([this](const Standing& other) {
+      return Replaces(other) ||
+             (other.leads() && other.founding_id() != own_.founding_id() && !fellows_.CanElect(CanVote));
+    });
+    if (heir == nullptr) return std::nullopt;
+    const std::string why = "the cluster has been recovered from another member";
+    const std::string token =
+        absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(own_.directory_id(), "/", heir->founding_id())));
+    if (!MayHoldMoreThanHeir() || Accepts(token)) return JoinAnew(why);
+    return Decision{kWait, absl::StrCat(why, ", and may lack writes that ", own_.name(),
+                                        " holds; read them from a copy with --drill, then restart it with "
+                                        "--accept-data-loss=",
+                                        token, " to join anew")};
+  }
+  bool Replaces(const Standing& other) const {
+    return other.founding_id() != own_.founding_id() &&
+           (absl::c_linear_search(other.former_foundings(), own_.founding_id()) ||
+            (other.has_recovery() && other.recovery().founding_id() == own_.founding_id()));
+  }
+  bool MayHoldMoreThanHeir() const {
+    if (own_.last_index() == 0 && IsSound()) return false;
+    return FindAnswer([this](const Standing& other) {
+             const joining::Recovery& kept = other.recovery();
+             return Replaces(other) && kept.founding_id() == own_.founding_id() &&
+                    LogEnd(own_) <= std::pair(kept.last_term(), kept.last_index()) &&
+                    (own_.log() != Standing::MISSING || own_.synced_index() <= kept.last_index());
+           }) == nullptr;
+  }
+
+  Verdict Outdated() const {
+    if (!own_.is_outdated()) {
+      const Standing* const witness =
+          FindAnswer([](const Standing& other) { return !other.caller_is_outdated().empty(); });
+      if (witness == nullptr || (now_.has_served && IsAmongTheLiving())) return std::nullopt;
+      return Decision{kMarkOutdated, witness->caller_is_outdated()};
+    }
+    if (AsksToRecover() && Objection().empty()) return std::nullopt;
+    return flags_.joins ? JoinAnew("the data directory is an older copy") : Decision{kRefuse, now_.damage};
+  }
+
+  Verdict Repair() const {
+    const bool may_return = own_.state() == Standing::MISSING || own_.log() == Standing::MISSING;
+    if ((may_return || !own_.waits()) && !HasWaited()) return std::nullopt;
+    Decision copy{kCopyState, TroubleOf(own_)};
+    for (const Standing* const donor : fellows_.DonorsFor(own_)) copy.donors.push_back(donor->process());
+    if (!copy.donors.empty()) return copy;
+    const Standing* const leader = Leader();
+    if (MayRun() || leader == nullptr) return std::nullopt;
+    if (now_.has_lost_vote) {
+      if (flags_.joins) return JoinAnew("the member has lost its log and its vote");
+      return Lost(storage::kLostMemberAdvice);
+    }
+    // A volume that may come back is given up only if the others could elect a leader without this member.
+    if (own_.log() == Standing::MISSING && IsVoter(own_) && !fellows_.CanElect(CanVote)) return std::nullopt;
+    // Without a donor the log has to go with the state. That happens beside older versions, and after an accepted loss.
+    if (own_.state() != Standing::SOUND && (!HasWaited() || leader->state() != Standing::SOUND)) return std::nullopt;
+    return Decision{kRepair, TroubleOf(own_)};
+  }
+  // A log that has been rebuilt runs without a vote until a leader has completed it.
+  bool MayRun() const {
+    return !own_.waits() || IsSound() || (own_.state() == Standing::SOUND && own_.log() == Standing::DOUBTFUL);
+  }
+
+  bool IsOutage() const { return Leader() == nullptr && (IsOnlyVoter(own_) || !fellows_.CanElect(CanVote)); }
+  // Says why the operator's consent must not be acted on, or returns an empty string.
+  std::string Objection() const {
+    if (!IsOutage()) return "a sound majority answers";
+    if (const Standing* const unsettled = fellows_.Unsettled(); unsettled != nullptr)
+      return TroubleOf(*unsettled) + ", but it may hold later writes";
+    // An election keeps the writes of every sound voter, but a recovery only this member's.
+    const Standing* const kept = fellows_.Newest([this](const Standing& other) {
+      return &other == &own_ || (!AsksToRecover() && CanVote(other) && IsVoter(other));
+    });
+    const Standing* const newer = fellows_.Newest([kept](const Standing& other) {
+      const bool has_token = !other.recovery_token().empty() || CanAcceptLoss(other);
+      return has_token && LogEnd(other) > LogEnd(*kept);
+    });
+    return newer == nullptr ? "" : newer->name() + " holds later writes";
+  }
+
+  Verdict Consent() const {
+    const bool accepts = Accepts(own_.loss_token());
+    if (!accepts && !AsksToRecover()) return std::nullopt;
+    if (const std::string objection = Objection(); !objection.empty()) {
+      if (IsForced() && IsOutage()) {
+        return Decision{kRefuse,
+                        absl::StrCat("--force-new-cluster would lose more than it must: ", objection,
+                                     "; start without the flag and run `keelctl doctor`, or stop that member")};
+      }
+      return Decision{
+          MayRun() ? kRun : kWait,
+          absl::StrCat("ignoring ", IsForced() ? "--force-new-cluster" : "the token", ", because ", objection)};
+    }
+    if (!HasWaited() && !now_.has_no_peers)
+      return Decision{own_.waits() ? kWait : kRun, "looking for the other members before going on without them"};
+    if (IsSound() && !HasState(own_)) return Decision{kRefuse, "the member holds no state yet to found a cluster on"};
+    if (!accepts && !IsSound() && own_.waits()) return Lost("A new cluster needs sound data: mount what is missing");
+    return Decision{AsksToRecover() ? kRecover : kRun,
+                    "going on with this member's data, as asked; later writes are lost", accepts};
+  }
+
+  Verdict Damaged() const {
+    if (MayRun()) return std::nullopt;
+    if (own_.state() == Standing::MISSING || own_.log() == Standing::MISSING)
+      return Decision{kWait, TroubleOf(own_) + "; it waits for the volume, or for a peer that can replace it"};
+    if (now_.has_no_peers) return Lost("No other member can repair this one: restore a backup (docs/outage.md)");
+    return Decision{kWait, TroubleOf(own_) + "; it changes nothing until a peer can replace it"};
+  }
+  Decision Lost(const char* advice) const {
+    std::string reason = absl::StrCat(now_.damage, ". ", advice);
+    if (!own_.loss_token().empty() && IsOutage()) {
+      absl::StrAppend(&reason,
+                      ". To go on with what is left, at the risk of losing acknowledged writes, start this member once "
+                      "with --accept-data-loss=",
+                      own_.loss_token(), " (docs/outage.md)");
+    }
+    return {.step = kRefuse, .reason = reason, .code = absl::StatusCode::kDataLoss};
+  }
+
+  const Situation& now_;
+  const Standing& own_;
+  const StartFlags& flags_;
+  const Survey& survey_;
+  const Fellows fellows_;
+};
+
+void RememberRecovery(const Situation& now, joining::Record* record) {
+  if (HasUnfinishedRecovery(now) && IsOnlyVoter(now.own)) return;
+  record->set_recovers(true);
+  record->mutable_recovery()->set_founding_id(now.own.founding_id());
+  record->mutable_recovery()->set_last_term(now.own.last_term());
+  record->mutable_recovery()->set_last_index(now.own.last_index());
+  // A crash may have kept the last recovery from the layout, so that one is kept too.
+  auto& former = *record->mutable_former_foundings();
+  if (!now.flags.joins || now.own.founding_id() == 0 || absl::c_linear_search(former, now.own.founding_id())) return;
+  if (former.size() > 1) former.erase(former.begin());
+  former.Add(now.own.founding_id());
+}
+
+void RememberStart(const Situation& now, const Decision& decision, joining::Record* record) {
+  record->set_was_forced(now.flags.forces);
+  record->set_is_drill(now.flags.drills);
+  if (!now.flags.joins) record->clear_is_new();
+  record->clear_leaves();
+  if (decision.step == Decision::Step::kRecover) return RememberRecovery(now, record);
+  if (!HasUnfinishedRecovery(now)) return;
+  record->clear_recovery();
+  auto& former = *record->mutable_former_foundings();
+  former.erase(std::remove(former.begin(), former.end(), now.own.founding_id()), former.end());
+}
+
+}  // namespace
+
+Decision Decide(const Situation& situation, const Survey& survey) { return StartRules(situation, survey).Apply(); }
+
+void Remember(const Situation& situation, const Survey& survey, const Decision& decision, joining::Record* record) {
+  using enum Decision::Step;
+  const Standing& own = situation.own;
+  const bool has_token = !own.recovery_token().empty() && own.recovery_token() == situation.flags.recover;
+  // A token that has been overruled must not fire later, when the member that spoke against it is away.
+  if (has_token && decision.step == kRun && (own.waits() || situation.waited >= kPatienceTimeouts)) EndOutage(record);
+  if (decision.step == kMarkCopy) record->set_is_copy(true);
+  if (decision.step == kLeave) {
+    record->set_leaves(true);
+    record->clear_former_peer_urls();
+    for (const Standing& other : survey.answers) {
+      if (other.cluster_id() == own.cluster_id()) record->mutable_former_peer_urls()->MergeFrom(other.peer_urls());
+    }
+  }
+  if (own.waits() && (decision.step == kRun || decision.step == kRepair || decision.step == kRecover))
+    RememberStart(situation, decision, record);
+}
+
+joining::Record RecordAfterLeaving(const joining::Record& record) {
+  joining::Record kept;
+  kept.set_has_left(true);
+  *kept.mutable_former_peer_urls() = record.former_peer_urls();
+  return kept;
+}
+
+const Standing* NewestList(const Survey& survey) {
+  const auto newest = std::ranges::max_element(survey.answers, {}, [](const Standing& other) {
+    return std::pair(other.membership_index(), other.applied_index());
+  });
+  return newest != survey.answers.end() && newest->membership_index() > 0 ? &*newest : nullptr;
+}
+
+}  // namespace keel::server

@@ -1,0 +1,79 @@
+#pragma once
+
+// Decides what a member does, from its disk, its flags and the answers of its peers. README.md has the table of cases.
+// A starting member asks until it may run, and a running one asks whenever it has no leader. It does no I/O.
+
+#include <cstdint>
+#include <string>
+#include <vector>
+#include "absl/status/status.h"
+#include "proto/joining.pb.h"
+#include "server/cluster/healing/standing.h"
+
+namespace keel::server {
+
+// What is absent gets this many election timeouts to come back, before a member acts without it or gives advice.
+inline constexpr double kPatienceTimeouts = 3;
+
+struct StartFlags {
+  bool joins = false;            // --join
+  bool expects_cluster = false;  // --initial-cluster-state=existing
+  bool forces = false;           // --force-new-cluster
+  bool drills = false;           // --drill
+  std::string recover;           // --recover, which takes a token of any kind.
+  std::string accept_data_loss;
+  uint64_t cluster_id = 0;  // The ids that follow from --initial-cluster.
+  uint64_t member_id = 0;
+};
+
+struct Situation {
+  joining::Standing own;  // Its cluster id is zero if the directory is empty.
+  joining::Record record;
+  std::string damage;          // Says what is wrong with which file, or why the directory is outdated.
+  bool is_removed = false;     // The member's own state says so.
+  bool has_lost_vote = false;  // The log is in doubt, and there is no second copy of the term and the vote.
+  bool has_no_peers = false;
+  bool has_had_data = false;  // This process has seen a member in the directory.
+  bool has_served = false;    // The member runs, and has been up to date with a leader since its start.
+  double waited = 0;          // For how many election timeouts the member has been starting, or without a leader.
+  StartFlags flags;
+};
+
+struct Decision {
+  enum class Step : uint8_t {
+    kWait,          // Change nothing, and look again.
+    kRefuse,        // Exit with an error.
+    kRetire,        // Exit as a removed member.
+    kMarkCopy,      // Note that the directory is a second copy.
+    kMarkOutdated,  // Note that the directory is an older copy.
+    kLeave,         // Set all data aside.
+    kCopyState,     // Replace the state by that of one of `donors`.
+    kApply,         // Form or join a cluster by the rules of Applicant.
+    kFound,         // Begin as a member of --initial-cluster.
+    kEnter,         // Begin as the member that was added at this address.
+    kRun,
+    kRepair,   // Set the damaged parts aside, and run without a vote until the leader has replaced them.
+    kRecover,  // Run as the only member of a new founding.
+  };
+  Step step = Step::kRun;
+  std::string reason;                                             // Only that of kRefuse may name files.
+  bool accepts_loss = false;                                      // The member votes with what is left of its data.
+  std::vector<uint64_t> donors;                                   // By Standing.process.
+  absl::StatusCode code = absl::StatusCode::kFailedPrecondition;  // For kRefuse.
+};
+
+Decision Decide(const Situation& situation, const Survey& survey);
+
+// Notes in `record` what must be durable before the decision is carried out.
+void Remember(const Situation& situation, const Survey& survey, const Decision& decision, joining::Record* record);
+
+// Voids the member's recovery token. Call it whenever the member finds a leader after a start or an outage.
+inline void EndOutage(joining::Record* record) { record->set_outages(record->outages() + 1); }
+
+// Returns what a directory keeps of its record once its data has been set aside.
+joining::Record RecordAfterLeaving(const joining::Record& record);
+
+// Returns the answer with the newest list of members, or null if no answer has one.
+const joining::Standing* NewestList(const Survey& survey);
+
+}  // namespace keel::server

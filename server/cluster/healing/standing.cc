@@ -1,0 +1,151 @@
+#include "server/cluster/healing/standing.h"
+
+#include <algorithm>
+#include <tuple>
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "base/crc32c.h"
+#include "raft/quorum.h"
+#include "server/cluster/joining/layout.h"
+
+namespace keel::server {
+
+using joining::Standing;
+
+StateFacts FactsOf(const storage::StateStore& store) {
+  return {store.applied().index, store.membership().index, store.members(), LayoutOf(store)};
+}
+
+void DescribeState(const StateFacts& state, Standing* standing) {
+  standing->set_applied_index(state.applied_index);
+  standing->set_membership_index(state.membership_index);
+  *standing->mutable_former_foundings() = state.layout.former_foundings();
+  for (const storage::MemberRecord& record : state.members) {
+    Standing::Member* const listed = standing->add_members();
+    listed->set_id(record.id);
+    listed->set_name(record.name);
+    listed->set_directory_id(record.directory.id);
+    listed->set_is_observer(record.observer);
+    listed->mutable_peer_urls()->Add(record.peer_urls.begin(), record.peer_urls.end());
+  }
+}
+
+void DescribeLog(raft::Index start, raft::EntryId last, const raft::Membership& newest, Standing* standing) {
+  standing->set_log_start(start.value());
+  standing->set_last_term(last.term.value());
+  standing->set_last_index(last.index.value());
+  for (const raft::MemberId id : newest.voters) standing->add_voters(id.value());
+  for (const raft::MemberId id : newest.outgoing_voters) standing->add_outgoing_voters(id.value());
+  // A recovery commits the whole log, so a member whose log removes it cannot be recovered from.
+  if (!newest.voters.empty() && !newest.Contains(raft::MemberId(standing->member_id()))) standing->set_is_outside(true);
+}
+
+void DescribeRaft(const raft::CoreStatus& status, Standing* standing) {
+  standing->set_has_leader(status.leader != raft::kNobody);
+  standing->set_leads(status.role == raft::Role::kLeader);
+  if (status.abstains) standing->set_log(Standing::DOUBTFUL);
+  DescribeLog(status.first - 1, status.last, status.membership, standing);
+}
+
+void DescribeRecord(const joining::Record& record, Standing* standing) {
+  if (record.has_recovery()) *standing->mutable_recovery() = record.recovery();
+  for (const uint64_t former : record.former_foundings()) {
+    if (former != standing->founding_id() && !absl::c_linear_search(standing->former_foundings(), former))
+      standing->add_former_foundings(former);
+  }
+  if (record.leaves() || record.is_copy()) standing->set_is_outside(true);
+  if (!HasState(*standing)) standing->clear_loss_token();
+  if (!HasState(*standing) || standing->is_outside() || !standing->loss_token().empty()) return;
+  const std::string outage = absl::StrCat(standing->founding_id(), "/", standing->last_term(), "/",
+                                          standing->last_index(), "/", record.outages());
+  standing->set_recovery_token(absl::StrFormat("%x-%08x", standing->member_id(), Crc32c(outage)));
+}
+
+bool HasState(const Standing& member) {
+  return member.membership_index() > 0 && (member.state() == Standing::SOUND || member.state() == Standing::DOUBTFUL);
+}
+
+bool CanVote(const Standing& member) {
+  return !member.is_outside() && !member.is_outdated() && member.log() == Standing::SOUND &&
+         (member.state() == Standing::SOUND || !member.waits());
+}
+
+bool CanAcceptLoss(const Standing& member) {
+  return !member.loss_token().empty() && !member.is_outside() && !member.is_outdated();
+}
+
+bool IsVoter(const Standing& member) { return absl::c_linear_search(member.voters(), member.member_id()); }
+
+std::string TroubleOf(const Standing& member) {
+  if (member.state() == Standing::UNREADABLE) return absl::StrCat(member.name(), " cannot use its files");
+  std::vector<std::string> parts;
+  for (const auto& [part, condition] : {std::pair("state", member.state()), std::pair("log", member.log())}) {
+    if (condition == Standing::SOUND) continue;
+    parts.push_back(absl::StrCat("the ", part, " of ", member.name(),
+                                 condition == Standing::MISSING ? " is missing" : " is damaged"));
+  }
+  return absl::StrJoin(parts, ", and ");
+}
+
+Fellows::Fellows(const Standing& own, const Survey& survey) : own_(own), all_{&own} {
+  for (const Standing& other : survey.answers) {
+    const bool shares_founding =
+        own.founding_id() == 0 || other.founding_id() == 0 || other.founding_id() == own.founding_id();
+    if (other.cluster_id() == own.cluster_id() && shares_founding && other.member_id() != own.member_id())
+      all_.push_back(&other);
+  }
+}
+
+const Standing* Fellows::Newest(Test test) const {
+  const auto rank = [](const Standing& member) {
+    return std::tuple(LogEnd(member), IsVoter(member), CanVote(member), member.state() == Standing::SOUND,
+                      member.member_id());
+  };
+  const Standing* newest = nullptr;
+  for (const Standing* const member : all_) {
+    if (test(*member) && (newest == nullptr || rank(*member) > rank(*newest))) newest = member;
+  }
+  return newest;
+}
+
+bool Fellows::WouldElect(const Standing& candidate, Test votes) const {
+  const Standing& lister = candidate.directory_id() == 0 ? own_ : candidate;  // Older versions name no voters.
+  raft::Membership membership;
+  for (const uint64_t id : lister.voters()) membership.voters.emplace_back(id);
+  for (const uint64_t id : lister.outgoing_voters()) membership.outgoing_voters.emplace_back(id);
+  if (!votes(candidate) || !membership.IsVoter(raft::MemberId(candidate.member_id()))) return false;
+  return raft::HoldsForQuorum(membership, [&](raft::MemberId id) {
+    return std::ranges::any_of(all_, [&](const Standing* voter) {
+      return voter->member_id() == id.value() && votes(*voter) && LogEnd(*voter) <= LogEnd(candidate);
+    });
+  });
+}
+
+bool Fellows::CanElect(Test votes) const {
+  return std::ranges::any_of(all_, [&](const Standing* candidate) { return WouldElect(*candidate, votes); });
+}
+
+std::vector<const Standing*> Fellows::DonorsFor(const Standing& member) const {
+  std::vector<const Standing*> donors;
+  if (member.state() == Standing::SOUND || member.is_outside() || member.is_outdated()) return donors;
+  for (const Standing* const donor : all_) {
+    if (donor->state() != Standing::SOUND || donor->founding_id() != member.founding_id() || donor->is_outside())
+      continue;
+    const bool knows_member = absl::c_any_of(
+        donor->members(), [&member](const Standing::Member& listed) { return listed.id() == member.member_id(); });
+    if (knows_member && donor->applied_index() >= std::max<uint64_t>(member.log_start(), 1)) donors.push_back(donor);
+  }
+  std::ranges::stable_sort(donors, std::greater(), [](const Standing* donor) {
+    return std::tuple(donor->leads(), donor->has_leader(), donor->applied_index());
+  });
+  return donors;
+}
+
+const Standing* Fellows::Unsettled() const {
+  return Newest(
+      [this](const Standing& member) { return member.state() == Standing::UNREADABLE || !DonorsFor(member).empty(); });
+}
+
+}  // namespace keel::server

@@ -1,0 +1,75 @@
+#pragma once
+
+// A standing is what a process says about itself, and a survey collects those of its peers. These functions do no I/O.
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+#include "absl/functional/function_ref.h"
+#include "proto/joining.pb.h"
+#include "raft/core.h"
+#include "storage/state/state_store.h"
+
+namespace keel::server {
+
+// The outcome of asking the peers.
+struct Survey {
+  std::vector<joining::Standing> answers;  // One for each other process that answered.
+  // These list the addresses that did not answer, each with the reason. No cluster forms while one is `silent`: that is
+  // an address of --join, or of a member that has called.
+  std::vector<std::string> silent;
+  std::vector<std::string> errors;
+};
+
+struct StateFacts {
+  uint64_t applied_index = 0;
+  uint64_t membership_index = 0;
+  std::vector<storage::MemberRecord> members;
+  joining::Layout layout;
+};
+StateFacts FactsOf(const storage::StateStore& store);
+
+// These fill in a standing. Call DescribeRecord() last, because the recovery token depends on the other fields.
+void DescribeState(const StateFacts& state, joining::Standing* standing);
+void DescribeLog(raft::Index start, raft::EntryId last, const raft::Membership& newest, joining::Standing* standing);
+void DescribeRaft(const raft::CoreStatus& status, joining::Standing* standing);  // It includes the log.
+void DescribeRecord(const joining::Record& record, joining::Standing* standing);
+
+// Returns a key that orders logs as Raft's elections do.
+inline std::pair<uint64_t, uint64_t> LogEnd(const joining::Standing& member) {
+  return {member.last_term(), member.last_index()};
+}
+// Returns true if the member has a state that opens.
+bool HasState(const joining::Standing& member);
+// Returns true if the member's data allows it to vote. IsVoter() says whether its membership does.
+bool CanVote(const joining::Standing& member);
+bool IsVoter(const joining::Standing& member);
+bool CanAcceptLoss(const joining::Standing& member);
+// Names the parts that are not sound, as in "the log of n2 is missing". It names no files, so anybody may see it.
+std::string TroubleOf(const joining::Standing& member);
+
+// The members of one founding that have answered, the asking one included. It borrows the constructor's arguments.
+class Fellows {
+ public:
+  using Test = absl::FunctionRef<bool(const joining::Standing&)>;
+
+  Fellows(const joining::Standing& own, const Survey& survey);
+
+  const std::vector<const joining::Standing*>& all() const { return all_; }
+  // Returns the member with the newest log among those that pass `test`, or null. A sound voter wins a tie.
+  const joining::Standing* Newest(Test test) const;
+  // Returns true if the members that pass `votes` would elect `candidate`.
+  bool WouldElect(const joining::Standing& candidate, Test votes) const;
+  bool CanElect(Test votes) const;
+  // Returns the members that have a sound state from which the log of `member` goes on, the best one first.
+  std::vector<const joining::Standing*> DonorsFor(const joining::Standing& member) const;
+  // Returns a member that cannot be weighed yet, because it cannot read its files or is copying a state; or null.
+  const joining::Standing* Unsettled() const;
+
+ private:
+  const joining::Standing& own_;
+  std::vector<const joining::Standing*> all_;
+};
+
+}  // namespace keel::server

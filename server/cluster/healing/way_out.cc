@@ -1,0 +1,148 @@
+#include "server/cluster/healing/way_out.h"
+
+#include <algorithm>
+#include <set>
+#include <vector>
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+
+namespace keel::server {
+namespace {
+
+constexpr char kRestoreSection[] = "(docs/outage.md, step 4)";
+
+// Lists what would end the outage without any loss.
+std::vector<std::string> Remedies(const Fellows& fellows, const std::vector<std::string>& absent) {
+  std::vector<std::string> remedies;
+  if (!absent.empty()) remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", ")));
+  for (const joining::Standing* const member : fellows.all()) {
+    if (member->state() == joining::Standing::MISSING) remedies.push_back("mount the state of " + member->name());
+    if (member->log() == joining::Standing::MISSING) remedies.push_back("mount the log of " + member->name());
+  }
+  std::ranges::sort(remedies);
+  return remedies;
+}
+
+std::vector<std::string> AbsentMembers(const Fellows& fellows) {
+  const joining::Standing& lister = **std::ranges::max_element(fellows.all(), {}, &joining::Standing::applied_index);
+  std::vector<std::string> absent;
+  for (const joining::Standing::Member& listed : lister.members()) {
+    if (std::ranges::count(fellows.all(), listed.id(), &joining::Standing::member_id) > 0) continue;
+    absent.push_back(listed.name().empty() ? absl::StrJoin(listed.peer_urls(), ",") : listed.name());
+  }
+  return absent;
+}
+
+std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<std::string>& absent) {
+  std::string loss = absl::StrCat("That loses any write after entry ", index);
+  const auto reach = [](const joining::Standing* member) {
+    return std::max(member->synced_index(), member->last_index());
+  };
+  const joining::Standing* const furthest = *std::ranges::max_element(fellows.all(), {}, reach);
+  if (reach(furthest) > index) absl::StrAppend(&loss, "; ", furthest->name(), " had reached entry ", reach(furthest));
+  if (!absent.empty()) absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "), " may have had more");
+  for (const joining::Standing* const member : fellows.all()) {
+    if (member->state() == joining::Standing::DOUBTFUL && CanAcceptLoss(*member))
+      absl::StrAppend(&loss, "; keys in the damaged files of ", member->name(), " cannot be read there");
+    if (member->archive_is_unread())
+      absl::StrAppend(&loss, "; the archive of ", member->name(), " has not been read, and may hold more");
+  }
+  return loss;
+}
+
+// Damaged voters get their votes back one at a time, the newest first. The majority is then no larger than it must be,
+// so only a log as new as that of `best` can win.
+void ChooseMember(const joining::Standing& best, const Fellows& fellows, WayOut* way) {
+  const joining::Standing* chosen = &best;
+  const auto could_vote = [](const joining::Standing& member) { return CanVote(member) || CanAcceptLoss(member); };
+  if (!CanAcceptLoss(best) && fellows.WouldElect(best, could_vote)) {
+    const joining::Standing* const voter = fellows.Newest([&best](const joining::Standing& member) {
+      return CanAcceptLoss(member) && (absl::c_linear_search(best.voters(), member.member_id()) ||
+                                       absl::c_linear_search(best.outgoing_voters(), member.member_id()));
+    });
+    if (voter != nullptr) chosen = voter;
+  }
+  way->member = *chosen;
+  way->step = CanAcceptLoss(*chosen) ? WayOut::Step::kAcceptLoss : WayOut::Step::kRecover;
+  way->token = CanAcceptLoss(*chosen) ? chosen->loss_token() : chosen->recovery_token();
+}
+
+std::string CommandOf(const WayOut& way, const std::string& token_file) {
+  const bool recovers = way.step == WayOut::Step::kRecover;
+  const char* const purpose = recovers ? " to make it the only member" : " to let it vote with what is left";
+  if (token_file.empty()) {
+    return absl::StrCat("restart ", way.member.name(),
+                        recovers ? " with --recover=" : " with --accept-data-loss=", way.token, purpose);
+  }
+  return absl::StrCat("write ", way.token, " into ", token_file, " of ", way.member.name(), purpose,
+                      " (with Helm: `helm upgrade RELEASE CHART --reuse-values --set recover=", way.token, "`)");
+}
+
+void WeighLosses(const Fellows& fellows, const std::string& token_file, WayOut* way) {
+  const std::vector<std::string> absent = AbsentMembers(fellows);
+  if (const std::vector<std::string> remedies = Remedies(fellows, absent); !remedies.empty())
+    way->advice = absl::StrCat(absl::StrJoin(remedies, ", and "), ", which loses nothing. If that is impossible, ");
+  const joining::Standing& archivist =
+      **std::ranges::max_element(fellows.all(), {}, &joining::Standing::archived_index);
+  const joining::Standing* const best = fellows.Newest(
+      [](const joining::Standing& member) { return !member.recovery_token().empty() || CanAcceptLoss(member); });
+  if (best != nullptr) {
+    ChooseMember(*best, fellows, way);
+    absl::StrAppend(&way->finding, "; of the members that answer, ", best->name(), " has the newest log (term ",
+                    best->last_term(), ", entry ", best->last_index(), ")");
+    if (archivist.archived_index() <= best->last_index()) {
+      return absl::StrAppend(&way->advice, CommandOf(*way, token_file), ". ",
+                             LossAfter(best->last_index(), fellows, absent));
+    }
+  } else {
+    absl::StrAppend(&way->finding, "; no member that answers has a state to go on with");
+  }
+  if (archivist.archived_index() == 0) {
+    absl::StrAppend(&way->advice, "restore a backup ", kRestoreSection, ". That loses every write since the backup");
+  } else {
+    absl::StrAppend(&way->finding, ", but the archive reaches entry ", archivist.archived_index());
+    absl::StrAppend(&way->advice, "restore the --archive-dir of ", archivist.name(), " ", kRestoreSection, ". ",
+                    LossAfter(archivist.archived_index(), fellows, absent));
+    if (best != nullptr)
+      absl::StrAppend(&way->advice, ". Only if the archive is unusable, ", CommandOf(*way, token_file));
+  }
+  way->step = WayOut::Step::kRestore;
+  way->token.clear();
+}
+
+}  // namespace
+
+std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
+  const bool is_overtaken = std::ranges::any_of(survey.answers, [&own](const joining::Standing& other) {
+    return other.cluster_id() == own.cluster_id() &&
+           (other.has_leader() || absl::c_linear_search(other.former_foundings(), own.founding_id()));
+  });
+  const bool is_being_founded = own.founding_id() == 0 && own.is_outside() && HasState(own);
+  if (own.cluster_id() == 0 || own.has_leader() || is_overtaken || is_being_founded) return std::nullopt;
+
+  const Fellows fellows(own, survey);
+  std::set<std::string> names;
+  std::set<std::string> troubles;
+  for (const joining::Standing* const member : fellows.all()) {
+    names.insert(member->name());
+    if (const std::string trouble = TroubleOf(*member); !trouble.empty()) troubles.insert("; " + trouble);
+  }
+  WayOut way{.heard = absl::StrJoin(names, ","), .finding = "the quorum is lost" + absl::StrJoin(troubles, "")};
+  if (fellows.CanElect(CanVote)) {
+    way.finding = "a sound majority answers, but has elected no leader";
+    way.advice =
+        "see in the members' logs whether they reach each other both ways, and whether their disks take writes";
+  } else if (const joining::Standing* const unsettled = fellows.Unsettled(); unsettled != nullptr) {
+    way.member = *unsettled;
+    way.advice = absl::StrCat(unsettled->state() == joining::Standing::UNREADABLE
+                                  ? "mend the cause that is named in the log of "
+                                  : "wait until a peer's state has been copied to ",
+                              unsettled->name(), ", which loses nothing. If that is impossible, stop that member");
+  } else {
+    WeighLosses(fellows, token_file, &way);
+  }
+  return way;
+}
+
+}  // namespace keel::server

@@ -1,0 +1,31 @@
+#pragma once
+
+// Finds the next step out of an outage that loses least (docs/outage.md). It does no I/O.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include "server/cluster/healing/standing.h"
+
+namespace keel::server {
+
+struct WayOut {
+  enum class Step : uint8_t {
+    kMend,        // Nothing has to be given up yet.
+    kAcceptLoss,  // A damaged member votes with what is left.
+    kRecover,     // A member becomes the only one.
+    kRestore,     // The cluster begins anew from the archive or a backup.
+  };
+  Step step = Step::kMend;
+  joining::Standing member;  // The member that the step is about.
+  std::string token;         // Set for kAcceptLoss and kRecover.
+  std::string heard;         // The sorted names of the members that were weighed.
+  // These say what is the case, and what to do at which loss. They name no files but `token_file`.
+  std::string finding;
+  std::string advice;
+};
+
+// Returns nullopt if a member has a leader, or if `own` has no say. `token_file` is the value of --recover-file.
+std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file);
+
+}  // namespace keel::server

@@ -1,0 +1,354 @@
+#include "server/member/start/found_data.h"
+
+#include <sys/stat.h>
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "base/log.h"
+#include "base/random.h"
+#include "base/status_macros.h"
+#include "server/cluster/membership/stored_membership.h"
+#include "server/member/first_start.h"
+#include "server/member/member_encryption.h"
+#include "server/member/repair/peers_file.h"
+#include "storage/data_files.h"
+#include "storage/member_disk.h"
+#include "storage/state/medium.h"
+
+namespace keel::server {
+namespace {
+
+using joining::Standing;
+
+// The result changes when a volume is mounted, or a directory is exchanged.
+std::string MountsOf(const std::string& data_dir) {
+  std::string mounts;
+  for (const char* const name : {storage::kDirLockName, storage::kIdentityName, "state"}) {
+    struct stat file {};
+    if (::stat((data_dir + "/" + name).c_str(), &file) == 0)
+      absl::StrAppend(&mounts, name, file.st_dev, ":", file.st_ino);
+  }
+  return mounts;
+}
+
+// Returns true if the damage consists only in files that were not there, or whose device failed.
+bool IsAbsence(absl::string_view damage) {
+  return storage::IsDeviceError(absl::DataLossError(damage)) || absl::StrContains(damage, "No such file") ||
+         absl::StrContains(damage, " is missing");
+}
+
+absl::Status CheckDrillHasNoLinks(const Config& config) {
+  for (const char* const part : {"/log", "/state"}) {
+    std::error_code ignored;
+    if (!config.drill || !std::filesystem::is_symlink(config.data_dir + part, ignored)) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat(config.data_dir, part,
+                     " is a link, which may lead to the original; for --drill, copy the directory with `cp -aL`"));
+  }
+  return absl::OkStatus();
+}
+
+// Data that has lost its file MEMBER must not count as empty at the other members.
+absl::Status CheckIsEmpty(const Config& config) {
+  KEEL_RETURN_IF_ERROR(CheckFirstStart(config));
+  if (config.join.empty() || !storage::Disk::Real().Open(config.data_dir + "/" + storage::kFoundingName).ok())
+    return absl::OkStatus();
+  return absl::DataLossError(absl::StrCat(
+      "data directory ", config.data_dir,
+      " holds data but no file MEMBER that says whose; restore that file, or give this member an empty directory"));
+}
+
+raft::EntryId PositionOf(const storage::StateStore& store) {
+  return {raft::Term(store.applied().term), raft::Index(store.applied().index)};
+}
+
+}  // namespace
+
+FoundData::FoundData(const Config* config, storage::Keyring keys, storage::RaftLogObserver* observer, StateDonor* donor)
+    : config_(*config),
+      keys_(std::move(keys)),
+      observer_(observer),
+      donor_(*donor),
+      process_(Random::EntropySeed()),
+      join_file_(std::make_shared<JoinFile>(config->data_dir)),
+      member_(std::make_unique<Bootstrapped>()) {
+  found_.has_had_data = config->has_run;
+}
+
+void FoundData::Close() {
+  donor_.Withdraw();
+  log_.reset();
+  member_ = std::make_unique<Bootstrapped>();
+}
+
+absl::Status FoundData::Look() {
+  // A sound state stays open, because opening it may take long, and a peer may be copying it.
+  if (found_.own.state() != Standing::SOUND || MountsOf(config_.data_dir) != mounts_) Close();
+  found_ = {.has_had_data = found_.has_had_data};
+  KEEL_ASSIGN_OR_RETURN(const bool has_identity, storage::DataDir::HasIdentity(config_.data_dir));
+  KEEL_RETURN_IF_ERROR(join_file_->Read());
+  const bool has_vanished = found_.has_had_data && !join_file_->record().has_left() && !join_file_->record().leaves();
+  if (!has_identity && has_vanished) return absl::OkStatus();
+  if (!has_identity && config_.join.empty()) return CheckIsEmpty(config_);
+  KEEL_RETURN_IF_ERROR(OpenDir());
+  if (!join_file_->record().aside_name().empty() && !config_.join.empty()) {
+    KEEL_RETURN_IF_ERROR(join_file_->SetDataAside(/*is_blank=*/false));
+    Close();
+    KEEL_RETURN_IF_ERROR(OpenDir());
+  }
+  const std::optional<storage::MemberIdentity>& identity = member_->data_dir->identity();
+  if (!identity.has_value()) return CheckIsEmpty(config_);
+
+  member_->identity = *identity;
+  found_.has_had_data = true;
+  found_.own.set_cluster_id(identity->cluster_id);
+  found_.own.set_member_id(identity->member_id);
+  found_.own.set_directory_id(identity->directory_id);
+  member_->log_claim.reset();
+  if (auto claim = storage::LogClaim::Take(member_->data_dir->log_dir(), identity->directory_id);
+      !absl::IsNotFound(claim.status())) {
+    KEEL_ASSIGN_OR_RETURN(member_->log_claim, std::move(claim));
+  }
+  KEEL_RETURN_IF_ERROR(LookAtState());
+  KEEL_RETURN_IF_ERROR(HeedNote());
+  KEEL_RETURN_IF_ERROR(LookAtLog());
+  return Describe();
+}
+
+absl::Status FoundData::OpenDir() {
+  if (member_->data_dir != nullptr) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(CheckDrillHasNoLinks(config_));
+  KEEL_ASSIGN_OR_RETURN(member_->key_scope, UnlockDataDir(config_, keys_));
+  KEEL_ASSIGN_OR_RETURN(member_->data_dir, storage::DataDir::Open(config_.data_dir, config_.wal_dir));
+  mounts_ = MountsOf(config_.data_dir);
+  return absl::OkStatus();
+}
+
+absl::Status FoundData::LookAtState() {
+  if (member_->store != nullptr) return absl::OkStatus();
+  storage::DataDir& dir = *member_->data_dir;
+  KEEL_ASSIGN_OR_RETURN(const std::string repaired, dir.RepairIdentity());
+  handled_.is_repaired = handled_.is_repaired || !repaired.empty();
+  KEEL_RETURN_IF_ERROR(BeginReencryption(dir));
+  const absl::StatusOr<std::optional<std::string>> current = storage::CurrentGeneration(dir.state_dir());
+  absl::StatusOr<std::unique_ptr<storage::StateStore>> store =
+      current.ok() && !current->has_value() ? absl::DataLossError(dir.state_dir() + "/CURRENT is missing")
+                                            : OpenStore(dir);
+  if (absl::IsDataLoss(store.status()) || storage::IsDeviceError(store.status())) {
+    found_.own.set_state(IsAbsence(store.status().message()) ? Standing::MISSING : Standing::DAMAGED);
+    AddDamage(store.status().message());
+    return absl::OkStatus();
+  }
+  KEEL_ASSIGN_OR_RETURN(member_->store, std::move(store));
+  if (!member_->store->bootstrapped() || member_->store->cluster_id() == found_.own.cluster_id())
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "data directory ", dir.path(), " mixes two clusters: the member belongs to ", HexId(found_.own.cluster_id()),
+      ", the state to ", HexId(member_->store->cluster_id()), "; restore one of them whole"));
+}
+
+absl::Status FoundData::HeedNote() {
+  const storage::StateStore* const store = member_->store.get();
+  KEEL_ASSIGN_OR_RETURN(note_, ReadDamageNote(config_.data_dir));
+  if (note_.has_value() && note_->kind == DamageNote::Kind::kForgotten) {
+    found_.own.set_is_outdated(true);
+    AddDamage(note_->what);
+    return absl::OkStatus();
+  }
+  if (store == nullptr) return absl::OkStatus();
+  if (!store->damage().ok()) {  // A copy for a peer has met it.
+    note_ = {DamageNote::Kind::kReplaceState, member_->identity.starts, std::string(store->damage().message())};
+    KEEL_RETURN_IF_ERROR(WriteDamageNote(*member_->data_dir, *note_));
+  }
+  if (!note_.has_value() || note_->kind == DamageNote::Kind::kAbstaining) return absl::OkStatus();
+  if (IsAbsence(note_->what) && store->damage().ok() && store->Scrub([](size_t) { return absl::OkStatus(); }).ok()) {
+    KEEL_LOG_WARN("files that could not be read are back, and sound", {{"damage", note_->what}});
+    note_.reset();
+    return RemoveDamageNote(config_.data_dir);
+  }
+  found_.own.set_state(Standing::DOUBTFUL);
+  AddDamage(note_->what);
+  return absl::OkStatus();
+}
+
+absl::Status FoundData::LookAtLog() {
+  storage::Disk& disk = member_->data_dir->disk();
+  KEEL_ASSIGN_OR_RETURN(storage::LogDiagnosis found, storage::DiagnoseLog(disk, LogOptions()));
+  const storage::RaftLog::Recovered& facts = found.log.facts;
+  if (const storage::StateStore* const store = member_->store.get();
+      store != nullptr &&
+      (PositionOf(*store).index < facts.start.index || (!store->bootstrapped() && facts.hard_state.abstains))) {
+    found_.own.set_state(Standing::MISSING);
+    AddDamage(absl::StrCat("the current state is missing: ", member_->data_dir->state_dir(), " ends with entry ",
+                           store->applied().index, ", and the log begins after entry ", facts.start.index.value()));
+    donor_.Withdraw();
+    member_->store.reset();
+    KEEL_ASSIGN_OR_RETURN(found, storage::DiagnoseLog(disk, LogOptions()));
+  }
+  // An observer never votes, so its log keeps `abstains` after a repair in case it is promoted. That is not damage.
+  const bool observes = member_->store != nullptr && member_->store->membership().IsObserver(found_.own.member_id());
+  const bool is_noted = note_.has_value() && note_->kind == DamageNote::Kind::kAbstaining;
+  if (found.damage.has_value() && found.damage->loss != storage::LogDamage::Loss::kNothing) {
+    const bool may_return = found.log.sequences.empty() || storage::IsDeviceError(found.log.damage);
+    found_.own.set_log(may_return ? Standing::MISSING : Standing::DAMAGED);
+    found_.has_lost_vote = found.damage->loss == storage::LogDamage::Loss::kVote;
+    AddDamage(found.damage->what);
+    if (found_.has_lost_vote) AddDamage("the file VOTE has no current copy of term and vote either");
+  } else if (facts.hard_state.abstains && (is_noted || !observes)) {
+    found_.own.set_log(Standing::DOUBTFUL);
+    AddDamage(is_noted ? note_->what : DamageNote::OfUnfinishedRepair(0).what);
+  }
+  log_ = std::move(found);
+  return absl::OkStatus();
+}
+
+absl::Status FoundData::Describe() {
+  const storage::RaftLog::Recovered& log = log_->log.facts;
+  storage::StateStore* const store = member_->store.get();
+  Standing& own = found_.own;
+  raft::EntryId last{log.TermAt(log.last).value_or(raft::Term()), log.last};
+  raft::Membership newest = log.memberships.empty() ? raft::Membership() : log.memberships.back().membership;
+  if (store != nullptr) {
+    const raft::EntryId applied = PositionOf(*store);
+    if (log.TermAt(applied.index) != applied.term) last = applied;
+    if (last == applied || log.memberships.empty()) newest = FromStored(store->membership());
+    DescribeState(FactsOf(*store), &own);
+    found_.is_removed = std::ranges::binary_search(store->removed_members(), own.member_id());
+    if (own.state() == Standing::SOUND) donor_.Offer(store, member_->data_dir->incoming_dir());
+  }
+  DescribeLog(log.start.index, last, newest, &own);
+  own.set_synced_index(log_->synced.value());
+  if (own.state() != Standing::SOUND || own.log() != Standing::SOUND) own.set_loss_token(Incident().Token());
+
+  KEEL_ASSIGN_OR_RETURN(const std::optional<uint64_t> founding,
+                        FoundingFile::ReadId(&member_->data_dir->disk(), config_.data_dir, store,
+                                             {.hard_state = log.hard_state, .last = last.index}));
+  own.set_founding_id(founding.value_or(0));
+  if (!founding.has_value()) own.set_is_outside(true);
+  // The file PEERS also knows the members that have joined since the state's last flush.
+  KEEL_ASSIGN_OR_RETURN(member_->seen, ReadPeersFile(config_.data_dir));
+  const size_t members = HasState(own) ? own.members_size() : config_.initial_cluster.size();
+  found_.has_no_peers = config_.drill || (members <= 1 && own.voters_size() <= 1 && member_->seen.empty());
+  return absl::OkStatus();
+}
+
+void FoundData::AddDamage(absl::string_view what) {
+  absl::StrAppend(&found_.damage, found_.damage.empty() ? "" : "; ", what);
+}
+
+// An incident keeps its token from one start to the next, unless more damage is found.
+DamageNote FoundData::Incident() const {
+  const bool is_known = note_.has_value() && note_->what == found_.damage;
+  return {.start = is_known ? note_->start : member_->identity.starts, .what = found_.damage};
+}
+
+raftpb::PeerHello FoundData::Hello() const {
+  const Standing& own = found_.own;
+  // A member that knows of its damage is judged only by its directory and its count of starts.
+  const bool knows_of_loss = !found_.damage.empty() || log_->log.facts.hard_state.abstains;
+  const uint64_t term =
+      knows_of_loss ? raft::kTermMax : std::max(log_->log.facts.hard_state.term.value(), own.last_term());
+  return PeerIdentity({.cluster_id = own.cluster_id(),
+                       .id = raft::MemberId(own.member_id()),
+                       .directory = {.id = own.directory_id(), .starts = member_->identity.starts + 1},
+                       .process = process_,
+                       .recovered = {raft::Term(term), raft::Index(own.last_index())},
+                       .beginning = own.founding_id()})
+      .HelloTo(raft::kNobody);
+}
+
+absl::Status FoundData::ReplaceState(const std::string& checkpoint) {
+  donor_.Withdraw();
+  member_->store.reset();
+  KEEL_RETURN_IF_ERROR(storage::ReplaceState(member_->data_dir->state_dir(), checkpoint));
+  handled_.is_repaired = handled_.has_new_state = true;
+  LogRepair(config_.data_dir, found_.damage);
+  return RemoveDamageNote(config_.data_dir);
+}
+
+absl::Status FoundData::Leave() {
+  donor_.Withdraw();
+  member_->store.reset();
+  KEEL_RETURN_IF_ERROR(join_file_->SetDataAside(/*is_blank=*/found_.damage.empty() && found_.own.last_index() == 0));
+  Close();
+  return absl::OkStatus();
+}
+
+absl::StatusOr<Bootstrapped> FoundData::Create(std::optional<Joined> joined) {
+  KEEL_RETURN_IF_ERROR(OpenDir());
+  if (storage::DataDir::HasIdentity(config_.data_dir).value_or(true))
+    return absl::UnavailableError(absl::StrCat("a member has just appeared in data directory ", config_.data_dir));
+  KEEL_RETURN_IF_ERROR(StartFirstTime(config_, std::move(joined), member_.get()));
+  member_->identity = *member_->data_dir->identity();
+  KEEL_RETURN_IF_ERROR(storage::LogClaim::Mark(member_->data_dir->log_dir(), member_->identity.directory_id));
+  return Open({});
+}
+
+storage::RaftLogOptions FoundData::LogOptions() const {
+  storage::RaftLogOptions options = LogOptionsOf(config_, *member_->data_dir, observer_);
+  options.vote_path = member_->data_dir->path() + "/" + storage::kVoteName;
+  options.starts = member_->identity.starts;
+  if (member_->store != nullptr) options.applied = PositionOf(*member_->store);
+  return options;
+}
+
+absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
+  donor_.Withdraw();
+  storage::DataDir& dir = *member_->data_dir;
+  member_->process = process_;
+  member_->join_file = join_file_;
+  member_->damage = handled_;
+  member_->damage.is_accepted = decision.accepts_loss;
+  member_->is_forced = decision.step == Decision::Step::kRecover;
+  if (decision.step == Decision::Step::kRepair && found_.own.state() != Standing::SOUND) {
+    member_->store.reset();
+    log_.reset();
+    KEEL_RETURN_IF_ERROR(storage::SetStateAside(dir.state_dir()));
+    KEEL_ASSIGN_OR_RETURN(member_->store, OpenStore(dir));
+  }
+  KEEL_RETURN_IF_ERROR(OpenLog(decision));
+  KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
+  if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
+  return std::move(*member_);
+}
+
+absl::Status FoundData::OpenLog(const Decision& decision) {
+  storage::DataDir& dir = *member_->data_dir;
+  const bool may_lose = decision.step == Decision::Step::kRepair || decision.accepts_loss;
+  if (may_lose || found_.own.log() == Standing::DOUBTFUL) {
+    // An accepted loss of the state keeps its own note until the start is complete.
+    if (!decision.accepts_loss || found_.own.state() == Standing::SOUND)
+      KEEL_RETURN_IF_ERROR(WriteDamageNote(dir, Incident()));
+    if (!decision.accepts_loss) member_->damage.doubt = Incident();
+  }
+  if (member_->log_claim == nullptr) {
+    KEEL_RETURN_IF_ERROR(storage::CreateDirs(config_.wal_dir.empty() ? dir.log_dir() : config_.wal_dir));
+    KEEL_ASSIGN_OR_RETURN(member_->log_claim, storage::LogClaim::Take(dir.log_dir(), member_->identity.directory_id));
+  }
+  KEEL_RETURN_IF_ERROR(storage::LogClaim::Mark(dir.log_dir(), member_->identity.directory_id));
+
+  storage::RaftLogOptions options = LogOptions();
+  options.on_damage = [&](const storage::LogDamage& damage) {
+    if (damage.loss != storage::LogDamage::Loss::kNothing)
+      return may_lose ? absl::OkStatus() : absl::DataLossError(damage.what);
+    KEEL_LOG_WARN("setting damaged log segments aside; the state holds all their entries", {{"damage", damage.what}});
+    member_->damage.is_repaired = true;
+    return absl::OkStatus();
+  };
+  // A volume may have arrived since the last look, so only a sound log is not read again.
+  KEEL_ASSIGN_OR_RETURN(member_->log, log_.has_value() && !may_lose
+                                          ? storage::OpenDiagnosedLog(options, *std::move(log_))
+                                          : storage::RaftLog::Open(options));
+  raft::HardState hard_state = member_->log->recovered().hard_state;
+  if (!hard_state.abstains || !(decision.accepts_loss || member_->is_forced)) return absl::OkStatus();
+  // Peers take a shorter log in the same term for an older copy.
+  hard_state = {.term = hard_state.term + 1, .commit = hard_state.commit};
+  KEEL_RETURN_IF_ERROR(member_->log->Append({.hard_state = hard_state}));
+  member_->log.reset();
+  KEEL_ASSIGN_OR_RETURN(member_->log, storage::RaftLog::Open(LogOptions()));
+  return absl::OkStatus();
+}
+
+}  // namespace keel::server

@@ -1,0 +1,68 @@
+#pragma once
+
+// A starting member's view of its data directory. It reports what is there, and changes it as it is told. All decisions
+// are those of server/cluster/healing/decision.h.
+
+#include <memory>
+#include <optional>
+#include <string>
+#include "absl/status/statusor.h"
+#include "server/cluster/healing/decision.h"
+#include "server/cluster/healing/state_copy.h"
+#include "server/member/bootstrap.h"
+#include "storage/log/diagnosis.h"
+
+namespace keel::server {
+
+// Not thread-safe. After an error, call Close() before the next Look().
+class FoundData {
+ public:
+  // The pointers must outlive it; `observer` may be null. `donor` is offered the state while that is open and sound.
+  FoundData(const Config* config, storage::Keyring keys, storage::RaftLogObserver* observer, StateDonor* donor);
+  ~FoundData() { donor_.Withdraw(); }
+  FoundData(const FoundData&) = delete;
+  FoundData& operator=(const FoundData&) = delete;
+
+  // Examines the directory. It creates no log and no state, and sets neither aside. Damage is no error.
+  absl::Status Look();
+  void Close();
+
+  // These describe what the last Look() has found. The situation lacks the record, the flags and the time.
+  const Situation& situation() const { return found_; }
+  const Bootstrapped& member() const { return *member_; }
+  raftpb::PeerHello Hello() const;
+  JoinFile& join_file() const { return *join_file_; }
+
+  absl::Status ReplaceState(const std::string& checkpoint);
+  absl::Status Leave();
+  // These hand the directory over to the member: an empty one, or one with data.
+  absl::StatusOr<Bootstrapped> Create(std::optional<Joined> joined);
+  absl::StatusOr<Bootstrapped> Open(const Decision& decision);
+
+ private:
+  absl::Status OpenDir();
+  absl::Status LookAtState();
+  absl::Status HeedNote();
+  absl::Status LookAtLog();
+  absl::Status Describe();
+  void AddDamage(absl::string_view what);
+  DamageNote Incident() const;
+  storage::RaftLogOptions LogOptions() const;
+  absl::Status OpenLog(const Decision& decision);
+
+  const Config& config_;
+  const storage::Keyring keys_;
+  storage::RaftLogObserver* const observer_;
+  StateDonor& donor_;
+  const uint64_t process_;
+  const std::shared_ptr<JoinFile> join_file_;
+
+  std::unique_ptr<Bootstrapped> member_;  // Never null.
+  std::string mounts_;                    // Identifies the directories that `member_` has opened.
+  std::optional<DamageNote> note_;
+  std::optional<storage::LogDiagnosis> log_;
+  Situation found_;
+  StartDamage handled_;
+};
+
+}  // namespace keel::server

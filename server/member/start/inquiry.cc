@@ -1,0 +1,142 @@
+#include "server/member/start/inquiry.h"
+
+#include <algorithm>
+#include <memory>
+#include <set>
+#include <utility>
+#include "absl/strings/str_cat.h"
+#include "server/cluster/healing/way_out.h"
+#include "server/member/joining/join_flags.h"
+#include "server/member/returning_member.h"
+#include "server/upkeep/archive/catalog.h"
+
+namespace keel::server {
+namespace {
+
+constexpr absl::Duration kArchiveLookInterval = absl::Seconds(30);
+
+// Returns the last entry that members with these directories have archived, or nullopt if the archive cannot be listed.
+std::optional<uint64_t> ArchivedIndex(const std::string& place, const std::set<uint64_t>& directories) {
+  const auto catalog = archive::ScanArchive(place, [](const archive::FileName&) { return archive::Checked::kName; });
+  if (!catalog.ok()) return std::nullopt;
+  uint64_t index = 0;
+  for (const archive::History& history : catalog->histories) {
+    for (const archive::ArchiveFile& file : history.files) {
+      if (directories.contains(file.name.directory_id)) index = std::max(index, file.name.last_index);
+    }
+  }
+  return index;
+}
+
+}  // namespace
+
+Inquiry::Inquiry(const Config* config, const PeerTls& tls)
+    : config_(*config),
+      peer_options_{.addresses = JoinAddresses(*config).value_or(std::vector<Url>()),
+                    .tls = tls.client,
+                    .timeout = config->AskTimeout(),
+                    .tls_advice = config->join_secret_file.empty() ? "all members need certificates of one authority"
+                                                                   : "all members need the same join secret"},
+      peers_(peer_options_) {}
+
+void Inquiry::Describe(const joining::Record& record, joining::Standing* own) const {
+  own->set_name(config_.name);
+  for (const std::string& url : UrlTexts(config_.initial_advertise_peer_urls)) own->add_peer_urls(url);
+  DescribeRecord(record, own);
+  absl::MutexLock lock(&mu_);
+  own->set_archived_index(archived_index_.value_or(0));
+  own->set_archive_is_unread(!archived_index_.has_value() &&
+                             !(config_.archive_dir.empty() && config_.archive_command.empty()));
+}
+
+void Inquiry::Complete(const joining::Record& record, absl::Time since, Situation* situation) const {
+  Describe(record, &situation->own);
+  const InitialIds ids = ComputeIds(config_);
+  situation->record = record;
+  situation->waited = absl::FDivDuration(Clock::Real().Now() - since, absl::Milliseconds(config_.election_ms));
+  situation->flags = {.joins = !config_.join.empty(),
+                      .expects_cluster = config_.initial_cluster_state == InitialClusterState::kExisting,
+                      .forces = config_.force_new_cluster,
+                      .drills = config_.drill,
+                      .recover = ReadRecoveryToken(config_),
+                      .accept_data_loss = config_.accept_data_loss,
+                      .cluster_id = ids.cluster_id,
+                      .member_id = ids.self.value_or(0)};
+}
+
+Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) {
+  if (config_.drill) return {};
+  const joining::Standing& own = situation.own;
+  std::set<std::string> urls;
+  if (!HasState(own))
+    urls.insert(situation.record.former_peer_urls().begin(), situation.record.former_peer_urls().end());
+  for (const auto& member : own.members()) urls.insert(member.peer_urls().begin(), member.peer_urls().end());
+  for (const InitialMember& member : config_.initial_cluster) {
+    for (const Url& url : member.peer_urls) urls.insert(url.ToString());
+  }
+  for (const std::string& url : own.peer_urls()) urls.erase(url);
+  Applicant::Round round;
+  round.request.set_member_id(own.member_id());
+  *round.request.mutable_peer_urls() = own.peer_urls();
+  const bool is_admitted = own.founding_id() != 0 || !own.is_outside();
+  if (hello != nullptr && is_admitted) round.request.set_hello(hello->SerializeAsString());
+  // A peer whose host is down must not delay an ordinary restart for long.
+  const bool is_ordinary = own.waits() && hello != nullptr && situation.damage.empty() && situation.waited < 1;
+  return peers_.Ask(round, urls,
+                    is_ordinary && config_.join.empty() ? JoinPeers::Haste::kQuick : JoinPeers::Haste::kPatient);
+}
+
+void Inquiry::Advise(const Situation& situation, const Survey& survey) {
+  const std::optional<WayOut> way = FindWayOut(situation.own, survey, config_.recover_file);
+  if (way.has_value() && way->step != WayOut::Step::kMend) LookAtArchive(Fellows(situation.own, survey));
+  Metrics::Labels labels;
+  if (way.has_value() && situation.waited >= kPatienceTimeouts) {
+    labels = {{"member", way->member.name()},
+              {"file", config_.recover_file},
+              {"term", absl::StrCat(way->member.last_term())},
+              {"index", absl::StrCat(way->member.last_index())},
+              {"heard", way->heard},
+              {"finding", way->finding},
+              {"advice", way->advice}};
+    if (!way->token.empty()) labels["token"] = way->token;
+    const std::string& set = situation.flags.recover;
+    outage_log_.Say(absl::StrCat(way->finding, ". What to do: ", way->advice,
+                                 set.empty() || set == way->token ? "" : "; the token that is set now is another one",
+                                 survey.silent.empty() ? "" : "; " + survey.silent.front()));
+  }
+  absl::MutexLock lock(&mu_);
+  advice_ = std::move(labels);
+}
+
+// A bucket may take long to answer, so nothing waits for it.
+void Inquiry::LookAtArchive(const Fellows& fellows) {
+  absl::MutexLock lock(&mu_);
+  if (config_.archive_dir.empty() || Clock::Real().Now() < next_archive_look_) return;
+  std::set<uint64_t> directories;
+  for (const joining::Standing* const member : fellows.all()) {
+    directories.insert(member->directory_id());
+    for (const auto& listed : member->members()) directories.insert(listed.directory_id());
+  }
+  next_archive_look_ = Clock::Real().Now() + kArchiveLookInterval;
+  const auto index = std::make_shared<std::optional<uint64_t>>();
+  archive_looks_.Run([index, directories, place = config_.archive_dir] { *index = ArchivedIndex(place, directories); },
+                     [this, index] {
+                       absl::MutexLock report_lock(&mu_);
+                       archived_index_ = *index;
+                     });
+}
+
+Metrics::Labels Inquiry::advice() const {
+  absl::MutexLock lock(&mu_);
+  return advice_;
+}
+
+void Inquiry::Rest() {
+  peers_.Rest();
+  absl::MutexLock lock(&mu_);
+  advice_.clear();
+  archived_index_.reset();
+  next_archive_look_ = absl::InfinitePast();
+}
+
+}  // namespace keel::server

@@ -1,0 +1,55 @@
+#pragma once
+
+// What a waiting and a running member have in common: both ask their peers, have Decide() judge the answers, and advise
+// the operator in an outage.
+
+#include <optional>
+#include <string>
+#include "absl/synchronization/mutex.h"
+#include "server/cluster/healing/decision.h"
+#include "server/cluster/joining/join_peers.h"
+#include "server/member/bootstrap.h"
+#include "server/member/joining/waiting_log.h"
+#include "server/store/metrics.h"
+#include "server/transport/net/detached_tasks.h"
+
+namespace keel::server {
+
+// Describe() and advice() are thread-safe. One thread at a time may call the other methods.
+class Inquiry {
+ public:
+  // `config` outlives it.
+  Inquiry(const Config* config, const PeerTls& tls);
+
+  JoinPeers& peers() { return peers_; }
+  const JoinPeers::Options& peer_options() const { return peer_options_; }
+
+  // Completes a standing that already describes the log and the state.
+  void Describe(const joining::Record& record, joining::Standing* own) const;
+  // Completes a situation in the same way, for a member that has waited since `since`.
+  void Complete(const joining::Record& record, absl::Time since, Situation* situation) const;
+  // Asks at every address that the flags, the state and the record name. `hello` is null for an empty directory.
+  Survey Ask(const Situation& situation, const raftpb::PeerHello* hello);
+
+  // Logs the way out of an outage, and keeps it as the labels of keel_recovery_info.
+  void Advise(const Situation& situation, const Survey& survey);
+  Metrics::Labels advice() const;
+  // Call it while the member has a leader.
+  void Rest();
+
+ private:
+  void LookAtArchive(const Fellows& fellows);
+
+  const Config& config_;
+  const JoinPeers::Options peer_options_;
+  JoinPeers peers_;
+  WaitingLog outage_log_{"the member has no leader"};
+
+  mutable absl::Mutex mu_;
+  Metrics::Labels advice_ ABSL_GUARDED_BY(mu_);
+  std::optional<uint64_t> archived_index_ ABSL_GUARDED_BY(mu_);
+  absl::Time next_archive_look_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
+  DetachedTasks archive_looks_;
+};
+
+}  // namespace keel::server

@@ -1,0 +1,361 @@
+#include "server/member/start/lobby.h"
+
+#include <unistd.h>
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "base/status_macros.h"
+#include "server/cluster/peer/peer_port.h"
+#include "server/member/first_start.h"
+#include "server/member/joining/first_state.h"
+#include "server/member/joining/join_flags.h"
+#include "server/member/returning_member.h"
+#include "server/member/start/found_data.h"
+#include "server/member/start/inquiry.h"
+#include "server/member/start/waiting_page.h"
+
+namespace keel::server {
+namespace {
+
+constexpr absl::Duration kLobbyPauseMin = absl::Milliseconds(20);
+constexpr absl::Duration kLobbyPauseMax = absl::Milliseconds(500);
+constexpr absl::Duration kPauseAfterFailure = absl::Seconds(3);
+// A cluster that lists a member at this address dials it every 100 ms (PeerNetworkOptions::redial_max).
+constexpr absl::Duration kListenBeforeFounding = absl::Milliseconds(250);
+constexpr int kRestPerLook = 5;  // Looking at a large directory takes at most a sixth of the time.
+// A removed member is usually stopped soon, and would leave a dead observer behind if it returned at once.
+constexpr int kPeriodsBeforeObserving = 6;
+
+void AddPeersOf(const joining::Standing& member, uint64_t self, std::vector<PeerAddress>* peers) {
+  const auto add = [&](uint64_t id, const auto& texts) {
+    std::vector<Url> urls = UsableUrls({texts.begin(), texts.end()});
+    if (id != self && id != 0 && !urls.empty()) peers->push_back({.id = raft::MemberId(id), .urls = std::move(urls)});
+  };
+  add(member.member_id(), member.peer_urls());
+  for (const auto& listed : member.members()) add(listed.id(), listed.peer_urls());
+}
+
+class Lobby {
+ public:
+  Lobby(Config config, storage::Keyring keys, storage::RaftLogObserver* observer, const LobbyOptions* options)
+      : config_(std::move(config)),
+        options_(*options),
+        data_(&config_, std::move(keys), observer, &donor_),
+        inquiry_(&config_, Tls()) {
+    if (!config_.join.empty()) config_.initial_cluster_state = InitialClusterState::kNew;
+  }
+  ~Lobby() {
+    if (port_ != nullptr) port_->Stop();
+    if (io_ != nullptr) io_->Stop();
+  }
+
+  absl::StatusOr<Bootstrapped> Run() {
+    while (!outcome_.has_value()) {
+      const absl::Status failure = Round();
+      if (failure.ok()) continue;
+      if (!MayPass(failure)) return failure;
+      data_.Close();
+      Situation situation = Current();
+      situation.own.set_state(joining::Standing::UNREADABLE);
+      situation.own.clear_recovery_token();
+      situation.own.clear_loss_token();
+      situation.damage = std::string(failure.message());
+      Publish(situation.own);
+      inquiry_.Advise(situation, inquiry_.Ask(situation, nullptr));
+      KEEL_RETURN_IF_ERROR(Wait(situation, Decide(situation, {}).reason));
+      absl::SleepFor(next_look_ - Clock::Real().Now());
+    }
+    return *std::move(outcome_);
+  }
+
+ private:
+  using enum Decision::Step;
+
+  PeerTls Tls() const { return options_.tls != nullptr ? options_.tls->peers() : PeerTls(); }
+
+  // An error of the system may pass. It is waited out only for a member, since for a new one it is a mistaken setting.
+  bool MayPass(const absl::Status& failure) const {
+    const bool is_verdict =
+        absl::IsFailedPrecondition(failure) || absl::IsInvalidArgument(failure) || absl::IsDataLoss(failure);
+    const bool is_members = data_.situation().has_had_data ||
+                            ::access((config_.data_dir + "/" + storage::kIdentityName).c_str(), F_OK) == 0;
+    return options_.on_wait && is_members && (!is_verdict || storage::IsDeviceError(failure));
+  }
+
+  Situation Current() const {
+    Situation situation = data_.situation();
+    situation.own.set_waits(true);
+    inquiry_.Complete(data_.join_file().record(), began_, &situation);
+    return situation;
+  }
+
+  absl::Status Round() {
+    const absl::Time now = Clock::Real().Now();
+    const bool looks = now >= next_look_;
+    if (looks) {
+      const absl::Status looked = data_.Look();
+      next_look_ = Clock::Real().Now() + kRestPerLook * (Clock::Real().Now() - now);
+      KEEL_RETURN_IF_ERROR(looked);
+    }
+    const Situation situation = Current();
+    Publish(situation.own);
+    KEEL_ASSIGN_OR_RETURN(const Survey survey, AskPeers(situation));
+    if (HasState(situation.own)) KEEL_RETURN_IF_ERROR(CheckFlags(config_, data_.member(), survey));
+    const Decision decision = Decide(situation, survey);
+    if (decision.step == kWait) {
+      inquiry_.Advise(situation, survey);
+      return Wait(situation, decision.reason);
+    }
+    // Nothing is done on the strength of an earlier look.
+    next_look_ = absl::InfinitePast();
+    if (!looks) return absl::OkStatus();
+    KEEL_RETURN_IF_ERROR(
+        data_.join_file().Update([&](joining::Record& record) { Remember(situation, survey, decision, &record); }));
+    return CarryOut(decision, situation, survey);
+  }
+
+  absl::StatusOr<Survey> AskPeers(const Situation& situation) {
+    if (situation.own.cluster_id() != 0) {
+      const raftpb::PeerHello hello = data_.Hello();
+      return inquiry_.Ask(situation, &hello);
+    }
+    if (situation.flags.joins) return Survey();  // The applicant plans its own rounds.
+    if (!situation.flags.expects_cluster && config_.advertise_peer_urls_given) KEEL_RETURN_IF_ERROR(ListenForCallers());
+    return inquiry_.Ask(situation, nullptr);
+  }
+
+  absl::Status CarryOut(const Decision& decision, const Situation& situation, const Survey& survey) {
+    switch (decision.step) {
+      case kWait:
+        break;
+      case kRefuse:
+        outcome_.emplace(absl::Status(decision.code, decision.reason));
+        break;
+      case kRetire:
+        outcome_.emplace(RemovedError(situation.own.member_id()));
+        break;
+      case kMarkCopy:
+        KEEL_LOG_ERROR("marked the data directory as a copy", {{"reason", decision.reason}});
+        break;
+      case kMarkOutdated:
+        return WriteDamageNote(*data_.member().data_dir,
+                               {.kind = DamageNote::Kind::kForgotten, .what = decision.reason});
+      case kLeave:
+        KEEL_LOG_WARN("joining anew", {{"reason", decision.reason}});
+        observes_from_ = Clock::Real().Now() + kPeriodsBeforeObserving * config_.stabilization_time;
+        return data_.Leave();
+      case kCopyState:
+        return CopyState(decision, situation, survey);
+      case kApply:
+        return Apply(situation);
+      case kFound:
+        return Finish(data_.Create(std::nullopt));
+      case kEnter: {
+        KEEL_ASSIGN_OR_RETURN(Joined joined, FindInCluster(config_, *NewestList(survey)));
+        return Finish(data_.Create(std::move(joined)));
+      }
+      case kRun:
+      case kRepair:
+      case kRecover:
+        return Open(decision, situation, survey);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Open(const Decision& decision, const Situation& situation, const Survey& survey) {
+    if (!decision.reason.empty()) KEEL_LOG_WARN(decision.reason, {{"damage", situation.damage}});
+    KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Open(decision));
+    const Fellows fellows(situation.own, survey);
+    for (const joining::Standing* const fellow : fellows.all()) {
+      if (!member.store->bootstrapped()) AddPeersOf(*fellow, member.identity.member_id, &member.peers);
+    }
+    return Finish(std::move(member));
+  }
+
+  absl::Status Finish(absl::StatusOr<Bootstrapped> member) {
+    KEEL_RETURN_IF_ERROR(member.status());
+    outcome_.emplace(std::move(member));
+    return absl::OkStatus();
+  }
+
+  absl::Status CopyState(const Decision& decision, const Situation& situation, const Survey& survey) {
+    // Each attempt would set another state aside.
+    if (has_copied_)
+      return Wait(situation, decision.reason + " again after its repair; check the disk, and restart the member");
+    inquiry_.Advise(situation, survey);
+    KEEL_RETURN_IF_ERROR(Wait(situation, decision.reason + "; it is copying that of a peer"));
+    const std::string dir = data_.member().data_dir->incoming_dir() + "/received";
+    for (const uint64_t donor : decision.donors) {
+      const absl::Status received = ReceiveState(situation.own, dir, [&](const joining::CopyRequest& request) {
+        return inquiry_.peers().Copy(donor, request);
+      });
+      if (received.ok()) {
+        KEEL_RETURN_IF_ERROR(data_.ReplaceState(dir));
+        has_copied_ = true;
+        return absl::OkStatus();
+      }
+      copy_log_.Say(absl::StrCat(received.message(), storage::IsNoRoom(received)
+                                                         ? "; free some space, or remove the damaged state/gen-*"
+                                                         : ""));
+    }
+    absl::SleepFor(kPauseAfterFailure);
+    return absl::OkStatus();
+  }
+
+  absl::Status Apply(const Situation& situation) {
+    KEEL_RETURN_IF_ERROR(data_.join_file().Update([](joining::Record& record) { record.set_is_new(true); }));
+    const absl::StatusOr<uint32_t> size = ReadClusterSize(config_);
+    if (!size.ok()) return Wait(situation, std::string(size.status().message()));
+    KEEL_ASSIGN_OR_RETURN(const Applicant after, RunRound(*size));
+    if (const std::optional<joining::Standing>& grant = after.grant(); grant.has_value()) {
+      Joined joined{.cluster_id = grant->cluster_id(), .member_id = grant->granted_id()};
+      AddPeersOf(*grant, joined.member_id, &joined.peers);
+      return Finish(data_.Create(std::move(joined)));
+    }
+    if (!after.founds()) return after.hurries() ? absl::OkStatus() : Wait(situation, after.waits_for());
+
+    config_.initial_cluster_token = absl::StrCat(Random::EntropySeed());  // The cluster id follows from it.
+    data_.Close();
+    const absl::Status prepared = PrepareFirstState(config_);
+    if (prepared.ok()) return config_.restore_from.empty() ? Finish(data_.Create(std::nullopt)) : prepared;
+    absl::SleepFor(kPauseAfterFailure);
+    KEEL_RETURN_IF_ERROR(Wait(situation, std::string(prepared.message())));
+    absl::MutexLock lock(&mu_);
+    applicant_->Abandon();
+    return absl::OkStatus();
+  }
+
+  // Returns a copy of the applicant after the round.
+  absl::StatusOr<Applicant> RunRound(uint32_t size) {
+    const joining::Record record = data_.join_file().record();
+    Applicant::Round round;
+    {
+      absl::MutexLock lock(&mu_);
+      if (applicant_ == nullptr || applicant_->founds() || applicant_->grant().has_value()) {
+        applicant_ =
+            std::make_unique<Applicant>(Applicant::Options{.name = config_.name,
+                                                           .peer_urls = UrlTexts(config_.initial_advertise_peer_urls),
+                                                           .observes_from = observes_from_,
+                                                           .seed = Random::EntropySeed()},
+                                        record);
+      }
+      round = applicant_->Begin(size, Clock::Real().Now());
+    }
+    KEEL_RETURN_IF_ERROR(ListenForCallers());
+    const Survey survey =
+        inquiry_.peers().Ask(round, {record.former_peer_urls().begin(), record.former_peer_urls().end()});
+    absl::MutexLock lock(&mu_);
+    applicant_->End(survey, Clock::Real().Now());
+    return *applicant_;
+  }
+
+  absl::Status Wait(const Situation& situation, const std::string& reason) {
+    const std::string detail = situation.damage.empty() ? reason : absl::StrCat(reason, " (", situation.damage, ")");
+    if (!options_.on_wait) return absl::FailedPreconditionError(detail);
+    // The certificates of --auto-tls are in the data directory. Without them the member waits with closed ports.
+    if (situation.own.cluster_id() != 0 && options_.tls != nullptr) options_.tls->MakeCertificates().IgnoreError();
+    KEEL_RETURN_IF_ERROR(OpenPort());
+    const bool is_new = situation.own.cluster_id() == 0 && situation.damage.empty() && situation.flags.joins;
+    // The reasons of an applicant may name files.
+    const std::string shown =
+        is_new ? "the member is waiting to form or join a cluster; its log says for what" : reason;
+    options_.on_wait(shown, WaitingPage(situation.own, shown, inquiry_.advice()));
+    (is_new ? forming_log_ : waiting_log_).Say(detail);
+    absl::SleepFor(std::clamp((Clock::Real().Now() - began_) / 20, kLobbyPauseMin, kLobbyPauseMax));
+    return absl::OkStatus();
+  }
+
+  // The flags of an empty member may name no other one, although its cluster has grown since and is calling it.
+  absl::Status ListenForCallers() {
+    if (port_ != nullptr || !options_.on_wait) return absl::OkStatus();
+    KEEL_RETURN_IF_ERROR(OpenPort());
+    absl::SleepFor(kListenBeforeFounding);
+    return absl::OkStatus();
+  }
+
+  absl::Status OpenPort() {
+    const PeerTls tls = Tls();
+    if (port_ != nullptr || config_.drill ||
+        (tls.server == nullptr && std::ranges::any_of(config_.listen_peer_urls, &Url::is_tls)))
+      return absl::OkStatus();
+    inquiry_.peers().AddTo(&methods_, [this](const joining::Request& request, absl::Time,
+                                             const PeerAnswer<joining::Standing>& answer) { answer(Answer(request)); });
+    inquiry_.peers().NoteRaftCallers(&methods_);
+    donor_.AddTo(&methods_);
+    AddPeerMethod<founding::Request, founding::Response>(
+        &methods_, "keel.founding.Founding", "Ask",
+        [this](const founding::Request& request, absl::Time, const PeerAnswer<founding::Response>& answer) {
+          answer(AnswerFounder(request));
+        });
+    io_ = std::make_unique<ClientIo>("lobby-io");
+    port_ = std::make_unique<PeerPort>(
+        io_.get(), PeerPort::Options{.tls = tls.server, .checks_addresses = tls.checks_addresses}, &methods_);
+    KEEL_RETURN_IF_ERROR(port_->Bind(config_.listen_peer_urls));
+    port_->Start();
+    return absl::OkStatus();
+  }
+
+  void Publish(const joining::Standing& own) {
+    absl::MutexLock lock(&mu_);
+    own_ = own;
+    if (own.cluster_id() != 0 || own.state() != joining::Standing::SOUND) applicant_ = nullptr;
+  }
+
+  absl::StatusOr<joining::Standing> Answer(const joining::Request& request) {
+    absl::MutexLock lock(&mu_);
+    if (own_.cluster_id() != 0) return own_;
+    if (applicant_ == nullptr) return absl::UnavailableError("the member has no data at hand");
+    joining::Standing standing = applicant_->Answer(request);
+    KEEL_RETURN_IF_ERROR(data_.join_file().Update([&promise = applicant_->record()](joining::Record& saved) {
+      saved.set_promised_name(promise.promised_name());
+      saved.set_promised_attempt(promise.promised_attempt());
+    }));
+    return standing;
+  }
+
+  // A member that waits with data keeps empty members from founding its cluster a second time.
+  absl::StatusOr<founding::Response> AnswerFounder(const founding::Request& request) {
+    absl::MutexLock lock(&mu_);
+    if (own_.cluster_id() != request.cluster_id() || own_.is_outside())
+      return absl::UnavailableError("the member is starting");
+    founding::Response response;
+    response.set_standing(founding::Response::ADMITTED);
+    response.set_member_id(own_.member_id());
+    response.mutable_charter()->set_id(own_.founding_id());
+    return response;
+  }
+
+  Config config_;
+  const LobbyOptions& options_;
+  const absl::Time began_ = Clock::Real().Now();
+  StateDonor donor_;
+  FoundData data_;
+  Inquiry inquiry_;
+  absl::Time next_look_ = absl::InfinitePast();
+  absl::Time observes_from_ = absl::InfinitePast();
+  bool has_copied_ = false;
+  WaitingLog forming_log_{"waiting to form or join a cluster"};
+  WaitingLog waiting_log_{"the member is waiting"};
+  WaitingLog copy_log_{"cannot copy the state of a peer"};
+  std::optional<absl::StatusOr<Bootstrapped>> outcome_;
+
+  absl::Mutex mu_;
+  joining::Standing own_ ABSL_GUARDED_BY(mu_);
+  std::unique_ptr<Applicant> applicant_ ABSL_GUARDED_BY(mu_);
+  RpcMethods methods_;
+  std::unique_ptr<ClientIo> io_;
+  std::unique_ptr<PeerPort> port_;  // Null until the member has to wait or to listen.
+};
+
+}  // namespace
+
+absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObserver* observer,
+                                       const LobbyOptions& options) {
+  KEEL_ASSIGN_OR_RETURN(storage::Keyring keys, LoadKeys(config.encryption));
+  return Lobby(config, std::move(keys), observer, &options).Run();
+}
+
+}  // namespace keel::server

@@ -1,0 +1,157 @@
+#include "server/member/start/lookout.h"
+
+#include <algorithm>
+#include <utility>
+#include "server/member/server.h"
+
+namespace keel::server {
+namespace {
+
+constexpr absl::Duration kLookoutPoll = absl::Milliseconds(500);
+constexpr absl::Duration kSurveyIntervalAlone = absl::Seconds(10);
+
+}  // namespace
+
+Lookout::Lookout(const Config* config, const PeerTls& tls, const Bootstrapped* data,
+                 std::function<void(absl::Status)> end)
+    : config_(*config), data_(*data), end_(std::move(end)), inquiry_(config, tls) {}
+
+void Lookout::AddTo(RpcMethods* methods, const PeerCallObserver& on_grant) {
+  inquiry_.peers().AddTo(methods, std::bind_front(&Lookout::Serve, this), on_grant);
+  donor_.AddTo(methods);
+}
+
+void Lookout::Start(Parts parts) {
+  parts_ = std::move(parts);
+  Metrics& metrics = *parts_.member->metrics;
+  metrics.AddInfo("keel_recovery_info",
+                  "1 while the cluster has no quorum. The labels give the next step, with its member and token.",
+                  [this] { return inquiry_.advice(); });
+  metrics.AddInfo("keel_member_waiting_info",
+                  "1 while this member waits before its start, for the cause in the label reason.",
+                  [] { return Metrics::Labels(); });
+  if (config_.drill) return;
+  donor_.Offer(data_.store.get(), data_.data_dir->incoming_dir());
+  is_running_ = true;
+  led_at_ = Clock::Real().Now();
+  job_.Start(kLookoutPoll);
+}
+
+void Lookout::Stop() {
+  is_running_ = false;
+  inquiry_.peers().Stop();
+  // A name server that does not answer can hold a survey for seconds, so the member stops this part after its handover.
+  job_.Stop();
+  donor_.Withdraw();
+  NoteLeader(parts_.member->node->leader() != raft::kNobody);
+}
+
+void Lookout::Serve(const joining::Request& request, absl::Time deadline,
+                    const PeerAnswer<joining::Standing>& answer) const {
+  if (!is_running_)
+    return answer(absl::UnavailableError(config_.drill ? "this is a drill" : "the member is starting or stopping"));
+  if (request.kind() != joining::Request::JOIN) return answer(StandingFor(request));
+  parts_.joining->Admit(request, inquiry_.peer_options(), deadline, [this, answer](const absl::StatusOr<uint64_t>& id) {
+    if (!id.ok()) return answer(id.status());
+    joining::Standing standing = StandingFor({});
+    standing.set_granted_id(*id);
+    answer(std::move(standing));
+  });
+}
+
+joining::Standing Lookout::DescribeData() const {
+  joining::Standing own;
+  own.set_cluster_id(data_.identity.cluster_id);
+  own.set_member_id(data_.identity.member_id);
+  own.set_directory_id(data_.identity.directory_id);
+  own.set_founding_id(parts_.network->founding_id());
+  own.set_is_outside(!parts_.network->is_admitted());
+  DescribeState(FactsOf(*data_.store), &own);
+  DescribeRaft(parts_.member->node->status().core, &own);
+  if (!data_.store->damage().ok()) own.set_state(joining::Standing::DOUBTFUL);
+  if (own.log() != joining::Standing::SOUND) {
+    if (!data_.store->bootstrapped()) own.set_state(joining::Standing::MISSING);
+    own.set_loss_token(data_.damage.doubt.value_or(DamageNote::OfUnfinishedRepair(data_.identity.starts)).Token());
+  }
+  return own;
+}
+
+joining::Standing Lookout::StandingFor(const joining::Request& request) const {
+  joining::Standing own = DescribeData();
+  inquiry_.Describe(data_.join_file->record(), &own);
+  own.set_caller_is_removed(std::ranges::binary_search(data_.store->removed_members(), request.member_id()));
+  if (raftpb::PeerHello hello; !request.hello().empty() && hello.ParseFromString(request.hello()))
+    DescribeRefusal(parts_.network->Introduce(std::move(hello)), &own);
+  return own;
+}
+
+absl::Duration Lookout::Step() {
+  const absl::Time now = Clock::Real().Now();
+  if (parts_.member->node->leader() != raft::kNobody) {
+    led_at_ = now;
+    NoteLeader(true);
+    inquiry_.Rest();
+    // With --join, a member that leads alone still surveys, because its volume may be that of another cluster.
+    if (config_.join.empty() || parts_.network->connected() > 0 || now < next_survey_alone_) return kLookoutPoll;
+    next_survey_alone_ = now + kSurveyIntervalAlone;
+  }
+  const auto current = [this] {
+    Situation situation{.own = DescribeData(), .has_served = parts_.member->HasCaughtUp()};
+    inquiry_.Complete(data_.join_file->record(), led_at_, &situation);
+    return situation;
+  };
+  const raftpb::PeerHello hello = parts_.network->Hello();
+  const Survey survey = inquiry_.Ask(current(), &hello);
+  if (!is_running_) return Job::kUntilWoken;  // Stop() has cut the survey short.
+  const Situation situation = current();
+  const Fellows fellows(situation.own, survey);
+  LearnAddresses(fellows);
+  NoteLeader(std::ranges::any_of(fellows.all(), &joining::Standing::has_leader));
+
+  const Decision decision = Decide(situation, survey);
+  const absl::Status saved =
+      data_.join_file->Update([&](joining::Record& record) { Remember(situation, survey, decision, &record); });
+  if (saved.ok() && (decision.step != Decision::Step::kRun || decision.accepts_loss)) {
+    CarryOut(decision);
+    return Job::kUntilWoken;
+  }
+  inquiry_.Advise(situation, survey);
+  return kLookoutPoll;
+}
+
+// A write that fails is repeated at the next call.
+void Lookout::NoteLeader(bool is_there) {
+  if (is_there && is_in_outage_ && !data_.join_file->Update([](joining::Record& record) { EndOutage(&record); }).ok())
+    return;
+  is_in_outage_ = !is_there;
+}
+
+// With --join, all addresses may have changed at once.
+void Lookout::LearnAddresses(const Fellows& fellows) const {
+  if (config_.join.empty()) return;
+  raftpb::PeerAck found;
+  for (const joining::Standing* const other : fellows.all()) {
+    if (other->waits()) continue;
+    raftpb::PeerAck::Address* const address = found.add_addresses();
+    address->set_member_id(other->member_id());
+    *address->mutable_peer_urls() = other->peer_urls();
+  }
+  parts_.network->LearnAddresses(found);
+}
+
+void Lookout::CarryOut(const Decision& decision) const {
+  const absl::Status why(decision.code, decision.reason);
+  if (decision.step == Decision::Step::kRetire) return parts_.retire();
+  if (decision.step == Decision::Step::kRefuse) return end_(why);
+  if (decision.step == Decision::Step::kMarkOutdated) return parts_.repairer->OnForgotten(why);
+  KEEL_LOG_WARN("this member stops serving", {{"reason", decision.reason}});
+  parts_.repairer->Restart();
+}
+
+void Lookout::Rejoin(const std::string& reason) const {
+  KEEL_LOG_WARN("this member stops serving", {{"reason", reason}});
+  const absl::Status saved = data_.join_file->Update([](joining::Record& record) { record.set_leaves(true); });
+  end_(saved.ok() ? RestartRequest() : saved);
+}
+
+}  // namespace keel::server

@@ -1,0 +1,62 @@
+#pragma once
+
+// The lobby's counterpart in a running member. It answers surveys, and makes its own whenever the member has no leader.
+// If Decide() then says anything but to run, the member ends or returns to the lobby.
+
+#include <atomic>
+#include <functional>
+#include <string>
+#include "base/job.h"
+#include "server/cluster/healing/state_copy.h"
+#include "server/member/joining/member_joining.h"
+#include "server/member/repair/repairer.h"
+#include "server/member/start/inquiry.h"
+
+namespace keel::server {
+
+// Thread-safe. It must live until the peer network and the member changer have stopped.
+class Lookout {
+ public:
+  struct Parts {
+    const Member* member = nullptr;
+    PeerNetwork* network = nullptr;
+    MemberJoining* joining = nullptr;
+    const Repairer* repairer = nullptr;
+    std::function<void()> retire;  // Ends the member as a removed one.
+  };
+
+  // `config` and `data` outlive it. `end` ends the member, as the `on_fatal` of Server::Start() does.
+  Lookout(const Config* config, const PeerTls& tls, const Bootstrapped* data, std::function<void(absl::Status)> end);
+
+  void AddTo(RpcMethods* methods, const PeerCallObserver& on_grant);
+  void Start(Parts parts);
+  void Stop();
+
+  // Restarts the member, which joins anew once it finds a leader.
+  void Rejoin(const std::string& reason) const;
+
+ private:
+  void Serve(const joining::Request& request, absl::Time deadline, const PeerAnswer<joining::Standing>& answer) const;
+  joining::Standing DescribeData() const;
+  joining::Standing StandingFor(const joining::Request& request) const;
+  absl::Duration Step();
+  void NoteLeader(bool is_there);
+  void LearnAddresses(const Fellows& fellows) const;
+  void CarryOut(const Decision& decision) const;
+
+  const Config& config_;
+  const Bootstrapped& data_;
+  const std::function<void(absl::Status)> end_;
+  Inquiry inquiry_;
+  StateDonor donor_;
+  Parts parts_;  // It is set before `is_running_`.
+  std::atomic<bool> is_running_{false};
+
+  // Only the job uses these.
+  absl::Time led_at_;         // When the member last had a leader, or started.
+  bool is_in_outage_ = true;  // The current recovery token may have been advised.
+  absl::Time next_survey_alone_ = absl::InfinitePast();
+  Job job_{"lookout", [this] { return Step(); }};
+};
+
+}  // namespace keel::server

@@ -1,0 +1,29 @@
+#include "server/member/start/waiting_page.h"
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+
+namespace keel::server {
+namespace {
+
+std::string GaugeLines(const char* name, bool is_set, const Metrics::Labels& labels = {}) {
+  const std::string pairs = absl::StrJoin(labels, ",", [](std::string* out, const auto& label) {
+    absl::StrAppend(out, label.first, "=\"",
+                    absl::StrReplaceAll(label.second, {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}}), "\"");
+  });
+  return absl::StrCat("# TYPE ", name, " gauge\n", name, labels.empty() ? "" : "{" + pairs + "}",
+                      is_set ? " 1\n" : " 0\n");
+}
+
+}  // namespace
+
+std::string WaitingPage(const joining::Standing& own, const std::string& reason, const Metrics::Labels& advice) {
+  const bool is_damaged = own.state() != joining::Standing::SOUND || own.log() != joining::Standing::SOUND;
+  return absl::StrCat(GaugeLines("etcd_server_has_leader", false), GaugeLines("keel_member_damaged", is_damaged),
+                      GaugeLines("keel_member_abstains", is_damaged),
+                      GaugeLines("keel_member_waiting_info", true, {{"reason", reason}}),
+                      GaugeLines("keel_recovery_info", !advice.empty(), advice));
+}
+
+}  // namespace keel::server

@@ -1,0 +1,245 @@
+"""Accidents that operators have lose no write, and stop no cluster for longer than they last (docs/outage.md)."""
+
+import glob
+import os
+import pathlib
+import re
+import shutil
+import signal
+
+from harness import KEELCTL, Server, b64, run, write
+from members import JoinCase, listed, lose
+
+QUICK = "--election-timeout=500", "--heartbeat-interval=50"
+
+
+def kill(*members):
+    for member in members:
+        member.process.kill()
+        member.process.wait()
+
+
+def cut_tables(member):
+    for table in glob.glob(f"{member.name}/state/gen-*/*.sst"):
+        os.truncate(table, os.path.getsize(table) - 8)
+
+
+def spoil_log(member, text):
+    for segment in pathlib.Path(member.name, "log").glob("0*.log"):
+        segment.write_bytes(segment.read_bytes().replace(text, text.lower()))
+
+
+def set_aside():
+    return glob.glob("**/damaged-*", recursive=True) + glob.glob("**/former-*", recursive=True)
+
+
+class OutageCase(JoinCase):
+    def static(self, count, *flags):
+        members = [Server(self, *QUICK, *flags) for _ in range(count)]
+        for member in members:
+            member.set("--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
+        return members
+
+    def put(self, member, key="kept"):
+        self.wait(lambda: "header" in member.call("kv/put", key=b64(key)))
+
+    def has(self, member, key="kept"):
+        self.ready(member)
+        return bool(member.do("get", key))
+
+    def advice(self, pattern, *members):
+        endpoints = ",".join(member.url for member in members)
+        return self.wait(lambda: re.search(pattern, run(KEELCTL, f"--endpoints={endpoints}", "--command-timeout=1s", "doctor").text))
+
+    def refuses(self, member, text):
+        self.assertFalse(member.start())
+        self.assertIn(text, member.log().splitlines()[-1])
+
+
+class PassingFaultTest(OutageCase):
+    def test_late_swapped_and_unreadable_volumes_need_no_command(self):
+        a, b, c = members = self.launch(*self.static(3, "--wal-dir={name}.wal"))
+        self.put(a)
+        for places, text in ("{}.wal", "mount the log"), ("{}/state", "mount the state"):
+            kill(*members)
+            for member in members:
+                os.rename(places.format(member.name), member.name + ".away")
+                member.launch()
+            self.advice(text, *members)
+            self.assertEqual(a.send("maintenance/status").getresponse().status, 503)
+            for member in members:
+                os.rename(member.name + ".away", places.format(member.name))
+            self.ready(*members)
+        self.assertEqual(set_aside(), [])
+
+        kill(*members)
+        swap = f"mv {a.name}.wal t && mv {b.name}.wal {a.name}.wal && mv t {b.name}.wal"
+        run("sh", "-c", swap)
+        current = f"{c.name}/state/CURRENT"
+        os.rename(current, "current")
+        os.symlink("CURRENT", current)  # Not even root can read a link to itself.
+        for member, text in (a, "belongs to another member"), (b, "belongs to another member"), (c, "Too many levels"):
+            member.launch()
+            self.says(member, text)
+        run("sh", "-c", swap)
+        os.rename("current", current)
+        self.assertTrue(all(map(self.has, members)))
+        self.assertEqual(set_aside(), [])
+
+    def test_a_volume_that_vanishes_under_a_single_member_is_awaited(self):
+        (a,) = self.launch(*self.static(1, "--scrub-interval=200ms"))
+        self.put(a)
+        os.rename(f"{a.name}/log", "log")
+        self.says(a, "it waits for the volume")
+        os.rename(a.name, "away")
+        self.says(a, "has disappeared")
+        os.rename("log", "away/log")
+        os.rename("away", a.name)
+        self.ready(a)
+        table = min(glob.glob(f"{a.name}/state/gen-*/*.sst"))
+        os.rename(table, "table")
+        self.says(a, f"the state of {a.name} is missing")
+        os.rename("table", table)
+        self.assertTrue(self.has(a))
+
+    def test_every_low_limit_on_descriptors_is_named(self):
+        (a,) = self.static(1)
+        limit = 8
+        while not a.start("prlimit", f"--nofile={limit}"):
+            self.assertEqual(a.process.returncode, 1, a.log())
+            self.assertIn("raise the limit", a.log().splitlines()[-1])
+            limit += 12
+
+    def test_the_only_log_with_a_write_outlives_its_state(self):
+        a, b, c = self.launch(*self.static(3))
+        c.stop()
+        self.put(a)
+        lose(a)
+        b.stop()
+        cut_tables(b)
+        self.launch(b, c)
+        self.assertTrue(self.has(c))
+        self.assertEqual(set_aside(), [f"{b.name}/state/damaged-1"])
+
+
+class ConsentTest(OutageCase):
+    def test_an_unused_token_ends_with_its_outage(self):
+        a, b, c = self.launch(*self.members(3, *QUICK, "--recover-file=token"))
+        for member in a, b:
+            member.process.send_signal(signal.SIGSTOP)
+        token = self.advice(r"write (\S+) into token of n11", c)[1]
+        for member in a, b:
+            member.process.send_signal(signal.SIGCONT)
+        self.ready(a, b, c)
+        c.stop()
+        write("token", token)
+        self.put(a)
+        kill(a, b)
+        c.launch()
+        self.says(c, "the token that is set now is another one")
+        self.launch(a, b)
+        self.assertTrue(self.has(c))
+        self.assertEqual(set_aside(), [])
+
+    def test_force_new_cluster_overrules_no_majority_and_counts_once(self):
+        a, b, c = self.launch(*self.static(3))
+        c.stop()
+        self.put(a)
+        c.set("--force-new-cluster")
+        self.launch(c)
+        self.assertEqual((self.has(c), len(listed(c))), (True, 3))
+        kill(a, b, c)
+        c.launch()
+        self.says(c, "because the last start had it too")
+
+        # The majority is only cut off while the member is recovered.
+        self.launch(a, b)
+        for member in a, b:
+            member.process.send_signal(signal.SIGSTOP)
+        c.set(self.advice(r"--recover=\S+", c)[0])
+        c.stop()
+        self.launch(c)
+        for member in a, b:
+            member.process.send_signal(signal.SIGCONT)
+        self.wait(lambda: all("permanently removed" in member.log() for member in (a, b)))
+        self.put(a)
+        self.assertEqual((len(listed(a)), len(listed(c))), (3, 1))
+
+    def test_the_advice_joins_one_members_state_with_anothers_damaged_log(self):
+        a, b, c = self.launch(*self.static(3))
+        self.put(a, "EARLY")
+        self.assertTrue(self.has(c, "EARLY"))
+        kill(c)
+        self.put(a)
+        self.put(a, "LAST")
+        kill(a, b)
+        spoil_log(b, b"LAST")
+        cut_tables(b)
+        spoil_log(c, b"EARLY")
+        b.launch()
+        c.launch()
+        for member in b, c:
+            member.set(self.advice(rf"restart {member.name} with (--accept-data-loss=\S+)", b, c)[1])
+            member.stop()
+            member.launch()
+        self.assertTrue(self.has(c) and self.has(c, "EARLY"))
+
+    def test_the_archive_is_weighed_and_later_writes_outlive_a_recovery(self):
+        a, b, c = self.launch(*self.members(3, *QUICK, "--recover-file=token", "--archive-dir=archive", "--archive-interval=100ms"))
+        c.stop()
+        self.put(a)
+        self.wait(lambda: all(member.metric("keel_archive_lag_seconds") == 0 for member in (a, b)))
+        kill(a, b)
+        c.launch()
+        write("token", self.advice(r"restore the --archive-dir of n11.*unusable, write (\S+)", c)[1])
+        self.assertFalse(self.has(c))
+        a.launch()
+        token = self.advice(r"may lack writes that n9 holds.*--accept-data-loss=(\S+)", a, c)[1]
+        self.assertEqual(set_aside(), [])
+        write("token", token)
+        self.ready(a)
+        self.assertEqual(len(set_aside()), 1)
+
+
+class IdentityTest(OutageCase):
+    def test_a_removed_or_wiped_founder_founds_no_second_cluster(self):
+        a, b, c = self.members(3, *QUICK, size=1)
+        self.launch(a)
+        a.do("cluster", "resize", "3")
+        self.launch(b, c)
+        self.put(a)
+        self.wait(lambda: b.ctl("member", "remove", "n9").returncode == 0)
+        self.wait(set_aside)
+        self.assertTrue(self.has(a))
+        lose(a)
+        a.launch()
+        self.assertTrue(self.has(a))
+
+    def test_a_joiner_that_cannot_be_called_back_is_not_admitted(self):
+        a, b = self.members(2, size=1)
+        self.launch(a)
+        b.set(f"--initial-advertise-peer-urls=https://127.0.0.1:{self.port()}")
+        b.launch()
+        self.says(b, "cannot reach this member")
+        self.assertEqual(list(listed(a)), ["n9"])
+
+    def test_copies_yield_to_their_originals_and_serve_as_a_drill(self):
+        members, copies = self.launch(*self.static(3, "--wal-dir={name}.wal")), self.static(3)
+        self.put(members[0])
+        for member, copy in zip(members, copies):
+            self.assertTrue(self.has(member))
+            member.process.send_signal(signal.SIGSTOP)
+            shutil.copytree(member.name, copy.name, symlinks=copy is copies[2])
+            member.process.send_signal(signal.SIGCONT)
+        self.refuses(copies[0], "was found running elsewhere")
+        self.refuses(copies[2], "in use by another process")
+        members[0].stop()
+        self.refuses(copies[0], "was found running elsewhere")
+        self.launch(members[0])
+        for copy in copies:
+            copy.set("--drill")
+        self.refuses(copies[2], "cp -aL")
+        for copy in self.launch(*copies[:2]):
+            self.assertEqual(copy.do("del", "kept"), "1\n")
+        self.assertTrue(all(map(self.has, members)))
+        self.assertNotIn("rejected connection", members[1].log())

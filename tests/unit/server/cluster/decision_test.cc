@@ -1,0 +1,118 @@
+// The rows of the table in server/cluster/healing/README.md that the simulation, whose members all have --join, lacks.
+
+#include "server/cluster/healing/decision.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include "absl/strings/str_cat.h"
+
+namespace keel::server {
+namespace {
+
+// Member 1 of five starts.
+class DecisionTest : public ::testing::Test {
+ protected:
+  using enum Decision::Step;
+
+  DecisionTest() { now_.own.set_waits(true); }
+
+  static joining::Standing Sound(uint64_t id) {
+    joining::Standing standing;
+    standing.set_cluster_id(7);
+    standing.set_founding_id(8);
+    standing.set_member_id(id);
+    standing.set_directory_id(id);
+    standing.add_peer_urls(absl::StrCat(id));
+    StateFacts state{.applied_index = 10, .membership_index = 1};
+    raft::Membership membership;
+    for (const uint64_t each : {1, 2, 3, 4, 5}) {
+      state.members.push_back({.id = each, .peer_urls = {absl::StrCat(each)}, .directory = {.id = each}});
+      membership.voters.emplace_back(each);
+    }
+    DescribeState(state, &standing);
+    DescribeLog(raft::Index(1), {raft::Term(2), raft::Index(10)}, membership, &standing);
+    DescribeRecord({}, &standing);
+    return standing;
+  }
+  joining::Standing& Answers(uint64_t id) { return survey_.answers.emplace_back(Sound(id)); }
+  Decision::Step Next() const { return Decide(now_, survey_).step; }
+
+  Situation now_{.own = Sound(1), .waited = kPatienceTimeouts};
+  Survey survey_;
+};
+
+TEST_F(DecisionTest, AForcedStartWaitsForTheOthersAndYieldsToANewerLogOrAMajority) {
+  now_.flags.forces = true;
+  EXPECT_EQ(Next(), kRecover);
+  now_.waited = 0;
+  EXPECT_EQ(Next(), kWait);
+  Answers(2).set_last_index(11);
+  EXPECT_EQ(Next(), kRefuse);
+  Answers(3);
+  EXPECT_EQ(Next(), kRun);
+}
+
+TEST_F(DecisionTest, ATokenThatANewerLogHasOverruledIsVoid) {
+  now_.flags.recover = now_.own.recovery_token();
+  Answers(2).set_last_index(11);
+  Remember(now_, survey_, Decide(now_, survey_), &now_.record);
+  DescribeRecord(now_.record, &now_.own);
+  survey_ = {};
+  EXPECT_EQ(Next(), kRun);
+}
+
+TEST_F(DecisionTest, AMajorityInAnElectionOutranksAForcedMemberAndACounter) {
+  now_.own.set_waits(false);
+  now_.has_served = true;
+  Answers(4).set_caller_is_outdated("a copy has started");
+  EXPECT_EQ(Next(), kMarkOutdated);
+  joining::Standing& forced = Answers(5);
+  forced.set_founding_id(9);
+  forced.set_has_leader(true);
+  forced.set_caller_is_removed(true);
+  Answers(2);
+  EXPECT_EQ(Next(), kRetire);
+  Answers(3);
+  EXPECT_EQ(Next(), kRun);
+}
+
+TEST_F(DecisionTest, ASoleVoterThatReturnsAfterARecoveryIsNoMajority) {
+  now_.flags.joins = true;
+  now_.own.mutable_voters()->Truncate(1);
+  joining::Standing& heir = Answers(2);
+  heir.set_founding_id(9);
+  heir.add_former_foundings(8);
+  EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(DecisionTest, ALossIsAcceptedOnlyIfAVoterHoldsAllThatADamagedMemberDoes) {
+  now_.own.set_log(joining::Standing::DAMAGED);
+  now_.own.set_loss_token(now_.flags.accept_data_loss = "loss-1");
+  joining::Standing& damaged = Answers(2);
+  damaged.set_log(joining::Standing::DAMAGED);
+  damaged.set_last_index(11);
+  EXPECT_EQ(Next(), kWait);
+  Answers(3).set_last_index(11);
+  EXPECT_TRUE(Decide(now_, survey_).accepts_loss);
+}
+
+TEST_F(DecisionTest, AnEmptyMemberThatHearsOfItsClusterFoundsNone) {
+  now_.own.clear_cluster_id();
+  EXPECT_EQ(Next(), kFound);
+  survey_.silent = {"a caller"};
+  EXPECT_EQ(Next(), kWait);
+  Answers(2).set_waits(true);
+  EXPECT_EQ(Next(), kRefuse);
+}
+
+TEST_F(DecisionTest, AStateFromBeforeTheLogIsNoReplacement) {
+  now_.own.set_state(joining::Standing::DAMAGED);
+  now_.own.set_log_start(5);
+  Answers(2).set_applied_index(4);
+  EXPECT_EQ(Next(), kWait);
+  Answers(3).set_applied_index(5);
+  EXPECT_EQ(Next(), kCopyState);
+}
+
+}  // namespace
+}  // namespace keel::server
