@@ -54,6 +54,7 @@ constexpr const char* kPages[] = {"README.md",
                                   "docs/configuration.md",
                                   "docs/observers.md",
                                   "docs/joining.md",
+                                  "docs/outage.md",
                                   "docs/consul.md",
                                   "docs/configuration-instances.md"};
 
@@ -143,7 +144,7 @@ TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
                                            .environment = {path, "XDG_CONFIG_HOME=" + dir.path()},
                                            .output_file = logs / "session"});
   ASSERT_TRUE(shell.ok()) << shell.status();
-  const std::optional<int> status = shell->Wait(absl::Seconds(200));
+  const std::optional<int> status = shell->Wait(absl::Seconds(400));
   const std::string said = Contents(logs / "session");
   ASSERT_EQ(status, 0) << (status ? "" : "a command does not end\n") << said.substr(LastBlockStart(said));
   EXPECT_THAT(said, Not(HasSubstr("Error: "))) << "a command in the background failed";
