@@ -101,6 +101,7 @@ void Core::Impl::SendFeed(MemberId to, FeedWindow* window, std::vector<Entry> en
   if (window != nullptr) {
     feed.epoch = window->epoch();
     feed.prev = window->next() - 1;
+    if (feed.prev <= log_.commit()) feed.prev_term = log_.TermAt(feed.prev).value_or(Term(0));
     if (!feed.entries.empty()) window->OnSent(feed.entries.back().id.index, BytesOf(feed.entries));
   }
   feeds_.push_back({.from = options_.id, .to = to, .term = term_, .body = std::move(feed)});

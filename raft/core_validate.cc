@@ -109,6 +109,11 @@ absl::Status Core::Impl::ValidateFeed(const Message& message, const Feed& feed) 
   if (feed.leader != kNobody && message.term == term_ && leader() != kNobody && leader() != feed.leader) {
     return Refuse(message, "the term has another leader");
   }
+  if (feed.prev_term != Term(0) && ContradictsCommitted({feed.prev_term, feed.prev})) {
+    const bool is_of_own_feeder =
+        observing_ && observing_->choice.feeder() == message.from && feed.leader != kNobody && message.term >= term_;
+    return is_of_own_feeder ? DivergedError() : Refuse(message, "it contradicts committed entries");
+  }
   if (feed.entries.empty()) return absl::OkStatus();
   if (feed.prev + feed.entries.size() > feed.commit) return Refuse(message, "entries that are not committed");
   const Term prev_term = feed.prev <= log_.commit() ? log_.TermAt(feed.prev).value_or(Term(0)) : Term(0);

@@ -113,6 +113,7 @@ struct Feed {
   uint64_t epoch = 0;          // Of the request that is served; 0: an offer.
   Index prev;                  // The last index sent before this message.
   std::vector<Entry> entries;
+  Term prev_term = {};  // Zero if the sender does not know it, and from versions before 0.4.
 
   friend bool operator==(const Feed&, const Feed&) = default;
 };

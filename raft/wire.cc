@@ -119,6 +119,7 @@ struct BodyEncoder {
     EncodeIds(body.path, pb->mutable_path());
     pb->set_epoch(body.epoch);
     pb->set_prev(body.prev.value());
+    pb->set_prev_term(body.prev_term.value());
     pb->mutable_entries()->Reserve(static_cast<int>(body.entries.size()));
     for (const Entry& entry : body.entries) EncodeEntry(entry, pb->add_entries());
   }
@@ -156,6 +157,7 @@ absl::StatusOr<MessageBody> DecodeFeed(raftpb::Feed* in) {
             .epoch = in->epoch(),
             .prev = Index(in->prev()),
             .entries = {}};
+  body.prev_term = Term(in->prev_term());
   KEEL_RETURN_IF_ERROR(DecodeEntries({Term(0), body.prev}, in->mutable_entries(), &body.entries));
   return body;
 }

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "raft/core.h"
+#include "raft/divergence.h"
 #include "raft/feed_window.h"
 #include "raft/wire.h"
 #include "tests/unit/raft/rig.h"
@@ -231,6 +232,19 @@ TEST_F(RaftObserverTest, RefusesEntriesThatCannotBe) {
   EXPECT_THAT(Take(1, {2}, 1).message(), HasSubstr("later term"));
   const Feed uncommitted{.leader = MemberId(2), .commit = Index(1), .prev = Index(1), .entries = Entries(2, {1})};
   EXPECT_THAT(rig_.Receive(3, 1, uncommitted).message(), HasSubstr("not committed"));
+  EXPECT_EQ(rig_.core.status().last.index, Index(1));
+}
+
+TEST_F(RaftObserverTest, TakesNothingOnTopOfEntriesThatTheClusterHasLost) {
+  BeFedBy3();
+  const Feed forked{.leader = MemberId(2),
+                    .commit = Index(2),
+                    .epoch = Epoch(),
+                    .prev = Index(1),
+                    .entries = Entries(2, {2}),
+                    .prev_term = Term(2)};
+  EXPECT_NE(rig_.Receive(4, 2, forked), DivergedError());
+  EXPECT_EQ(rig_.Receive(3, 2, forked), DivergedError());
   EXPECT_EQ(rig_.core.status().last.index, Index(1));
 }
 
