@@ -173,6 +173,7 @@ class StartRules {
   }
 
   Verdict Removed() const {
+    if (!own_.is_outside() && IsLastResort()) return std::nullopt;
     const bool is_told = FindAnswer([this](const Standing& other) {
                            const bool is_own = own_.founding_id() == 0 || other.founding_id() == own_.founding_id();
                            return other.caller_is_removed() && is_own;
@@ -234,7 +235,7 @@ class StartRules {
       if (witness == nullptr || (now_.has_served && IsAmongTheLiving())) return std::nullopt;
       return Decision{kMarkOutdated, witness->caller_is_outdated()};
     }
-    if (AsksToRecover() && Objection().empty()) return std::nullopt;
+    if (AsksToRecover() && IsLastResort()) return std::nullopt;
     return flags_.joins ? JoinAnew("the data directory is an older copy") : Decision{kRefuse, now_.damage};
   }
 
@@ -261,7 +262,9 @@ class StartRules {
     return !own_.waits() || IsSound() || (own_.state() == Standing::SOUND && own_.log() == Standing::DOUBTFUL);
   }
 
-  bool IsOutage() const { return Leader() == nullptr && (IsOnlyVoter(own_) || !fellows_.CanElect(CanVote)); }
+  bool IsOutage() const {
+    return Leader() == nullptr && ((IsOnlyVoter(own_) && IsSound()) || !fellows_.CanElect(CanVote));
+  }
   // Says why the operator's consent must not be acted on, or returns an empty string.
   std::string Objection() const {
     if (!IsOutage()) return "a sound majority answers";
@@ -275,8 +278,12 @@ class StartRules {
       const bool has_token = !other.recovery_token().empty() || CanAcceptLoss(other);
       return has_token && LogEnd(other) > LogEnd(*kept);
     });
-    return newer == nullptr ? "" : newer->name() + " holds later writes";
+    if (newer != nullptr) return newer->name() + " holds later writes";
+    return AsksToRecover() || !fellows_.CouldPassOver(*kept, own_) ? "" : kept->name() + " holds later writes";
   }
+
+  // Returns true if the operator wants to go on with this member, and nothing better answers.
+  bool IsLastResort() const { return (AsksToRecover() || Accepts(own_.loss_token())) && Objection().empty(); }
 
   Verdict Consent() const {
     const bool accepts = Accepts(own_.loss_token());

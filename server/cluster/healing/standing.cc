@@ -127,6 +127,12 @@ bool Fellows::CanElect(Test votes) const {
   return std::ranges::any_of(all_, [&](const Standing* candidate) { return WouldElect(*candidate, votes); });
 }
 
+bool Fellows::CouldPassOver(const Standing& best, const Standing& damaged) const {
+  return CanElect([&](const Standing& member) {
+    return (CanVote(member) || &member == &damaged) && LogEnd(member) < LogEnd(best);
+  });
+}
+
 std::vector<const Standing*> Fellows::DonorsFor(const Standing& member) const {
   std::vector<const Standing*> donors;
   if (member.state() == Standing::SOUND || member.is_outside() || member.is_outdated()) return donors;

@@ -62,6 +62,9 @@ class Fellows {
   // Returns true if the members that pass `votes` would elect `candidate`.
   bool WouldElect(const joining::Standing& candidate, Test votes) const;
   bool CanElect(Test votes) const;
+  // Returns true if the vote of `damaged` could elect an older log than that of `best`. That takes a member with an
+  // older membership, such as one whose log has lost a change of members.
+  bool CouldPassOver(const joining::Standing& best, const joining::Standing& damaged) const;
   // Returns the members that have a sound state from which the log of `member` goes on, the best one first.
   std::vector<const joining::Standing*> DonorsFor(const joining::Standing& member) const;
   // Returns a member that cannot be weighed yet, because it cannot read its files or is copying a state; or null.

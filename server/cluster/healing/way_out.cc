@@ -61,7 +61,7 @@ void ChooseMember(const joining::Standing& best, const Fellows& fellows, WayOut*
       return CanAcceptLoss(member) && (absl::c_linear_search(best.voters(), member.member_id()) ||
                                        absl::c_linear_search(best.outgoing_voters(), member.member_id()));
     });
-    if (voter != nullptr) chosen = voter;
+    if (voter != nullptr && !fellows.CouldPassOver(best, *voter)) chosen = voter;
   }
   way->member = *chosen;
   way->step = CanAcceptLoss(*chosen) ? WayOut::Step::kAcceptLoss : WayOut::Step::kRecover;

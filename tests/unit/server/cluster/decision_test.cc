@@ -94,6 +94,8 @@ TEST_F(DecisionTest, ALossIsAcceptedOnlyIfAVoterHoldsAllThatADamagedMemberDoes) 
   EXPECT_EQ(Next(), kWait);
   Answers(3).set_last_index(11);
   EXPECT_TRUE(Decide(now_, survey_).accepts_loss);
+  now_.own.mutable_voters()->Truncate(1);  // The lost entries had made the others voters.
+  EXPECT_EQ(Next(), kWait);
 }
 
 TEST_F(DecisionTest, AnEmptyMemberThatHearsOfItsClusterFoundsNone) {
