@@ -13,6 +13,11 @@ namespace {
 
 constexpr size_t kIdentitiesMax = 32;
 
+int32_t MillisOf(absl::Duration time) {
+  return static_cast<int32_t>(
+      std::min<int64_t>(absl::ToInt64Milliseconds(absl::Ceil(time, absl::Milliseconds(1))), INT32_MAX));
+}
+
 // `credentials` are "user:password".
 Identity DigestOf(const std::string& credentials) {
   std::string hash(SHA_DIGEST_LENGTH, '\0');
@@ -52,14 +57,13 @@ void Conversation::Greet(const Frame& frame) {
   }
   const absl::Duration timeout = std::clamp(absl::Milliseconds(asked_millis), service_.options_.session_timeout_min,
                                             service_.options_.session_timeout_max);
-  session_ = {session_.id, random() | 1, static_cast<int32_t>(absl::ToInt64Milliseconds(timeout)),
-              HashPassword(password)};
   heartbeat_ = Heartbeat(timeout, Now());
+  session_ = {session_.id, random() | 1, MillisOf(heartbeat_.lease_time()), HashPassword(password)};
 
   // Only a client that has sent the flag for read-only servers gets one back.
   const std::string flag = in.rest().empty() ? "" : Encode(false);
   password.resize(kPasswordBytes);
-  const std::string greeting = Encode(0, session_.timeout_millis, session_.id, password) + flag;
+  const std::string greeting = Encode(0, MillisOf(timeout), session_.id, password) + flag;
   if (resumes && KEEL_MUTANT(kResumeWithoutLog)) {
     phase_ = Phase::kServing;
     return Append(output_.tail(), greeting);

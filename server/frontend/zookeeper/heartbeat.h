@@ -1,13 +1,14 @@
 #pragma once
 
+#include <algorithm>
 #include "absl/time/time.h"
 
 namespace keel::server::zookeeper {
 
 // Decides when a session's lease is renewed, and when its client may be answered.
 //
-// A client trusts its session for two thirds of the timeout after an answer. So it is answered only in the first third
-// after an acknowledged renewal was sent, and it has given up before the lease can end.
+// A session lasts for its whole timeout after every answer. So its lease is longer than the timeout by a margin, and
+// the client is answered only within that margin after an acknowledged renewal was sent.
 class Heartbeat {
  public:
   Heartbeat() = default;
@@ -29,16 +30,20 @@ class Heartbeat {
     failed_ = now;
   }
 
+  absl::Duration lease_time() const { return timeout_ + margin(); }
   // The client has been active since the last renewal was sent.
   bool is_owed() const { return is_owed_; }
   bool IsDue(absl::Time now) const {
-    return is_owed_ && !is_renewing_ && now - renewed_ >= timeout_ / 6 && now - failed_ >= absl::Milliseconds(50);
+    return is_owed_ && !is_renewing_ && now - renewed_ >= margin() / 2 && now - failed_ >= absl::Milliseconds(50);
   }
-  bool MayAnswer(absl::Time now) const { return now - renewed_ < timeout_ / 3; }
+  bool MayAnswer(absl::Time now) const { return now - renewed_ < margin(); }
   // The client has been silent, or the leader out of reach, for the whole timeout.
   bool HasLapsed(absl::Time now) const { return now - renewed_ > timeout_; }
 
  private:
+  // A renewal must take less than this, and the locks of a dead client pass on this much later.
+  absl::Duration margin() const { return std::min(timeout_ / 3, absl::Seconds(2)); }
+
   absl::Duration timeout_;
   absl::Time renewed_;
   absl::Time failed_ = absl::InfinitePast();

@@ -92,10 +92,10 @@ void TreeClient::OnOutput(const std::shared_ptr<Link>& link) {
       heard_at_ = world_.now();
       is_greeted_ ? OnFrame(frame) : OnGreeting(frame);
       if (zk::Decode<int32_t>(frame) == -1) continue;
-      // The member measures a third of the timeout, and the leader all of it, each by its own clock.
+      // The member measures a margin of up to a third of the timeout, and the leader both, each by its own clock.
       const double skew = shared_.options.sim.clock_skew;
       trusted_until_ =
-          sent + static_cast<SimTime>(static_cast<double>(timeout_) * (1 / (1 + skew) - 1 / (3 - 3 * skew)));
+          sent + static_cast<SimTime>(static_cast<double>(timeout_) * (4 / (3 + 3 * skew) - 1 / (3 - 3 * skew)));
     }
     CheckSessionLives();
     if (!has_ended || link != link_) return;

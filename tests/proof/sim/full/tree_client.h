@@ -64,7 +64,8 @@ class TreeClient {
   Random random_;
   // The first client seldom needs the leader, so it stays with a member that is cut off.
   const bool is_reader_ = own_path_ == "/n0";
-  const SimTime timeout_ = (is_reader_ ? 4 : random_.Between(4, 8)) * kSecond;
+  // The reader's lease is a whole number of seconds, so that no rounding hides an early end.
+  const SimTime timeout_ = is_reader_ ? 4500 * kMillisecond : random_.Between(4, 8) * kSecond;
 
   std::shared_ptr<Link> link_;  // Null between connections.
   bool is_greeted_ = false;

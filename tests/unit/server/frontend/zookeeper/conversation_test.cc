@@ -38,6 +38,10 @@ class ConversationTest : public ::testing::Test {
     conversation_ = service_.Accept({}, [] {});
     Send(Encode(0, int64_t{0}, kTimeoutMillis, kSession, password_));
   }
+  void AwaitAnswer() {
+    ASSERT_TRUE(Eventually([&] { return IsAnswered(); }));
+    conversation_->OnSent(conversation_->output().size());
+  }
   void Send(const std::string& frame) { conversation_->Receive(Encode(frame)); }
   // Runs the service's work on this thread, and returns whether the client has got an answer.
   bool IsAnswered() {
@@ -84,8 +88,7 @@ TEST_F(ConversationTest, ASessionResumesOnlyThroughTheLog) {
 
 TEST_F(ConversationTest, AnAnswerWaitsForAnOverdueRenewal) {
   Resume();
-  ASSERT_TRUE(Eventually([&] { return IsAnswered(); }));
-  conversation_->OnSent(conversation_->output().size());
+  AwaitAnswer();
 
   member_.node().HoldReads();  // The leader cannot confirm that it still leads.
   member_.clock().Advance(absl::Milliseconds(kTimeoutMillis / 3));
@@ -115,6 +118,19 @@ TEST_F(ConversationTest, AViewWaitsForItsNotifications) {
   EXPECT_TRUE(Eventually(has_view));
   EXPECT_EQ(delivered, 1);
   hub->Stop();
+}
+
+TEST_F(ConversationTest, ASessionLastsForItsTimeoutAfterEveryAnswer) {
+  Resume();
+  AwaitAnswer();
+  const storage::LeaseId lease = member_.store().Leases().at(0).id;
+  ASSERT_TRUE(Eventually([&] { return member_.leases().Find(lease).has_value(); }));
+  for (int ping = 0; ping < 20; ++ping) {
+    member_.clock().Advance(absl::Milliseconds(700));
+    Send(Encode(1, Op::kPing));
+    AwaitAnswer();
+    EXPECT_GE(member_.leases().Find(lease).value_or(LeaseTable::Facts()).remaining, absl::Milliseconds(kTimeoutMillis));
+  }
 }
 
 }  // namespace
