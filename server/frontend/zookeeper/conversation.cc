@@ -9,7 +9,9 @@ namespace {
 // With this much input waiting, no more is read. With this much output waiting, no request is taken.
 constexpr size_t kBacklogBytes = 128 << 10;
 constexpr size_t kUnsentEventBytesMax = 32 << 20;
-constexpr int kStepsPerTurn = 128;
+constexpr int kStepsPerAdvance = 128;
+constexpr absl::Duration kTimePerAdvance = absl::Milliseconds(1);
+constexpr size_t kPingBytes = 12;
 // A client has this long to open its session, and to take the last output.
 constexpr absl::Duration kGraceTime = absl::Seconds(10);
 
@@ -78,13 +80,22 @@ void Conversation::Tick(absl::Time now) {
   if (phase_ == Phase::kServing && heartbeat_.IsDue(now)) Renew();
 }
 
-void Conversation::Advance(const TreeView& tree) {
+int Conversation::Advance(const TreeView& tree) {
+  const absl::Time end = Now() + kTimePerAdvance;
   int steps = 0;
-  while (phase_ < Phase::kDraining && steps < kStepsPerTurn && TakeStep(tree)) ++steps;
-  if (steps == kStepsPerTurn) service_.Wake(number_);
+  while (phase_ < Phase::kDraining && TakeStep(tree)) {
+    if (++steps < kStepsPerAdvance && Now() < end) continue;
+    service_.Wake(number_);
+    break;
+  }
   if (phase_ == Phase::kDraining && output_.size() == 0) Abort();
   if (!has_ended()) ChargeMemory();
   if (!has_ended()) on_change_();
+  return steps;
+}
+
+bool Conversation::HasRequests() const {
+  return phase_ == Phase::kServing && (input_.size() > kPingBytes || saved_watches_.has_value());
 }
 
 bool Conversation::TakeStep(const TreeView& tree) {
@@ -100,6 +111,11 @@ bool Conversation::TakeStep(const TreeView& tree) {
     }
     is_waiting_ = false;
     std::exchange(next_step_, nullptr)(tree);
+    return true;
+  }
+  if (saved_watches_.has_value()) {
+    if (!MayAnswer()) return false;
+    RestoreNextWatch(*saved_watches_, tree);
     return true;
   }
   if (const std::optional<Frame> frame = FrameAt(0); frame.has_value()) {
@@ -174,7 +190,7 @@ void Conversation::Execute(const char* method, FamilyRequest request,
 // A connection's first unit is free, so one with little to hold is never refused.
 void Conversation::ChargeMemory() {
   const size_t bytes = input_.size() + output_.size() + (held_events_.has_value() ? held_events_->size() : 0) +
-                       service_.watches_.BytesOf(number_);
+                       (saved_watches_.has_value() ? saved_watches_->bytes() : 0) + service_.watches_.BytesOf(number_);
   const size_t units = bytes / Service::kMemoryUnitBytes;
   const size_t before = std::exchange(memory_units_, units);
   if (units == before) return;

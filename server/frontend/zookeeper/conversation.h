@@ -2,6 +2,7 @@
 
 #include "server/frontend/zookeeper/byte_queue.h"
 #include "server/frontend/zookeeper/heartbeat.h"
+#include "server/frontend/zookeeper/saved_watches.h"
 #include "server/frontend/zookeeper/service.h"
 #include "server/store/zookeeper/commands.h"
 #include "server/store/zookeeper/writes.h"
@@ -28,7 +29,10 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   bool has_ended() const { return phase_ == Phase::kEnded; }
 
   // --- For the service.
-  void Advance(const TreeView& tree);
+  // Works for a short time, and returns the number of its steps. It wakes itself if work is left.
+  int Advance(const TreeView& tree);
+  // Returns whether the client asks for more than to begin, keep or end its session.
+  bool HasRequests() const;
   void OnEvent(const Event& event, const std::string& acl);
   void OnSessionChanged() { is_session_in_doubt_ = true; }
   void Tick(absl::Time now);
@@ -84,6 +88,7 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   void ServeLongRead(int32_t xid, Request request, const TreeView& tree);
   void Sync(int32_t xid, const std::string& path);
   void SetWatches(const Frame& frame, const TreeView& tree);
+  void RestoreNextWatch(SavedWatches& saved, const TreeView& tree);
   Error ChangeWatch(const Operation& op);
 
   // four_letter_words.cc. Returns nullopt if `word` is none.
@@ -110,6 +115,8 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   bool is_waiting_ = false;
   Step next_step_;  // It ends the wait, at a view of at least `next_revision_`.
   int64_t next_revision_ = 0;
+  std::optional<SavedWatches> saved_watches_;  // They are restored before the next request is taken.
+  int32_t saved_watches_xid_ = 0;
 
   Session session_;
   Identities identities_;

@@ -185,18 +185,21 @@ void Conversation::Sync(int32_t xid, const std::string& path) {
 
 // Clients ignore an error here and would lose their watches, so no rate applies.
 void Conversation::SetWatches(const Frame& frame, const TreeView& tree) {
-  SavedWatches saved;
-  JuteReader in(frame.body());
-  if (!in.Read(saved.zxid_seen, saved.data, saved.missing, saved.children) ||
-      (frame.type == Op::kSetWatches2 && !in.Read(saved.persistent, saved.recursive))) {
-    return Answer(frame.xid, {tree.zxid, Error::kMarshalling});
+  saved_watches_ = SavedWatches::Parse(frame.type, frame.body());
+  saved_watches_xid_ = frame.xid;
+  if (!saved_watches_.has_value()) Answer(frame.xid, {tree.zxid, Error::kMarshalling});
+}
+
+void Conversation::RestoreNextWatch(SavedWatches& saved, const TreeView& tree) {
+  if (saved.empty()) {
+    saved_watches_.reset();
+    // Further pieces may follow, so the client has not seen more than before.
+    return Answer(saved_watches_xid_, {answered_zxid_});
   }
-  Overlay keys(tree.keys.get());
-  RestoreWatches(
-      saved, keys, identities_, [this](EventType type, const std::string& path) { Notify(type, -1, path); },
-      [this](WatchKinds kind, const std::string& path) { service_.watches_.Add(number_, path, kind); });
-  // Further pieces may follow, so the client has not seen more than before.
-  keys.status().ok() ? Answer(frame.xid, {answered_zxid_}) : Refuse(keys.status());
+  const absl::StatusOr<SavedWatches::Outcome> outcome = saved.RestoreNext(*tree.keys, identities_, &service_.nodes_);
+  if (!outcome.ok()) return Refuse(outcome.status());
+  if (outcome->watch != 0) service_.watches_.Add(number_, outcome->path, outcome->watch);
+  if (const std::optional<EventType> missed = outcome->missed; missed.has_value()) Notify(*missed, -1, outcome->path);
 }
 
 Error Conversation::ChangeWatch(const Operation& op) {

@@ -100,32 +100,4 @@ absl::StatusOr<ReadResult> ExecuteRead(const Request& request, const Reader& rea
   return Reading(reader).Run(request);
 }
 
-void RestoreWatches(const SavedWatches& saved, Overlay& keys, const Identities& client,
-                    absl::FunctionRef<void(EventType, const std::string& path)> fire,
-                    absl::FunctionRef<void(WatchKinds, const std::string& path)> keep) {
-  const auto restore = [&](const std::vector<std::string>& paths, EventType change, WatchKinds kind) {
-    std::set<std::string_view> seen;
-    for (const std::string& path : paths) {
-      if (!seen.insert(path).second) continue;
-      const std::optional<NodeFacts> facts = LoadNode(keys, path);
-      if (!keys.status().ok()) return;
-      if (!facts.has_value()) {
-        change == EventType::kCreated ? keep(kind, path) : fire(EventType::kDeleted, path);
-        continue;
-      }
-      const int64_t changed_at = kind == kChildWatch ? facts->children.pzxid : facts->node.mzxid;
-      if (change != EventType::kCreated && changed_at <= saved.zxid_seen) {
-        keep(kind, path);
-      } else if (Allows(facts->node.acl, client, kRead)) {
-        fire(change, path);
-      }
-    }
-  };
-  restore(saved.data, EventType::kDataChanged, kDataWatch);
-  restore(saved.missing, EventType::kCreated, kDataWatch);
-  restore(saved.children, EventType::kChildrenChanged, kChildWatch);
-  for (const std::string& path : saved.persistent) keep(kPersistentWatch, path);
-  for (const std::string& path : saved.recursive) keep(kRecursiveWatch, path);
-}
-
 }  // namespace keel::server::zookeeper

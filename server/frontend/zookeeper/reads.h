@@ -26,16 +26,4 @@ struct ReadResult {
 // Executes a request that only reads. An error means that the state is damaged.
 absl::StatusOr<ReadResult> ExecuteRead(const Request& request, const Reader& reader);
 
-// The watches that a client sets again after a reconnect.
-struct SavedWatches {
-  int64_t zxid_seen = 0;
-  std::vector<std::string> data, missing, children, persistent, recursive;
-};
-
-// Calls `fire` for each watch whose change the client has missed, and `keep` for the others. As with any notification,
-// a client learns nothing about a node that it may not read.
-void RestoreWatches(const SavedWatches& saved, Overlay& keys, const Identities& client,
-                    absl::FunctionRef<void(EventType, const std::string& path)> fire,
-                    absl::FunctionRef<void(WatchKinds, const std::string& path)> keep);
-
 }  // namespace keel::server::zookeeper

@@ -4,6 +4,12 @@
 #include "server/frontend/zookeeper/conversation.h"
 
 namespace keel::server::zookeeper {
+namespace {
+
+constexpr int kStepsPerTurn = 1024;
+constexpr absl::Duration kTimePerTurn = absl::Milliseconds(5);
+
+}  // namespace
 
 void Service::Latency::Add(absl::Duration took) {
   const int64_t millis = absl::ToInt64Milliseconds(took);
@@ -60,7 +66,23 @@ void Service::Turn() {
   const std::optional<TreeView>& tree = *next;
   if (!tree.has_value()) return;
   for (const uint64_t number : std::exchange(awake_, {})) {
-    if (const std::shared_ptr<Conversation> conversation = Find(number)) conversation->Advance(*tree);
+    const std::shared_ptr<Conversation> conversation = Find(number);
+    if (conversation == nullptr) continue;
+    if (!conversation->HasRequests()) {
+      conversation->Advance(*tree);
+    } else if (queued_.insert(number).second) {
+      queue_.push_back(number);
+    }
+  }
+  ServeQueue(*tree);
+}
+
+void Service::ServeQueue(const TreeView& tree) {
+  const absl::Time end = store_.clock().Now() + kTimePerTurn;
+  for (int steps = 0; !queue_.empty(); queue_.pop_front()) {
+    if (steps >= kStepsPerTurn || store_.clock().Now() >= end) return RequestTurn();
+    queued_.erase(queue_.front());
+    if (const std::shared_ptr<Conversation> conversation = Find(queue_.front())) steps += conversation->Advance(tree);
   }
 }
 

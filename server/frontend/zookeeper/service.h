@@ -1,8 +1,10 @@
 #pragma once
 
 #include <atomic>
+#include <deque>
 #include <map>
 #include <set>
+#include "server/frontend/zookeeper/node_cache.h"
 #include "server/frontend/zookeeper/options.h"
 #include "server/frontend/zookeeper/tree_feed.h"
 #include "server/frontend/zookeeper/watch_table.h"
@@ -21,7 +23,7 @@ struct Peer {
 
 // ZooKeeper's protocol for all connections of a member, without sockets or threads. It and its conversations belong to
 // one thread, which works in turns: it delivers the tree's news, and then lets conversations go on at the view that
-// these lead to.
+// these lead to. A turn serves all pings, but other requests only for a short time, so that no load delays a renewal.
 class Service {
  public:
   struct Host {
@@ -72,6 +74,7 @@ class Service {
   void Wake(uint64_t number);
   void RequestTurn();  // Thread-safe.
   void Turn();
+  void ServeQueue(const TreeView& tree);
   void Deliver(const News& news);
   std::shared_ptr<Conversation> Find(uint64_t number) const;
   // The protocol cannot tell a client why its connection is closed, so the log does.
@@ -85,10 +88,13 @@ class Service {
   Latency latency_;
   FairShare memory_;
   WatchTable watches_;
+  NodeCache nodes_;
   uint64_t last_number_ = 0;
   std::map<uint64_t, std::shared_ptr<Conversation>> conversations_;
   std::set<std::pair<int64_t, uint64_t>> sessions_;  // Each pair is a session's id and its conversation's number.
   std::set<uint64_t> awake_;
+  std::deque<uint64_t> queue_;  // The conversations with requests, in the order in which they will be served.
+  std::set<uint64_t> queued_;   // The numbers in `queue_`.
   absl::Time next_warning_ = absl::InfinitePast();
   std::atomic<bool> is_turn_requested_ = false;
   TreeFeed feed_{&store_, [this] { RequestTurn(); }};

@@ -49,8 +49,12 @@ std::optional<NodeFacts> LoadNode(Overlay& keys, std::string_view path, Data* da
   if (!in.Read(facts.node, facts.data_bytes)) return std::nullopt;
   if (data != nullptr) *data = facts.data_bytes < 0 ? Data() : Data(in.rest());
   facts.data_bytes = std::max(facts.data_bytes, 0);
-  facts.children = Load<Children>(keys, ChildrenKey(path)).value_or(NoChildren(facts.node));
+  facts.children = LoadChildren(keys, path, facts.node);
   return facts;
+}
+
+Children LoadChildren(Overlay& keys, std::string_view path, const Node& node) {
+  return Load<Children>(keys, ChildrenKey(path)).value_or(NoChildren(node));
 }
 
 void PlantNode(Overlay& keys, const WholeNode& whole) {

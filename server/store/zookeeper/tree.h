@@ -28,6 +28,7 @@ struct NodeFacts {
 
 // Also reads the data, unless `data` is null.
 std::optional<NodeFacts> LoadNode(Overlay& keys, std::string_view path, Data* data = nullptr);
+Children LoadChildren(Overlay& keys, std::string_view path, const Node& node);
 // Adds a node without touching its parent.
 void PlantNode(Overlay& keys, const WholeNode& whole);
 

@@ -52,6 +52,17 @@ class SessionsTest(ZooKeeperCase):
         self.assertEqual([(event.zxid, event.value[1]) for event in watcher.events if event.value[0] == wire.DELETED], [(parent.pzxid, "/a"), (parent.pzxid, "/p/b")])
         self.assertEqual((parent.cversion, silent.is_closed(), self.client(member, of=silent).timeout), (2, True, 0))
 
+    def test_restored_watches_fire_for_each_missed_change(self):
+        member = self.member()
+        writer, paths = self.client(member), [f"/{n}" for n in range(300)]
+        writer.must(*wire.multi([wire.create(path) for path in paths]))
+        for changed, parent in ("/0", "/299"), ("/299", "/0"):
+            seen = writer.zxid
+            writer.pipeline([(wire.SET, changed, b"", -1), wire.create(parent + "/child")])
+            client = self.client(member)
+            client.must(wire.SET_WATCHES, Long(seen), [*paths, "/gone", "/gone"], ["/absent"], paths)
+            self.assertEqual([event.value for event in client.events], [(wire.CHANGED, changed), (wire.DELETED, "/gone"), (wire.CHILDREN_CHANGED, parent)])
+
     def test_revoking_its_lease_ends_a_session(self):
         member = self.member()
         client = self.client(member)

@@ -60,7 +60,7 @@ class ConversationTest : public ::testing::Test {
       const std::lock_guard lock(mutex_);
       posted_.push_back(std::move(work));
     };
-    return {.post = post, .random = [] { return 77; }, .unix_millis = [] { return 0; }};
+    return {.post = post, .random = [next = 77]() mutable { return next += 2; }, .unix_millis = [] { return 0; }};
   }
 
   const std::string password_ = std::string(kPasswordBytes, 'p');
@@ -131,6 +131,37 @@ TEST_F(ConversationTest, ASessionLastsForItsTimeoutAfterEveryAnswer) {
     AwaitAnswer();
     EXPECT_GE(member_.leases().Find(lease).value_or(LeaseTable::Facts()).remaining, absl::Milliseconds(kTimeoutMillis));
   }
+}
+
+TEST_F(ConversationTest, APingDoesNotWaitUntilOthersHaveRestoredTheirWatches) {
+  std::vector<std::shared_ptr<Conversation>> others;
+  for (int i = 0; i < 20; ++i) {
+    conversation_ = others.emplace_back(service_.Accept({}, [] {}));
+    Send(Encode(0, int64_t{0}, kTimeoutMillis, int64_t{0}, password_));
+    AwaitAnswer();
+  }
+  Resume();
+  AwaitAnswer();
+  std::vector<std::string> missing(500);
+  for (size_t i = 0; i < missing.size(); ++i) missing[i] = "/" + std::to_string(i);
+  const auto restored = [&] {
+    service_.Tick();
+    return service_.counts().watches.load();
+  };
+
+  for (const auto& other : others) other->Receive(Encode(Encode(1, Op::kSetWatches, int64_t{0}, 0, missing, 0)));
+  Send(Encode(1, Op::kPing));
+  ASSERT_TRUE(Eventually([&] {
+    if (const std::function<void()> work = TakeWork()) work();
+    return !conversation_->output().empty();
+  }));
+  EXPECT_LT(restored(), 2000u);
+
+  for (const auto& other : others) {
+    conversation_ = other;
+    AwaitAnswer();
+  }
+  EXPECT_EQ(restored(), others.size() * missing.size());
 }
 
 }  // namespace
