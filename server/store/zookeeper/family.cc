@@ -197,8 +197,10 @@ Needs NeedsOfTree(Access access) {
 }
 
 FamilyRequest ToFamilyRequest(const Command& command) {
+  // A session that resumes only replaces its lease, so the limit on leases must not refuse it.
+  const auto* const connect = std::get_if<Connect>(&command);
   FamilyRequest request{.needs = {.who = Needs::Who::kKeyUser, .is_checked_later = true},
-                        .grants_lease = std::holds_alternative<Connect>(command)};
+                        .grants_lease = connect != nullptr && !connect->resumes};
   request.command.set_family(kZooKeeperFamily);
   request.command.set_request(EncodeCommand(command));
   return request;

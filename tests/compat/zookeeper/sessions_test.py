@@ -63,6 +63,12 @@ class SessionsTest(ZooKeeperCase):
             client.must(wire.SET_WATCHES, Long(seen), [*paths, "/gone", "/gone"], ["/absent"], paths)
             self.assertEqual([event.value for event in client.events], [(wire.CHANGED, changed), (wire.DELETED, "/gone"), (wire.CHILDREN_CHANGED, parent)])
 
+    def test_a_session_resumes_when_no_further_lease_is_allowed(self):
+        member = self.member("--max-leases=1")
+        client = self.client(member)
+        self.assertRaises(ConnectionError, self.client, member)
+        self.assertEqual(self.client(member, of=client).session, client.session)
+
     def test_revoking_its_lease_ends_a_session(self):
         member = self.member()
         client = self.client(member)
