@@ -74,6 +74,8 @@ struct Caller {
   bool sends_tails = false;      // See ServerCall.
   bool waits = false;            // The request may last as long as its caller likes, and counts as a waiter.
   bool is_internal = false;
+  // The call reads a few keys to find the lease that it renews. Those reads pass every rate, and wait for no others.
+  bool is_renewal = false;
   std::string_view client_api_version = {};  // Metadata "client-api-version"; empty: not said.
 
   // The store derives this from the token or the certificate. Null: nobody has said who calls.

@@ -49,6 +49,7 @@ struct Store::Impl {
   AnsweredHashes answered_hashes;
   RevisionTimes revision_times;
   RunQueue readers{"reader", options.scheduler, std::max(1, options.read_threads)};
+  RunQueue renewals{"renewals", options.scheduler};
   RunQueue hashes{"hashes", options.scheduler};
   RunQueue snapshots{"backup", options.scheduler};
   RunQueue auth_changes{"auth-changes", options.scheduler};
@@ -62,6 +63,7 @@ struct Store::Impl {
                          .monitor = &monitor,
                          .points = &points,
                          .readers = &readers,
+                         .renewals = &renewals,
                          .hashes = &hashes,
                          .snapshots = &snapshots,
                          .replies = replies.get(),
@@ -178,6 +180,7 @@ void Store::Stop() {
 
 void Store::Join() {
   impl_->readers.Stop();
+  impl_->renewals.Stop();
   impl_->logins.Join();
   impl_->auth_changes.Stop();
   impl_->hashes.Stop();

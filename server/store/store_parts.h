@@ -36,6 +36,7 @@ struct StoreParts {
   StreamMonitor* monitor = nullptr;
   PointReads* points = nullptr;     // Where a single key is read.
   RunQueue* readers = nullptr;      // For reads of more than one key.
+  RunQueue* renewals = nullptr;     // For the reads of a Caller that is a renewal.
   RunQueue* hashes = nullptr;       // For what goes over the whole history.
   RunQueue* snapshots = nullptr;    // For the reading of checkpoints, which takes longer.
   ReplyBudget* replies = nullptr;   // The memory for what is read.

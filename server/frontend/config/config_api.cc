@@ -112,6 +112,7 @@ class ConfigApiImpl final : public ConfigApi {
       call->request.method == "GET" ? configs::ServeRelease(*call) : call->Respond(MethodNotAllowed());
     } else if (name == "report") {
       call->caller.name = {"keel.Config", "Report"};
+      call->caller.is_renewal = true;
       reports_.Admit(call, configs::TakeReport);
     } else if (const configs::Route route = configs::FindConsoleRoute(name); route != nullptr && serves_console_) {
       call->caller.name = {"keel.Config", "Console"};

@@ -58,6 +58,7 @@ absl::Status RenewSession(ApiCall& call) {
     found->lease = reading.keys().Get(LeaseKey(key)).value_or(Overlay::Stored()).lease;
     return reading.Authorize(NeedsToUse(found->session));
   };
+  call.caller.is_renewal = true;
   call.Read(rest::NeedsToList({key}), Consistency::kLinearizable, look, [&call, found] {
     call.Renew(found->lease, [&call, found](bool is_renewed) {
       const bool lives = !found->session.id().empty() && (is_renewed || found->session.lease_seconds() == 0);

@@ -116,7 +116,8 @@ void Call::Renew(int64_t lease, std::function<void(bool)> then) {
 void Call::Heartbeat(std::function<absl::Status(Reading&, consulpb::Report*)> describe) {
   struct Plan {
     consulpb::Request change;
-    int64_t lease = 0;  // Zero if a renewal is not enough.
+    int64_t lease = 0;  // Zero if there is none to renew.
+    bool is_unchanged = false;
   };
   const auto plan = std::make_shared<Plan>();
   const auto look = [plan, describe = std::move(describe)](Reading& reading) {
@@ -125,16 +126,20 @@ void Call::Heartbeat(std::function<absl::Status(Reading&, consulpb::Report*)> de
     const auto owner = consul::OwnerOfCheck(reading.keys(), report.node(), report.check());
     if (!owner.has_value()) return consul::NoTtlCheckError(report.check());
     KEEL_RETURN_IF_ERROR(reading.Authorize(consul::NeedsOf(Access::kWrite, *owner)));
-    const bool is_unchanged = report.kind() == consulpb::Report::RENEWAL ||
-                              consul::FindCheck(*owner, report.check())->health() == report.health();
+    plan->is_unchanged = report.kind() == consulpb::Report::RENEWAL ||
+                         consul::FindCheck(*owner, report.check())->health() == report.health();
     const auto alive =
         reading.keys().Get(consul::LeaseKey(consul::RegistrationKey(owner->node(), owner->id()), report.check()));
-    plan->lease = is_unchanged && alive.has_value() ? alive->lease : 0;
+    // A limit may refuse the change. The TTL must then run out only if the instance has reported its failure.
+    const bool renews = plan->is_unchanged || report.health() != consulpb::CRITICAL;
+    plan->lease = renews && alive.has_value() ? alive->lease : 0;
     return absl::OkStatus();
   };
+  caller.is_renewal = true;
   Read(NeedsToList({}), Consistency::kLinearizable, look, [this, plan] {
-    Renew(plan->lease,
-          [this, plan](bool is_renewed) { is_renewed ? Respond({}) : Change(plan->change, HttpResponse()); });
+    Renew(plan->lease, [this, plan](bool is_renewed) {
+      is_renewed && plan->is_unchanged ? Respond({}) : Change(plan->change, HttpResponse());
+    });
   });
 }
 

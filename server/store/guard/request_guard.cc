@@ -109,6 +109,7 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
   }
 
   std::optional<NamespaceRates::Refusal> TakeToken() {
+    if (caller_.is_renewal && needs_.kind == Needs::Kind::kRead) return std::nullopt;
     // Limits only key requests. Other requests name keys just for the audit log.
     if (needs_.who != Needs::Who::kKeyUser || !member_.state->may_have_rules()) return std::nullopt;
     const std::shared_ptr<const storage::NamespaceBook> namespaces = member_.state->namespaces();

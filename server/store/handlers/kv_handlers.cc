@@ -25,7 +25,8 @@ void ReadState(const StoreParts& parts, const Caller& caller, ReadSize size, Don
     ReadWithinBudget(parts, caller, std::move(attempt), std::move(done));
     return parts.points->Ran(begin, clock.Now());
   }
-  parts.readers->Run([&parts, caller, done = std::move(done), attempt = std::move(attempt)]() mutable {
+  RunQueue* const queue = caller.is_renewal ? parts.renewals : parts.readers;
+  queue->Run([&parts, caller, done = std::move(done), attempt = std::move(attempt)]() mutable {
     EndStage(*parts.member, caller.timeline, RequestTimeline::Stage::kQueue);
     if (IsTooLate(parts, caller)) return done(ReadError(absl::DeadlineExceededError(""), caller));
     ReadWithinBudget(parts, caller, std::move(attempt), std::move(done));

@@ -148,6 +148,18 @@ class KeysTest(DiscoveryCase):
         self.assert_refused(api.ask("PUT", "kv/c"), 429, "full")
         self.assertTrue(api.must("DELETE", "kv/team/a"))
 
+    def test_no_limit_refuses_a_renewal(self):
+        member = self.member()
+        api = member.consul
+        session = api.session(TTL="1h")
+        api.register("web", Check={"TTL": "1h", "Status": "passing"})
+        member.do("namespace", "set", "/keel/consul/sessions/", "--requests-per-second=1")
+        member.call("maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=member.call("maintenance/status")["header"]["member_id"])
+        for _ in range(10):
+            api.put(f"session/renew/{session}")
+        self.assert_refused(api.ask("PUT", "agent/check/warn/service:web"), 429, "full")
+        self.assertEqual(member.metric("etcd_debugging_lease_renewed_total"), 11)
+
     def test_a_downgrade_stops_the_writes(self):
         member = self.member()
         member.consul.put("kv/a", "v")
