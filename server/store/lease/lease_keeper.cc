@@ -35,6 +35,9 @@ constexpr size_t kForwardsMax = 16;                               // In flight.
 constexpr size_t kRenewalsPerForwardMax = 1000;
 constexpr size_t kCheckpointsPerEntryMax = 1000;
 
+// Look-ups get only half of a limit, so that they cannot crowd out renewals.
+size_t LimitFor(Kind kind, size_t limit) { return kind == Kind::kRenew ? limit : limit / 2; }
+
 bool Applied(const absl::StatusOr<ApplyResult>& result) { return result.ok() && result->status.ok(); }
 
 // Everything is decided by one job, which takes what has queued since it last looked: so renewals that arrive while
@@ -233,7 +236,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       absl::MutexLock lock(&mutex_);
       if (stopping_) {
         refusal = errors::kStopped();
-      } else if (open_.size() + calls.size() > options_.calls_max) {
+      } else if (open_.size() + calls.size() > LimitFor(calls.front()->kind, options_.calls_max)) {
         refusal = errors::kTooManyRequests();
       } else {
         const absl::Time now = clock_->Now();
@@ -387,7 +390,8 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       if (call->stage != Stage::kQueued) continue;
       if (call->route == Route::kThisMember) {
         Finish(call, errors::kLeaseLeaderElsewhere(), actions);
-      } else if (leader_ == raft::kNobody || leader_ == self_ || call->not_before > now || forwards_ >= kForwardsMax) {
+      } else if (leader_ == raft::kNobody || leader_ == self_ || call->not_before > now ||
+                 forwards_ >= LimitFor(call->kind, kForwardsMax)) {
         later.push_back(std::move(call));
       } else if (call->kind == Kind::kTimeToLive) {
         Forward({std::move(call)}, now, actions);

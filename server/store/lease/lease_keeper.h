@@ -34,7 +34,7 @@ class LeaseKeeper : public LeaseTarget {
     size_t expiries_per_entry_max = 50;
     // Remaining TTLs are put into the log this often, for leases much longer than it; zero: never.
     absl::Duration checkpoint_interval = absl::Minutes(5);
-    // Renewals and look-ups in progress; beyond it errors::kTooManyRequests.
+    // Renewals and look-ups in progress; beyond it errors::kTooManyRequests. Look-ups are refused from half of it on.
     size_t calls_max = 100000;
     Scheduler* scheduler = &Scheduler::Real();
   };

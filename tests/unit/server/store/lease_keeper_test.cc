@@ -524,5 +524,15 @@ TEST_F(FollowerLeaseKeeperTest, ItServesItselfWhatWaitsWhenItBecomesTheLeader) {
   to_old.done(absl::UnavailableError("gone"));
 }
 
+TEST(LeaseKeeperLimitTest, LookUpsLeaveRoomForRenewals) {
+  OneMember member({.applier = {}, .leases = {.calls_max = 4}});
+  member.Grant(5, 60);
+  member.node().HoldReads();
+  for (int i = 0; i < 4; ++i) LookUp(member.leases(), 5, absl::InfiniteFuture());
+  const Ttl renewal = Renew(member.leases(), 5, absl::InfiniteFuture());
+  member.node().ReleaseReads();
+  EXPECT_EQ(renewal.Get().status(), absl::OkStatus());
+}
+
 }  // namespace
 }  // namespace keel::server
