@@ -43,6 +43,8 @@ const char* NameOf(ProbeCheck check) {
       return "linearizable_read";
     case ProbeCheck::kNonLearner:
       return "non_learner";
+    case ProbeCheck::kLeaseExpiry:
+      return "lease_expiry";
   }
   return "";
 }
@@ -50,7 +52,7 @@ const char* NameOf(ProbeCheck check) {
 std::vector<ProbeCheck> ChecksOf(ProbeKind kind) {
   if (kind == ProbeKind::kLive) return {ProbeCheck::kSerializableRead};
   return {ProbeCheck::kDataCorruption, ProbeCheck::kSerializableRead, ProbeCheck::kLinearizableRead,
-          ProbeCheck::kNonLearner};
+          ProbeCheck::kNonLearner, ProbeCheck::kLeaseExpiry};
 }
 
 absl::Status HealthChecks::ReadLocally() const {
@@ -109,6 +111,8 @@ absl::Status HealthChecks::RunLocal(ProbeKind kind, ProbeCheck check) const {
         return absl::FailedPreconditionError("not supported for learner");
       }
       return absl::OkStatus();
+    case ProbeCheck::kLeaseExpiry:
+      return member_.leases->CheckExpiry();
     case ProbeCheck::kLinearizableRead:
       break;
   }

@@ -13,7 +13,7 @@
 namespace keel::server {
 
 enum class ProbeKind { kLive, kReady };
-enum class ProbeCheck { kDataCorruption, kSerializableRead, kLinearizableRead, kNonLearner };
+enum class ProbeCheck { kDataCorruption, kSerializableRead, kLinearizableRead, kNonLearner, kLeaseExpiry };
 
 const char* NameOf(ProbeKind kind);    // "livez", "readyz"
 const char* NameOf(ProbeCheck check);  // "serializable_read", ...

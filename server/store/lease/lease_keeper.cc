@@ -149,6 +149,16 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     return IsPromoted() ? table_.Find(id, clock_->Now()) : std::nullopt;
   }
 
+  absl::Status CheckExpiry() const override {
+    absl::MutexLock lock(&mutex_);
+    // A leader that has no table yet cannot tell that nothing is due.
+    const absl::Time due = IsPromoted() ? std::max(table_.first_deadline(), progressed_at_) : progressed_at_;
+    const absl::Duration late = clock_->Now() - due;
+    if (!IsLeader() || late <= 2 * AttemptTimeout()) return absl::OkStatus();
+    return absl::UnavailableError(absl::StrCat("the expiry of leases has been stuck for ", absl::ToInt64Seconds(late),
+                                               " s; use `keelctl move-leader`, or restart this member"));
+  }
+
   std::vector<storage::LeaseId> Leases() const override {
     {
       absl::MutexLock lock(&mutex_);
@@ -196,6 +206,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     term_ = term;
     leader_ = leader;
     ++epoch_;
+    progressed_at_ = clock_->Now();
     job_.Wake();
   }
 
@@ -647,6 +658,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
         if (epoch != epoch_ || !IsPromoted()) return;
         expiring_ = false;
         const absl::Time ended = clock_->Now();
+        if (result.ok()) progressed_at_ = ended;  // A migration or an alarm refuses expiries on purpose.
         if (Applied(result)) {
           expiries_not_before_ = ended + std::min(ended - now, options_.check_interval);
           // OnRevoked() has removed them; whatever of them is left here does not exist.
@@ -854,6 +866,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   bool expire_at_once_ ABSL_GUARDED_BY(mutex_) = false;  // Do not wait for the next check.
   absl::Time expiries_not_before_ ABSL_GUARDED_BY(mutex_) = absl::InfinitePast();
   absl::Time next_check_ ABSL_GUARDED_BY(mutex_) = absl::InfinitePast();
+  absl::Time progressed_at_ ABSL_GUARDED_BY(mutex_);  // The last change of leader, or the last expiry to reach apply.
 
   std::atomic<uint64_t> renewals_{0};
 

@@ -65,6 +65,9 @@ class LeaseKeeper : public LeaseTarget {
   // Returns nullopt unless this member leads and the lease exists. It asks no quorum.
   virtual std::optional<LeaseTable::Facts> Find(storage::LeaseId /*id*/) const { return std::nullopt; }
 
+  // Fails if this member leads, and has for a long time ended no lease although one is due.
+  virtual absl::Status CheckExpiry() const { return absl::OkStatus(); }
+
   // All ids; on the leader by remaining time, soonest first.
   virtual std::vector<storage::LeaseId> Leases() const = 0;
 

@@ -27,5 +27,26 @@ TEST(ReadinessTest, APromotionCountsOnlyOnceItIsApplied) {
   EXPECT_EQ(probe_after({.voters = {1, 2}}), "[+]non_learner ok\n");
 }
 
+TEST(ReadinessTest, ALeaderIsNotReadyWhileItsExpiryIsStuck) {
+  class OneMember one;
+  const std::unique_ptr<Metrics> metrics = CreateMetrics(MetricsDetail::kBasic, absl::Seconds(1));
+  Member member = *one.member();
+  member.metrics = metrics.get();
+  const auto is_ready_after = [&](int seconds) {
+    one.clock().Advance(absl::Seconds(seconds));
+    bool is_ready = false;
+    HealthChecks(&member).Probe(ProbeKind::kReady, ChecksOf(ProbeKind::kReady), {"linearizable_read"},
+                                [&is_ready](const ProbeResult& result) { is_ready = result.ok; });
+    return is_ready;
+  };
+  one.Grant(5, 60);
+  ASSERT_TRUE(Eventually([&] { return one.leases().Find(storage::LeaseId(5)).has_value(); }));
+  one.node().SetDropping(true);
+  EXPECT_TRUE(is_ready_after(65));
+  EXPECT_FALSE(is_ready_after(10));
+  one.node().SetDropping(false);
+  EXPECT_TRUE(Eventually([&] { return is_ready_after(1); }));
+}
+
 }  // namespace
 }  // namespace keel::server
