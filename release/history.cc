@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "absl/strings/str_cat.h"
+#include "base/bounded_json.h"
 
 namespace keel::release {
 namespace {
@@ -13,7 +14,7 @@ constexpr uint64_t kHistoryBytesMax = 64U << 20U;
 constexpr int64_t kReleaseNumberMax = 9'999'999'999;
 
 int64_t HeadField(const std::string& head, const std::string& name) {
-  const nlohmann::json json = nlohmann::json::parse(head, nullptr, /*allow_exceptions=*/false);
+  const nlohmann::json json = ParseJsonRecord(head);
   const auto field = json.find(name);
   return field != json.end() && field->is_number_integer() ? field->get<int64_t>() : 0;
 }
@@ -73,7 +74,7 @@ std::string EncodeEntry(const Entry& entry) {
 std::optional<Entry> DecodeEntry(std::string_view stored) {
   Entry entry;
   try {
-    const nlohmann::json json = nlohmann::json::parse(stored);
+    const nlohmann::json json = ParseJsonRecord(stored);
     for (const char* const name : {"number", "base", "bytes"}) {
       if (!json.at(name).is_number_unsigned()) return std::nullopt;
     }

@@ -6,6 +6,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "base/bounded_json.h"
 #include "base/sha256.h"
 #include "base/string_view.h"
 #include "base/utf8.h"
@@ -74,7 +75,7 @@ std::string EncodeReport(const ConfigReport& report) {
 
 std::optional<ConfigReport> DecodeReport(std::string_view stored) {
   try {
-    const nlohmann::json json = nlohmann::json::parse(stored);
+    const nlohmann::json json = ParseJsonRecord(stored);
     ConfigReport report;
     json.at("instance").get_to(report.instance);
     json.at("labels").get_to(report.labels);

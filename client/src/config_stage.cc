@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/bounded_json.h"
 #include "base/sha256.h"
 
 namespace keel::client {
@@ -20,7 +21,7 @@ std::string EncodeStagedChange(const StagedChange& change) {
 std::optional<StagedChange> DecodeStagedChange(std::string_view stored) {
   const size_t line_end = stored.find('\n');
   if (line_end == std::string_view::npos) return std::nullopt;
-  nlohmann::json header = nlohmann::json::parse(stored.substr(0, line_end), nullptr, /*allow_exceptions=*/false);
+  nlohmann::json header = ParseJsonRecord(stored.substr(0, line_end));
   if (!header.is_object() || !header["percent"].is_number() || !header["labels"].is_object() ||
       !header["seed"].is_string() || !header["deleted"].is_boolean()) {
     return std::nullopt;

@@ -5,12 +5,12 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "base/bounded_json.h"
 #include "base/string_view.h"
 
 namespace keel::server::rest {
 namespace {
 
-// Copying and printing JSON recurse, and a parsed value takes many times the memory of its text.
 constexpr int kJsonDepthMax = 16;
 constexpr int kJsonValuesMax = 20000;
 
@@ -30,26 +30,11 @@ bool IsSameField(std::string_view given, std::string_view name) {
   return name.empty();
 }
 
-bool IsWithinJsonLimits(const std::string& text) {
-  int depth = 0;
-  int values = 0;
-  bool is_quoted = false;
-  for (size_t i = 0; i < text.size() && depth <= kJsonDepthMax; ++i) {
-    const char c = text[i];
-    if (c == '\\') ++i;
-    if (c == '"') is_quoted = !is_quoted;
-    if (is_quoted) continue;
-    depth += (c == '[' || c == '{') - (c == ']' || c == '}');
-    values += c == ',' || c == '[' || c == '{';
-  }
-  return depth <= kJsonDepthMax && values <= kJsonValuesMax;
-}
-
 }  // namespace
 
 absl::StatusOr<Json> ParseJson(const std::string& body) {
   if (body.empty()) return absl::StatusOr<Json>(absl::in_place);
-  if (!IsWithinJsonLimits(body)) {
+  if (!IsWithinJsonLimits(body, {.depth = kJsonDepthMax, .values = kJsonValuesMax})) {
     return absl::InvalidArgumentError(absl::StrCat("Request decode failed: the JSON has more than ", kJsonDepthMax,
                                                    " levels or ", kJsonValuesMax, " values"));
   }

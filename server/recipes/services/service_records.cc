@@ -1,12 +1,10 @@
 #include "server/recipes/services/service_records.h"
 
-#include <google/protobuf/struct.pb.h>
-#include <google/protobuf/util/json_util.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
 
+#include "base/bounded_json.h"
 #include "base/url.h"
 
 namespace keel::server {
@@ -15,10 +13,13 @@ namespace {
 constexpr size_t kServiceKeysMax = 4;  // The most keys of one registration.
 constexpr double kRetainSecondsMax = 86400;
 
-const google::protobuf::Value& JsonMember(const google::protobuf::Struct& object, const char* name) {
-  const auto it = object.fields().find(name);
-  return it == object.fields().end() ? google::protobuf::Value::default_instance() : it->second;
+const nlohmann::json& JsonMember(const nlohmann::json& object, const char* name) {
+  static const nlohmann::json& null = *new nlohmann::json();
+  const auto member = object.find(name);
+  return member == object.end() ? null : *member;
 }
+
+double NumberOrZero(const nlohmann::json& value) { return value.is_number() ? value.get<double>() : 0; }
 
 std::optional<ServiceRecord::Key> ReadMarkedKey(const storage::ReadView& view, const std::string& key,
                                                 storage::LeaseId lease, std::string_view mark) {
@@ -55,28 +56,31 @@ std::optional<ServiceRecord> ReadServiceRecord(const storage::ReadView& view, co
 std::optional<CatalogInstance> ParseUsableInstance(std::string_view address, const std::string& catalog_value) {
   if (address.size() + catalog_value.size() > kServiceKeyBytesMax) return std::nullopt;
   const absl::StatusOr<Url> url = ParseUrl("http://" + std::string(address.substr(0, address.find('#'))));
-  google::protobuf::Struct json;
-  if (!url.ok() || !google::protobuf::util::JsonStringToMessage(catalog_value, &json).ok()) return std::nullopt;
-  const std::string& health = JsonMember(json, "health").string_value();
+  const nlohmann::json json = ParseJsonRecord(catalog_value);
+  if (!url.ok() || json.is_null()) return std::nullopt;
+  const nlohmann::json& health = JsonMember(json, "health");
   if (health == "failing" || health == "leaving") return std::nullopt;
-  const double weight = JsonMember(json, "weight").number_value();
+  const double weight = NumberOrZero(JsonMember(json, "weight"));
   CatalogInstance instance{.host = url->host, .port = url->port, .weight = weight > 0 ? weight : 1};
-  for (const auto& [name, value] : JsonMember(json, "metadata").struct_value().fields()) {
-    if (value.has_string_value()) instance.metadata.emplace_back(name, value.string_value());
+  const nlohmann::json& metadata = JsonMember(json, "metadata");
+  if (!metadata.is_object()) return instance;
+  for (const auto& [name, value] : metadata.items()) {
+    if (value.is_string()) instance.metadata.emplace_back(name, value.get<std::string>());
   }
   return instance;
 }
 
 std::optional<GuardRequest> ParseGuardRequest(const std::string& catalog_value) {
-  google::protobuf::Struct json;
-  if (!google::protobuf::util::JsonStringToMessage(catalog_value, &json).ok()) return std::nullopt;
-  const google::protobuf::Struct& guard = JsonMember(json, "guard").struct_value();
-  const double share = JsonMember(guard, "share").number_value();
-  const double seconds = JsonMember(guard, "seconds").number_value();
+  const nlohmann::json json = ParseJsonRecord(catalog_value);
+  const nlohmann::json& guard = JsonMember(json, "guard");
+  const double share = NumberOrZero(JsonMember(guard, "share"));
+  const double seconds = NumberOrZero(JsonMember(guard, "seconds"));
   if (!(share >= 0 && share < 1 && seconds >= 1)) return std::nullopt;
   GuardRequest request{.share = share, .retain_seconds = static_cast<int64_t>(std::min(seconds, kRetainSecondsMax))};
-  for (const google::protobuf::Value& name : JsonMember(json, "keys").list_value().values()) {
-    request.keys.push_back(name.string_value());
+  const nlohmann::json& keys = JsonMember(json, "keys");
+  if (!keys.is_array()) return request;
+  for (const nlohmann::json& name : keys) {
+    if (name.is_string()) request.keys.push_back(name.get<std::string>());
   }
   return request;
 }

@@ -6,6 +6,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "base/bounded_json.h"
 #include "base/sha256.h"
 #include "base/url.h"
 #include "server/store/consul/layout.h"
@@ -24,9 +25,9 @@ constexpr size_t kPublicOutputBytesMax = 512;
 
 std::string Dump(const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace); }
 
-Json ParseRecord(const std::optional<Overlay::Stored>& stored) {
-  if (!stored.has_value() || stored->value.size() > kPublicRecordBytesMax) return nullptr;
-  return Json::parse(stored->value, nullptr, /*allow_exceptions=*/false);
+std::string_view RecordText(const std::optional<Overlay::Stored>& stored) {
+  if (!stored.has_value() || stored->value.size() > kPublicRecordBytesMax) return "";
+  return stored->value;
 }
 
 std::string TextAt(const Json& record, const char* name) {
@@ -122,7 +123,9 @@ absl::Status CheckPublishable(const Registration& instance) {
 }
 
 bool IsPublished(Overlay& keys, const Registration& instance) {
-  const Json record = ParseRecord(keys.Get(PublicPrefixes(instance.service()).catalog + instance.slot()));
+  const std::optional<Overlay::Stored> stored = keys.Get(PublicPrefixes(instance.service()).catalog + instance.slot());
+  // Apply must accept any depth, as version 0.3 does. The text is short, and nothing here recurses.
+  const Json record = Json::parse(RecordText(stored), nullptr, /*allow_exceptions=*/false);
   return !instance.slot().empty() && TextAt(record, "node") == instance.node() && TextAt(record, "id") == instance.id();
 }
 
@@ -172,7 +175,7 @@ void Withdraw(Overlay& keys, const Registration& instance) {
 
 std::optional<Listing> ReadListing(Overlay& keys, const std::string& key) {
   const std::optional<Overlay::Stored> stored = keys.Get(key);
-  const Json record = ParseRecord(stored);
+  const Json record = ParseJsonRecord(RecordText(stored));
   if (!stored.has_value() || !record.is_object()) return std::nullopt;
   if (const std::string id = TextAt(record, "id"); !id.empty()) {
     auto instance = keys.Load<Registration>(RegistrationKey(TextAt(record, "node"), id));

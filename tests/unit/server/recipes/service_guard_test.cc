@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <ctime>
+
 #include "absl/strings/str_cat.h"
 #include "client/src/service_instances.h"
 #include "tests/unit/server/store/one_member.h"
@@ -225,6 +227,18 @@ TEST_F(ServiceGuardTest, AnOrdinaryExpiryIsStillOneEntry) {
   Pass(31);
   AwaitEnd(1);
   EXPECT_EQ(member_.node().proposals(), before + 1);
+}
+
+TEST(ServiceRecordTest, ADeeplyNestedRecordIsSkippedAtOnce) {
+  const auto nested = [](size_t depth) {
+    return R"({"guard":{"share":0.5,"seconds":9},"x":)" + std::string(depth, '[') + std::string(depth, ']') + "}";
+  };
+  EXPECT_TRUE(ParseGuardRequest(nested(20)).has_value());
+  EXPECT_TRUE(ParseUsableInstance("host:1", nested(20)).has_value());
+  const std::clock_t began = std::clock();
+  EXPECT_FALSE(ParseGuardRequest(nested(16000)).has_value());
+  EXPECT_FALSE(ParseUsableInstance("host:1", nested(16000)).has_value());
+  EXPECT_LT(std::clock() - began, CLOCKS_PER_SEC);
 }
 
 }  // namespace
