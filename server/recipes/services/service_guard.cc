@@ -14,8 +14,8 @@ namespace {
 constexpr int64_t kRetentionTag = 0x6b657074;
 // A mass expiry needs at least this many missing instances, however small the service is.
 constexpr size_t kMissingInstancesMin = 2;
-// Limits the records handled in one pass, because lease renewals wait meanwhile.
-constexpr size_t kRecordsPerDecisionMax = 2000;
+// Limits what is read in one pass, because lease renewals wait meanwhile.
+constexpr int64_t kBytesPerDecisionMax = 8 << 20;
 constexpr size_t kGuardTxnBytesMax = 65536;
 constexpr absl::Duration kGuardReviewInterval = absl::Seconds(1);
 constexpr absl::Duration kGuardWindowMax = absl::Hours(1);
@@ -70,7 +70,8 @@ void ServiceGuard::OnLeading(const std::vector<storage::LeaseRecord>& leases, Fi
   last_serial_ = static_cast<uint32_t>(state_.applied().index);
   for (const storage::LeaseRecord& lease : leases) {
     if (!IsRetentionLease(lease.id)) continue;
-    for (const ServiceRecord& record : ReadServiceRecords(state_, lease.id, kRetainedMark, 1)) {
+    int64_t room_bytes = 1;  // The first record names the service.
+    for (const ServiceRecord& record : ReadServiceRecords(state_, lease.id, kRetainedMark, &room_bytes)) {
       Service& service = services_[record.service];
       service.share = record.share;
       service.ttl = kInheritedGuardWindow;
@@ -84,10 +85,9 @@ std::vector<command::Command> ServiceGuard::BeforeExpiry(const std::vector<Lease
                                                          absl::Time now) {
   std::map<std::string, std::vector<ServiceRecord>> by_service;
   std::set<std::string> claimed;
-  size_t room = kRecordsPerDecisionMax;
+  int64_t room_bytes = kBytesPerDecisionMax;
   for (const LeaseTable::Expired& lease : expired) {
-    for (ServiceRecord& record : ReadServiceRecords(state_, lease.id, kNotRetainedMark, room)) {
-      --room;
+    for (ServiceRecord& record : ReadServiceRecords(state_, lease.id, kNotRetainedMark, &room_bytes)) {
       const std::optional<storage::LeaseRecord> stored = state_.Lease(lease.id);
       if (!stored.has_value() || stored->grant_index != lease.grant_index || !ClaimKeys(record, &claimed)) continue;
       Service& service = services_[record.service];
@@ -147,11 +147,10 @@ void ServiceGuard::Review(const std::string& name, Service* service, absl::Time 
   // returning instance.
   if (now - std::max(service->exceeded_at, service->returned_at) <= service->ttl) return;
   service->retained = 0;  // The deletions below must not count as instances that came back.
-  size_t room = kRecordsPerDecisionMax;
+  int64_t room_bytes = kBytesPerDecisionMax;
   for (const storage::LeaseId lease : service->retention_leases) {
     if (state_.LeaseKeys(lease).empty()) AddGuardCommand(commands).mutable_lease_revoke()->set_id(lease.value());
-    for (const ServiceRecord& record : ReadServiceRecords(state_, lease, kRetainedMark, room)) {
-      --room;
+    for (const ServiceRecord& record : ReadServiceRecords(state_, lease, kRetainedMark, &room_bytes)) {
       auto* ops = AddIfUnchanged(record, commands);
       for (const ServiceRecord::Key& key : record.keys) ops->Add()->mutable_request_delete_range()->set_key(key.key);
     }

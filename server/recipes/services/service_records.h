@@ -56,9 +56,10 @@ struct GuardRequest {
 // Returns nullopt if the value is malformed or does not ask for the guard.
 std::optional<GuardRequest> ParseGuardRequest(const std::string& catalog_value);
 
-// Returns at most `max` registrations on `lease` that ask for the guard. Each includes only the keys that are on that
-// lease and contain `mark`. Skips malformed, oversized and unreadable records.
+// Returns the registrations on `lease` that ask for the guard. Each includes only the keys that are on that lease and
+// contain `mark`. Skips malformed, oversized and unreadable records. Every key that it looks at lowers `room_bytes`,
+// and it begins no further record once that is used up.
 std::vector<ServiceRecord> ReadServiceRecords(const storage::StateStore& store, storage::LeaseId lease,
-                                              std::string_view mark, size_t max);
+                                              std::string_view mark, int64_t* room_bytes);
 
 }  // namespace keel::server
