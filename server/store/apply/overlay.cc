@@ -26,14 +26,16 @@ bool Overlay::Has(const std::string& key) {
   return changed != changes_.end() ? changed->second.has_value() : FindInBase(key).has_value();
 }
 
-void Overlay::ForEach(const std::string& prefix, absl::FunctionRef<bool(std::string_view)> visit) {
-  auto changed = changes_.lower_bound(prefix);
+void Overlay::ForEach(const std::string& prefix, absl::FunctionRef<bool(std::string_view)> visit,
+                      const std::string& first) {
+  const std::string begin = prefix + first;
+  auto changed = changes_.lower_bound(begin);
   bool goes_on = true;
   const auto visit_changed = [&] {
     if (changed->second.has_value()) goes_on = visit(std::string_view(changed->first).substr(prefix.size()));
     ++changed;
   };
-  status_.Update(base_.ForEach(prefix, PrefixEnd(prefix), [&](std::string_view key, const storage::KeyFacts&) {
+  status_.Update(base_.ForEach(begin, PrefixEnd(prefix), [&](std::string_view key, const storage::KeyFacts&) {
     while (goes_on && changed != changes_.end() && changed->first <= key) visit_changed();
     if (goes_on && !changes_.contains(key)) goes_on = visit(key.substr(prefix.size()));
     return goes_on;

@@ -37,8 +37,9 @@ class Overlay {
     return message;
   }
   // Visits the keys that begin with `prefix` in order, without the prefix, until `visit` returns false. It must not
-  // write.
-  void ForEach(const std::string& prefix, absl::FunctionRef<bool(std::string_view)> visit);
+  // write. The keys before `prefix` + `first` are left out.
+  void ForEach(const std::string& prefix, absl::FunctionRef<bool(std::string_view)> visit,
+               const std::string& first = "");
   std::vector<std::string> Below(const std::string& prefix);
   // Counts the keys that begin with `prefix`. It visits only those that this command has changed.
   int64_t Count(const std::string& prefix);

@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/errors.h"
 #include "base/status_macros.h"
+#include "server/store/consul/deleted_trees.h"
 #include "server/store/consul/entries.h"
 #include "server/store/consul/layout.h"
 #include "server/store/consul/sessions.h"
@@ -33,9 +34,13 @@ class TxnRun {
   TxnRun(const FamilyContext& context, consulpb::TxnReply* reply) : context_(context), reply_(*reply) {}
 
   absl::Status Run(const Operation& op) {
-    if (op.verb() == Operation::DELETE_TREE) return DeleteTree(op.key());
+    if (op.verb() == Operation::DELETE_TREE) {
+      deleted_.Add(op.key());
+      return absl::OkStatus();
+    }
     if (op.key().empty()) return absl::InvalidArgumentError("Must provide key");
     if (op.verb() == Operation::GET_TREE) return GetTree(op.key());
+    deleted_.Settle(op.key());
     std::optional<Entry> entry = ReadEntry(keys_, op.key());
     if (op.verb() >= Operation::SET) return Set(op, entry);
     if (op.verb() < Operation::DELETE) return Inspect(op, std::move(entry));
@@ -45,6 +50,8 @@ class TxnRun {
     DeleteEntry(keys_, op.key());
     return absl::OkStatus();
   }
+
+  void Finish() { deleted_.Finish(); }
 
  private:
   absl::Status Inspect(const Operation& op, std::optional<Entry> entry) {
@@ -112,25 +119,24 @@ class TxnRun {
       return absl::InvalidArgumentError("invalid session " + Quoted(op.session()));
     if (holder == op.session()) return absl::OkStatus();
     if (!holder.empty()) return Conflict("failed to lock ", key, ", lock is already held");
-    if (keys_.Below(HeldPrefix(op.session())).size() < kHeldKeysMax) return absl::OkStatus();
+    if (MayHoldMore(op.session())) return absl::OkStatus();
     return absl::InvalidArgumentError(absl::StrCat("the session holds ", kHeldKeysMax, " keys; use a further session"));
+  }
+
+  bool MayHoldMore(const std::string& session) {
+    const std::vector<std::string> held = keys_.Below(HeldPrefix(session));
+    if (held.size() < kHeldKeysMax) return true;
+    for (const std::string& key : held) deleted_.Settle(key);
+    return keys_.Below(HeldPrefix(session)).size() < kHeldKeysMax;
   }
 
   absl::Status GetTree(const std::string& prefix) {
     absl::Status added;
-    keys_.ForEach(kKvPrefix + prefix, [&](std::string_view rest) {
-      if (auto entry = ReadEntry(keys_, prefix + std::string(rest))) added = AddResult(*std::move(entry));
+    deleted_.ForEachRemaining(prefix, [&](const std::string& key) {
+      if (auto entry = ReadEntry(keys_, key)) added = AddResult(*std::move(entry));
       return added.ok();
     });
     return added;
-  }
-
-  absl::Status DeleteTree(const std::string& prefix) {
-    // The second pass finds the side records of keys that were deleted through etcd's protocol.
-    for (const char* root : {kKvPrefix, kSidePrefix}) {
-      for (const std::string& rest : keys_.Below(root + prefix)) DeleteEntry(keys_, prefix + rest);
-    }
-    return absl::OkStatus();
   }
 
   absl::Status AddResult(Entry entry) {
@@ -144,6 +150,7 @@ class TxnRun {
 
   const FamilyContext& context_;
   Overlay& keys_ = context_.keys;
+  DeletedTrees deleted_{&keys_};
   consulpb::TxnReply& reply_;
   size_t reply_bytes_ = 0;
 };
@@ -175,7 +182,9 @@ absl::StatusOr<consulpb::TxnReply> ExecuteTxn(const consulpb::Txn& txn, const Fa
     failure.set_text(std::string(status.message()));
     failure.set_is_conflict(absl::IsAborted(status));
   }
-  if (!reply.failures().empty()) {
+  if (reply.failures().empty()) {
+    run.Finish();
+  } else {
     reply.clear_results();
     context.keys.DiscardChanges();
   }

@@ -1,0 +1,32 @@
+"""Commands have the effect of version 0.3 for as long as a member may run it."""
+
+import random
+
+from discovery import DiscoveryCase, Member
+from harness import b64, eventually, released
+
+
+class UpgradeTest(DiscoveryCase):
+    def older_and_newer(self):
+        members = Member(self), Member(self)
+        members[0].program = released("keeld", "0.3")
+        return members
+
+    def test_transactions_that_delete_trees_answer_and_store_the_same(self):
+        def story(member):
+            self.assertTrue(member.start(), member.log())
+            eventually(lambda: "ready to serve client requests" in member.log())
+            chance, session = random.Random(1), member.consul.session()
+
+            def operation():
+                verb = chance.choice(["set", "lock", "get-tree"] * 6 + ["delete-tree"] * 4 + ["delete", "get-or-empty", "cas"])
+                key = "".join(chance.choices("abc", k=chance.randint(int(verb != "delete-tree"), 2 if "tree" in verb else 3)))
+                return {"KV": {"Verb": verb, "Key": key, "Flags": chance.randrange(2), "Session": session}}
+
+            for _ in range(300):
+                yield member.consul.ask("PUT", "txn", [operation() for _ in range(chance.randint(1, 16))]).text.replace(session, "")
+                stored = member.call("kv/range", key=b64("/"), range_end=b64("0"))["kvs"]
+                yield [(len(each["key"]), each["create_revision"], each["mod_revision"], each["version"]) for each in stored]
+
+        for older, newer in zip(*map(story, self.older_and_newer()), strict=True):
+            self.assertEqual(newer, older)
