@@ -43,7 +43,7 @@ absl::Duration SessionReaper::Step() {
   }
   const absl::Time now = clock_.Now();
   // Both protocols name the key on a session's lease in the same way.
-  for (const std::string& key : *changed) suspects_.emplace(consul::RecordKeyOf(key), now);
+  for (const std::string& key : *changed) suspects_.insert_or_assign(std::string(consul::RecordKeyOf(key)), now);
   const storage::ReadView view = watch_.state().View();
   Overlay keys(&view);
   const auto end_if_expired = protocol_ == Protocol::kConsul ? EndConsulSessionIfExpired : zookeeper::EndIfExpired;

@@ -144,7 +144,7 @@ absl::Status RunTxn(ApiCall& call) {
         Text(413, absl::StrCat("Transaction contains too many operations (", count, " > ", kTxnOperationsMax, ")")));
   } else if (Needs needs = NeedsOf(request.txn()); needs.kind == Needs::Kind::kRead) {
     AnswerTxn(call, std::move(needs), call.consistency(), [request](rest::Reading& reading) {
-      return ExecuteTxn(request.txn(), {reading.keys(), "", std::bind_front(&rest::Reading::Authorize, &reading)});
+      return ExecuteTxn(request.txn(), {{reading.keys(), "", std::bind_front(&rest::Reading::Authorize, &reading)}});
     });
   } else {
     call.Change(request, [&call](const std::string& bytes) {

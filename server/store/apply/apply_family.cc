@@ -28,6 +28,17 @@ FamilyCall ParseFamilyCommand(const command::FamilyCommand& command) {
   return nullptr;
 }
 
+// Leaves unknown versions out, because members that have run 0.1 differ in which they know. The proposer counts those.
+uint32_t OldestVersion(const storage::ApplyBatch& batch) {
+  uint32_t oldest = UINT32_MAX;
+  for (const storage::MemberRecord& member : batch.Members()) {
+    for (const uint32_t version : {member.version.running, member.version.downgrade_target}) {
+      if (version != 0) oldest = std::min(oldest, version);
+    }
+  }
+  return oldest;
+}
+
 // Gives a new ZooKeeper tree a namespace with a short history, because its users never compact. What the operator has
 // defined before stays as it is.
 absl::Status DefineTreeNamespace(const Overlay& keys, storage::ApplyBatch* batch) {
@@ -104,7 +115,8 @@ absl::Status CommandExecutor::ExecuteFamily(const command::Command& command, Ste
   const auto authorize = [&](const Needs& needs) {
     return command.internal() ? absl::OkStatus() : Authorize(batch, command.caller(), needs);
   };
-  absl::StatusOr<std::string> reply = execute({keys, batch.auth().enabled() ? command.caller().user() : "", authorize});
+  absl::StatusOr<std::string> reply =
+      execute({keys, batch.auth().enabled() ? command.caller().user() : "", authorize, OldestVersion(batch)});
   // No failed read may pass for an answer, because the other members have not met it.
   if (!keys.status().ok())
     return absl::IsNotFound(keys.status()) ? absl::DataLossError(keys.status().message()) : keys.status();

@@ -20,6 +20,8 @@ struct FamilyContext {
   std::string user;  // Empty if authentication is off, or for a member's own request.
   // Checks the caller's rights at this position of the log.
   std::function<absl::Status(const Needs&)> authorize;
+  // A member may apply or replay this entry with a version as old as this, whatever its proposer saw.
+  uint32_t oldest_version = UINT32_MAX;
 };
 
 // Returns false if applying the command would stop the member, because only a later version knows it.

@@ -10,7 +10,7 @@
 
 namespace keel::server::consul {
 
-absl::Status AddToCatalog(const consulpb::Add& add, const FamilyContext& context) {
+absl::Status AddToCatalog(const consulpb::Add& add, const CommandContext& context) {
   KEEL_RETURN_IF_ERROR(Validate(add));
   if (!add.former_node().empty() && add.former_node() != add.node()) {
     CatalogEditor former(context, add.former_node());
@@ -41,7 +41,7 @@ absl::Status AddToCatalog(const consulpb::Add& add, const FamilyContext& context
   return editor.Save();
 }
 
-absl::Status RemoveFromCatalog(const consulpb::Remove& remove, const FamilyContext& context) {
+absl::Status RemoveFromCatalog(const consulpb::Remove& remove, const CommandContext& context) {
   CatalogEditor editor(context, remove.node());
   if (!remove.check().empty()) {
     editor.TakeCheck(remove.check());
@@ -51,12 +51,12 @@ absl::Status RemoveFromCatalog(const consulpb::Remove& remove, const FamilyConte
   if (remove.id().empty()) {
     KEEL_RETURN_IF_ERROR(context.authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + remove.node())));
     for (const std::string& id : editor.InstanceIds()) editor.Edit(id).reset();
-    EndBoundSessions(context.keys, BoundPrefix(remove.node()));
+    EndBoundSessions(context, BoundPrefix(remove.node()));
   }
   return editor.Save();
 }
 
-absl::Status ReportHealth(const consulpb::Report& report, const FamilyContext& context) {
+absl::Status ReportHealth(const consulpb::Report& report, const CommandContext& context) {
   using consulpb::Report;
   CatalogEditor editor(context, report.node());
   std::optional<consulpb::Check> check = editor.TakeCheck(report.check());
@@ -79,7 +79,7 @@ absl::Status ReportHealth(const consulpb::Report& report, const FamilyContext& c
   return editor.Save();
 }
 
-absl::Status AddMeta(const consulpb::Registration& given, const FamilyContext& context) {
+absl::Status AddMeta(const consulpb::Registration& given, const CommandContext& context) {
   CatalogEditor editor(context, given.node());
   std::optional<consulpb::Registration>& instance = editor.Edit(given.id());
   if (!instance.has_value()) return absl::NotFoundError("unknown service ID: " + given.id());

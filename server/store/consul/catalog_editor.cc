@@ -113,7 +113,7 @@ void CatalogEditor::DropChecks(const Change& change) {
     if (change.after.has_value() && FindCheck(*change.after, check.id()) != nullptr) continue;
     keys_.Delete(CheckOwnerKey(node_, check.id()));
     keys_.DeleteWithLease(LeaseKey(RegistrationKey(node_, change.before->id()), check.id()));
-    EndBoundSessions(keys_, BoundPrefix(node_, check.id()));
+    EndBoundSessions(context_, BoundPrefix(node_, check.id()));
   }
 }
 
@@ -122,7 +122,7 @@ void CatalogEditor::SaveChecks(const Registration& before, Registration* after) 
     const Check* const old = FindCheck(before, check.id());
     Stamp(old != nullptr ? *old : Check::default_instance(), keys_.revision(), &check);
     if (old == nullptr) keys_.Put(CheckOwnerKey(node_, check.id()), after->id());
-    if (check.health() == consulpb::CRITICAL) EndBoundSessions(keys_, BoundPrefix(node_, check.id()));
+    if (check.health() == consulpb::CRITICAL) EndBoundSessions(context_, BoundPrefix(node_, check.id()));
     if (!restarted_.contains(check.id())) continue;
     const std::string lease_key = LeaseKey(RegistrationKey(node_, after->id()), check.id());
     keys_.DeleteWithLease(lease_key);

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 #include "proto/consul.pb.h"
-#include "server/store/apply/command_family.h"
+#include "server/store/consul/context.h"
 
 namespace keel::server::consul {
 
@@ -14,7 +14,7 @@ namespace keel::server::consul {
 // them: indexes, leases, public keys, and the sessions that depend on a check.
 class CatalogEditor {
  public:
-  CatalogEditor(const FamilyContext& context, std::string node) : context_(context), node_(std::move(node)) {}
+  CatalogEditor(const CommandContext& context, std::string node) : context_(context), node_(std::move(node)) {}
 
   // Returns an instance, or for an empty `id` the node's record. Resetting it removes it.
   std::optional<consulpb::Registration>& Edit(const std::string& id);
@@ -39,7 +39,7 @@ class CatalogEditor {
   // Returns whether the record has changed.
   bool SaveRecord(const std::string& id, Change* change, bool has_node_changed);
 
-  const FamilyContext& context_;
+  const CommandContext& context_;
   Overlay& keys_ = context_.keys;
   const std::string node_;
   std::map<std::string, Change> changes_;  // By id, so the node's record comes first.

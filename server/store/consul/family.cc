@@ -13,6 +13,8 @@ namespace {
 using consulpb::Request;
 
 constexpr int64_t kStoredOverheadBytes = 256;
+constexpr uint32_t kSessionRulesVersion = 4;
+constexpr int64_t kReleaseBytesPerCommand = 4 << 20;
 
 // Names the record for the audit log. The rights to it depend on what it holds.
 Needs NeedsOfRecord(std::string key, bool stores) {
@@ -65,6 +67,12 @@ FamilyRequest ToFamilyRequest(const Request& request) {
   return wrapped;
 }
 
+void SetClusterVersion(uint32_t version, command::FamilyCommand* command) {
+  Request addition;
+  addition.set_cluster_version(version);
+  addition.AppendToString(command->mutable_request());  // The parser merges the two messages.
+}
+
 std::optional<Request> ParseRequest(const std::string& bytes) {
   Request request;
   bool is_known = request.ParseFromString(bytes) && request.body_case() != Request::BODY_NOT_SET &&
@@ -79,7 +87,11 @@ std::optional<Request> ParseRequest(const std::string& bytes) {
   return request;
 }
 
-absl::StatusOr<std::string> Execute(const Request& request, const FamilyContext& context) {
+absl::StatusOr<std::string> Execute(const Request& request, const FamilyContext& family) {
+  CommandContext context{family};
+  if (std::min(request.cluster_version(), family.oldest_version) >= kSessionRulesVersion) {
+    context.release_bytes_left = kReleaseBytesPerCommand;
+  }
   if (request.has_txn()) {
     KEEL_ASSIGN_OR_RETURN(const consulpb::TxnReply reply, ExecuteTxn(request.txn(), context));
     return reply.SerializeAsString();

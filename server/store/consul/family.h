@@ -12,10 +12,11 @@ namespace keel::server::consul {
 
 // Prepares a request for Store::Execute().
 FamilyRequest ToFamilyRequest(const consulpb::Request& request);
+void SetClusterVersion(uint32_t version, command::FamilyCommand* command);
 
 // Returns nullopt if the bytes hold anything that this version does not know.
 std::optional<consulpb::Request> ParseRequest(const std::string& bytes);
 // Returns a consulpb::TxnReply for a transaction, and otherwise an empty string.
-absl::StatusOr<std::string> Execute(const consulpb::Request& request, const FamilyContext& context);
+absl::StatusOr<std::string> Execute(const consulpb::Request& request, const FamilyContext& family);
 
 }  // namespace keel::server::consul

@@ -1,6 +1,7 @@
 #include "server/store/consul/sessions.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
@@ -14,6 +15,9 @@ namespace {
 constexpr uint64_t kNanosPerSecond = 1'000'000'000;
 constexpr uint64_t kLockDelayNanosMax = 60 * kNanosPerSecond;
 constexpr size_t kSessionBytesMax = 4096;
+// These decide where a command stops freeing locks, so they are part of its effect.
+constexpr int64_t kLockOverheadBytes = 2048;
+constexpr int64_t kKeysPerLock = 4;
 
 std::vector<std::string> BoundChecks(const consulpb::Session& session) {
   std::vector<std::string> checks(session.node_checks().begin(), session.node_checks().end());
@@ -21,22 +25,45 @@ std::vector<std::string> BoundChecks(const consulpb::Session& session) {
   return checks;
 }
 
-void Invalidate(Overlay& keys, const consulpb::Session& session) {
+void FreeLock(const CommandContext& context, const consulpb::Session& session, const std::string& key) {
+  Overlay& keys = context.keys;
+  keys.Delete(HeldPrefix(session.id()) + key);
+  const std::optional<consulpb::Entry> held = ReadEntry(keys, key);
+  context.release_bytes_left -=
+      kLockOverheadBytes + kKeysPerLock * std::ssize(key) + (held.has_value() ? std::ssize(held->value()) : 0);
+  if (!held.has_value() || held->session() != session.id()) return;
+  if (session.deletes_keys()) {
+    DeleteEntry(keys, key);
+  } else {
+    consulpb::Entry freed = *held;
+    freed.clear_session();
+    WriteEntry(keys, held, std::move(freed));
+  }
+  // Clients ask for a delay of a millisecond when they want none, because they cannot send zero.
   const uint64_t delay = std::min(session.lock_delay_nanos(), kLockDelayNanosMax);
-  for (const std::string& key : keys.Below(HeldPrefix(session.id()))) {
-    keys.Delete(HeldPrefix(session.id()) + key);
-    const std::optional<consulpb::Entry> held = ReadEntry(keys, key);
-    if (!held.has_value() || held->session() != session.id()) continue;
-    if (session.deletes_keys()) {
-      DeleteEntry(keys, key);
-    } else {
-      consulpb::Entry freed = *held;
-      freed.clear_session();
-      WriteEntry(keys, held, std::move(freed));
-    }
-    // Clients ask for a delay of a millisecond when they want none, because they cannot send zero.
-    if (delay >= kNanosPerSecond)
-      keys.Put(kDelayPrefix + key, "", static_cast<int64_t>((delay - 1) / kNanosPerSecond + 1));
+  if (delay >= kNanosPerSecond)
+    keys.Put(kDelayPrefix + key, "", static_cast<int64_t>((delay - 1) / kNanosPerSecond + 1));
+}
+
+// The change of the record makes the leader propose the session's end.
+void LeaveExpired(Overlay& keys, consulpb::Session session) {
+  session.set_lease_seconds(std::max(session.lease_seconds(), 1u));
+  keys.Put(SessionKey(session.id()), session.SerializeAsString());
+  keys.DeleteWithLease(LeaseKey(SessionKey(session.id())));
+}
+
+void Invalidate(const CommandContext& context, const consulpb::Session& session) {
+  Overlay& keys = context.keys;
+  // The list ends with the first key that surely exceeds what the command may spend.
+  std::vector<std::string> held;
+  int64_t bytes_left = context.release_bytes_left;
+  keys.ForEach(HeldPrefix(session.id()), [&](std::string_view key) {
+    held.emplace_back(key);
+    return std::exchange(bytes_left, bytes_left - kLockOverheadBytes - std::ssize(key)) > 0;
+  });
+  for (const std::string& key : held) {
+    if (context.release_bytes_left <= 0) return LeaveExpired(keys, session);
+    FreeLock(context, session, key);
   }
   for (const std::string& check : BoundChecks(session))
     keys.Delete(BoundPrefix(session.node(), check) + Escape(session.id()));
@@ -44,7 +71,7 @@ void Invalidate(Overlay& keys, const consulpb::Session& session) {
   keys.DeleteWithLease(LeaseKey(SessionKey(session.id())));
 }
 
-absl::Status CheckBinding(const std::string& node, const std::string& id, const FamilyContext& context) {
+absl::Status CheckBinding(const std::string& node, const std::string& id, const CommandContext& context) {
   if (id == kSerfHealth) return absl::OkStatus();
   const std::optional<consulpb::Registration> owner = OwnerOfCheck(context.keys, node, id);
   if (!owner.has_value() || !context.authorize(NeedsOf(Access::kRead, *owner)).ok()) {
@@ -64,7 +91,7 @@ Needs NeedsToUse(const consulpb::Session& session) {
   return {.who = session.user().empty() ? Needs::Who::kAnyUser : Needs::Who::kNamedUser, .user = session.user()};
 }
 
-absl::Status CreateSession(consulpb::Session session, const FamilyContext& context) {
+absl::Status CreateSession(consulpb::Session session, const CommandContext& context) {
   Overlay& keys = context.keys;
   const std::string key = SessionKey(session.id());
   if (session.id().empty() || keys.Has(key))
@@ -84,18 +111,19 @@ absl::Status CreateSession(consulpb::Session session, const FamilyContext& conte
   return absl::OkStatus();
 }
 
-absl::Status EndSession(const consulpb::EndSession& request, const FamilyContext& context) {
+absl::Status EndSession(const consulpb::EndSession& request, const CommandContext& context) {
   const auto session = context.keys.Load<consulpb::Session>(SessionKey(request.id()));
   if (!session.has_value()) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(context.authorize(NeedsToUse(*session)));
-  if (!request.only_if_expired() || IsExpired(context.keys, *session)) Invalidate(context.keys, *session);
+  if (!request.only_if_expired() || IsExpired(context.keys, *session)) Invalidate(context, *session);
   return absl::OkStatus();
 }
 
-void EndBoundSessions(Overlay& keys, const std::string& prefix) {
+void EndBoundSessions(const CommandContext& context, const std::string& prefix) {
+  Overlay& keys = context.keys;
   for (const std::string& name : keys.Below(prefix)) {
     if (const auto session = keys.Load<consulpb::Session>(kSessionPrefix + name.substr(name.rfind('/') + 1)))
-      Invalidate(keys, *session);
+      Invalidate(context, *session);
   }
 }
 

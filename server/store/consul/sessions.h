@@ -3,7 +3,7 @@
 #include <optional>
 #include <string>
 #include "proto/consul.pb.h"
-#include "server/store/apply/command_family.h"
+#include "server/store/consul/context.h"
 
 namespace keel::server::consul {
 
@@ -12,9 +12,9 @@ bool IsExpired(Overlay& keys, const consulpb::Session& session);
 // Only its creator and root may use a session.
 Needs NeedsToUse(const consulpb::Session& session);
 
-absl::Status CreateSession(consulpb::Session session, const FamilyContext& context);
-absl::Status EndSession(const consulpb::EndSession& request, const FamilyContext& context);
+absl::Status CreateSession(consulpb::Session session, const CommandContext& context);
+absl::Status EndSession(const consulpb::EndSession& request, const CommandContext& context);
 // Ends the sessions below a BoundPrefix().
-void EndBoundSessions(Overlay& keys, const std::string& prefix);
+void EndBoundSessions(const CommandContext& context, const std::string& prefix);
 
 }  // namespace keel::server::consul

@@ -17,7 +17,7 @@ using consulpb::Operation;
 
 constexpr size_t kTxnReplyBytesMax = 16u << 20;
 constexpr size_t kResultOverheadBytes = 128;
-// The end of a session rewrites all its keys in one revision.
+// Taking a lock walks all keys of its session.
 constexpr size_t kHeldKeysMax = 1024;
 
 std::string Quoted(const std::string& text) { return '"' + text + '"'; }
@@ -31,7 +31,7 @@ absl::Status Conflict(const Parts&... parts) {
 
 class TxnRun {
  public:
-  TxnRun(const FamilyContext& context, consulpb::TxnReply* reply) : context_(context), reply_(*reply) {}
+  TxnRun(const CommandContext& context, consulpb::TxnReply* reply) : context_(context), reply_(*reply) {}
 
   absl::Status Run(const Operation& op) {
     if (op.verb() == Operation::DELETE_TREE) {
@@ -148,7 +148,7 @@ class TxnRun {
     return absl::OkStatus();
   }
 
-  const FamilyContext& context_;
+  const CommandContext& context_;
   Overlay& keys_ = context_.keys;
   DeletedTrees deleted_{&keys_};
   consulpb::TxnReply& reply_;
@@ -168,7 +168,7 @@ Needs NeedsOf(const consulpb::Txn& txn) {
   return needs;
 }
 
-absl::StatusOr<consulpb::TxnReply> ExecuteTxn(const consulpb::Txn& txn, const FamilyContext& context) {
+absl::StatusOr<consulpb::TxnReply> ExecuteTxn(const consulpb::Txn& txn, const CommandContext& context) {
   if (txn.operations_size() > kTxnOperationsMax) return errors::kTooManyOperations();
   KEEL_RETURN_IF_ERROR(context.authorize(NeedsOf(txn)));
   consulpb::TxnReply reply;

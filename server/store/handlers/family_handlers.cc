@@ -1,6 +1,7 @@
 #include <utility>
 #include "server/cluster/versions/version_keeper.h"
 #include "server/store/apply/command_family.h"
+#include "server/store/consul/family.h"
 #include "server/store/guard/client_shares.h"
 #include "server/store/handlers.h"
 #include "server/store/store_parts.h"
@@ -15,6 +16,12 @@ bool OnlyDeletes(const api::ImportRequest& request) {
   const std::optional<zookeeper::Command> command = zookeeper::ParseCommand(request.request());
   const auto* const replace = command.has_value() ? std::get_if<zookeeper::Replace>(&*command) : nullptr;
   return replace != nullptr && replace->nodes.empty() && replace->sessions.empty();
+}
+
+uint32_t RecordedClusterVersion(const storage::StateStore& state) {
+  std::vector<MemberVersion> members;
+  for (storage::MemberRecord& record : state.members()) members.push_back({.record = std::move(record)});
+  return ClusterVersion(members);
 }
 
 }  // namespace
@@ -32,6 +39,8 @@ void Handle(const StoreParts& parts, const Caller& caller, const FamilyRequest& 
   command::Command command;
   *command.mutable_family() = request.command;
   command.mutable_family()->set_first_lease(grant.id());
+  if (request.command.family() == kConsulFamily)
+    consul::SetClusterVersion(RecordedClusterVersion(*parts.member->state), command.mutable_family());
   command.set_internal(caller.is_internal);
   if (caller.identity != nullptr) *command.mutable_caller() = *caller.identity;
 

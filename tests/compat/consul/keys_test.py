@@ -148,6 +148,28 @@ class KeysTest(DiscoveryCase):
         self.assert_refused(api.ask("PUT", "kv/c"), 429, "full")
         self.assertTrue(api.must("DELETE", "kv/team/a"))
 
+    def test_large_locks_are_freed_in_steps_unless_an_older_version_may_apply_the_end(self):
+        member = self.member()
+        api = member.consul
+
+        def steps(sessions, end):
+            for n in range(12):
+                self.assertTrue(api.put(f"kv/job/{n}?acquire={sessions[n % len(sessions)]}", "x" * 500000))
+            api.put(end)
+            self.assert_refused(api.ask("PUT", f"session/renew/{sessions[0]}"), 404, "not found")
+            eventually(lambda: not api.get("session/list"))
+            entries = api.get("kv/job/?recurse")
+            self.assertEqual([(each.get("Session"), each["Value"] == b64("x" * 500000)) for each in entries], [(None, True)] * 12)
+            return len({each["ModifyIndex"] for each in entries})
+
+        session = api.session(LockDelay="1ms")
+        self.assertEqual(steps([session], f"session/destroy/{session}"), 2)
+        api.put("agent/check/register", {"Name": "alive", "TTL": "1h", "Status": "passing"})
+        self.assertEqual(steps([api.session(LockDelay="1ms", TTL="1h", Checks=["alive"]) for _ in range(3)], "agent/check/fail/alive"), 2)
+        member.do("downgrade", "enable", "0.3")
+        session = api.session()
+        self.assertEqual(steps([session], f"session/destroy/{session}"), 1)
+
     def test_no_limit_refuses_a_renewal(self):
         member = self.member()
         api = member.consul

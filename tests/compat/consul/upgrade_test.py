@@ -30,3 +30,16 @@ class UpgradeTest(DiscoveryCase):
 
         for older, newer in zip(*map(story, self.older_and_newer()), strict=True):
             self.assertEqual(newer, older)
+
+    def test_a_session_ends_in_one_step_beside_an_older_member(self):
+        members = older, newer = self.older_and_newer()
+        for member in members:
+            member.set("--election-timeout=2500", "--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
+            member.launch()
+        eventually(lambda: all("ready to serve client requests" in member.log() for member in members))
+        session = newer.consul.session()
+        for n in range(12):
+            newer.consul.put(f"kv/{n}?acquire={session}", "x" * 500000)
+        newer.consul.put(f"session/destroy/{session}")
+        for member in members:
+            self.assertEqual({(each.get("Session"), each["ModifyIndex"]) for each in member.consul.get("kv/?recurse")}, {(None, older.revision())})
