@@ -46,6 +46,7 @@ struct Config {
   std::vector<Url> listen_consul_urls;
   std::vector<Url> listen_eureka_urls;
   std::vector<std::string> consul_trusted_proxies;  // Networks, such as "10.0.0.0/8".
+  bool consul_open_unowned_sessions = false;
   std::vector<std::string> check_networks;
   std::string check_ca_file;
   uint32_t check_guard_percent = 50;

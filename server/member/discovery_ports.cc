@@ -30,7 +30,7 @@ rest::Port::Options PortOptions(const char* name, const std::vector<Url>& urls, 
 struct DiscoveryPorts::Impl {
   Impl(const Config& config, const Parts& parts)
       : api{config.datacenter, *IpNetworks::Parse(config.consul_trusted_proxies),
-            *IpNetworks::Parse(config.check_networks)},
+            *IpNetworks::Parse(config.check_networks), config.consul_open_unowned_sessions},
         sessions(parts.store, SessionReaper::Protocol::kConsul),
         checks({.may_probe = !config.listen_consul_urls.empty(),
                 .networks = api.check_networks,

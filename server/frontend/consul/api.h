@@ -10,6 +10,7 @@ struct ApiOptions {
   std::string datacenter;
   IpNetworks trusted_proxies;
   IpNetworks check_networks;
+  bool opens_unowned_sessions = false;
 };
 
 // Answers a request of Consul's HTTP API (docs/consul.md). `options` outlives it.

@@ -81,6 +81,7 @@ absl::Status RunOperation(ApiCall& call, Operation::Verb verb,
   op.set_key(call.subject);
   if (verb == Operation::SET) op.set_value(std::move(call.request.body));
   op.set_session(call.query.First(op.verb() == Operation::LOCK ? "acquire" : "release"));
+  request.set_opens_unowned_sessions(call.options.opens_unowned_sessions);
   call.Change(request, [&call](const std::string& bytes) {
     consulpb::TxnReply reply;
     KEEL_CHECK(reply.ParseFromString(bytes));
@@ -138,7 +139,8 @@ absl::Status DeleteKey(ApiCall& call) {
 absl::Status RunTxn(ApiCall& call) {
   if (call.request.body.size() > kValueBytesMax) return RefuseAsTooLarge(call);
   KEEL_ASSIGN_OR_RETURN(const rest::Json body, rest::ParseJson(call.request.body));
-  KEEL_ASSIGN_OR_RETURN(const consulpb::Request request, ParseTxn(body));
+  KEEL_ASSIGN_OR_RETURN(consulpb::Request request, ParseTxn(body));
+  request.set_opens_unowned_sessions(call.options.opens_unowned_sessions);
   if (const int count = request.txn().operations_size(); count > kTxnOperationsMax) {
     call.Respond(
         Text(413, absl::StrCat("Transaction contains too many operations (", count, " > ", kTxnOperationsMax, ")")));

@@ -20,6 +20,12 @@ std::string NewSessionId() {
   return id;
 }
 
+absl::Status AuthorizeSession(const ApiCall& call, rest::Reading& reading, const consulpb::Session& session) {
+  CommandContext context{{reading.keys(), "", std::bind_front(&rest::Reading::Authorize, &reading)}};
+  if (!call.options.opens_unowned_sessions) context.unowned_sessions = UnownedSessions::kGuardedByTheirKeys;
+  return AuthorizeUse(session, context);
+}
+
 // Lists the caller's sessions below a prefix that `wanted` accepts.
 absl::Status BlockOnSessions(ApiCall& call, const std::string& prefix,
                              const std::function<bool(const consulpb::Session&)>& wanted) {
@@ -28,7 +34,7 @@ absl::Status BlockOnSessions(ApiCall& call, const std::string& prefix,
         KEEL_ASSIGN_OR_RETURN(JsonList list, call.NewList(reading, {}));
         reading.ForEachKey(prefix, [&](const std::string& key) {
           const auto session = IsLeaseKey(key) ? std::nullopt : reading.keys().Load<consulpb::Session>(key);
-          if (session.has_value() && wanted(*session) && reading.Authorize(NeedsToUse(*session)).ok())
+          if (session.has_value() && wanted(*session) && AuthorizeSession(call, reading, *session).ok())
             list.Add(SessionJson(*session));
         });
         return rest::JsonResponse(list.ToString());
@@ -53,10 +59,10 @@ absl::Status RenewSession(ApiCall& call) {
   };
   const auto found = std::make_shared<Found>();
   const std::string key = SessionKey(call.subject);
-  const auto look = [found, key](rest::Reading& reading) {
+  const auto look = [&call, found, key](rest::Reading& reading) {
     found->session = reading.keys().Load<consulpb::Session>(key).value_or(consulpb::Session());
     found->lease = reading.keys().Get(LeaseKey(key)).value_or(Overlay::Stored()).lease;
-    return reading.Authorize(NeedsToUse(found->session));
+    return AuthorizeSession(call, reading, found->session);
   };
   call.caller.is_renewal = true;
   call.Read(rest::NeedsToList({key}), Consistency::kLinearizable, look, [&call, found] {
@@ -72,6 +78,7 @@ absl::Status RenewSession(ApiCall& call) {
 absl::Status DestroySession(ApiCall& call) {
   consulpb::Request request;
   request.mutable_end_session()->set_id(call.subject);
+  request.set_opens_unowned_sessions(call.options.opens_unowned_sessions);
   call.Change(request, rest::JsonResponse("true"));
   return absl::OkStatus();
 }

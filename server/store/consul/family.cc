@@ -91,6 +91,7 @@ absl::StatusOr<std::string> Execute(const Request& request, const FamilyContext&
   CommandContext context{family};
   if (std::min(request.cluster_version(), family.oldest_version) >= kSessionRulesVersion) {
     context.release_bytes_left = kReleaseBytesPerCommand;
+    if (!request.opens_unowned_sessions()) context.unowned_sessions = UnownedSessions::kGuardedByTheirKeys;
   }
   if (request.has_txn()) {
     KEEL_ASSIGN_OR_RETURN(const consulpb::TxnReply reply, ExecuteTxn(request.txn(), context));

@@ -87,8 +87,18 @@ bool IsExpired(Overlay& keys, const consulpb::Session& session) {
   return session.lease_seconds() > 0 && !keys.Has(LeaseKey(SessionKey(session.id())));
 }
 
-Needs NeedsToUse(const consulpb::Session& session) {
-  return {.who = session.user().empty() ? Needs::Who::kAnyUser : Needs::Who::kNamedUser, .user = session.user()};
+absl::Status AuthorizeUse(const consulpb::Session& session, const CommandContext& context) {
+  if (!session.user().empty()) return context.authorize({.who = Needs::Who::kNamedUser, .user = session.user()});
+  absl::Status allowed = context.authorize({.who = Needs::Who::kAnyUser});
+  if (!allowed.ok() || context.unowned_sessions == UnownedSessions::kOpenToAnyUser) return allowed;
+  // Everybody passes for root while authentication is off, which saves the walk.
+  if (context.authorize({.who = Needs::Who::kRoot}).ok()) return allowed;
+  context.keys.ForEach(HeldPrefix(session.id()), [&](std::string_view name) {
+    const std::string key = kKvPrefix + std::string(name);
+    allowed = context.authorize({.who = Needs::Who::kAnyUser, .keys = {{Access::kWrite, key}}});
+    return allowed.ok();
+  });
+  return allowed;
 }
 
 absl::Status CreateSession(consulpb::Session session, const CommandContext& context) {
@@ -114,7 +124,7 @@ absl::Status CreateSession(consulpb::Session session, const CommandContext& cont
 absl::Status EndSession(const consulpb::EndSession& request, const CommandContext& context) {
   const auto session = context.keys.Load<consulpb::Session>(SessionKey(request.id()));
   if (!session.has_value()) return absl::OkStatus();
-  KEEL_RETURN_IF_ERROR(context.authorize(NeedsToUse(*session)));
+  KEEL_RETURN_IF_ERROR(AuthorizeUse(*session, context));
   if (!request.only_if_expired() || IsExpired(context.keys, *session)) Invalidate(context, *session);
   return absl::OkStatus();
 }

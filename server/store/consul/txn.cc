@@ -110,7 +110,7 @@ class TxnRun {
       return Conflict("failed to lock ", key, " due to lock delay");
     if (op.session().empty()) return absl::InvalidArgumentError("missing session");
     const auto session = keys_.Load<consulpb::Session>(SessionKey(op.session()));
-    if (session.has_value()) KEEL_RETURN_IF_ERROR(context_.authorize(NeedsToUse(*session)));
+    if (session.has_value()) KEEL_RETURN_IF_ERROR(AuthorizeUse(*session, context_));
     if (op.verb() == Operation::UNLOCK) {
       if (holder == op.session()) return absl::OkStatus();
       return Conflict("failed to unlock ", key, ", lock isn't held, or is held by another session");

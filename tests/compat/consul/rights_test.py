@@ -78,6 +78,24 @@ class RightsTest(DiscoveryCase):
         self.server.do(ROOT, "role", "revoke-permission", "ann", "/consul/ann/", "--prefix")
         self.assertEqual(self.ann.get("kv/?keys"), [])
 
+    def test_a_session_from_before_authentication_is_guarded_by_its_keys(self):
+        self.server.do(ROOT, "auth", "disable")
+        first, second = (self.server.consul.session(TTL="1h") for _ in range(2))
+        for session in first, second:
+            self.server.consul.put(f"kv/ann/{session}?acquire={session}")
+        self.server.do("auth", "enable")
+
+        def statuses(api, user, session):
+            return [api.ask("PUT", path).status for path in (f"session/renew/{session}", f"kv/{user}/a?acquire={session}", f"session/destroy/{session}")]
+
+        self.assertEqual([len(api.get("session/list")) for api in (self.ann, self.bob, self.root)], [2, 0, 2])
+        self.assertEqual(statuses(self.bob, "bob", first), [403] * 3)
+        self.assertEqual(statuses(self.ann, "ann", first), [200] * 3)
+        self.server.stop()
+        self.server.set("--consul-open-unowned-sessions=true")
+        self.assertTrue(self.server.start())
+        self.assertEqual(statuses(self.bob, "bob", second), [200] * 3)
+
     def test_a_token_lasts_until_it_is_revoked_or_its_user_goes(self):
         secret = "6f1c1f0a-52f7-4f0e-9d5b-0c7c6f1f8a11"
         self.server.do(ROOT, "token", "create", "ann", "--read-secret", "--note=moved", stdin=secret.encode() + b"\r\n")
