@@ -14,11 +14,15 @@
 //       // Or taken() later, when there is room.
 //       {}, [](absl::StatusOr<keel::RangeResponse> end) { Count(end.ok()); });
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string_view>
+#include <tuple>
+#include <type_traits>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -65,6 +69,15 @@ struct TxnResponse {
   // The transaction came from a Guard(), and its lock, leadership or task is no longer held. `succeeded` is then false,
   // the reads of Else have answered, and its writes were left out and have empty responses.
   bool lock_lost = false;
+
+  // A structured binding has three names: `auto [header, succeeded, responses] = response`.
+  template <size_t kIndex, typename Self>
+  requires std::is_same_v<std::remove_cvref_t<Self>, TxnResponse>
+  friend auto&& get(Self&& self) {
+    if constexpr (kIndex == 0) return std::forward<Self>(self).header;
+    if constexpr (kIndex == 1) return std::forward<Self>(self).succeeded;
+    if constexpr (kIndex == 2) return std::forward<Self>(self).responses;
+  }
 };
 
 // What one operation of a txn answered. Headers inside carry only the revision.
@@ -152,3 +165,11 @@ class Kv {
 };
 
 }  // namespace keel
+
+/** \cond */
+template <>
+struct std::tuple_size<keel::TxnResponse> : std::integral_constant<size_t, 3> {};
+template <size_t kIndex>
+struct std::tuple_element<kIndex, keel::TxnResponse>
+    : std::tuple_element<kIndex, std::tuple<keel::ResponseHeader, bool, std::vector<keel::OpResponse>>> {};
+/** \endcond */

@@ -92,5 +92,16 @@ TEST(FenceTest, ThenStillTakesAsManyOperationsAsTheServerAllows) {
   EXPECT_TRUE(client->kv().Commit(lock.Guard(batch)).value().succeeded);
 }
 
+TEST(FenceTest, AResponseBindsToThreeNames) {
+  TxnResponse response = {.header = {.revision = 7}, .responses = {OpResponse()}};
+  auto& [header, succeeded, responses] = response;
+  succeeded = true;
+  const auto [same_header, has_succeeded, copied] = response;
+  EXPECT_EQ(same_header.revision, 7);
+  EXPECT_TRUE(has_succeeded);
+  EXPECT_EQ(copied.size(), 1);
+  EXPECT_EQ(&responses, &response.responses);
+}
+
 }  // namespace
 }  // namespace keel
