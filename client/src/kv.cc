@@ -1,5 +1,6 @@
 #include "keel/kv.h"
 
+#include <memory>
 #include <utility>
 
 #include "base/status_macros.h"
@@ -60,22 +61,20 @@ void Kv::DeleteAsync(std::string_view key, const DeleteOptions& options, const C
 }
 
 void Kv::CommitAsync(const Txn& txn, const CallOptions& call, Callback<TxnResponse> done) {
-  if (client::Fence::IsIn(txn)) {
-    auto collapse = [txn, done = std::move(done)](absl::StatusOr<TxnResponse> response) {
-      if (response.ok() && !client::Fence::Collapse(txn, &*response)) {
-        response = absl::UnknownError("the server's answer does not fit the transaction, which may have been executed");
-      }
-      done(std::move(response));
-    };
-    return CommitAsync(client::Fence::Expand(txn), call, std::move(collapse));
-  }
+  const auto fence = client::Fence::IsIn(txn) ? std::make_shared<client::Fence>() : nullptr;
   StartCall<&Connection::kv, &KV::Stub::AsyncTxn, TxnResponse>(
       core_, txn.is_read_only() ? client::kKeyRead : client::kWrite, call,
       [&](etcdserverpb::TxnRequest* request) {
         KEEL_RETURN_IF_ERROR(client::ToProto(txn, request));
+        if (fence != nullptr) fence->Expand(txn, request);
         return core_.key_prefix().Enter(request);
       },
-      Within(core_), std::move(done));
+      [fence, convert = Within(core_)](etcdserverpb::TxnResponse& answer) -> absl::StatusOr<TxnResponse> {
+        TxnResponse response = convert(answer);
+        if (fence == nullptr || fence->Collapse(&response)) return response;
+        return absl::UnknownError("the server's answer does not fit the transaction, which may have been executed");
+      },
+      std::move(done));
 }
 
 void Kv::CompactAsync(int64_t revision, const CompactOptions& options, const CallOptions& call,

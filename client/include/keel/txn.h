@@ -172,7 +172,7 @@ class Txn {
   friend class client::Fence;
 
   std::vector<Compare> compares_;
-  std::vector<Compare> fences_;  // The conditions that Guard() has added. They are also in `compares_`.
+  std::vector<int> fences_;  // The positions in `compares_` of the conditions that Guard() has added.
   std::vector<Op> then_;
   std::vector<Op> else_;
 };

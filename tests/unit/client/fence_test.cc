@@ -82,14 +82,74 @@ TEST(FenceTest, TwoFencesNeedBothGrants) {
   }
 }
 
-TEST(FenceTest, ThenStillTakesAsManyOperationsAsTheServerAllows) {
+// Returns a transaction whose conditions hold while the key "fail" is absent. Else reads, except for `else_puts` puts.
+Txn LargeTxn(int conditions, int operations, int else_puts) {
+  Txn txn;
+  for (int i = 0; i < conditions; ++i) txn.If(VersionOf("fail") == 0);
+  for (int i = 0; i < operations; ++i) {
+    const std::string key = absl::StrCat("k", i);
+    txn.Then(Put(key, "").WithPrevKv()).Else(i < else_puts ? Op(Put(key, "").WithPrevKv()) : Op(Get(key)));
+  }
+  return txn;
+}
+
+TEST(FenceTest, BothBranchesTakeAsManyOperationsAsTheServerAllows) {
   KEEL_START_CLUSTER(cluster, 1);
   const auto client = testing::Connect(cluster->endpoints());
   const auto session = testing::Open(*client, absl::Minutes(1));
-  const ScopedLock lock = ScopedLock::Acquire(*client, *session, "lock").value();
-  Txn batch = Txn().If(VersionOf("k0") == 0).Else(Get("k0"));
-  for (int i = 0; i < 128; ++i) batch.Then(Put(absl::StrCat("k", i), ""));
-  EXPECT_TRUE(client->kv().Commit(lock.Guard(batch)).value().succeeded);
+  ScopedLock lock = ScopedLock::Acquire(*client, *session, "lock").value();
+  ASSERT_TRUE(client->kv().Commit(LargeTxn(0, 128, 0)).ok());
+  const auto expect = [&](bool succeeds, bool is_lost) {
+    for (const auto& [conditions, operations] : {std::pair(1, 128), std::pair(125, 128), std::pair(127, 127)}) {
+      for (const int else_puts : {0, 1, operations}) {
+        const TxnResponse done = client->kv().Commit(lock.Guard(LargeTxn(conditions, operations, else_puts))).value();
+        EXPECT_EQ(done.succeeded, succeeds);
+        EXPECT_EQ(done.lock_lost, is_lost);
+        ASSERT_EQ(done.responses.size(), operations);
+        for (int i = 0; i < operations; ++i) {
+          const bool is_put = succeeds || i < else_puts;
+          const OpResponse& answer = done.responses[i];
+          const KeyValue found = is_put ? answer.put().prev_kv.value_or(KeyValue()) : answer.range().kvs.at(0);
+          EXPECT_EQ(found.key, is_put && is_lost ? "" : absl::StrCat("k", i));
+        }
+      }
+    }
+  };
+  expect(/*succeeds=*/true, /*is_lost=*/false);
+  EXPECT_TRUE(client->kv().Commit(lock.Guard(Txn().Else(LargeTxn(1, 127, 1)))).ok());
+  EXPECT_TRUE(absl::IsInvalidArgument(client->kv().Commit(lock.Guard(LargeTxn(1, 129, 1))).status()));
+  ASSERT_TRUE(client->kv().Put("fail", "").ok());
+  expect(/*succeeds=*/false, /*is_lost=*/false);
+  ASSERT_TRUE(lock.Unlock().ok());
+  expect(/*succeeds=*/false, /*is_lost=*/true);
+}
+
+TEST(FenceTest, ANestedFenceGoesByTheStateBeforeTheTransaction) {
+  KEEL_START_CLUSTER(cluster, 1);
+  const auto client = testing::Connect(cluster->endpoints());
+  const auto session = testing::Open(*client, absl::Minutes(1));
+  Mutex mutex(*client, *session, "lock");
+  for (const Op& op : {Op(Put("k", "")), Op(Get("k"))}) {
+    ASSERT_TRUE(mutex.Lock().ok());
+    const Txn last = Txn().Then(Delete(mutex.key()), mutex.Guard(Txn().If(VersionOf("k") == 7).Else(op)));
+    EXPECT_FALSE(client->kv().Commit(last).value().responses.at(1).txn().lock_lost);
+    EXPECT_TRUE(client->kv().Commit(last).value().responses.at(1).txn().lock_lost);
+    EXPECT_EQ(client->kv().Get("k").value().kvs.at(0).version, 1);
+  }
+}
+
+TEST(FenceTest, AMemberWithoutAMajorityDoesNotConfirmAnEmptyGuard) {
+  KEEL_START_CLUSTER(cluster, 2);
+  const auto client = testing::Connect({cluster->endpoint(0)});
+  const auto session = testing::Open(*client, absl::Minutes(1));
+  Mutex mutex(*client, *session, "lock");
+  ASSERT_TRUE(mutex.Lock().ok());
+  cluster->Kill(1);
+  for (const Txn& empty : {Txn(), Txn().If(VersionOf("k") == 0)}) {
+    EXPECT_FALSE(client->kv().Commit(mutex.Guard(empty), {.timeout = absl::Milliseconds(200)}).ok());
+  }
+  EXPECT_TRUE(client->kv().Commit(mutex.Guard(Txn().Then(Get("k", {.serializable = true})))).ok());
+  session->Orphan();
 }
 
 TEST(FenceTest, AResponseBindsToThreeNames) {
