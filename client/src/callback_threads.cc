@@ -61,7 +61,7 @@ void CallbackThreads::Check() {
 }
 
 void CallbackThreads::AddThreads(size_t wanted) {
-  const size_t count = std::min(wanted, std::max<size_t>(threads_.size(), 1));
+  const size_t count = std::min({wanted, std::max<size_t>(threads_.size(), 1), threads_max_ - threads_.size()});
   try {
     for (size_t i = 0; i < count; ++i) threads_.emplace_back([this] { Run(); });
   } catch (const std::system_error&) {

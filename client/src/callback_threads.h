@@ -3,6 +3,7 @@
 // Where code of the application runs that may take its time: callbacks of watches and sessions.
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <thread>
@@ -20,7 +21,8 @@ namespace keel::client {
 class CallbackThreads {
  public:
   // `timers` must outlive it, and must have been stopped when it is destroyed.
-  explicit CallbackThreads(TimerThread& timers) : timers_(timers) {}
+  explicit CallbackThreads(TimerThread& timers, size_t threads_max = SIZE_MAX)
+      : timers_(timers), threads_max_(threads_max) {}
   ~CallbackThreads() { Stop(); }
 
   // False (and dropped) after Stop().
@@ -44,6 +46,7 @@ class CallbackThreads {
   bool HasWorkOrStops() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return stopping_ || !queue_.empty(); }
 
   TimerThread& timers_;
+  const size_t threads_max_;
   absl::Mutex mu_;
   std::deque<std::function<void()>> queue_ ABSL_GUARDED_BY(mu_);
   size_t overdue_ ABSL_GUARDED_BY(mu_) = 0;     // So many of the queue, from its front, the next check must not find.

@@ -65,6 +65,7 @@ void Core::Shutdown() {
     registry_mu_.Await(absl::Condition(this, &Core::NoActivity));
   }
   for (auto& io : io_threads_) io->Stop();
+  recipe_thread_.Stop();
   callbacks_.Stop();
 }
 

@@ -170,6 +170,8 @@ class Core : public std::enable_shared_from_this<Core> {
   RenewalStreams& renewals() { return renewals_; }
   TimerThread& timers() { return timers_; }
   CallbackThreads& callbacks() { return callbacks_; }
+  // Runs the recipes' own work, which never blocks. It is one thread however much is queued, and starts at first use.
+  CallbackThreads& recipe_thread() { return recipe_thread_; }
 
   static absl::Status ClosedError() { return absl::CancelledError("the client is closed"); }
 
@@ -225,6 +227,7 @@ class Core : public std::enable_shared_from_this<Core> {
   RenewalStreams renewals_{this};
   TimerThread timers_;
   CallbackThreads callbacks_{timers_};
+  CallbackThreads recipe_thread_{timers_, /*threads_max=*/1};
 };
 
 }  // namespace keel::client

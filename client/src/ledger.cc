@@ -99,20 +99,30 @@ void Ledger::Forget(LeaseId lease) {
 }
 
 absl::StatusOr<Ledger::Outcome> Ledger::Commit(const Txn& txn, Deadline deadline, Txn* undo) {
-  KEEL_ASSIGN_OR_RETURN(LeaseId lease, Lease(deadline));
+  return Commit(Waiting::kBlock, txn, deadline, undo).Wait();
+}
+
+Step<Ledger::Outcome> Ledger::Commit(Waiting how, const Txn& txn, Deadline deadline, Txn* undo) {
+  const absl::StatusOr<LeaseId> first = Lease(deadline);
+  if (!first.ok()) co_return first.status();
+  LeaseId lease = *first;
   std::unique_ptr<Page> page = TakePage();
-  absl::StatusOr<Outcome> outcome = CommitOn(*page, lease, txn, deadline);
+  absl::StatusOr<Outcome> outcome = co_await CommitOn(how, *page, lease, txn, deadline);
   if (absl::IsPermissionDenied(outcome.status()) && page->revision == 0 && page->is_certain) {
     page = NewPage(!page->beside_name);
-    outcome = CommitOn(*page, lease, txn, deadline);
+    outcome = co_await CommitOn(how, *page, lease, txn, deadline);
     if (outcome.ok()) patience_.client().core().helper_keys_beside_name() = page->beside_name;
   }
   if (absl::IsNotFound(outcome.status()) && patience_.session() == nullptr) {
     // Our own lease went before its time: it was revoked, or the servers have been restored from a snapshot.
     Forget(lease);
     const absl::StatusOr<LeaseId> next = Lease(deadline);
-    if (next.ok()) lease = *next;
-    outcome = next.ok() ? CommitOn(*page, lease, txn, deadline) : next.status();
+    if (next.ok()) {
+      lease = *next;
+      outcome = co_await CommitOn(how, *page, lease, txn, deadline);
+    } else {
+      outcome = next.status();
+    }
   }
   if (undo != nullptr && absl::IsUnknown(outcome.status())) {
     undo->If(ValueOf(page->key) == page->mark);
@@ -120,10 +130,10 @@ absl::StatusOr<Ledger::Outcome> Ledger::Commit(const Txn& txn, Deadline deadline
     // Until then the mark must stay, so nobody uses this page again. It goes with the lease.
     absl::MutexLock lock(&mu_);
     in_doubt_.erase(page->key);
-    return outcome;
+    co_return outcome;
   }
   PutBack(std::move(page));
-  return outcome;
+  co_return outcome;
 }
 
 absl::Status Ledger::Settle(const CallOptions& call) {
@@ -143,113 +153,123 @@ absl::Status Ledger::Settle(const CallOptions& call) {
       page = std::move(*next);
       free_.erase(next);
     }
-    const absl::Status turned = Turn(*page, patience_.session()->lease(), "", deadline).status();
+    const absl::Status turned =
+        Turn(Waiting::kBlock, *page, patience_.session()->lease(), "", deadline).Wait().status();
     PutBack(std::move(page));
     if (absl::IsNotFound(turned)) return absl::OkStatus();  // Nothing is executed without the lease.
     KEEL_RETURN_IF_ERROR(turned);
   }
 }
 
-absl::StatusOr<Ledger::Outcome> Ledger::CommitOn(Page& page, LeaseId lease, const Txn& txn, Deadline deadline) {
+Step<Ledger::Outcome> Ledger::CommitOn(Waiting how, Page& page, LeaseId lease, const Txn& txn, Deadline deadline) {
   if (!page.is_certain) {
-    const auto turned = patience_.Try(deadline, [&](const CallOptions&) { return Turn(page, lease, "", deadline); });
-    if (!turned.ok()) return turned.status();
+    const std::string no_mark;
+    const Patience::Attempt<absl::StatusOr<bool>> turn = [&](const CallOptions&) {
+      return Turn(how, page, lease, no_mark, deadline);
+    };
+    const absl::StatusOr<bool> turned = co_await patience_.Try(how, deadline, turn);
+    if (!turned.ok()) co_return turned.status();
   }
   const std::string mark = page.mark = NewMark();
   bool in_doubt = false;  // Something we sent may be executed yet, or has been.
   // With `outcome`, unless something we sent has been executed after all.
-  const auto end_with = [&](absl::StatusOr<Outcome> outcome) -> absl::StatusOr<Outcome> {
-    if (!in_doubt) return outcome;
+  const auto end_with = [&](absl::StatusOr<Outcome> outcome) -> Step<Outcome> {
+    if (!in_doubt) co_return outcome;
     // A session that is lost takes the lease along that the transaction needs: it will not be executed any more, but
     // it may have been.
-    if (patience_.session_lost() && EndsWith(txn, lease)) return outcome;
-    const absl::StatusOr<bool> executed = Turn(page, lease, mark, std::max(deadline, Deadline::In(kLeaveTimeout)));
+    if (patience_.session_lost() && EndsWith(txn, lease)) co_return outcome;
+    const Deadline until = std::max(deadline, Deadline::In(kLeaveTimeout));
+    const absl::StatusOr<bool> executed = co_await Turn(how, page, lease, mark, until);
     if (!executed.ok()) {
       const absl::Status& why = outcome.ok() ? executed.status() : outcome.status();
-      return absl::UnknownError(absl::StrCat(patience_.recipe(), ": outcome unknown: ", why.message()));
+      co_return absl::UnknownError(absl::StrCat(patience_.recipe(), ": outcome unknown: ", why.message()));
     }
-    if (*executed) return Outcome{.succeeded = true, .header = {.revision = page.revision}};
-    return outcome;
+    if (*executed) co_return Outcome{.succeeded = true, .header = {.revision = page.revision}};
+    co_return outcome;
   };
   while (true) {
     Txn once = txn;
     once.If(ModRevisionOf(page.key) == page.revision).Then(Put(page.key, mark).WithLease(lease)).Else(Get(page.key));
-    absl::StatusOr<TxnResponse> answer = patience_.Try(deadline, [&](const CallOptions& call) {
+    const Patience::Attempt<absl::StatusOr<TxnResponse>> send = [&](const CallOptions& call) -> Step<TxnResponse> {
       // Not kAlways: we must know that an attempt may have been executed.
-      auto result = patience_.client().kv().Commit(once, {.timeout = call.timeout});
+      const CallOptions unrepeated = {.timeout = call.timeout};
+      absl::StatusOr<TxnResponse> result = co_await patience_.Commit(how, once, unrepeated);
       if (!result.ok() && !absl::IsUnavailable(result.status()) && IsWorthAnotherTry(result.status())) {
         in_doubt = true;
         page.must_stay = page.must_stay || page.revision == 0;
       }
-      return result;
-    });
+      co_return result;
+    };
+    absl::StatusOr<TxnResponse> answer = co_await patience_.Try(how, deadline, send);
     if (absl::IsResourceExhausted(answer.status())) {
       // Of the write that fills the quota the server says so, and executes it. After that no page can be turned.
-      const absl::StatusOr<RangeResponse> own = patience_.TryGet(page.key, {}, deadline);
-      if (!own.ok()) {
+      const Txn read = Txn().Then(Get(page.key));
+      const absl::StatusOr<TxnResponse> seen = co_await patience_.TryCommit(how, read, deadline);
+      if (!seen.ok() || seen->responses.empty() || !seen->responses[0].is_range()) {
         page.is_certain = false;
-        return absl::UnknownError(absl::StrCat(patience_.recipe(), ": outcome unknown: ", answer.status().message()));
+        co_return absl::UnknownError(
+            absl::StrCat(patience_.recipe(), ": outcome unknown: ", answer.status().message()));
       }
-      if (!own->kvs.empty() && own->kvs[0].value == mark) {
-        page.revision = own->kvs[0].mod_revision;
-        return Outcome{.succeeded = true, .header = {.revision = page.revision}};
+      const std::vector<KeyValue>& own = seen->responses[0].range().kvs;
+      if (!own.empty() && own[0].value == mark) {
+        page.revision = own[0].mod_revision;
+        co_return Outcome{.succeeded = true, .header = {.revision = page.revision}};
       }
     }
-    if (!answer.ok()) return end_with(answer.status());
-    if (answer->responses.empty()) return patience_.NoAnswerFits();
+    if (!answer.ok()) co_return co_await end_with(answer.status());
+    if (answer->responses.empty()) co_return patience_.NoAnswerFits();
     const OpResponse own = std::move(answer->responses.back());
     answer->responses.pop_back();
     if (answer->succeeded) {
       page.revision = answer->header.revision;
-      return Outcome{.succeeded = true, .header = answer->header, .responses = std::move(answer->responses)};
+      co_return Outcome{.succeeded = true, .header = answer->header, .responses = std::move(answer->responses)};
     }
-    if (!own.is_range()) return patience_.NoAnswerFits();
+    if (!own.is_range()) co_return patience_.NoAnswerFits();
     const int64_t found = own.range().kvs.empty() ? 0 : own.range().kvs[0].mod_revision;
     if (found == page.revision) {
       // The conditions of `txn` do not hold. What is still on its way must not find them holding later.
-      return end_with(Outcome{.succeeded = false, .header = answer->header, .responses = std::move(answer->responses)});
+      Outcome refused = {.succeeded = false, .header = answer->header, .responses = std::move(answer->responses)};
+      co_return co_await end_with(std::move(refused));
     }
     if (found != 0 && own.range().kvs[0].value == mark) {
       page.revision = found;
-      return Outcome{.succeeded = true, .header = {.revision = found}};
+      co_return Outcome{.succeeded = true, .header = {.revision = found}};
     }
     // Our lease ran out while the page was not used; nobody else writes it.
     if (in_doubt || found != 0) {
       page.is_certain = false;
-      return absl::UnknownError(absl::StrCat(patience_.recipe(), ": outcome unknown: ", page.key, " was changed"));
+      co_return absl::UnknownError(absl::StrCat(patience_.recipe(), ": outcome unknown: ", page.key, " was changed"));
     }
     page.revision = 0;
   }
 }
 
-absl::StatusOr<bool> Ledger::Turn(Page& page, LeaseId lease, const std::string& mark, Deadline deadline) {
+Step<bool> Ledger::Turn(Waiting how, Page& page, LeaseId lease, const std::string& mark, Deadline deadline) {
   const std::string blank = absl::StrCat("-", NewMark());
   page.is_certain = false;
   // Not through Patience::Try: a caller that was called off still has to turn the page.
   const Deadline until = std::min(deadline, Deadline::In(kLeaveTimeout));
-  const auto commit = [&](const Txn& txn) {
-    return patience_.client().kv().Commit(
-        txn, {.timeout = std::max(until.left(), absl::ZeroDuration()), .repeat = Repeat::kAlways});
-  };
   int64_t expected = page.revision;
   while (true) {
-    KEEL_ASSIGN_OR_RETURN(const TxnResponse answer, commit(Txn()
-                                                               .If(ModRevisionOf(page.key) == expected)
-                                                               .Then(Put(page.key, blank).WithLease(lease))
-                                                               .Else(Get(page.key))));
+    const Txn turn =
+        Txn().If(ModRevisionOf(page.key) == expected).Then(Put(page.key, blank).WithLease(lease)).Else(Get(page.key));
+    const CallOptions call = {.timeout = std::max(until.left(), absl::ZeroDuration()), .repeat = Repeat::kAlways};
+    const absl::StatusOr<TxnResponse> turned = co_await patience_.Commit(how, turn, call);
+    if (!turned.ok()) co_return turned.status();
+    const TxnResponse& answer = *turned;
     if (answer.succeeded) {
       page.revision = answer.header.revision;
       page.is_certain = true;
-      return false;
+      co_return false;
     }
-    if (answer.responses.empty() || !answer.responses[0].is_range()) return patience_.NoAnswerFits();
+    if (answer.responses.empty() || !answer.responses[0].is_range()) co_return patience_.NoAnswerFits();
     const std::vector<KeyValue>& now = answer.responses[0].range().kvs;
     const std::string value = now.empty() ? "" : now[0].value;
     const int64_t revision = now.empty() ? 0 : now[0].mod_revision;
     if (value == blank || (!mark.empty() && value == mark)) {
       page.revision = revision;
       page.is_certain = true;
-      return value != blank;
+      co_return value != blank;
     }
     // An older transaction or an older turn of the page has come through; what came before it cannot any more.
     expected = revision;

@@ -52,6 +52,8 @@ class Ledger {
   // It is then made a transaction that finds out and does so, once however often it is executed, and keeps `txn` from
   // being executed later. For Patience::Abandon.
   absl::StatusOr<Outcome> Commit(const Txn& txn, Deadline deadline, Txn* undo = nullptr);
+  // REQUIRES: a session, unless it may block.
+  Step<Outcome> Commit(Waiting how, const Txn& txn, Deadline deadline, Txn* undo = nullptr);
   // After it nothing is executed any more whose Commit had returned kUnknown, so that one can look what has been. Goes
   // on when the recipe is called off. Codes of Kv::Commit. REQUIRES: a session.
   absl::Status Settle(const CallOptions& call);
@@ -74,10 +76,10 @@ class Ledger {
   absl::StatusOr<LeaseId> Lease(Deadline deadline);
   // Has the next Lease() grant another one than `lease`, which is our own.
   void Forget(LeaseId lease);
-  absl::StatusOr<Outcome> CommitOn(Page& page, LeaseId lease, const Txn& txn, Deadline deadline);
+  Step<Outcome> CommitOn(Waiting how, Page& page, LeaseId lease, const Txn& txn, Deadline deadline);
   // Makes sure that nothing that is conditional on the page as it was will be executed any more. True if what had
   // `mark` has been executed before. Leaves the page certain on success.
-  absl::StatusOr<bool> Turn(Page& page, LeaseId lease, const std::string& mark, Deadline deadline);
+  Step<bool> Turn(Waiting how, Page& page, LeaseId lease, const std::string& mark, Deadline deadline);
   std::string NewMark();
 
   Patience& patience_;

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/timed_wait.h"
+#include "client/src/watch_stream.h"
 
 namespace keel::client {
 namespace {
@@ -47,15 +48,36 @@ absl::StatusOr<absl::Duration> Patience::AttemptTimeout(Deadline deadline, const
   return session_ == nullptr ? timeout : std::min(timeout, session_->remaining() + absl::Milliseconds(10));
 }
 
-absl::Status Patience::Pause(Deadline deadline) {
-  absl::MutexLock lock(&mu_);
-  // A session that is lost meanwhile is noticed by the next attempt.
-  AwaitFor(&mu_, absl::Condition(this, &Patience::IsCalledOff), std::min(deadline.left(), kRepeatPause));
-  return called_off_ ? CalledOff() : absl::OkStatus();
+Future<absl::Status> Patience::Pause(Waiting how, Deadline deadline) {
+  // The next attempt notices if the session was lost or the recipe was called off meanwhile.
+  const absl::Duration pause = std::min(deadline.left(), kRepeatPause);
+  if (how == Waiting::kBlock) {
+    absl::MutexLock lock(&mu_);
+    AwaitFor(&mu_, absl::Condition(this, &Patience::IsCalledOff), pause);
+    return ReadyFuture(absl::OkStatus());
+  }
+  const Promise<absl::Status> paused;
+  client_.core().timers().Schedule(pause, [paused, core = &client_.core()](TimerThread::Outcome outcome) {
+    const absl::Status status = outcome == TimerThread::Outcome::kFired ? absl::OkStatus() : Core::ClosedError();
+    core->recipe_thread().PostOrRun([paused, status] { paused(status); });  // Renewals wait for the timers' thread.
+  });
+  return paused.future();
+}
+
+Step<TxnResponse> Patience::Commit(Waiting how, const Txn& txn, const CallOptions& call) {
+  if (how == Waiting::kBlock) return ReadyFuture(client_.kv().Commit(txn, call));
+  const Promise<absl::StatusOr<TxnResponse>> answered;
+  client_.kv().CommitAsync(txn, call, answered);
+  return answered.future();
+}
+
+Step<TxnResponse> Patience::TryCommit(Waiting how, const Txn& txn, Deadline deadline) {
+  const Attempt<absl::StatusOr<TxnResponse>> commit = [&](const CallOptions& call) { return Commit(how, txn, call); };
+  co_return co_await Try(how, deadline, commit);
 }
 
 absl::StatusOr<TxnResponse> Patience::TryCommit(const Txn& txn, Deadline deadline) {
-  return Try(deadline, [&](const CallOptions& call) { return client_.kv().Commit(txn, call); });
+  return TryCommit(Waiting::kBlock, txn, deadline).Wait();
 }
 
 absl::StatusOr<RangeResponse> Patience::TryGet(std::string_view key, const RangeOptions& options, Deadline deadline) {
@@ -95,9 +117,11 @@ absl::StatusOr<WatchResponse> Patience::AwaitChange(std::string_view key, const 
   return EndWait(watcher.get(), std::move(next));
 }
 
-void Patience::AwaitChangeAsync(std::string_view key, const WatchOptions& options, Deadline deadline,
-                                Callback<WatchResponse> done) {
-  const std::shared_ptr<Watcher> watcher = client_.Watch(key, options);
+Step<WatchResponse> Patience::AwaitChange(Waiting how, std::string_view key, const WatchOptions& options,
+                                          Deadline deadline) {
+  if (how == Waiting::kBlock) return ReadyFuture(AwaitChange(key, options, deadline));
+  const auto watcher = std::make_shared<Watcher>(
+      WatchStream::Start(client_.core().shared_from_this(), key, options, nullptr, WatchStream::Consumer::kWaiter));
   {
     absl::MutexLock lock(&mu_);
     if (called_off_) watcher->Cancel();
@@ -106,7 +130,8 @@ void Patience::AwaitChangeAsync(std::string_view key, const WatchOptions& option
   const uint64_t hook = session_->AddLossHook([watcher] { watcher->Cancel(); });
   const TimerThread::Id timer =
       client_.core().timers().Schedule(deadline.left(), [watcher](TimerThread::Outcome) { watcher->Cancel(); });
-  watcher->NextAsync([=, this, done = std::move(done)](absl::StatusOr<WatchResponse> next) {
+  const Promise<absl::StatusOr<WatchResponse>> done;
+  watcher->NextAsync([=, this](absl::StatusOr<WatchResponse> next) {
     watcher->Cancel();
     session_->RemoveLossHook(hook);
     client_.core().timers().Cancel(timer);
@@ -114,6 +139,7 @@ void Patience::AwaitChangeAsync(std::string_view key, const WatchOptions& option
     if (absl::IsCancelled(next.status()) && !client_.core().stopping()) next = WatchResponse{};
     done(EndWait(watcher.get(), std::move(next)));
   });
+  return done.future();
 }
 
 absl::StatusOr<WatchResponse> Patience::EndWait(Watcher* watcher, absl::StatusOr<WatchResponse> next) {
@@ -139,28 +165,33 @@ bool Patience::has_left() const {
   return left_ != nullptr && !left_->is_gone;
 }
 
-absl::Status Patience::GiveUpWhatIsLeft() { return GiveUp({.timeout = kLeaveTimeout, .repeat = Repeat::kAlways}); }
-
-absl::Status Patience::GiveUpWhatIsLeft(Deadline deadline) {
-  if (!has_left()) return absl::OkStatus();
-  return Try(deadline, [this](const CallOptions& call) { return GiveUp(call); });
+Future<absl::Status> Patience::GiveUpWhatIsLeft(Waiting how) {
+  const CallOptions call = {.timeout = kLeaveTimeout, .repeat = Repeat::kAlways};
+  co_return co_await GiveUp(how, call);
 }
 
-absl::Status Patience::GiveUp(const CallOptions& call) {
+Future<absl::Status> Patience::GiveUpWhatIsLeft(Waiting how, Deadline deadline) {
+  if (!has_left()) co_return absl::OkStatus();
+  const Attempt<absl::Status> give_up = [&](const CallOptions& call) { return GiveUp(how, call); };
+  co_return co_await Try(how, deadline, give_up);
+}
+
+Future<absl::Status> Patience::GiveUp(Waiting how, const CallOptions& call) {
   std::shared_ptr<Left> left;
   {
     absl::MutexLock lock(&mu_);
     left = left_;
   }
-  if (left == nullptr || left->is_gone) return absl::OkStatus();
-  const absl::Status given_up = session_lost() ? absl::OkStatus() : client_.kv().Commit(left->leave, call).status();
+  if (left == nullptr || left->is_gone) co_return absl::OkStatus();
+  absl::Status given_up;
+  if (!session_lost()) given_up = (co_await Commit(how, left->leave, call)).status();
   // A lost session takes its keys along.
   if (IsGoneAfter(given_up) || session_lost()) {
     left->is_gone = true;
-    return absl::OkStatus();
+    co_return absl::OkStatus();
   }
   if (!left->in_background.exchange(true)) Insist(client_.core().shared_from_this(), session_, left);
-  return given_up;
+  co_return given_up;
 }
 
 void Patience::Insist(const std::shared_ptr<Core>& core, const std::shared_ptr<SessionCore>& session,

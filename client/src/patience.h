@@ -19,6 +19,7 @@
 #include "client/src/deadline.h"
 #include "client/src/retry_policy.h"
 #include "client/src/session_core.h"
+#include "client/src/step.h"
 #include "keel/client.h"
 #include "keel/kv.h"
 
@@ -50,17 +51,30 @@ class Patience {
   // executed twice. Errors of its own: Expired(), TooLate(), CalledOff().
   template <typename Call>
   auto Try(Deadline deadline, Call call) -> decltype(call(CallOptions{})) {
+    using Result = decltype(call(CallOptions{}));
+    const Attempt<Result> attempt = [&](const CallOptions& options) { return ReadyFuture(call(options)); };
+    return Try(Waiting::kBlock, deadline, attempt).Wait();
+  }
+  template <typename Result>
+  using Attempt = std::function<Future<Result>(const CallOptions&)>;
+  template <typename Result>
+  Future<Result> Try(Waiting how, Deadline deadline, const Attempt<Result>& attempt) {
     absl::Status last;  // Why there is another attempt.
     while (true) {
-      absl::StatusOr<absl::Duration> timeout = AttemptTimeout(deadline, last);
-      if (!timeout.ok()) return timeout.status();
-      auto result = call(CallOptions{.timeout = *timeout, .repeat = Repeat::kAlways});
+      const absl::StatusOr<absl::Duration> timeout = AttemptTimeout(deadline, last);
+      if (!timeout.ok()) co_return timeout.status();
+      const CallOptions call = {.timeout = *timeout, .repeat = Repeat::kAlways};
+      Result result = co_await attempt(call);
       last = StatusOf(result);
-      if (last.ok() || !IsWorthAnotherTry(last)) return result;
-      if (IsNobodyThere(client_.core(), last) && !deadline.has_passed()) return result;
-      if (absl::Status paused = Pause(deadline); !paused.ok()) return paused;
+      if (last.ok() || !IsWorthAnotherTry(last)) co_return result;
+      if (IsNobodyThere(client_.core(), last) && !deadline.has_passed()) co_return result;
+      const absl::Status paused = co_await Pause(how, deadline);
+      if (!paused.ok()) co_return paused;
     }
   }
+  // Makes one call of Kv::Commit, even if the recipe was called off.
+  Step<TxnResponse> Commit(Waiting how, const Txn& txn, const CallOptions& call);
+  Step<TxnResponse> TryCommit(Waiting how, const Txn& txn, Deadline deadline);
   absl::StatusOr<TxnResponse> TryCommit(const Txn& txn, Deadline deadline);
   absl::StatusOr<RangeResponse> TryGet(std::string_view key, const RangeOptions& options, Deadline deadline);
 
@@ -69,10 +83,8 @@ class Patience {
   absl::StatusOr<WatchResponse> AwaitChange(
       std::string_view key, const WatchOptions& options, Deadline deadline,
       const std::function<bool(const WatchResponse&)>& counts = [](const WatchResponse&) { return true; });
-  // Like AwaitChange(), without a thread. `done` runs on a callback thread, and this object must live until then.
   // REQUIRES: a session.
-  void AwaitChangeAsync(std::string_view key, const WatchOptions& options, Deadline deadline,
-                        Callback<WatchResponse> done);
+  Step<WatchResponse> AwaitChange(Waiting how, std::string_view key, const WatchOptions& options, Deadline deadline);
 
   // For a place that must be given up: as long as it is there it is in everybody's way, our own included, and no server
   // may be in reach when we leave it. `leave` takes it away, and bears being executed twice, and late. Abandon() does
@@ -80,9 +92,11 @@ class Patience {
   void Abandon(Txn leave, std::shared_ptr<const std::string> key = nullptr);
   // Tries once, without much patience, also when called off. When that fails it goes on in the background until it is
   // done or the session is lost, whatever becomes of this object; so long `key` is held. OK: nothing is left.
-  absl::Status GiveUpWhatIsLeft();
+  Future<absl::Status> GiveUpWhatIsLeft(Waiting how);
+  absl::Status GiveUpWhatIsLeft() { return GiveUpWhatIsLeft(Waiting::kBlock).Wait(); }
   // The same as long as Try() would, for who is to take a new place, and would lose it with the old one.
-  absl::Status GiveUpWhatIsLeft(Deadline deadline);
+  Future<absl::Status> GiveUpWhatIsLeft(Waiting how, Deadline deadline);
+  absl::Status GiveUpWhatIsLeft(Deadline deadline) { return GiveUpWhatIsLeft(Waiting::kBlock, deadline).Wait(); }
   bool has_left() const;
 
   // kFailedPrecondition "RECIPE: session is expired"; also what a put with a lease that is gone means.
@@ -116,8 +130,8 @@ class Patience {
   // Forgets `watcher`, and turns its result into that of AwaitChange().
   absl::StatusOr<WatchResponse> EndWait(Watcher* watcher, absl::StatusOr<WatchResponse> next);
   // Between attempts that failed at once.
-  absl::Status Pause(Deadline deadline);
-  absl::Status GiveUp(const CallOptions& call);
+  Future<absl::Status> Pause(Waiting how, Deadline deadline);
+  Future<absl::Status> GiveUp(Waiting how, const CallOptions& call);
   // Gives up `left`, however often that must be sent, unless the session is lost first. Holds its key until then.
   static void Insist(const std::shared_ptr<Core>& core, const std::shared_ptr<SessionCore>& session,
                      const std::shared_ptr<Left>& left);

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "base/status_macros.h"
 #include "base/string_view.h"
 #include "base/timed_wait.h"
 
@@ -39,11 +39,7 @@ absl::StatusOr<bool> Turn::Take(std::string_view value, Wait wait, Deadline dead
     }
     place = Begin();
   }
-  KEEL_RETURN_IF_ERROR(Prepare(deadline));
-  if (const absl::Status queued = Enqueue(value, deadline, &place); !queued.ok()) return Conclude(place, queued);
-  if (place.is_first) return Conclude(place, place.header);
-  if (wait == Wait::kNo) return Conclude(place, absl::UnknownError(""), /*is_behind=*/true);
-  return Conclude(place, WaitForTurn(place, deadline));
+  return TakeFrom(Waiting::kBlock, place, std::string(value), wait, deadline).Wait();
 }
 
 void Turn::TakeAsync(const std::string& value, Deadline deadline, PendingCallbacks::Done done) {
@@ -53,15 +49,18 @@ void Turn::TakeAsync(const std::string& value, Deadline deadline, PendingCallbac
     return done(absl::FailedPreconditionError(
         absl::StrCat(patience_.recipe(), ": another call is taking or releasing it; wait until that has ended")));
   }
-  Place place = Begin();
+  const Place place = Begin();
   lock.Release();
-  patience_.client().core().callbacks().PostOrRun([=, this, done = callbacks_.Track(std::move(done))]() mutable {
-    if (const absl::Status prepared = Prepare(deadline); !prepared.ok()) return done(prepared);
-    const absl::Status queued = Enqueue(value, deadline, &place);
-    if (!queued.ok()) return done(Conclude(place, queued).status());
-    if (place.is_first) return done(Conclude(place, place.header).status());
-    WaitForTurnAsync(place, {}, deadline, done);
-  });
+  auto report = [this, done = callbacks_.Track(std::move(done))](const absl::StatusOr<bool>& taken) mutable {
+    Report(taken.status(), std::move(done));
+  };
+  WhenReady(TakeFrom(Waiting::kSuspend, place, value, Wait::kYes, deadline), std::move(report));
+}
+
+void Turn::Report(const absl::Status& status, PendingCallbacks::Done done) {
+  // What `done` has captured may block when it is destroyed, so no copy of it may stay with this thread.
+  const auto only = std::make_shared<PendingCallbacks::Done>(std::move(done));
+  patience_.client().core().callbacks().PostOrRun([only, status] { std::exchange(*only, nullptr)(status); });
 }
 
 Turn::Place Turn::Begin() {
@@ -70,16 +69,28 @@ Turn::Place Turn::Begin() {
   return {.revision = queued_};
 }
 
-absl::Status Turn::Prepare(Deadline deadline) {
-  absl::Status left = patience_.GiveUpWhatIsLeft(deadline);
+Step<bool> Turn::TakeFrom(Waiting how, Place place, std::string value, Wait wait, Deadline deadline) {
+  const absl::Status left = co_await patience_.GiveUpWhatIsLeft(how, deadline);
   if (!left.ok()) {
-    absl::MutexLock lock(&mu_);
-    taking_ = false;
+    Vacate();
+    co_return left;
   }
-  return left;
+  const absl::Status queued = co_await Enqueue(how, value, deadline, &place);
+  const bool is_behind = queued.ok() && !place.is_first && wait == Wait::kNo;
+  absl::StatusOr<ResponseHeader> turn = absl::UnknownError("");
+  if (!queued.ok()) {
+    turn = queued;
+  } else if (place.is_first) {
+    turn = place.header;
+  } else if (!is_behind) {
+    turn = co_await WaitForTurn(how, place, deadline);
+  }
+  absl::StatusOr<bool> taken = co_await Conclude(how, place, turn, is_behind);
+  Vacate();
+  co_return taken;
 }
 
-absl::StatusOr<bool> Turn::Conclude(const Place& place, absl::StatusOr<ResponseHeader> turn, bool is_behind) {
+Step<bool> Turn::Conclude(Waiting how, const Place& place, absl::StatusOr<ResponseHeader> turn, bool is_behind) {
   if (turn.ok() && session_lost()) turn = patience_.Expired();
 
   const bool is_ours = turn.ok();
@@ -91,27 +102,26 @@ absl::StatusOr<bool> Turn::Conclude(const Place& place, absl::StatusOr<ResponseH
     }
     // Somebody behind us must not wait for one who is no longer there.
     if (place.revision != 0) patience_.Abandon(Leaving(place.revision), key_);
-    const absl::Status left = patience_.GiveUpWhatIsLeft();
+    const absl::Status left = co_await patience_.GiveUpWhatIsLeft(how);
     if (is_behind && !left.ok()) turn = left;
     is_behind = is_behind && left.ok();
   }
   absl::MutexLock lock(&mu_);
-  taking_ = false;
   ours_ = false;
   queued_ = is_ours ? place.revision : 0;
   if (!is_ours) {
-    if (is_behind) return false;
-    return turn.status();
+    if (is_behind) co_return false;
+    co_return turn.status();
   }
   // Leave() came when it was too late to stop waiting; it goes on to delete the key.
-  if (patience_.called_off()) return patience_.CalledOff();
+  if (patience_.called_off()) co_return patience_.CalledOff();
   ours_ = true;
   token_.store(place.revision, std::memory_order_release);
   header_ = *turn;
-  return true;
+  co_return true;
 }
 
-absl::Status Turn::Enqueue(std::string_view value, Deadline deadline, Place* place) {
+Future<absl::Status> Turn::Enqueue(Waiting how, std::string_view value, Deadline deadline, Place* place) {
   const RangeOptions first = {
       .prefix = true, .limit = 1, .sort_order = SortOrder::kAscend, .sort_target = SortTarget::kCreateRevision};
   const Txn enqueue = Txn()
@@ -120,79 +130,68 @@ absl::Status Turn::Enqueue(std::string_view value, Deadline deadline, Place* pla
                           .Else(Get(*key_), Get(prefix_, first));
   // If it was not executed, that may be for a key that was there before.
   Txn leave = Txn().Then(Delete(*key_)).Else(Delete(*key_));
-  const absl::StatusOr<Ledger::Outcome> outcome = ledger_.Commit(enqueue, deadline, &leave);
+  const absl::StatusOr<Ledger::Outcome> outcome = co_await ledger_.Commit(how, enqueue, deadline, &leave);
   if (absl::IsUnknown(outcome.status())) {
     patience_.Abandon(std::move(leave), key_);
     place->revision = 0;
   }
   if (!outcome.ok()) {
-    return absl::IsNotFound(outcome.status()) ? patience_.Expired() : outcome.status();  // No such lease.
+    co_return absl::IsNotFound(outcome.status()) ? patience_.Expired() : outcome.status();  // No such lease.
   }
   place->header = outcome->header;
   if (outcome->succeeded) place->revision = outcome->header.revision;
   if (!outcome->responses.has_value()) {
     // It was executed and its answer lost, with who is before us.
     int64_t now = 0;
-    KEEL_ASSIGN_OR_RETURN(const TxnResponse look, Look(*place, now, deadline));
-    place->is_first = look.responses[0].range().kvs.empty();
-    place->header = look.header;
-    return absl::OkStatus();
+    const absl::StatusOr<TxnResponse> look = co_await Look(how, *place, now, deadline);
+    if (!look.ok()) co_return look.status();
+    place->is_first = look->responses[0].range().kvs.empty();
+    place->header = look->header;
+    co_return absl::OkStatus();
   }
   const std::vector<OpResponse>& responses = *outcome->responses;
   if (responses.size() != 2 || !responses[1].is_range() ||
       (!outcome->succeeded && (!responses[0].is_range() || responses[0].range().kvs.empty()))) {
-    return patience_.NoAnswerFits();
+    co_return patience_.NoAnswerFits();
   }
   if (!outcome->succeeded) {
     const KeyValue& own = responses[0].range().kvs[0];
     place->revision = own.create_revision;
-    if (own.value != value) KEEL_RETURN_IF_ERROR(PutValue(value, own.create_revision, deadline));
+    if (own.value != value) {
+      const absl::Status replaced = co_await PutValue(how, value, own.create_revision, deadline);
+      if (!replaced.ok()) co_return replaced;
+    }
   }
   const std::vector<KeyValue>& owner = responses[1].range().kvs;
   place->is_first = owner.empty() || owner[0].create_revision == place->revision;
-  return absl::OkStatus();
+  co_return absl::OkStatus();
 }
 
-absl::Status Turn::PutValue(std::string_view value, int64_t revision, Deadline deadline) {
-  const absl::StatusOr<Ledger::Outcome> replaced = ledger_.Commit(
-      Txn().If(CreateRevisionOf(*key_) == revision).Then(Put(*key_, value).WithLease(lease())), deadline);
-  if (!replaced.ok() && !absl::IsNotFound(replaced.status())) return replaced.status();
-  return replaced.ok() && replaced->succeeded ? absl::OkStatus() : patience_.Expired();
+Future<absl::Status> Turn::PutValue(Waiting how, std::string_view value, int64_t revision, Deadline deadline) {
+  const Txn put = Txn().If(CreateRevisionOf(*key_) == revision).Then(Put(*key_, value).WithLease(lease()));
+  const absl::StatusOr<Ledger::Outcome> replaced = co_await ledger_.Commit(how, put, deadline);
+  if (!replaced.ok() && !absl::IsNotFound(replaced.status())) co_return replaced.status();
+  co_return replaced.ok() && replaced->succeeded ? absl::OkStatus() : patience_.Expired();
 }
 
-absl::StatusOr<ResponseHeader> Turn::WaitForTurn(const Place& place, Deadline deadline) {
-  WatchResponse change;
+Step<ResponseHeader> Turn::WaitForTurn(Waiting how, const Place& place, Deadline deadline) {
+  int64_t deleted = 0;  // The revision at which the last predecessor left, if its watch has reported that.
   while (true) {
-    KEEL_ASSIGN_OR_RETURN(const Predecessor before, FindPredecessor(place, change, deadline));
-    if (before.key.empty()) return before.header;
-    KEEL_ASSIGN_OR_RETURN(change, patience_.AwaitChange(before.key, before.watch, deadline));
+    const absl::StatusOr<TxnResponse> look = co_await Look(how, place, deleted, deadline);
+    if (!look.ok()) co_return look.status();
+    const std::vector<KeyValue>& before = look->responses[0].range().kvs;
+    const std::vector<KeyValue>& own = look->responses[1].range().kvs;
+    if (own.empty() || own[0].create_revision != place.revision) co_return patience_.Expired();
+    if (before.empty()) co_return look->header;
+    const int64_t seen = deleted != 0 ? deleted : look->header.revision;
+    const WatchOptions watch = {.start_revision = seen + 1, .without_puts = true};
+    const absl::StatusOr<WatchResponse> change = co_await patience_.AwaitChange(how, before[0].key, watch, deadline);
+    if (!change.ok()) co_return change.status();
+    deleted = change->events.empty() ? 0 : change->events.back().kv.mod_revision;
   }
 }
 
-void Turn::WaitForTurnAsync(const Place& place, const WatchResponse& change, Deadline deadline,
-                            const PendingCallbacks::Done& done) {
-  const absl::StatusOr<Predecessor> before = FindPredecessor(place, change, deadline);
-  if (!before.ok()) return done(Conclude(place, before.status()).status());
-  if (before->key.empty()) return done(Conclude(place, before->header).status());
-  patience_.AwaitChangeAsync(before->key, before->watch, deadline, [=, this](absl::StatusOr<WatchResponse> next) {
-    if (!next.ok()) return done(Conclude(place, next.status()).status());
-    WaitForTurnAsync(place, *next, deadline, done);
-  });
-}
-
-absl::StatusOr<Turn::Predecessor> Turn::FindPredecessor(const Place& place, const WatchResponse& change,
-                                                        Deadline deadline) {
-  int64_t deleted = change.events.empty() ? 0 : change.events.back().kv.mod_revision;
-  KEEL_ASSIGN_OR_RETURN(const TxnResponse look, Look(place, deleted, deadline));
-  const std::vector<KeyValue>& before = look.responses[0].range().kvs;
-  const std::vector<KeyValue>& own = look.responses[1].range().kvs;
-  if (own.empty() || own[0].create_revision != place.revision) return patience_.Expired();
-  if (before.empty()) return Predecessor{.header = look.header};
-  const int64_t seen = deleted != 0 ? deleted : look.header.revision;
-  return Predecessor{.key = before[0].key, .watch = {.start_revision = seen + 1, .without_puts = true}};
-}
-
-absl::StatusOr<TxnResponse> Turn::Look(const Place& place, int64_t& revision, Deadline deadline) {
+Step<TxnResponse> Turn::Look(Waiting how, const Place& place, int64_t& revision, Deadline deadline) {
   // Who has gone from before us does not come back, so any member's state will do that is as new as the deletion we
   // were told of: no round of the members is needed, which is half the time of a hand over. Whether our own key has
   // gone since is the session's clock to say.
@@ -205,22 +204,22 @@ absl::StatusOr<TxnResponse> Turn::Look(const Place& place, int64_t& revision, De
                                            .serializable = is_local,
                                            .max_create_revision = place.revision - 1}),
                              Get(*key_, {.revision = revision, .serializable = is_local}));
-  absl::StatusOr<TxnResponse> look = patience_.TryCommit(txn, deadline);
+  absl::StatusOr<TxnResponse> look = co_await patience_.TryCommit(how, txn, deadline);
   if (absl::IsOutOfRange(look.status()) && is_local) {
     revision = 0;  // This member has not got so far, or has compacted it already.
-    return Look(place, revision, deadline);
+    co_return co_await Look(how, place, revision, deadline);
   }
   if (look.ok() && (look->responses.size() != 2 || !look->responses[0].is_range() || !look->responses[1].is_range())) {
-    return patience_.NoAnswerFits();
+    co_return patience_.NoAnswerFits();
   }
-  return look;
+  co_return look;
 }
 
 absl::Status Turn::Replace(std::string_view value, Deadline deadline) {
   if (!has_turn()) return NotLeader(patience_);
   const int64_t ours = token();
-  const absl::Status replaced =
-      PutValue(value, ours, std::min(deadline, Deadline::In(patience_.client().core().options().timeout)));
+  const Deadline until = std::min(deadline, Deadline::In(patience_.client().core().options().timeout));
+  const absl::Status replaced = PutValue(Waiting::kBlock, value, ours, until).Wait();
   if (!absl::IsFailedPrecondition(replaced)) return replaced;
   absl::MutexLock lock(&mu_);
   if (token() == ours) ours_ = false;
@@ -257,8 +256,8 @@ absl::Status Turn::HandTo(std::string_view key, Deadline deadline) {
     patience_.Abandon(Leaving(ours), key_);
     patience_.GiveUpWhatIsLeft().IgnoreError();
   }
+  const absl::Cleanup vacate = [this] { Vacate(); };
   absl::MutexLock lock(&mu_);
-  taking_ = false;
   if (!answer.ok()) {
     queued_ = 0;
     return answer.status();
@@ -276,41 +275,58 @@ absl::Status Turn::HandTo(std::string_view key, Deadline deadline) {
 }
 
 absl::StatusOr<bool> Turn::Leave() {
-  {
-    absl::MutexLock lock(&mu_);
-    if (!taking_ && queued_ == 0 && !patience_.has_left()) return false;
-    if (taking_) {
-      patience_.CallOff();
-      ++leaving_;
-      mu_.Await(absl::Condition(this, &Turn::IsIdle));
-      --leaving_;
-    }
-    ours_ = false;
-    if (queued_ != 0) patience_.Abandon(Leaving(std::exchange(queued_, 0)), key_);
-    taking_ = true;  // Who queued up now would find the key, and lose it.
-  }
-  const absl::Status left = patience_.GiveUpWhatIsLeft();
-  absl::MutexLock lock(&mu_);
-  taking_ = false;
+  if (!BeginLeaving()) return false;
+  const absl::Status left = FinishLeaving(Waiting::kBlock).Wait();
   if (!left.ok()) return left;
   return true;
 }
 
 void Turn::LeaveAsync(const absl::Status& if_nothing, PendingCallbacks::Done done) {
-  absl::ReleasableMutexLock lock(&mu_);
-  const bool was_taking = taking_;
-  if (was_taking) patience_.CallOff();
+  auto report = [this, done = callbacks_.Track(std::move(done))](const absl::Status& left) mutable {
+    Report(left, std::move(done));
+  };
+  if (!BeginLeaving()) return report(if_nothing);
+  WhenReady(FinishLeaving(Waiting::kSuspend), std::move(report));
+}
+
+bool Turn::BeginLeaving() {
+  absl::MutexLock lock(&mu_);
+  if (!taking_ && queued_ == 0 && !patience_.has_left()) return false;
+  if (taking_) patience_.CallOff();
   ours_ = false;
-  ++leaving_;  // A Take() that began before the Leave() below would lose its turn to it.
+  ++leaving_;
+  return true;
+}
+
+Future<absl::Status> Turn::FinishLeaving(Waiting how) {
+  co_await Occupy(how);  // Who queued up now would find the key, and lose it.
+  {
+    absl::MutexLock lock(&mu_);
+    --leaving_;
+    ours_ = false;
+    if (queued_ != 0) patience_.Abandon(Leaving(std::exchange(queued_, 0)), key_);
+  }
+  const absl::Status left = co_await patience_.GiveUpWhatIsLeft(how);
+  Vacate();
+  co_return left;
+}
+
+Future<bool> Turn::Occupy(Waiting how) {
+  absl::MutexLock lock(&mu_);
+  if (taking_ && how == Waiting::kSuspend) return suspended_.emplace_back().future();
+  mu_.Await(absl::Condition(this, &Turn::IsIdle));
+  taking_ = true;
+  return ReadyFuture(true);
+}
+
+void Turn::Vacate() {
+  absl::ReleasableMutexLock lock(&mu_);
+  taking_ = !suspended_.empty();
+  if (!taking_) return;
+  const Promise<bool> next = suspended_.front();
+  suspended_.erase(suspended_.begin());
   lock.Release();
-  patience_.client().core().callbacks().PostOrRun([=, this, done = callbacks_.Track(std::move(done))] {
-    const absl::StatusOr<bool> left = Leave();
-    {
-      absl::MutexLock ended(&mu_);
-      --leaving_;
-    }
-    done(left.ok() && !*left && !was_taking ? if_nothing : left.status());
-  });
+  patience_.client().core().recipe_thread().PostOrRun([next] { next(true); });
 }
 
 void Turn::EndAsyncCalls() {

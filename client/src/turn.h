@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -49,8 +50,8 @@ class Turn {
   // False if there was nothing.
   absl::StatusOr<bool> Leave();
 
-  // These run the steps of Take() and Leave() on the callback threads; see Mutex::LockAsync. `if_nothing` is the result
-  // where Leave() returns false.
+  // These are Take() and Leave() without a thread; see Mutex::LockAsync. `if_nothing` is the result where Leave()
+  // returns false.
   void TakeAsync(const std::string& value, Deadline deadline, PendingCallbacks::Done done);
   void LeaveAsync(const absl::Status& if_nothing, PendingCallbacks::Done done);
   // Cancels a TakeAsync() and waits for all callbacks. A user of the two calls above must call it before destruction.
@@ -75,33 +76,31 @@ class Turn {
     ResponseHeader header;
   };
 
-  // The key to wait for, as one look at the queue has shown it.
-  struct Predecessor {
-    std::string key;  // It is empty if the turn is ours.
-    WatchOptions watch;
-    ResponseHeader header;
-  };
-
   // Begins a Take(). REQUIRES: IsFree().
   Place Begin() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  // Gives up what an earlier Take() has left. An error ends this Take().
-  absl::Status Prepare(Deadline deadline);
+  // The rest of a Take().
+  Step<bool> TakeFrom(Waiting how, Place place, std::string value, Wait wait, Deadline deadline);
   // Ends a Take(): keeps the turn if `turn` is OK, and otherwise gives up the place.
-  absl::StatusOr<bool> Conclude(const Place& place, absl::StatusOr<ResponseHeader> turn, bool is_behind = false);
+  Step<bool> Conclude(Waiting how, const Place& place, absl::StatusOr<ResponseHeader> turn, bool is_behind);
+  // Begins a Leave(). Returns whether there is anything to give up.
+  bool BeginLeaving();
+  // The rest of a Leave().
+  Future<absl::Status> FinishLeaving(Waiting how);
+  // Sets `taking_` as soon as no other call has it set.
+  Future<bool> Occupy(Waiting how);
+  // Clears `taking_`, or passes it to a suspended Occupy(). This object may be gone when it returns.
+  void Vacate();
+  // Passes `status` to `done` on a callback thread.
+  void Report(const absl::Status& status, PendingCallbacks::Done done);
   // On errors `place` tells what there is to give up, unless it has been abandoned.
-  absl::Status Enqueue(std::string_view value, Deadline deadline, Place* place);
+  Future<absl::Status> Enqueue(Waiting how, std::string_view value, Deadline deadline, Place* place);
   // Into our key, if it has this create_revision. kFailedPrecondition: it has not.
-  absl::Status PutValue(std::string_view value, int64_t revision, Deadline deadline);
+  Future<absl::Status> PutValue(Waiting how, std::string_view value, int64_t revision, Deadline deadline);
   // Until nobody is before `place`. Returns the header of the answer that showed it.
-  absl::StatusOr<ResponseHeader> WaitForTurn(const Place& place, Deadline deadline);
-  // Like WaitForTurn() and then Conclude(). `change` is as for FindPredecessor().
-  void WaitForTurnAsync(const Place& place, const WatchResponse& change, Deadline deadline,
-                        const PendingCallbacks::Done& done);
-  // `change` is what the watch of the last predecessor has reported, if there was one.
-  absl::StatusOr<Predecessor> FindPredecessor(const Place& place, const WatchResponse& change, Deadline deadline);
+  Step<ResponseHeader> WaitForTurn(Waiting how, const Place& place, Deadline deadline);
   // Who is before us, and our own key. At `revision` if a member has it at once; else, and for 0, now, with `revision`
   // set to 0.
-  absl::StatusOr<TxnResponse> Look(const Place& place, int64_t& revision, Deadline deadline);
+  Step<TxnResponse> Look(Waiting how, const Place& place, int64_t& revision, Deadline deadline);
   // Deletes our key if it has this create_revision.
   Txn Leaving(int64_t revision) const { return Txn().If(CreateRevisionOf(*key_) == revision).Then(Delete(*key_)); }
   LeaseId lease() const { return patience_.session()->lease(); }
@@ -118,8 +117,9 @@ class Turn {
 
   std::atomic<int64_t> token_ = 0;  // create_revision of the last turn we had.
   mutable absl::Mutex mu_;
-  bool taking_ ABSL_GUARDED_BY(mu_) = false;  // Some thread is in Take(), or gives up our key.
-  int leaving_ ABSL_GUARDED_BY(mu_) = 0;      // Threads in Leave() that wait for that one.
+  bool taking_ ABSL_GUARDED_BY(mu_) = false;  // Some call is in Take(), or gives up our key.
+  int leaving_ ABSL_GUARDED_BY(mu_) = 0;      // Calls of Leave() that wait for that one.
+  std::vector<Promise<bool>> suspended_ ABSL_GUARDED_BY(mu_);  // Those of them that have no thread.
   bool ours_ ABSL_GUARDED_BY(mu_) = false;
   int64_t queued_ ABSL_GUARDED_BY(mu_) = 0;  // create_revision of our key; 0: there is none but what is abandoned.
   ResponseHeader header_ ABSL_GUARDED_BY(mu_);

@@ -173,8 +173,9 @@ class WatchStream::Attempt {
 };
 
 std::shared_ptr<WatchStream> WatchStream::Start(std::shared_ptr<Core> core, std::string_view key,
-                                                const WatchOptions& options, WatchCallback callback) {
-  auto watch = std::make_shared<WatchStream>(std::move(core), options, std::move(callback));
+                                                const WatchOptions& options, WatchCallback callback,
+                                                Consumer consumer) {
+  auto watch = std::make_shared<WatchStream>(std::move(core), options, std::move(callback), consumer);
   absl::StatusOr<KeySpan> span = MakeSpan(key, options.range_end, options.prefix, options.from_key);
   if (span.ok() && options.start_revision < 0) span = absl::InvalidArgumentError("start_revision is negative");
   if (span.ok()) {
@@ -206,10 +207,12 @@ std::shared_ptr<WatchStream> WatchStream::Start(std::shared_ptr<Core> core, std:
   return watch;
 }
 
-WatchStream::WatchStream(std::shared_ptr<Core> core, const WatchOptions& options, WatchCallback callback)
+WatchStream::WatchStream(std::shared_ptr<Core> core, const WatchOptions& options, WatchCallback callback,
+                         Consumer consumer)
     : core_(std::move(core)),
       options_(options),
       callback_(std::move(callback)),
+      consumer_(consumer),
       oldest_acceptable_(core_->OldestAcceptable()),
       received_next_(options.start_revision),
       taken_next_(options.start_revision),
@@ -460,7 +463,7 @@ void WatchStream::NextAsync(Callback<WatchResponse> done) {
 
 void WatchStream::PostDeliver() {
   if (next_done_ == nullptr || deliver_posted_) return;
-  deliver_posted_ = core_->callbacks().Post([watch = shared_from_this()] { watch->Deliver(); });
+  deliver_posted_ = threads().Post([watch = shared_from_this()] { watch->Deliver(); });
 }
 
 void WatchStream::Deliver() {
@@ -492,7 +495,7 @@ absl::Status WatchStream::RequestProgress() {
 
 void WatchStream::PostDrain() {
   if (drain_posted_ || muted_) return;
-  drain_posted_ = core_->callbacks().Post([watch = shared_from_this()] { watch->Drain(); });
+  drain_posted_ = threads().Post([watch = shared_from_this()] { watch->Drain(); });
 }
 
 void WatchStream::Drain() {

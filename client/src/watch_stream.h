@@ -27,8 +27,14 @@ namespace keel::client {
 // in Connect(); so it ends exactly once. Lock order: see Core; mu_ is taken after the Core's registry.
 class WatchStream final : public Activity, public std::enable_shared_from_this<WatchStream> {
  public:
+  enum class Consumer {
+    kApplication,
+    kWaiter,  // Its callbacks run on the recipes' thread, and must not block.
+  };
+
   static std::shared_ptr<WatchStream> Start(std::shared_ptr<Core> core, std::string_view key,
-                                            const WatchOptions& options, WatchCallback callback);
+                                            const WatchOptions& options, WatchCallback callback,
+                                            Consumer consumer = Consumer::kApplication);
 
   absl::StatusOr<WatchResponse> Next(Deadline deadline);
   void NextAsync(Callback<WatchResponse> done);
@@ -41,7 +47,7 @@ class WatchStream final : public Activity, public std::enable_shared_from_this<W
   int64_t next_revision() const;
 
   // Use Start().
-  WatchStream(std::shared_ptr<Core> core, const WatchOptions& options, WatchCallback callback);
+  WatchStream(std::shared_ptr<Core> core, const WatchOptions& options, WatchCallback callback, Consumer consumer);
 
  private:
   class Attempt;  // One stream.
@@ -63,6 +69,9 @@ class WatchStream final : public Activity, public std::enable_shared_from_this<W
   void Drain();
   // Completes the waiting NextAsync().
   void Deliver();
+  CallbackThreads& threads() const {
+    return consumer_ == Consumer::kApplication ? core_->callbacks() : core_->recipe_thread();
+  }
 
   void EndWith(absl::Status status) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void Receive(etcdserverpb::WatchResponse& in) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
@@ -88,6 +97,7 @@ class WatchStream final : public Activity, public std::enable_shared_from_this<W
   const std::shared_ptr<Core> core_;
   const WatchOptions options_;
   const WatchCallback callback_;
+  const Consumer consumer_;
   const int64_t oldest_acceptable_;    // As of the start; see Core::OldestAcceptable().
   etcdserverpb::WatchRequest create_;  // All but the start revision; constant once started.
 

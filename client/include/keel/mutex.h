@@ -64,8 +64,8 @@ class Mutex {
   // other errors held() is false all the same; the key then goes as above, or with another Unlock().
   absl::Status Unlock();
 
-  // Like Lock(), without blocking. A waiter occupies no thread; only its calls to the cluster borrow a callback thread.
-  // `done` runs once on such a thread, where it may block or destroy this object. Unlocking ends the wait with
+  // Like Lock(), without blocking. A waiter occupies no thread, even while the cluster does not answer.
+  // `done` runs once on a callback thread, where it may block or destroy this object. Unlocking ends the wait with
   // kCancelled. So does the destructor, which waits for `done`. While another call is locking or unlocking this object,
   // `done` gets kFailedPrecondition at once.
   void LockAsync(absl::Time deadline, std::function<void(absl::Status)> done);

@@ -109,6 +109,26 @@ TEST_F(LibraryTest, AsynchronousWaitersHoldNoThreadsAndTakeTurns) {
   AwaitEntries(0);
 }
 
+TEST_F(LibraryTest, AsynchronousCallsHoldNoThreadsWhileTheMemberIsSilent) {
+  constexpr int kLocks = 100;
+  const auto threads = [] { return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {}); };
+  const auto before = threads();
+  std::vector<std::unique_ptr<Mutex>> mutexes;
+  std::vector<Future<absl::Status>> locks, unlocks;
+  member->Partition();
+  for (int i = 0; i < kLocks; ++i) {
+    mutexes.push_back(std::make_unique<Mutex>(*client, *session, absl::StrCat("l/", i)));
+    locks.push_back(co.Lock(*mutexes.back()));
+  }
+  EXPECT_TRUE(Eventually([&] { return client->in_flight() == kLocks; }));
+  for (const auto& mutex : mutexes) unlocks.push_back(co.Unlock(*mutex));
+  EXPECT_LT(threads(), before + 10);
+  member->Heal();
+  for (auto& lock : locks) EXPECT_EQ(lock.Wait().code(), StatusCode::kCancelled);
+  for (auto& unlock : unlocks) unlock.Wait().IgnoreError();  // One that times out goes on in the background.
+  AwaitEntries(0);
+}
+
 TEST_F(LibraryTest, EveryEndOfAnAsynchronousWaitLeavesTheQueue) {
   const ScopedLock holder = ScopedLock::Acquire(*client, *session, "l").value();
   const auto other = Open(*client);
