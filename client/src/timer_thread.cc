@@ -15,14 +15,16 @@ TimerThread::TimerThread(const Clock& clock) : clock_(clock), thread_([this] { R
 TimerThread::~TimerThread() { Stop(); }
 
 TimerThread::Id TimerThread::Schedule(absl::Duration delay, Function fn) {
-  const absl::Time at = clock_.Now() + std::clamp(delay, absl::ZeroDuration(), absl::Hours(24 * 365));
+  const absl::Time now = clock_.Now();
+  const absl::Time at = now + std::clamp(delay, absl::ZeroDuration(), absl::Hours(24 * 365));
   {
     std::lock_guard<std::mutex> lock(mu_);
     if (!stopping_) {
       const Id id(at, ++next_id_);
       const bool is_first = pending_.empty() || id < pending_.begin()->first;
       pending_.emplace(id, std::move(fn));
-      if (is_first) wake_.notify_one();
+      // After a suspension of the machine, the thread can still be asleep although its time has passed.
+      if (is_first && (at < wakes_at_ || wakes_at_ < now)) wake_.notify_one();
       return id;
     }
   }
@@ -54,12 +56,14 @@ void TimerThread::Run() {
   while (true) {
     if (pending_.empty()) {
       if (stopping_) return;
+      wakes_at_ = absl::InfiniteFuture();
       wake_.wait(lock);
       continue;
     }
     auto first = pending_.begin();
     const absl::Duration left = first->first.first - clock_.Now();
     if (!stopping_ && left > absl::ZeroDuration()) {
+      wakes_at_ = first->first.first;
       wake_.wait_for(lock, absl::ToChronoNanoseconds(std::min(left, kNap)));
       continue;
     }

@@ -43,6 +43,7 @@ class TimerThread {
   std::condition_variable wake_;
   std::map<Id, Function> pending_;
   uint64_t next_id_ = 0;
+  absl::Time wakes_at_ = absl::InfiniteFuture();  // The thread looks at `pending_` by then without being woken.
   bool stopping_ = false;
   std::thread thread_;
 };
