@@ -16,6 +16,7 @@ absl::StatusOr<bool> Grant::Acquire(int mode, Deadline deadline,
       return absl::DeadlineExceededError(absl::StrCat(patience_.recipe(), ": another thread is taking it"));
     }
     if (patience_.session_lost()) return patience_.Expired();
+    if (tenure_.is_lost()) LetGo();
     if (ours_) {
       if (last_.mode == mode) return true;
       return absl::FailedPreconditionError(absl::StrCat(patience_.recipe(), ": held in the other mode; unlock first"));
@@ -33,6 +34,7 @@ absl::StatusOr<bool> Grant::Acquire(int mode, Deadline deadline,
   if (!got->has_value()) return false;
   last_ = **std::move(got);
   is_there_ = true;
+  tenure_.Begin({.key = last_.key, .token = last_.token, .rivals = last_.rivals});
   // Release() came too late to stop us; it goes on to delete the key.
   if (patience_.called_off()) return patience_.CalledOff();
   ours_ = true;
@@ -53,10 +55,7 @@ absl::StatusOr<bool> Grant::Release() {
       patience_.CallOff();
       mu_.Await(absl::Condition(this, &Grant::IsIdle));
     }
-    ours_ = false;
-    if (std::exchange(is_there_, false)) {
-      patience_.Abandon(Txn().If(CreateRevisionOf(last_.key) == last_.token).Then(Delete(last_.key)));
-    }
+    LetGo();
   }
   const absl::Status left = patience_.GiveUpWhatIsLeft();
   absl::MutexLock lock(&mu_);
@@ -65,10 +64,16 @@ absl::StatusOr<bool> Grant::Release() {
   return true;
 }
 
+void Grant::LetGo() {
+  ours_ = false;
+  tenure_.End();
+  if (std::exchange(is_there_, false)) patience_.Abandon(tenure_.Release(last_.key, last_.token));
+}
+
 bool Grant::held() const {
   {
     absl::MutexLock lock(&mu_);
-    if (!ours_) return false;
+    if (!ours_ || tenure_.is_lost()) return false;
   }
   return !patience_.session_lost();
 }
@@ -96,8 +101,7 @@ ResponseHeader Grant::header() const {
 
 Compare Grant::IsOurs() const {
   absl::MutexLock lock(&mu_);
-  // No key has a create_revision below zero.
-  return CreateRevisionOf(last_.key.empty() ? "-" : last_.key) == (last_.token == 0 ? -1 : last_.token);
+  return tenure_.IsOwner(last_.key.empty() ? "-" : last_.key, last_.token);
 }
 
 std::string UniqueName() { return absl::StrCat(absl::GetCurrentTimeNanos()); }

@@ -14,6 +14,7 @@
 #include "absl/time/time.h"
 #include "client/src/deadline.h"
 #include "client/src/patience.h"
+#include "client/src/tenure.h"
 #include "keel/txn.h"
 
 namespace keel::client {
@@ -27,10 +28,11 @@ class Grant {
     int64_t token = 0;  // create_revision of the key.
     int mode = 0;       // The recipe's own.
     ResponseHeader header;
+    std::string rivals;  // See Tenure::Claim.
   };
 
   Grant(Client& client, std::shared_ptr<SessionCore> session, std::string_view recipe)
-      : patience_(client, std::move(session), recipe) {}
+      : patience_(client, std::move(session), recipe), tenure_(client.core(), patience_.session()) {}
 
   // Unless something is held already: runs `acquire`, which may block, and keeps what it returns; nullopt: it is
   // somebody else's. On nullopt and errors `acquire` has left no place behind but what it told Abandon(). True if held
@@ -43,7 +45,7 @@ class Grant {
   // held any more, and what is left goes as after Abandon().
   absl::StatusOr<bool> Release();
 
-  // By the session's clock; see Session.
+  // Goes by the session's clock, and by what the Tenure has found.
   bool held() const;
   std::optional<int> mode() const;  // Of what is held; unset if nothing is.
   // Of what is or was held last.
@@ -56,6 +58,8 @@ class Grant {
   Patience& patience() { return patience_; }
 
  private:
+  // Stops holding, and abandons the key.
+  void LetGo() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   bool IsIdle() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return !acquiring_; }
   // Who releases comes first: it would give up what somebody else has taken after it was called.
   bool IsFree() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return IsIdle() && releasing_ == 0; }
@@ -67,6 +71,7 @@ class Grant {
   bool ours_ ABSL_GUARDED_BY(mu_) = false;
   bool is_there_ ABSL_GUARDED_BY(mu_) = false;  // The place of `last_`, whether or not it counts as ours.
   Held last_ ABSL_GUARDED_BY(mu_);
+  Tenure tenure_ ABSL_GUARDED_BY(mu_);
 };
 
 // A key that no other object has: unix nanoseconds, as other clients of these recipes use.

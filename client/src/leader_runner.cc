@@ -16,7 +16,7 @@ namespace client {
 namespace {
 
 // How often to check whether leadership was lost although the session is alive, as when the leader's key is deleted.
-constexpr absl::Duration kLook = absl::Milliseconds(500);
+constexpr absl::Duration kLook = absl::Milliseconds(200);
 
 }  // namespace
 

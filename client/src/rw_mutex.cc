@@ -67,7 +67,8 @@ class RwTurn {
         if (!(*queued->responses)[0].range().kvs.empty()) continue;  // Somebody has the same number.
         return std::nullopt;
       }
-      Held place{.key = key, .token = queued->header.revision, .mode = mode, .header = queued->header};
+      Held place{
+          .key = key, .token = queued->header.revision, .mode = mode, .header = queued->header, .rivals = blockers};
       absl::Status turn = AwaitTurn(blockers, *queued, &place, deadline);
       if (turn.ok()) return place;
       // Somebody behind us must not wait for one who is no longer there.

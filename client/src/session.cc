@@ -84,6 +84,29 @@ void SessionCore::RemoveLossHook(uint64_t id) {
   loss_hooks_.erase(id);
 }
 
+uint64_t SessionCore::AddRecoveryHook(std::function<void()> hook) {
+  absl::MutexLock lock(&mu_);
+  recovery_hooks_.emplace(next_hook_, std::move(hook));
+  return next_hook_++;
+}
+
+void SessionCore::RemoveRecoveryHook(uint64_t id) {
+  absl::MutexLock lock(&mu_);
+  recovery_hooks_.erase(id);
+}
+
+void SessionCore::RenewNow() {
+  absl::ReleasableMutexLock lock(&mu_);
+  if (std::exchange(renew_now_, true)) return;
+  const uint64_t tick = ++tick_;
+  lock.Release();
+  ScheduleTick(absl::ZeroDuration(), tick);
+}
+
+absl::Time SessionCore::NextRenewal() const {
+  return renew_now_ || renewal_failed_ ? retry_at_ : clock_.renewal_due();
+}
+
 std::shared_ptr<const std::string> SessionCore::OwnKey(const std::string& key) {
   absl::MutexLock lock(&mu_);
   std::string own = key;
@@ -109,9 +132,10 @@ void SessionCore::Tick() {
     now = time_.Now();
     tick = tick_;
     if (state != SessionState::kLost) {
-      const absl::Time due = std::max(clock_.renewal_due(), retry_at_);
+      const absl::Time due = NextRenewal();
       if (!renewing_ && due <= now) {
         renewing_ = true;
+        renew_now_ = false;
         renew = clock_.attempt_timeout();
       }
       // The next thing that can happen without a message: a renewal, turning at risk, being lost.
@@ -156,11 +180,13 @@ void SessionCore::Renew(absl::Time now, absl::Duration timeout) {
 
 void SessionCore::Renewed(absl::Time sent_at, const absl::StatusOr<absl::Duration>& answer) {
   std::map<uint64_t, std::function<void()>> lost;
+  std::map<uint64_t, std::function<void()>> recovered;
   absl::Duration delay = absl::InfiniteDuration();
   uint64_t tick = 0;
   {
     absl::MutexLock lock(&mu_);
     renewing_ = false;
+    if (std::exchange(renewal_failed_, !answer.ok()) && answer.ok()) recovered = recovery_hooks_;
     if (answer.ok()) {
       clock_.Acknowledged(sent_at, *answer, time_.Now() - sent_at);
     } else if (absl::IsNotFound(answer.status())) {
@@ -170,11 +196,12 @@ void SessionCore::Renewed(absl::Time sent_at, const absl::StatusOr<absl::Duratio
       retry_at_ = std::max(time_.Now(), sent_at + clock_.retry_delay());
     }
     if (Look(&lost) != SessionState::kLost) {
-      delay = std::max(std::max(clock_.renewal_due(), retry_at_) - time_.Now(), absl::ZeroDuration());
+      delay = std::max(NextRenewal() - time_.Now(), absl::ZeroDuration());
     }
     tick = ++tick_;  // So that a tick that is looking at the clock now, and saw this renewal, does not replace ours.
   }
   Run(lost);
+  Run(recovered);
   if (delay < absl::InfiniteDuration()) ScheduleTick(delay, tick);
 }
 

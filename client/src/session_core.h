@@ -48,6 +48,11 @@ class SessionCore : public std::enable_shared_from_this<SessionCore> {
   uint64_t AddLossHook(std::function<void()> hook);
   // After it the hook does not begin any more, though it may be running still.
   void RemoveLossHook(uint64_t id);
+  // Runs `hook` whenever a renewal succeeds after one has failed. It must not block, and may still run once removed.
+  uint64_t AddRecoveryHook(std::function<void()> hook);
+  void RemoveRecoveryHook(uint64_t id);
+  // Renews ahead of time, to find out whether the lease still exists.
+  void RenewNow();
 
   // For one object of a recipe: `key`, or if another one of this session has that already, `key` with a number. It is
   // nobody else's as long as the pointer lives, so that each holds, and gives up, what is its own.
@@ -66,6 +71,7 @@ class SessionCore : public std::enable_shared_from_this<SessionCore> {
   // The state now; tells of a change, and moves the loss hooks to `lost` to be run without the lock.
   SessionState Look(std::map<uint64_t, std::function<void()>>* lost) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   bool IsLost() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return told_ == SessionState::kLost; }
+  absl::Time NextRenewal() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Calls `on_change` for what is in untold_.
   void Tell();
   bool CallbackIsAway() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
@@ -82,6 +88,7 @@ class SessionCore : public std::enable_shared_from_this<SessionCore> {
   SessionClock clock_ ABSL_GUARDED_BY(mu_);
   SessionState told_ ABSL_GUARDED_BY(mu_) = SessionState::kLive;
   std::map<uint64_t, std::function<void()>> loss_hooks_ ABSL_GUARDED_BY(mu_);
+  std::map<uint64_t, std::function<void()>> recovery_hooks_ ABSL_GUARDED_BY(mu_);
   uint64_t next_hook_ ABSL_GUARDED_BY(mu_) = 1;
   std::set<std::string> keys_ ABSL_GUARDED_BY(mu_);       // Given out by OwnKey().
   std::deque<SessionState> untold_ ABSL_GUARDED_BY(mu_);  // Changes of which `on_change` is still to be told, in order.
@@ -92,6 +99,8 @@ class SessionCore : public std::enable_shared_from_this<SessionCore> {
   uint64_t tick_ ABSL_GUARDED_BY(mu_) = 0;  // Number of the latest scheduled tick; earlier ones do nothing.
   std::optional<TimerThread::Id> tick_timer_ ABSL_GUARDED_BY(mu_);
   bool renewing_ ABSL_GUARDED_BY(mu_) = false;
+  bool renew_now_ ABSL_GUARDED_BY(mu_) = false;
+  bool renewal_failed_ ABSL_GUARDED_BY(mu_) = false;
   absl::Time retry_at_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
 };
 

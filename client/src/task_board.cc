@@ -19,6 +19,10 @@ constexpr int64_t kLookMax = 8;
 
 std::string IdOf(const std::string& key) { return key.substr(key.rfind('/') + 1); }
 
+absl::Status TaskIsLost(const std::string& id) {
+  return absl::FailedPreconditionError(absl::StrCat("task: '", id, "' is not ours any more"));
+}
+
 }  // namespace
 
 std::string TaskKeys::Key(std::string_view folder, std::string_view id) const {
@@ -26,17 +30,25 @@ std::string TaskKeys::Key(std::string_view folder, std::string_view id) const {
 }
 
 TaskClaim::TaskClaim(Client& client, std::shared_ptr<SessionCore> session, const TaskKeys& keys, Facts facts)
-    : patience_(client, std::move(session), "task"), keys_(keys), facts_(std::move(facts)) {}
+    : patience_(client, std::move(session), "task"),
+      keys_(keys),
+      facts_(std::move(facts)),
+      tenure_(client.core(), patience_.session()) {
+  tenure_.Begin({.key = keys_.Owner(facts_.id), .token = facts_.token});
+}
 
 bool TaskClaim::held() const {
   {
     absl::MutexLock lock(&mu_);
-    if (ended_ || ending_ || in_doubt_) return false;
+    if (ended_ || ending_ || in_doubt_ || tenure_.is_lost()) return false;
   }
   return !patience_.session_lost();
 }
 
-Compare TaskClaim::IsOwner() const { return CreateRevisionOf(keys_.Owner(facts_.id)) == facts_.token; }
+Compare TaskClaim::IsOwner() const {
+  absl::MutexLock lock(&mu_);
+  return tenure_.IsOwner(keys_.Owner(facts_.id), facts_.token);
+}
 
 absl::Status TaskClaim::End(std::vector<Op> ops, Deadline deadline) {
   bool in_doubt = false;
@@ -44,6 +56,8 @@ absl::Status TaskClaim::End(std::vector<Op> ops, Deadline deadline) {
     absl::MutexLock lock(&mu_);
     mu_.Await(absl::Condition(this, &TaskClaim::IsIdle));
     if (ended_) return absl::FailedPreconditionError(absl::StrCat("task: '", facts_.id, "' has been ended already"));
+    tenure_.End();
+    if (tenure_.is_lost()) return TaskIsLost(facts_.id);
     ending_ = true;
     in_doubt = in_doubt_;
   }
@@ -65,12 +79,13 @@ absl::Status TaskClaim::End(std::vector<Op> ops, Deadline deadline) {
     status = absl::UnknownError(
         absl::StrCat("task: whether '", facts_.id, "' was ended is unknown: an answer was lost, then the session"));
   } else if (answer.ok() && !answer->succeeded) {
-    status = absl::FailedPreconditionError(absl::StrCat("task: '", facts_.id, "' is not ours any more"));
+    status = TaskIsLost(facts_.id);
   }
   absl::MutexLock lock(&mu_);
   ending_ = false;
   in_doubt_ = in_doubt;
   if (status.ok() || absl::IsFailedPrecondition(status) || absl::IsUnknown(status)) ended_ = true;
+  if (!ended_ && !in_doubt_) tenure_.Begin({.key = keys_.Owner(facts_.id), .token = facts_.token});
   return status;
 }
 

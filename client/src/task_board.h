@@ -16,6 +16,7 @@
 #include "client/src/deadline.h"
 #include "client/src/ledger.h"
 #include "client/src/patience.h"
+#include "client/src/tenure.h"
 #include "keel/task_queue.h"
 
 namespace keel::client {
@@ -65,6 +66,7 @@ class TaskClaim {
   bool ending_ ABSL_GUARDED_BY(mu_) = false;    // Some thread is at it.
   bool in_doubt_ ABSL_GUARDED_BY(mu_) = false;  // It may have been ended.
   bool ended_ ABSL_GUARDED_BY(mu_) = false;
+  Tenure tenure_ ABSL_GUARDED_BY(mu_);
   bool IsIdle() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return !ending_; }
 };
 

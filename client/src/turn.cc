@@ -28,7 +28,8 @@ Turn::Turn(Client& client, std::shared_ptr<SessionCore> session, std::string_vie
     : patience_(client, std::move(session), recipe),
       prefix_(absl::StrCat(ToAbsl(name), "/")),
       key_(patience_.session()->OwnKey(KeyOf(prefix_, patience_.session()->lease()))),
-      ledger_(patience_, name) {}
+      ledger_(patience_, name),
+      tenure_(client.core(), patience_.session()) {}
 
 absl::StatusOr<bool> Turn::Take(std::string_view value, Wait wait, Deadline deadline) {
   Place place;
@@ -98,7 +99,7 @@ Step<bool> Turn::Conclude(Waiting how, const Place& place, absl::StatusOr<Respon
     {
       // Perhaps we had it all the time, and somebody else may have it next.
       absl::MutexLock lock(&mu_);
-      ours_ = false;
+      LetGo();
     }
     // Somebody behind us must not wait for one who is no longer there.
     if (place.revision != 0) patience_.Abandon(Leaving(place.revision), key_);
@@ -107,7 +108,6 @@ Step<bool> Turn::Conclude(Waiting how, const Place& place, absl::StatusOr<Respon
     is_behind = is_behind && left.ok();
   }
   absl::MutexLock lock(&mu_);
-  ours_ = false;
   queued_ = is_ours ? place.revision : 0;
   if (!is_ours) {
     if (is_behind) co_return false;
@@ -115,8 +115,8 @@ Step<bool> Turn::Conclude(Waiting how, const Place& place, absl::StatusOr<Respon
   }
   // Leave() came when it was too late to stop waiting; it goes on to delete the key.
   if (patience_.called_off()) co_return patience_.CalledOff();
-  ours_ = true;
-  token_.store(place.revision, std::memory_order_release);
+  const bool is_new = token_.exchange(place.revision, std::memory_order_release) != place.revision;
+  if (is_new || !ours_ || tenure_.is_lost()) Hold();
   header_ = *turn;
   co_return true;
 }
@@ -194,7 +194,7 @@ Step<ResponseHeader> Turn::WaitForTurn(Waiting how, const Place& place, Deadline
 Step<TxnResponse> Turn::Look(Waiting how, const Place& place, int64_t& revision, Deadline deadline) {
   // Who has gone from before us does not come back, so any member's state will do that is as new as the deletion we
   // were told of: no round of the members is needed, which is half the time of a hand over. Whether our own key has
-  // gone since is the session's clock to say.
+  // gone since is for the session's clock and the tenure to say.
   const bool is_local = revision != 0;
   const Txn txn = Txn().Then(Get(prefix_, {.prefix = true,
                                            .limit = 1,
@@ -222,7 +222,7 @@ absl::Status Turn::Replace(std::string_view value, Deadline deadline) {
   const absl::Status replaced = PutValue(Waiting::kBlock, value, ours, until).Wait();
   if (!absl::IsFailedPrecondition(replaced)) return replaced;
   absl::MutexLock lock(&mu_);
-  if (token() == ours) ours_ = false;
+  if (token() == ours) LetGo();
   return NotLeader(patience_);
 }
 
@@ -245,7 +245,7 @@ absl::Status Turn::HandTo(std::string_view key, Deadline deadline) {
     if (!AwaitFor(&mu_, absl::Condition(this, &Turn::IsFree), deadline.left())) return patience_.TooLate();
     if (!ours_ || token() != ours) return NotLeader(patience_);
     // From when it is sent on somebody else may lead.
-    ours_ = false;
+    LetGo();
     taking_ = true;
   }
   const Txn hand_over =
@@ -267,7 +267,7 @@ absl::Status Turn::HandTo(std::string_view key, Deadline deadline) {
                               answer->responses[0].range().kvs[0].create_revision == ours;
   if (is_still_there) {
     // The candidate has gone, for good, so that no earlier attempt can succeed later.
-    ours_ = true;
+    Hold();
     return absl::FailedPreconditionError(absl::StrCat(patience_.recipe(), ": '", ToAbsl(key), "' has withdrawn"));
   }
   queued_ = 0;
@@ -293,7 +293,7 @@ bool Turn::BeginLeaving() {
   absl::MutexLock lock(&mu_);
   if (!taking_ && queued_ == 0 && !patience_.has_left()) return false;
   if (taking_) patience_.CallOff();
-  ours_ = false;
+  LetGo();
   ++leaving_;
   return true;
 }
@@ -303,7 +303,7 @@ Future<absl::Status> Turn::FinishLeaving(Waiting how) {
   {
     absl::MutexLock lock(&mu_);
     --leaving_;
-    ours_ = false;
+    LetGo();
     if (queued_ != 0) patience_.Abandon(Leaving(std::exchange(queued_, 0)), key_);
   }
   const absl::Status left = co_await patience_.GiveUpWhatIsLeft(how);
@@ -339,10 +339,25 @@ void Turn::EndAsyncCalls() {
   callbacks_.Wait();
 }
 
+void Turn::Hold() {
+  ours_ = true;
+  tenure_.Begin({.key = *key_, .token = token(), .rivals = prefix_});
+}
+
+void Turn::LetGo() {
+  ours_ = false;
+  tenure_.End();
+}
+
+Compare Turn::IsOurs() const {
+  absl::MutexLock lock(&mu_);
+  return tenure_.IsOwner(*key_, token());
+}
+
 bool Turn::has_turn() const {
   {
     absl::MutexLock lock(&mu_);
-    if (!ours_) return false;
+    if (!ours_ || tenure_.is_lost()) return false;
   }
   return !session_lost();
 }

@@ -19,6 +19,7 @@
 #include "client/src/patience.h"
 #include "client/src/pending_callbacks.h"
 #include "client/src/session_core.h"
+#include "client/src/tenure.h"
 #include "keel/client.h"
 #include "keel/kv.h"
 #include "keel/txn.h"
@@ -57,17 +58,13 @@ class Turn {
   // Cancels a TakeAsync() and waits for all callbacks. A user of the two calls above must call it before destruction.
   void EndAsyncCalls();
 
-  // By the session's clock; see Session.
+  // Goes by the session's clock, and by what the Tenure has found.
   bool has_turn() const;
   int64_t token() const { return token_.load(std::memory_order_acquire); }
   const std::string& key() const { return *key_; }
   ResponseHeader header() const;
   // Holds as long as the key of this turn exists; never if there was no turn.
-  Compare IsOurs() const {
-    const int64_t ours = token();
-    // A key that does not exist has a create_revision of 0; none has one below.
-    return CreateRevisionOf(*key_) == (ours == 0 ? -1 : ours);
-  }
+  Compare IsOurs() const;
 
  private:
   struct Place {
@@ -103,6 +100,9 @@ class Turn {
   Step<TxnResponse> Look(Waiting how, const Place& place, int64_t& revision, Deadline deadline);
   // Deletes our key if it has this create_revision.
   Txn Leaving(int64_t revision) const { return Txn().If(CreateRevisionOf(*key_) == revision).Then(Delete(*key_)); }
+  // These set `ours_`, and begin or end the tenure.
+  void Hold() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  void LetGo() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   LeaseId lease() const { return patience_.session()->lease(); }
   bool session_lost() const { return patience_.session_lost(); }
   bool IsIdle() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return !taking_; }
@@ -122,6 +122,7 @@ class Turn {
   std::vector<Promise<bool>> suspended_ ABSL_GUARDED_BY(mu_);  // Those of them that have no thread.
   bool ours_ ABSL_GUARDED_BY(mu_) = false;
   int64_t queued_ ABSL_GUARDED_BY(mu_) = 0;  // create_revision of our key; 0: there is none but what is abandoned.
+  Tenure tenure_ ABSL_GUARDED_BY(mu_);
   ResponseHeader header_ ABSL_GUARDED_BY(mu_);
 };
 

@@ -21,6 +21,7 @@ constexpr char kWatchMethod[] = "/etcdserverpb.Watch/Watch";
 
 // A member that does not answer a create for so long is left for another.
 constexpr absl::Duration kCreateTimeout = absl::Seconds(5);
+constexpr absl::Duration kHolderBackoffMax = absl::Milliseconds(500);
 
 // True if another stream may do better.
 bool MayReconnect(const grpc::Status& status) {
@@ -213,7 +214,7 @@ WatchStream::WatchStream(std::shared_ptr<Core> core, const WatchOptions& options
       options_(options),
       callback_(std::move(callback)),
       consumer_(consumer),
-      oldest_acceptable_(core_->OldestAcceptable()),
+      oldest_acceptable_(consumer == Consumer::kHolder ? 0 : core_->OldestAcceptable()),
       received_next_(options.start_revision),
       taken_next_(options.start_revision),
       last_error_(absl::UnavailableError("not connected yet")),
@@ -228,8 +229,9 @@ void WatchStream::Connect() {
   bool is_over = false;
   {
     absl::MutexLock lock(&mu_);
+    const Purpose purpose = consumer_ == Consumer::kHolder ? Purpose::kOther : Purpose::kReadKeys;
     absl::StatusOr<Route> route =
-        options_.endpoint.empty() ? tour_.Next(*core_, Purpose::kReadKeys) : core_->PickExactly(options_.endpoint);
+        options_.endpoint.empty() ? tour_.Next(*core_, purpose) : core_->PickExactly(options_.endpoint);
     if (!route.ok()) EndWith(route.status());
     is_over = ended_;
     if (!is_over) {
@@ -313,6 +315,11 @@ void WatchStream::Disconnected(const Route& route, const grpc::Status& status, b
     // Once round the endpoints without a pause.
     if (failures_ > 0) delay = RoundBackoff(failures_ / endpoints, core_->Jitter());
     if (failures_ < endpoints) delay = absl::ZeroDuration();
+    if (consumer_ == Consumer::kHolder) {
+      received_next_ = 0;
+      created_told_ = false;
+      delay = std::min(delay, kHolderBackoffMax);
+    }
   }
   if (is_over) return Settle();
   core_->Log(absl::LogSeverity::kWarning, "a watch reconnects, because its stream to ", route.connection->endpoint,

@@ -30,6 +30,9 @@ class WatchStream final : public Activity, public std::enable_shared_from_this<W
   enum class Consumer {
     kApplication,
     kWaiter,  // Its callbacks run on the recipes' thread, and must not block.
+    // The same, and every stream begins at its member's present and reports `created`. The consumer reads what it has
+    // missed. The watch goes where renewals go, whatever ClientOptions::read_from says.
+    kHolder,
   };
 
   static std::shared_ptr<WatchStream> Start(std::shared_ptr<Core> core, std::string_view key,

@@ -73,6 +73,8 @@ class Mutex {
   void UnlockAsync(std::function<void(absl::Status)> done);
 
   // False before anyone else can hold the lock: the answer goes by the session's clock (see Session), not by messages.
+  // If the key is deleted, the lease revoked or the cluster rolled back, it turns false within a second of that, given
+  // a member that answers. Unlock() or Lock() should still follow, because a restore can leave the key in the queue.
   // Between the answer and what is done with it time passes; only the token or Guard() closes that gap.
   bool held() const;
   // Grows with every holder of this name, for ever, also over deletions and restarts (it is the create_revision of the

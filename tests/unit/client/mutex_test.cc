@@ -497,12 +497,16 @@ TEST(ElectionTest, HandsOverToTheNextInLineAndToNobodyElse) {
 TEST(ElectionTest, WhoCannotTellWhetherItHandedOverLeadsNoMore) {
   KEEL_START_CLUSTER(cluster, 1);
   testing::FaultyProxy network(cluster->endpoint(0));
-  const auto direct = Connect(cluster->endpoints()), client = Connect({network.address()});
+  const auto direct = Connect(cluster->endpoints());
+  std::atomic<int> calls = 0;
+  const Hooks hooks = {.on_call = [&](const CallReport& call) { calls += call.status.ok(); }};
+  const auto client = Client::Create({.endpoints = {network.address()}, .hooks = hooks}).value();
   const auto a = Open(*direct), b = Open(*direct);
   Election first(*client, *a, "leader"), second(*direct, *b, "leader");
   ASSERT_TRUE(first.Campaign("one", Soon()).ok());
   std::thread candidate([&] { EXPECT_TRUE(second.Campaign("two", Soon()).ok()); });
   AwaitKeys(*direct, "leader/", 2);
+  EXPECT_TRUE(Eventually([&] { return calls >= 2; }));  // The leader has checked its key, and is idle.
   network.CutAfterNextAnswer();  // Which says that the candidate is the next.
   EXPECT_FALSE(first.HandOver(second.key(), absl::Now() + absl::Seconds(3)).ok());
   EXPECT_FALSE(first.is_leader());

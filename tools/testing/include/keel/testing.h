@@ -52,7 +52,7 @@ class LocalMember {
   // Ends a session as its time to live would: first the session is lost, and then its keys and locks are deleted. Both
   // have happened on return, while `on_change` may still be to come. Errors are as for ExpireLease().
   absl::Status ExpireSession(Session& session);
-  // Ends a lease without telling its session, which finds out at its next renewal. Until then the holder of a lock acts
+  // Ends a lease without telling its session, which finds out only afterwards. Until then the holder of a lock acts
   // like one that was paused after checking held(). It works during a partition. kNotFound: there is no such lease.
   absl::Status ExpireLease(LeaseId lease);
 
