@@ -18,6 +18,7 @@ namespace {
 constexpr absl::Duration kLockLook = absl::Milliseconds(100);
 // This is EX_TEMPFAIL of sysexits.h. It lets a script tell a busy lock from an error.
 constexpr int kExitLockBusy = 75;
+constexpr char kKeyIsGone[] = "its key was deleted, or the cluster was rolled back";
 
 // Waits in `attempt` until it succeeds, fails, or somebody interrupts: then `leave`, which ends it, gives up the place
 // in the queue, so that it is not blocked for the rest of the lease.
@@ -55,19 +56,25 @@ class CommandWarden {
   Verdict Ask() {
     const bool held = mutex_.held();
     // The grace ends no later than the lease does.
-    lost_ = lost_ || !held || session_.remaining() <= grace_;
+    if (!lost_) is_overdue_ = held && session_.remaining() <= grace_;
+    lost_ = lost_ || !held || is_overdue_;
     if (!held) return Verdict::kKill;
     return lost_ || Interrupt::happened() ? Verdict::kEnd : Verdict::kRun;
   }
   absl::Duration grace() const { return grace_; }
   // The lock could not be kept until everything had ended.
   bool lost() const { return lost_; }
+  const char* why_lost() const {
+    if (is_overdue_) return "the cluster was not reached in time";
+    return session_.alive() ? kKeyIsGone : "its lease has expired or was revoked";
+  }
 
  private:
   const Session& session_;
   const Mutex& mutex_;
   const absl::Duration grace_;
   bool lost_ = false;
+  bool is_overdue_ = false;  // The lock was given up while it was still held.
 };
 
 Outcome RunUnderLock(Context& context, const LockArguments& arguments, const Session& session, const Mutex& mutex) {
@@ -89,19 +96,17 @@ Outcome RunUnderLock(Context& context, const LockArguments& arguments, const Ses
   if (warden.lost() && end->by_itself) {
     return {end->exit_code,
             absl::StrCat("the lock was kept until ", command, " had ended with exit status ", end->exit_code,
-                         ", but not for what it left running, which had to end; the cluster was not reached in time")};
+                         ", but not for what it left running, which had to end; ", warden.why_lost())};
   }
   if (warden.lost()) {
-    return {kExitError,
-            absl::StrCat("the lock could not be kept: ", command,
-                         " had to end before somebody else could have it; the cluster was not reached in time")};
+    return {kExitError, absl::StrCat("the lock could not be kept: ", command, " had to end; ", warden.why_lost())};
   }
   if (end->exit_code != 0) return {end->exit_code, absl::StrCat("exit status ", end->exit_code)};
   return Outcome::Ok();
 }
 
 // Shows the key, as get does, and holds until interrupted.
-Outcome HoldLock(Context& context, Client& client, const Mutex& mutex) {
+Outcome HoldLock(Context& context, Client& client, const Session& session, const Mutex& mutex) {
   auto response = client.kv().Get(mutex.key());
   if (!response.ok()) return Outcome::Of(response.status());
   if (response->kvs.empty()) return {kExitError, "lock lost on init"};
@@ -111,7 +116,7 @@ Outcome HoldLock(Context& context, Client& client, const Mutex& mutex) {
   while (mutex.held()) {
     if (Interrupt::Wait(kLockLook)) return Outcome::Ok();
   }
-  return {kExitError, "session expired"};
+  return {kExitError, session.alive() ? absl::StrCat("the lock was lost: ", kKeyIsGone) : "session expired"};
 }
 
 Outcome ShowLock(Context& context, const std::string& name) {
@@ -166,7 +171,7 @@ Outcome RunLock(Context& context, const LockArguments& arguments) {
   Mutex mutex(**client, **session, arguments.name, {.note = arguments.note, .anonymous = arguments.anonymous});
   Outcome outcome = AcquireLock(context, **client, mutex, arguments.name, timeout);
   if (outcome.code == kExitOk) {
-    outcome = arguments.command.empty() ? HoldLock(context, **client, mutex)
+    outcome = arguments.command.empty() ? HoldLock(context, **client, **session, mutex)
                                         : RunUnderLock(context, arguments, **session, mutex);
     if (mutex.held()) {
       const absl::Status status = mutex.Unlock();
@@ -205,6 +210,15 @@ Outcome RunObserve(Context& context, Client& client, const std::string& name) {
   return Outcome::Ok();
 }
 
+// Leads until interrupted.
+Outcome HoldLeadership(const Session& session, Election& election) {
+  while (election.is_leader()) {
+    if (Interrupt::Wait(kLockLook)) return Outcome::Of(election.Resign());
+  }
+  if (!session.alive()) return {kExitError, "elect: session expired"};
+  return {kExitError, absl::StrCat("elect: the leadership was lost: ", kKeyIsGone)};
+}
+
 Outcome RunElect(Context& context, const ElectArguments& arguments) {
   const bool has_proposal = arguments.proposal_option->count() > 0;
   if (!has_proposal && !arguments.listen) return Outcome::BadArguments("no proposal argument but -l not set");
@@ -226,13 +240,7 @@ Outcome RunElect(Context& context, const ElectArguments& arguments) {
     } else {
       PrinterFor(context)->Get(*response, {});
       context.out.flush();
-      outcome = {kExitError, "elect: session expired"};
-      while (election.is_leader()) {
-        if (Interrupt::Wait(kLockLook)) {
-          outcome = Outcome::Of(election.Resign());
-          break;
-        }
-      }
+      outcome = HoldLeadership(**session, election);
     }
   }
   (void)(*session)->Close();

@@ -51,6 +51,18 @@ class LockCommandTest(Case):
         holder.terminate()
         self.assertEqual((waiter.wait(), read("waiters")), (0, "ran\n"))
 
+    def test_a_holder_ends_when_its_key_is_deleted(self):
+        for log, words in {
+            "plain": ["lock", "l"],
+            "command": ["lock", "l", "--", "sh", "-c", "echo running; exec sleep 600"],
+            "leader": ["elect", "l", "me"],
+        }.items():
+            holder = self.spawn(log, KEELCTL, f"--endpoints={self.server.url}", *words)
+            eventually(lambda log=log: read(log))
+            self.server.do("del", "--prefix", "l/")
+            self.assertEqual(holder.wait(timeout=60), 1)
+            self.assertIn("its key was deleted", read(log))
+
     def test_a_record_cannot_add_lines(self):
         self.server.do("put", "l/1", r'{"keel_holder":1,"host":"a\nholds","note":"\u001b[2J\n"}')
         [line] = self.server.do("lock", "--show", "l").splitlines()
