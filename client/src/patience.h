@@ -66,7 +66,9 @@ class Patience {
       const CallOptions call = {.timeout = *timeout, .repeat = Repeat::kAlways};
       Result result = co_await attempt(call);
       last = StatusOf(result);
-      if (last.ok() || !IsWorthAnotherTry(last)) co_return result;
+      // No number of threads bounds asynchronous calls, so a burst of them can fill the member's queue.
+      const bool is_crowded_out = how == Waiting::kSuspend && last.message() == "etcdserver: too many requests";
+      if (!IsWorthAnotherTry(last) && !is_crowded_out) co_return result;
       if (IsNobodyThere(client_.core(), last) && !deadline.has_passed()) co_return result;
       const absl::Status paused = co_await Pause(how, deadline);
       if (!paused.ok()) co_return paused;

@@ -45,5 +45,18 @@ TEST(PatienceTest, NothingIsLeftOnceTheLeaseIsGone) {
   EXPECT_FALSE(patience.has_left());
 }
 
+TEST(PatienceTest, AnAsynchronousStepWaitsOutAFullQueueButNotAFullStore) {
+  KEEL_START_CLUSTER(cluster, 1);
+  const auto client = Connect(cluster->endpoints());
+  Patience patience(*client, nullptr, "test");
+  const absl::Status full_store = absl::ResourceExhaustedError("etcdserver: mvcc: database space exceeded");
+  int attempts = 0;
+  const Patience::Attempt<absl::Status> attempt = [&](const CallOptions&) {
+    return ReadyFuture(++attempts < 3 ? absl::ResourceExhaustedError("etcdserver: too many requests") : full_store);
+  };
+  EXPECT_EQ(patience.Try(Waiting::kSuspend, Soon(), attempt).Wait(), full_store);
+  EXPECT_EQ(attempts, 3);
+}
+
 }  // namespace
 }  // namespace keel::client
