@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "storage/direct_appends.h"
+#include "storage/volume_pin.h"
 
 namespace keel::storage {
 namespace {
@@ -87,6 +88,7 @@ class PosixFile final : public DiskFile {
 class PosixDisk final : public Disk {
  public:
   absl::Status CreateDir(const std::string& path) override {
+    KEEL_RETURN_IF_ERROR(VolumePin::Check(path));
     if (::mkdir(path.c_str(), 0700) != 0) {
       if (errno != EEXIST) return ErrnoStatus(errno, absl::StrCat("create directory ", path));
       struct stat st;
@@ -121,11 +123,13 @@ class PosixDisk final : public Disk {
   }
 
   absl::Status Rename(const std::string& from, const std::string& to) override {
+    KEEL_RETURN_IF_ERROR(VolumePin::Check(to));
     if (::rename(from.c_str(), to.c_str()) != 0) return ErrnoStatus(errno, absl::StrCat("rename ", from, " to ", to));
     return absl::OkStatus();
   }
 
   absl::Status Remove(const std::string& path) override {
+    KEEL_RETURN_IF_ERROR(VolumePin::Check(path));
     if (::unlink(path.c_str()) != 0) return ErrnoStatus(errno, absl::StrCat("remove ", path));
     return absl::OkStatus();
   }
@@ -146,6 +150,7 @@ class PosixDisk final : public Disk {
 
  private:
   static absl::StatusOr<std::unique_ptr<DiskFile>> OpenWith(const std::string& path, int flags, const char* verb) {
+    KEEL_RETURN_IF_ERROR(VolumePin::Check(path));
     const int fd = ::open(path.c_str(), flags | O_CLOEXEC, 0600);
     if (fd < 0) return ErrnoStatus(errno, absl::StrCat(verb, path));
     return std::make_unique<PosixFile>(fd, path);

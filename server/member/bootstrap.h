@@ -26,6 +26,7 @@
 #include "storage/log/raft_log.h"
 #include "storage/log_claim.h"
 #include "storage/state/state_store.h"
+#include "storage/volume_pin.h"
 
 namespace keel::server {
 
@@ -39,6 +40,7 @@ struct StartDamage {
 
 // Members are in an order that allows their destruction.
 struct Bootstrapped {
+  std::unique_ptr<storage::VolumePin> volume_pin;
   std::unique_ptr<storage::KeyScope> key_scope;
   std::unique_ptr<storage::DataDir> data_dir;
   std::shared_ptr<JoinFile> join_file;

@@ -18,6 +18,7 @@
 #include "rocksdb/env.h"
 #include "storage/state/medium.h"
 #include "storage/state/rocks_engine.h"
+#include "storage/volume_pin.h"
 
 namespace keel::storage {
 namespace {
@@ -45,6 +46,7 @@ absl::Status SyncPath(const std::string& path, int flags) {
 }
 
 absl::Status WriteSynced(const std::string& path, std::string_view text) {
+  KEEL_RETURN_IF_ERROR(VolumePin::Check(path));
   int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   if (fd < 0) return FromErrno(errno, "create", path);
   absl::Status status;
@@ -185,6 +187,7 @@ absl::Status FileGenerationDir::RemoveLeftovers() {
   }
   if (error) return FromErrno(error.value(), "list", dir_);
   for (const fs::path& path : leftovers) {
+    KEEL_RETURN_IF_ERROR(VolumePin::Check(dir_));
     fs::remove_all(path, error);
     if (error) return FromErrno(error.value(), "remove", path.string());
     KEEL_LOG_INFO("removed a leftover of the state", {{"path", path.string()}});
@@ -212,12 +215,14 @@ class FileMediumImpl final : public StateMedium {
     return fs::exists(path, error);
   }
   absl::Status Move(const std::string& from, const std::string& to) override {
+    KEEL_RETURN_IF_ERROR(VolumePin::Check(to));
     if (std::rename(from.c_str(), to.c_str()) == 0) return absl::OkStatus();
     return FromErrno(errno, absl::StrCat("move ", from, " to"), to);
   }
   absl::Status Sync(const std::string& dir) override { return SyncDirAndFiles(dir); }
   absl::Status SyncNames(const std::string& dir) override { return SyncDir(dir); }
   absl::Status Remove(const std::string& dir) override {
+    KEEL_RETURN_IF_ERROR(VolumePin::Check(dir));
     std::error_code error;
     fs::remove_all(dir, error);
     return error ? FromErrno(error.value(), "remove", dir) : absl::OkStatus();

@@ -6,6 +6,8 @@
 #include <system_error>
 #include <utility>
 
+#include "storage/volume_pin.h"
+
 namespace keel::storage {
 namespace {
 
@@ -28,6 +30,13 @@ IOStatus Patiently(Disk& disk, const std::string& path, const Step& step) {
   IOStatus status = WithNoSpace(step());
   while (status.IsNoSpace() && disk.MakeRoom(path)) status = WithNoSpace(step());
   return status;
+}
+
+// Runs `step`, which changes the file `path` by its name, unless that name now leads to another volume.
+template <typename Step>
+IOStatus OnOwnVolume(const std::string& path, const Step& step) {
+  const absl::Status pinned = VolumePin::Check(path);
+  return pinned.ok() ? step() : IOStatus::IOError(std::string(pinned.message()));
 }
 
 // A file that RocksDB appends to. Every write names its offset, so that a partial write can be repeated.
@@ -80,7 +89,9 @@ IOStatus StateFiles::NewWritableFile(const std::string& path, const rocksdb::Fil
     is_compacted = compacted_.erase(path) > 0;
   }
   std::unique_ptr<rocksdb::FSWritableFile> created;
-  const auto create = [&] { return target()->NewWritableFile(path, options, &created, context); };
+  const auto create = [&] {
+    return OnOwnVolume(path, [&] { return target()->NewWritableFile(path, options, &created, context); });
+  };
   IOStatus status = is_compacted ? WithNoSpace(create()) : Patiently(disk_, path, create);
   if (status.ok()) *file = std::make_unique<StateFile>(std::move(created), is_compacted ? nullptr : &disk_, path);
   return status;
@@ -96,12 +107,18 @@ IOStatus StateFiles::CreateDirIfMissing(const std::string& path, const IOOptions
 
 IOStatus StateFiles::RenameFile(const std::string& from, const std::string& to, const IOOptions& options,
                                 IODebugContext* context) {
-  return Patiently(disk_, to, [&] { return target()->RenameFile(from, to, options, context); });
+  const auto rename = [&] { return target()->RenameFile(from, to, options, context); };
+  return Patiently(disk_, to, [&] { return OnOwnVolume(to, rename); });
+}
+
+IOStatus StateFiles::DeleteFile(const std::string& path, const IOOptions& options, IODebugContext* context) {
+  return OnOwnVolume(path, [&] { return target()->DeleteFile(path, options, context); });
 }
 
 IOStatus StateFiles::LinkFile(const std::string& from, const std::string& to, const IOOptions& options,
                               IODebugContext* context) {
-  return Patiently(disk_, to, [&] { return target()->LinkFile(from, to, options, context); });
+  const auto link = [&] { return target()->LinkFile(from, to, options, context); };
+  return Patiently(disk_, to, [&] { return OnOwnVolume(from, link); });
 }
 
 IOStatus StateFiles::GetFreeSpace(const std::string& path, const IOOptions& options, uint64_t* bytes,

@@ -1,6 +1,6 @@
 #pragma once
 
-// The file system that RocksDB uses for the state. It differs from EncryptedFiles() only on a full disk.
+// The file system that RocksDB uses for the state. It heeds the VolumePin, and waits on a full disk.
 //
 // RocksDB recognises a full disk only by ENOSPC, and stops writing after that error. This file system treats an
 // exhausted quota (EDQUOT) as a full disk too, and repeats the write once Disk::MakeRoom() has freed space, so that a
@@ -38,6 +38,8 @@ class StateFiles final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus CreateDirIfMissing(const std::string& path, const rocksdb::IOOptions& options,
                                        rocksdb::IODebugContext* context) override;
   rocksdb::IOStatus RenameFile(const std::string& from, const std::string& to, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* context) override;
+  rocksdb::IOStatus DeleteFile(const std::string& path, const rocksdb::IOOptions& options,
                                rocksdb::IODebugContext* context) override;
   rocksdb::IOStatus LinkFile(const std::string& from, const std::string& to, const rocksdb::IOOptions& options,
                              rocksdb::IODebugContext* context) override;

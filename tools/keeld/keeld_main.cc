@@ -21,6 +21,7 @@
 #include "server/member/member_archive.h"
 #include "server/member/server.h"
 #include "server/member/start_check.h"
+#include "storage/volume_pin.h"
 #include "tools/keeld/flags.h"
 #include "tools/keeld/readiness.h"
 
@@ -102,7 +103,12 @@ class StopSignal {
 
 // Runs the member until it ends, and returns the exit code. Returns nullopt when it is to be started again.
 std::optional<int> RunMember(const server::Config& config, StopSignal* stop) {
-  auto server = server::Server::Start(config, [stop](absl::Status status) {
+  auto server = server::Server::Start(config, [stop, &config](absl::Status status) {
+    // Whatever has failed first, an exchanged volume is its cause, and the pin keeps the member from writing to it.
+    if (const absl::Status pinned = storage::VolumePin::Check(config.data_dir); !pinned.ok()) {
+      KEEL_LOG_ERROR("this member stops serving", {{"reason", std::string(pinned.message())}});
+      return stop->AskForRestart();
+    }
     if (status == server::RestartRequest()) return stop->AskForRestart();
     LogFatal(status);
     _exit(kExitFailure);  // Nothing may be written any more: what the disk holds is not known.

@@ -327,6 +327,7 @@ absl::Status FoundData::OpenLog(const Decision& decision) {
     KEEL_RETURN_IF_ERROR(storage::CreateDirs(config_.wal_dir.empty() ? dir.log_dir() : config_.wal_dir));
     KEEL_ASSIGN_OR_RETURN(member_->log_claim, storage::LogClaim::Take(dir.log_dir(), member_->identity.directory_id));
   }
+  KEEL_ASSIGN_OR_RETURN(member_->volume_pin, storage::VolumePin::Take(dir.path()));
   KEEL_RETURN_IF_ERROR(storage::LogClaim::Mark(dir.log_dir(), member_->identity.directory_id));
 
   storage::RaftLogOptions options = LogOptions();

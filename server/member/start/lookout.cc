@@ -86,6 +86,10 @@ joining::Standing Lookout::StandingFor(const joining::Request& request) const {
 }
 
 absl::Duration Lookout::Step() {
+  if (const absl::Status pinned = storage::VolumePin::Check(config_.data_dir); !pinned.ok()) {
+    end_(pinned);
+    return Job::kUntilWoken;
+  }
   const absl::Time now = Clock::Real().Now();
   if (parts_.member->node->leader() != raft::kNobody) {
     led_at_ = now;

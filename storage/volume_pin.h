@@ -1,0 +1,32 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+#include "absl/status/statusor.h"
+
+namespace keel::storage {
+
+// Remembers which directories a running member uses. Files are created and removed by name, so without it a member
+// would write over the files of a volume that is mounted after its start. Thread-safe.
+class VolumePin {
+ public:
+  // Pins `data_dir`, its log and its state for as long as the result lives.
+  static absl::StatusOr<std::unique_ptr<VolumePin>> Take(const std::string& data_dir);
+  ~VolumePin();
+  VolumePin(const VolumePin&) = delete;
+  VolumePin& operator=(const VolumePin&) = delete;
+
+  // Returns kUnavailable if `path` is in a pinned data directory of which a part has been exchanged. Call it before a
+  // file is changed by name. A part that is merely gone passes, because the member may hold the last copy of its data.
+  static absl::Status Check(const std::string& path);
+
+ private:
+  explicit VolumePin(std::string prefix) : prefix_(std::move(prefix)) {}
+
+  const std::string prefix_;                        // The data directory, with a slash.
+  std::vector<std::pair<std::string, int>> parts_;  // Each directory's path and descriptor.
+};
+
+}  // namespace keel::storage
