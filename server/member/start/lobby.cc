@@ -166,6 +166,7 @@ class Lobby {
   }
 
   absl::Status Open(const Decision& decision, const Situation& situation, const Survey& survey) {
+    EndWait();
     if (!decision.reason.empty()) KEEL_LOG_WARN(decision.reason, {{"damage", situation.damage}});
     KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Open(decision));
     const Fellows fellows(situation.own, survey);
@@ -193,6 +194,7 @@ class Lobby {
         return inquiry_.peers().Copy(donor, request);
       });
       if (received.ok()) {
+        EndWait();
         KEEL_RETURN_IF_ERROR(data_.ReplaceState(dir));
         has_copied_ = true;
         return absl::OkStatus();
@@ -263,9 +265,15 @@ class Lobby {
     const std::string shown =
         is_new ? "the member is waiting to form or join a cluster; its log says for what" : reason;
     options_.on_wait(shown, WaitingPage(situation.own, shown, inquiry_.advice()));
+    refuses_clients_ = true;
     (is_new ? forming_log_ : waiting_log_).Say(detail);
     absl::SleepFor(std::clamp((Clock::Real().Now() - began_) / 20, kLobbyPauseMin, kLobbyPauseMax));
     return absl::OkStatus();
+  }
+
+  // From now on clients are held until the member serves, as in a start that has not had to wait.
+  void EndWait() {
+    if (std::exchange(refuses_clients_, false)) options_.on_wait("", "");
   }
 
   // The flags of an empty member may name no other one, although its cluster has grown since and is calling it.
@@ -337,6 +345,7 @@ class Lobby {
   absl::Time next_look_ = absl::InfinitePast();
   absl::Time observes_from_ = absl::InfinitePast();
   bool has_copied_ = false;
+  bool refuses_clients_ = false;
   WaitingLog forming_log_{"waiting to form or join a cluster"};
   WaitingLog waiting_log_{"the member is waiting"};
   WaitingLog copy_log_{"cannot copy the state of a peer"};

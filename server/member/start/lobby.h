@@ -14,6 +14,7 @@ namespace keel::server {
 struct LobbyOptions {
   MemberTls* tls = nullptr;  // Null if peers use no TLS.
   // It hears why the member waits, and gets the page for /metrics. If it is null, a reason to wait is an error.
+  // An empty reason ends the wait.
   std::function<void(const std::string& reason, const std::string& metrics)> on_wait;
 };
 
