@@ -145,8 +145,9 @@ std::vector<NamedFeeder> NamedFeedersOf(const Config& config) {
 absl::Status RemovedError(uint64_t member_id) {
   absl::Status status =
       absl::FailedPreconditionError(absl::StrCat("member ", HexId(member_id),
-                                                 " has been permanently removed from its cluster; remove its data "
-                                                 "directory, and add a new member if it shall come back"));
+                                                 " has been permanently removed from its cluster; add a new member "
+                                                 "with an empty data directory if it shall come back. If the cluster "
+                                                 "was recovered without it, keep its data: it may hold later writes"));
   status.SetPayload(kRemovedUrl, absl::Cord());
   return status;
 }

@@ -404,7 +404,7 @@ constexpr Flag kFlags[] = {
              "replaced; 0 keeps it.",
      .set = SetDuration<&Config::remove_dead_after>},
     {.name = "recover",
-     .help = "The token with which `keelctl doctor` advises a way out of an outage. It ends with that outage.",
+     .help = "The token with which `keelctl doctor` advises a way out of an outage. It ends at the next leader.",
      .set = SetText<&Config::recover>},
     {.name = "recover-file",
      .help = "File that holds the value of --recover. A change takes effect without a restart.",

@@ -122,7 +122,9 @@ class StartRules {
 
   Verdict Drill() const {
     if (now_.record.is_drill() && !flags_.drills && !flags_.forces)
-      return Decision{kRefuse, "the data directory has been used for a drill; start it with --drill"};
+      return Decision{kRefuse,
+                      "the data directory has been used for a drill, and cannot return to its cluster; start it with "
+                      "--drill, or replace the member (docs/operations.md)"};
     const bool has_own_address =
         absl::c_none_of(own_.members(), [this](const Standing::Member& listed) { return IsAt(listed, own_); });
     if (!flags_.drills || now_.record.is_drill() || has_own_address) return std::nullopt;
@@ -145,19 +147,11 @@ class StartRules {
   }
 
   Verdict Foreign() const {
-    const auto answering = [this](uint64_t cluster_id) {
-      return std::ranges::count(survey_.answers, cluster_id, &Standing::cluster_id);
-    };
-    if (!flags_.joins || answering(own_.cluster_id()) > 0) return std::nullopt;
-    for (const Standing& other : survey_.answers) {
-      // A single foreign member proves nothing, because it may be the one with the wrong volume.
-      if (!other.has_leader() || answering(other.cluster_id()) < 2) continue;
-      return Decision{kWait,
-                      absl::StrFormat("the data directory belongs to cluster %x, but --join leads only to cluster "
-                                      "%x; mount this member's own volume or an empty one, or correct --join",
-                                      own_.cluster_id(), other.cluster_id())};
-    }
-    return std::nullopt;
+    const uint64_t foreign = ForeignCluster(own_, survey_);
+    if (!flags_.joins || foreign == 0) return std::nullopt;
+    return Decision{kWait, absl::StrFormat("the data directory belongs to cluster %x, but --join leads only to cluster "
+                                           "%x; mount this member's own volume or an empty one, or correct --join",
+                                           own_.cluster_id(), foreign)};
   }
 
   Verdict Led() const {
@@ -199,12 +193,13 @@ class StartRules {
       });
       return forced != nullptr ? Verdict(Decision{kRetire}) : std::nullopt;
     }
-    const Standing* const heir = FindAnswer([this](const Standing& other) {
-      return Replaces(other) ||
-             (other.leads() && other.founding_id() != own_.founding_id() && !fellows_.CanElect(CanVote));
+    const bool is_outnumbered = !fellows_.CanElect(CanVote) || (own_.waits() && IsOnlyVoter(own_));
+    const Standing* const heir = FindAnswer([&](const Standing& other) {
+      return Replaces(other) || (other.leads() && other.founding_id() != own_.founding_id() && is_outnumbered);
     });
     if (heir == nullptr) return std::nullopt;
-    const std::string why = "the cluster has been recovered from another member";
+    const std::string why = Replaces(*heir) ? "the cluster has been recovered from another member"
+                                            : "the cluster has gone on without this member";
     const std::string token =
         absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(own_.directory_id(), "/", heir->founding_id())));
     if (!MayHoldMoreThanHeir() || Accepts(token)) return JoinAnew(why);

@@ -78,8 +78,13 @@ bool CanAcceptLoss(const Standing& member) {
 
 bool IsVoter(const Standing& member) { return absl::c_linear_search(member.voters(), member.member_id()); }
 
+bool HidesLog(const Standing& member) {
+  return member.directory_id() == 0 && member.last_index() == 0 && HasState(member);
+}
+
 std::string TroubleOf(const Standing& member) {
   if (member.state() == Standing::UNREADABLE) return absl::StrCat(member.name(), " cannot use its files");
+  if (HidesLog(member)) return member.name() + " runs an older version, which does not tell how far its log goes";
   std::vector<std::string> parts;
   for (const auto& [part, condition] : {std::pair("state", member.state()), std::pair("log", member.log())}) {
     if (condition == Standing::SOUND) continue;
@@ -87,6 +92,18 @@ std::string TroubleOf(const Standing& member) {
                                  condition == Standing::MISSING ? " is missing" : " is damaged"));
   }
   return absl::StrJoin(parts, ", and ");
+}
+
+uint64_t ForeignCluster(const Standing& own, const Survey& survey) {
+  const auto answering = [&survey](uint64_t cluster_id) {
+    return std::ranges::count(survey.answers, cluster_id, &Standing::cluster_id);
+  };
+  if (answering(own.cluster_id()) > 0) return 0;
+  for (const Standing& other : survey.answers) {
+    // A single foreign member proves nothing, because it may be the one with the wrong volume.
+    if (other.has_leader() && answering(other.cluster_id()) > 1) return other.cluster_id();
+  }
+  return 0;
 }
 
 Fellows::Fellows(const Standing& own, const Survey& survey) : own_(own), all_{&own} {
@@ -150,8 +167,9 @@ std::vector<const Standing*> Fellows::DonorsFor(const Standing& member) const {
 }
 
 const Standing* Fellows::Unsettled() const {
-  return Newest(
-      [this](const Standing& member) { return member.state() == Standing::UNREADABLE || !DonorsFor(member).empty(); });
+  return Newest([this](const Standing& member) {
+    return member.state() == Standing::UNREADABLE || HidesLog(member) || !DonorsFor(member).empty();
+  });
 }
 
 }  // namespace keel::server

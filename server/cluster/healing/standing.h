@@ -46,8 +46,13 @@ bool HasState(const joining::Standing& member);
 bool CanVote(const joining::Standing& member);
 bool IsVoter(const joining::Standing& member);
 bool CanAcceptLoss(const joining::Standing& member);
+// Returns true for a version before 0.4 without --join, which does not say where its log ends.
+bool HidesLog(const joining::Standing& member);
 // Names the parts that are not sound, as in "the log of n2 is missing". It names no files, so anybody may see it.
 std::string TroubleOf(const joining::Standing& member);
+
+// Returns the id of the cluster that serves where `own` has looked for its peers in vain, or zero.
+uint64_t ForeignCluster(const joining::Standing& own, const Survey& survey);
 
 // The members of one founding that have answered, the asking one included. It borrows the constructor's arguments.
 class Fellows {
@@ -67,7 +72,7 @@ class Fellows {
   bool CouldPassOver(const joining::Standing& best, const joining::Standing& damaged) const;
   // Returns the members that have a sound state from which the log of `member` goes on, the best one first.
   std::vector<const joining::Standing*> DonorsFor(const joining::Standing& member) const;
-  // Returns a member that cannot be weighed yet, because it cannot read its files or is copying a state; or null.
+  // Returns a member that cannot be weighed yet, or null. It cannot read its files, hides its log, or copies a state.
   const joining::Standing* Unsettled() const;
 
  private:

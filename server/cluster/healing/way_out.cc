@@ -79,6 +79,13 @@ std::string CommandOf(const WayOut& way, const std::string& token_file) {
                       " (with Helm: `helm upgrade RELEASE CHART --reuse-values --set recover=", way.token, "`)");
 }
 
+std::string HowToSettle(const joining::Standing& member) {
+  if (HidesLog(member)) return absl::StrCat("restart ", member.name(), " with the newer version");
+  if (member.state() == joining::Standing::UNREADABLE)
+    return "mend the cause that is named in the log of " + member.name();
+  return "wait until a peer's state has been copied to " + member.name();
+}
+
 void WeighLosses(const Fellows& fellows, const std::string& token_file, WayOut* way) {
   const std::vector<std::string> absent = AbsentMembers(fellows);
   if (const std::vector<std::string> remedies = Remedies(fellows, absent); !remedies.empty())
@@ -120,6 +127,7 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
   });
   const bool is_being_founded = own.founding_id() == 0 && own.is_outside() && HasState(own);
   if (own.cluster_id() == 0 || own.has_leader() || is_overtaken || is_being_founded) return std::nullopt;
+  if (own.waits() && ForeignCluster(own, survey) != 0) return std::nullopt;
 
   const Fellows fellows(own, survey);
   std::set<std::string> names;
@@ -135,10 +143,8 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
         "see in the members' logs whether they reach each other both ways, and whether their disks take writes";
   } else if (const joining::Standing* const unsettled = fellows.Unsettled(); unsettled != nullptr) {
     way.member = *unsettled;
-    way.advice = absl::StrCat(unsettled->state() == joining::Standing::UNREADABLE
-                                  ? "mend the cause that is named in the log of "
-                                  : "wait until a peer's state has been copied to ",
-                              unsettled->name(), ", which loses nothing. If that is impossible, stop that member");
+    way.advice =
+        absl::StrCat(HowToSettle(*unsettled), ", which loses nothing. If that is impossible, stop that member");
   } else {
     WeighLosses(fellows, token_file, &way);
   }

@@ -35,7 +35,9 @@ joining::Standing StandingOfList(const std::string& url, const peer::ListRespons
       if (directory.member_id() == member.id()) listed->set_directory_id(directory.directory_id());
     }
     if (!member.islearner() && !member.isobserver()) standing.add_voters(member.id());
-    if (absl::c_linear_search(member.peerurls(), url)) standing.set_member_id(member.id());
+    if (!absl::c_linear_search(member.peerurls(), url)) continue;
+    standing.set_member_id(member.id());
+    if (!member.name().empty()) standing.set_name(member.name());
   }
   standing.set_process(standing.member_id());
   return standing;

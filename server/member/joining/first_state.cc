@@ -1,6 +1,7 @@
 #include "server/member/joining/first_state.h"
 
 #include <filesystem>
+#include <vector>
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
@@ -26,6 +27,16 @@ absl::Status CheckMayBeginEmpty(const Config& config) {
       catalog.ok() ? "holds an earlier cluster" : absl::StrCat("cannot be checked (", catalog.status().message(), ")"),
       "; restart the members with --restore-from=", config.archive_dir,
       ", or with --form-empty to begin without data"));
+}
+
+// Returns the revision that the newest cluster in the archive has reached. An archive that cannot be read counts as
+// empty, because its loss may be the reason for restoring a backup.
+int64_t ArchivedRevision(const Config& config) {
+  if (config.archive_dir.empty() || config.archive_dir == config.restore_from) return 0;
+  const absl::StatusOr<archive::Catalog> catalog = ListArchive(config.archive_dir, archive::Checked::kHeader);
+  if (!catalog.ok() || catalog->histories.empty()) return 0;
+  const std::vector<archive::Window> windows = archive::CoverageOf(catalog->histories.back()).windows;
+  return windows.empty() ? 0 : windows.back().to.position.revision;
 }
 
 absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
@@ -54,6 +65,7 @@ absl::Status PrepareFirstState(const Config& config) {
                          .initial_cluster_token = config.initial_cluster_token,
                          .initial_advertise_peer_urls = config.initial_advertise_peer_urls,
                          .bump_revision = kRevisionBump};
+  options.archived_revision = ArchivedRevision(config);
   options.identity_files = config.restore_identity;
   KEEL_ASSIGN_OR_RETURN(options.keys, LoadKeys(config.encryption));
   const absl::StatusOr<Restored> restored = RestoreSource(options);

@@ -98,6 +98,12 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
     }
     KEEL_RETURN_IF_ERROR(store->AdvanceRevision(store->current_revision() + options.bump_revision));
   }
+  if (store->current_revision().value() < options.archived_revision) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the restored cluster would begin at revision ", store->current_revision().value(),
+        ", but the archive has reached revision ", options.archived_revision,
+        "; mount the members' volumes, restore from the archive, or name another --archive-dir to give its writes up"));
+  }
   const storage::Founding founding{.cluster_id = cluster.cluster_id, .members = cluster.members};
   // A state that came from elsewhere has never been anybody's.
   KEEL_RETURN_IF_ERROR(store->bootstrapped() ? store->Refound(founding) : store->Bootstrap(founding));

@@ -32,6 +32,7 @@ struct RestoreOptions {
   // These files hold the age identities that decrypt a backup or an archive. With any, a plain backup is refused.
   std::vector<std::string> identity_files;
   archive::ByteProgress progress;  // It reports downloads, decryption and checks, and may be null.
+  int64_t archived_revision = 0;   // A restore that would begin below it is refused.
 };
 
 struct Restored {

@@ -139,7 +139,8 @@ class Examination {
       } else if (set_aside > 0 || (repaired > absl::UnixEpoch() && facts_.now - repaired < absl::Hours(1))) {
         Say(Severity::kWarning, "damage",
             absl::StrCat(Named(member), " has recovered from damage, and keeps ", HumanSize(set_aside), " set aside"),
-            "check its disk, then remove what is named damaged-* in its data directory, log/ and state/");
+            set_aside > 0 ? "check its disk, then remove what is named damaged-* in its data directory, log/ and state/"
+                          : "check its disk");
       }
     });
     if (is_reported) SayOkUnlessFound("damage", "no member has found damage in its data");
@@ -202,7 +203,8 @@ class Examination {
       } else if (!member.status.ok()) {
         Say(Severity::kProblem, "members",
             absl::StrCat(Named(member), " does not answer: ", member.status.status().message()),
-            absl::StrCat("look at its process, its log and the network in between; if it is lost for good, ",
+            absl::StrCat("look at its process, its log and the network in between; if it is lost for good "
+                         "and a majority runs, ",
                          Joins() ? "start an empty member of its name, or `member remove` it" : "`member replace` it"));
       } else if (!member.metrics.ok()) {
         Say(Severity::kWarning, "members",

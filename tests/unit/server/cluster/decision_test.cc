@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include "absl/strings/str_cat.h"
+#include "server/cluster/healing/way_out.h"
 
 namespace keel::server {
 namespace {
@@ -83,6 +84,35 @@ TEST_F(DecisionTest, ASoleVoterThatReturnsAfterARecoveryIsNoMajority) {
   heir.set_founding_id(9);
   heir.add_former_foundings(8);
   EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(DecisionTest, ARecoveredMemberDoesNotStartBesideTheLeaderOfItsFormerCluster) {
+  now_.flags.joins = true;
+  now_.own.mutable_voters()->Truncate(1);
+  now_.own.set_founding_id(9);
+  joining::Standing& former = Answers(2);
+  EXPECT_EQ(Next(), kRun);
+  former.set_leads(true);
+  EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(DecisionTest, AnOlderVersionThatHidesItsLogIsNotPassedOver) {
+  joining::Standing& older = Answers(2);
+  older.set_name("n2");
+  older.clear_directory_id();
+  older.clear_last_index();
+  older.clear_recovery_token();
+  EXPECT_THAT(FindWayOut(now_.own, survey_, "").value_or(WayOut()).advice,
+              ::testing::StartsWith("restart n2 with the newer"));
+  now_.flags.recover = now_.own.recovery_token();
+  EXPECT_EQ(Next(), kRun);
+}
+
+TEST_F(DecisionTest, AnOldVolumeBesideARestoredClusterAdvisesNoRecovery) {
+  for (const uint64_t id : {2, 3}) Answers(id).set_cluster_id(70);
+  EXPECT_TRUE(FindWayOut(now_.own, survey_, "").has_value());
+  survey_.answers[0].set_has_leader(true);
+  EXPECT_FALSE(FindWayOut(now_.own, survey_, "").has_value());
 }
 
 TEST_F(DecisionTest, ALossIsAcceptedOnlyIfAVoterHoldsAllThatADamagedMemberDoes) {
