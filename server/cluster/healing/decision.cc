@@ -175,10 +175,22 @@ class StartRules {
     if (!flags_.joins)
       return now_.is_removed || (is_told && own_.founding_id() != 0) ? Verdict(Decision{kRetire}) : std::nullopt;
     if (now_.is_removed || is_told || now_.record.leaves()) return JoinAnew("the member has been removed");
+    if (IsForgotten()) return JoinAnew("the cluster has lost the entry that added this member");
     if (own_.waits() || own_.founding_id() != 0 || own_.last_index() != 0 || now_.waited < kTimeoutsForAdmission)
       return std::nullopt;
     Decision decision = JoinAnew("the cluster has not admitted the new data directory");
     return decision.step == kLeave ? Verdict(std::move(decision)) : std::nullopt;
+  }
+  // Returns true if a later leader would know this member, had an accepted loss not taken its admission.
+  bool IsForgotten() const {
+    if (own_.founding_id() == 0 || !HasWaited()) return false;
+    return FindAnswer([this](const Standing& other) {
+             const bool has_applied = other.applied_index() == other.last_index() ||
+                                      (HasState(own_) && other.applied_index() >= own_.last_index());
+             return other.leads() && other.founding_id() == own_.founding_id() && has_applied &&
+                    other.last_term() > own_.last_term() &&
+                    std::ranges::count(other.members(), own_.member_id(), &Standing::Member::id) == 0;
+           }) != nullptr;
   }
 
   Verdict Superseded() const {

@@ -156,6 +156,8 @@ std::vector<const Standing*> Fellows::DonorsFor(const Standing& member) const {
   for (const Standing* const donor : all_) {
     if (donor->state() != Standing::SOUND || donor->founding_id() != member.founding_id() || donor->is_outside())
       continue;
+    // A missing log may come back and begin after the donor's state, unless that is up to date.
+    if (member.log() == Standing::MISSING && !donor->has_leader()) continue;
     const bool knows_member = absl::c_any_of(
         donor->members(), [&member](const Standing::Member& listed) { return listed.id() == member.member_id(); });
     if (knows_member && donor->applied_index() >= std::max<uint64_t>(member.log_start(), 1)) donors.push_back(donor);

@@ -144,6 +144,22 @@ TEST_F(DecisionTest, AStateFromBeforeTheLogIsNoReplacement) {
   EXPECT_EQ(Next(), kWait);
   Answers(3).set_applied_index(5);
   EXPECT_EQ(Next(), kCopyState);
+  now_.own.set_log(joining::Standing::MISSING);  // Nobody knows where it begins.
+  EXPECT_EQ(Next(), kWait);
+  survey_.answers.back().set_has_leader(true);
+  EXPECT_EQ(Next(), kCopyState);
+}
+
+TEST_F(DecisionTest, AMemberWhoseAdmissionWasLostJoinsAnew) {
+  now_.flags.joins = true;
+  joining::Standing& leader = Answers(2);
+  leader.set_leads(true);
+  leader.mutable_members()->DeleteSubrange(0, 1);
+  EXPECT_EQ(Next(), kRun);
+  leader.set_last_term(3);
+  EXPECT_EQ(Next(), kLeave);
+  leader.set_applied_index(9);
+  EXPECT_EQ(Next(), kRun);
 }
 
 }  // namespace
