@@ -38,6 +38,9 @@ void DescribeLog(raft::Index start, raft::EntryId last, const raft::Membership& 
   standing->set_last_index(last.index.value());
   for (const raft::MemberId id : newest.voters) standing->add_voters(id.value());
   for (const raft::MemberId id : newest.outgoing_voters) standing->add_outgoing_voters(id.value());
+  for (Standing::Member& listed : *standing->mutable_members()) {
+    if (listed.id() == standing->member_id()) listed.set_is_observer(newest.IsObserver(raft::MemberId(listed.id())));
+  }
   // A recovery commits the whole log, so a member whose log removes it cannot be recovered from.
   if (!newest.voters.empty() && !newest.Contains(raft::MemberId(standing->member_id()))) standing->set_is_outside(true);
 }
@@ -133,9 +136,16 @@ bool Fellows::WouldElect(const Standing& candidate, Test votes) const {
   for (const uint64_t id : lister.voters()) membership.voters.emplace_back(id);
   for (const uint64_t id : lister.outgoing_voters()) membership.outgoing_voters.emplace_back(id);
   if (!votes(candidate) || !membership.IsVoter(raft::MemberId(candidate.member_id()))) return false;
+  // A voter whose log has lost its promotion takes itself for an observer, and refuses to vote.
+  const auto observes = [](const Standing& voter) {
+    return absl::c_any_of(voter.members(), [&voter](const Standing::Member& listed) {
+      return listed.id() == voter.member_id() && listed.is_observer();
+    });
+  };
   return raft::HoldsForQuorum(membership, [&](raft::MemberId id) {
     return std::ranges::any_of(all_, [&](const Standing* voter) {
-      return voter->member_id() == id.value() && votes(*voter) && LogEnd(*voter) <= LogEnd(candidate);
+      return voter->member_id() == id.value() && votes(*voter) && !observes(*voter) &&
+             LogEnd(*voter) <= LogEnd(candidate);
     });
   });
 }

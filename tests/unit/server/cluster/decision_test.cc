@@ -108,6 +108,15 @@ TEST_F(DecisionTest, AnOlderVersionThatHidesItsLogIsNotPassedOver) {
   EXPECT_EQ(Next(), kRun);
 }
 
+TEST_F(DecisionTest, AVoterThatTakesItselfForAnObserverMakesNoMajority) {
+  now_.flags.recover = now_.own.recovery_token();
+  Answers(2);
+  joining::Standing& forgetful = Answers(3);
+  EXPECT_EQ(Next(), kRun);
+  forgetful.mutable_members(2)->set_is_observer(true);
+  EXPECT_EQ(Next(), kRecover);
+}
+
 TEST_F(DecisionTest, AnOldVolumeBesideARestoredClusterAdvisesNoRecovery) {
   for (const uint64_t id : {2, 3}) Answers(id).set_cluster_id(70);
   EXPECT_TRUE(FindWayOut(now_.own, survey_, "").has_value());
