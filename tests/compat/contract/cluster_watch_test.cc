@@ -123,13 +123,19 @@ TEST_F(ClusterContract, B059_WatchersOnAFollowerGoOnAfterItIsGivenASnapshot) {
   const std::string request = filling.SerializeAsString();
   const size_t at_once = is_etcd() ? 200 : 8;
   std::deque<std::unique_ptr<differential::PendingCall>> calls;
+  size_t repeated = 0;
   for (int i = 0; i < entries || !calls.empty();) {
     if (i < entries && calls.size() < at_once) {
       calls.push_back(at(other).connection().Start(*differential::FindMethod("put"), request));
       ++i;
     } else {
-      ASSERT_EQ(Shown(calls.front()->Wait().status), "ok");
+      const std::string outcome = Shown(calls.front()->Wait().status);
       calls.pop_front();
+      if (outcome == "ok") continue;
+      // On a busy machine this load can cause an election. The puts that it cuts off are sent again.
+      ASSERT_THAT(outcome, testing::AllOf(testing::StartsWith("14 "), testing::HasSubstr("leader")));
+      ASSERT_LE(++repeated, 3 * at_once);
+      --i;
     }
   }
   members().Resume(follower);
