@@ -64,8 +64,9 @@ joining::Standing Lookout::DescribeData() const {
   own.set_cluster_id(data_.identity.cluster_id);
   own.set_member_id(data_.identity.member_id);
   own.set_directory_id(data_.identity.directory_id);
-  own.set_founding_id(parts_.network->founding_id());
   own.set_is_outside(!parts_.network->is_admitted());
+  // Until its admission, the network has the hash of the initial state in place of a founding.
+  if (!own.is_outside()) own.set_founding_id(parts_.network->founding_id());
   DescribeState(FactsOf(*data_.store), &own);
   DescribeRaft(parts_.member->node->status().core, &own);
   if (!data_.store->damage().ok()) own.set_state(joining::Standing::DOUBTFUL);
@@ -104,8 +105,9 @@ absl::Duration Lookout::Step() {
     inquiry_.Complete(data_.join_file->record(), led_at_, &situation);
     return situation;
   };
+  const Situation before = current();  // It is read first, so that an admitted member sends no earlier hello.
   const raftpb::PeerHello hello = parts_.network->Hello();
-  const Survey survey = inquiry_.Ask(current(), &hello);
+  const Survey survey = inquiry_.Ask(before, &hello);
   if (!is_running_) return Job::kUntilWoken;  // Stop() has cut the survey short.
   const Situation situation = current();
   const Fellows fellows(situation.own, survey);
