@@ -164,6 +164,7 @@ TEST_F(FoundingTest, ALateMemberTakesPartOnlyAfterACommit) {
   cluster_->Kill(0);
   Launch({2});
   ASSERT_TRUE(Logs(2, "has to record this member's data directory"));
+  EXPECT_THAT(LogOf(2), testing::Not(HasSubstr("the quorum is lost"))) << "it claims a founding of its own";
   Serve({0});
   ASSERT_TRUE(Healthy(2, absl::Seconds(60)));
   EXPECT_EQ(FoundingOf(2), FoundingOf(0));
