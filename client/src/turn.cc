@@ -299,7 +299,7 @@ bool Turn::BeginLeaving() {
 }
 
 Future<absl::Status> Turn::FinishLeaving(Waiting how) {
-  co_await Occupy(how);  // Who queued up now would find the key, and lose it.
+  co_await Occupy(how);  // A concurrent Take() would adopt the key that is about to be deleted.
   {
     absl::MutexLock lock(&mu_);
     --leaving_;

@@ -153,7 +153,7 @@ TEST_F(DecisionTest, AStateFromBeforeTheLogIsNoReplacement) {
   EXPECT_EQ(Next(), kWait);
   Answers(3).set_applied_index(5);
   EXPECT_EQ(Next(), kCopyState);
-  now_.own.set_log(joining::Standing::MISSING);  // Nobody knows where it begins.
+  now_.own.set_log(joining::Standing::MISSING);  // The first index of a missing log is unknown.
   EXPECT_EQ(Next(), kWait);
   survey_.answers.back().set_has_leader(true);
   EXPECT_EQ(Next(), kCopyState);
