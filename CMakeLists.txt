@@ -35,7 +35,7 @@ add_subdirectory(tools/testing)
 if(NOT KEEL_CLIENT_ONLY)
   add_subdirectory(tools)  # Ninja goes in this order; with keelctl's large units last, one processor would end idle.
   add_subdirectory(document)
-  add_subdirectory(release)
+  add_subdirectory(records/release)
   add_subdirectory(raft)
   add_subdirectory(storage)
   add_subdirectory(server)

@@ -22,7 +22,7 @@ SHARED_BATCHES = [
     {"base", "certificate", "raft", "storage", "client"},
     {"unit/base", "unit/certificate", "unit/raft", "proof/sim", "proof/scenarios", "unit/storage/log"},
     {"proof/sim/full"},
-    {"unit/server/store", "unit/server/recipes", "unit/server/upkeep", "unit/server/frontend/zookeeper"},
+    {"unit/server/store", "unit/server/recipes", "unit/server/upkeep", "unit/server/layers/zookeeper"},
     {"unit/server", "unit/server/frontend/etcd/gateway", "unit/tools/keeld", "cluster/pages"},
     {"unit/server/frontend/etcd"},
     {"cluster/end_to_end", "compat/upgrade", "cluster/wall_clock", "cluster/install"},

@@ -9,7 +9,8 @@ function(server_unit module)
     keel_compile_together(${target})
     set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
   endif()
-  string(REPLACE "." "top" group ${ARGV1})
+  string(REGEX REPLACE "^\\.$" "top" group ${ARGV1})
+  string(MAKE_C_IDENTIFIER ${group} group)
   list(TRANSFORM ARGN REPLACE ".+" "${module}/\\0/*.cc")
   file(GLOB sources CONFIGURE_DEPENDS ${ARGN})
   target_sources(${target} PRIVATE ${sources})
@@ -31,13 +32,13 @@ target_link_libraries(keel_server_cluster
 
 server_unit(store . guard handlers read auth)
 server_unit(store apply lease rights watch)
-server_unit(store consul)
-server_unit(store zookeeper)
+server_unit(store ../layers/discovery/model)
+server_unit(store ../layers/zookeeper/model)
 target_link_libraries(keel_server_store
   PUBLIC keel_server_cluster
   PRIVATE keel_certificate keel_storage_export OpenSSL::Crypto PkgConfig::CRYPT absl::btree)
 
-server_unit(recipes . lock services consul)
+server_unit(recipes . lock ../layers/discovery/services ../layers/discovery/checks ../layers/zookeeper)
 target_link_libraries(keel_server_recipes PUBLIC keel_server_store CURL::libcurl)
 
 server_unit(upkeep . archive)
@@ -49,12 +50,12 @@ keel_room(keel_archive_io UNITY DIRS upkeep/archive/age upkeep/archive/s3
 
 server_unit(frontend etcd ops/metrics)
 server_unit(frontend console ops etcd/gateway etcd/trace)
-server_unit(frontend config)
-server_unit(frontend dns)
-server_unit(frontend rest consul eureka)
-server_unit(frontend zookeeper)
+server_unit(frontend ../layers/config)
+server_unit(frontend ../layers/discovery/dns)
+server_unit(frontend rest ../layers/discovery ../layers/discovery/consul ../layers/discovery/eureka)
+server_unit(frontend ../layers/zookeeper/port)
 # The simulation links the protocol without its sockets.
-set_source_files_properties(frontend/zookeeper/port.cc frontend/zookeeper/subject_name.cc PROPERTIES UNITY_GROUP zookeeper_port)
+set_source_files_properties(layers/zookeeper/port/port.cc layers/zookeeper/port/subject_name.cc PROPERTIES UNITY_GROUP zookeeper_port)
 target_link_libraries(keel_server_frontend PUBLIC keel_server_recipes
   PRIVATE keel_checkup OpenSSL::Crypto absl::node_hash_map keel_release PkgConfig::LDNS PkgConfig::RE2 prometheus-cpp::core)
 keel_embed(keel_server_frontend frontend/console/web server/frontend/console/web_files.inc)

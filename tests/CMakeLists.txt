@@ -16,7 +16,7 @@ keel_test_folders(unit base certificate raft raft/node release server client scr
 keel_test_folders(unit/storage log state import)
 keel_test_folders(unit/server transport/net transport/rpc transport/http cluster cluster/peer cluster/integrity
                   store store/auth store/watch recipes upkeep frontend/etcd frontend/etcd/gateway frontend/console
-                  frontend/ops frontend/zookeeper member)
+                  frontend/ops layers/zookeeper member)
 keel_test_folders(unit/tools keeld keelctl document)
 keel_test_folders(cluster end_to_end archive auth console input monitoring namespaces observers pages services
                   config joining library move wall_clock EXTENDED install)

@@ -16,7 +16,7 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "base/utf8.h"
-#include "server/frontend/dns/names.h"
+#include "server/layers/discovery/dns/names.h"
 #include "server/member/joining/join_flags.h"
 #include "server/member/member_archive.h"
 #include "server/upkeep/auto_compactor.h"

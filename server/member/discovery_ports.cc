@@ -1,11 +1,11 @@
 #include "server/member/discovery_ports.h"
 
 #include "base/status_macros.h"
-#include "server/frontend/consul/api.h"
-#include "server/frontend/eureka/api.h"
 #include "server/frontend/rest/port.h"
+#include "server/layers/discovery/checks/check_runner.h"
+#include "server/layers/discovery/consul/api.h"
+#include "server/layers/discovery/eureka/api.h"
 #include "server/member/member_ports.h"
-#include "server/recipes/consul/check_runner.h"
 #include "server/recipes/session_reaper.h"
 
 namespace keel::server {

@@ -1,9 +1,9 @@
 #pragma once
 
-#include "server/frontend/zookeeper/port.h"
+#include "server/layers/zookeeper/node_sweeper.h"
+#include "server/layers/zookeeper/port/port.h"
 #include "server/member/config.h"
 #include "server/member/discovery_ports.h"
-#include "server/recipes/node_sweeper.h"
 #include "server/recipes/session_reaper.h"
 
 namespace keel::server {

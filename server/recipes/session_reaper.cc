@@ -1,9 +1,9 @@
 #include "server/recipes/session_reaper.h"
 
-#include "server/store/consul/family.h"
-#include "server/store/consul/layout.h"
-#include "server/store/consul/sessions.h"
-#include "server/store/zookeeper/family.h"
+#include "server/layers/discovery/model/family.h"
+#include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/sessions.h"
+#include "server/layers/zookeeper/model/family.h"
 
 namespace keel::server {
 namespace {

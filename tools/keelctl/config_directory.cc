@@ -13,7 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "base/utf8.h"
-#include "release/file_rules.h"
+#include "records/release/file_rules.h"
 
 namespace keel::ctl {
 namespace {

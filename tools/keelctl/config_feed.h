@@ -6,7 +6,7 @@
 
 #include "absl/synchronization/mutex.h"
 #include "keel/client.h"
-#include "release/instances.h"
+#include "records/release/instances.h"
 
 namespace keel::ctl {
 

@@ -8,7 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/strip.h"
 #include "base/status_macros.h"
-#include "release/stored_config.h"
+#include "records/release/stored_config.h"
 #include "tools/keelctl/config_agent.h"
 #include "tools/keelctl/config_text.h"
 #include "tools/keelctl/duration_flag.h"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "release/instances.h"
+#include "records/release/instances.h"
 #include "tools/keelctl/terminal_filter.h"
 
 namespace keel::ctl {

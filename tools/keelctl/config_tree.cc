@@ -12,7 +12,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "release/file_rules.h"
+#include "records/release/file_rules.h"
 
 namespace keel::ctl {
 namespace {

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "release/stored_config.h"
+#include "records/release/stored_config.h"
 
 namespace keel::ctl {
 

@@ -3,9 +3,9 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "server/frontend/consul/definitions.h"
-#include "server/store/consul/layout.h"
-#include "server/store/consul/txn.h"
+#include "server/layers/discovery/consul/definitions.h"
+#include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/txn.h"
 #include "tools/keelctl/http_get.h"
 #include "tools/keelctl/keel_calls.h"
 

@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/status_macros.h"
 #include "base/url.h"
-#include "server/recipes/consul/probe.h"
+#include "server/layers/discovery/checks/probe.h"
 #include "tools/keelctl/child_command.h"
 
 namespace keel::ctl {

@@ -6,7 +6,7 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "keel/range_pager.h"
-#include "server/store/zookeeper/acl.h"
+#include "server/layers/zookeeper/model/acl.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/json_line.h"
 #include "tools/keelctl/text.h"

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "server/store/zookeeper/acl.h"
+#include "server/layers/zookeeper/model/acl.h"
 #include "server/transport/net/gzip.h"
 
 namespace keel::ctl {

@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 #include "absl/status/statusor.h"
-#include "server/store/zookeeper/records.h"
+#include "server/layers/zookeeper/model/records.h"
 
 namespace keel::ctl {
 

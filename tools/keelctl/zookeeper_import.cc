@@ -6,8 +6,8 @@
 #include "absl/strings/str_split.h"
 #include "base/random.h"
 #include "base/status_macros.h"
+#include "server/layers/zookeeper/model/commands.h"
 #include "server/store/apply/command_family.h"
-#include "server/store/zookeeper/commands.h"
 #include "storage/mapped_file.h"
 #include "tools/keelctl/keel_calls.h"
 

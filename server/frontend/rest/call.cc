@@ -4,10 +4,10 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "base/status_macros.h"
-#include "server/store/consul/catalog_commands.h"
-#include "server/store/consul/family.h"
-#include "server/store/consul/layout.h"
-#include "server/store/consul/registrations.h"
+#include "server/layers/discovery/model/catalog_commands.h"
+#include "server/layers/discovery/model/family.h"
+#include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/registrations.h"
 
 namespace keel::server::rest {
 namespace {

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 #include "server/frontend/rest/answer_cache.h"
-#include "server/frontend/rest/reading.h"
+#include "server/layers/discovery/reading.h"
 #include "server/recipes/change_waiters.h"
 #include "server/transport/http/http_text.h"
 #include "server/transport/http/query.h"

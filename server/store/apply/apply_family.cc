@@ -4,12 +4,12 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/cluster/versions/cluster_version.h"
+#include "server/layers/discovery/model/family.h"
+#include "server/layers/zookeeper/model/family.h"
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/command_family.h"
 #include "server/store/apply/namespace_commands.h"
-#include "server/store/consul/family.h"
 #include "server/store/rights/authorize.h"
-#include "server/store/zookeeper/family.h"
 #include "storage/state/namespace_book.h"
 
 namespace keel::server {

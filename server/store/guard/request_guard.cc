@@ -4,6 +4,7 @@
 #include <optional>
 #include "base/errors.h"
 #include "base/status_macros.h"
+#include "server/layers/zookeeper/model/family.h"
 #include "server/store/apply/migration_state.h"
 #include "server/store/auth/audit_log.h"
 #include "server/store/auth/tokens.h"
@@ -13,7 +14,6 @@
 #include "server/store/guard/namespace_rates.h"
 #include "server/store/rights/authorize.h"
 #include "server/store/store_parts.h"
-#include "server/store/zookeeper/family.h"
 #include "storage/state/namespace_errors.h"
 
 namespace keel::server {

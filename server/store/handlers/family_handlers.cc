@@ -1,11 +1,11 @@
 #include <utility>
 #include "server/cluster/versions/version_keeper.h"
+#include "server/layers/discovery/model/family.h"
+#include "server/layers/zookeeper/model/commands.h"
 #include "server/store/apply/command_family.h"
-#include "server/store/consul/family.h"
 #include "server/store/guard/client_shares.h"
 #include "server/store/handlers.h"
 #include "server/store/store_parts.h"
-#include "server/store/zookeeper/commands.h"
 
 namespace keel::server {
 namespace {

@@ -1,6 +1,6 @@
 #include "absl/strings/str_cat.h"
 #include "keel/config_watcher.h"
-#include "release/writes.h"
+#include "records/release/writes.h"
 #include "tests/cluster/services/keelctl_fixture.h"
 #include "tests/support/eventually.h"
 

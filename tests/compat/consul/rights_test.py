@@ -37,7 +37,7 @@ class RightsTest(DiscoveryCase):
         return json.loads(self.server.do(ROOT, "token", "create", user, "-w", "json"))
 
     def test_every_route_needs_a_token(self):
-        routes = re.findall(r'\{"(GET|PUT|DELETE)", "([^"]+)"', read(SOURCE / "server/frontend/consul/api.cc"))
+        routes = re.findall(r'\{"(GET|PUT|DELETE)", "([^"]+)"', read(SOURCE / "server/layers/discovery/consul/api.cc"))
         self.assertGreater(len(routes), 35)
         for method, path in routes:
             if path in ("status/leader", "status/peers", "catalog/datacenters"):

@@ -10,13 +10,13 @@ if(KEEL_LIBFUZZER)
     server/upkeep/auto_compactor.cc server/member/config.cc server/member/member_archive.cc server/member/reconcile.cc server/member/tls_config.cc
     server/upkeep/archive/shell_command.cc server/member/joining/join_flags.cc server/member/joining/shorthands.cc
     server/frontend/etcd/gateway/call_headers.cc server/frontend/etcd/gateway/json_codec.cc
-    server/frontend/dns/message.cc server/frontend/dns/names.cc server/frontend/dns/resolve.cc
-    server/frontend/consul/definitions.cc server/frontend/consul/filter.cc server/frontend/consul/shapes.cc
-    server/frontend/eureka/instances.cc server/frontend/eureka/xml.cc
-    server/frontend/rest/json_fields.cc server/frontend/rest/json_text.cc server/recipes/consul/probe.cc
-    server/recipes/services/service_records.cc
+    server/layers/discovery/dns/message.cc server/layers/discovery/dns/names.cc server/layers/discovery/dns/resolve.cc
+    server/layers/discovery/consul/definitions.cc server/layers/discovery/consul/filter.cc server/layers/discovery/consul/shapes.cc
+    server/layers/discovery/eureka/instances.cc server/layers/discovery/eureka/xml.cc
+    server/frontend/rest/json_fields.cc server/frontend/rest/json_text.cc server/layers/discovery/checks/probe.cc
+    server/layers/discovery/services/service_records.cc
     tools/keelctl/command_line.cc tools/keelctl/kv_flags.cc tools/keelctl/text.cc tools/keelctl/txn_script.cc
-    tools/keelctl/typed_lines.cc tools/keelctl/zookeeper_files.cc server/frontend/zookeeper/reads.cc
+    tools/keelctl/typed_lines.cc tools/keelctl/zookeeper_files.cc server/layers/zookeeper/port/reads.cc
     tools/keeld/config_file.cc tools/keeld/flag_table.cc tools/keeld/setting_text.cc)
   list(TRANSFORM parsers PREPEND ${root}/)
   add_library(keel_fuzz_parsers STATIC ${parsers})

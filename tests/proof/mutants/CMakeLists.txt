@@ -7,12 +7,12 @@ file(GLOB sources CONFIGURE_DEPENDS ${root}/raft/*.cc ${root}/storage/log/*.cc $
 list(FILTER sources EXCLUDE REGEX "scenario_test\\.cc$|topology_test\\.cc$")
 
 # These replace two whole units of the server.
-file(GLOB zookeeper CONFIGURE_DEPENDS ${root}/server/store/zookeeper/*.cc ${root}/server/frontend/zookeeper/*.cc)
+file(GLOB zookeeper CONFIGURE_DEPENDS ${root}/server/layers/zookeeper/model/*.cc ${root}/server/layers/zookeeper/port/*.cc)
 list(FILTER zookeeper EXCLUDE REGEX "/(port|subject_name)\\.cc$")
 
 # These directed tests catch the mutants outside Raft's core.
 set(directed raft/node/reads storage/log/log_damage server/cluster/founder server/cluster/peer/peer_identity
-    server/store/lifecycle server/store/renewal_quorum server/frontend/zookeeper/conversation)
+    server/store/lifecycle server/store/renewal_quorum server/layers/zookeeper/conversation)
 list(TRANSFORM directed REPLACE ".+" "${root}/tests/unit/\\0_test.cc")
 add_library(keel_mutant_cases OBJECT ${directed})
 keel_test_code(keel_mutant_cases)

@@ -1,9 +1,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "release/file_rules.h"
-#include "release/stage_judge.h"
-#include "release/writes.h"
+#include "records/release/file_rules.h"
+#include "records/release/stage_judge.h"
+#include "records/release/writes.h"
 
 namespace keel::release {
 namespace {

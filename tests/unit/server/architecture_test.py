@@ -7,7 +7,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 SOURCES = {
     str(path.relative_to(ROOT)): re.sub(r"(^|\s)//.*", "", path.read_text(encoding="utf-8"))
-    for top in ("base", "certificate", "raft", "storage", "server", "client", "document", "release")
+    for top in ("base", "certificate", "raft", "storage", "server", "client", "document", "records")
     for path in (ROOT / top).rglob("*")
     if path.suffix in (".h", ".cc")
 }
@@ -18,7 +18,7 @@ STORE_HEADERS = "store caller metrics member_activity request_timeline rights/ne
 ON_STORE = ["base", "proto", "storage/revision.h", "storage/state"]
 ON_STORE += [f"server/store/{name}.h" for name in STORE_HEADERS.split()]
 # It may also use the pure functions of the command families, which know their records.
-ON_STORE += ["server/store/consul", "server/store/zookeeper"]
+ON_STORE += ["server/layers/discovery/model", "server/layers/zookeeper/model"]
 FRONT_END = [*ON_STORE, "server/transport", "server/recipes/locks.h"]
 # Maps a folder to what its files may include from outside it. The longest matching folder applies.
 ARROWS = {
@@ -29,20 +29,20 @@ ARROWS = {
     "storage/state": ["base", "proto", "storage"],
     "client": ["base", "certificate", "proto"],
     "document": ["base"],
-    "release": ["base", "document", "client/src/config_records.h", "client/src/config_stage.h"],
+    "records": ["base", "document", "client/src/config_records.h", "client/src/config_stage.h"],
     "server/transport": ["base", "certificate"],
     "server/cluster": BELOW_STORE,
     "server/store": BELOW_STORE,
     "server/recipes": ON_STORE,
     "server/upkeep": [*BELOW_STORE, "server/store"],
     "server/frontend": FRONT_END,
-    "server/frontend/config": [*FRONT_END, "release", "server/frontend/etcd", "server/frontend/rest"],
-    "server/frontend/consul": [*FRONT_END, "server/frontend/rest", "server/recipes/consul"],
-    "server/frontend/dns": [*FRONT_END, "server/recipes/services"],
+    "server/layers/config": [*FRONT_END, "release", "server/frontend/etcd", "server/frontend/rest"],
+    "server/layers/discovery/consul": [*FRONT_END, "server/frontend/rest", "server/layers/discovery/checks"],
+    "server/layers/discovery/dns": [*FRONT_END, "server/layers/discovery/services"],
     "server/frontend/etcd": FRONT_END,
-    "server/frontend/eureka": [*FRONT_END, "server/frontend/rest"],
+    "server/layers/discovery/eureka": [*FRONT_END, "server/frontend/rest"],
     "server/frontend/rest": [*FRONT_END, "server/recipes/change_waiters.h"],
-    "server/frontend/zookeeper": [*FRONT_END, "raft/mutant.h"],
+    "server/layers/zookeeper/port": [*FRONT_END, "raft/mutant.h"],
     "server/frontend/ops": [*BELOW_STORE, "server/store", "server/frontend/etcd"],
     "server/member": [*BELOW_STORE, "server"],
 }
@@ -77,7 +77,7 @@ class ArchitectureTest(unittest.TestCase):
         for path, name in (
             ("raft/a.cc", "storage/disk.h"),
             ("server/cluster/a.cc", "server/store/store.h"),
-            ("server/frontend/consul/a.cc", "server/store/store_parts.h"),
+            ("server/layers/discovery/consul/a.cc", "server/store/store_parts.h"),
             ("server/upkeep/a.cc", "server/member/config.h"),
         ):
             self.assertEqual(wrong_includes(path, f'#include "{name}"'), [name])

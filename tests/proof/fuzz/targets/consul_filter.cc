@@ -1,8 +1,8 @@
 // Input: a filter for health/service.
 
 #include "base/check.h"
-#include "server/frontend/consul/filter.h"
-#include "server/frontend/consul/shapes.h"
+#include "server/layers/discovery/consul/filter.h"
+#include "server/layers/discovery/consul/shapes.h"
 #include "tests/proof/fuzz/target.h"
 
 namespace keel::fuzz {

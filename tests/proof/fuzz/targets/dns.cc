@@ -2,8 +2,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
-#include "server/frontend/dns/ldns.h"
-#include "server/frontend/dns/resolve.h"
+#include "server/layers/discovery/dns/ldns.h"
+#include "server/layers/discovery/dns/resolve.h"
 #include "tests/proof/fuzz/target.h"
 
 namespace keel::fuzz {

@@ -12,7 +12,7 @@
 #include "proto/etcdserver_maintenance.pb.h"
 #include "proto/etcdserver_watch.pb.h"
 #include "server/frontend/etcd/gateway/json_codec.h"
-#include "server/recipes/services/service_records.h"
+#include "server/layers/discovery/services/service_records.h"
 #include "tests/proof/fuzz/input.h"
 #include "tests/proof/fuzz/mutation.h"
 #include "tests/proof/fuzz/target.h"

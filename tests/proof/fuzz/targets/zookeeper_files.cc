@@ -4,7 +4,7 @@
 #include <snappy.h>
 #include <zlib.h>
 #include "base/check.h"
-#include "server/store/zookeeper/acl.h"
+#include "server/layers/zookeeper/model/acl.h"
 #include "server/transport/net/gzip.h"
 #include "tests/proof/fuzz/input.h"
 #include "tests/proof/fuzz/target.h"

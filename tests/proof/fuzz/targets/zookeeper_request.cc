@@ -1,9 +1,9 @@
 // Input: records of ZooKeeper's requests, from their type on. After the letter c come a command's bytes.
 
 #include "base/check.h"
-#include "server/frontend/zookeeper/reads.h"
-#include "server/store/zookeeper/acl.h"
-#include "server/store/zookeeper/family.h"
+#include "server/layers/zookeeper/model/acl.h"
+#include "server/layers/zookeeper/model/family.h"
+#include "server/layers/zookeeper/port/reads.h"
 #include "tests/proof/fuzz/input.h"
 #include "tests/proof/fuzz/memory_state.h"
 #include "tests/proof/fuzz/target.h"

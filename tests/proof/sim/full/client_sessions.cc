@@ -1,6 +1,6 @@
 // Clients use Consul's sessions and locks.
 
-#include "server/store/consul/family.h"
+#include "server/layers/discovery/model/family.h"
 #include "tests/proof/sim/full/client_call.h"
 
 namespace keel::sim {

@@ -1,4 +1,4 @@
-// Models Consul's sessions and locks, with the stored format of server/store/consul/README.md.
+// Models Consul's sessions and locks, with the stored format of server/layers/discovery/model/README.md.
 
 #include "absl/time/time.h"
 #include "base/check.h"

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 #include "base/check.h"
-#include "server/store/zookeeper/family.h"
+#include "server/layers/zookeeper/model/family.h"
 #include "tests/proof/sim/full/model.h"
 
 namespace keel::sim {

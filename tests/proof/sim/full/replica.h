@@ -20,7 +20,7 @@
 #include "proto/founding.pb.h"
 #include "server/cluster/peer/peer_identity.h"
 #include "server/cluster/proposer.h"
-#include "server/frontend/zookeeper/service.h"
+#include "server/layers/zookeeper/port/service.h"
 #include "server/recipes/lock/election_api.h"
 #include "server/recipes/lock/lock_api.h"
 #include "server/store/apply/applier.h"

@@ -1,7 +1,7 @@
 #include "tests/proof/sim/full/tree_client.h"
 
 #include "absl/strings/str_cat.h"
-#include "server/store/zookeeper/acl.h"
+#include "server/layers/zookeeper/model/acl.h"
 
 namespace keel::sim {
 

@@ -2,7 +2,7 @@
 
 #include <deque>
 #include <map>
-#include "server/frontend/zookeeper/conversation.h"
+#include "server/layers/zookeeper/port/conversation.h"
 #include "tests/proof/sim/full/client.h"
 
 namespace keel::sim {

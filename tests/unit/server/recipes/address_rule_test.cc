@@ -1,4 +1,4 @@
-#include "server/recipes/consul/address_rule.h"
+#include "server/layers/discovery/checks/address_rule.h"
 #include <gtest/gtest.h>
 
 namespace keel::server::consul {

@@ -1,4 +1,4 @@
-#include "server/recipes/consul/check_monitor.h"
+#include "server/layers/discovery/checks/check_monitor.h"
 #include <gtest/gtest.h>
 #include "absl/strings/str_cat.h"
 

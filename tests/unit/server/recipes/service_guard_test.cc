@@ -1,4 +1,4 @@
-#include "server/recipes/services/service_guard.h"
+#include "server/layers/discovery/services/service_guard.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 #include <gtest/gtest.h>
-#include "server/store/consul/txn.h"
+#include "server/layers/discovery/model/txn.h"
 #include "tests/unit/server/store/one_member.h"
 
 namespace keel::server::consul {

@@ -16,7 +16,7 @@
 
 #include "base/check.h"
 #include "server/cluster/proposer.h"
-#include "server/recipes/services/service_guard.h"
+#include "server/layers/discovery/services/service_guard.h"
 #include "server/store/apply/applier.h"
 #include "server/store/lease/lease_keeper.h"
 #include "server/store/member.h"

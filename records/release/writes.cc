@@ -1,0 +1,243 @@
+#include "records/release/writes.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+
+namespace keel::release {
+namespace {
+
+// By default, the lists on each path through nested transactions may have this many entries together.
+constexpr size_t kTxnOpsMax = 128;
+constexpr size_t kNestedOpsMax = 32;  // Four levels of this width hold a million operations.
+constexpr size_t kBytesPerOp = 32;
+constexpr size_t kBytesPerRequest = 1024;
+constexpr size_t kSavedPieceBytes = 512U << 10U;
+constexpr size_t kMessageBytesMax = 2000;
+
+using Ops = std::vector<Op>;
+
+// Returns an upper bound on the transaction's encoded size.
+size_t BytesOf(const Txn& txn) {
+  size_t bytes = 0;
+  for (const Compare& compare : txn.compares()) bytes += kBytesPerOp + compare.key.size() + compare.range_end.size();
+  for (const Op& op : txn.then_ops()) {
+    bytes += kBytesPerOp;
+    if (const PutOp* const put = op.put()) bytes += put->key.size() + put->value.size();
+    if (const DeleteOp* const del = op.del()) bytes += del->key.size() * (del->options.prefix ? 2 : 1);
+    if (const Txn* const nested = op.txn()) bytes += BytesOf(*nested);
+  }
+  return bytes;
+}
+
+// Returns a transaction that fails if the configuration has changed. Range comparisons miss deleted keys, so it also
+// checks that each key still exists, up to the limit on comparisons. Missing the deletion of a further key is harmless:
+// the result is as if it had happened just before or after the release.
+Txn IfUnchanged(const StoredConfig& stored, Ops ops) {
+  const size_t width = ops.size() > kTxnOpsMax ? kNestedOpsMax : kTxnOpsMax;
+  while (ops.size() > width) {
+    std::vector<Txn> groups((ops.size() + width - 1) / width);
+    for (size_t i = 0; i < ops.size(); ++i) groups[i / width].Then(std::move(ops[i]));
+    ops.assign(std::make_move_iterator(groups.begin()), std::make_move_iterator(groups.end()));
+  }
+  Txn txn;
+  txn.If((ModRevisionOf(stored.prefix) < stored.revision + 1).ForPrefix(),
+         (ModRevisionOf(client::StagedKey(stored.prefix)) < stored.revision + 1).ForPrefix(),
+         ModRevisionOf(PreviousKey(stored.prefix)) < stored.revision + 1,
+         ModRevisionOf(HeadKey(stored.prefix)) < stored.revision + 1);
+  if (!stored.staged.empty()) txn.If(VersionOf(stored.staged.front().key) > 0);
+  for (const KeyValue& kv : stored.released) {
+    if (txn.compares().size() < width) txn.If(VersionOf(kv.key) > 0);
+  }
+  for (Op& op : ops) txn.Then(std::move(op));
+  return txn;
+}
+
+Ops Joined(Ops first, const Ops& second) {
+  first.insert(first.end(), second.begin(), second.end());
+  return first;
+}
+
+// Works out how one proposal changes the history.
+class HistoryUpdate {
+ public:
+  HistoryUpdate(const StoredConfig& stored, const WriteOptions& options)
+      : stored_(stored), options_(options), history_(stored.history) {}
+
+  // Returns the number of the proposal's release, or 0 if it makes none.
+  int64_t Record(const Proposal& proposal) {
+    const Contents now{.files = stored_.files, .schemas = stored_.schemas.value_or(Files())};
+    const Contents next{.files = WithChanges(now.files, proposal.changes),
+                        .schemas = proposal.schemas.value_or(now.schemas)};
+    if (proposal.changes.empty() && next.schemas == now.schemas) {
+      EndStage(absl::StrCat("aborted by ", options_.author, options_.message.empty() ? "" : ": ", options_.message));
+      return 0;
+    }
+    const Entry* const in_force = Newest(history_, kReleased);
+    if (!now.files.empty() && (in_force == nullptr || in_force->id != client::IdOfFiles(now.files)))
+      Add(now).message = "the keys as they were found, written outside the history";
+
+    // A stage keeps its number when its audience changes, and when it is promoted.
+    Entry* entry = history_.empty() ? nullptr : &history_.rbegin()->second;
+    if (entry != nullptr && entry->state == kStaged && entry->id == client::IdOfFiles(next.files) &&
+        entry->schemas_id == client::IdOfFiles(next.schemas)) {
+      entry->note = "promoted by " + options_.author;
+      entry->revision = 0;  // This has the record written again, with the staged keys.
+    } else {
+      entry = &Add(next);
+      entry->author = options_.author;
+      entry->message = proposal.message;
+      EndStage(absl::StrCat("replaced by release ", entry->number));
+    }
+    if (!options_.message.empty()) entry->message = options_.message;
+    entry->state = proposal.selector.has_value() ? kStaged : kReleased;
+    if (proposal.selector.has_value()) entry->note = "for " + AudienceText(*proposal.selector);
+    return entry->number;
+  }
+
+  // Returns the operations that store the changed entries and remove the oldest.
+  Ops Records() const {
+    Ops ops;
+    History kept = history_;
+    for (const int64_t number : Surplus(history_)) {
+      kept.erase(number);
+      ops.emplace_back(Delete(EntryKey(stored_.prefix, number)));
+      ops.emplace_back(Delete(SavedPrefix(stored_.prefix, number), {.prefix = true}));
+    }
+    for (const auto& [number, entry] : kept) {
+      if (!stored_.recorded.contains(number) || stored_.recorded.at(number) != entry)
+        ops.emplace_back(Put(EntryKey(stored_.prefix, number), EncodeEntry(entry)));
+    }
+    if (!ops.empty()) ops.emplace_back(Put(HeadKey(stored_.prefix), EncodeHead(kept)));
+    return ops;
+  }
+
+  // The operations that save the new entries' files and schemas.
+  const Ops& copies() const { return copies_; }
+
+ private:
+  void EndStage(const std::string& note) {
+    for (auto& [number, entry] : history_) {
+      if (entry.state != kStaged) continue;
+      entry.state = kAborted;
+      entry.note = note;
+    }
+  }
+
+  Entry& Add(const Contents& contents) {
+    const Entry* const base = Newest(history_, kReleased);
+    Entry entry{.number = history_.empty() ? 1 : history_.rbegin()->first + 1,
+                .time = absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", options_.time, absl::UTCTimeZone()),
+                .id = client::IdOfFiles(contents.files),
+                .schemas_id = client::IdOfFiles(contents.schemas),
+                .base = base == nullptr ? 0 : base->number};
+    Save(contents.files, entry.id, &entry);
+    if (entry.schemas_id != entry.id) Save(contents.schemas, entry.schemas_id, &entry);
+    return history_[entry.number] = entry;
+  }
+
+  // The id is part of the keys, so two authors who compete for one number cannot mix their pieces.
+  void Save(const Files& files, const std::string& id, Entry* entry) {
+    const std::string encoded = client::EncodeFiles(files);
+    entry->bytes += encoded.size();
+    for (size_t i = 0; i * kSavedPieceBytes < encoded.size(); ++i) {
+      copies_.emplace_back(
+          Put(absl::StrCat(SavedPrefix(stored_.prefix, entry->number), id, "/", absl::Dec(i, absl::kZeroPad5)),
+              encoded.substr(i * kSavedPieceBytes, kSavedPieceBytes)));
+    }
+  }
+
+  const StoredConfig& stored_;
+  const WriteOptions& options_;
+  History history_;
+  Ops copies_;
+};
+
+absl::Status CheckFits(const StoredConfig& stored, const Ops& ops, const WriteOptions& options) {
+  const size_t bytes = BytesOf(IfUnchanged(stored, ops));
+  if (bytes + kBytesPerRequest <= options.request_bytes_max) return absl::OkStatus();
+  return absl::ResourceExhaustedError(absl::StrCat("the release takes ", bytes, " bytes, and one transaction can take ",
+                                                   options.request_bytes_max - kBytesPerRequest,
+                                                   "; release it in several steps, or split it over several prefixes"));
+}
+
+// Adds the operations that release `changes` to all instances and remove the stage.
+Ops WithRelease(Ops ops, const StoredConfig& stored, const Changes& changes, const WriteOptions& options) {
+  for (const auto& change : changes) {
+    const std::string key = stored.prefix + change.first;
+    const std::optional<std::string>& value = change.second;
+    ops.push_back(value.has_value() ? Op(Put(key, *value)) : Op(Delete(key)));
+  }
+  ops.emplace_back(Delete(client::StagedKey(stored.prefix), {.prefix = true}));
+  if (changes.empty()) return ops;
+  const std::string key = PreviousKey(stored.prefix);
+  if (stored.released.empty()) return Joined(std::move(ops), {Delete(key)});
+  ops.emplace_back(
+      Put(key, absl::StrCat(stored.revision, "\n", client::EncodeFiles(client::FilesBelow("", stored.released)))));
+  if (!CheckFits(stored, ops, options).ok()) ops.back() = Put(key, absl::StrCat(stored.revision));
+  return ops;
+}
+
+// Adds the operations that replace the stage.
+Ops WithStage(Ops ops, const StoredConfig& stored, const Stage& stage, LeaseId lease) {
+  const std::string root = client::StagedKey(stored.prefix);
+  for (const KeyValue& kv : stored.staged) {
+    if (!stage.changes.contains(kv.key.substr(root.size()))) ops.emplace_back(Delete(kv.key));
+  }
+  for (const auto& [name, value] : stage.changes)
+    ops.emplace_back(
+        Put(root + name, client::EncodeStagedChange({.selector = stage.selector, .value = value}), {.lease = lease}));
+  return ops;
+}
+
+}  // namespace
+
+absl::StatusOr<Writes> PlanWrites(const StoredConfig& stored, const Proposal& proposal, const WriteOptions& options) {
+  if (options.message.size() > kMessageBytesMax || options.author.size() > kMessageBytesMax)
+    return absl::InvalidArgumentError(
+        absl::StrCat("the message and the author may each have ", kMessageBytesMax, " bytes"));
+  for (const KeyValue& kv : stored.released) {
+    if (kv.lease == 0 || !proposal.changes.contains(kv.key.substr(stored.prefix.size()))) continue;
+    return absl::FailedPreconditionError(absl::StrCat(kv.key,
+                                                      " is attached to a lease, as locks and registrations are; "
+                                                      "give the configuration a prefix of its own"));
+  }
+  HistoryUpdate update(stored, options);
+  Writes writes{.txns = {}, .number = update.Record(proposal)};
+  if (writes.number == 0 && stored.staged.empty()) return writes;
+
+  // A stage is checked as a release too, so that its promotion will fit.
+  Ops ops = WithRelease(update.Records(), stored, proposal.changes, options);
+  KEEL_RETURN_IF_ERROR(CheckFits(stored, ops, options));
+  if (proposal.selector.has_value()) {
+    ops = WithStage(update.Records(), stored, {*proposal.selector, proposal.changes}, options.stage_lease);
+    KEEL_RETURN_IF_ERROR(CheckFits(stored, ops, options));
+  }
+  if (Ops all = Joined(ops, update.copies()); CheckFits(stored, all, options).ok()) {
+    ops = std::move(all);
+  } else {
+    for (const Op& copy : update.copies()) writes.txns.push_back(IfUnchanged(stored, {copy}));
+  }
+  writes.txns.push_back(IfUnchanged(stored, std::move(ops)));
+  return writes;
+}
+
+absl::StatusOr<int64_t> Write(const Commit& commit, const StoredConfig& stored, const Writes& writes) {
+  int64_t revision = stored.revision;
+  for (const Txn& txn : writes.txns) {
+    const absl::StatusOr<TxnResponse> done = commit(txn);
+    if (absl::IsUnknown(done.status()) || absl::IsDeadlineExceeded(done.status())) {
+      return absl::UnknownError(absl::StrCat(done.status().message(),
+                                             "; the change was made in full or not at all, and 'keelctl config status ",
+                                             stored.prefix, "' shows which"));
+    }
+    KEEL_RETURN_IF_ERROR(done.status());
+    if (!done->succeeded)
+      return absl::AbortedError(absl::StrCat("somebody else has just changed ", stored.prefix, "; nothing was done"));
+    revision = done->header.revision;
+  }
+  return revision;
+}
+
+}  // namespace keel::release

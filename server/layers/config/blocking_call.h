@@ -1,0 +1,60 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "records/release/stored_config.h"
+#include "server/frontend/rest/call.h"
+#include "server/frontend/rest/json_fields.h"
+
+namespace keel::server::configs {
+
+// A request with a JSON body, on a thread that may wait for the store. Each step is checked, limited and audited as the
+// caller's. Owned by one thread.
+class BlockingCall {
+ public:
+  // All arguments outlive the object. `user` is empty without authentication.
+  BlockingCall(const rest::Call& call, const std::string& user, const rest::Json& body)
+      : call_(call), user_(user), fields_(body, &fields_status_) {}
+  BlockingCall(const BlockingCall&) = delete;
+  BlockingCall& operator=(const BlockingCall&) = delete;
+
+  const rest::JsonFields& fields() const { return fields_; }
+  const absl::Status& fields_status() const { return fields_status_; }  // The first error of reading fields().
+  // Returns the user or, without authentication, the address.
+  std::string Author() const;
+  // Returns the TTL that the store gives a lease for which `ttl` is asked.
+  int64_t GrantedTtl(int64_t ttl) const;
+
+  // The transactions may use only what the module release does: no Else(), and no comparison of values or leases.
+  release::Commit commit() { return std::bind_front(&BlockingCall::Commit, this); }
+  // Runs `look` in a linearizable read, perhaps more than once. It must check the rights to what it reveals.
+  absl::Status Look(const std::function<absl::Status(rest::Reading&)>& look);
+
+  template <typename Request, typename Response>
+  absl::Status Execute(const Request& request, Response* response) {
+    Caller caller = call_.caller;
+    caller.request_bytes = request.ByteSizeLong();
+    return Await([&](Done done) { call_.backend.store.Execute(caller, request, response, std::move(done)); });
+  }
+
+  // The reply memory of the largest read, which stands for the response until that is sent.
+  const std::shared_ptr<ReplyShare>& largest_share() const { return largest_share_; }
+
+ private:
+  static absl::Status Await(const std::function<void(Done)>& start);
+  absl::StatusOr<TxnResponse> Commit(const Txn& txn);
+
+  const rest::Call& call_;
+  const std::string& user_;
+  absl::Status fields_status_;
+  const rest::JsonFields fields_;
+  size_t largest_bytes_ = 0;
+  std::shared_ptr<ReplyShare> largest_share_;
+};
+
+// Fills `answer`, which begins as an empty object.
+using Route = absl::Status (*)(BlockingCall& call, rest::Json& answer);
+
+}  // namespace keel::server::configs

@@ -1,0 +1,166 @@
+#include "server/layers/discovery/checks/check_monitor.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace keel::server::consul {
+namespace {
+
+using consulpb::Check;
+using consulpb::Report;
+
+constexpr size_t kSilentInstancesMin = 2;
+
+absl::Duration PeriodOf(const Check& check) { return absl::Milliseconds(std::max<uint64_t>(check.period_ms(), 1000)); }
+
+bool IsSameCheck(const MonitoredCheck& a, const MonitoredCheck& b) {
+  return a.check.id() == b.check.id() && a.check.create_index() == b.check.create_index() &&
+         a.check.kind() == b.check.kind() && a.check.period_ms() == b.check.period_ms() && a.host == b.host &&
+         a.service == b.service && a.check.probe().SerializeAsString() == b.check.probe().SerializeAsString();
+}
+
+bool IsSilent(const MonitoredCheck& monitored) { return monitored.verdict.has_value() && monitored.verdict->is_silent; }
+
+bool IsListed(const CheckMonitor::Checks& checks) {
+  return std::ranges::none_of(checks, [](const auto& each) { return each->check.health() == consulpb::CRITICAL; });
+}
+
+}  // namespace
+
+void MonitoredCheck::OnProbed(CheckResult result, absl::Time now) {
+  is_probing = false;
+  if (!result.is_silent) {
+    heard_at = now;
+    if (IsSilent(*this)) verdict.reset();
+  }
+  const bool has_failed = result.health == consulpb::CRITICAL;
+  streak = has_failed ? std::min<int64_t>(streak, 0) - 1 : std::max<int64_t>(streak, 0) + 1;
+  if (std::abs(streak) < (has_failed ? check.probe().failures() : check.probe().passes())) return;
+  if (!IsSilent(*this)) silent_since = probed_at;
+  verdict = std::move(result);
+}
+
+void CheckMonitor::Track(const std::string& key, std::vector<MonitoredCheck> checks, absl::Time now) {
+  Checks known;
+  if (const auto service = service_of_key_.extract(key))
+    known = std::move(services_[service.mapped()].instances.extract(key).mapped());
+  for (MonitoredCheck& given : checks) {
+    const auto same = std::ranges::find_if(known, [&given](const auto& each) { return IsSameCheck(*each, given); });
+    service_of_key_[key] = given.service;
+    MonitoredCheck& monitored = *services_[given.service].instances[key].emplace_back(
+        same != known.end() ? *same : std::make_shared<MonitoredCheck>(given));
+    monitored.check = std::move(given.check);
+    monitored.lease = given.lease;
+    monitored.reported_at = absl::InfinitePast();
+    const bool is_critical = monitored.check.health() == consulpb::CRITICAL;
+    monitored.critical_since = is_critical ? std::min(monitored.critical_since, now) : absl::InfiniteFuture();
+    if (monitored.lease != 0) {
+      monitored.verdict.reset();
+    } else if (monitored.check.kind() == Check::TTL && !IsSilent(monitored)) {
+      monitored.verdict = {.output = "TTL expired", .is_silent = true};
+      monitored.silent_since = now;
+    }
+  }
+}
+
+CheckMonitor::Checks CheckMonitor::TakeDue(absl::Time now) {
+  Checks due;
+  for (const auto& [name, service] : services_) {
+    const absl::Duration phase = absl::Milliseconds(std::hash<std::string>()(name) % 3'600'000);
+    for (const auto& [key, checks] : service.instances) {
+      for (const auto& monitored : checks) {
+        if (monitored->next_probe > now || monitored->is_probing || monitored->check.kind() == Check::TTL) continue;
+        const absl::Duration period = PeriodOf(monitored->check);
+        monitored->next_probe = now + period - (now - absl::UnixEpoch() + phase) % period;
+        monitored->probed_at = now;
+        monitored->is_probing = true;
+        due.push_back(monitored);
+      }
+    }
+  }
+  return due;
+}
+
+void CheckMonitor::CountSilence(Service* service, absl::Time now) const {
+  absl::Time first_silence = absl::InfiniteFuture();
+  for (const auto& [key, checks] : service->instances) {
+    for (const auto& each : checks) {
+      if (IsSilent(*each) && IsListed(checks)) first_silence = std::min(first_silence, each->silent_since);
+    }
+  }
+  service->is_in_doubt = false;
+  if (first_silence == absl::InfiniteFuture()) return;
+  const auto is_overdue = [&](const auto& each) {
+    return (each->lease != 0 ? options_.last_renewal(each->lease) : each->heard_at) <
+           first_silence - PeriodOf(each->check) / 2;
+  };
+  size_t listed = 0;
+  size_t silent = 0;
+  size_t overdue = 0;
+  for (const auto& [key, checks] : service->instances) {
+    if (!IsListed(checks)) continue;
+    ++listed;
+    if (std::ranges::any_of(checks, [](const auto& each) { return IsSilent(*each); })) {
+      ++silent;
+    } else if (std::ranges::all_of(checks, is_overdue)) {
+      ++overdue;
+    }
+  }
+  const auto is_too_many = [&](size_t count) {
+    return count >= kSilentInstancesMin && 100 * count > options_.guard_percent * listed;
+  };
+  if (is_too_many(silent)) service->exceeded_at = now;
+  service->is_in_doubt = is_too_many(silent + overdue);
+}
+
+std::optional<Report::Kind> CheckMonitor::Decide(const Service& service, const MonitoredCheck& monitored,
+                                                 absl::Time now) {
+  const Check& check = monitored.check;
+  if (check.remove_after_ms() > 0 && !check.service_id().empty() &&
+      now - monitored.critical_since >= absl::Milliseconds(check.remove_after_ms())) {
+    return Report::REMOVE_INSTANCE;
+  }
+  if (!monitored.verdict.has_value()) return std::nullopt;
+  if (IsSilent(monitored) && check.health() != consulpb::CRITICAL && now - monitored.silent_since < kRetainMax) {
+    // Instances come back one by one, so each gets a whole period after the mass failure has ended.
+    const bool is_guarded =
+        now - service.exceeded_at <= PeriodOf(check) + absl::Milliseconds(check.probe().timeout_ms());
+    if (is_guarded && !check.is_retained()) return Report::RETAIN;
+    if (is_guarded || service.is_in_doubt) return std::nullopt;
+  }
+  if (check.expiry_removes()) return Report::REMOVE_INSTANCE;
+  // A new check is critical without a reason, so its first failure is written too.
+  const bool lacks_reason = check.health() == consulpb::CRITICAL && check.output().empty();
+  if (monitored.verdict->health != check.health() || check.is_retained() || lacks_reason) return Report::RESULT;
+  return std::nullopt;
+}
+
+std::vector<Report> CheckMonitor::Review(absl::Time now, size_t max) {
+  std::erase_if(services_, [](const auto& service) { return service.second.instances.empty(); });
+  std::vector<Report> reports;
+  for (auto& [name, service] : services_) {
+    CountSilence(&service, now);
+    for (const auto& [key, checks] : service.instances) {
+      for (const auto& monitored : checks) {
+        const std::optional<Report::Kind> kind = Decide(service, *monitored, now);
+        if (!kind.has_value() || reports.size() == max || now - monitored->reported_at < options_.repeat_after)
+          continue;
+        monitored->reported_at = now;
+        const CheckResult verdict = monitored->verdict.value_or(CheckResult());
+        Report& report = reports.emplace_back();
+        report.set_kind(*kind);
+        report.set_node(monitored->node);
+        report.set_check(monitored->check.id());
+        report.set_health(verdict.health);
+        report.set_output(
+            (kind == Report::RETAIN ? "retained, because most instances of the service are silent: " : "") +
+            verdict.output);
+        report.set_modify_index(monitored->check.modify_index());
+        report.set_only_if_expired(monitored->lease == 0);
+      }
+    }
+  }
+  return reports;
+}
+
+}  // namespace keel::server::consul

@@ -1,0 +1,70 @@
+#include "server/layers/discovery/checks/prober.h"
+
+#include <utility>
+#include "base/clock.h"
+
+namespace keel::server {
+namespace {
+
+constexpr size_t kRunningProbesMax = 1024;
+// A group starts this many at a time, so that a burst does not overflow the listen queue of a host with many instances.
+constexpr int kStartsAtOnce = 16;
+
+}  // namespace
+
+Prober::Prober() {
+  static const CURLcode initialised = curl_global_init(CURL_GLOBAL_DEFAULT);
+  if (initialised == CURLE_OK) multi_.reset(curl_multi_init());
+  // No probe may share another's connection, not even after a redirect.
+  curl_multi_setopt(multi_.get(), CURLMOPT_PIPELINING, CURLPIPE_NOTHING);
+}
+
+Prober::~Prober() {
+  for (const auto& [handle, running] : running_) curl_multi_remove_handle(multi_.get(), handle);
+}
+
+void Prober::Add(const std::string& group, Task task) { groups_[group].waiting.push_back(std::move(task)); }
+
+bool Prober::StartSome() {
+  bool has_started = false;
+  for (auto& [name, group] : groups_) {
+    for (int i = 0; i < kStartsAtOnce && !group.waiting.empty() && group.running + running_.size() < kRunningProbesMax;
+         ++i) {
+      has_started = true;
+      Task task = std::move(group.waiting.front());
+      group.waiting.pop_front();
+      std::optional<Probe::Options> options = task.start();
+      if (!options.has_value()) continue;
+      auto probe = std::make_unique<Probe>(*std::move(options));
+      CURL* const handle = probe->handle();
+      // libcurl keeps the parsed authorities between probes only if they come from a file alone.
+      curl_easy_setopt(handle, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+      ++group.running;
+      running_.emplace(handle, Running{std::move(probe), &group, std::move(task)});
+      if (curl_multi_add_handle(multi_.get(), handle) != CURLM_OK) Finish(handle, CURLE_FAILED_INIT);
+    }
+  }
+  return has_started;
+}
+
+void Prober::Finish(CURL* handle, CURLcode code) {
+  const Running running = std::move(running_.extract(handle).mapped());
+  --running.group->running;
+  running.task.done(running.probe->Finish(code));
+  curl_multi_remove_handle(multi_.get(), handle);
+}
+
+void Prober::Run(absl::Duration time) {
+  const absl::Time end = Clock::Real().Now() + time;
+  for (; !groups_.empty() && time > absl::ZeroDuration(); time = end - Clock::Real().Now()) {
+    if (!StartSome())
+      curl_multi_poll(multi_.get(), nullptr, 0, static_cast<int>(absl::ToInt64Milliseconds(time)) + 1, nullptr);
+    int unused = 0;
+    curl_multi_perform(multi_.get(), &unused);
+    while (const CURLMsg* message = curl_multi_info_read(multi_.get(), &unused))
+      Finish(message->easy_handle, message->data.result);
+    std::erase_if(groups_, [](const auto& group) { return group.second.waiting.empty() && group.second.running == 0; });
+  }
+}
+
+}  // namespace keel::server

@@ -1,0 +1,153 @@
+#include "server/layers/discovery/consul/shapes.h"
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/registrations.h"
+
+namespace keel::server::consul {
+namespace {
+
+using consulpb::Registration;
+using rest::Json;
+
+Json TextsJson(const google::protobuf::RepeatedPtrField<std::string>& texts) {
+  return Json::array_t(texts.begin(), texts.end());
+}
+
+Json MetaJson(const Registration& owner) {
+  Json meta = Json::object();
+  for (const consulpb::Pair& pair : owner.meta()) meta[pair.name()] = pair.value();
+  return meta;
+}
+
+Json TaggedAddressesJson(const Registration& owner) {
+  const absl::StatusOr<Json> parsed = rest::ParseJson(owner.tagged_addresses());
+  return parsed.ok() && parsed->is_object() ? *parsed : Json::object();
+}
+
+Json CheckJson(const Registration& owner, const consulpb::Check& check) {
+  const bool has_type = check.kind() != consulpb::Check::FIXED;
+  return Json::object_t{{"Node", owner.node()},
+                        {"CheckID", check.id()},
+                        {"Name", check.name()},
+                        {"Status", HealthName(check.health())},
+                        {"Notes", check.notes()},
+                        {"Output", check.output()},
+                        {"ServiceID", owner.id()},
+                        {"ServiceName", owner.service()},
+                        {"ServiceTags", TextsJson(owner.tags())},
+                        {"Type", has_type ? absl::AsciiStrToLower(consulpb::Check::Kind_Name(check.kind())) : ""},
+                        {"Definition", Json::object()},
+                        {"CreateIndex", check.create_index()},
+                        {"ModifyIndex", check.modify_index()}};
+}
+
+}  // namespace
+
+const char* HealthName(consulpb::Health health) {
+  return health == consulpb::PASSING ? "passing" : health == consulpb::WARNING ? "warning" : "critical";
+}
+
+Json EntryJson(const consulpb::Entry& entry) {
+  Json json = Json::object_t{{"Key", entry.key()},
+                             {"Flags", entry.flags()},
+                             {"LockIndex", entry.lock_index()},
+                             {"Value", nullptr},
+                             {"CreateIndex", entry.create_index()},
+                             {"ModifyIndex", entry.modify_index()}};
+  if (!entry.value().empty()) json["Value"] = absl::Base64Escape(entry.value());
+  if (!entry.session().empty()) json["Session"] = entry.session();
+  return json;
+}
+
+Json SessionJson(const consulpb::Session& session) {
+  Json json = Json::object_t{{"ID", session.id()},
+                             {"Name", session.name()},
+                             {"Node", session.node()},
+                             {"LockDelay", session.lock_delay_nanos()},
+                             {"Behavior", session.deletes_keys() ? "delete" : "release"},
+                             {"TTL", session.ttl()},
+                             {"NodeChecks", TextsJson(session.node_checks())},
+                             {"ServiceChecks", nullptr},
+                             {"CreateIndex", session.index()},
+                             {"ModifyIndex", session.index()}};
+  for (const std::string& id : session.service_checks())
+    json["ServiceChecks"].push_back(Json::object_t{{"ID", id}, {"Namespace", ""}});
+  return json;
+}
+
+Json NodeJson(const Registration& node, const std::string& datacenter) {
+  return Json::object_t{{"ID", node.node_uuid()},
+                        {"Node", node.node()},
+                        {"Address", HostOf(node, node)},
+                        {"Datacenter", datacenter},
+                        {"TaggedAddresses", TaggedAddressesJson(node)},
+                        {"Meta", MetaJson(node)},
+                        {"CreateIndex", node.create_index()},
+                        {"ModifyIndex", node.modify_index()}};
+}
+
+Json ServiceJson(const Registration& instance) {
+  return Json::object_t{
+      {"Kind", ""},
+      {"ID", instance.id()},
+      {"Service", instance.service()},
+      {"Tags", TextsJson(instance.tags())},
+      {"Address", instance.address()},
+      {"TaggedAddresses", TaggedAddressesJson(instance)},
+      {"Meta", MetaJson(instance)},
+      {"Port", instance.port()},
+      {"Weights", Json::object_t{{"Passing", instance.passing_weight()}, {"Warning", instance.warning_weight()}}},
+      {"EnableTagOverride", instance.tag_override()},
+      {"Proxy", Json::object()},
+      {"Connect", Json::object()},
+      {"CreateIndex", instance.create_index()},
+      {"ModifyIndex", instance.modify_index()}};
+}
+
+Json ChecksJson(const Registration& owner) {
+  Json checks = Json::array();
+  for (const consulpb::Check& check : owner.checks()) checks.push_back(CheckJson(owner, check));
+  if (owner.id().empty()) {
+    consulpb::Check serf;
+    serf.set_id(kSerfHealth);
+    serf.set_name("Serf Health Status");
+    serf.set_output("Keel does not check nodes");
+    checks.push_back(CheckJson(owner, serf));
+  }
+  return checks;
+}
+
+Json HealthEntryJson(const Listing& listing, const std::string& datacenter) {
+  Json entry;
+  entry["Node"] = NodeJson(listing.node, datacenter);
+  entry["Service"] = ServiceJson(listing.instance);
+  entry["Checks"] = ChecksJson(listing.node);
+  for (Json& check : ChecksJson(listing.instance)) entry["Checks"].push_back(std::move(check));
+  return entry;
+}
+
+Json CatalogEntryJson(const Listing& listing, const std::string& datacenter) {
+  Json entry = NodeJson(listing.node, datacenter);
+  entry["NodeMeta"] = std::move(entry["Meta"]);
+  entry.erase("Meta");
+  Json service = ServiceJson(listing.instance);
+  for (const auto& [name, value] : service.items()) {
+    entry[name.ends_with("Index") ? name : "Service" + (name == "Service" ? "Name" : name)] = std::move(value);
+  }
+  return entry;
+}
+
+Listing SampleListing() {
+  Listing sample;
+  for (Registration* owner : {&sample.instance, &sample.node}) {
+    owner->add_tags();
+    owner->add_meta()->set_name("*");
+  }
+  sample.instance.set_tagged_addresses(R"({"*":{"Address":"","Port":0}})");
+  sample.node.set_tagged_addresses(R"({"*":""})");
+  return sample;
+}
+
+}  // namespace keel::server::consul

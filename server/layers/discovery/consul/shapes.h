@@ -1,0 +1,26 @@
+#pragma once
+
+// Renders records as the JSON of Consul's answers.
+
+#include <string>
+#include "server/frontend/rest/json_fields.h"
+#include "server/layers/discovery/model/public_records.h"
+
+namespace keel::server::consul {
+
+const char* HealthName(consulpb::Health health);
+
+rest::Json EntryJson(const consulpb::Entry& entry);
+rest::Json SessionJson(const consulpb::Session& session);
+rest::Json NodeJson(const consulpb::Registration& node, const std::string& datacenter);
+rest::Json ServiceJson(const consulpb::Registration& instance);
+// Returns the checks of an instance, or those of a node with its serfHealth.
+rest::Json ChecksJson(const consulpb::Registration& owner);
+// These two return an entry of health/service, and one of catalog/service.
+rest::Json HealthEntryJson(const Listing& listing, const std::string& datacenter);
+rest::Json CatalogEntryJson(const Listing& listing, const std::string& datacenter);
+
+// Returns an instance whose JSON is a sample for CompileFilter().
+Listing SampleListing();
+
+}  // namespace keel::server::consul

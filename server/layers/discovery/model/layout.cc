@@ -1,0 +1,20 @@
+#include "server/layers/discovery/model/layout.h"
+
+#include "absl/strings/str_replace.h"
+#include "base/string_view.h"
+
+namespace keel::server::consul {
+
+std::string Escape(std::string_view name) {
+  return absl::StrReplaceAll(ToAbsl(name), {{"%", "%25"}, {"/", "%2F"}, {"#", "%23"}});
+}
+
+std::string Unescape(std::string_view part) {
+  return absl::StrReplaceAll(ToAbsl(part), {{"%25", "%"}, {"%2F", "/"}, {"%23", "#"}});
+}
+
+std::string PublicPrefix(std::string_view service) {
+  return kPublicPrefix + absl::StrReplaceAll(ToAbsl(service), {{"%", "%25"}, {"/", "%2F"}}) + "/";
+}
+
+}  // namespace keel::server::consul

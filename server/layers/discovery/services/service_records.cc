@@ -1,0 +1,105 @@
+#include "server/layers/discovery/services/service_records.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/bounded_json.h"
+#include "base/url.h"
+
+namespace keel::server {
+namespace {
+
+constexpr size_t kServiceKeysMax = 4;      // The most keys of one registration.
+constexpr size_t kNamedKeysMax = 16;       // Further names in a record are not looked up.
+constexpr int64_t kKeyLookupBytes = 1024;  // Looking a key up takes about as long as parsing this much.
+constexpr double kRetainSecondsMax = 86400;
+
+const nlohmann::json& JsonMember(const nlohmann::json& object, const char* name) {
+  static const nlohmann::json& null = *new nlohmann::json();
+  const auto member = object.find(name);
+  return member == object.end() ? null : *member;
+}
+
+double NumberOrZero(const nlohmann::json& value) { return value.is_number() ? value.get<double>() : 0; }
+
+std::optional<ServiceRecord::Key> ReadMarkedKey(const storage::ReadView& view, const std::string& key,
+                                                storage::LeaseId lease, std::string_view mark, int64_t* room_bytes) {
+  *room_bytes -= kKeyLookupBytes + std::ssize(key);
+  const std::optional<storage::KeyFacts> facts = view.Find(key).value_or(std::nullopt);
+  if (!facts.has_value() || facts->lease != lease) return std::nullopt;
+  std::string value = view.Value(key).value_or("");
+  *room_bytes -= std::ssize(value);
+  if (key.size() + value.size() > kServiceKeyBytesMax || value.find(mark) == std::string::npos) return std::nullopt;
+  return ServiceRecord::Key{.key = key, .value = std::move(value), .mod_revision = facts->mod.revision.value()};
+}
+
+std::optional<ServiceRecord> ReadServiceRecord(const storage::ReadView& view, const std::string& key, size_t path_at,
+                                               storage::LeaseId lease, std::string_view mark, int64_t* room_bytes) {
+  const size_t service_end = key.find('/', path_at + kCatalogPath.size());
+  if (service_end == std::string::npos) return std::nullopt;
+  std::optional<ServiceRecord::Key> catalog = ReadMarkedKey(view, key, lease, mark, room_bytes);
+  if (!catalog.has_value()) return std::nullopt;
+  const std::optional<GuardRequest> guard = ParseGuardRequest(catalog->value);
+  if (!guard.has_value()) return std::nullopt;
+  ServiceRecord record{.service = key.substr(0, service_end + 1),
+                       .share = guard->share,
+                       .retain_seconds = guard->retain_seconds,
+                       .keys = {*std::move(catalog)}};
+  for (const std::string& name : guard->keys) {
+    const std::string other = key.substr(0, path_at) + name;
+    if (record.keys.size() == kServiceKeysMax) break;
+    if (std::ranges::find(record.keys, other, &ServiceRecord::Key::key) != record.keys.end()) continue;
+    if (auto marked = ReadMarkedKey(view, other, lease, mark, room_bytes)) record.keys.push_back(*std::move(marked));
+  }
+  return record;
+}
+
+}  // namespace
+
+std::optional<CatalogInstance> ParseUsableInstance(std::string_view address, const std::string& catalog_value) {
+  if (address.size() + catalog_value.size() > kServiceKeyBytesMax) return std::nullopt;
+  const absl::StatusOr<Url> url = ParseUrl("http://" + std::string(address.substr(0, address.find('#'))));
+  const nlohmann::json json = ParseJsonRecord(catalog_value);
+  if (!url.ok() || json.is_null()) return std::nullopt;
+  const nlohmann::json& health = JsonMember(json, "health");
+  if (health == "failing" || health == "leaving") return std::nullopt;
+  const double weight = NumberOrZero(JsonMember(json, "weight"));
+  CatalogInstance instance{.host = url->host, .port = url->port, .weight = weight > 0 ? weight : 1};
+  const nlohmann::json& metadata = JsonMember(json, "metadata");
+  if (!metadata.is_object()) return instance;
+  for (const auto& [name, value] : metadata.items()) {
+    if (value.is_string()) instance.metadata.emplace_back(name, value.get<std::string>());
+  }
+  return instance;
+}
+
+std::optional<GuardRequest> ParseGuardRequest(const std::string& catalog_value) {
+  const nlohmann::json json = ParseJsonRecord(catalog_value);
+  const nlohmann::json& guard = JsonMember(json, "guard");
+  const double share = NumberOrZero(JsonMember(guard, "share"));
+  const double seconds = NumberOrZero(JsonMember(guard, "seconds"));
+  if (!(share >= 0 && share < 1 && seconds >= 1)) return std::nullopt;
+  GuardRequest request{.share = share, .retain_seconds = static_cast<int64_t>(std::min(seconds, kRetainSecondsMax))};
+  const nlohmann::json& keys = JsonMember(json, "keys");
+  if (!keys.is_array()) return request;
+  for (const nlohmann::json& name : keys) {
+    if (name.is_string() && request.keys.size() < kNamedKeysMax) request.keys.push_back(name.get<std::string>());
+  }
+  return request;
+}
+
+std::vector<ServiceRecord> ReadServiceRecords(const storage::StateStore& store, storage::LeaseId lease,
+                                              std::string_view mark, int64_t* room_bytes) {
+  std::vector<ServiceRecord> records;
+  for (const std::string& key : store.LeaseKeys(lease)) {
+    const size_t path_at = key.find(kCatalogPath);
+    if (path_at == std::string::npos) continue;
+    if (*room_bytes <= 0) break;
+    if (auto record = ReadServiceRecord(store.View(), key, path_at, lease, mark, room_bytes))
+      records.push_back(*std::move(record));
+  }
+  return records;
+}
+
+}  // namespace keel::server

@@ -1,0 +1,237 @@
+#include "server/layers/zookeeper/model/family.h"
+
+#include <algorithm>
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "raft/mutant.h"
+#include "server/layers/zookeeper/model/acl.h"
+#include "server/layers/zookeeper/model/writes.h"
+#include "storage/state/key_interval.h"
+
+namespace keel::server::zookeeper {
+namespace {
+
+constexpr size_t kKeysClearedAtOnce = 2000;
+constexpr int64_t kZxidMax = int64_t{1} << 62;  // It leaves room to count on.
+
+std::string NoResult() { return ""; }
+
+// Executes one command.
+class Execution {
+ public:
+  explicit Execution(const FamilyContext& context) : context_(context), keys_(context.keys) {
+    const std::optional<Overlay::Stored> stored = keys_.Get(kHeadKey);
+    has_tree_ = stored.has_value() && JuteReader(stored->value).Read(head_);
+    // Zxids grow at least as fast as revisions, so a restore that raises the revision raises them too.
+    const int64_t elapsed = keys_.revision() - (stored.has_value() ? stored->mod : 0);
+    next_zxid_ = static_cast<int64_t>(static_cast<uint64_t>(head_.zxid) + static_cast<uint64_t>(elapsed));
+  }
+
+  absl::StatusOr<std::string> operator()(const Connect& connect) {
+    KEEL_RETURN_IF_ERROR(Admit(Access::kRead));
+    if (connect.zxid_seen > head_.zxid) {
+      return absl::OutOfRangeError(absl::StrCat("the client has seen zxid ", connect.zxid_seen, ", but the tree is at ",
+                                                head_.zxid,
+                                                "; after a restore, or a move without an import, restart the client"));
+    }
+    const Session& session = connect.session;
+    if (connect.resumes) {
+      const std::optional<Session> known = LiveSession(session.id);
+      if (!known.has_value() || known->password_hash != session.password_hash)
+        return absl::NotFoundError("the session has expired");
+      news_.set_session(session.id);
+    } else if (keys_.Has(SessionKey(session.id))) {
+      return absl::AbortedError("the session's id is in use");
+    }
+    if (!has_tree_) PlantBuiltInNodes();
+    PutSession(session);
+    head_.zxid = next_zxid_;
+    return Finish(NoResult());
+  }
+
+  absl::StatusOr<std::string> operator()(const Writes& writes) {
+    KEEL_RETURN_IF_ERROR(Admit(Access::kWrite));
+    KEEL_RETURN_IF_ERROR(CheckOwner(writes.session, writes.connection));
+    Writer writer(&writes);
+    std::vector<Reply> replies;
+    for (const std::string& bytes : writes.requests) {
+      Request request;
+      if (ParseRequest(bytes, &request) != Error::kOk || !IsWrite(request.type))
+        return absl::InvalidArgumentError("a write is malformed");
+      TreeEdit edit(&keys_, next_zxid_, writes.now_millis);
+      if (writer.Execute(request, edit, &replies.emplace_back())) Commit(edit);
+      replies.back().zxid = head_.zxid;
+    }
+    return has_committed_ ? Finish(Encode(replies)) : Encode(replies);
+  }
+
+  absl::StatusOr<std::string> operator()(const EndSession& end) {
+    KEEL_RETURN_IF_ERROR(Admit(Access::kRead));
+    if (end.connection != 0) {
+      KEEL_RETURN_IF_ERROR(CheckOwner(end.session, end.connection));
+    } else if (!has_tree_ || keys_.Has(LeaseKey(end.session)) || !keys_.Has(SessionKey(end.session))) {
+      return NoResult();
+    }
+    TreeEdit edit(&keys_, next_zxid_, 0);
+    for (const std::string& path : keys_.Below(EphemeralPrefix(end.session))) {
+      if (edit.Find(path) != nullptr) edit.Delete(path);
+    }
+    Commit(edit);
+    keys_.Delete(SessionKey(end.session));
+    keys_.DeleteWithLease(LeaseKey(end.session));
+    news_.set_session(end.session);
+    return Finish(NoResult());
+  }
+
+  absl::StatusOr<std::string> operator()(const Sweep& sweep) {
+    KEEL_RETURN_IF_ERROR(Admit(Access::kWrite));
+    for (const std::string& path : sweep.paths) {
+      TreeEdit edit(&keys_, next_zxid_, sweep.now_millis);
+      const NodeFacts* const facts = edit.Find(path);
+      if (facts == nullptr || !facts->HasPerished(sweep.now_millis)) continue;
+      edit.Delete(path);
+      Commit(edit);
+    }
+    return has_committed_ ? Finish(NoResult()) : NoResult();
+  }
+
+  absl::StatusOr<std::string> operator()(const Replace& replace) {
+    using Step = Replace::Step;
+    KEEL_RETURN_IF_ERROR(context_.authorize({.who = Needs::Who::kRoot}));
+    if (replace.step == Step::kCloseUnused && IsInUse()) {
+      return absl::FailedPreconditionError(
+          "keel: the ZooKeeper tree has nodes already; --overwrite deletes them and ends all sessions");
+    }
+    if (replace.step <= Step::kClose) head_.closed_by = replace.run;
+    if (replace.run == 0 || head_.closed_by != replace.run)
+      return absl::FailedPreconditionError("keel: another import or drop of the ZooKeeper tree has taken over");
+    if (replace.zxid > kZxidMax)
+      return absl::InvalidArgumentError(absl::StrCat("keel: the zxid ", replace.zxid, " is too large"));
+    head_.zxid = std::max(next_zxid_, replace.zxid);
+    for (const WholeNode& node : replace.nodes) PlantNode(keys_, node);
+    for (const Session& session : replace.sessions) PutSession(session);
+    if (replace.step == Step::kClear) return Finish(ClearSome() ? "more" : "");
+    if (replace.step == Step::kOpen) head_.closed_by = 0;
+    if (replace.step != Step::kDrop) return Finish(NoResult());
+    keys_.Delete(kHeadKey);
+    return NoResult();
+  }
+
+ private:
+  absl::Status Admit(Access access) const {
+    KEEL_RETURN_IF_ERROR(context_.authorize(NeedsOfTree(access)));
+    if (head_.closed_by == 0) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        "the tree is closed until `keelctl import zookeeper` or `keelctl zookeeper drop` has finished");
+  }
+
+  std::optional<Session> LiveSession(int64_t id) {
+    return keys_.Has(LeaseKey(id)) ? Load<Session>(keys_, SessionKey(id)) : std::nullopt;
+  }
+
+  // A proposal may arrive long after its connection has closed. It must not overtake the session's later requests.
+  absl::Status CheckOwner(int64_t id, int64_t connection) {
+    const std::optional<Session> session = LiveSession(id);
+    if (session.has_value() && (session->connection == connection || KEEL_MUTANT(kFormerConnectionWrites)))
+      return absl::OkStatus();
+    return absl::AbortedError("the session has moved or ended");
+  }
+
+  void PutSession(const Session& session) {
+    keys_.Put(SessionKey(session.id), Encode(session));
+    keys_.DeleteWithLease(LeaseKey(session.id));
+    keys_.Put(LeaseKey(session.id), "", (std::max(session.timeout_millis, 1) - 1) / 1000 + 1);
+  }
+
+  void PlantBuiltInNodes() {
+    PlantNode(keys_, {.path = "/", .children = {.count = 1}, .data = ""});
+    PlantNode(keys_, {.path = "/zookeeper", .children = {.count = 2}, .data = ""});
+    PlantNode(keys_, {.path = "/zookeeper/quota", .data = ""});
+    PlantNode(
+        keys_,
+        {.path = kConfigPath, .node = {.aversion = -1, .acl = PackAcl({{kRead, {"world", "anyone"}}})}, .data = ""});
+  }
+
+  bool IsInUse() {
+    size_t nodes = 0;
+    keys_.ForEach(kNodePrefix, [&nodes](std::string_view) { return ++nodes <= std::size(kBuiltInPaths); });
+    return nodes > std::size(kBuiltInPaths);
+  }
+
+  bool ClearSome() {
+    std::vector<std::string> keys;
+    keys_.ForEach(kTreePrefix, [&keys](std::string_view name) {
+      keys.emplace_back(kTreePrefix).append(name);
+      return keys.size() < kKeysClearedAtOnce;
+    });
+    for (const std::string& key : keys) keys_.DeleteWithLease(key);
+    return keys.size() == kKeysClearedAtOnce;
+  }
+
+  void Commit(TreeEdit& edit) {
+    edit.Commit(&news_);
+    head_.zxid = next_zxid_++;
+    has_committed_ = true;
+  }
+
+  std::string Finish(std::string result) {
+    keys_.Put(kHeadKey, Encode(head_) + news_.Encoded());
+    return result;
+  }
+
+  const FamilyContext& context_;
+  Overlay& keys_;
+  Head head_;
+  bool has_tree_ = false;
+  bool has_committed_ = false;
+  int64_t next_zxid_ = 0;
+  NewsWriter news_;
+};
+
+}  // namespace
+
+Needs NeedsOfTree(Access access) {
+  return {.who = Needs::Who::kKeyUser,
+          .kind = access == Access::kRead ? Needs::Kind::kRead : Needs::Kind::kChange,
+          .keys = {{access, kTreePrefix, kTreeEnd}}};
+}
+
+FamilyRequest ToFamilyRequest(const Command& command) {
+  // A session that resumes only replaces its lease, so the limit on leases must not refuse it.
+  const auto* const connect = std::get_if<Connect>(&command);
+  FamilyRequest request{.needs = {.who = Needs::Who::kKeyUser, .is_checked_later = true},
+                        .grants_lease = connect != nullptr && !connect->resumes};
+  request.command.set_family(kZooKeeperFamily);
+  request.command.set_request(EncodeCommand(command));
+  return request;
+}
+
+absl::StatusOr<std::string> Execute(const Command& command, const FamilyContext& context) {
+  return std::visit(Execution(context), command);
+}
+
+std::optional<FamilyRequest> EndIfExpired(Overlay& keys, const std::string& key) {
+  const std::optional<Session> session = Load<Session>(keys, key);
+  if (!session.has_value() || SessionKey(session->id) != key || keys.Has(LeaseKey(session->id)) || !keys.Has(kHeadKey))
+    return std::nullopt;
+  return ToFamilyRequest(EndSession{session->id});
+}
+
+absl::Status CheckSparesTree(const Needs& needs, const storage::StateStore& state) {
+  // Other requests name keys only for the audit log.
+  if (needs.who != Needs::Who::kKeyUser || needs.is_checked_later) return absl::OkStatus();
+  for (const Needs::Keys& keys : needs.keys) {
+    if (keys.access != Access::kWrite) continue;
+    const storage::KeyInterval written = storage::IntervalOf(keys.key, keys.range_end);
+    if (!written.Overlaps({kTreePrefix, kTreeEnd})) continue;
+    // A cluster without a tree can still delete all its keys at once.
+    KEEL_ASSIGN_OR_RETURN(const auto head, state.View().Find(kHeadKey));
+    if (!head.has_value() && !keys.key.starts_with(kTreePrefix)) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("keel: only ZooKeeper's clients may change the keys below ", kTreePrefix,
+                     "; leave them out, or delete them all with `keelctl zookeeper drop`"));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace keel::server::zookeeper

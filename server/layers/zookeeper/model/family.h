@@ -1,0 +1,25 @@
+#pragma once
+
+// The command family for ZooKeeper's clients.
+
+#include "server/layers/zookeeper/model/commands.h"
+#include "server/store/apply/command_family.h"
+#include "server/store/handlers.h"
+
+namespace keel::server::zookeeper {
+
+// Returns the right to read or write the whole tree, which the user of the port needs.
+Needs NeedsOfTree(Access access);
+
+// The caller adds the keys for the audit log, and the bytes that the command stores.
+FamilyRequest ToFamilyRequest(const Command& command);
+
+absl::StatusOr<std::string> Execute(const Command& command, const FamilyContext& context);
+
+// Returns the request that ends the session with this key, if its lease has ended.
+std::optional<FamilyRequest> EndIfExpired(Overlay& keys, const std::string& key);
+
+// Refuses a request of another protocol that could change the tree.
+absl::Status CheckSparesTree(const Needs& needs, const storage::StateStore& state);
+
+}  // namespace keel::server::zookeeper

@@ -1,0 +1,97 @@
+#pragma once
+
+// Reads and changes nodes, and keeps their parents' counts and the indexes right.
+
+#include <map>
+#include "server/layers/zookeeper/model/records.h"
+#include "server/store/apply/overlay.h"
+
+namespace keel::server::zookeeper {
+
+// Returns nullopt if the key is absent or does not begin with such a record.
+template <typename Record>
+std::optional<Record> Load(Overlay& keys, const std::string& key) {
+  const std::optional<Overlay::Stored> stored = keys.Get(key);
+  return stored.has_value() ? Decode<Record>(stored->value) : std::nullopt;
+}
+
+// A node without its data.
+struct NodeFacts {
+  // Returns whether this is a container or a TTL node whose time has come.
+  bool HasPerished(int64_t now_millis) const;
+  void AppendStat(std::string* out) const;
+
+  Node node;
+  Children children;
+  int32_t data_bytes = 0;
+};
+
+// Also reads the data, unless `data` is null.
+std::optional<NodeFacts> LoadNode(Overlay& keys, std::string_view path, Data* data = nullptr);
+Children LoadChildren(Overlay& keys, std::string_view path, const Node& node);
+// Adds a node without touching its parent.
+void PlantNode(Overlay& keys, const WholeNode& whole);
+
+// Collects the news of one command, up to a limit on their size.
+class NewsWriter {
+ public:
+  void Add(EventType type, int64_t zxid, std::string path, const std::string& acl);
+  void set_session(int64_t session) { news_.session = session; }
+  // Returns an empty string if the news have exceeded the limit.
+  std::string Encoded() const;
+
+ private:
+  News news_;
+  std::map<std::string, int32_t> acls_;
+  size_t bytes_ = 0;
+};
+
+// The changes of one zxid. Each sees the earlier ones, and none reaches the keys before Commit(). A node is read only
+// once, however often it is named. The caller checks that a change is allowed.
+class TreeEdit {
+ public:
+  TreeEdit(Overlay* keys, int64_t zxid, int64_t now_millis) : keys_(*keys), zxid_(zxid), now_millis_(now_millis) {}
+
+  // Returns null if there is no such node. The facts stay current for as long as this object lives.
+  const NodeFacts* Find(const std::string& path);
+  // Returns how many ephemeral nodes the session had before this edit.
+  int64_t CountEphemerals(int64_t session) { return keys_.Count(EphemeralPrefix(session)); }
+
+  // Takes only the kind, the owner and the ACL from `node`.
+  const NodeFacts& Create(const std::string& path, Node node, const Data& data);
+  void Delete(const std::string& path);
+  void SetData(const std::string& path, const Data& data);
+  void SetAcl(const std::string& path, std::string acl);
+
+  void Commit(NewsWriter* news);
+
+ private:
+  struct Entry {
+    bool exists = false;
+    NodeFacts facts = {};
+    std::string stored_index_key = {};
+    Data new_data = {};
+    bool has_new_data = false;
+    bool is_node_changed = false;
+    bool are_children_changed = false;
+  };
+  struct PendingEvent {
+    EventType type;
+    std::string path;
+    const std::string* acl;  // It points into `acls_`.
+  };
+
+  Entry& EntryOf(const std::string& path);
+  void CountChild(const std::string& path, int32_t change);
+  void Report(EventType type, const std::string& path, const Entry& entry);
+  void Save(const std::string& path, Entry& entry);
+
+  Overlay& keys_;
+  const int64_t zxid_;
+  const int64_t now_millis_;
+  std::map<std::string, Entry> entries_;
+  std::vector<PendingEvent> events_;
+  std::set<std::string> acls_;
+};
+
+}  // namespace keel::server::zookeeper

@@ -1,0 +1,39 @@
+#pragma once
+
+#include "server/layers/zookeeper/model/commands.h"
+#include "server/layers/zookeeper/model/tree.h"
+
+namespace keel::server::zookeeper {
+
+// A reply without its xid.
+struct Reply {
+  int64_t zxid = 0;
+  Error error = Error::kOk;
+  std::string body = {};
+
+  static auto Fields(auto& self) { return std::tie(self.zxid, self.error, self.body); }
+};
+
+// Checks and executes the writes of one command. The order of the checks is ZooKeeper's, since it decides the error.
+class Writer {
+ public:
+  explicit Writer(const Writes* command) : command_(*command) {}
+
+  // Fills in the reply's error and body. Returns false if `edit` must be dropped. REQUIRES: IsWrite(request.type).
+  bool Execute(const Request& request, TreeEdit& edit, Reply* reply);
+
+ private:
+  // These append the result to `out` if they succeed.
+  Error ExecuteOne(const Operation& op, TreeEdit& edit, std::string* out);
+  Error Create(const Operation& op, TreeEdit& edit, std::string* out);
+  Error Delete(const Operation& op, TreeEdit& edit);
+  bool May(const NodeFacts& facts, int32_t right);
+
+  const Writes& command_;
+  size_t created_acl_bytes_ = 0;
+  std::optional<int64_t> ephemerals_;  // The session's nodes at the first ephemeral create, plus the attempts since.
+  // A long multi would hold up apply if it evaluated a long ACL for each operation.
+  std::map<int32_t, std::map<std::string, bool>> verdicts_;  // By right and ACL.
+};
+
+}  // namespace keel::server::zookeeper
