@@ -163,7 +163,14 @@ class StartRules {
   // The data stays in its place until a leader is there to give the member a new one.
   Decision JoinAnew(const std::string& why) const {
     if (FindAnswer([this](const Standing& other) { return ShowsLeader(other); }) != nullptr) return {kLeave, why};
+    // In an outage the others give no advice until this member has a state, and can be weighed.
+    if (Verdict copy = CopyState(); copy.has_value() && HasWaited()) return *std::move(copy);
     return {kWait, why + "; it joins anew once the others have a leader"};
+  }
+  Verdict CopyState() const {
+    Decision copy{kCopyState, TroubleOf(own_)};
+    for (const Standing* const donor : fellows_.DonorsFor(own_)) copy.donors.push_back(donor->process());
+    return copy.donors.empty() ? std::nullopt : Verdict(std::move(copy));
   }
 
   Verdict Removed() const {
@@ -249,9 +256,7 @@ class StartRules {
   Verdict Repair() const {
     const bool may_return = own_.state() == Standing::MISSING || own_.log() == Standing::MISSING;
     if ((may_return || !own_.waits()) && !HasWaited()) return std::nullopt;
-    Decision copy{kCopyState, TroubleOf(own_)};
-    for (const Standing* const donor : fellows_.DonorsFor(own_)) copy.donors.push_back(donor->process());
-    if (!copy.donors.empty()) return copy;
+    if (Verdict copy = CopyState(); copy.has_value()) return copy;
     const Standing* const leader = Leader();
     if (MayRun() || leader == nullptr) return std::nullopt;
     if (now_.has_lost_vote) {

@@ -13,6 +13,7 @@
 #include "server/member/first_start.h"
 #include "server/member/member_encryption.h"
 #include "server/member/repair/peers_file.h"
+#include "server/member/start/mount_table.h"
 #include "storage/data_files.h"
 #include "storage/member_disk.h"
 #include "storage/state/medium.h"
@@ -48,6 +49,14 @@ absl::Status CheckDrillHasNoLinks(const Config& config) {
                      " is a link, which may lead to the original; for --drill, copy the directory with `cp -aL`"));
   }
   return absl::OkStatus();
+}
+
+// Apart from this, a volume that is not mounted yet looks like a first start.
+std::optional<std::string> PendingMountOf(const Config& config) {
+  for (const std::string& dir : {config.data_dir + "/state", config.data_dir + "/log", config.wal_dir}) {
+    if (std::optional<std::string> point = FindPendingMount(dir); point.has_value()) return point;
+  }
+  return std::nullopt;
 }
 
 // Data that has lost its file MEMBER must not count as empty at the other members.
@@ -91,6 +100,11 @@ absl::Status FoundData::Look() {
   KEEL_RETURN_IF_ERROR(join_file_->Read());
   const bool has_vanished = found_.has_had_data && !join_file_->record().has_left() && !join_file_->record().leaves();
   if (!has_identity && has_vanished) return absl::OkStatus();
+  if (const auto point = has_identity ? std::nullopt : PendingMountOf(config_); point.has_value()) {
+    found_.own.set_state(Standing::UNREADABLE);
+    AddDamage(absl::StrCat("/etc/fstab names ", *point, ", which is not mounted; mount it, or remove that entry"));
+    return absl::OkStatus();
+  }
   if (!has_identity && config_.join.empty()) return CheckIsEmpty(config_);
   KEEL_RETURN_IF_ERROR(OpenDir());
   if (!join_file_->record().aside_name().empty() && !config_.join.empty()) {

@@ -5,6 +5,9 @@
 #include <set>
 #include <utility>
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/time/clock.h"
+#include "server/cluster/healing/token_expiry.h"
 #include "server/cluster/healing/way_out.h"
 #include "server/member/joining/join_flags.h"
 #include "server/member/returning_member.h"
@@ -26,6 +29,14 @@ std::optional<uint64_t> ArchivedIndex(const std::string& place, const std::set<u
     }
   }
   return index;
+}
+
+// Gives the advised token an expiry, unless its member runs version 0.3.
+void LimitToken(WayOut* way) {
+  const std::string& token = CanAcceptLoss(way->member) ? way->member.loss_token() : way->member.recovery_token();
+  if (token.empty() || way->member.directory_id() == 0) return;
+  const std::string limited = WithExpiry(token, absl::Now());
+  for (std::string* const text : {&way->token, &way->advice}) absl::StrReplaceAll({{token, limited}}, text);
 }
 
 }  // namespace
@@ -58,8 +69,8 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
                       .expects_cluster = config_.initial_cluster_state == InitialClusterState::kExisting,
                       .forces = config_.force_new_cluster,
                       .drills = config_.drill,
-                      .recover = ReadRecoveryToken(config_),
-                      .accept_data_loss = config_.accept_data_loss,
+                      .recover = UnlessExpired(ReadRecoveryToken(config_), absl::Now()),
+                      .accept_data_loss = UnlessExpired(config_.accept_data_loss, absl::Now()),
                       .cluster_id = ids.cluster_id,
                       .member_id = ids.self.value_or(0)};
 }
@@ -87,10 +98,16 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
 }
 
 void Inquiry::Advise(const Situation& situation, const Survey& survey) {
-  const std::optional<WayOut> way = FindWayOut(situation.own, survey, config_.recover_file);
+  std::optional<WayOut> way = FindWayOut(situation.own, survey, config_.recover_file);
   if (way.has_value() && way->step != WayOut::Step::kMend) LookAtArchive(Fellows(situation.own, survey));
   Metrics::Labels labels;
   if (way.has_value() && situation.waited >= kPatienceTimeouts) {
+    const std::string set = config_.accept_data_loss.empty() ? ReadRecoveryToken(config_) : config_.accept_data_loss;
+    const std::string valid = UnlessExpired(set, absl::Now());
+    const char* const remark = valid.empty() ? "; the token that is set now has expired by this member's clock"
+                                             : "; the token that is set now is another one";
+    const bool is_in_order = set.empty() || (!valid.empty() && valid == way->token);
+    LimitToken(&*way);
     labels = {{"member", way->member.name()},
               {"file", config_.recover_file},
               {"term", absl::StrCat(way->member.last_term())},
@@ -99,9 +116,7 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
               {"finding", way->finding},
               {"advice", way->advice}};
     if (!way->token.empty()) labels["token"] = way->token;
-    const std::string& set = situation.flags.recover;
-    outage_log_.Say(absl::StrCat(way->finding, ". What to do: ", way->advice,
-                                 set.empty() || set == way->token ? "" : "; the token that is set now is another one",
+    outage_log_.Say(absl::StrCat(way->finding, ". What to do: ", way->advice, is_in_order ? "" : remark,
                                  survey.silent.empty() ? "" : "; " + survey.silent.front()));
   }
   absl::MutexLock lock(&mu_);

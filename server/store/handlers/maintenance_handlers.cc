@@ -26,7 +26,7 @@ std::string AlarmLine(const etcdserverpb::AlarmMember& alarm) {
 }
 
 // After a crash the stored revision may be far behind the member's own log, whose replay needs no quorum. Status waits
-// this long for the replay, and then answers anyway, so that an operator can look at a member that is stuck.
+// this long for the replay, and then fails with its progress.
 constexpr absl::Duration kReplayWaitMax = absl::Seconds(1);
 
 healthpb::HealthCheckResponse::ServingStatus ServingStatusOf(const Member& member) {
@@ -63,11 +63,15 @@ void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::S
   // Clients compute their compactions from the revision, and this member's may be far below what it has told them.
   if (!member.HasCaughtUp() && (!member.state->bootstrapped() || !member.data_health().ok()))
     return done(absl::UnavailableError("the member has yet to get its data from a leader; ask another one"));
-  auto answer = [&member, response, done = std::move(done)](const absl::Status&, raft::Index) mutable {
+  const raft::Index commit = member.node->commit();
+  auto answer = [&member, response, commit, done = std::move(done)](const absl::Status& waited, raft::Index) mutable {
+    if (!waited.ok()) {
+      return done(absl::UnavailableError(absl::StrCat("the member is replaying its log, and has applied entry ",
+                                                      member.node->applied().value(), " of ", commit.value(), "; ask again")));
+    }
     FillStatus(member, response);
     done(absl::OkStatus());
   };
-  const raft::Index commit = member.node->commit();
   if (member.HasCaughtUp() || member.node->applied() >= commit) return answer(absl::OkStatus(), commit);
   member.node->WaitApplied(commit, std::min(caller.deadline, member.clock->Now() + kReplayWaitMax), std::move(answer));
 }

@@ -2,7 +2,7 @@
 
 import os
 
-from harness import AUTHORITY, LOOPBACK, Case, Server, certify, run, serving, write
+from harness import AUTHORITY, LOOPBACK, Case, Server, certify, eventually, run, serving, write
 
 UNSHARE = ["unshare", "--map-root-user", "--mount"]
 
@@ -22,6 +22,19 @@ class Mounts(Case):
         os.mkdir(server.name)
         self.assertTrue(server.start(*after_mounting(f"-t ramfs none {server.name}")), server.log())
         server.do("put", "a", "1")
+
+    def test_an_empty_member_waits_for_a_volume_that_fstab_names(self):
+        server = Server(self, "--data-dir=link")
+        for name in "volume", "mount point":
+            os.mkdir(name)
+        os.symlink("mount point", "link")
+        write("fstab", f"none {os.getcwd()}/mount\\040point none nofail\nnone {os.getcwd()}/mount none nofail\n")
+        server.launch(*after_mounting("--bind fstab /etc/fstab"))
+        eventually(lambda: "mount point/, which is not mounted" in server.log())
+        enter = "nsenter", f"--target={server.process.pid}", "--user", "--mount", "--preserve-credentials", "--wd"
+        self.assertEqual(run(*enter, "mount", "--bind", "volume", "mount point").returncode, 0)
+        eventually(lambda: server.ctl("put", "a", "1").returncode == 0)
+        self.assertEqual(["MEMBER" in os.listdir(name) for name in ("volume", "mount point")], [True, False])
 
     def test_a_wildcard_peer_whose_address_has_several_names(self):
         write("hosts", "127.0.0.1 localhost\n127.0.0.1 a.clients.test a.members.test\n")

@@ -6,6 +6,7 @@ import pathlib
 import re
 import shutil
 import signal
+import time
 
 from harness import KEELCTL, Server, b64, run, write
 from members import JoinCase, listed, lose
@@ -57,6 +58,20 @@ class OutageCase(JoinCase):
 
 
 class PassingFaultTest(OutageCase):
+    def test_status_shows_no_older_revision_during_a_long_replay(self):
+        (a,) = self.launch(*self.static(1))
+        for batch in range(50):
+            a.call("kv/txn", success=[{"request_put": {"key": b64(f"k{batch}/{each}")}} for each in range(100)])
+        slow = [{"key": b64("k"), "range_end": b64("l"), "target": "VALUE", "value": ""}] * 100
+        end = time.monotonic() + 3
+        while time.monotonic() < end:
+            revision = a.call("kv/txn", compare=slow, success=[{"request_put": {"key": b64("k")}}])["header"]["revision"]
+        a.do("lease", "grant", "60")  # Its record in the log says that the writes before it are committed.
+        kill(a)
+        a.launch()
+        status = self.wait(lambda: re.search(r'"revision":(\d+)', a.ctl("endpoint", "status", "-w", "json").text))
+        self.assertEqual(status[1], revision)
+
     def test_late_swapped_and_unreadable_volumes_need_no_command(self):
         a, b, c = members = self.launch(*self.static(3, "--wal-dir={name}.wal"))
         self.put(a)
@@ -225,7 +240,10 @@ class ConsentTest(OutageCase):
         self.wait(lambda: all(member.metric("keel_archive_lag_seconds") == 0 for member in (a, b)))
         kill(a, b)
         c.launch()
-        write("token", self.advice(r"restore the --archive-dir of n11.*unusable, write (\S+)", c)[1])
+        token, expiry = self.advice(r"restore the --archive-dir of n11.*unusable, write (\S+)(-\d{12}) ", c).groups()
+        write("token", token + "-202001010000")
+        self.says(c, "the token that is set now has expired")
+        write("token", token + expiry)
         self.assertFalse(self.has(c))
         a.launch()
         token = self.advice(r"may lack writes that n9 holds.*--accept-data-loss=(\S+)", a, c)[1]

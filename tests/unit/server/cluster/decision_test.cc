@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include "absl/strings/str_cat.h"
+#include "server/cluster/healing/token_expiry.h"
 #include "server/cluster/healing/way_out.h"
 
 namespace keel::server {
@@ -159,6 +160,19 @@ TEST_F(DecisionTest, AStateFromBeforeTheLogIsNoReplacement) {
   EXPECT_EQ(Next(), kCopyState);
 }
 
+TEST_F(DecisionTest, ARemovedMemberCopiesTheStateThatTheOthersWaitFor) {
+  now_.flags.joins = true;
+  now_.own.set_state(joining::Standing::DAMAGED);
+  Answers(2).set_waits(true);  // Its state is from before the removal.
+  joining::Standing& witness = Answers(3);
+  witness.mutable_members()->DeleteSubrange(0, 1);
+  witness.set_caller_is_removed(true);
+  EXPECT_EQ(Fellows(now_.own, survey_).Unsettled(), &now_.own);
+  EXPECT_EQ(Next(), kCopyState);
+  witness.set_leads(true);
+  EXPECT_EQ(Next(), kLeave);
+}
+
 TEST_F(DecisionTest, AMemberWhoseAdmissionWasLostJoinsAnew) {
   now_.flags.joins = true;
   joining::Standing& leader = Answers(2);
@@ -169,6 +183,16 @@ TEST_F(DecisionTest, AMemberWhoseAdmissionWasLostJoinsAnew) {
   EXPECT_EQ(Next(), kLeave);
   leader.set_applied_index(9);
   EXPECT_EQ(Next(), kRun);
+}
+
+TEST(TokenExpiryTest, ATokenLastsForAQuarterOfAnHourAtLeastAndHalfAnHourAtMost) {
+  for (int minute = 0; minute < 60; ++minute) {
+    const absl::Time now = absl::FromCivil(absl::CivilSecond(2026, 12, 31, 23, minute, 59), absl::UTCTimeZone());
+    const std::string token = WithExpiry("loss-1", now);
+    for (const int later : {-5, 0, 15}) EXPECT_EQ(UnlessExpired(token, now + absl::Minutes(later)), "loss-1");
+    for (const int later : {-60, 30}) EXPECT_EQ(UnlessExpired(token, now + absl::Minutes(later)), "");
+    EXPECT_EQ(UnlessExpired("4e-e93067c6", now), "4e-e93067c6");
+  }
 }
 
 }  // namespace

@@ -1,0 +1,17 @@
+#pragma once
+
+// A member that was down, or a copy of its volume, has not seen its outage end. So the tokens that an operator is given
+// carry an expiry in UTC, as in 4e-e93067c6-202701011530.
+
+#include <string>
+#include "absl/time/time.h"
+
+namespace keel::server {
+
+// Appends an expiry between 15 and 30 minutes after `now`. It is rounded, so that all members advise the same token.
+std::string WithExpiry(const std::string& token, absl::Time now);
+
+// Returns the token without its expiry, or an empty string if it has expired. A token of version 0.3 has no expiry.
+std::string UnlessExpired(const std::string& token, absl::Time now);
+
+}  // namespace keel::server

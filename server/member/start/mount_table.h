@@ -1,0 +1,11 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+namespace keel::server {
+
+// Returns a mount point at or above `dir` that /etc/fstab names, and on which nothing is mounted.
+std::optional<std::string> FindPendingMount(const std::string& dir);
+
+}  // namespace keel::server
