@@ -39,6 +39,8 @@ class StateMachine {
   // be cut off again. Told before anything is sent under it, so that whom it names can be reached. In a turn
   // of the node; must not block.
   virtual void OnMembershipAppended(const Entry& /*entry*/) {}
+  // The same for a command.
+  virtual void OnCommandAppended(const Entry& /*entry*/) {}
 
   // Leadership, term or leader changed. In a turn of the node (node.h), so one at a time; must not block.
   virtual void OnLeadership(Role role, Term term, MemberId leader) = 0;

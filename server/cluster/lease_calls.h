@@ -45,6 +45,11 @@ class LeaseForwarder {
                               absl::Time /*deadline*/, Recalled done) {
     done(absl::UnimplementedError("renewals are not recorded"));
   }
+  using ClientsFound = absl::AnyInvocable<void(absl::StatusOr<peer::LeaseClientsResponse>)>;
+  virtual void AskForClients(raft::MemberId /*to*/, const peer::LeaseClientsRequest& /*request*/,
+                             absl::Time /*deadline*/, ClientsFound done) {
+    done(absl::UnimplementedError("clients are not recorded"));
+  }
 };
 
 // Handles the RPCs of the Renewals service (proto/renewals.proto).
@@ -53,6 +58,7 @@ class RenewalRecorder {
   virtual ~RenewalRecorder() = default;
   virtual absl::Status Record(const peer::RecordRenewalsRequest& request) = 0;
   virtual absl::StatusOr<peer::RecallRenewalsResponse> Recall(const peer::RecallRenewalsRequest& request) const = 0;
+  virtual peer::LeaseClientsResponse Clients(const peer::LeaseClientsRequest& /*request*/) const { return {}; }
 };
 
 // Answers what another member's LeaseForwarder asks. The lease keeper implements it.

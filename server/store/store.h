@@ -89,6 +89,10 @@ class Store {
   absl::Duration TimeWithoutLeader() const;  // Zero while a leader is known.
   // Returns nullopt unless this member leads and the lease exists.
   std::optional<LeaseTable::Facts> FindLease(storage::LeaseId id) const;
+  // See LeaseKeeper::FindClients().
+  void FindLeaseClients(const std::vector<storage::LeaseId>& ids, absl::AnyInvocable<void(LeaseAddresses)> done) const;
+  // Checks that the cluster version allows command::LeaseBar.
+  void RequireLeaseBars(Done done) const;
   const RevisionTimes& revision_times() const;
   const Clock& clock() const { return clock_; }
   Scheduler* scheduler() const;

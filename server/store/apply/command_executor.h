@@ -80,6 +80,7 @@ class CommandExecutor {
   absl::Status LeaseRevoke(const etcdserverpb::LeaseRevokeRequest& request, Step* step);
   absl::Status LeaseExpire(const command::LeaseExpire& expire, Step* step);
   absl::Status LeaseCheckpoint(const command::LeaseCheckpoint& checkpoint, Step* step);
+  absl::Status LeaseBar(const command::LeaseBar& bar, Step* step);
   // apply_alarm.cc
   absl::Status Alarm(const command::Command& command, Step* step);
   absl::Status MemberAttributes(const command::MemberAttributes& attributes, Step* step);

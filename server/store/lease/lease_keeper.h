@@ -5,7 +5,9 @@
 // survive a change of leader.
 
 #include <functional>
+#include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -23,6 +25,8 @@
 #include "storage/state/state_store.h"
 
 namespace keel::server {
+
+using LeaseAddresses = std::map<storage::LeaseId, std::string>;
 
 // Thread-safe.
 class LeaseKeeper : public LeaseTarget {
@@ -65,6 +69,14 @@ class LeaseKeeper : public LeaseTarget {
   // Returns nullopt unless this member leads and the lease exists. It asks no quorum.
   virtual std::optional<LeaseTable::Facts> Find(storage::LeaseId /*id*/) const { return std::nullopt; }
 
+  // Remembers that a client has granted or renewed the lease through this member.
+  virtual void NoteClient(storage::LeaseId /*id*/, const std::string& /*address*/) {}
+  // Asks all members for the latest client of each lease. It leaves out what only a member out of reach knows.
+  virtual void FindClients(const std::vector<storage::LeaseId>& /*ids*/,
+                           absl::AnyInvocable<void(LeaseAddresses)> done) {
+    done({});
+  }
+
   // Fails if this member leads, and has for a long time ended no lease although one is due.
   virtual absl::Status CheckExpiry() const { return absl::OkStatus(); }
 
@@ -77,6 +89,8 @@ class LeaseKeeper : public LeaseTarget {
   // --- From the apply thread, after the commit of the change; and from raft events.
   virtual void OnGranted(const storage::LeaseRecord& lease) = 0;
   virtual void OnRevoked(storage::LeaseId id) = 0;
+  // The log has got an entry that may revoke or bar the lease. No member has applied it yet if this member leads.
+  virtual void OnEndAppended(storage::LeaseId /*id*/, raft::Index /*index*/) {}
   virtual void OnStateReplaced() = 0;  // A snapshot was installed.
   // A new leader continues the deadlines that a quorum knows. Other leases get their TTL plus one election timeout.
   virtual void OnLeadership(raft::Role role, raft::Term term, raft::MemberId leader) = 0;
