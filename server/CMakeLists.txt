@@ -32,14 +32,12 @@ target_link_libraries(keel_server_cluster
 
 server_unit(store . guard handlers read auth)
 server_unit(store apply lease rights watch)
-server_unit(store ../layers/discovery/model)
-server_unit(store ../layers/zookeeper/model)
 target_link_libraries(keel_server_store
   PUBLIC keel_server_cluster
   PRIVATE keel_certificate keel_storage_export OpenSSL::Crypto PkgConfig::CRYPT absl::btree)
 
-server_unit(recipes . lock ../layers/discovery/services ../layers/discovery/checks ../layers/zookeeper)
-target_link_libraries(keel_server_recipes PUBLIC keel_server_store CURL::libcurl)
+server_unit(recipes . lock)
+target_link_libraries(keel_server_recipes PUBLIC keel_server_store)
 
 server_unit(upkeep . archive)
 target_link_libraries(keel_server_upkeep PUBLIC keel_server_store keel_storage_log keel_archive_io)
@@ -50,14 +48,9 @@ keel_room(keel_archive_io UNITY DIRS upkeep/archive/age upkeep/archive/s3
 
 server_unit(frontend etcd ops/metrics)
 server_unit(frontend console ops etcd/gateway etcd/trace)
-server_unit(frontend ../layers/config)
-server_unit(frontend ../layers/discovery/dns)
-server_unit(frontend rest ../layers/discovery ../layers/discovery/consul ../layers/discovery/eureka)
-server_unit(frontend ../layers/zookeeper/port)
-# The simulation links the protocol without its sockets.
-set_source_files_properties(layers/zookeeper/port/port.cc layers/zookeeper/port/subject_name.cc PROPERTIES UNITY_GROUP zookeeper_port)
+server_unit(frontend rest)
 target_link_libraries(keel_server_frontend PUBLIC keel_server_recipes
-  PRIVATE keel_checkup OpenSSL::Crypto absl::node_hash_map keel_release PkgConfig::LDNS PkgConfig::RE2 prometheus-cpp::core)
+  PRIVATE keel_checkup OpenSSL::Crypto absl::node_hash_map prometheus-cpp::core)
 keel_embed(keel_server_frontend frontend/console/web server/frontend/console/web_files.inc)
 # A change of the page's files compiles nothing else.
 set_source_files_properties(frontend/console/static_files.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
@@ -66,15 +59,22 @@ set_source_files_properties(frontend/console/static_files.cc PROPERTIES SKIP_UNI
 keel_room(keel_checkup UNITY DIRS frontend/ops/checkup PUBLIC keel_base)
 target_include_directories(keel_checkup PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/client/include>)
 
+# Each layer names its own units and libraries.
+file(GLOB layers CONFIGURE_DEPENDS layers/*/layer.cmake)
+foreach(layer IN LISTS layers)
+  include(${layer})
+endforeach()
+target_link_libraries(keel_server_layers PUBLIC keel_server_frontend)
+
 server_unit(member . repair)
 server_unit(member restore)
 server_unit(member start joining)
 target_link_libraries(keel_server_member
-  PUBLIC keel_server_frontend keel_server_upkeep keel_storage_import
+  PUBLIC keel_server_layers keel_server_upkeep keel_storage_import
   PRIVATE keel_certificate keel_checkup OpenSSL::Crypto)
 
-keel_inline_more(keel_server_transport keel_server_cluster keel_server_store keel_server_frontend)
+keel_inline_more(keel_server_transport keel_server_cluster keel_server_store keel_server_frontend keel_server_layers)
 
-# keel-mutants replaces these objects by its own.
+# Test programs replace these objects by their own.
 set_source_files_properties(store/lifecycle.cc store/lease/renewal_quorum.cc cluster/founding/founder.cc
-  cluster/peer/peer_identity.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  cluster/peer/peer_identity.cc member/layer_list.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -2,6 +2,7 @@
 
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "proto/etcdserver_kv.pb.h"
@@ -10,6 +11,16 @@
 #include "server/cluster/apply_timing.h"
 
 namespace keel::server {
+
+// What a request of a command family has done.
+struct FamilyOutcome {
+  static constexpr size_t kKeysMax = 1024;
+
+  std::string reply;
+  std::vector<std::string> keys = {};  // The first kKeysMax keys that it has put or deleted.
+  int64_t written_bytes = 0;
+  bool is_unfinished = false;
+};
 
 // What applying one command came to, for the call that waits for it. The same on every member. Response headers carry
 // only what the contract says an apply sets (the revision); the api adds the rest.
@@ -20,8 +31,8 @@ struct ApplyResult {
   int64_t revision = 0;  // Keyspace revision after the command.
   std::variant<std::monostate, etcdserverpb::PutResponse, etcdserverpb::DeleteRangeResponse, etcdserverpb::TxnResponse,
                etcdserverpb::CompactionResponse, etcdserverpb::LeaseGrantResponse, etcdserverpb::LeaseRevokeResponse,
-               etcdserverpb::AlarmResponse, std::string>
-      response;  // The string is the reply of a command family.
+               etcdserverpb::AlarmResponse, FamilyOutcome>
+      response;
   ApplyTiming timing = {};  // Unlike the fields above, local to this member.
 };
 

@@ -16,8 +16,8 @@
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "base/utf8.h"
-#include "server/layers/discovery/dns/names.h"
 #include "server/member/joining/join_flags.h"
+#include "server/member/layer_list.h"
 #include "server/member/member_archive.h"
 #include "server/upkeep/auto_compactor.h"
 
@@ -51,76 +51,16 @@ absl::Status CheckListen(const char* flag, const std::vector<Url>& urls) {
   return absl::OkStatus();
 }
 
-absl::Status CheckDns(const Config& config) {
-  constexpr size_t kDomainBytesMax = 100;  // The names below it must still be short enough for DNS.
-  const dns::Labels domain = dns::HostLabels(config.dns_domain);
-  if (domain.empty() || domain.back() == "consul" || config.dns_domain.size() > kDomainBytesMax) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--dns-domain='", config.dns_domain, "': give a name such as keel.internal, of at most ",
-                     kDomainBytesMax, " characters and outside the domain consul, which is always served"));
+absl::Status CheckLayerPorts(const Config& config) {
+  for (const LayerPort& port : PortsOfLayers(config.layers)) {
+    KEEL_RETURN_IF_ERROR(CheckListen(port.flag, port.urls));
+    if (port.takes_urls) {
+      KEEL_RETURN_IF_ERROR(CheckTls(config.client_tls, "", port.flag, port.urls));
+    } else if (std::ranges::any_of(port.urls, &Url::is_tls) && !config.client_tls.any_certificate()) {
+      return absl::InvalidArgumentError(absl::StrCat("--", port.flag, " asks for TLS; set --cert-file and --key-file"));
+    }
   }
-  const std::string& datacenter = config.datacenter;
-  if (dns::HostLabels(datacenter) != dns::Labels{datacenter} || datacenter == "service" || datacenter == "addr") {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "--datacenter='", datacenter, "': give one lower-case DNS label such as dc1, other than service and addr"));
-  }
-  if (std::ranges::any_of(config.listen_dns_addresses, &Url::is_tls) && !config.client_tls.any_certificate()) {
-    return absl::InvalidArgumentError("--listen-dns-addresses asks for TLS; set --cert-file and --key-file");
-  }
-  return CheckListen("listen-dns-addresses", config.listen_dns_addresses);
-}
-
-absl::Status CheckZooKeeper(const Config& config) {
-  const auto refuse = [](const auto&... parts) { return absl::InvalidArgumentError(absl::StrCat(parts...)); };
-  const absl::Duration shortest = config.zookeeper_min_session_timeout, longest = config.zookeeper_max_session_timeout;
-  if (shortest < absl::Seconds(1) || longest < shortest || longest > absl::Hours(24 * 20)) {
-    return refuse("--zookeeper-min-session-timeout=", absl::FormatDuration(shortest),
-                  " and --zookeeper-max-session-timeout=", absl::FormatDuration(longest),
-                  " must be in this order, and between 1s and 480h");
-  }
-  if (config.zookeeper_sweep_interval < absl::Milliseconds(100)) {
-    return refuse("--zookeeper-sweep-interval=", absl::FormatDuration(config.zookeeper_sweep_interval),
-                  ": give at least 100ms");
-  }
-  const uint64_t request_bytes = config.zookeeper_max_request_bytes;
-  if (request_bytes < 1024 || request_bytes > 256 << 20) {
-    return refuse("--zookeeper-max-request-bytes=", request_bytes, ": give 1024 to ", 256 << 20);
-  }
-  if (const uint64_t least = std::max<uint64_t>(4 * request_bytes, 1 << 20); config.zookeeper_memory_bytes < least) {
-    return refuse("--zookeeper-memory-bytes=", config.zookeeper_memory_bytes, ": give at least ", least);
-  }
-  if (config.zookeeper_max_ephemerals == 0) return refuse("--zookeeper-max-ephemerals=0: give at least 1");
-  // The error leaves the value out, which may be a password.
-  constexpr size_t kHashCharacters = 28;
-  const std::string& digest = config.zookeeper_super_digest;
-  const size_t colon = digest.find(':');
-  if (!digest.empty() && (colon == std::string::npos || digest.size() != colon + 1 + kHashCharacters)) {
-    return refuse("--zookeeper-super-digest must be USER:HASH; `printf USER:PASSWORD | openssl sha1 -binary | base64` ",
-                  "prints the hash");
-  }
-  if (std::ranges::any_of(config.listen_zookeeper_addresses, &Url::is_tls) && !config.client_tls.any_certificate()) {
-    return refuse("--listen-zookeeper-addresses asks for TLS; set --cert-file and --key-file");
-  }
-  return CheckListen("listen-zookeeper-addresses", config.listen_zookeeper_addresses);
-}
-
-absl::Status CheckDiscovery(const Config& config) {
-  for (const auto& [flag, urls] : {std::pair("listen-consul-urls", &config.listen_consul_urls),
-                                   std::pair("listen-eureka-urls", &config.listen_eureka_urls)}) {
-    KEEL_RETURN_IF_ERROR(CheckListen(flag, *urls));
-    KEEL_RETURN_IF_ERROR(CheckTls(config.client_tls, "", flag, *urls));
-  }
-  for (const auto& [flag, networks] : {std::pair("--consul-trusted-proxies: ", &config.consul_trusted_proxies),
-                                       std::pair("--check-networks: ", &config.check_networks)}) {
-    const absl::Status parsed = IpNetworks::Parse(*networks).status();
-    if (!parsed.ok()) return absl::InvalidArgumentError(absl::StrCat(flag, parsed.message()));
-  }
-  if (!config.check_ca_file.empty() && access(config.check_ca_file.c_str(), R_OK) != 0) {
-    return absl::InvalidArgumentError(absl::StrCat("--check-ca-file: cannot read ", config.check_ca_file));
-  }
-  if (config.check_guard_percent <= 100) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("--check-guard-percent=", config.check_guard_percent, ": give a number from 0 to 100"));
+  return absl::OkStatus();
 }
 
 absl::Status CheckTimers(const Config& config) {
@@ -223,9 +163,9 @@ void FillZeros(Config* config) {
 }  // namespace
 
 std::vector<Url> Config::DataUrls() const {
-  std::vector<Url> all;
-  for (const auto* urls : {&listen_client_urls, &listen_consul_urls, &listen_eureka_urls, &listen_zookeeper_addresses}) {
-    all.insert(all.end(), urls->begin(), urls->end());
+  std::vector<Url> all = listen_client_urls;
+  for (const LayerPort& port : PortsOfLayers(layers)) {
+    if (port.takes_writes) all.insert(all.end(), port.urls.begin(), port.urls.end());
   }
   return all;
 }
@@ -256,9 +196,8 @@ absl::Status Config::Validate() {
   if (initial_advertise_peer_urls.empty()) initial_advertise_peer_urls = LocalUrl(2380);
   KEEL_RETURN_IF_ERROR(CheckListen("listen-client-urls", listen_client_urls));
   KEEL_RETURN_IF_ERROR(CheckTls(client_tls, "", "listen-client-urls", listen_client_urls));
-  KEEL_RETURN_IF_ERROR(CheckDns(*this));
-  KEEL_RETURN_IF_ERROR(CheckZooKeeper(*this));
-  KEEL_RETURN_IF_ERROR(CheckDiscovery(*this));
+  KEEL_RETURN_IF_ERROR(ValidateLayers(layers));
+  KEEL_RETURN_IF_ERROR(CheckLayerPorts(*this));
   KEEL_RETURN_IF_ERROR(CheckListen("listen-metrics-urls", listen_metrics_urls));
   KEEL_RETURN_IF_ERROR(CheckTls(client_tls, "", "listen-metrics-urls", listen_metrics_urls));
   KEEL_RETURN_IF_ERROR(CheckTlsLimits(tls_limits));

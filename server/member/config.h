@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,7 @@
 #include "base/url.h"
 #include "server/cluster/membership/ids.h"
 #include "server/frontend/etcd/trace/trace_options.h"
+#include "server/layers/settings.h"
 #include "server/member/key_sources.h"
 #include "server/member/tls_config.h"
 #include "server/store/guard/client_limits.h"
@@ -39,26 +41,8 @@ struct Config {
   std::vector<Url> listen_client_http_urls;  // Validate() moves them to the client URLs.
   std::vector<Url> advertise_client_urls;
   std::vector<Url> listen_metrics_urls;  // Beside the client URLs; for probes and scrapers.
-  std::vector<Url> listen_dns_addresses;  // The scheme https stands for tls://.
-  std::string dns_domain = "keel.internal";
-  std::string dns_user;
-  std::string datacenter = "dc1";
-  std::vector<Url> listen_consul_urls;
-  std::vector<Url> listen_eureka_urls;
-  std::vector<std::string> consul_trusted_proxies;  // Networks, such as "10.0.0.0/8".
-  bool consul_open_unowned_sessions = false;
-  std::vector<std::string> check_networks;
-  std::string check_ca_file;
-  uint32_t check_guard_percent = 50;
-  std::vector<Url> listen_zookeeper_addresses;  // The scheme https stands for tls://.
-  std::string zookeeper_user;
-  std::string zookeeper_super_digest;
-  absl::Duration zookeeper_min_session_timeout = absl::Seconds(4);
-  absl::Duration zookeeper_max_session_timeout = absl::Seconds(40);
-  absl::Duration zookeeper_sweep_interval = absl::Minutes(1);
-  uint32_t zookeeper_max_request_bytes = (1 << 20) - 1;
-  uint64_t zookeeper_memory_bytes = 1 << 30;
-  uint32_t zookeeper_max_ephemerals = 20'000;
+  LayerSettings layers;
+  bool open_layer_records = false;
   // See HttpAccess.
   std::vector<std::string> cors;
   std::vector<std::string> host_whitelist;
@@ -98,6 +82,7 @@ struct Config {
   std::string recover_file;
   std::string restore_from;
   std::vector<std::string> restore_identity;
+  std::optional<absl::Duration> lock_grace;
   bool form_empty = false;
   std::string zone;
   std::vector<std::string> leader_zones;

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "certificate/trust.h"
+#include "server/member/layer_list.h"
 #include "server/member/tls_config.h"
 
 namespace keel::server {
@@ -52,9 +53,10 @@ absl::Status MemberTls::MakeCertificates() {
 }
 
 absl::Status MemberTls::OpenClientPort() {
-  std::vector<Url> urls = config_.DataUrls();
+  std::vector<Url> urls = config_.listen_client_urls;
   urls.insert(urls.end(), config_.listen_metrics_urls.begin(), config_.listen_metrics_urls.end());
-  urls.insert(urls.end(), config_.listen_dns_addresses.begin(), config_.listen_dns_addresses.end());
+  for (const LayerPort& port : PortsOfLayers(config_.layers))
+    urls.insert(urls.end(), port.urls.begin(), port.urls.end());
   if (!AnyTls(urls)) return absl::OkStatus();
   urls.insert(urls.end(), config_.advertise_client_urls.begin(), config_.advertise_client_urls.end());
   KEEL_ASSIGN_OR_RETURN(client_port_, OpenTls(config_.client_tls, config_.tls_limits, "client",

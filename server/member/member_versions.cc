@@ -4,9 +4,11 @@
 #include <future>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "base/scheduler.h"
 #include "server/cluster/peer/member_forward.h"
 #include "server/cluster/peer/peer_identity.h"
+#include "server/frontend/ops/cluster_sampler.h"
 
 namespace keel::server {
 namespace {
@@ -41,6 +43,22 @@ VersionKeeper::Answers AskVersions(const std::vector<storage::MemberRecord>& mem
     }
     return std::nullopt;
   });
+}
+
+std::vector<std::string> AskDowngradeObstacles(const Member* member, const std::shared_ptr<TlsSource>& tls,
+                                               uint32_t version) {
+  constexpr uint32_t kEncryptionSince = 3;
+  std::vector<std::string> obstacles;
+  if (version >= kEncryptionSince) return obstacles;
+  for (const MemberFacts& each : ClusterSampler(member, tls).Gather(member->state->members()).members) {
+    if (!each.metrics.ok() ||
+        each.metrics->Sum("keel_encryption_enabled") + each.metrics->Sum("keel_encryption_rewriting") == 0)
+      continue;
+    obstacles.push_back(
+        absl::StrCat("version ", FormatVersion(version), " cannot open the encrypted files of member ", each.name,
+                     "; switch its encryption off, and wait until `keelctl doctor` reports none (docs/encryption.md)"));
+  }
+  return obstacles;
 }
 
 }  // namespace keel::server

@@ -29,9 +29,7 @@
 #include "server/cluster/membership/reachability.h"
 #include "server/cluster/peer/peer_network.h"
 #include "server/cluster/proposer.h"
-#include "server/layers/config/config_api.h"
 #include "server/frontend/console/console.h"
-#include "server/layers/discovery/dns/frontend.h"
 #include "server/frontend/etcd/etcd_errors.h"
 #include "server/frontend/etcd/etcd_frontend.h"
 #include "server/frontend/etcd/gateway/gateway.h"
@@ -41,26 +39,25 @@
 #include "server/frontend/ops/sample_service.h"
 #include "server/frontend/ops/starting_handler.h"
 #include "server/member/bootstrap.h"
-#include "server/member/discovery_ports.h"
 #include "server/member/first_start.h"
 #include "server/member/joining/member_joining.h"
 #include "server/member/joining/opening.h"
 #include "server/member/joining/shorthands.h"
 #include "server/member/joining/srv_discovery.h"
+#include "server/member/layer_list.h"
 #include "server/member/member_archive.h"
 #include "server/member/member_auth.h"
 #include "server/member/member_encryption.h"
+#include "server/member/member_layers.h"
 #include "server/member/member_ports.h"
 #include "server/member/member_tls.h"
 #include "server/member/member_versions.h"
-#include "server/member/member_zookeeper.h"
 #include "server/member/plain_text.h"
 #include "server/member/repair/repairer.h"
 #include "server/member/returning_member.h"
 #include "server/member/start/lobby.h"
 #include "server/member/start/lookout.h"
 #include "server/member/start_check.h"
-#include "server/layers/discovery/services/service_guard.h"
 #include "server/store/apply/applier.h"
 #include "server/store/auth/audit_log.h"
 #include "server/store/auth/root_reset.h"
@@ -203,10 +200,7 @@ class ServerImpl final : public Server {
     KEEL_ASSIGN_OR_RETURN(root_hash_, HashRootPassword(config_, auth_.bcrypt_cost));
     auth_.check_members = [this] { return versions_->Require(kUsersAndRoles); };
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_peer_urls));
-    KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_dns_addresses));
-    KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_consul_urls));
-    KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_eureka_urls));
-    KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_zookeeper_addresses));
+    for (const LayerPort& port : PortsOfLayers(config_.layers)) KEEL_RETURN_IF_ERROR(ProbeListen(port.urls));
     storage::DataDir::RemoveLeftovers(config_.data_dir);
     KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
     KEEL_ASSIGN_OR_RETURN(data_, OpenData());
@@ -362,6 +356,8 @@ class ServerImpl final : public Server {
     const uint64_t member_id = data_.identity.member_id;
     const Clock* const clock = &Clock::Real();
     storage::StateStore* const store = data_.store.get();
+    member_.families = &AllFamilies();
+    if (!config_.open_layer_records) member_.hidden = &AllFamilies().private_prefixes();
     proposer_ = Proposer::Create(
         {.request_bytes_max = config_.max_request_bytes,
          .election_timeout = ElectionTimeout(),
@@ -378,14 +374,17 @@ class ServerImpl final : public Server {
     watch_ = WatchHub::Create({.stream_buffer_bytes_max = kWatchBufferBytes,
                                .fragment_bytes = config_.max_request_bytes + kGrpcOverheadBytes,
                                .progress_interval = config_.watch_progress_notify_interval,
-                               .word_error = InEtcdWords},
+                               .word_error = InEtcdWords,
+                               .hidden = member_.hidden},
                               store, clock);
     leases_ = LeaseKeeper::Create({.election_timeout = ElectionTimeout()}, raft::MemberId{member_id}, clock, store);
     applier_ = Applier::Create({.incoming_dir = data_.data_dir->incoming_dir(),
                                 .quota_bytes = config_.quota_backend_bytes,
                                 .answer_bytes_max = config_.max_reply_bytes,
                                 .on_full = [this](auto answer) { space_alarm_->Raise(std::move(answer)); },
-                                .observer = &apply_times_},
+                                .observer = &apply_times_,
+                                .families = member_.families,
+                                .hidden = member_.hidden},
                                store, proposer_.get(), watch_.get(), leases_.get());
     applier_->SetMemberEvents(
         {.appended = [this](raft::Index index,
@@ -623,6 +622,7 @@ class ServerImpl final : public Server {
     member_.limits.request_timeout = RequestTimeout();
     member_.limits.election_timeout = ElectionTimeout();
     member_.data_health = [this] { return repairer_->Health(); };
+    member_.downgrade_obstacles = std::bind_front(AskDowngradeObstacles, &member_, tls_.peers().client);
     member_.scrub = [this](ScrubDone done) { scrubber_->Request(std::move(done)); };
     member_.clock = &Clock::Real();
     member_.start_gate = &start_gate_;
@@ -642,7 +642,7 @@ class ServerImpl final : public Server {
                                             .limits = config_.client_limits});
     AtStop([this] { store_->Join(); });
     locks_.emplace(&*store_);
-    service_guard_.emplace(&*store_);
+    layers_.emplace(&config_, &member_, &*store_, &connections_, tls_.client_port());
     metrics_->SetReplies([this] { return store_->reply_stats(); });
     metrics_->SetNamespaces([this] { return store_->namespaces(); });
   }
@@ -676,10 +676,9 @@ class ServerImpl final : public Server {
     if (config_.gateway) {
       gateway_ = Gateway::Create({.methods = &etcd_->methods, .message_bytes_max = message_bytes_max});
       StopLater(gateway_);
-      config_api_ = ConfigApi::Start(&*store_, gateway_.get(), config_.console);
-      StopLater(config_api_);
     }
-    http_ = CreateHttpRouter(&member_, HttpScope::kClient, config_api_.get(),
+    AtStop([this] { layers_->Join(); });
+    http_ = CreateHttpRouter(&member_, HttpScope::kClient, config_.gateway ? layers_->AddRoutes(gateway_.get()) : nullptr,
                              HttpAccessOf(config_, config_.listen_client_urls), console_.get());
     metrics_http_ = CreateHttpRouter(&member_, HttpScope::kMetrics);
   }
@@ -726,17 +725,6 @@ class ServerImpl final : public Server {
     StopLater(repairer_);
   }
 
-  absl::Status StartDns() {
-    dns_.emplace(dns::Frontend::Options{.addresses = config_.listen_dns_addresses,
-                                        .tls = tls_.client_port(),
-                                        .zones = {dns::HostLabels(config_.dns_domain), config_.datacenter},
-                                        .user = config_.dns_user,
-                                        .has_caught_up = [this] { return start_gate_.is_open(); }},
-                 &*store_, metrics_.get());
-    StopLater(dns_);
-    return dns_->Start();
-  }
-
   void AdmitClients() {
     client_front_->Listen(tls_.client_port());
     metrics_front_->Listen(tls_.client_port());
@@ -747,8 +735,7 @@ class ServerImpl final : public Server {
   }
 
   void OpenToClients() {
-    discovery_->Start();
-    zookeeper_->Start();
+    layers_->AdmitClients();
     client_front_->Open(http_.get(), std::bind_front(&RpcServer::TakeOver, rpc_.get()));
     metrics_front_->Open(metrics_http_.get());
     for (const Url& url : listener_->addresses()) {
@@ -809,14 +796,8 @@ class ServerImpl final : public Server {
     StopLater(joining_);
     lookout_->Start({&member_, peers_.get(), &*joining_, &*repairer_, [this] { Removed(); }});
     StopLater(lookout_);
-    KEEL_RETURN_IF_ERROR(StartDns());
-    const DiscoveryPorts::Parts port_parts{&*store_, metrics_.get(), &connections_, tls_.client_port()};
-    discovery_.emplace(config_, port_parts);
-    StopLater(discovery_);
-    KEEL_RETURN_IF_ERROR(discovery_->Bind());
-    zookeeper_.emplace(config_, &*store_);
-    StopLater(zookeeper_);
-    KEEL_RETURN_IF_ERROR(zookeeper_->Bind(config_, port_parts, member_.node));
+    StopLater(layers_);
+    KEEL_RETURN_IF_ERROR(layers_->Start());
     AdmitClients();
     sample_service_.Serve(&member_);
 
@@ -949,12 +930,9 @@ class ServerImpl final : public Server {
   std::unique_ptr<VersionKeeper> versions_;
   std::optional<Store> store_;
   std::optional<Locks> locks_;
-  std::optional<ServiceGuard> service_guard_;
   std::optional<EtcdFrontend> etcd_;
-  std::optional<dns::Frontend> dns_;
   std::unique_ptr<RpcServer> rpc_;
   std::unique_ptr<Gateway> gateway_;
-  std::unique_ptr<ConfigApi> config_api_;
   std::unique_ptr<Console> console_;  // Null: switched off.
   std::unique_ptr<HttpHandler> http_;
   std::unique_ptr<HttpHandler> metrics_http_;
@@ -964,8 +942,7 @@ class ServerImpl final : public Server {
   std::unique_ptr<ClientListener> metrics_listener_;
   std::optional<StartingHandler> client_front_;
   std::optional<StartingHandler> metrics_front_;
-  std::optional<DiscoveryPorts> discovery_;
-  std::optional<MemberZooKeeper> zookeeper_;
+  std::optional<MemberLayers> layers_;
   std::unique_ptr<Maintenance> maintenance_;
   std::unique_ptr<IntegrityChecker> integrity_;
   std::optional<Opening> opening_;

@@ -15,6 +15,7 @@
 #include "server/member/joining/join_flags.h"
 #include "server/member/joining/opening.h"
 #include "server/member/joining/shorthands.h"
+#include "server/member/layer_list.h"
 #include "server/member/member_auth.h"
 #include "server/member/member_encryption.h"
 #include "server/member/member_tls.h"
@@ -68,10 +69,11 @@ bool Collide(const Url& a, const Url& b) {
 
 absl::Status CheckPorts(const Config& config) {
   std::vector<Url> earlier;
-  for (const auto* const urls :
-       {&config.listen_client_urls, &config.listen_metrics_urls, &config.listen_peer_urls, &config.listen_dns_addresses,
-        &config.listen_consul_urls, &config.listen_eureka_urls, &config.listen_zookeeper_addresses}) {
-    for (const Url& url : OnePerPort(*urls)) {
+  std::vector<std::vector<Url>> ports = {config.listen_client_urls, config.listen_metrics_urls,
+                                         config.listen_peer_urls};
+  for (LayerPort& port : PortsOfLayers(config.layers)) ports.push_back(std::move(port.urls));
+  for (const std::vector<Url>& urls : ports) {
+    for (const Url& url : OnePerPort(urls)) {
       for (const Url& other : earlier) {
         if (!Collide(url, other)) continue;
         return absl::FailedPreconditionError(

@@ -12,7 +12,7 @@ std::optional<std::set<std::string>> LeaderWatch::Poll() {
 }
 
 void LeaderWatch::Open() {
-  const storage::ReadView view = state().View();
+  const CheckedView view = store_.Look(prefix_);
   const absl::Status read = view.ForEach(prefix_, PrefixEnd(prefix_), [this](std::string_view key, const auto&) {
     changed_.emplace(key);
     return true;

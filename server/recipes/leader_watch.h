@@ -19,8 +19,6 @@ class LeaderWatch {
   std::optional<std::set<std::string>> Poll();
   void Close() { watches_.reset(); }
 
-  const storage::StateStore& state() const { return **store_.Read(Caller::Internal(), {}); }
-
  private:
   void Open();
 

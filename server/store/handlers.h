@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 #include "base/errors.h"
+#include "server/cluster/versions/cluster_version.h"
 #include "server/store/caller.h"
 #include "server/store/read/wire_reply.h"
 #include "server/store/rights/access_rules.h"
@@ -128,15 +129,26 @@ void Handle(const StoreParts&, const Caller&, const api::MigrationStatusRequest&
 
 // --- family_handlers.cc
 
+// How one of the operations that a request holds has ended. Its keys are the next `keys` of the request's.
+struct AuditPart {
+  size_t keys = 0;
+  absl::Status outcome = {};
+};
 // A request of a command family (apply/command_family.h).
 struct FamilyRequest {
   Needs needs;  // The rights that can be named without the state. The family checks all of them at apply.
   command::FamilyCommand command;
   bool grants_lease = false;
+  VersionedFeature feature = kOtherProtocols;  // The request is refused until the cluster version has it.
+  absl::Status refusal = {};    // If this is an error, the request gets it after its checks, and is not proposed.
+  bool audits_changes = false;  // The audit log names the keys that have changed, because `needs` cannot.
+  // Finds in the reply what has failed, for the audit log. It returns nothing if all has succeeded.
+  std::function<std::vector<AuditPart>(const std::string& reply)> audit_parts = nullptr;
 };
 struct FamilyReply {
   std::string bytes;
   int64_t revision = 0;
+  std::vector<std::string> changed_keys = {};  // Only with `audits_changes`, and at most FamilyOutcome::kKeysMax.
 };
 void Handle(const StoreParts&, const Caller&, const FamilyRequest&, FamilyReply*, Done);
 void Handle(const StoreParts&, const Caller&, const api::ImportRequest&, api::ImportResponse*, Done);

@@ -14,6 +14,7 @@
 #include "proto/etcdserver_kv.pb.h"
 #include "raft/node.h"
 #include "server/cluster/proposer.h"
+#include "server/store/apply/families.h"
 #include "server/store/lease/lease_keeper.h"
 #include "server/store/start_gate.h"
 #include "server/store/watch/watch_hub.h"
@@ -24,6 +25,7 @@ namespace keel::server {
 class AuditLog;
 class MemberChanger;
 class Metrics;
+class RollbackGate;
 class SpaceAlarm;
 class VersionKeeper;
 
@@ -62,6 +64,13 @@ struct Member {
   Metrics* metrics = nullptr;
   AuditLog* audit = nullptr;       // Null: there is none.
   bool certificate_users = false;  // --client-cert-auth: the common name of a client certificate is a user name.
+  RollbackGate* rollback = nullptr;  // Null in the simulation.
+  const Families* families = &Families::None();
+  // The families' private prefixes, unless the operator has opened them.
+  const storage::HiddenPrefixes* hidden = &storage::HiddenPrefixes::None();
+
+  // Returns the keyspace as clients see it.
+  storage::ReadView View() const { return state->View().Hiding(hidden); }
 
   // False: this member has just started, and its state may be older than what it answered before.
   bool HasCaughtUp() const { return start_gate == nullptr || start_gate->is_open(); }
@@ -81,6 +90,8 @@ struct Member {
 
   // An error while the member's data is damaged or being repaired.
   std::function<absl::Status()> data_health = [] { return absl::OkStatus(); };
+  // Asks all members what an older version could not open in their directories. It blocks.
+  std::function<std::vector<std::string>(uint32_t version)> downgrade_obstacles = nullptr;
   // Starts a scrub (upkeep/scrubber.h).
   std::function<void(ScrubDone)> scrub = [](ScrubDone done) { done(absl::UnimplementedError("no scrubber")); };
 

@@ -8,6 +8,7 @@
 #include "server/store/guard/client_shares.h"
 #include "server/store/guard/delayed_refusals.h"
 #include "server/store/guard/history_shares.h"
+#include "server/store/guard/history_trimmer.h"
 #include "server/store/guard/namespace_rates.h"
 #include "server/store/read/answered_hashes.h"
 #include "server/store/read/snapshot_pager.h"
@@ -56,6 +57,7 @@ struct Store::Impl {
   // Outlived by what has not been sent yet.
   const std::shared_ptr<ReplyBudget> replies = std::make_shared<ReplyBudget>(options.replies);
   StreamMonitor monitor{&member, options.election_timeout, [this] { Refresh(); }};
+  HistoryTrimmer trimmer{&member, &monitor};
   NamespaceRates rates;
   DelayedRefusals refusals{{}, member.clock};
   const StoreParts parts{.member = &member,
@@ -72,6 +74,7 @@ struct Store::Impl {
                          .refusals = &refusals,
                          .shares = &shares,
                          .histories = &histories,
+                         .trimmer = &trimmer,
                          .auth = &options.auth,
                          .logins = &logins,
                          .auth_changes = &auth_changes,
@@ -92,8 +95,15 @@ Store::~Store() {
 
 void Store::Execute(const Caller& caller, FamilyRequest request, absl::AnyInvocable<void(absl::StatusOr<FamilyReply>)> done) {
   const auto reply = std::make_shared<FamilyReply>();
+  const auto examine = [reply](Needs* audited) {
+    for (const std::string& key : reply->changed_keys) audited->keys.push_back({Access::kWrite, key});
+    return reply->revision;
+  };
   RequestTerms terms{.needs = request.needs, .stored_bytes = request.command.stored_bytes(), .uses_live_data = true,
-                     .examine = [reply](Needs*) { return reply->revision; }};
+                     .examine = examine, .may_write_private = true};
+  if (request.audit_parts != nullptr && impl_->member.audit != nullptr) {
+    terms.audit_parts = [reply, find = std::move(request.audit_parts)] { return find(reply->bytes); };
+  }
   auto work = [this, request = std::move(request), reply](const Caller& checked, Done end) {
     Handle(parts_, checked, request, reply.get(), std::move(end));
   };
@@ -123,6 +133,22 @@ void Store::Propose(const Caller& caller, command::Command command, Proposer::Do
   const Member& member = impl_->member;
   member.proposer->Submit(std::move(command), clock_.Now() + member.limits.request_timeout, std::move(done));
 }
+
+absl::Status Store::Authorize(const Caller& caller, const Needs& needs) const {
+  return AuthorizeRunning(parts_, caller, needs);
+}
+
+CheckedView Store::Look(const std::string& prefix) const { return {impl_->member.View(), prefix}; }
+
+CheckedView Store::Confine(const storage::ReadView* view, const std::string& prefix, const Caller* caller) const {
+  const auto may_read = [this, caller](std::string_view key, std::string_view range_end) {
+    return Authorize(*caller, NeedsToRead(key, range_end)).ok();
+  };
+  // Everybody passes for root while authentication is off.
+  return {view, Authorize(*caller, {.who = Needs::Who::kRoot}).ok() ? "" : prefix, may_read};
+}
+
+StateFacts Store::facts() const { return StateFacts(impl_->member.state); }
 
 absl::StatusOr<const storage::StateStore*> Store::Read(const Caller& caller, const Needs& needs) const {
   KEEL_RETURN_IF_ERROR(AuthorizeRunning(parts_, caller, needs));

@@ -8,6 +8,7 @@
 #include <vector>
 #include "base/scheduler.h"
 #include "server/store/auth/auth_options.h"
+#include "server/store/checked_view.h"
 #include "server/store/checked_watch.h"
 #include "server/store/guard/client_limits.h"
 #include "server/store/guard/request_guard.h"
@@ -15,6 +16,7 @@
 #include "server/store/handlers.h"
 #include "server/store/lease/expiry_hook.h"
 #include "server/store/read/revision_times.h"
+#include "server/store/state_facts.h"
 
 namespace keel::server {
 
@@ -65,9 +67,15 @@ class Store {
 
   // Sends a command through the log, within the request timeout.
   void Propose(const Caller& caller, command::Command command, Proposer::Done done);
-  // Returns this member's state, of which the caller must reveal no more than `needs` names.
+  absl::Status Authorize(const Caller& caller, const Needs& needs) const;
+  // Returns the keys below `prefix` as this member has them now, for its own work.
+  CheckedView Look(const std::string& prefix) const;
+  // Confines `view` to `prefix` and to what the caller may read. Both pointers outlive the result.
+  CheckedView Confine(const storage::ReadView* view, const std::string& prefix, const Caller* caller) const;
+  StateFacts facts() const;
+  // Returns this member's state, of which the caller must reveal no more than `needs` names. It is not for layers.
   absl::StatusOr<const storage::StateStore*> Read(const Caller& caller, const Needs& needs) const;
-  // Calls `attempt` on a reader thread, within the request timeout. It must check with Read() what it reveals. If the
+  // Calls `attempt` on a reader thread, within the request timeout. It must check what it reveals. If the
   // reply's share of memory refuses to grow, `attempt` must return, and may be called again with a larger share.
   void View(Caller caller, Consistency consistency, ViewAttempt attempt, Done done) const;
   // Waits, within the request timeout, until Read() shows all that was committed before this call.

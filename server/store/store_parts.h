@@ -24,6 +24,7 @@ struct SnapshotSlots;
 class ClientShares;
 class DelayedRefusals;
 class HistoryShares;
+class HistoryTrimmer;
 class NamespaceRates;
 class LoginHandler;
 class RevisionTimes;
@@ -45,6 +46,7 @@ struct StoreParts {
   DelayedRefusals* refusals = nullptr;  // For those of `rates`.
   ClientShares* shares = nullptr;
   HistoryShares* histories = nullptr;
+  HistoryTrimmer* trimmer = nullptr;
   const AuthOptions* auth = nullptr;
   LoginHandler* logins = nullptr;
   RunQueue* auth_changes = nullptr;  // Runs bcrypt, and waits for other members.

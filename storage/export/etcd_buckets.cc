@@ -89,12 +89,14 @@ void EtcdBuckets::Add(std::string_view key, std::string_view value) {
 absl::Status EtcdBuckets::AddSettings() {
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> point, state_.GetMeta(kPointKey));
   KEEL_ASSIGN_OR_RETURN(point_, ParsePoint(point.value_or(""), "the checkpoint"));
-  // Exports the highest compact revision of any range, because etcd has only one for all keys. At startup, etcd
-  // compacts the remaining keys up to that revision.
+  // Exports the highest compact revision of any range that is not hidden, because etcd has only one for all keys. At
+  // startup, etcd compacts the remaining keys up to that revision.
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> stored_ranges, state_.GetMeta(kCompactRangesKey));
-  const std::optional<RevisionMap> ranges = RevisionMap::Decode(stored_ranges.value_or(""));
+  std::optional<RevisionMap> ranges = RevisionMap::Decode(stored_ranges.value_or(""));
   if (!ranges.has_value()) return DamagedEntry(kCompactRangesKey);
-  if (!ranges->empty()) point_.compact = std::max(point_.compact, ranges->Highest());
+  point_.compact =
+      hidden_.CompactRevisionOf({.unbounded = true}, {point_.compact, std::make_shared<RevisionMap>(*ranges)});
+  ranges->ForgetUpTo(point_.compact);
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> compaction, state_.GetMeta(kCompactionKey));
   const std::optional<CompactionProgress> progress = compaction ? DecodeCompaction(*compaction) : CompactionProgress();
   if (!progress.has_value()) return DamagedEntry(kCompactionKey);
@@ -115,6 +117,7 @@ absl::Status EtcdBuckets::AddSettings() {
   encoder_.BeginBucket("meta");
   if (progress->finished.value() >= 0)
     Add("finishedCompactRev", EtcdRevision({.revision = progress->finished}).plain());
+  if (!ranges->empty()) Add("keelCompactRanges", ranges->Encode());  // Only Keel's restore reads this.
   if (point_.compact.value() >= 0) Add("scheduledCompactRev", EtcdRevision({.revision = point_.compact}).plain());
   return absl::OkStatus();
 }

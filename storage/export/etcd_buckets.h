@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "storage/export/bbolt_encoder.h"
 #include "storage/state/engine.h"
+#include "storage/state/hidden_prefixes.h"
 #include "storage/state/record_cursor.h"
 
 namespace keel::storage {
@@ -20,7 +21,8 @@ namespace keel::storage {
 class EtcdBuckets {
  public:
   // `state` and `encoder` must outlive this object, and nobody may write to `state` meanwhile.
-  EtcdBuckets(const Engine* state, BboltEncoder* encoder) : state_(*state), encoder_(*encoder) {}
+  EtcdBuckets(const Engine* state, BboltEncoder* encoder, HiddenPrefixes hidden)
+      : state_(*state), encoder_(*encoder), hidden_(std::move(hidden)) {}
 
   // Adds about `bytes` of pairs to the encoder, and returns whether more remain. It must not be called after false or
   // an error. kDataLoss means that the state is damaged.
@@ -36,6 +38,7 @@ class EtcdBuckets {
 
   const Engine& state_;
   BboltEncoder& encoder_;
+  const HiddenPrefixes hidden_;
   uint64_t added_bytes_ = 0;
   StatePoint point_;
   std::unique_ptr<EngineIterator> meta_;  // Null before the first step.

@@ -19,8 +19,10 @@ constexpr size_t kMeasureStepBytes = 4 << 20;
 
 class TwoPassDatabase final : public EtcdDatabase {
  public:
-  explicit TwoPassDatabase(std::unique_ptr<const Engine> state)
-      : state_(std::move(state)), pass_(std::make_unique<Pass>(state_.get(), BboltEncoder())) {}
+  TwoPassDatabase(std::unique_ptr<const Engine> state, HiddenPrefixes hidden)
+      : state_(std::move(state)),
+        hidden_(std::move(hidden)),
+        pass_(std::make_unique<Pass>(state_.get(), BboltEncoder(), hidden_)) {}
 
   absl::StatusOr<bool> MeasureStep() override {
     if (is_measured_) return false;
@@ -28,7 +30,7 @@ class TwoPassDatabase final : public EtcdDatabase {
     if (more) return true;
     layout_ = pass_->encoder.Finish();
     is_measured_ = true;
-    pass_ = std::make_unique<Pass>(state_.get(), BboltEncoder(layout_, &encoded_));
+    pass_ = std::make_unique<Pass>(state_.get(), BboltEncoder(layout_, &encoded_), hidden_);
     return false;
   }
 
@@ -55,13 +57,15 @@ class TwoPassDatabase final : public EtcdDatabase {
 
  private:
   struct Pass {
-    Pass(const Engine* state, BboltEncoder fresh) : encoder(std::move(fresh)), buckets(state, &encoder) {}
+    Pass(const Engine* state, BboltEncoder fresh, const HiddenPrefixes& hidden)
+        : encoder(std::move(fresh)), buckets(state, &encoder, hidden) {}
 
     BboltEncoder encoder;
     EtcdBuckets buckets;
   };
 
   const std::unique_ptr<const Engine> state_;
+  const HiddenPrefixes hidden_;
   std::unique_ptr<Pass> pass_;  // Null when the whole file is encoded.
   bool is_measured_ = false;
   BboltLayout layout_;
@@ -71,11 +75,11 @@ class TwoPassDatabase final : public EtcdDatabase {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<EtcdDatabase>> EtcdDatabase::Open(const std::string& dir) {
+absl::StatusOr<std::unique_ptr<EtcdDatabase>> EtcdDatabase::Open(const std::string& dir, const HiddenPrefixes& hidden) {
   KEEL_ASSIGN_OR_RETURN(std::unique_ptr<const Engine> state, OpenRocksEngineForReading(dir));
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> format, state->GetMeta(kFormatKey));
   KEEL_RETURN_IF_ERROR(CheckFormat(dir, format.value_or("")));
-  return std::make_unique<TwoPassDatabase>(std::move(state));
+  return std::make_unique<TwoPassDatabase>(std::move(state), hidden);
 }
 
 }  // namespace keel::storage

@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "storage/snapshot/snapshot_stream.h"
+#include "storage/state/hidden_prefixes.h"
 
 namespace keel::storage {
 
@@ -19,8 +20,8 @@ namespace keel::storage {
 class EtcdDatabase : public SnapshotReader {
  public:
   // Nobody may change `dir` while the result lives. Returns kFailedPrecondition for a newer format. All methods return
-  // kDataLoss for a damaged state.
-  static absl::StatusOr<std::unique_ptr<EtcdDatabase>> Open(const std::string& dir);
+  // kDataLoss for a damaged state. The compaction of `hidden` does not shorten the history of other keys.
+  static absl::StatusOr<std::unique_ptr<EtcdDatabase>> Open(const std::string& dir, const HiddenPrefixes& hidden = {});
 
   // Advances the first pass, which computes the file's length, by a few megabytes. Call it until it returns false
   // before using Next() or total_bytes().

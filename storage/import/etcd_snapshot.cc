@@ -107,6 +107,18 @@ absl::Status AddLeases(const BboltImage& image, StateBuilder* builder, EtcdImpor
   });
 }
 
+// Only a file that Keel has written has such ranges.
+absl::Status AddCompactRanges(const BboltImage& image, const EtcdImport& found, StateBuilder* builder) {
+  return image.ForEach("meta", [&](std::string_view key, std::string_view value, uint64_t offset) {
+    if (key != "keelCompactRanges") return absl::OkStatus();
+    std::optional<RevisionMap> ranges = RevisionMap::Decode(value);
+    if (!ranges || ranges->Highest() > found.current) return BadEntry("meta", offset, "keelCompactRanges is malformed");
+    ranges->ForgetUpTo(found.compact);
+    builder->AddCompactRanges(*ranges);
+    return absl::OkStatus();
+  });
+}
+
 }  // namespace
 
 absl::StatusOr<EtcdAccounts> ReadEtcdAccounts(const BboltImage& image) {
@@ -190,6 +202,7 @@ absl::StatusOr<EtcdImport> ImportEtcdSnapshot(std::string_view file, const std::
   KEEL_RETURN_IF_ERROR(AddLeases(image, builder.get(), &found));
   if (!options.drop_auth) KEEL_RETURN_IF_ERROR(AddAuth(image, found, builder.get()));
   found.current = std::max(builder->last_revision(), found.compact);
+  KEEL_RETURN_IF_ERROR(AddCompactRanges(image, found, builder.get()));
   KEEL_RETURN_IF_ERROR(builder->Finish(found.compact));
   return found;
 }

@@ -587,8 +587,10 @@ absl::Status ApplyBatch::SetMemberAttributes(uint64_t member_id, std::string_vie
 }
 
 absl::StatusOr<RangeTotals> ApplyBatch::ReadRange(const etcdserverpb::RangeRequest& request, RangeSink* sink) const {
-  if (IsBelowCompactRange(request, impl_->compact_revisions())) return errors::kCompacted();
-  return impl_->Query().ReadRange(request, sink);
+  if (IsBelowCompactRange(request, impl_->compact_revisions(), *hidden_)) return errors::kCompacted();
+  KeyspaceQuery query = impl_->Query();
+  query.Hide(hidden_);
+  return query.ReadRange(request, sink);
 }
 
 absl::StatusOr<std::optional<KeyFacts>> ApplyBatch::Find(std::string_view key) const {

@@ -98,6 +98,8 @@ class ApplyBatch final : public KeyspaceReader {
   absl::Status CheckLimits(std::span<const KeyWrite> writes) const;
   // Compact() of the namespaces that keep their history for `history_seconds`.
   absl::Status CompactNamespaces(int64_t history_seconds, Revision revision);
+  // Compact() of these prefixes, but for the namespaces below them that say how long they keep their history.
+  absl::Status CompactPrefixes(std::span<const KeyInterval> prefixes, Revision revision);
   // Compact() of all keys but those of namespaces that say how long they keep their history.
   absl::Status CompactAutomatically(Revision revision);
   // Returns the state to the format that version 0.1 opens. REQUIRES: no namespaces, and users and roles not in use.
@@ -131,6 +133,8 @@ class ApplyBatch final : public KeyspaceReader {
                                    const DirectoryRecord& directory = {});
 
   // --- Reads.
+  // Makes ReadRange() leave out `hidden` until the next call. No entry's effect may depend on such a read.
+  void Hide(const HiddenPrefixes* hidden) { hidden_ = hidden; }
   absl::StatusOr<RangeTotals> ReadRange(const etcdserverpb::RangeRequest& request, RangeSink* sink) const override;
   absl::StatusOr<std::optional<KeyFacts>> Find(std::string_view key) const override;
   absl::StatusOr<std::string> Value(std::string_view key) const override;
@@ -150,6 +154,7 @@ class ApplyBatch final : public KeyspaceReader {
 
  private:
   std::unique_ptr<Impl> impl_;
+  const HiddenPrefixes* hidden_ = &HiddenPrefixes::None();
 };
 
 }  // namespace keel::storage

@@ -80,6 +80,7 @@ class ApplyBatch::Impl final : public VersionSource {
   absl::Status CountNamespace(std::string_view prefix, int64_t keys_max);
   absl::Status CheckLimits(std::span<const KeyWrite> writes) const;
   absl::Status CompactNamespaces(int64_t history_seconds, Revision revision);
+  absl::Status CompactPrefixes(std::span<const KeyInterval> prefixes, Revision revision);
   absl::Status CompactAutomatically(Revision revision);
   void UseReleasedFormat();
   CompactRevisions compact_revisions() const { return {.store = point_.compact, .ranges = compact_ranges_}; }

@@ -272,6 +272,22 @@ absl::Status ApplyBatch::Impl::CompactNamespaces(int64_t history_seconds, Revisi
   return CompactRanges(ranges, revision_to);
 }
 
+absl::Status ApplyBatch::Impl::CompactPrefixes(std::span<const KeyInterval> prefixes, Revision revision_to) {
+  std::vector<KeyInterval> ranges;
+  for (const KeyInterval& prefix : prefixes) {
+    KeyInterval rest = prefix;
+    namespaces_->ForEachOverlapping(prefix, [&](const Namespace& space) {
+      if (space.definition().history_seconds() == 0 || space.prefix() <= prefix.first) return;
+      ranges.push_back({.first = rest.first, .end = space.prefix()});
+      rest.first = space.keys().end;
+    });
+    ranges.push_back(rest);
+  }
+  KEEL_RETURN_IF_ERROR(CompactRanges(ranges, revision_to));
+  writes_->PutMeta(kFormatKey, EncodeFormat(kFormatWithAuth));  // Version 0.1 would show removed history.
+  return absl::OkStatus();
+}
+
 absl::Status ApplyBatch::Impl::CompactAutomatically(Revision revision_to) {
   std::vector<KeyInterval> ranges;  // The ranges between the namespaces that have their own history limit.
   std::string_view from;
@@ -335,6 +351,10 @@ void ApplyBatch::UseReleasedFormat() { impl_->UseReleasedFormat(); }
 absl::Status ApplyBatch::CheckLimits(std::span<const KeyWrite> writes) const { return impl_->CheckLimits(writes); }
 absl::Status ApplyBatch::CompactAutomatically(Revision revision) { return impl_->CompactAutomatically(revision); }
 CompactRevisions ApplyBatch::compact_revisions() const { return impl_->compact_revisions(); }
+
+absl::Status ApplyBatch::CompactPrefixes(std::span<const KeyInterval> prefixes, Revision revision) {
+  return impl_->CompactPrefixes(prefixes, revision);
+}
 
 absl::Status ApplyBatch::CountNamespace(std::string_view prefix, int64_t keys_max) {
   return impl_->CountNamespace(prefix, keys_max);

@@ -28,6 +28,12 @@ bool KeySet::Covers(const KeyInterval& interval) const {
   return !interval.unbounded && interval.end <= *span->end;
 }
 
+bool KeySet::Overlaps(const KeyInterval& interval) const {
+  const auto next =
+      std::ranges::partition_point(spans_, [&](const Span& span) { return span.first <= interval.first; });
+  return Find(interval.first) != nullptr || (next != spans_.end() && interval.Contains(next->first));
+}
+
 const KeySet::Span* KeySet::Find(std::string_view key) const {
   const auto holds = [key](const Span& span) {
     return span.first <= key && (!span.end.has_value() || key < *span.end);

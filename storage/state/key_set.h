@@ -17,6 +17,7 @@ class KeySet {
 
   // Returns true if the set contains all of `interval`. For an empty interval it checks only `interval.first`.
   bool Covers(const KeyInterval& interval) const;
+  bool Overlaps(const KeyInterval& interval) const;
 
   // Returns whether the set holds every key of the sorted container `keys`, ignoring keys for which counts(key) is
   // false. One lookup skips all the keys within one of the set's intervals.

@@ -61,6 +61,14 @@ absl::Status KeyspaceQuery::Scan(const KeyInterval& interval, Revision at, size_
     if (version.has_value()) visit(interval.first, *std::move(version));
     return absl::OkStatus();
   }
+  if (hidden_->HidesPartOf(interval)) {
+    bool goes_on = true;
+    const auto visit_part = [&](std::string_view key, Version version) { return goes_on = visit(key, std::move(version)); };
+    for (const KeyInterval& part : hidden_->Visible(interval)) {
+      if (goes_on) KEEL_RETURN_IF_ERROR(Scan(part, at, entries_hint, caching, visit_part));
+    }
+    return absl::OkStatus();
+  }
   EntryChunk chunk;
   std::optional<std::string> after;
   size_t older = 0;  // Versions that had to be looked for.
@@ -81,6 +89,13 @@ absl::Status KeyspaceQuery::Scan(const KeyInterval& interval, Revision at, size_
 
 absl::StatusOr<int64_t> KeyspaceQuery::Count(const KeyInterval& interval, Revision at) const {
   int64_t total = 0;
+  if (hidden_->HidesPartOf(interval)) {
+    for (const KeyInterval& part : hidden_->Visible(interval)) {
+      KEEL_ASSIGN_OR_RETURN(const int64_t in_part, Count(part, at));
+      total += in_part;
+    }
+    return total;
+  }
   size_t looked_for = 0;
   KeyInterval rest = interval;
   IndexCount count;
@@ -105,8 +120,17 @@ absl::StatusOr<int64_t> KeyspaceQuery::CountForPage(const KeyInterval& interval,
   // At the current revision the index has the sums ready.
   if (counts_ == nullptr || at >= at_ || at < counts_floor_) return Count(interval, at);
   int64_t count = 0;
+  // All views share what is remembered, so that counts every key of its interval.
+  const KeyspaceQuery all(source_, at_, floor_, counts_, counts_floor_);
+  if (hidden_->HidesPartOf(interval)) {
+    for (const KeyInterval& part : hidden_->Visible(interval)) {
+      KEEL_ASSIGN_OR_RETURN(const int64_t in_part, all.CountForPage(part, at));
+      count += in_part;
+    }
+    return count;
+  }
   if (const std::optional<PageCounts::Known> previous = counts_->Find(interval, at); previous.has_value()) {
-    KEEL_ASSIGN_OR_RETURN(const int64_t between, Count({.first = previous->first, .end = interval.first}, at));
+    KEEL_ASSIGN_OR_RETURN(const int64_t between, all.Count({.first = previous->first, .end = interval.first}, at));
     count = previous->count - between;
   } else {
     KEEL_ASSIGN_OR_RETURN(count, Count(interval, at));

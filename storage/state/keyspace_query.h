@@ -53,6 +53,10 @@ class KeyspaceQuery {
                 Revision counts_floor = Revision(0))
       : source_(source), at_(at), floor_(floor), counts_(counts), counts_floor_(counts_floor) {}
 
+  // As ReadView::Hiding().
+  void Hide(const HiddenPrefixes* hidden) { hidden_ = hidden; }
+  const HiddenPrefixes& hidden() const { return *hidden_; }
+
   absl::StatusOr<RangeTotals> ReadRange(const etcdserverpb::RangeRequest& request, RangeSink* sink) const;
   absl::StatusOr<std::optional<KeyFacts>> Find(std::string_view key) const;
   absl::StatusOr<std::string> Value(std::string_view key) const;
@@ -83,6 +87,7 @@ class KeyspaceQuery {
   const Revision floor_;
   PageCounts* const counts_;
   const Revision counts_floor_;
+  const HiddenPrefixes* hidden_ = &HiddenPrefixes::None();
 };
 
 }  // namespace keel::storage

@@ -51,8 +51,13 @@ ReadView::ReadView(ReadView&&) noexcept = default;
 ReadView& ReadView::operator=(ReadView&&) noexcept = default;
 ReadView::~ReadView() = default;
 
+ReadView ReadView::Hiding(const HiddenPrefixes* hidden) && {
+  impl_->query.Hide(hidden);
+  return std::move(*this);
+}
+
 absl::StatusOr<RangeTotals> ReadView::ReadRange(const etcdserverpb::RangeRequest& request, RangeSink* sink) const {
-  if (IsBelowCompactRange(request, impl_->pin.compact_revisions())) return errors::kCompacted();
+  if (IsBelowCompactRange(request, impl_->pin.compact_revisions(), impl_->query.hidden())) return errors::kCompacted();
   return impl_->query.ReadRange(request, sink);
 }
 

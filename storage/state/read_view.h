@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "proto/etcdserver_kv.pb.h"
 #include "storage/revision.h"
+#include "storage/state/hidden_prefixes.h"
 #include "storage/state/record.h"
 
 namespace keel::storage {
@@ -81,6 +82,9 @@ class ReadView final : public KeyspaceReader {
   ReadView(ReadView&&) noexcept;
   ReadView& operator=(ReadView&&) noexcept;
   ~ReadView() override;
+
+  // Makes ReadRange() and ForEach() leave out `hidden`, which outlives the view.
+  ReadView Hiding(const HiddenPrefixes* hidden) &&;
 
   absl::StatusOr<RangeTotals> ReadRange(const etcdserverpb::RangeRequest& request, RangeSink* sink) const override;
   absl::StatusOr<std::optional<KeyFacts>> Find(std::string_view key) const override;

@@ -10,9 +10,10 @@
 namespace keel::storage {
 
 // Whether `request` asks for a revision that the store has, but some of its keys do not.
-inline bool IsBelowCompactRange(const etcdserverpb::RangeRequest& request, const CompactRevisions& compact) {
+inline bool IsBelowCompactRange(const etcdserverpb::RangeRequest& request, const CompactRevisions& compact,
+                                const HiddenPrefixes& hidden) {
   return compact.ranges != nullptr && request.revision() > 0 &&
-         Revision(request.revision()) < compact.Of(IntervalOf(request.key(), request.range_end()));
+         Revision(request.revision()) < hidden.CompactRevisionOf(IntervalOf(request.key(), request.range_end()), compact);
 }
 
 class ReadView::Impl {
@@ -23,7 +24,7 @@ class ReadView::Impl {
               pin.compact_revisions().Highest()) {}
 
   const Pin pin;
-  const KeyspaceQuery query;
+  KeyspaceQuery query;
 };
 
 }  // namespace keel::storage

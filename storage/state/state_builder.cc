@@ -82,6 +82,12 @@ void StateBuilder::AddAuth(AuthBook* book) {
   for (const MetaWrite& write : writes) hash_.Add('u', write.key, write.value.value_or(""));
 }
 
+void StateBuilder::AddCompactRanges(const RevisionMap& ranges) {
+  if (ranges.empty()) return;
+  batch_->PutMeta(kCompactRangesKey, ranges.Encode());
+  batch_->PutMeta(kFormatKey, EncodeFormat(kFormatWithAuth));
+}
+
 absl::Status StateBuilder::WriteOut() {
   KEEL_RETURN_IF_ERROR(engine_->Write(batch_.get()));
   batch_ = engine_->NewBatch();

@@ -13,6 +13,7 @@
 #include "storage/state/engine.h"
 #include "storage/state/medium.h"
 #include "storage/state/record.h"
+#include "storage/state/revision_map.h"
 #include "storage/state/state_store.h"
 
 namespace keel::storage {
@@ -30,6 +31,8 @@ class StateBuilder {
   void AddLease(const LeaseRecord& lease);
   // Takes the writes of `book`.
   void AddAuth(AuthBook* book);
+  // Marks ranges as compacted further than the rest.
+  void AddCompactRanges(const RevisionMap& ranges);
 
   // Writes the rest and closes. The current revision is that of the last change, or `compact` when that is higher; it
   // is compacted to `compact` (-1: never).

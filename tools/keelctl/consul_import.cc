@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/layers/discovery/consul/definitions.h"
+#include "server/layers/discovery/model/family.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/txn.h"
 #include "tools/keelctl/http_get.h"
@@ -81,7 +82,7 @@ class ConsulImporter {
 
   absl::StatusOr<api::ImportResponse> Send(const consulpb::Request& request) {
     api::ImportRequest wrapped;
-    wrapped.set_family(server::kConsulFamily);
+    wrapped.set_family(server::consul::kFamily);
     wrapped.set_request(request.SerializeAsString());
     return CallImport(client_, wrapped);
   }

@@ -12,7 +12,9 @@
 #include "base/sha256.h"
 #include "base/status_macros.h"
 #include "client/src/snapshot_file.h"
+#include "server/member/layer_list.h"
 #include "server/member/restore/backup_input.h"
+#include "server/store/apply/families.h"
 #include "server/upkeep/archive/s3/address.h"
 #include "storage/disk.h"
 #include "storage/export/etcd_database.h"
@@ -36,7 +38,8 @@ absl::Status UnpackKeelBackup(std::string_view backup, bool skip_hash_check, con
 
 absl::Status WriteEtcdDatabase(const std::string& checkpoint, const Maintenance::SnapshotProgress& progress,
                                client::SnapshotFile* file) {
-  KEEL_ASSIGN_OR_RETURN(const auto database, storage::EtcdDatabase::Open(checkpoint));
+  KEEL_ASSIGN_OR_RETURN(const auto database,
+                        storage::EtcdDatabase::Open(checkpoint, server::AllFamilies().private_prefixes()));
   for (bool more = true; more;) {
     KEEL_ASSIGN_OR_RETURN(more, database->MeasureStep());
   }

@@ -7,6 +7,7 @@
 #include "base/random.h"
 #include "base/status_macros.h"
 #include "server/layers/zookeeper/model/commands.h"
+#include "server/layers/zookeeper/model/family.h"
 #include "server/store/apply/command_family.h"
 #include "storage/mapped_file.h"
 #include "tools/keelctl/keel_calls.h"
@@ -119,7 +120,7 @@ class TreeReplacement {
     next_.step = step;
     bytes_ = 0;
     api::ImportRequest request;
-    request.set_family(server::kZooKeeperFamily);
+    request.set_family(server::zookeeper::kFamily);
     request.set_request(zk::EncodeCommand(std::exchange(next_, {next_.run})));
     return CallImport(client_, request);
   }

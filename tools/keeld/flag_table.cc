@@ -14,6 +14,7 @@
 #include "base/string_view.h"
 #include "server/cluster/joining/layout.h"
 #include "document/yaml.h"
+#include "server/member/layer_list.h"
 #include "tools/keeld/setting_text.h"
 
 namespace keel::keeld {
@@ -34,16 +35,20 @@ absl::Status SetText(std::string_view text, Config* config) {
   return absl::OkStatus();
 }
 
-template <auto field>
-absl::Status SetNumber(std::string_view text, Config* config) {
-  using Number = std::remove_reference_t<decltype(config->*field)>;
+template <typename Number>
+absl::Status ReadNumberInto(std::string_view text, Number* field) {
   KEEL_ASSIGN_OR_RETURN(const WholeNumber number, ReadWholeNumber(text));
   constexpr auto kMax = static_cast<uint64_t>(std::numeric_limits<Number>::max());
   const bool fits = number.negative ? std::is_signed_v<Number> && number.magnitude <= kMax : number.magnitude <= kMax;
   if (!fits && number.magnitude > 0) return Bad(absl::StrCat("value out of range; the largest is ", kMax));
   const auto magnitude = static_cast<Number>(number.magnitude);
-  config->*field = number.negative ? static_cast<Number>(0 - magnitude) : magnitude;
+  *field = number.negative ? static_cast<Number>(0 - magnitude) : magnitude;
   return absl::OkStatus();
+}
+
+template <auto field>
+absl::Status SetNumber(std::string_view text, Config* config) {
+  return ReadNumberInto(text, &(config->*field));
 }
 
 template <uint32_t server::ClientLimits::*field>
@@ -108,13 +113,17 @@ absl::Status SetSamplingRate(std::string_view text, Config* config) {
   return absl::OkStatus();
 }
 
-template <std::vector<Url> Config::*field>
-absl::Status SetUrls(std::string_view text, Config* config) {
+absl::Status ReadUrlsInto(std::string_view text, std::vector<Url>* field) {
   auto urls = ParseUrlList(absl::StrJoin(SplitList(text), ","));
   if (!urls.ok()) return urls.status();
   if (urls->empty()) return Bad("no valid URLs given");
-  config->*field = *std::move(urls);
+  *field = *std::move(urls);
   return absl::OkStatus();
+}
+
+template <std::vector<Url> Config::*field>
+absl::Status SetUrls(std::string_view text, Config* config) {
+  return ReadUrlsInto(text, &(config->*field));
 }
 
 template <std::vector<std::string> Config::*field>
@@ -289,17 +298,17 @@ absl::Status SetOptionalUrls(std::string_view text, Config* config) {
   return text.empty() ? absl::OkStatus() : SetUrls<field>(text, config);
 }
 
-template <auto field, int usual_port>
-absl::Status SetAddresses(std::string_view text, Config* config) {
-  (config->*field).clear();
+absl::Status ReadPortInto(std::string_view text, const server::PortSetting& port) {
+  if (port.usual_port == 0) return text.empty() ? absl::OkStatus() : ReadUrlsInto(text, port.urls);
+  port.urls->clear();
   for (const absl::string_view each : absl::StrSplit(ToAbsl(text), ',', absl::SkipWhitespace())) {
     absl::string_view target = absl::StripAsciiWhitespace(each);
     const bool is_tls = absl::ConsumePrefix(&target, "tls://");
     const absl::StatusOr<Url> address = ParseUrl(absl::StrCat(is_tls ? "https://" : "http://", target));
     if (!address.ok() || address->port == 0) {
-      return Bad(absl::StrCat("must be addresses with ports, such as 127.0.0.1:", usual_port));
+      return Bad(absl::StrCat("must be addresses with ports, such as 127.0.0.1:", port.usual_port));
     }
-    (config->*field).push_back(*address);
+    port.urls->push_back(*address);
   }
   return absl::OkStatus();
 }
@@ -362,7 +371,7 @@ constexpr FlagKind kBool = FlagKind::kBool;
 constexpr FlagKind kDuration = FlagKind::kDuration;
 
 // Order: as in the help.
-constexpr Flag kFlags[] = {
+const Flag kFlags[] = {
     {.name = "config-file", .help = "YAML file of settings; all other flags and variables are then ignored."},
     // Identity, storage, timing.
     {.name = "name",
@@ -505,80 +514,11 @@ constexpr Flag kFlags[] = {
     {.name = "listen-metrics-urls",
      .help = "Further URLs that serve only /metrics and the health checks.",
      .set = SetOptionalUrls<&Config::listen_metrics_urls>},
-    {.name = "listen-dns-addresses",
-     .help = "Addresses, such as 127.0.0.1:8600, that answer DNS queries over UDP and TCP, or with tls:// over TLS.",
-     .set = SetAddresses<&Config::listen_dns_addresses, 8600>},
-    {.name = "dns-domain",
-     .default_text = "keel.internal",
-     .help = "The domain that DNS serves beside the domain consul.",
-     .set = SetText<&Config::dns_domain>},
-    {.name = "dns-user",
-     .help = "The user whose rights DNS queries have while authentication is on. Without one they are refused.",
-     .set = SetText<&Config::dns_user>},
-    {.name = "datacenter",
-     .default_text = "dc1",
-     .help = "The cluster's name for Consul's clients, and in DNS names such as web.service.dc1.consul.",
-     .set = SetText<&Config::datacenter>},
-    {.name = "listen-zookeeper-addresses",
-     .help = "Addresses, such as 127.0.0.1:2181, that serve ZooKeeper's clients, or with tls:// over TLS.",
-     .set = SetAddresses<&Config::listen_zookeeper_addresses, 2181>},
-    {.name = "zookeeper-user",
-     .help = "The user whose rights ZooKeeper's clients have while authentication is on. Without one they are refused.",
-     .set = SetText<&Config::zookeeper_user>},
-    {.name = "zookeeper-super-digest",
-     .help = "The digest, USER:HASH, of a ZooKeeper login that passes every ACL.",
-     .set = SetText<&Config::zookeeper_super_digest>},
-    {.name = "zookeeper-min-session-timeout",
-     .kind = kDuration,
-     .default_text = "4s",
-     .help = "The shortest timeout that a ZooKeeper session gets.",
-     .set = SetDuration<&Config::zookeeper_min_session_timeout>},
-    {.name = "zookeeper-max-session-timeout",
-     .kind = kDuration,
-     .default_text = "40s",
-     .help = "The longest timeout that a ZooKeeper session gets.",
-     .set = SetDuration<&Config::zookeeper_max_session_timeout>},
-    {.name = "zookeeper-sweep-interval",
-     .kind = kDuration,
-     .default_text = "1m0s",
-     .help = "Interval at which the leader deletes ZooKeeper's empty containers and expired TTL nodes.",
-     .set = SetDuration<&Config::zookeeper_sweep_interval>},
-    {.name = "zookeeper-max-request-bytes",
-     .default_text = "1048575",
-     .help = "The largest request of a ZooKeeper client, like jute.maxbuffer. --max-request-bytes applies too.",
-     .set = SetNumber<&Config::zookeeper_max_request_bytes>},
-    {.name = "zookeeper-memory-bytes",
-     .default_text = "1073741824",
-     .help = "Memory for the buffers and watches of ZooKeeper's clients. One address may take half of what is free.",
-     .set = SetNumber<&Config::zookeeper_memory_bytes>},
-    {.name = "zookeeper-max-ephemerals",
-     .default_text = "20000",
-     .help = "The most ephemeral nodes of one ZooKeeper session. All writes wait while a session's nodes are deleted.",
-     .set = SetNumber<&Config::zookeeper_max_ephemerals>},
-    {.name = "listen-consul-urls",
-     .help = "URLs, such as http://127.0.0.1:8500, that serve Consul's HTTP API.",
-     .set = SetOptionalUrls<&Config::listen_consul_urls>},
-    {.name = "consul-trusted-proxies",
-     .help = "Addresses or networks of proxies whose X-Forwarded-For names the node of a Consul client.",
-     .set = SetNames<&Config::consul_trusted_proxies>},
-    {.name = "consul-open-unowned-sessions",
+    {.name = "open-layer-records",
      .kind = kBool,
      .default_text = "false",
-     .help = "Let any user see, use and destroy the Consul sessions that were made while authentication was off.",
-     .set = SetBool<&Config::consul_open_unowned_sessions>},
-    {.name = "check-networks",
-     .help = "Networks that health checks may call besides their instance's address.",
-     .set = SetNames<&Config::check_networks>},
-    {.name = "check-ca-file",
-     .help = "The authorities that health checks trust, in place of the system's.",
-     .set = SetText<&Config::check_ca_file>},
-    {.name = "check-guard-percent",
-     .default_text = "50",
-     .help = "If more of a service's instances fall silent together, they stay listed for ten minutes. 100: never.",
-     .set = SetNumber<&Config::check_guard_percent>},
-    {.name = "listen-eureka-urls",
-     .help = "URLs, such as http://127.0.0.1:8761, that serve Eureka's REST API.",
-     .set = SetOptionalUrls<&Config::listen_eureka_urls>},
+     .help = "Let etcd's clients see the private records of other protocols in wider ranges, and write them by name.",
+     .set = SetBool<&Config::open_layer_records>},
     {.name = "listen-client-http-urls",
      .help = "Further URLs to listen on for clients. Keel serves HTTP and gRPC on all of them.",
      .set = SetOptionalUrls<&Config::listen_client_http_urls>},
@@ -1020,15 +960,45 @@ constexpr Flag kFlags[] = {
     {.name = "proxy", .default_text = "off", .refusal = "Keel is no proxy"},
 };
 
+absl::Status SetLayerSetting(size_t position, std::string_view text, Config* config) {
+  const auto field = server::SettingsOfLayers(&config->layers)[position].field;
+  if (const auto* port = std::get_if<server::PortSetting>(&field)) return ReadPortInto(text, *port);
+  if (const auto* on = std::get_if<bool*>(&field)) return ReadSwitch(text, *on);
+  if (const auto* number = std::get_if<uint32_t*>(&field)) return ReadNumberInto(text, *number);
+  if (const auto* number = std::get_if<uint64_t*>(&field)) return ReadNumberInto(text, *number);
+  if (const auto* duration = std::get_if<absl::Duration*>(&field)) return ReadDurationInto(text, *duration);
+  if (const auto* names = std::get_if<std::vector<std::string>*>(&field)) {
+    **names = SplitList(text);
+  } else {
+    *std::get<std::string*>(field) = text;
+  }
+  return absl::OkStatus();
+}
+
+std::vector<Flag> WithFlagsOfLayers() {
+  std::vector<Flag> flags(std::begin(kFlags), std::end(kFlags));
+  server::LayerSettings defaults;
+  for (size_t position = 0; const server::LayerSetting& setting : server::SettingsOfLayers(&defaults)) {
+    Flag flag{.name = setting.name, .default_text = setting.default_text, .help = setting.help};
+    if (std::holds_alternative<bool*>(setting.field)) flag.kind = kBool;
+    if (std::holds_alternative<absl::Duration*>(setting.field)) flag.kind = kDuration;
+    flag.set = std::bind_front(SetLayerSetting, position++);
+    flags.push_back(std::move(flag));
+  }
+  return flags;
+}
+
 }  // namespace
 
-std::span<const Flag> FlagTable() { return kFlags; }
+std::span<const Flag> FlagTable() {
+  static const auto& flags = *new std::vector<Flag>(WithFlagsOfLayers());
+  return flags;
+}
 
 const Flag* FindFlag(std::string_view name) {
   const auto find = [](std::string_view wanted) -> const Flag* {
-    const auto found =
-        std::find_if(std::begin(kFlags), std::end(kFlags), [&](const Flag& flag) { return flag.name == wanted; });
-    return found == std::end(kFlags) ? nullptr : &*found;
+    const auto found = std::ranges::find(FlagTable(), wanted, &Flag::name);
+    return found == FlagTable().end() ? nullptr : &*found;
   };
   if (const Flag* flag = find(name); flag != nullptr) return flag;
   constexpr std::string_view kOldPrefix = "experimental-";

@@ -2,6 +2,7 @@
 
 // Every flag that etcd knows and what Keel does with it.
 
+#include <functional>
 #include <span>
 #include <string_view>
 
@@ -19,7 +20,7 @@ struct Flag {
   std::string_view help;          // Empty: not in the help.
   // Puts the value into the configuration; null: see `refusal`. The error is just the reason.
   // kUnimplemented is only a warning: the value was taken, but a part of it has no effect.
-  absl::Status (*set)(std::string_view text, server::Config* config) = nullptr;
+  std::function<absl::Status(std::string_view text, server::Config* config)> set = nullptr;
   // Not empty: the flag is refused for this reason unless it is given its default. Empty and no `set`: accepted, has
   // no effect, and a warning says so.
   std::string_view refusal;

@@ -14,11 +14,11 @@ namespace keel::server {
 
 using joining::Standing;
 
-StateFacts FactsOf(const storage::StateStore& store) {
+StateSummary FactsOf(const storage::StateStore& store) {
   return {store.applied().index, store.membership().index, store.members(), LayoutOf(store)};
 }
 
-void DescribeState(const StateFacts& state, Standing* standing) {
+void DescribeState(const StateSummary& state, Standing* standing) {
   standing->set_applied_index(state.applied_index);
   standing->set_membership_index(state.membership_index);
   *standing->mutable_former_foundings() = state.layout.former_foundings();

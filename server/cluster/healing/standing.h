@@ -22,16 +22,16 @@ struct Survey {
   std::vector<std::string> errors;
 };
 
-struct StateFacts {
+struct StateSummary {
   uint64_t applied_index = 0;
   uint64_t membership_index = 0;
   std::vector<storage::MemberRecord> members;
   joining::Layout layout;
 };
-StateFacts FactsOf(const storage::StateStore& store);
+StateSummary FactsOf(const storage::StateStore& store);
 
 // These fill in a standing. Call DescribeRecord() last, because the recovery token depends on the other fields.
-void DescribeState(const StateFacts& state, joining::Standing* standing);
+void DescribeState(const StateSummary& state, joining::Standing* standing);
 void DescribeLog(raft::Index start, raft::EntryId last, const raft::Membership& newest, joining::Standing* standing);
 void DescribeRaft(const raft::CoreStatus& status, joining::Standing* standing);  // It includes the log.
 void DescribeRecord(const joining::Record& record, joining::Standing* standing);

@@ -33,6 +33,7 @@ inline constexpr VersionedFeature kNamespaces = {.name = "namespaces", .since = 
 inline constexpr VersionedFeature kMigrations = {.name = "migrations from etcd", .since = 3};
 inline constexpr VersionedFeature kStaticTokens = {.name = "static tokens", .since = 3};
 inline constexpr VersionedFeature kOtherProtocols = {.name = "writes through other protocols than etcd's", .since = 3};
+inline constexpr VersionedFeature kPrefixCompaction = {.name = "compactions of a layer's history", .since = 4};
 
 // The known facts about one member's version.
 struct MemberVersion {

@@ -45,20 +45,19 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
 
   // Returns an empty string if the answer must not be shared.
   absl::StatusOr<std::string> CacheKey() const {
-    KEEL_ASSIGN_OR_RETURN(const storage::StateStore* const state, store_.Read(Caller::Internal(), {}));
-    const auto auth = state->auth();
+    const std::optional<uint64_t> rights = store_.facts().rights_revision();
     // This check comes second. A caller whose token is revoked sees nothing, which must not pass for its user's answer.
-    KEEL_RETURN_IF_ERROR(store_.Read(*caller_, query_.needs).status());
+    KEEL_RETURN_IF_ERROR(store_.Authorize(*caller_, query_.needs));
     const std::string& user = caller_->who().user();
-    if (query_.name.empty() || (auth->enabled() && user.empty())) return std::string();
-    return absl::StrCat(auth->enabled(), " ", auth->revision(), " ", user.size(), " ", user, query_.name);
+    if (query_.name.empty() || (rights.has_value() && user.empty())) return std::string();
+    return absl::StrCat(rights.has_value(), " ", rights.value_or(0), " ", user.size(), " ", user, query_.name);
   }
 
   // Sets the response, unless the query has to wait.
   absl::Status Evaluate(const storage::ReadView& view, const std::shared_ptr<ReplyShare>& share) {
     KEEL_ASSIGN_OR_RETURN(std::string key, CacheKey());
     if (query_.variant != nullptr && !key.empty()) {
-      Reading reading(&store_, caller_, &view, share.get());
+      Reading reading(&store_, call_->backend.own_prefix, caller_, &view, share.get());
       key += query_.variant(reading);
       KEEL_RETURN_IF_ERROR(reading.status());
     }
@@ -74,7 +73,7 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
     }
     const bool is_due = std::cmp_greater(entry.index, query_.known_index) || is_time_up_;
     if (is_due && entry.response == nullptr) {
-      Reading reading(&store_, caller_, &view, share.get());
+      Reading reading(&store_, call_->backend.own_prefix, caller_, &view, share.get());
       absl::StatusOr<HttpResponse> rendered = query_.render(reading);
       KEEL_RETURN_IF_ERROR(reading.status());
       if (!rendered.ok() || reading.is_cut()) return rendered.status();

@@ -4,10 +4,6 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "base/status_macros.h"
-#include "server/layers/discovery/model/catalog_commands.h"
-#include "server/layers/discovery/model/family.h"
-#include "server/layers/discovery/model/layout.h"
-#include "server/layers/discovery/model/registrations.h"
 
 namespace keel::server::rest {
 namespace {
@@ -69,7 +65,7 @@ void Call::Read(Needs needs, Consistency consistency, std::function<absl::Status
   auto work = [this, consistency, look = std::move(look)](const Caller& checked, Done end) {
     const auto attempt = [this, checked, look](const storage::ReadView& view,
                                                const std::shared_ptr<ReplyShare>& share) {
-      Reading reading(&backend.store, &checked, &view, share.get());
+      Reading reading(&backend.store, backend.own_prefix, &checked, &view, share.get());
       const absl::Status status = look(reading);
       share_ = share;
       return reading.status().ok() ? status : reading.status();
@@ -82,25 +78,12 @@ void Call::Read(Needs needs, Consistency consistency, std::function<absl::Status
                       });
 }
 
-void Call::Change(const consulpb::Request& change, std::function<void(const std::string&)> then) {
-  if (const absl::Status valid = change.has_add() ? consul::Validate(change.add()) : absl::OkStatus(); !valid.ok())
-    return Fail(valid);
-  backend.store.Execute(caller, consul::ToFamilyRequest(change),
+void Call::Execute(FamilyRequest change, std::function<void(const std::string&)> then) {
+  backend.store.Execute(caller, std::move(change),
                         [self = shared_from_this(), then = std::move(then)](const absl::StatusOr<FamilyReply>& reply) {
                           self->has_changed_ = reply.ok();
                           reply.ok() ? then(reply->bytes) : self->Fail(reply.status());
                         });
-}
-
-void Call::Change(const consulpb::Request& change, HttpResponse success) {
-  Change(change, [this, success = std::move(success)](const std::string&) { Respond(success); });
-}
-
-void Call::ReadThenChange(const consulpb::Request& draft, const HttpResponse& success,
-                          const std::function<absl::Status(Reading&, consulpb::Request*)>& prepare) {
-  const auto change = std::make_shared<consulpb::Request>(draft);
-  const auto look = [change, prepare](Reading& reading) { return prepare(reading, change.get()); };
-  Read(NeedsToList({}), Consistency::kLinearizable, look, [this, change, success] { Change(*change, success); });
 }
 
 void Call::Renew(int64_t lease, std::function<void(bool)> then) {
@@ -111,36 +94,6 @@ void Call::Renew(int64_t lease, std::function<void(bool)> then) {
                         [self = shared_from_this(), renewal, then = std::move(then)](const absl::Status& status) {
                           status.ok() ? then(renewal->second.ttl() > 0) : self->Fail(status);
                         });
-}
-
-void Call::Heartbeat(std::function<absl::Status(Reading&, consulpb::Report*)> describe) {
-  struct Plan {
-    consulpb::Request change;
-    int64_t lease = 0;  // Zero if there is none to renew.
-    bool is_unchanged = false;
-  };
-  const auto plan = std::make_shared<Plan>();
-  const auto look = [plan, describe = std::move(describe)](Reading& reading) {
-    consulpb::Report& report = *plan->change.mutable_report();
-    KEEL_RETURN_IF_ERROR(describe(reading, &report));
-    const auto owner = consul::OwnerOfCheck(reading.keys(), report.node(), report.check());
-    if (!owner.has_value()) return consul::NoTtlCheckError(report.check());
-    KEEL_RETURN_IF_ERROR(reading.Authorize(consul::NeedsOf(Access::kWrite, *owner)));
-    plan->is_unchanged = report.kind() == consulpb::Report::RENEWAL ||
-                         consul::FindCheck(*owner, report.check())->health() == report.health();
-    const auto alive =
-        reading.keys().Get(consul::LeaseKey(consul::RegistrationKey(owner->node(), owner->id()), report.check()));
-    // A limit may refuse the change. The TTL must then run out only if the instance has reported its failure.
-    const bool renews = plan->is_unchanged || report.health() != consulpb::CRITICAL;
-    plan->lease = renews && alive.has_value() ? alive->lease : 0;
-    return absl::OkStatus();
-  };
-  caller.is_renewal = true;
-  Read(NeedsToList({}), Consistency::kLinearizable, look, [this, plan] {
-    Renew(plan->lease, [this, plan](bool is_renewed) {
-      is_renewed && plan->is_unchanged ? Respond({}) : Change(plan->change, HttpResponse());
-    });
-  });
 }
 
 HttpResponse JsonResponse(std::string body, int status) {

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 #include "server/frontend/rest/answer_cache.h"
-#include "server/layers/discovery/reading.h"
+#include "server/frontend/rest/reading.h"
 #include "server/recipes/change_waiters.h"
 #include "server/transport/http/http_text.h"
 #include "server/transport/http/query.h"
@@ -13,9 +13,10 @@ namespace keel::server::rest {
 
 // What the calls of one port share.
 struct Backend {
-  explicit Backend(Store* of) : store(*of), waiters(of) {}
+  Backend(Store* of, std::string prefix) : store(*of), own_prefix(std::move(prefix)), waiters(of) {}
 
   Store& store;
+  const std::string own_prefix;  // The layer reads these keys for any caller, and decides itself what to reveal.
   ChangeWaiters waiters;
   AnswerCache answers;
 };
@@ -32,15 +33,9 @@ class Call : public std::enable_shared_from_this<Call> {
   // Runs `look` on a reader thread, perhaps more than once.
   void Read(Needs needs, Consistency consistency, std::function<absl::Status(Reading&)> look,
             std::function<void()> then);
-  void Change(const consulpb::Request& change, std::function<void(const std::string& reply)> then);
-  void Change(const consulpb::Request& change, HttpResponse success);
-  // Sends the change after `prepare` has completed or refused it in a linearizable read.
-  void ReadThenChange(const consulpb::Request& draft, const HttpResponse& success,
-                      const std::function<absl::Status(Reading&, consulpb::Request*)>& prepare);
+  void Execute(FamilyRequest change, std::function<void(const std::string& reply)> then);
   // Tells whether the lease still exists. REQUIRES: a step has checked the caller's right to the lease's subject.
   void Renew(int64_t lease, std::function<void(bool)> then);
-  // Feeds the TTL check that `describe` names in the report, and answers with 200. It writes only if the check changes.
-  void Heartbeat(std::function<absl::Status(Reading&, consulpb::Report*)> describe);
 
   Backend& backend;
   HttpRequest request;

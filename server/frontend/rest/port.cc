@@ -6,8 +6,9 @@
 
 namespace keel::server::rest {
 
-Port::Port(Options options, Store* store, Metrics* metrics) : options_(std::move(options)) {
-  if (!options_.listener.listen.empty()) backend_.emplace(store);
+Port::Port(Options options, std::string own_prefix, Serve serve)
+    : options_(std::move(options)), own_prefix_(std::move(own_prefix)), serve_(std::move(serve)) {
+  Metrics* const metrics = options_.metrics;
   const std::string prefix = "keel_" + options_.name;
   const std::string subject = "Requests at --listen-" + options_.name + "-urls that got ";
   metrics->AddCounter(prefix + "_requests_total", subject + "an answer.", &requests_);
@@ -16,7 +17,8 @@ Port::Port(Options options, Store* store, Metrics* metrics) : options_(std::move
 }
 
 absl::Status Port::Bind() {
-  if (!backend_.has_value()) return absl::OkStatus();
+  if (options_.listener.listen.empty()) return absl::OkStatus();
+  backend_.emplace(options_.store, own_prefix_);
   KEEL_ASSIGN_OR_RETURN(listener_, ClientListener::Bind(options_.listener));
   if (options_.tls != nullptr) listener_->UseTls(options_.tls);
   return absl::OkStatus();
@@ -44,7 +46,7 @@ void Port::Handle(HttpRequest request, HttpDone done) {
     done(std::move(response));
   };
   if (std::optional<HttpResponse> refusal = options_.refusal(request)) return counted(*std::move(refusal));
-  options_.serve(&*backend_, std::move(request), std::move(counted));
+  serve_(&*backend_, std::move(request), std::move(counted));
 }
 
 }  // namespace keel::server::rest

@@ -20,10 +20,13 @@ class Port final : public HttpHandler {
     std::shared_ptr<TlsSource> tls;
     // Applies --cors and --host-whitelist.
     std::function<std::optional<HttpResponse>(const HttpRequest&)> refusal;
-    std::function<void(Backend*, HttpRequest, HttpDone)> serve;
+    Store* store = nullptr;
+    Metrics* metrics = nullptr;
   };
+  using Serve = std::function<void(Backend*, HttpRequest, HttpDone)>;
 
-  Port(Options options, Store* store, Metrics* metrics);
+  // `own_prefix` is as in Backend.
+  Port(Options options, std::string own_prefix, Serve serve);
 
   absl::Status Bind();
   void Start();
@@ -33,6 +36,8 @@ class Port final : public HttpHandler {
 
  private:
   const Options options_;
+  const std::string own_prefix_;
+  const Serve serve_;
   std::atomic<uint64_t> requests_ = 0;
   std::atomic<uint64_t> refusals_ = 0;
   std::atomic<uint64_t> failures_ = 0;

@@ -73,9 +73,9 @@ absl::Status BlockingCall::Await(const std::function<void(Done)>& start) {
 absl::Status BlockingCall::Look(const std::function<absl::Status(rest::Reading&)>& look) {
   Store& store = call_.backend.store;
   const auto work = [&](const Caller& checked, Done end) {
-    const auto attempt = [&store, &look, checked](const storage::ReadView& view,
-                                                  const std::shared_ptr<ReplyShare>& share) {
-      rest::Reading reading(&store, &checked, &view, share.get());
+    const auto attempt = [this, &store, &look, checked](const storage::ReadView& view,
+                                                        const std::shared_ptr<ReplyShare>& share) {
+      rest::Reading reading(&store, call_.backend.own_prefix, &checked, &view, share.get());
       KEEL_RETURN_IF_ERROR(look(reading));
       return reading.status();
     };

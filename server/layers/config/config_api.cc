@@ -137,7 +137,7 @@ class ConfigApiImpl final : public ConfigApi {
   rest::Backend* Backend() {
     absl::MutexLock lock(&mu_);
     if (is_stopped_) return nullptr;
-    if (backend_ == nullptr) backend_ = std::make_unique<rest::Backend>(&store_);
+    if (backend_ == nullptr) backend_ = std::make_unique<rest::Backend>(&store_, "/keel/config/");
     return backend_.get();
   }
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "server/layers/discovery/reading.h"
+#include "server/frontend/rest/reading.h"
 
 namespace keel::server::configs {
 

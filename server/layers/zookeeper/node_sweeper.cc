@@ -13,7 +13,7 @@ NodeSweeper::NodeSweeper(Store* store, absl::Duration interval) : store_(*store)
 absl::Duration NodeSweeper::Step() {
   constexpr size_t kKeyBytesAtOnce = 32 << 10;
   if (!store_.IsLeader() || requests_.available() == 0) return interval_;
-  const storage::ReadView view = (*store_.Read(Caller::Internal(), {}))->View();
+  const CheckedView view = store_.Look(zookeeper::kTreePrefix);
   const std::string prefix = zookeeper::kPerishablePrefix;
   zookeeper::Sweep sweep{absl::ToUnixMillis(absl::Now())};
   size_t bytes = 0;

@@ -10,6 +10,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/member/layer_list.h"
 #include "server/store/apply/applier.h"
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/parse_command.h"
@@ -45,7 +46,7 @@ class Replayer {
         proposer_(Proposer::Create({}, 0, &Clock::Real())),
         watch_(WatchHub::Create({}, store, &Clock::Real())),
         leases_(LeaseKeeper::Create({}, raft::kNobody, &Clock::Real(), store)),
-        applier_(Applier::Create({}, store, proposer_.get(), watch_.get(), leases_.get())) {}
+        applier_(Applier::Create({.families = &AllFamilies()}, store, proposer_.get(), watch_.get(), leases_.get())) {}
 
   absl::StatusOr<Replayed> Run(const archive::Position& base) {
     KEEL_RETURN_IF_ERROR(InArchiveFile(plan_.base, Verify(base)));
@@ -128,7 +129,7 @@ class Replayer {
   absl::StatusOr<bool> WouldChangeKeys(const raft::Entry& entry) {
     command::Command command;
     if (entry.type != raft::EntryType::kCommand || !ParseCommand(entry.payload.view(), &command)) return false;
-    CommandExecutor executor({}, &store_);
+    CommandExecutor executor({.families = &AllFamilies()}, &store_);
     storage::ApplyBatch batch = store_.BeginBatch();
     const storage::AppliedPosition position{.index = entry.id.index.value(), .term = entry.id.term.value()};
     batch.BeginEntry(position);

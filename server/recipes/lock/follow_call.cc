@@ -22,7 +22,7 @@ void FollowCall::Begin() {
 void FollowCall::Look() {
   if (!end_.ok()) return;
   StopWatching();
-  const storage::ReadView view = core_->View();
+  const CheckedView view = core_->View();
   auto oldest = OldestUnder(prefix_, view);
   if (!oldest.ok()) {
     Abort(AsUnknown(oldest.status()));

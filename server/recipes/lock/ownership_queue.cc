@@ -66,7 +66,7 @@ class OwnershipQueueImpl final : public OwnershipQueue {
           Finish(AsUnknown(status));
           return;
         }
-        const storage::ReadView view = core_->View();
+        const CheckedView view = core_->View();
         auto oldest = OldestUnder(prefix_, view);
         if (!oldest.ok()) {
           Finish(AsUnknown(oldest.status()));

@@ -70,7 +70,7 @@ class QueueCore {
   void Leave(const std::shared_ptr<QueueCall>& call);
   KeyWatches* watches();
   // Does not check rights. The store checks a read before its answer leaves, and TurnCall checks before a grant.
-  storage::ReadView View() const { return (*store_->Read(Caller::Internal(), {}))->View(); }
+  CheckedView View() const { return store_->Look(""); }
   // A caller was told that the key created then has its turn. Keeps no large keys, and forgets all when there
   // are many.
   void NoteHeld(const std::string& key, storage::Revision create);

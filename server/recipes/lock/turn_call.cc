@@ -143,7 +143,7 @@ void TurnCall::InLine(const etcdserverpb::TxnResponse& txn) {
   }
 }
 
-absl::StatusOr<TurnCall::Line> TurnCall::LineIn(const storage::ReadView& view) const {
+absl::StatusOr<TurnCall::Line> TurnCall::LineIn(const CheckedView& view) const {
   Line line;
   const absl::Status status = view.ForEach(request_.prefix, PrefixEnd(request_.prefix),
                                            [&](std::string_view key, const storage::KeyFacts& facts) {
@@ -163,7 +163,7 @@ absl::StatusOr<TurnCall::Line> TurnCall::LineIn(const storage::ReadView& view) c
 void TurnCall::Look() {
   if (!done_) return;
   StopWatching();
-  const storage::ReadView view = core_->View();
+  const CheckedView view = core_->View();
   const absl::StatusOr<Line> line = LineIn(view);
   if (!line.ok()) {
     Finish(AsUnknown(line.status()));
@@ -205,7 +205,7 @@ void TurnCall::OnConfirmed(const absl::Status& status) {
     Withdraw();
     return;
   }
-  const storage::ReadView view = core_->View();
+  const CheckedView view = core_->View();
   const auto facts = view.Find(turn_.key);
   if (!facts.ok()) {
     Finish(AsUnknown(facts.status()));

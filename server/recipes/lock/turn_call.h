@@ -45,7 +45,7 @@ class TurnCall final : public QueueCall {
   void TakeOver(const mvccpb::KeyValue& own);
   void OnTakenOver(const absl::StatusOr<ApplyResult>& result);
   void InLine(const etcdserverpb::TxnResponse& txn);
-  absl::StatusOr<Line> LineIn(const storage::ReadView& view) const;
+  absl::StatusOr<Line> LineIn(const CheckedView& view) const;
   // Looks who is ahead; watches the nearest one, or goes on.
   void Look();
   void Confirm();

@@ -18,7 +18,6 @@
 #include "raft/membership.h"
 #include "server/cluster/membership/stored_membership.h"
 #include "server/store/apply/command_executor.h"
-#include "server/store/apply/command_family.h"
 #include "server/store/apply/command_name.h"
 #include "server/store/apply/parse_command.h"
 #include "server/store/apply/request_check.h"
@@ -58,7 +57,7 @@ bool TouchesFewKeys(const command::Command& command) {
 
 // False: applying it would stop every member, or leave a state that no member can open. The state keeps the names of
 // roles and members, and URLs, in protobuf strings, which cannot be read back unless they are UTF-8.
-bool IsSafeToApply(const command::Command& command) {
+bool IsSafeToApply(const command::Command& command, const Families& families) {
   if (command.has_auth()) {
     const auth::Change::Operation operation = command.auth().operation();
     return auth::Change::Operation_IsValid(operation) && operation != auth::Change::UNSPECIFIED &&
@@ -67,7 +66,7 @@ bool IsSafeToApply(const command::Command& command) {
   if (command.has_namespace_change()) {
     return command.namespace_change().change_case() != command::NamespaceChange::CHANGE_NOT_SET;
   }
-  if (command.has_family()) return IsUnderstood(command.family());
+  if (command.has_family()) return families.Understand(command.family());
   if (command.has_migration()) return command.migration().step_case() != api::MigrationStepRequest::STEP_NOT_SET;
   if (command.has_member_attributes()) {
     const command::MemberAttributes& member = command.member_attributes();
@@ -85,7 +84,7 @@ class ApplierImpl final : public Applier {
         proposer_(proposer),
         watch_(watch),
         leases_(leases),
-        executor_({.quota_bytes = options.quota_bytes, .answer_bytes_max = options.answer_bytes_max}, store),
+        executor_({options.quota_bytes, options.answer_bytes_max, options.families, options.hidden}, store),
         arena_block_(kArenaBytes) {}
 
   void SetLeadershipListener(std::function<void(raft::Role, raft::Term, raft::MemberId)> listener) override {
@@ -130,7 +129,7 @@ class ApplierImpl final : public Applier {
 
   bool Accepts(const raft::Payload& payload) const override {
     command::Command command;
-    return ParseCommand(payload.view(), &command) && IsSafeToApply(command);
+    return ParseCommand(payload.view(), &command) && IsSafeToApply(command, *options_.families);
   }
 
   bool IsQuick(const raft::Entry& entry) const override {

@@ -11,6 +11,7 @@
 #include "raft/state_machine.h"
 #include "server/cluster/proposer.h"
 #include "server/store/apply/apply_observer.h"
+#include "server/store/apply/families.h"
 #include "server/store/lease/lease_keeper.h"
 #include "server/store/watch/watch_hub.h"
 #include "storage/state/state_store.h"
@@ -31,6 +32,8 @@ class Applier : public raft::StateMachine {
       if (answer) answer();
     };
     ApplyObserver* observer = nullptr;  // Null: nobody counts.
+    const Families* families = &Families::None();
+    const storage::HiddenPrefixes* hidden = &storage::HiddenPrefixes::None();  // See CommandExecutor.
   };
 
   // Borrowed, all outlive it.

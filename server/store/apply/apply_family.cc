@@ -1,11 +1,10 @@
 // Runs the request of a command family, and stores its net effect.
 
+#include <ranges>
 #include <utility>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/cluster/versions/cluster_version.h"
-#include "server/layers/discovery/model/family.h"
-#include "server/layers/zookeeper/model/family.h"
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/command_family.h"
 #include "server/store/apply/namespace_commands.h"
@@ -15,40 +14,15 @@
 namespace keel::server {
 namespace {
 
-using FamilyCall = std::function<absl::StatusOr<std::string>(const FamilyContext&)>;
-
-// Returns null for a command that only a later version knows.
-FamilyCall ParseFamilyCommand(const command::FamilyCommand& command) {
-  const auto bind = [](auto execute, auto parsed) -> FamilyCall {
-    if (!parsed.has_value()) return nullptr;
-    return std::bind_front(execute, *std::move(parsed));
-  };
-  if (command.family() == kConsulFamily) return bind(consul::Execute, consul::ParseRequest(command.request()));
-  if (command.family() == kZooKeeperFamily) return bind(zookeeper::Execute, zookeeper::ParseCommand(command.request()));
-  return nullptr;
-}
-
-// Leaves unknown versions out, because members that have run 0.1 differ in which they know. The proposer counts those.
-uint32_t OldestVersion(const storage::ApplyBatch& batch) {
-  uint32_t oldest = UINT32_MAX;
-  for (const storage::MemberRecord& member : batch.Members()) {
-    for (const uint32_t version : {member.version.running, member.version.downgrade_target}) {
-      if (version != 0) oldest = std::min(oldest, version);
-    }
-  }
-  return oldest;
-}
-
-// Gives a new ZooKeeper tree a namespace with a short history, because its users never compact. What the operator has
-// defined before stays as it is.
-absl::Status DefineTreeNamespace(const Overlay& keys, storage::ApplyBatch* batch) {
-  constexpr int64_t kHistorySeconds = 300;
-  const auto change = keys.changes().find(zookeeper::kHeadKey);
+// Gives a family's first records a namespace with a short history, because their users never compact. What the operator
+// has defined before stays as it is.
+absl::Status DefineNamespace(const CommandFamily& family, const Overlay& keys, storage::ApplyBatch* batch) {
+  const auto change = keys.changes().find(family.first_key);
   if (change == keys.changes().end()) return absl::OkStatus();
   if (const auto& head = change->second; !head.has_value() || head->create != head->mod) return absl::OkStatus();
   api::Namespace definition;
-  definition.set_prefix(zookeeper::kTreePrefix);
-  definition.set_history_seconds(kHistorySeconds);
+  definition.set_prefix(family.private_prefix);
+  definition.set_history_seconds(family.history_seconds);
   if (const auto* const known = batch->namespaces().Find(definition.prefix()))
     definition.MergeFrom(known->definition());
   // The definition is refused if it overlaps another namespace.
@@ -94,13 +68,20 @@ absl::Status WriteOverlay(const Overlay& keys, int64_t lease, storage::ApplyBatc
   return absl::OkStatus();
 }
 
-}  // namespace
+FamilyOutcome OutcomeOf(const Overlay& keys, std::string reply, int64_t written_bytes) {
+  FamilyOutcome outcome{
+      .reply = std::move(reply), .written_bytes = written_bytes, .is_unfinished = keys.is_unfinished()};
+  for (const auto& [key, stored] : keys.changes() | std::views::take(FamilyOutcome::kKeysMax))
+    outcome.keys.push_back(key);
+  return outcome;
+}
 
-bool IsUnderstood(const command::FamilyCommand& command) { return ParseFamilyCommand(command) != nullptr; }
+}  // namespace
 
 absl::Status CommandExecutor::ExecuteFamily(const command::Command& command, Step* step) {
   const command::FamilyCommand& family = command.family();
-  const FamilyCall execute = ParseFamilyCommand(family);
+  const CommandFamily* const known = options_.families->Find(family.family());
+  const FamilyCall execute = known == nullptr ? nullptr : known->parse(family.request());
   if (execute == nullptr) {
     return absl::InternalError(
         "the log holds a request that this version does not know; run the version the rest of the cluster runs");
@@ -115,23 +96,21 @@ absl::Status CommandExecutor::ExecuteFamily(const command::Command& command, Ste
   const auto authorize = [&](const Needs& needs) {
     return command.internal() ? absl::OkStatus() : Authorize(batch, command.caller(), needs);
   };
-  absl::StatusOr<std::string> reply =
-      execute({keys, batch.auth().enabled() ? command.caller().user() : "", authorize, OldestVersion(batch)});
+  absl::StatusOr<std::string> reply = execute({keys, batch.auth().enabled() ? command.caller().user() : "", authorize,
+                                               std::min(family.cluster_version(), OldestVersion(batch))});
   // No failed read may pass for an answer, because the other members have not met it.
   if (!keys.status().ok())
     return absl::IsNotFound(keys.status()) ? absl::DataLossError(keys.status().message()) : keys.status();
   if (step->result->status = reply.status(); !reply.ok()) return absl::OkStatus();
-  if (cost > 0) KEEL_RETURN_IF_ERROR(CheckNamespaceLimits(keys, batch));
-  KEEL_RETURN_IF_ERROR(DefineTreeNamespace(keys, &batch));
+  if (cost > 0 || keys.enforces_limits()) KEEL_RETURN_IF_ERROR(CheckNamespaceLimits(keys, batch));
+  KEEL_RETURN_IF_ERROR(DefineNamespace(*known, keys, &batch));
+  const int64_t bytes_before = batch.stored_bytes();
   KEEL_RETURN_IF_ERROR(WriteOverlay(keys, family.first_lease(), &batch, step->effects));
-  const bool is_over_quota = TakesOverQuota(cost);
-  step->effects->over_quota |= is_over_quota;
-  // ZooKeeper's clients take every error to mean that nothing has changed.
-  if (is_over_quota && family.family() != kZooKeeperFamily) {
-    step->result->status = errors::kNoSpace();
-  } else if (step->wants_response) {
+  // Unlike etcd's, such a write succeeds, because a layer's clients take an error to mean that nothing has changed.
+  step->effects->over_quota |= TakesOverQuota(cost);
+  if (step->wants_response) {
     answered_bytes_ += reply->size();
-    step->result->response = *std::move(reply);
+    step->result->response = OutcomeOf(keys, *std::move(reply), batch.stored_bytes() - bytes_before);
   }
   return absl::OkStatus();
 }

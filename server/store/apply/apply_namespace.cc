@@ -5,8 +5,20 @@
 #include "server/cluster/versions/cluster_version.h"
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/namespace_commands.h"
+#include "server/store/rights/needs.h"
 
 namespace keel::server {
+namespace {
+
+absl::Status CompactPrefixes(const command::NamespaceChange::Compaction& compaction, storage::ApplyBatch& batch) {
+  std::map<std::string, std::string> ends;
+  std::vector<storage::KeyInterval> ranges;
+  for (const std::string& prefix : compaction.prefixes())
+    ranges.push_back(storage::IntervalOf(prefix, ends.try_emplace(prefix, PrefixEnd(prefix)).first->second));
+  return batch.CompactPrefixes(ranges, storage::Revision(compaction.revision()));
+}
+
+}  // namespace
 
 absl::Status CommandExecutor::NamespaceChange(const command::NamespaceChange& change, Step* step) {
   // Cancels a downgrade to version 0.1, which could not replay this entry. A downgrade can have been enabled just
@@ -29,6 +41,8 @@ absl::Status CommandExecutor::NamespaceChange(const command::NamespaceChange& ch
     case command::NamespaceChange::kCount:
       return batch.CountNamespace(change.count(), change.count_keys());
     case command::NamespaceChange::kCompaction:
+      if (!change.compaction().prefixes().empty() && OldestVersion(batch) >= kPrefixCompaction.since)
+        return CompactPrefixes(change.compaction(), batch);
       return batch.CompactNamespaces(change.compaction().history_seconds(),
                                      storage::Revision(change.compaction().revision()));
     case command::NamespaceChange::CHANGE_NOT_SET:

@@ -47,6 +47,17 @@ absl::Status CommandExecutor::VersionChange(const command::VersionChange& change
   return absl::OkStatus();
 }
 
+// Leaves unknown versions out, because members that have run 0.1 differ in which they know. The proposer counts those.
+uint32_t CommandExecutor::OldestVersion(const storage::ApplyBatch& batch) {
+  uint32_t oldest = UINT32_MAX;
+  for (const storage::MemberRecord& member : batch.Members()) {
+    for (const uint32_t version : {member.version.running, member.version.downgrade_target}) {
+      if (version != 0) oldest = std::min(oldest, version);
+    }
+  }
+  return oldest;
+}
+
 void CommandExecutor::CancelDowngradeBelow(uint32_t version, Step* step) {
   if (storage::DowngradeTarget(step->batch->Members()) < version) SetDowngradeTarget(0, step);
 }

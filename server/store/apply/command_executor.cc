@@ -55,7 +55,7 @@ absl::Status CommandExecutor::Execute(const command::Command& command, storage::
             .batch = batch,
             .result = result,
             .effects = effects};
-  room_ = {.bytes = options_.answer_bytes_max};
+  room_ = {.bytes = options_.answer_bytes_max, .hidden = options_.hidden};
   result->status = Authorize(*batch, command);
   if (result->status.ok()) result->status = MigrationGate(command);
   absl::Status status = result->status.ok() ? Dispatch(command, &step) : absl::OkStatus();

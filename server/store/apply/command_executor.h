@@ -14,6 +14,7 @@
 #include "server/cluster/apply_result.h"
 #include "server/store/apply/alarm_board.h"
 #include "server/store/apply/apply_observer.h"
+#include "server/store/apply/families.h"
 #include "server/store/apply/txn_evaluator.h"
 #include "storage/state/apply_batch.h"
 #include "storage/state/state_store.h"
@@ -41,6 +42,8 @@ class CommandExecutor {
     // Of the pairs in the answer to a write, and about that of all in one batch: they are made on the apply thread,
     // before the first is sent.
     size_t answer_bytes_max = 128u << 20;
+    const Families* families = &Families::None();
+    const storage::HiddenPrefixes* hidden = &storage::HiddenPrefixes::None();  // Answers leave these out.
   };
 
   // The store outlives it.
@@ -95,6 +98,8 @@ class CommandExecutor {
   // apply_version.cc
   static absl::Status VersionChange(const command::VersionChange& change, Step* step);
   static void SetDowngradeTarget(uint32_t target, Step* step);
+  // A member may apply or replay the entry at hand with a version as old as this, whatever its proposer saw.
+  static uint32_t OldestVersion(const storage::ApplyBatch& batch);
   // Cancels a downgrade to a version before `version`.
   static void CancelDowngradeBelow(uint32_t version, Step* step);
   // Counts `cost` bytes as written; true when that takes this member over its quota.

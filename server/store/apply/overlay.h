@@ -50,11 +50,17 @@ class Overlay {
   // Deletes the key and revokes its lease.
   void DeleteWithLease(const std::string& key);
   void DiscardChanges();
+  // Says that the command has done only a part of its work, so that its proposer sends it again.
+  void MarkUnfinished() { is_unfinished_ = true; }
+  // Lets the limits of namespaces refuse the changes, even if the command passes a full store.
+  void EnforceLimits() { enforces_limits_ = true; }
 
   int64_t revision() const { return base_.revision().value() + 1; }  // The revision that the changes will get.
   const absl::Status& status() const { return status_; }
   const Changes& changes() const { return changes_; }
   const std::set<storage::LeaseId>& revoked() const { return revoked_; }
+  bool is_unfinished() const { return is_unfinished_; }
+  bool enforces_limits() const { return enforces_limits_; }
 
  private:
   std::optional<storage::KeyFacts> FindInBase(const std::string& key);
@@ -63,6 +69,8 @@ class Overlay {
   absl::Status status_;
   Changes changes_;
   std::set<storage::LeaseId> revoked_;
+  bool is_unfinished_ = false;
+  bool enforces_limits_ = false;
 };
 
 }  // namespace keel::server

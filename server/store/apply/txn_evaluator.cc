@@ -221,10 +221,12 @@ absl::Status ExecuteRange(const etcdserverpb::RangeRequest& request, const Keysp
 }
 
 // The pairs of an answer to a write, unless they are too many.
-absl::Status ReadInto(const KeyspaceReader& reader, const etcdserverpb::RangeRequest& request, AnswerRoom* room,
+absl::Status ReadInto(ApplyBatch& batch, const etcdserverpb::RangeRequest& request, AnswerRoom* room,
                       etcdserverpb::RangeResponse* response) {
   if (room->exceeded) return absl::OkStatus();
-  absl::Status status = reader.Range(request, response, &room->bytes);
+  batch.Hide(room->hidden);
+  absl::Status status = batch.Range(request, response, &room->bytes);
+  batch.Hide(&storage::HiddenPrefixes::None());
   if (!absl::IsResourceExhausted(status)) return status;
   room->exceeded = true;
   return absl::OkStatus();
@@ -304,6 +306,10 @@ bool IsSerializable(const TxnRequest& txn) {
     }
   }
   return true;
+}
+
+bool HoldsWithoutKeys(const Compare& compare) {
+  return compare.target() != Compare::VALUE && FactsHold(compare, KeyFacts{});
 }
 
 absl::Status EvaluateReadOnly(const TxnRequest& txn, const KeyspaceReader& view, TxnResponse* response) {

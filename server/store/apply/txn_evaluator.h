@@ -18,6 +18,9 @@ bool IsReadOnly(const etcdserverpb::TxnRequest& txn);
 // True when it is read-only and every range is serializable (vacuously when there are none).
 bool IsSerializable(const etcdserverpb::TxnRequest& txn);
 
+// Returns whether the compare holds for a range without keys.
+bool HoldsWithoutKeys(const etcdserverpb::Compare& compare);
+
 // Evaluates a read-only txn on one view. Fills everything but the header's ids; header.revision is the view's.
 absl::Status EvaluateReadOnly(const etcdserverpb::TxnRequest& txn, const storage::KeyspaceReader& view,
                               etcdserverpb::TxnResponse* response);
@@ -27,6 +30,7 @@ absl::Status EvaluateReadOnly(const etcdserverpb::TxnRequest& txn, const storage
 struct AnswerRoom {
   size_t bytes = SIZE_MAX;
   bool exceeded = false;
+  const storage::HiddenPrefixes* hidden = &storage::HiddenPrefixes::None();  // Ranges leave these out.
 };
 
 // As ApplyBatch::CheckLimits, of a put that is not part of a transaction.

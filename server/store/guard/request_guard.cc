@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <optional>
+#include "absl/strings/str_cat.h"
 #include "base/errors.h"
 #include "base/status_macros.h"
-#include "server/layers/zookeeper/model/family.h"
+#include "server/store/apply/command_family.h"
 #include "server/store/apply/migration_state.h"
 #include "server/store/auth/audit_log.h"
 #include "server/store/auth/tokens.h"
@@ -115,16 +116,32 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
     const std::shared_ptr<const storage::NamespaceBook> namespaces = member_.state->namespaces();
     if (namespaces->empty()) return std::nullopt;
     const absl::Time now = member_.clock->Now();
-    if (auto refusal = parts_.rates->Admit(*namespaces, needs_, now); refusal.has_value() || !needs_.stores)
+    const std::optional<Needs> granted = GrantedNeeds();
+    const Needs& charged = granted.has_value() ? *granted : needs_;
+    if (auto refusal = parts_.rates->Admit(*namespaces, charged, now); refusal.has_value() || !needs_.stores)
       return refusal;
     auto admitted =
-        parts_.histories->Admit(*member_.state, *namespaces, needs_, static_cast<int64_t>(caller_.request_bytes));
+        parts_.histories->Admit(*member_.state, *namespaces, charged, static_cast<int64_t>(caller_.request_bytes));
     if (!admitted.ok()) {
       parts_.rates->CountAnswer(admitted.status(), now);
       return NamespaceRates::Refusal{.status = admitted.status(), .due = now + NamespaceRates::kRefusalSpacing};
     }
     write_in_flight_ = *std::move(admitted);
     return std::nullopt;
+  }
+
+  // Leaves out the keys to which the caller has no right at all, so that it cannot use up the limits of others. Private
+  // keys stay, because a layer keeps them for every user. Returns nullopt if all keys count.
+  std::optional<Needs> GrantedNeeds() const {
+    if (!needs_.is_checked_later || book_ == nullptr || !book_->enabled()) return std::nullopt;
+    const storage::Grants& grants = *book_->GrantsOf(caller_.who().user());
+    Needs granted{.creates_watch = needs_.creates_watch};
+    std::ranges::copy_if(needs_.keys, std::back_inserter(granted.keys), [&](const Needs::Keys& keys) {
+      const storage::KeyInterval interval = storage::IntervalOf(keys.key, keys.range_end);
+      return grants.root || (keys.access == Access::kRead ? grants.read : grants.write).Overlaps(interval) ||
+             member_.families->private_prefixes().NamedBy(interval) != nullptr;
+    });
+    return granted;
   }
 
   void Refuse(const absl::Status& why) {
@@ -136,13 +153,29 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
   void Work() {
     EndStage(member_, caller_.timeline, RequestTimeline::Stage::kAdmit);
     Done end = [self = shared_from_this()](absl::Status status) { self->End(std::move(status)); };
-    if (absl::Status status = zookeeper::CheckSparesTree(needs_, *member_.state); !status.ok())
-      return end(std::move(status));
+    if (absl::Status status = CheckPrivateWrites(); !status.ok()) return end(std::move(status));
     if (absl::Status status = TakeWaiterShare(); !status.ok()) return end(std::move(status));
     if (const absl::Status status = parts_.admission->AdmitBytes(terms_.stored_bytes); !status.ok()) {
       return parts_.admission->RefuseBytes(Phrase(status), std::move(end));
     }
     work_(caller_, std::move(end));
+  }
+
+  // Apply cannot refuse such writes, because older versions would carry them out.
+  absl::Status CheckPrivateWrites() const {
+    // Other requests name keys only for the audit log.
+    if (needs_.who != Needs::Who::kKeyUser || needs_.is_checked_later || terms_.may_write_private)
+      return absl::OkStatus();
+    for (const Needs::Keys& keys : needs_.keys) {
+      if (keys.access != Access::kWrite) continue;
+      const std::string* const prefix = member_.hidden->NamedBy(storage::IntervalOf(keys.key, keys.range_end));
+      if (prefix == nullptr) continue;
+      const CommandFamily& family =
+          **std::ranges::find(member_.families->all(), *prefix, &CommandFamily::private_prefix);
+      return absl::FailedPreconditionError(
+          absl::StrCat("keel: only ", family.writers, " may change the keys below ", *prefix, "; ", family.advice));
+    }
+    return absl::OkStatus();
   }
 
   absl::Status TakeWaiterShare() {
@@ -208,11 +241,27 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
                                 .method = caller_.name.method,
                                 .revision = revision,
                                 .status = outcome};
+    if (outcome.ok() && terms_.audit_parts && AuditInParts(decision)) return;
     if (needs_.who != Needs::Who::kAnybody) return log->Record(std::move(decision), needs_);
     // This is a login. An unknown name is not recorded, because it may be a password in the wrong field.
     decision.caller.set_proof(auth::Identity::PASSWORD);
     if (member_.state->auth()->FindUser(needs_.user) != nullptr) decision.caller.set_user(std::string(needs_.user));
     log->Record(std::move(decision), {});
+  }
+
+  // Returns false if the request has succeeded as a whole.
+  bool AuditInParts(const AuditLog::Decision& whole) const {
+    const std::vector<AuditPart> parts = terms_.audit_parts();
+    std::span<const Needs::Keys> rest(needs_.keys);
+    for (const AuditPart& part : parts) {
+      const std::span<const Needs::Keys> own = rest.first(std::min(part.keys, rest.size()));
+      rest = rest.subspan(own.size());
+      AuditLog::Decision decision = whole;
+      decision.status = part.outcome;
+      if (!part.outcome.ok()) decision.revision = 0;
+      member_.audit->Record(std::move(decision), {.keys = {own.begin(), own.end()}});
+    }
+    return !parts.empty();
   }
 
   absl::Status Phrase(const absl::Status& status) const {

@@ -25,7 +25,10 @@ struct RequestTerms {
   // Adds the keys listed in the response (as by LeaseTimeToLive) to the rights to check. Returns the response's
   // revision, or 0 if it has none.
   std::function<int64_t(Needs*)> examine = nullptr;
-  PieceSource* source = nullptr;  // Set for a streamed response. Rights are checked again before each piece.
+  PieceSource* source = nullptr;   // Set for a streamed response. Rights are checked again before each piece.
+  bool may_write_private = false;  // The request is a command family's.
+  // As in FamilyRequest. It is called after the work has succeeded.
+  std::function<std::vector<AuditPart>()> audit_parts = nullptr;
 };
 
 template <typename Request, typename Response>

@@ -1,22 +1,13 @@
 #include <utility>
 #include "server/cluster/versions/version_keeper.h"
-#include "server/layers/discovery/model/family.h"
-#include "server/layers/zookeeper/model/commands.h"
 #include "server/store/apply/command_family.h"
 #include "server/store/guard/client_shares.h"
+#include "server/store/guard/history_trimmer.h"
 #include "server/store/handlers.h"
 #include "server/store/store_parts.h"
 
 namespace keel::server {
 namespace {
-
-// An operator must be able to drop the ZooKeeper tree while the store is full.
-bool OnlyDeletes(const api::ImportRequest& request) {
-  if (request.family() != kZooKeeperFamily) return false;
-  const std::optional<zookeeper::Command> command = zookeeper::ParseCommand(request.request());
-  const auto* const replace = command.has_value() ? std::get_if<zookeeper::Replace>(&*command) : nullptr;
-  return replace != nullptr && replace->nodes.empty() && replace->sessions.empty();
-}
 
 uint32_t RecordedClusterVersion(const storage::StateStore& state) {
   std::vector<MemberVersion> members;
@@ -24,42 +15,83 @@ uint32_t RecordedClusterVersion(const storage::StateStore& state) {
   return ClusterVersion(members);
 }
 
+// Proposes a request once the cluster supports it, and again for as long as apply leaves it unfinished.
+class FamilyProposal : public std::enable_shared_from_this<FamilyProposal> {
+ public:
+  FamilyProposal(const StoreParts& parts, Caller caller, const FamilyRequest& request, FamilyReply* reply, Done done)
+      : parts_(parts),
+        caller_(std::move(caller)),
+        command_(request.command),
+        audits_changes_(request.audits_changes),
+        reply_(*reply),
+        done_(std::move(done)) {}
+
+  void Start(const FamilyRequest& request) {
+    if (!request.refusal.ok()) return done_(request.refusal);
+    if (request.grants_lease && !caller_.is_internal) {
+      auto taken = parts_.shares->leases().Take(parts_.shares->HolderOf(caller_.identity.get(), caller_.origin));
+      if (!taken.ok()) return done_(taken.status());
+      ticket_ = *std::move(taken);
+    }
+    // A simulated member has no VersionKeeper.
+    member_.versions == nullptr ? AwaitRoom()
+                                : member_.versions->Require(request.feature, Then(&FamilyProposal::AwaitRoom));
+  }
+
+ private:
+  Done Then(void (FamilyProposal::*step)()) {
+    return [self = shared_from_this(), step](const absl::Status& status) {
+      status.ok() ? std::invoke(step, self) : self->done_(status);
+    };
+  }
+
+  void AwaitRoom() {
+    command_.stored_bytes() > 0 ? parts_.trimmer->AwaitRoom(caller_, Then(&FamilyProposal::Send)) : Send();
+  }
+
+  void Send() {
+    pb::LeaseGrantRequest grant;
+    parts_.complete_grant(&grant);
+    command_.set_first_lease(grant.id());
+    command_.set_cluster_version(RecordedClusterVersion(*member_.state));
+    command::Command command;
+    *command.mutable_family() = command_;
+    command.set_internal(caller_.is_internal);
+    if (caller_.identity != nullptr) *command.mutable_caller() = *caller_.identity;
+    member_.proposer->Submit(std::move(command), caller_.deadline,
+                             std::bind_front(&FamilyProposal::OnApplied, shared_from_this()));
+  }
+
+  void OnApplied(absl::StatusOr<ApplyResult> result) {
+    if (!result.ok()) return done_(result.status());
+    reply_.revision = result->revision;
+    auto* const outcome = std::get_if<FamilyOutcome>(&result->response);
+    if (outcome == nullptr) return done_(result->status);
+    if (ticket_ != nullptr) parts_.shares->KeepForLease(storage::LeaseId(command_.first_lease()), std::move(ticket_));
+    if (command_.cluster_version() >= kPrefixCompaction.since)
+      parts_.trimmer->Count(*member_.families->Find(command_.family()), outcome->written_bytes);
+    if (audits_changes_ && reply_.changed_keys.empty()) reply_.changed_keys = std::move(outcome->keys);
+    reply_.bytes = std::move(outcome->reply);
+    if (!outcome->is_unfinished || outcome->written_bytes == 0) return done_(result->status);
+    caller_.deadline = member_.clock->Now() + member_.limits.request_timeout;
+    Send();
+  }
+
+  const StoreParts& parts_;
+  const Member& member_ = *parts_.member;
+  Caller caller_;
+  command::FamilyCommand command_;
+  const bool audits_changes_;
+  FamilyReply& reply_;
+  Done done_;
+  FairShare::Ticket ticket_;
+};
+
 }  // namespace
 
 void Handle(const StoreParts& parts, const Caller& caller, const FamilyRequest& request, FamilyReply* reply,
             Done done) {
-  FairShare::Ticket ticket;
-  if (request.grants_lease && !caller.is_internal) {
-    auto taken = parts.shares->leases().Take(parts.shares->HolderOf(caller.identity.get(), caller.origin));
-    if (!taken.ok()) return done(taken.status());
-    ticket = *std::move(taken);
-  }
-  pb::LeaseGrantRequest grant;
-  parts.complete_grant(&grant);
-  command::Command command;
-  *command.mutable_family() = request.command;
-  command.mutable_family()->set_first_lease(grant.id());
-  if (request.command.family() == kConsulFamily)
-    consul::SetClusterVersion(RecordedClusterVersion(*parts.member->state), command.mutable_family());
-  command.set_internal(caller.is_internal);
-  if (caller.identity != nullptr) *command.mutable_caller() = *caller.identity;
-
-  Proposer::Done applied = [&parts, reply, ticket, lease = grant.id(),
-                            done = std::move(done)](absl::StatusOr<ApplyResult> result) mutable {
-    if (!result.ok()) return done(result.status());
-    if (ticket != nullptr && result->status.ok())
-      parts.shares->KeepForLease(storage::LeaseId(lease), std::move(ticket));
-    if (auto* bytes = std::get_if<std::string>(&result->response)) reply->bytes = std::move(*bytes);
-    reply->revision = result->revision;
-    done(result->status);
-  };
-  const Member& member = *parts.member;
-  auto submit = [&member, command = std::move(command), deadline = caller.deadline,
-                 applied = std::move(applied)](const absl::Status& supported) mutable {
-    supported.ok() ? member.proposer->Submit(std::move(command), deadline, std::move(applied)) : applied(supported);
-  };
-  // A simulated member has no VersionKeeper.
-  member.versions == nullptr ? submit(absl::OkStatus()) : member.versions->Require(kOtherProtocols, std::move(submit));
+  std::make_shared<FamilyProposal>(parts, caller, request, reply, std::move(done))->Start(request);
 }
 
 void Handle(const StoreParts& parts, const Caller& caller, const api::ImportRequest& request,
@@ -67,8 +99,10 @@ void Handle(const StoreParts& parts, const Caller& caller, const api::ImportRequ
   FamilyRequest wrapped;
   wrapped.command.set_family(request.family());
   wrapped.command.set_request(request.request());
-  if (!OnlyDeletes(request)) wrapped.command.set_stored_bytes(static_cast<int64_t>(request.request().size()));
-  if (!IsUnderstood(wrapped.command)) return done(errors::kUnknownCommand());
+  const Families& families = *parts.member->families;
+  if (!families.Understand(wrapped.command)) return done(errors::kUnknownCommand());
+  if (!families.Find(request.family())->only_deletes(request.request()))
+    wrapped.command.set_stored_bytes(std::ssize(request.request()));
   const auto reply = std::make_shared<FamilyReply>();
   Handle(parts, caller, wrapped, reply.get(),
          [&parts, reply, response, done = std::move(done)](absl::Status status) mutable {

@@ -4,6 +4,7 @@
 #include "server/store/apply/request_check.h"
 #include "server/store/apply/txn_evaluator.h"
 #include "server/store/handlers.h"
+#include "server/store/handlers/wide_writes.h"
 #include "server/store/metrics.h"
 #include "server/store/read/budgeted_read.h"
 #include "server/store/read/large_range.h"
@@ -79,6 +80,33 @@ absl::Status CheckStreamable(const etcdserverpb::RangeRequest& request) {
   return absl::OkStatus();
 }
 
+void ProposeTxn(const Member& member, const Caller& caller, const etcdserverpb::TxnRequest& request,
+                etcdserverpb::TxnResponse* response, Done done) {
+  command::Command command;
+  *command.mutable_txn() = request;
+  if (SplitWideWrites(member.families->private_prefixes(), command.mutable_txn())) {
+    done = [&request, response, done = std::move(done)](absl::Status status) mutable {
+      if (status.ok()) JoinSplitDeletes(request, response);
+      done(std::move(status));
+    };
+  }
+  Propose(member, caller, std::move(command), response, std::move(done));
+}
+
+void ProposeWideDelete(const Member& member, const Caller& caller, const etcdserverpb::DeleteRangeRequest& request,
+                       etcdserverpb::DeleteRangeResponse* response, Done done) {
+  const auto txn = std::make_shared<std::pair<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>>();
+  *txn->first.add_success()->mutable_request_delete_range() = request;
+  auto answer = [txn, response, done = std::move(done)](absl::Status status) mutable {
+    if (status.ok() && txn->second.responses_size() == 1) {
+      *response = std::move(*txn->second.mutable_responses(0)->mutable_response_delete_range());
+      *response->mutable_header() = txn->second.header();
+    }
+    done(std::move(status));
+  };
+  ProposeTxn(member, caller, txn->first, &txn->second, std::move(answer));
+}
+
 }  // namespace
 
 void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::RangeRequest& request, WireReply* reply,
@@ -95,7 +123,7 @@ void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::R
   }
   WhenReadable(parts, caller, request.serializable(), SizeOf(request), std::move(done),
                [member, &request, reply, in_parts](const std::shared_ptr<ReplyShare>& share) -> absl::Status {
-                 const storage::ReadView view = member->state->View();
+                 const storage::ReadView view = member->View();
                  etcdserverpb::ResponseHeader header;
                  member->FillHeader(view.revision().value(), &header);
                  *reply = WireReply(share);
@@ -152,6 +180,9 @@ void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::P
 void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::DeleteRangeRequest& request,
             etcdserverpb::DeleteRangeResponse* response, Done done) {
   if (auto status = CheckDeleteRange(request); !status.ok()) return done(std::move(status));
+  if (parts.member->families->private_prefixes().HidesPartOf(storage::IntervalOf(request.key(), request.range_end()))) {
+    return ProposeWideDelete(*parts.member, caller, request, response, std::move(done));
+  }
   command::Command command;
   *command.mutable_delete_range() = request;
   Propose(*parts.member, caller, std::move(command), response, std::move(done));
@@ -164,16 +195,12 @@ void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::T
     return parts.admission->RefuseBytes(std::move(status), std::move(done));
   }
   if (auto status = CheckTxn(request, parts.member->limits.txn_ops_max); !status.ok()) return done(std::move(status));
-  if (!IsReadOnly(request)) {
-    command::Command command;
-    *command.mutable_txn() = request;
-    return Propose(*parts.member, caller, std::move(command), response, std::move(done));
-  }
+  if (!IsReadOnly(request)) return ProposeTxn(*parts.member, caller, request, response, std::move(done));
   const Member* member = parts.member;
   const absl::Time asked = member->clock->Now();
   WhenReadable(parts, caller, IsSerializable(request), SizeOf(request), std::move(done),
                [member, asked, &request, response, reply](const std::shared_ptr<ReplyShare>& share) -> absl::Status {
-                 const storage::ReadView view = member->state->View();
+                 const storage::ReadView view = member->View();
                  const BudgetedReader reader(&view, share.get());
                  const absl::Status status = EvaluateReadOnly(request, reader, response);
                  // Else it has yet to find its memory.
@@ -220,7 +247,7 @@ void ReadInView(const StoreParts& parts, const Caller& caller, Consistency consi
                 Done done) {
   WhenReadable(parts, caller, consistency == Consistency::kSerializable, ReadSize::kMany, std::move(done),
                [&parts, attempt = std::move(attempt)](const std::shared_ptr<ReplyShare>& share) {
-                 return attempt(parts.member->state->View(), share);
+                 return attempt(parts.member->View(), share);
                });
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/cluster/versions/version_keeper.h"
+#include "server/store/apply/command_family.h"
 #include "server/store/apply/namespace_commands.h"
 #include "server/store/guard/history_shares.h"
 #include "server/store/guard/namespace_rates.h"
@@ -51,6 +52,23 @@ void ChangeNamespace(const Member& member, const Caller& caller, command::Namesp
   AwaitNamespacesAvailable(member, caller, std::move(propose));
 }
 
+// Returns the prefix of a namespace that must give way to `wanted`, because no operator has asked for it. Returns an
+// empty string if there is none, or if another namespace is in the way too.
+std::string AutomaticNamespaceWithin(const Member& member, const api::Namespace& wanted) {
+  storage::NamespaceBook book = *member.state->namespaces();
+  std::string found;
+  for (const CommandFamily* const family : member.families->all()) {
+    const std::string& prefix = family->private_prefix;
+    const storage::Namespace* const space = book.Find(prefix);
+    if (space == nullptr || prefix == wanted.prefix() || !prefix.starts_with(wanted.prefix())) continue;
+    api::Namespace automatic;
+    automatic.set_prefix(prefix);
+    automatic.set_history_seconds(family->history_seconds);
+    if (space->definition().SerializeAsString() == automatic.SerializeAsString()) book.Remove(found = prefix);
+  }
+  return book.Put(wanted).ok() ? found : "";
+}
+
 // Returns false if the namespace has been removed meanwhile.
 bool DescribeNamespace(const StoreParts& parts, const storage::Namespace& space, api::NamespaceStatus* status) {
   const Member& member = *parts.member;
@@ -81,6 +99,13 @@ void Handle(const StoreParts& parts, const Caller& caller, const api::NamespaceS
     return done(std::move(status));
   }
   command::NamespaceChange change;
+  if (const std::string inner = AutomaticNamespaceWithin(*parts.member, request.definition()); !inner.empty()) {
+    change.set_remove(inner);
+    auto again = [&parts, caller, &request, response, done = std::move(done)](const absl::Status& removed) mutable {
+      removed.ok() ? Handle(parts, caller, request, response, std::move(done)) : done(removed);
+    };
+    return ChangeNamespace(*parts.member, caller, std::move(change), response->mutable_header(), std::move(again));
+  }
   *change.mutable_set() = request.definition();
   change.DiscardUnknownFields();
   change.set_count_keys(kNamespaceCountKeys);

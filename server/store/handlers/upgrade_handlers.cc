@@ -2,10 +2,12 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "base/errors.h"
 #include "base/status_macros.h"
 #include "base/version.h"
 #include "server/cluster/versions/version_keeper.h"
+#include "server/store/apply/command_family.h"
 #include "server/store/apply/migration_state.h"
 #include "server/store/apply/namespace_commands.h"
 #include "server/store/guard/request_guard.h"
@@ -30,8 +32,31 @@ bool KnowsOfDowngrade(const MemberVersion& member) {
          (member.answer.has_value() && member.answer->downgrade_target != 0);
 }
 
+// The error names all that the older version could not open or would mishandle.
+absl::Status CheckObstacles(const Member& member, std::span<const MemberVersion> members, uint32_t target) {
+  absl::Status of_members = CheckDowngrade(members, target);
+  if (of_members == errors::kDowngradeInProgress() || of_members == errors::kBadDowngradeTarget()) return of_members;
+  const storage::StateStore& store = *member.state;
+  std::vector<std::string> obstacles;
+  const auto add = [&obstacles](const absl::Status& status) {
+    if (!status.ok()) obstacles.emplace_back(status.message());
+  };
+  add(of_members);
+  if (IsMigrating(MigrationOf(store))) add(MigrationPreventsDowngradeError());
+  if (target < kUsersAndRoles.since && !store.auth()->empty()) add(UsersPreventDowngradeError());
+  add(CheckTokensAllowDowngrade(store.auth()->settings(), target));
+  if (target < kNamespaces.since) add(CheckNamespacesAllowDowngrade(*store.namespaces(), store.compact_revisions()));
+  if (member.downgrade_obstacles != nullptr)
+    std::ranges::move(member.downgrade_obstacles(target), std::back_inserter(obstacles));
+  const storage::ReadView view = store.View();
+  Overlay keys(&view);
+  for (const CommandFamily* const family : member.families->all())
+    std::ranges::move(family->downgrade_obstacles(keys, target), std::back_inserter(obstacles));
+  return obstacles.empty() ? keys.status() : absl::FailedPreconditionError(absl::StrJoin(obstacles, ". Also, "));
+}
+
 absl::StatusOr<DowngradePlan> PlanDowngrade(const DowngradeRequest& request, std::span<const MemberVersion> members,
-                                            const storage::StateStore& store) {
+                                            const Member& member) {
   const uint32_t protocol = ParseVersion(kProtocolClusterVersion).value_or(0);
   if (request.action() == DowngradeRequest::CANCEL) {
     if (std::ranges::none_of(members, KnowsOfDowngrade)) return DowngradePlan{.version = protocol};
@@ -45,13 +70,7 @@ absl::StatusOr<DowngradePlan> PlanDowngrade(const DowngradeRequest& request, std
     if (enable) return errors::kProtocolDowngrade();
     return DowngradePlan{.version = protocol};
   }
-  KEEL_RETURN_IF_ERROR(CheckDowngrade(members, *target));
-  if (IsMigrating(MigrationOf(store))) return MigrationPreventsDowngradeError();
-  if (*target < kUsersAndRoles.since && !store.auth()->empty()) return UsersPreventDowngradeError();
-  KEEL_RETURN_IF_ERROR(CheckTokensAllowDowngrade(store.auth()->settings(), *target));
-  if (*target < kNamespaces.since) {
-    KEEL_RETURN_IF_ERROR(CheckNamespacesAllowDowngrade(*store.namespaces(), store.compact_revisions()));
-  }
+  KEEL_RETURN_IF_ERROR(CheckObstacles(member, members, *target));
   return DowngradePlan{.version = ClusterVersion(members), .target = enable ? target : std::nullopt};
 }
 
@@ -79,7 +98,7 @@ void Handle(const StoreParts& parts, const Caller& caller, const DowngradeReques
   VersionKeeper::SurveyDone decide = [&member, &request, response, deadline = caller.deadline, done = std::move(done)](
                                          const absl::StatusOr<std::vector<MemberVersion>>& members) mutable {
     if (!members.ok()) return done(members.status());
-    const absl::StatusOr<DowngradePlan> plan = PlanDowngrade(request, *members, *member.state);
+    const absl::StatusOr<DowngradePlan> plan = PlanDowngrade(request, *members, member);
     if (!plan.ok()) return done(plan.status());
     CarryOutDowngrade(member, deadline, *plan, response, std::move(done));
   };

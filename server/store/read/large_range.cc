@@ -80,7 +80,7 @@ class LargeRange final : public PayloadTail, public std::enable_shared_from_this
   absl::StatusOr<bool> MeasureSlice() {
     if (parts_.member->clock->Now() >= client_deadline_)
       return absl::DeadlineExceededError("context deadline exceeded");
-    const storage::ReadView view = parts_.member->state->View();
+    const storage::ReadView view = parts_.member->View();
     MeasuringSink slice;
     KEEL_ASSIGN_OR_RETURN(const storage::RangeTotals totals, view.ReadRange(unmeasured_, &slice));
     size_ += slice.bytes;
@@ -105,7 +105,7 @@ class LargeRange final : public PayloadTail, public std::enable_shared_from_this
 
   absl::StatusOr<Payload> ReadPart(const std::shared_ptr<ReplyShare>& share) {
     WireReply part(share, part_bytes(), storage::Caching::kBypass);
-    KEEL_ASSIGN_OR_RETURN(const storage::RangeTotals totals, parts_.member->state->View().ReadRange(unsent_, &part));
+    KEEL_ASSIGN_OR_RETURN(const storage::RangeTotals totals, parts_.member->View().ReadRange(unsent_, &part));
     if (totals.stopped) {
       SkipSlice(static_cast<int64_t>(part.pairs()), KeyAfter(part.last_pair()), &unsent_);
     } else {
@@ -142,7 +142,7 @@ bool MaySendInParts(const Caller& caller, const etcdserverpb::RangeRequest& requ
 
 void ReadLargeRange(const StoreParts* parts, const Caller& caller, const etcdserverpb::RangeRequest& request,
                     WireReply* reply, Done done) {
-  const int64_t revision = parts->member->state->View().revision().value();
+  const int64_t revision = parts->member->View().revision().value();
   const auto range = std::make_shared<LargeRange>(parts, caller, request, revision);
   range->Measure([parts, range, revision, reply, timeline = caller.timeline,
                   done = std::move(done)](const absl::Status& measured) mutable {

@@ -44,7 +44,7 @@ absl::StatusOr<int64_t> RangePager::Count(const storage::ReadView& view) const {
 }
 
 absl::StatusOr<RangePager::Piece> RangePager::Read(const std::shared_ptr<ReplyShare>& share) {
-  const storage::ReadView view = parts_->member->state->View();
+  const storage::ReadView view = parts_->member->View();
   const bool first = !started_;
   if (first) {
     started_ = true;

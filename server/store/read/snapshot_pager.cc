@@ -125,7 +125,8 @@ absl::Status SnapshotPager::OpenReader() {
     KEEL_ASSIGN_OR_RETURN(reader_, storage::SnapshotReader::Open(dir_, storage::CheckStateFile));
     return absl::OkStatus();
   }
-  KEEL_ASSIGN_OR_RETURN(std::unique_ptr<storage::EtcdDatabase> database, storage::EtcdDatabase::Open(dir_));
+  KEEL_ASSIGN_OR_RETURN(std::unique_ptr<storage::EtcdDatabase> database,
+                        storage::EtcdDatabase::Open(dir_, parts_->member->families->private_prefixes()));
   measuring_ = database.get();
   reader_ = std::move(database);
   return absl::OkStatus();

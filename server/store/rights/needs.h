@@ -57,6 +57,7 @@ struct Needs {
   bool creates_watch = false;  // The request watches `keys`, so namespaces count it against their rate of watches.
   // The work checks the right to each key that it uses, so `keys` count only for rates and the audit log.
   bool is_checked_later = false;
+  bool takes_lock = false;     // The request may make its caller the holder of a lock.
   std::string_view user = {};  // The user that the request is about.
   std::string_view role = {};
   std::vector<std::shared_ptr<const std::string>> kept = {};

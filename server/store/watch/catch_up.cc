@@ -83,7 +83,8 @@ WatchHubImpl::CatchUpPass WatchHubImpl::TakePass() {
     std::shared_ptr<Watcher> watcher = std::move(lagging_.front());
     lagging_.pop_front();
     if (watcher->state != Watcher::State::kLagging) continue;
-    if (const Revision compact = compacted.Of(watcher->spec->keys.interval()); watcher->next < compact) {
+    const Revision compact = options_.hidden->CompactRevisionOf(watcher->spec->keys.interval(), compacted);
+    if (watcher->next < compact) {
       CancelCompacted(watcher, compact);
     } else if (watcher->next > published_) {
       SetState(watcher.get(), Watcher::State::kSynced);
@@ -143,7 +144,7 @@ void WatchHubImpl::Match(CatchUpPass* pass, size_t begin, size_t end) {
       const size_t weight = WeightOf(event);
       index.Match(event.key, [&](Watcher* watcher) {
         CatchUpTask* task = &pass->tasks[watcher->task];
-        if (!task->batch.spec->Wants(event.type) || revision->revision < task->from) return;
+        if (!task->batch.spec->Wants(event) || revision->revision < task->from) return;
         if (task->selection.empty()) touched.push_back(task);
         task->selection.Add(position, weight);
       });
@@ -158,7 +159,7 @@ void WatchHubImpl::Deliver(CatchUpPass* pass, size_t begin, size_t end) {
     CatchUpTask& task = pass->tasks[i];
     Watcher* const watcher = task.watcher.get();
     if (watcher->state != Watcher::State::kLagging) continue;
-    if (task.from < pass->compacted.Of(watcher->spec->keys.interval())) {
+    if (task.from < options_.hidden->CompactRevisionOf(watcher->spec->keys.interval(), pass->compacted)) {
       lagging_.push_back(task.watcher);  // To be cancelled by the next pass.
       continue;
     }
@@ -199,7 +200,7 @@ void WatchHubImpl::Advance(const std::shared_ptr<Watcher>& watcher) {
       EventSelection selection;
       for (size_t position = 0; position < revision->events.size(); ++position) {
         const storage::Event& event = revision->events[position];
-        if (watcher->spec->Wants(event.type) && watcher->spec->keys.Contains(event.key)) {
+        if (watcher->spec->Wants(event) && watcher->spec->keys.Contains(event.key)) {
           selection.Add(position, WeightOf(event));
         }
       }

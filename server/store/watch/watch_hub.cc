@@ -121,6 +121,7 @@ void WatchHubImpl::CreateWatcher(WatchStreamImpl* stream, const WatchCreateReque
                                  std::shared_ptr<void> ticket) {
   auto spec = std::make_shared<WatchSpec>();
   const bool range_ok = ParseRange(request, &spec->keys);
+  if (options_.hidden->HidesPartOf(spec->keys.interval())) spec->hidden = options_.hidden;
   spec->id = request.watch_id();
   spec->start = Revision(request.start_revision());
   spec->prev_kv = request.prev_kv();
@@ -291,7 +292,7 @@ void WatchHubImpl::Publish(const std::vector<storage::RevisionEventsPtr>& revisi
       const storage::Event& event = revision->events[position];
       const size_t weight = WeightOf(event);
       index_.Match(event.key, [&](Watcher* watcher) {
-        if (!watcher->spec->Wants(event.type) || revision->revision < watcher->next) return;
+        if (!watcher->spec->Wants(event) || revision->revision < watcher->next) return;
         if (watcher->publishing.empty()) touched_.push_back(watcher);
         watcher->publishing.Add(position, weight);
       });

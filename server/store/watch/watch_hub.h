@@ -80,6 +80,7 @@ class WatchHub {
     ErrorWording word_error = KeepWords;                   // Words the refusals of malformed requests.
     Scheduler* scheduler = &Scheduler::Real();
     std::optional<uint64_t> seed;  // Spreads periodic progress; nullopt: by chance.
+    const storage::HiddenPrefixes* hidden = &storage::HiddenPrefixes::None();
   };
 
   static std::unique_ptr<WatchHub> Create(const Options& options, storage::StateStore* store, const Clock* clock);

@@ -10,6 +10,7 @@
 #include "absl/container/inlined_vector.h"
 #include "storage/event.h"
 #include "storage/revision.h"
+#include "storage/state/hidden_prefixes.h"
 #include "storage/state/key_interval.h"
 
 namespace keel::server {
@@ -50,8 +51,12 @@ struct WatchSpec {
   bool prev_kv = false;
   bool progress_notify = false;
   bool fragment = false;
+  const storage::HiddenPrefixes* hidden = nullptr;  // Null: no part of `keys` is hidden.
 
-  bool Wants(storage::Event::Type type) const { return type == storage::Event::Type::kPut ? puts : deletes; }
+  bool Wants(const storage::Event& event) const {
+    return (event.type == storage::Event::Type::kPut ? puts : deletes) &&
+           (hidden == nullptr || !hidden->Hides(keys.interval(), event.key));
+  }
 };
 
 // What a queued event counts in a byte limit.

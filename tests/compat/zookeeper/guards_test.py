@@ -22,7 +22,7 @@ class RightsTest(ZooKeeperCase):
         self.assert_refused(member.ctl("zookeeper", "tree"), "there is no ZooKeeper tree")
         client = self.client(member).log_in()
         client.pipeline([wire.create("/a"), wire.create("/a-b"), wire.create("/a/b", b"\x1b[2J", wire.EPHEMERAL, [(3, "auth", "")])])
-        for words in ["del", PREFIX + "nodes//a"], ["del", "--prefix", "/"], ["del", "--from-key", ""], ["lock", PREFIX + "x", "true"]:
+        for words in ["del", PREFIX + "nodes//a"], ["del", "--prefix", PREFIX[:-1]], ["del", "--from-key", PREFIX], ["lock", PREFIX + "x", "true"]:
             self.assert_refused(member.ctl(*words), "only ZooKeeper's clients")
         self.assert_refused(member.ctl("txn", stdin=f"\n\nput {PREFIX}x y\n\n".encode()), "only ZooKeeper's clients")
         member.do("put", "/keel/zookeeper0", "beside")

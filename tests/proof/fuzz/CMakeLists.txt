@@ -7,7 +7,7 @@ if(KEEL_LIBFUZZER)
   # Compile only the parsers' files, because their modules need the whole server, which is slow to instrument. The
   # linker drops the functions that no target reaches.
   set(parsers
-    server/upkeep/auto_compactor.cc server/member/config.cc server/member/member_archive.cc server/member/reconcile.cc server/member/tls_config.cc
+    server/upkeep/auto_compactor.cc server/member/config.cc server/member/layer_facts.cc server/member/member_archive.cc server/member/reconcile.cc server/member/tls_config.cc
     server/upkeep/archive/shell_command.cc server/member/joining/join_flags.cc server/member/joining/shorthands.cc
     server/frontend/etcd/gateway/call_headers.cc server/frontend/etcd/gateway/json_codec.cc
     server/layers/discovery/dns/message.cc server/layers/discovery/dns/names.cc server/layers/discovery/dns/resolve.cc
@@ -19,12 +19,15 @@ if(KEEL_LIBFUZZER)
     tools/keelctl/typed_lines.cc tools/keelctl/zookeeper_files.cc server/layers/zookeeper/port/reads.cc
     tools/keeld/config_file.cc tools/keeld/flag_table.cc tools/keeld/setting_text.cc)
   list(TRANSFORM parsers PREPEND ${root}/)
+  file(GLOB models CONFIGURE_DEPENDS ${root}/server/layers/*/model/*.cc)
+  list(APPEND parsers ${models})
   add_library(keel_fuzz_parsers STATIC ${parsers})
   keel_compile_together(keel_fuzz_parsers)
   set_target_properties(keel_fuzz_parsers PROPERTIES UNITY_BUILD_MODE GROUP)
   foreach(file IN LISTS parsers)
     cmake_path(GET file PARENT_PATH folder)
-    cmake_path(GET folder FILENAME folder)
+    cmake_path(RELATIVE_PATH folder BASE_DIRECTORY ${root})
+    string(MAKE_C_IDENTIFIER ${folder} folder)
     set_source_files_properties(${file} PROPERTIES UNITY_GROUP ${folder})
   endforeach()
   target_include_directories(keel_fuzz_parsers PUBLIC ${root}/client/include)

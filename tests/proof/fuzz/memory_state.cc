@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "server/store/apply/command_executor.h"
 #include "storage/state/auth_book.h"
+#include "tests/support/families.h"
 
 namespace keel::fuzz {
 
@@ -60,7 +61,7 @@ void CheckStateSurvivesRestart(std::unique_ptr<storage::StateStore> store,
 bool ApplyFamilyCommand(const command::FamilyCommand& family, storage::StateStore* store) {
   command::Command command;
   *command.mutable_family() = family;
-  server::CommandExecutor executor({}, store);
+  server::CommandExecutor executor({.families = server::TestFamilies()}, store);
   const storage::AppliedPosition position{store->applied().index + 1, 1};
   storage::ApplyBatch batch = store->BeginBatch();
   batch.BeginEntry(position);

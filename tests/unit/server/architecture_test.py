@@ -15,11 +15,12 @@ SOURCES = {
 BELOW_STORE = ["base", "certificate", "proto", "raft", "storage", "server/transport", "server/cluster"]
 # A user of the Store may include only the Store, its value types, and some pure functions.
 STORE_HEADERS = "store caller metrics member_activity request_timeline rights/needs apply/request_check auth/password"
+STORE_HEADERS += " apply/command_family apply/families apply/overlay handlers"
 ON_STORE = ["base", "proto", "storage/revision.h", "storage/state"]
 ON_STORE += [f"server/store/{name}.h" for name in STORE_HEADERS.split()]
-# It may also use the pure functions of the command families, which know their records.
-ON_STORE += ["server/layers/discovery/model", "server/layers/zookeeper/model"]
 FRONT_END = [*ON_STORE, "server/transport", "server/recipes/locks.h"]
+LAYER = [*FRONT_END, "records", "raft/mutant.h", "server/recipes", "server/frontend/etcd", "server/frontend/rest"]
+LAYER += ["server/layers/layer.h", "server/layers/settings.h"]
 # Maps a folder to what its files may include from outside it. The longest matching folder applies.
 ARROWS = {
     "base": [],
@@ -36,14 +37,12 @@ ARROWS = {
     "server/recipes": ON_STORE,
     "server/upkeep": [*BELOW_STORE, "server/store"],
     "server/frontend": FRONT_END,
-    "server/layers/config": [*FRONT_END, "release", "server/frontend/etcd", "server/frontend/rest"],
-    "server/layers/discovery/consul": [*FRONT_END, "server/frontend/rest", "server/layers/discovery/checks"],
-    "server/layers/discovery/dns": [*FRONT_END, "server/layers/discovery/services"],
     "server/frontend/etcd": FRONT_END,
-    "server/layers/discovery/eureka": [*FRONT_END, "server/frontend/rest"],
     "server/frontend/rest": [*FRONT_END, "server/recipes/change_waiters.h"],
-    "server/layers/zookeeper/port": [*FRONT_END, "raft/mutant.h"],
     "server/frontend/ops": [*BELOW_STORE, "server/store", "server/frontend/etcd"],
+    "server/layers": LAYER,
+    **{str(path.parent.relative_to(ROOT)): LAYER for path in ROOT.glob("server/layers/*/layer.h")},
+    **{str(path.relative_to(ROOT)): [*ON_STORE, "records", "raft/mutant.h"] for path in ROOT.glob("server/layers/*/model")},
     "server/member": [*BELOW_STORE, "server"],
 }
 
@@ -78,12 +77,22 @@ class ArchitectureTest(unittest.TestCase):
             ("raft/a.cc", "storage/disk.h"),
             ("server/cluster/a.cc", "server/store/store.h"),
             ("server/layers/discovery/consul/a.cc", "server/store/store_parts.h"),
+            ("server/layers/discovery/a.cc", "server/layers/zookeeper/layer.h"),
             ("server/upkeep/a.cc", "server/member/config.h"),
         ):
             self.assertEqual(wrong_includes(path, f'#include "{name}"'), [name])
 
     def test_only_the_store_and_the_cluster_reach_the_log(self):
         self.assertEqual(users_of(r"\b(Submit|ReadIndex)\(", "raft", "client", "server/store", "server/cluster"), [])
+
+    def test_only_the_list_of_layers_names_one(self):
+        naming = users_of(r"(?i)zookeeper|consul(?!t)|eureka|server/layers/\w+/", "server/layers", "client", "records")
+        # Every layer's HTTP port takes a token in Consul's header.
+        self.assertEqual(naming, ["server/frontend/rest/call.cc", "server/member/layer_list.cc"])
+
+    def test_layers_read_only_through_checked_views(self):
+        readers = users_of(r"StateStore|store_?(\.|->)Read\(")
+        self.assertEqual([path for path in readers if lies_in(path, ["server/layers", "server/frontend/rest"])], [])
 
     def test_only_the_path_of_a_write_owns_threads(self):
         owners = users_of(r"std::j?thread\b(?!::)|thread_pool", "client")

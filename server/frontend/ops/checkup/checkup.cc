@@ -14,6 +14,7 @@
 #include "base/human_size.h"
 #include "server/frontend/ops/checkup/layout_checkup.h"
 #include "server/frontend/ops/checkup/encryption_checkup.h"
+#include "server/frontend/ops/checkup/layer_checkup.h"
 #include "server/frontend/ops/checkup/namespace_checkup.h"
 #include "server/frontend/ops/checkup/tls_checkup.h"
 
@@ -83,6 +84,7 @@ class Examination {
     Alarms();
     Space();
     for (Finding& finding : ExamineNamespaces(facts_)) findings_.push_back(std::move(finding));
+    for (Finding& finding : ExamineLayers(facts_)) findings_.push_back(std::move(finding));
     Disk();
     Lag();
     Integrity();

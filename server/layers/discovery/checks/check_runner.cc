@@ -13,6 +13,7 @@ namespace keel::server::consul {
 namespace {
 
 constexpr absl::Duration kCheckTick = absl::Milliseconds(200);
+constexpr size_t kRestingChecksMax = 256;
 
 // The output leaves the URL out, because it may hold a secret.
 CheckResult ResultOf(consulpb::Check::Kind kind, const Probe::Outcome& outcome) {
@@ -42,6 +43,11 @@ void CheckRunner::Stop() {
   prober_.reset();
 }
 
+bool CheckRunner::HasRestingChecks() const {
+  absl::MutexLock lock(&mu_);
+  return !std::ranges::all_of(resting_, &std::weak_ptr<MonitoredCheck>::expired);
+}
+
 absl::Duration CheckRunner::Step() {
   const auto changed = watch_.Poll();
   if (!changed.has_value() || !Load(*changed).ok()) {
@@ -69,7 +75,7 @@ absl::Status CheckRunner::Load(const std::set<std::string>& changed) {
     prober_.emplace();
     has_warned_ = false;
   }
-  const storage::ReadView view = watch_.state().View();
+  const CheckedView view = store_.Look(kRegistrationPrefix);
   Overlay keys(&view);
   std::set<std::string> records;  // A record and its lease keys often change together.
   for (const std::string& key : changed) records.emplace(RecordKeyOf(key));
@@ -91,6 +97,9 @@ absl::Status CheckRunner::Load(const std::set<std::string>& changed) {
 
 void CheckRunner::StartProbe(const std::shared_ptr<MonitoredCheck>& monitored) {
   if (!options_.may_probe) {
+    absl::MutexLock lock(&mu_);
+    std::erase_if(resting_, [](const auto& check) { return check.expired(); });
+    if (resting_.size() < kRestingChecksMax) resting_.push_back(monitored);
     if (!std::exchange(has_warned_, true))
       KEEL_LOG_WARN(
           "HTTP, TCP and gRPC health checks rest while this member leads; give every voter --listen-consul-urls");

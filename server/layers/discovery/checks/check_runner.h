@@ -27,6 +27,8 @@ class CheckRunner {
 
   CheckRunner(Options options, Store* store, Metrics* metrics);
   void Stop();
+  // Returns whether this member leads, and has checks that it may not run. Thread-safe.
+  bool HasRestingChecks() const;
 
  private:
   absl::Duration Step();
@@ -45,6 +47,9 @@ class CheckRunner {
   std::optional<CheckMonitor> monitor_;
   std::optional<Prober> prober_;
   bool has_warned_ = false;
+  mutable absl::Mutex mu_;
+  std::vector<std::weak_ptr<MonitoredCheck>> resting_
+      ABSL_GUARDED_BY(mu_);  // Some of the checks that were due in vain.
   Job job_{"checks", [this] { return Step(); }};
 };
 

@@ -40,7 +40,7 @@ void JsonList::Add(const rest::Json& entry, const std::string& name) {
 }
 
 ApiCall::ApiCall(const ApiOptions* given, rest::Backend* of, HttpRequest asked, HttpDone done)
-    : Call(of, std::move(asked), std::move(done)),
+    : CatalogCall(of, std::move(asked), std::move(done)),
       options(*given),
       node(NodeOf(request, origin.address, options.trusted_proxies)) {}
 

@@ -2,6 +2,7 @@
 
 #include <string>
 #include "server/frontend/rest/blocking_query.h"
+#include "server/layers/discovery/catalog_call.h"
 #include "server/layers/discovery/consul/api.h"
 #include "server/layers/discovery/consul/filter.h"
 
@@ -28,7 +29,7 @@ class JsonList {
 };
 
 // A call with the parameters that all routes of Consul's API have.
-class ApiCall : public rest::Call {
+class ApiCall : public CatalogCall {
  public:
   ApiCall(const ApiOptions* given, rest::Backend* of, HttpRequest asked, HttpDone done);
 

@@ -8,6 +8,7 @@
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/consul/api_call.h"
 #include "server/layers/discovery/consul/shapes.h"
+#include "server/layers/discovery/listings.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
 
@@ -36,7 +37,7 @@ bool HasTags(const ApiCall& call, const Registration& instance) {
 // A caller sees the nodes that it has the right to, and those of the instances that it sees.
 void WalkCatalog(const ApiCall& call, Reading& reading, Visit visit_node, Visit visit_instance) {
   std::set<std::string> nodes;
-  reading.ForEachListing("", [&](const Listing& listing) {
+  ForEachListing(reading, "", [&](const Listing& listing) {
     nodes.insert(listing.node.node());
     if (HasNodeMeta(call, listing.node)) visit_instance(listing.instance);
   });
@@ -52,10 +53,10 @@ Needs NeedsToWalk() { return rest::NeedsToList({kPublicPrefix, kNodePrefix}); }
 
 // Lists the instances of one service.
 absl::Status BlockOnService(ApiCall& call, Json (*shape)(const Listing&, const std::string&), bool only_passing) {
-  return call.Block(rest::NeedsToList(rest::CatalogPrefixes(call.subject)),
+  return call.Block(rest::NeedsToList(CatalogPrefixes(call.subject)),
                     [&call, shape, only_passing](Reading& reading) -> absl::StatusOr<HttpResponse> {
                       KEEL_ASSIGN_OR_RETURN(JsonList list, call.NewList(reading, shape(SampleListing(), "")));
-                      reading.ForEachListing(call.subject, [&](const Listing& listing) {
+                      ForEachListing(reading, call.subject, [&](const Listing& listing) {
                         if (only_passing && WorstCheck(listing.instance, listing.node).health() != consulpb::PASSING)
                           return;
                         if (HasTags(call, listing.instance) && HasNodeMeta(call, listing.node))
@@ -83,7 +84,7 @@ absl::Status BlockOnChecks(ApiCall& call, Needs needs, JsonList::Kind kind,
 void WalkAll(const ApiCall& call, Reading& reading, Visit visit) { WalkCatalog(call, reading, visit, visit); }
 
 void WalkService(const ApiCall& call, Reading& reading, Visit visit) {
-  reading.ForEachListing(call.subject, [&](const Listing& listing) {
+  ForEachListing(reading, call.subject, [&](const Listing& listing) {
     if (HasNodeMeta(call, listing.node)) visit(listing.instance);
   });
 }
@@ -112,7 +113,7 @@ absl::Status ListServiceNames(ApiCall& call) {
     KEEL_ASSIGN_OR_RETURN(const Filter filter, CompileFilter(expression, CatalogEntryJson(SampleListing(), "")));
     std::map<std::string, std::set<std::string>> tags;
     if (expression.empty() && !call.query.Has("node-meta")) tags["consul"];
-    reading.ForEachListing("", [&](const Listing& listing) {
+    ForEachListing(reading, "", [&](const Listing& listing) {
       if (!HasNodeMeta(call, listing.node) ||
           (!expression.empty() && !filter(CatalogEntryJson(listing, call.options.datacenter))))
         return;
@@ -133,8 +134,8 @@ absl::Status ListHealth(ApiCall& call) {
 }
 
 absl::Status ListServiceChecks(ApiCall& call) {
-  return BlockOnChecks(call, rest::NeedsToList(rest::CatalogPrefixes(call.subject)), JsonList::Kind::kArray,
-                       WalkService, [](const Json&) { return true; });
+  return BlockOnChecks(call, rest::NeedsToList(CatalogPrefixes(call.subject)), JsonList::Kind::kArray, WalkService,
+                       [](const Json&) { return true; });
 }
 
 absl::Status ListNodeChecks(ApiCall& call) {

@@ -31,7 +31,7 @@ absl::Status AnswerTo(Needs::Who who, ApiCall& call, const Json& answer) {
 Json Servers(const ApiCall& call) {
   const Store& store = call.backend.store;
   Json servers = Json::array();
-  for (const storage::MemberRecord& member : (*store.Read(Caller::Internal(), {}))->members()) {
+  for (const storage::MemberRecord& member : store.facts().members()) {
     const absl::StatusOr<Url> url = ParseUrl(member.peer_urls.empty() ? "" : member.peer_urls.front());
     servers.push_back(Json::object_t{{"ID", absl::StrCat(absl::Hex(member.id))},
                                      {"Node", member.name},

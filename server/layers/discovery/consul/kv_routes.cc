@@ -47,7 +47,7 @@ absl::StatusOr<HttpResponse> RenderTree(const ApiCall& call, rest::Reading& read
   std::string last;
   reading.ForEachKey(kKvPrefix + call.subject, [&](const std::string& stored) {
     std::string key = stored.substr(std::string_view(kKvPrefix).size());
-    if (key.empty() || !reading.MayRead(stored)) return;
+    if (key.empty()) return;
     if (lists_names) {
       const size_t cut = key.find(separator, call.subject.size());
       if (!separator.empty() && cut != std::string::npos) key.resize(cut + separator.size());
@@ -76,6 +76,7 @@ absl::Status RunOperation(ApiCall& call, Operation::Verb verb,
   if (call.subject.empty() && op.verb() != Operation::DELETE_TREE) return MissingKeyError();
   KEEL_ASSIGN_OR_RETURN(const uint64_t index, NumberParameter(call.query, "cas"));
   KEEL_ASSIGN_OR_RETURN(const uint64_t flags, NumberParameter(call.query, "flags"));
+  request.mutable_txn()->set_deletes_in_steps(op.verb() == Operation::DELETE_TREE);
   op.set_index(index);
   op.set_flags(flags);
   op.set_key(call.subject);

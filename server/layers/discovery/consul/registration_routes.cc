@@ -6,6 +6,7 @@
 #include "server/layers/discovery/checks/probe.h"
 #include "server/layers/discovery/consul/api_call.h"
 #include "server/layers/discovery/consul/definitions.h"
+#include "server/layers/discovery/listings.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
 
@@ -57,7 +58,7 @@ absl::Status DeregisterService(ApiCall& call) {
   call.ReadThenChange(
       Removal(call.node, call.subject, ""), {}, [&call](rest::Reading& reading, consulpb::Request* request) {
         // An id that only one node has can be removed from anywhere.
-        const auto instances = reading.InstancesWithId(call.subject, 2);
+        const auto instances = InstancesWithId(reading, call.subject, 2);
         if (instances.size() == 1) request->mutable_remove()->set_node(instances.front().node());
         if (instances.size() < 2 || reading.keys().Has(RegistrationKey(call.node, call.subject)))
           return absl::OkStatus();

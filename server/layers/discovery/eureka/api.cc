@@ -4,8 +4,10 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "base/status_macros.h"
+#include "server/layers/discovery/catalog_call.h"
 #include "server/layers/discovery/eureka/instances.h"
 #include "server/layers/discovery/eureka/registry.h"
+#include "server/layers/discovery/listings.h"
 #include "server/layers/discovery/model/registrations.h"
 
 namespace keel::server::eureka {
@@ -13,14 +15,14 @@ namespace {
 
 using consulpb::Registration;
 using consulpb::Request;
-using rest::Call;
+using Call = consul::CatalogCall;
 
 // Two nodes have the same id only if their registrations overtook each other.
 constexpr size_t kNamesakesMax = 16;
 
 // Returns the instance that registered last under this id. The status 404 makes a client register again.
 absl::StatusOr<Registration> FindInstance(rest::Reading& reading, const std::string& id) {
-  std::vector<Registration> instances = reading.InstancesWithId(id, kNamesakesMax);
+  std::vector<Registration> instances = consul::InstancesWithId(reading, id, kNamesakesMax);
   std::erase_if(instances, [](const Registration& each) { return each.eureka().empty(); });
   if (instances.empty()) return absl::NotFoundError("");
   return *std::ranges::max_element(instances, {}, &Registration::create_index);

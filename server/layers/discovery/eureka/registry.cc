@@ -9,6 +9,7 @@
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/eureka/instances.h"
 #include "server/layers/discovery/eureka/xml.h"
+#include "server/layers/discovery/listings.h"
 
 namespace keel::server::eureka {
 namespace {
@@ -46,7 +47,7 @@ bool IsSelected(const Selection& selection, const rest::Json& document) {
 absl::StatusOr<HttpResponse> RenderRegistry(const Selection& selection, Writer writer, rest::Reading& reading) {
   std::map<std::string, std::vector<std::string>> instances_by_app;
   std::map<std::string, int> count_by_status;
-  reading.ForEachListing(selection.app, [&](const consul::Listing& listing) {
+  consul::ForEachListing(reading, selection.app, [&](const consul::Listing& listing) {
     const rest::Json document = InstanceJson(listing);
     if (!IsSelected(selection, document)) return;
     ++count_by_status[document["status"]];
@@ -73,7 +74,7 @@ absl::StatusOr<HttpResponse> RenderRegistry(const Selection& selection, Writer w
 void ReadRegistry(rest::Call& call, const Selection& selection) {
   const Writer writer{.is_json = absl::StrContains(HeaderOf(call.request, "Accept"), "json")};
   // Eureka's clients expect an answer also while there is no quorum.
-  rest::Answer(call, {.needs = rest::NeedsToList(rest::CatalogPrefixes(selection.app)),
+  rest::Answer(call, {.needs = rest::NeedsToList(consul::CatalogPrefixes(selection.app)),
                       .render = std::bind_front(RenderRegistry, selection, writer),
                       .name = absl::StrCat(writer.is_json, call.request.path),
                       .consistency = Consistency::kSerializable});

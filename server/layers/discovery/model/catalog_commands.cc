@@ -43,16 +43,16 @@ absl::Status AddToCatalog(const consulpb::Add& add, const CommandContext& contex
 
 absl::Status RemoveFromCatalog(const consulpb::Remove& remove, const CommandContext& context) {
   CatalogEditor editor(context, remove.node());
+  if (remove.resumes() && context.version >= kBoundedRulesVersion) editor.Resume();
   if (!remove.check().empty()) {
     editor.TakeCheck(remove.check());
     return editor.Save();
   }
-  editor.Edit(remove.id()).reset();
   if (remove.id().empty()) {
     KEEL_RETURN_IF_ERROR(context.authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + remove.node())));
-    for (const std::string& id : editor.InstanceIds()) editor.Edit(id).reset();
-    EndBoundSessions(context, BoundPrefix(remove.node()));
+    if (!editor.RemoveInstances() || !EndSessionsOfNode(context, remove.node())) context.keys.MarkUnfinished();
   }
+  if (!context.keys.is_unfinished()) editor.Edit(remove.id()).reset();
   return editor.Save();
 }
 

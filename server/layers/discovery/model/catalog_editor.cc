@@ -14,6 +14,7 @@ namespace {
 using consulpb::Check;
 using consulpb::Registration;
 
+constexpr int64_t kWorkPerInstance = 8 << 10;
 constexpr int kChecksMax = 32;
 constexpr size_t kCheckDefinitionBytesMax = 8u << 10;
 constexpr size_t kRegistrationBytesMax = 64u << 10;
@@ -81,11 +82,41 @@ absl::Status CatalogEditor::PutCheck(Check check) {
   return absl::OkStatus();
 }
 
-std::vector<std::string> CatalogEditor::InstanceIds() {
-  std::vector<std::string> ids = keys_.Below(InstancePrefix(node_));
-  std::erase_if(ids, IsLeaseKey);
-  for (std::string& id : ids) id = Unescape(id);
-  return ids;
+std::string CatalogEditor::EditInstances(const std::string& first,
+                                         absl::FunctionRef<void(std::optional<Registration>&)> visit) {
+  std::string next;
+  const auto edit = [&](std::string_view name) {
+    if (IsLeaseKey(name)) return true;
+    const std::string id = Unescape(name);
+    if (context_.work_left <= 0 && !changes_.contains(id)) {
+      next = name;
+      return false;
+    }
+    std::optional<Registration>& instance = Edit(id);
+    context_.work_left -=
+        kWorkPerInstance + (instance.has_value() ? static_cast<int64_t>(instance->ByteSizeLong()) : 0);
+    visit(instance);
+    return true;
+  };
+  keys_.ForEach(InstancePrefix(node_), edit, first);
+  return next;
+}
+
+bool CatalogEditor::RemoveInstances() {
+  return EditInstances("", [](std::optional<Registration>& instance) { instance.reset(); }).empty();
+}
+
+void CatalogEditor::Republish(const std::string& first) {
+  has_node_changed_ = true;
+  const std::string next = EditInstances(first, [](std::optional<Registration>&) {});
+  if (!next.empty()) keys_.Put(kUnfinishedPrefix + Escape(node_), next);
+}
+
+void CatalogEditor::Resume() {
+  const std::string key = kUnfinishedPrefix + Escape(node_);
+  const std::optional<Overlay::Stored> next = keys_.Get(key);
+  keys_.Delete(key);
+  if (next.has_value()) Republish(next->value);
 }
 
 absl::Status CatalogEditor::Save() {
@@ -97,12 +128,9 @@ absl::Status CatalogEditor::Save() {
     }
     DropChecks(change);
   }
-  bool has_node_changed = false;
   for (auto& [id, change] : changes_) {
-    if (!SaveRecord(id, &change, has_node_changed) || !id.empty()) continue;
     // The node's address and health are part of each instance's. The loop reaches the entries that this adds.
-    has_node_changed = true;
-    for (const std::string& instance : InstanceIds()) Edit(instance);
+    if (SaveRecord(id, &change) && id.empty()) Republish("");
   }
   return absl::OkStatus();
 }
@@ -131,7 +159,7 @@ void CatalogEditor::SaveChecks(const Registration& before, Registration* after) 
   }
 }
 
-bool CatalogEditor::SaveRecord(const std::string& id, Change* change, bool has_node_changed) {
+bool CatalogEditor::SaveRecord(const std::string& id, Change* change) {
   const std::string key = RegistrationKey(node_, id);
   const std::string id_key = NodesOfIdPrefix(id) + Escape(node_);
   const Registration& before = change->before.has_value() ? *change->before : Registration::default_instance();
@@ -147,7 +175,7 @@ bool CatalogEditor::SaveRecord(const std::string& id, Change* change, bool has_n
   after.set_slot(leaves_service ? "" : before.slot());
   Stamp(before, keys_.revision(), &after);
   const bool has_changed = after.modify_index() != before.modify_index();
-  if (!has_changed && !has_node_changed && (id.empty() || IsPublished(keys_, after))) return false;
+  if (!has_changed && !has_node_changed_ && (id.empty() || IsPublished(keys_, after))) return false;
   if (!id.empty()) Publish(keys_, ReadNode(keys_, node_), &after);
   if (!id.empty() && !change->before.has_value()) keys_.Put(id_key, "");
   keys_.Put(key, after.SerializeAsString());

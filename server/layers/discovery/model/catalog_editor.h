@@ -24,7 +24,10 @@ class CatalogEditor {
   absl::Status PutCheck(consulpb::Check check);
   // Starts the time of a TTL check again.
   void Restart(const std::string& check) { restarted_.insert(check); }
-  std::vector<std::string> InstanceIds();
+  // Removes the node's instances. Returns false if the command's work has run out before the last one.
+  bool RemoveInstances();
+  // Makes Save() go on publishing the instances of a node whose change an earlier command has left unfinished.
+  void Resume();
 
   absl::Status Save();
 
@@ -34,16 +37,22 @@ class CatalogEditor {
     std::optional<consulpb::Registration> after;
   };
 
+  // Visits the node's instances from the escaped id `first` on, while the command has work left. Returns the escaped id
+  // at which it has stopped, or an empty string.
+  std::string EditInstances(const std::string& first,
+                            absl::FunctionRef<void(std::optional<consulpb::Registration>&)> visit);
+  void Republish(const std::string& first);
   void DropChecks(const Change& change);
   void SaveChecks(const consulpb::Registration& before, consulpb::Registration* after);
   // Returns whether the record has changed.
-  bool SaveRecord(const std::string& id, Change* change, bool has_node_changed);
+  bool SaveRecord(const std::string& id, Change* change);
 
   const CommandContext& context_;
   Overlay& keys_ = context_.keys;
   const std::string node_;
   std::map<std::string, Change> changes_;  // By id, so the node's record comes first.
   std::set<std::string> restarted_;
+  bool has_node_changed_ = false;
 };
 
 }  // namespace keel::server::consul

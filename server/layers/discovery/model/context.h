@@ -4,13 +4,17 @@
 
 namespace keel::server::consul {
 
+// From this version on, commands are bounded, and unowned sessions are guarded.
+inline constexpr uint32_t kBoundedRulesVersion = 4;
+
 // Says who may use a session that was created while authentication was off.
 enum class UnownedSessions { kOpenToAnyUser, kGuardedByTheirKeys };
 
 // What one command may use, and its rules. The defaults are those of version 0.3.
 struct CommandContext : FamilyContext {
-  // What the command may still spend on freeing the locks of sessions that end.
-  mutable int64_t release_bytes_left = INT64_MAX;
+  // What the command may still spend on work whose size depends on stored data, in bytes with a surcharge for each
+  // object. Where it runs out is part of the command's effect.
+  mutable int64_t work_left = INT64_MAX;
   UnownedSessions unowned_sessions = UnownedSessions::kOpenToAnyUser;
 };
 

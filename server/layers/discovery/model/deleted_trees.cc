@@ -36,15 +36,25 @@ void DeletedTrees::ForEachRemaining(const std::string& prefix, absl::FunctionRef
   }
 }
 
-void DeletedTrees::Finish() {
+bool DeletedTrees::Finish(int64_t* work_left) {
+  constexpr int64_t kWorkPerEntry = 350;
   for (const std::string& prefix : prefixes_) {
     // The second pass finds the side records of keys that were deleted through etcd's protocol.
     for (const char* root : {kKvPrefix, kSidePrefix}) {
-      for (const std::string& rest : keys_.Below(root + prefix)) {
-        if (const std::string key = prefix + rest; !settled_.contains(key)) DeleteEntry(keys_, key);
+      std::vector<std::string> found;
+      bool is_complete = true;
+      keys_.ForEach(root + prefix, [&](std::string_view rest) {
+        is_complete = *work_left > 0;
+        if (is_complete) *work_left -= kWorkPerEntry + std::ssize(found.emplace_back(prefix).append(rest));
+        return is_complete;
+      });
+      for (const std::string& key : found) {
+        if (!settled_.contains(key)) DeleteEntry(keys_, key);
       }
+      if (!is_complete) return false;
     }
   }
+  return true;
 }
 
 const std::string* DeletedTrees::TreeOf(const std::string& key) const {

@@ -19,7 +19,8 @@ class DeletedTrees {
   // Visits the keys below `prefix` that are not deleted, in order, until `visit` returns false. It must not write.
   // REQUIRES: `prefix` is not empty.
   void ForEachRemaining(const std::string& prefix, absl::FunctionRef<bool(const std::string&)> visit);
-  void Finish();
+  // Returns false if `work_left` (CommandContext) has run out before all entries were deleted.
+  bool Finish(int64_t* work_left);
 
  private:
   // Returns the deleted prefix that `key` begins with, or null.

@@ -1,5 +1,6 @@
 #include "server/layers/discovery/model/family.h"
 
+#include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/layers/discovery/model/catalog_commands.h"
 #include "server/layers/discovery/model/layout.h"
@@ -13,8 +14,8 @@ namespace {
 using consulpb::Request;
 
 constexpr int64_t kStoredOverheadBytes = 256;
-constexpr uint32_t kSessionRulesVersion = 4;
-constexpr int64_t kReleaseBytesPerCommand = 4 << 20;
+constexpr size_t kWithdrawalBytesMax = 2048;
+constexpr int64_t kWorkPerCommand = 4 << 20;
 
 // Names the record for the audit log. The rights to it depend on what it holds.
 Needs NeedsOfRecord(std::string key, bool stores) {
@@ -24,9 +25,16 @@ Needs NeedsOfRecord(std::string key, bool stores) {
   return needs;
 }
 
+// Returns whether the request only takes an instance or a node out of service, which a full store must allow.
+bool OnlyWithdraws(const consulpb::Add& add) {
+  if (add.checks_size() != 1 || add.ByteSizeLong() > kWithdrawalBytesMax) return false;
+  return add.checks(0).kind() <= consulpb::Check::MAINTENANCE && add.checks(0).health() == consulpb::CRITICAL;
+}
+
 Needs NeedsToAdd(const consulpb::Add& add) {
   if (add.registrations().empty())
-    return NeedsOfRecord(CheckOwnerKey(add.node(), add.checks().empty() ? "" : add.checks(0).id()), /*stores=*/true);
+    return NeedsOfRecord(CheckOwnerKey(add.node(), add.checks().empty() ? "" : add.checks(0).id()),
+                         !OnlyWithdraws(add));
   Needs needs{.who = Needs::Who::kKeyUser, .stores = true};
   for (consulpb::Registration given : add.registrations()) {
     given.set_node(add.node());
@@ -54,23 +62,53 @@ Needs NeedsOfRequest(const Request& request) {
                        /*stores=*/false);
 }
 
+std::vector<AuditPart> AuditTxn(const std::string& bytes) {
+  consulpb::TxnReply reply;
+  if (!reply.ParseFromString(bytes) || reply.failures().empty()) return {};
+  // The failure's own text may hold the id of a session.
+  return {{SIZE_MAX, absl::AbortedError(absl::StrCat("operation ", reply.failures(0).operation(),
+                                                     " has failed, so nothing has changed"))}};
+}
+
+std::vector<std::string> DowngradeObstacles(Overlay& keys, uint32_t target) {
+  std::vector<std::string> obstacles;
+  const auto add = [&](uint32_t since, const char* prefix, const char* text) {
+    if (target < since && keys.Count(prefix) > 0)
+      obstacles.push_back(absl::StrCat("version ", FormatVersion(target), " would never ", text));
+  };
+  add(kOtherProtocols.since, kInstancesPrefix,
+      "update the health of the instances of Consul's and Eureka's clients; deregister them");
+  add(kOtherProtocols.since, kSessionPrefix, "end Consul's sessions; destroy them");
+  add(kBoundedRulesVersion, kUnfinishedPrefix,
+      "finish the change of a Consul node that is under way; try again in a moment");
+  return obstacles;
+}
+
 }  // namespace
+
+const CommandFamily& Family() {
+  static const CommandFamily& family =
+      *new CommandFamily{.number = kFamily,
+                         .parse = ParseAndBind<ParseRequest, Execute>,
+                         .private_prefix = kPrivatePrefix,
+                         .writers = "Consul's and Eureka's clients",
+                         .advice = "destroy sessions and deregister instances through their APIs",
+                         .shared_prefixes = {kKvPrefix, kPublicPrefix, "/skydns/internal/keel/"},
+                         .downgrade_obstacles = DowngradeObstacles};
+  return family;
+}
 
 FamilyRequest ToFamilyRequest(const Request& request) {
   FamilyRequest wrapped{.needs = NeedsOfRequest(request), .grants_lease = request.create_session().lease_seconds() > 0};
   for (const consulpb::Check& check : request.add().checks())
     wrapped.grants_lease |= check.kind() == consulpb::Check::TTL;
-  wrapped.command.set_family(kConsulFamily);
+  wrapped.audits_changes = request.has_end_session();
+  if (request.has_txn()) wrapped.audit_parts = AuditTxn;
+  wrapped.command.set_family(kFamily);
   wrapped.command.set_request(request.SerializeAsString());
   if (wrapped.needs.stores)
     wrapped.command.set_stored_bytes(kStoredOverheadBytes + std::ssize(wrapped.command.request()));
   return wrapped;
-}
-
-void SetClusterVersion(uint32_t version, command::FamilyCommand* command) {
-  Request addition;
-  addition.set_cluster_version(version);
-  addition.AppendToString(command->mutable_request());  // The parser merges the two messages.
 }
 
 std::optional<Request> ParseRequest(const std::string& bytes) {
@@ -89,8 +127,8 @@ std::optional<Request> ParseRequest(const std::string& bytes) {
 
 absl::StatusOr<std::string> Execute(const Request& request, const FamilyContext& family) {
   CommandContext context{family};
-  if (std::min(request.cluster_version(), family.oldest_version) >= kSessionRulesVersion) {
-    context.release_bytes_left = kReleaseBytesPerCommand;
+  if (family.version >= kBoundedRulesVersion) {
+    context.work_left = kWorkPerCommand;
     if (!request.opens_unowned_sessions()) context.unowned_sessions = UnownedSessions::kGuardedByTheirKeys;
   }
   if (request.has_txn()) {
@@ -104,6 +142,24 @@ absl::StatusOr<std::string> Execute(const Request& request, const FamilyContext&
   if (request.has_report()) KEEL_RETURN_IF_ERROR(ReportHealth(request.report(), context));
   if (request.has_add_meta()) KEEL_RETURN_IF_ERROR(AddMeta(request.add_meta(), context));
   return std::string();
+}
+
+std::optional<FamilyRequest> EndIfExpired(Overlay& keys, const std::string& key) {
+  const auto session = keys.Load<consulpb::Session>(key);
+  if (!session.has_value() || SessionKey(session->id()) != key || !IsExpired(keys, *session)) return std::nullopt;
+  Request request;
+  request.mutable_end_session()->set_id(session->id());
+  request.mutable_end_session()->set_only_if_expired(true);
+  return ToFamilyRequest(request);
+}
+
+std::optional<FamilyRequest> ResumeIfUnfinished(Overlay& keys, const std::string& key) {
+  if (!keys.Has(key)) return std::nullopt;
+  Request request;
+  request.mutable_remove()->set_node(Unescape(key.substr(std::string_view(kUnfinishedPrefix).size())));
+  request.mutable_remove()->set_check(kSerfHealth);
+  request.mutable_remove()->set_resumes(true);
+  return ToFamilyRequest(request);
 }
 
 }  // namespace keel::server::consul

@@ -10,13 +10,20 @@
 
 namespace keel::server::consul {
 
+inline constexpr uint32_t kFamily = 1;  // This number is in the log.
+
+const CommandFamily& Family();
+
 // Prepares a request for Store::Execute().
 FamilyRequest ToFamilyRequest(const consulpb::Request& request);
-void SetClusterVersion(uint32_t version, command::FamilyCommand* command);
 
 // Returns nullopt if the bytes hold anything that this version does not know.
 std::optional<consulpb::Request> ParseRequest(const std::string& bytes);
 // Returns a consulpb::TxnReply for a transaction, and otherwise an empty string.
 absl::StatusOr<std::string> Execute(const consulpb::Request& request, const FamilyContext& family);
+
+// These return the request that a key below kSessionPrefix or kUnfinishedPrefix calls for, if any.
+std::optional<FamilyRequest> EndIfExpired(Overlay& keys, const std::string& key);
+std::optional<FamilyRequest> ResumeIfUnfinished(Overlay& keys, const std::string& key);
 
 }  // namespace keel::server::consul

@@ -8,12 +8,15 @@
 namespace keel::server::consul {
 
 inline constexpr char kKvPrefix[] = "/consul/";
+inline constexpr char kPrivatePrefix[] = "/keel/consul/";
 inline constexpr char kSidePrefix[] = "/keel/consul/sides/";
 inline constexpr char kDelayPrefix[] = "/keel/consul/delays/";
 inline constexpr char kSpentKey[] = "/keel/consul/spent";
 inline constexpr char kSessionPrefix[] = "/keel/consul/sessions/";
 inline constexpr char kRegistrationPrefix[] = "/keel/consul/catalog/";
 inline constexpr char kNodePrefix[] = "/keel/consul/catalog/nodes/";
+inline constexpr char kInstancesPrefix[] = "/keel/consul/catalog/instances/";
+inline constexpr char kUnfinishedPrefix[] = "/keel/consul/unfinished/";
 inline constexpr char kPublicPrefix[] = "/keel/services/";
 // No key is stored below this prefix. The rights to PREFIX + NODE are the rights to the node.
 inline constexpr char kNodeRightsPrefix[] = "/keel/nodes/";
@@ -32,9 +35,7 @@ inline std::string BoundPrefix(std::string_view node, std::string_view check) {
   return BoundPrefix(node) + Escape(check) + "/";
 }
 
-inline std::string InstancePrefix(std::string_view node) {
-  return "/keel/consul/catalog/instances/" + Escape(node) + "/";
-}
+inline std::string InstancePrefix(std::string_view node) { return kInstancesPrefix + Escape(node) + "/"; }
 // An empty `id` names the node's own record.
 inline std::string RegistrationKey(std::string_view node, std::string_view id) {
   return id.empty() ? kNodePrefix + Escape(node) : InstancePrefix(node) + Escape(id);

@@ -18,6 +18,8 @@ constexpr size_t kSessionBytesMax = 4096;
 // These decide where a command stops freeing locks, so they are part of its effect.
 constexpr int64_t kLockOverheadBytes = 2048;
 constexpr int64_t kKeysPerLock = 4;
+// One command ends this many sessions at most, so no more may depend on the checks of one node that can fail.
+constexpr int64_t kBindingsMax = 2048;
 
 std::vector<std::string> BoundChecks(const consulpb::Session& session) {
   std::vector<std::string> checks(session.node_checks().begin(), session.node_checks().end());
@@ -29,7 +31,7 @@ void FreeLock(const CommandContext& context, const consulpb::Session& session, c
   Overlay& keys = context.keys;
   keys.Delete(HeldPrefix(session.id()) + key);
   const std::optional<consulpb::Entry> held = ReadEntry(keys, key);
-  context.release_bytes_left -=
+  context.work_left -=
       kLockOverheadBytes + kKeysPerLock * std::ssize(key) + (held.has_value() ? std::ssize(held->value()) : 0);
   if (!held.has_value() || held->session() != session.id()) return;
   if (session.deletes_keys()) {
@@ -56,13 +58,13 @@ void Invalidate(const CommandContext& context, const consulpb::Session& session)
   Overlay& keys = context.keys;
   // The list ends with the first key that surely exceeds what the command may spend.
   std::vector<std::string> held;
-  int64_t bytes_left = context.release_bytes_left;
+  int64_t bytes_left = context.work_left;
   keys.ForEach(HeldPrefix(session.id()), [&](std::string_view key) {
     held.emplace_back(key);
     return std::exchange(bytes_left, bytes_left - kLockOverheadBytes - std::ssize(key)) > 0;
   });
   for (const std::string& key : held) {
-    if (context.release_bytes_left <= 0) return LeaveExpired(keys, session);
+    if (context.work_left <= 0) return LeaveExpired(keys, session);
     FreeLock(context, session, key);
   }
   for (const std::string& check : BoundChecks(session))
@@ -77,8 +79,30 @@ absl::Status CheckBinding(const std::string& node, const std::string& id, const 
   if (!owner.has_value() || !context.authorize(NeedsOf(Access::kRead, *owner)).ok()) {
     return absl::FailedPreconditionError(absl::StrCat("Missing check '", id, "' registration"));
   }
+  if (context.version >= kBoundedRulesVersion &&
+      context.keys.Count(BoundPrefix(node)) - context.keys.Count(BoundPrefix(node, kSerfHealth)) >= kBindingsMax) {
+    return absl::ResourceExhaustedError(absl::StrCat(kBindingsMax, " sessions depend on the checks of the node ", node,
+                                                     ", which is the most; destroy some, or use a TTL"));
+  }
   if (FindCheck(*owner, id)->health() != consulpb::CRITICAL) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat("Check '", id, "' is in critical state"));
+}
+
+// Returns false if more than `max` bindings lie below `prefix`.
+bool EndBindings(const CommandContext& context, const std::string& prefix, int64_t max) {
+  std::vector<std::string> names;
+  context.keys.ForEach(prefix, [&](std::string_view name) {
+    names.emplace_back(name);
+    return std::ssize(names) <= max;
+  });
+  for (const std::string& name : names) {
+    if (const auto session = context.keys.Load<consulpb::Session>(kSessionPrefix + name.substr(name.rfind('/') + 1))) {
+      Invalidate(context, *session);
+    } else if (context.version >= kBoundedRulesVersion) {
+      context.keys.Delete(prefix + name);  // The next command would stop at the same place otherwise.
+    }
+  }
+  return std::ssize(names) <= max;
 }
 
 }  // namespace
@@ -130,11 +154,11 @@ absl::Status EndSession(const consulpb::EndSession& request, const CommandContex
 }
 
 void EndBoundSessions(const CommandContext& context, const std::string& prefix) {
-  Overlay& keys = context.keys;
-  for (const std::string& name : keys.Below(prefix)) {
-    if (const auto session = keys.Load<consulpb::Session>(kSessionPrefix + name.substr(name.rfind('/') + 1)))
-      Invalidate(context, *session);
-  }
+  EndBindings(context, prefix, INT64_MAX);
+}
+
+bool EndSessionsOfNode(const CommandContext& context, const std::string& node) {
+  return EndBindings(context, BoundPrefix(node), context.version >= kBoundedRulesVersion ? kBindingsMax : INT64_MAX);
 }
 
 }  // namespace keel::server::consul

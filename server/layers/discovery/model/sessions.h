@@ -17,5 +17,7 @@ absl::Status CreateSession(consulpb::Session session, const CommandContext& cont
 absl::Status EndSession(const consulpb::EndSession& request, const CommandContext& context);
 // Ends the sessions below a BoundPrefix().
 void EndBoundSessions(const CommandContext& context, const std::string& prefix);
+// Ends the sessions that depend on any check of the node. Returns false if it has left some for the next command.
+bool EndSessionsOfNode(const CommandContext& context, const std::string& node);
 
 }  // namespace keel::server::consul

@@ -51,7 +51,7 @@ class TxnRun {
     return absl::OkStatus();
   }
 
-  void Finish() { deleted_.Finish(); }
+  bool Finish() { return deleted_.Finish(&context_.work_left); }
 
  private:
   absl::Status Inspect(const Operation& op, std::optional<Entry> entry) {
@@ -163,7 +163,7 @@ Needs NeedsOf(const consulpb::Txn& txn) {
     const Access access = op.verb() >= Operation::DELETE ? Access::kWrite : Access::kRead;
     const bool is_tree = op.verb() == Operation::GET_TREE || op.verb() == Operation::DELETE_TREE;
     needs.Add(is_tree ? NeedsOfPrefix(access, kKvPrefix + op.key()) : NeedsOfKey(access, kKvPrefix + op.key()));
-    needs.stores |= op.verb() >= Operation::SET;
+    needs.stores |= op.verb() >= Operation::SET && op.verb() != Operation::UNLOCK;
   }
   return needs;
 }
@@ -182,12 +182,19 @@ absl::StatusOr<consulpb::TxnReply> ExecuteTxn(const consulpb::Txn& txn, const Co
     failure.set_text(std::string(status.message()));
     failure.set_is_conflict(absl::IsAborted(status));
   }
-  if (reply.failures().empty()) {
-    run.Finish();
-  } else {
+  if (!reply.failures().empty()) {
     reply.clear_results();
     context.keys.DiscardChanges();
+  } else if (!run.Finish()) {
+    if (!txn.deletes_in_steps()) {
+      return absl::InvalidArgumentError(
+          "the trees have too many keys for one transaction; delete them with DELETE /v1/kv/PREFIX?recurse, which "
+          "works in steps");
+    }
+    context.keys.MarkUnfinished();
   }
+  // The release of a lock passes a full store, but must not bring a larger value into a full namespace.
+  if (context.version >= kBoundedRulesVersion) context.keys.EnforceLimits();
   // A transaction may set a key and delete it again. The index that it reports must not go to a later write too.
   for (const Entry& entry : reply.results()) {
     if (context.keys.changes().empty() && std::cmp_equal(entry.modify_index(), context.keys.revision()))

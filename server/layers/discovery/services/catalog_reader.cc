@@ -25,8 +25,8 @@ absl::StatusOr<CatalogReader::Instances> CatalogReader::Usable(const Caller& cal
   store_.Guard(
       caller, {.needs = needs, .call_class = CallClass::kLearnersToo, .uses_live_data = true},
       [&](const Caller& checked, Done done) {
-        const absl::StatusOr<const storage::StateStore*> state = store_.Read(checked, needs);
-        instances = state.ok() ? Read(**state, prefix) : state.status();
+        const absl::Status allowed = store_.Authorize(checked, needs);
+        instances = allowed.ok() ? Read(prefix) : allowed;
         done(instances.status());
       },
       [&](const absl::Status& status) {
@@ -37,17 +37,16 @@ absl::StatusOr<CatalogReader::Instances> CatalogReader::Usable(const Caller& cal
   return instances;
 }
 
-absl::StatusOr<CatalogReader::Instances> CatalogReader::Read(const storage::StateStore& state,
-                                                             const std::string& prefix) {
+absl::StatusOr<CatalogReader::Instances> CatalogReader::Read(const std::string& prefix) {
   if (bytes_ > kCatalogBytesKept) {
     services_.clear();
     bytes_ = 0;
   }
   auto found = services_.find(prefix);
-  if (found == services_.end() || found->second.revision != state.current_revision().value()) {
+  if (found == services_.end() || found->second.revision != store_.facts().current_revision().value()) {
     Service old = found == services_.end() ? Service() : std::move(services_.extract(found).mapped());
     bytes_ -= old.bytes;
-    KEEL_ASSIGN_OR_RETURN(Service fresh, Refreshed(std::move(old), state.View(), prefix));
+    KEEL_ASSIGN_OR_RETURN(Service fresh, Refreshed(std::move(old), store_.Look(prefix), prefix));
     if (fresh.records.empty()) return Instances();
     bytes_ += fresh.bytes;
     found = services_.emplace(prefix, std::move(fresh)).first;
@@ -64,7 +63,7 @@ absl::StatusOr<CatalogReader::Instances> CatalogReader::Read(const storage::Stat
 }
 
 // Parses only the records that have changed.
-absl::StatusOr<CatalogReader::Service> CatalogReader::Refreshed(Service old, const storage::ReadView& view,
+absl::StatusOr<CatalogReader::Service> CatalogReader::Refreshed(Service old, const CheckedView& view,
                                                                 const std::string& prefix) {
   Service fresh{.revision = view.revision().value()};
   absl::Status read;

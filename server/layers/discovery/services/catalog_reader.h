@@ -34,8 +34,8 @@ class CatalogReader {
     std::map<std::string, Record, std::less<>> records;  // By key.
   };
 
-  absl::StatusOr<Instances> Read(const storage::StateStore& state, const std::string& prefix);
-  static absl::StatusOr<Service> Refreshed(Service old, const storage::ReadView& view, const std::string& prefix);
+  absl::StatusOr<Instances> Read(const std::string& prefix);
+  static absl::StatusOr<Service> Refreshed(Service old, const CheckedView& view, const std::string& prefix);
 
   Store& store_;
   std::map<std::string, Service> services_;  // By key prefix. A service without records has no entry.

@@ -71,7 +71,7 @@ void ServiceGuard::OnLeading(const std::vector<storage::LeaseRecord>& leases, Fi
   for (const storage::LeaseRecord& lease : leases) {
     if (!IsRetentionLease(lease.id)) continue;
     int64_t room_bytes = 1;  // The first record names the service.
-    for (const ServiceRecord& record : ReadServiceRecords(state_, lease.id, kRetainedMark, &room_bytes)) {
+    for (const ServiceRecord& record : ReadServiceRecords(store_, lease.id, kRetainedMark, &room_bytes)) {
       Service& service = services_[record.service];
       service.share = record.share;
       service.ttl = kInheritedGuardWindow;
@@ -87,7 +87,7 @@ std::vector<command::Command> ServiceGuard::BeforeExpiry(const std::vector<Lease
   std::set<std::string> claimed;
   int64_t room_bytes = kBytesPerDecisionMax;
   for (const LeaseTable::Expired& lease : expired) {
-    for (ServiceRecord& record : ReadServiceRecords(state_, lease.id, kNotRetainedMark, &room_bytes)) {
+    for (ServiceRecord& record : ReadServiceRecords(store_, lease.id, kNotRetainedMark, &room_bytes)) {
       const std::optional<storage::LeaseRecord> stored = state_.Lease(lease.id);
       if (!stored.has_value() || stored->grant_index != lease.grant_index || !ClaimKeys(record, &claimed)) continue;
       Service& service = services_[record.service];
@@ -150,7 +150,7 @@ void ServiceGuard::Review(const std::string& name, Service* service, absl::Time 
   int64_t room_bytes = kBytesPerDecisionMax;
   for (const storage::LeaseId lease : service->retention_leases) {
     if (state_.LeaseKeys(lease).empty()) AddGuardCommand(commands).mutable_lease_revoke()->set_id(lease.value());
-    for (const ServiceRecord& record : ReadServiceRecords(state_, lease, kRetainedMark, &room_bytes)) {
+    for (const ServiceRecord& record : ReadServiceRecords(store_, lease, kRetainedMark, &room_bytes)) {
       auto* ops = AddIfUnchanged(record, commands);
       for (const ServiceRecord::Key& key : record.keys) ops->Add()->mutable_request_delete_range()->set_key(key.key);
     }
@@ -161,11 +161,12 @@ bool ServiceGuard::IsShareExceeded(const std::string& name, Service* service, ab
   std::string end = name;
   ++end.back();  // Makes the end of the prefix range. The name ends with a slash, so this cannot overflow.
   std::vector<storage::LeaseId> leases;
-  const absl::Status read = state_.View().ForEach(name, end, [&](std::string_view key, const storage::KeyFacts& facts) {
-    if (!service->vanished.empty()) service->vanished.erase(std::string(key));
-    leases.push_back(facts.lease);
-    return true;
-  });
+  const absl::Status read =
+      store_.Look(name).ForEach(name, end, [&](std::string_view key, const storage::KeyFacts& facts) {
+        if (!service->vanished.empty()) service->vanished.erase(std::string(key));
+        leases.push_back(facts.lease);
+        return true;
+      });
   if (!read.ok()) return false;
   const auto retained = static_cast<size_t>(std::ranges::count_if(leases, IsRetentionLease));
   if (retained < std::exchange(service->retained, retained)) service->returned_at = now;

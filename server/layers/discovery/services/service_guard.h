@@ -19,7 +19,7 @@ namespace keel::server {
 // leases (retention leases). It runs on the leader (docs/services.md).
 class ServiceGuard final : public ExpiryHook {
  public:
-  explicit ServiceGuard(Store* store) : state_(**store->Read(Caller::Internal(), {})) { store->SetExpiryHook(this); }
+  explicit ServiceGuard(Store* store) : store_(*store) { store->SetExpiryHook(this); }
 
   // Resumes tracking the leases that earlier leaders created to keep expired registrations alive.
   void OnLeading(const std::vector<storage::LeaseRecord>& leases, FindLease find, absl::Time now) override;
@@ -45,7 +45,8 @@ class ServiceGuard final : public ExpiryHook {
   void Review(const std::string& name, Service* service, absl::Time now, std::vector<command::Command>* commands) const;
   storage::LeaseId NewRetentionLease();
 
-  const storage::StateStore& state_;
+  const Store& store_;
+  const StateFacts state_ = store_.facts();
   FindLease find_lease_;
   std::map<std::string, Service> services_;
   absl::Time next_review_ = absl::InfinitePast();

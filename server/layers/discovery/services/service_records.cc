@@ -23,8 +23,8 @@ const nlohmann::json& JsonMember(const nlohmann::json& object, const char* name)
 
 double NumberOrZero(const nlohmann::json& value) { return value.is_number() ? value.get<double>() : 0; }
 
-std::optional<ServiceRecord::Key> ReadMarkedKey(const storage::ReadView& view, const std::string& key,
-                                                storage::LeaseId lease, std::string_view mark, int64_t* room_bytes) {
+std::optional<ServiceRecord::Key> ReadMarkedKey(const CheckedView& view, const std::string& key, storage::LeaseId lease,
+                                                std::string_view mark, int64_t* room_bytes) {
   *room_bytes -= kKeyLookupBytes + std::ssize(key);
   const std::optional<storage::KeyFacts> facts = view.Find(key).value_or(std::nullopt);
   if (!facts.has_value() || facts->lease != lease) return std::nullopt;
@@ -34,7 +34,7 @@ std::optional<ServiceRecord::Key> ReadMarkedKey(const storage::ReadView& view, c
   return ServiceRecord::Key{.key = key, .value = std::move(value), .mod_revision = facts->mod.revision.value()};
 }
 
-std::optional<ServiceRecord> ReadServiceRecord(const storage::ReadView& view, const std::string& key, size_t path_at,
+std::optional<ServiceRecord> ReadServiceRecord(const CheckedView& view, const std::string& key, size_t path_at,
                                                storage::LeaseId lease, std::string_view mark, int64_t* room_bytes) {
   const size_t service_end = key.find('/', path_at + kCatalogPath.size());
   if (service_end == std::string::npos) return std::nullopt;
@@ -89,14 +89,14 @@ std::optional<GuardRequest> ParseGuardRequest(const std::string& catalog_value) 
   return request;
 }
 
-std::vector<ServiceRecord> ReadServiceRecords(const storage::StateStore& store, storage::LeaseId lease,
-                                              std::string_view mark, int64_t* room_bytes) {
+std::vector<ServiceRecord> ReadServiceRecords(const Store& store, storage::LeaseId lease, std::string_view mark,
+                                              int64_t* room_bytes) {
   std::vector<ServiceRecord> records;
-  for (const std::string& key : store.LeaseKeys(lease)) {
+  for (const std::string& key : store.facts().LeaseKeys(lease)) {
     const size_t path_at = key.find(kCatalogPath);
     if (path_at == std::string::npos) continue;
     if (*room_bytes <= 0) break;
-    if (auto record = ReadServiceRecord(store.View(), key, path_at, lease, mark, room_bytes))
+    if (auto record = ReadServiceRecord(store.Look(key.substr(0, path_at)), key, path_at, lease, mark, room_bytes))
       records.push_back(*std::move(record));
   }
   return records;

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/state/state_store.h"
+#include "server/store/store.h"
 
 namespace keel::server {
 
@@ -59,7 +59,7 @@ std::optional<GuardRequest> ParseGuardRequest(const std::string& catalog_value);
 // Returns the registrations on `lease` that ask for the guard. Each includes only the keys that are on that lease and
 // contain `mark`. Skips malformed, oversized and unreadable records. Every key that it looks at lowers `room_bytes`,
 // and it begins no further record once that is used up.
-std::vector<ServiceRecord> ReadServiceRecords(const storage::StateStore& store, storage::LeaseId lease,
-                                              std::string_view mark, int64_t* room_bytes);
+std::vector<ServiceRecord> ReadServiceRecords(const Store& store, storage::LeaseId lease, std::string_view mark,
+                                              int64_t* room_bytes);
 
 }  // namespace keel::server

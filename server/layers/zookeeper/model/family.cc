@@ -13,6 +13,11 @@ namespace {
 
 constexpr size_t kKeysClearedAtOnce = 2000;
 constexpr int64_t kZxidMax = int64_t{1} << 62;  // It leaves room to count on.
+// From this version on, TreeEdit::work() is bounded. A session's end goes in steps beyond the first bound. A multi is
+// refused beyond the second, which lets `deleteall` remove a thousand nodes of the largest size.
+constexpr uint32_t kBoundedRulesVersion = 4;
+constexpr int64_t kWorkPerStep = 48 << 20;
+constexpr int64_t kWorkPerMulti = 1 << 30;
 
 std::string NoResult() { return ""; }
 
@@ -52,7 +57,7 @@ class Execution {
   absl::StatusOr<std::string> operator()(const Writes& writes) {
     KEEL_RETURN_IF_ERROR(Admit(Access::kWrite));
     KEEL_RETURN_IF_ERROR(CheckOwner(writes.session, writes.connection));
-    Writer writer(&writes);
+    Writer writer(&writes, Bound(kWorkPerMulti));
     std::vector<Reply> replies;
     for (const std::string& bytes : writes.requests) {
       Request request;
@@ -73,10 +78,16 @@ class Execution {
       return NoResult();
     }
     TreeEdit edit(&keys_, next_zxid_, 0);
-    for (const std::string& path : keys_.Below(EphemeralPrefix(end.session))) {
-      if (edit.Find(path) != nullptr) edit.Delete(path);
-    }
+    keys_.ForEach(EphemeralPrefix(end.session), [&](std::string_view name) {
+      if (edit.work() > Bound(kWorkPerStep)) {
+        keys_.MarkUnfinished();
+        return false;
+      }
+      if (const std::string path(name); edit.Find(path) != nullptr) edit.Delete(path);
+      return true;
+    });
     Commit(edit);
+    if (keys_.is_unfinished()) return Finish(NoResult());
     keys_.Delete(SessionKey(end.session));
     keys_.DeleteWithLease(LeaseKey(end.session));
     news_.set_session(end.session);
@@ -118,6 +129,8 @@ class Execution {
   }
 
  private:
+  int64_t Bound(int64_t work) const { return context_.version >= kBoundedRulesVersion ? work : INT64_MAX; }
+
   absl::Status Admit(Access access) const {
     KEEL_RETURN_IF_ERROR(context_.authorize(NeedsOfTree(access)));
     if (head_.closed_by == 0) return absl::OkStatus();
@@ -188,7 +201,27 @@ class Execution {
   NewsWriter news_;
 };
 
+// An operator must be able to drop the tree while the store is full.
+bool OnlyDeletes(const std::string& request) {
+  const std::optional<Command> command = ParseCommand(request);
+  const auto* const replace = command.has_value() ? std::get_if<Replace>(&*command) : nullptr;
+  return replace != nullptr && replace->nodes.empty() && replace->sessions.empty();
+}
+
 }  // namespace
+
+const CommandFamily& Family() {
+  static const CommandFamily& family =
+      *new CommandFamily{.number = kFamily,
+                         .parse = ParseAndBind<ParseCommand, Execute>,
+                         .only_deletes = OnlyDeletes,
+                         .private_prefix = kTreePrefix,
+                         .writers = "ZooKeeper's clients",
+                         .advice = "leave them out, or delete them all with `keelctl zookeeper drop`",
+                         .first_key = kHeadKey,
+                         .history_seconds = 300};
+  return family;
+}
 
 Needs NeedsOfTree(Access access) {
   return {.who = Needs::Who::kKeyUser,
@@ -201,7 +234,8 @@ FamilyRequest ToFamilyRequest(const Command& command) {
   const auto* const connect = std::get_if<Connect>(&command);
   FamilyRequest request{.needs = {.who = Needs::Who::kKeyUser, .is_checked_later = true},
                         .grants_lease = connect != nullptr && !connect->resumes};
-  request.command.set_family(kZooKeeperFamily);
+  request.audits_changes = std::holds_alternative<EndSession>(command);
+  request.command.set_family(kFamily);
   request.command.set_request(EncodeCommand(command));
   return request;
 }
@@ -215,23 +249,6 @@ std::optional<FamilyRequest> EndIfExpired(Overlay& keys, const std::string& key)
   if (!session.has_value() || SessionKey(session->id) != key || keys.Has(LeaseKey(session->id)) || !keys.Has(kHeadKey))
     return std::nullopt;
   return ToFamilyRequest(EndSession{session->id});
-}
-
-absl::Status CheckSparesTree(const Needs& needs, const storage::StateStore& state) {
-  // Other requests name keys only for the audit log.
-  if (needs.who != Needs::Who::kKeyUser || needs.is_checked_later) return absl::OkStatus();
-  for (const Needs::Keys& keys : needs.keys) {
-    if (keys.access != Access::kWrite) continue;
-    const storage::KeyInterval written = storage::IntervalOf(keys.key, keys.range_end);
-    if (!written.Overlaps({kTreePrefix, kTreeEnd})) continue;
-    // A cluster without a tree can still delete all its keys at once.
-    KEEL_ASSIGN_OR_RETURN(const auto head, state.View().Find(kHeadKey));
-    if (!head.has_value() && !keys.key.starts_with(kTreePrefix)) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat("keel: only ZooKeeper's clients may change the keys below ", kTreePrefix,
-                     "; leave them out, or delete them all with `keelctl zookeeper drop`"));
-  }
-  return absl::OkStatus();
 }
 
 }  // namespace keel::server::zookeeper

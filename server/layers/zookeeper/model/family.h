@@ -8,6 +8,10 @@
 
 namespace keel::server::zookeeper {
 
+inline constexpr uint32_t kFamily = 2;  // This number is in the log.
+
+const CommandFamily& Family();
+
 // Returns the right to read or write the whole tree, which the user of the port needs.
 Needs NeedsOfTree(Access access);
 
@@ -18,8 +22,5 @@ absl::StatusOr<std::string> Execute(const Command& command, const FamilyContext&
 
 // Returns the request that ends the session with this key, if its lease has ended.
 std::optional<FamilyRequest> EndIfExpired(Overlay& keys, const std::string& key);
-
-// Refuses a request of another protocol that could change the tree.
-absl::Status CheckSparesTree(const Needs& needs, const storage::StateStore& state);
 
 }  // namespace keel::server::zookeeper

@@ -10,6 +10,7 @@ namespace {
 // A short command can delete nodes with long paths and ACLs, so its size does not bound its news.
 constexpr size_t kNewsBytesMax = 32 << 20;
 constexpr size_t kEventOverheadBytes = 20;
+constexpr int64_t kCopiesOfPath = 8;
 
 // ZooKeeper's counters wrap around.
 int32_t WrappingSum(int32_t a, int32_t b) { return static_cast<int32_t>(int64_t{a} + b); }
@@ -81,6 +82,7 @@ TreeEdit::Entry& TreeEdit::EntryOf(const std::string& path) {
     entry.exists = true;
     entry.facts = *std::move(facts);
     entry.stored_index_key = IndexKey(path, entry.facts.node);
+    work_ += kCopiesOfPath * std::ssize(path) + std::ssize(entry.facts.node.acl) + entry.facts.data_bytes;
   }
   return entry;
 }

@@ -65,6 +65,10 @@ class TreeEdit {
 
   void Commit(NewsWriter* news);
 
+  // Returns about how many bytes the stored nodes that were named have cost. Commands stop by this number, so it is
+  // part of their effect.
+  int64_t work() const { return work_; }
+
  private:
   struct Entry {
     bool exists = false;
@@ -92,6 +96,7 @@ class TreeEdit {
   std::map<std::string, Entry> entries_;
   std::vector<PendingEvent> events_;
   std::set<std::string> acls_;
+  int64_t work_ = 0;
 };
 
 }  // namespace keel::server::zookeeper

@@ -45,7 +45,7 @@ bool Writer::Execute(const Request& request, TreeEdit& edit, Reply* reply) {
   while (error == Error::kOk && tried < operations.size()) {
     const Operation& op = operations[tried++];
     AppendResultHeader(out, IsCreate(op.type) && op.type != Op::kCreate ? Op::kCreate2 : op.type);
-    error = ExecuteOne(op, edit, out);
+    error = edit.work() > work_max_ ? Error::kBadArguments : ExecuteOne(op, edit, out);
   }
   if (error != Error::kOk) {
     out->clear();

@@ -17,7 +17,8 @@ struct Reply {
 // Checks and executes the writes of one command. The order of the checks is ZooKeeper's, since it decides the error.
 class Writer {
  public:
-  explicit Writer(const Writes* command) : command_(*command) {}
+  // A multi fails once TreeEdit::work() exceeds `work_max`.
+  Writer(const Writes* command, int64_t work_max) : command_(*command), work_max_(work_max) {}
 
   // Fills in the reply's error and body. Returns false if `edit` must be dropped. REQUIRES: IsWrite(request.type).
   bool Execute(const Request& request, TreeEdit& edit, Reply* reply);
@@ -30,6 +31,7 @@ class Writer {
   bool May(const NodeFacts& facts, int32_t right);
 
   const Writes& command_;
+  const int64_t work_max_;
   size_t created_acl_bytes_ = 0;
   std::optional<int64_t> ephemerals_;  // The session's nodes at the first ephemeral create, plus the attempts since.
   // A long multi would hold up apply if it evaluated a long ACL for each operation.

@@ -84,7 +84,9 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   size_t ExecuteWrites();
   // Answers requests that have surely had no effect. After any other failure it ends the connection.
   void AnswerFailure(const std::vector<int32_t>& xids, const absl::Status& why, const TreeView& tree);
-  void ServeRead(int32_t xid, Request request, const TreeView& tree);
+  // These two return the error that the request has met so far, for the audit log.
+  Error ServeAdmitted(const Frame& frame, Request request, const TreeView& tree);
+  Error ServeRead(int32_t xid, Request request, const TreeView& tree);
   void ServeLongRead(int32_t xid, Request request, const TreeView& tree);
   void Sync(int32_t xid, const std::string& path);
   void SetWatches(const Frame& frame, const TreeView& tree);

@@ -35,6 +35,34 @@ std::optional<Error> ErrorFor(const absl::Status& status) {
   return std::nullopt;
 }
 
+// A multi that fails has its error among its results.
+Error FailureOf(Op type, const Reply& reply) {
+  Error error = reply.error;
+  Op result = Op::kError;
+  bool is_end = false;
+  for (JuteReader in(reply.body); type == Op::kMulti && error == Error::kOk;) {
+    if (!in.Read(result, is_end) || is_end || result != Op::kError || !in.Read(error, error)) break;
+  }
+  return error;
+}
+
+// Each pair has the type of a write and the number of its paths.
+std::vector<AuditPart> AuditWrites(const std::vector<std::pair<Op, size_t>>& writes, const std::string& result) {
+  std::vector<Reply> replies;
+  KEEL_CHECK(JuteReader(result).Read(replies) && replies.size() == writes.size());
+  std::vector<AuditPart> parts;
+  for (size_t i = 0; i < writes.size(); ++i) {
+    const Error error = FailureOf(writes[i].first, replies[i]);
+    absl::Status outcome;
+    if (error != Error::kOk)
+      outcome = absl::AbortedError("ZooKeeper's error " + std::to_string(static_cast<int>(error)));
+    if (error == Error::kNoAuth) outcome = errors::kPermissionDenied();
+    if (parts.empty() || parts.back().outcome != outcome) parts.push_back({.outcome = outcome});
+    parts.back().keys += writes[i].second;
+  }
+  return parts;
+}
+
 }  // namespace
 
 void Conversation::Serve(const Frame& frame, const TreeView& tree) {
@@ -77,19 +105,27 @@ void Conversation::ServePaths(const Frame& frame, const TreeView& tree) {
   // The store decides at once, since the caller is a port's user. The tree's feed has checked the right to this view.
   RequestTerms terms{.needs = {.who = Needs::Who::kKeyUser, .kind = Needs::Kind::kRead}, .uses_live_data = true};
   NameKeys(request, Access::kRead, &terms.needs);
-  absl::Status admitted;
-  store_.Guard(
-      handle_->CallerOf("read"), std::move(terms), [](const Caller&, Done done) { done(absl::OkStatus()); },
-      [&admitted](absl::Status status) { admitted = std::move(status); });
-  if (!admitted.ok()) return AnswerFailure({frame.xid}, admitted, tree);
+  bool is_served = false;
+  const auto serve = [&](const Caller&, Done done) {
+    is_served = true;
+    done(ServeAdmitted(frame, std::move(request), tree) == Error::kNoAuth ? errors::kPermissionDenied()
+                                                                          : absl::OkStatus());
+  };
+  store_.Guard(handle_->CallerOf("read"), std::move(terms), serve, [&](const absl::Status& status) {
+    if (!is_served) AnswerFailure({frame.xid}, status, tree);
+  });
+}
 
-  if (frame.type == Op::kSync) return Sync(frame.xid, request.operations[0].path);
-  if (frame.type == Op::kAddWatch || frame.type == Op::kCheckWatches || frame.type == Op::kRemoveWatches) {
-    const Error error = ChangeWatch(request.operations[0]);
-    return Answer(frame.xid,
-                  {tree.zxid, error, frame.type == Op::kAddWatch && error == Error::kOk ? Encode(error) : ""});
+Error Conversation::ServeAdmitted(const Frame& frame, Request request, const TreeView& tree) {
+  if (frame.type == Op::kSync) {
+    Sync(frame.xid, request.operations[0].path);
+    return Error::kOk;
   }
-  ServeRead(frame.xid, std::move(request), tree);
+  if (frame.type != Op::kAddWatch && frame.type != Op::kCheckWatches && frame.type != Op::kRemoveWatches)
+    return ServeRead(frame.xid, std::move(request), tree);
+  const Error error = ChangeWatch(request.operations[0]);
+  Answer(frame.xid, {tree.zxid, error, frame.type == Op::kAddWatch && error == Error::kOk ? Encode(error) : ""});
+  return error;
 }
 
 size_t Conversation::ExecuteWrites() {
@@ -97,6 +133,7 @@ size_t Conversation::ExecuteWrites() {
   writes.ephemerals_max = service_.options_.ephemerals_max;
   Needs named;
   std::vector<int32_t> xids;
+  std::vector<std::pair<Op, size_t>> shapes;
   size_t bytes = 0;
   while (xids.size() < kWritesPerCommandMax) {
     const std::optional<Frame> frame = FrameAt(bytes);
@@ -108,12 +145,14 @@ size_t Conversation::ExecuteWrites() {
     NameKeys(write, Access::kWrite, &named);
     writes.requests.emplace_back(frame->from_type());
     xids.push_back(frame->xid);
+    shapes.emplace_back(write.type, write.operations.size());
     bytes += frame->wire_size();
     if (frame->type == Op::kSetAcl) break;  // It stores the node's data again, however short the request is.
   }
   if (xids.empty()) return 0;
   service_.counts_.received += xids.size() - 1;
   FamilyRequest request = ToFamilyRequest(std::move(writes));
+  request.audit_parts = std::bind_front(AuditWrites, std::move(shapes));
   request.needs.Add(named);
   request.needs.stores = named.stores;
   if (named.stores)
@@ -137,13 +176,17 @@ void Conversation::AnswerFailure(const std::vector<int32_t>& xids, const absl::S
   for (const int32_t xid : xids) Answer(xid, {tree.zxid, *error});
 }
 
-void Conversation::ServeRead(int32_t xid, Request request, const TreeView& tree) {
+Error Conversation::ServeRead(int32_t xid, Request request, const TreeView& tree) {
   absl::StatusOr<ReadResult> result = ExecuteRead(
       request, {*tree.keys, identities_, session_.id, [](size_t bytes) { return bytes <= kShortReadBytesMax; }});
-  if (!result.ok()) return Refuse(result.status());
+  if (!result.ok()) {
+    Refuse(result.status());
+    return Error::kRuntimeInconsistency;
+  }
   if (result->watch != 0) service_.watches_.Add(number_, request.operations[0].path, result->watch);
-  if (result->was_stopped) return ServeLongRead(xid, std::move(request), tree);
-  Answer(xid, {tree.zxid, result->error, std::move(result->body)});
+  result->was_stopped ? ServeLongRead(xid, std::move(request), tree)
+                      : Answer(xid, {tree.zxid, result->error, std::move(result->body)});
+  return result->error;
 }
 
 // The read keeps this turn's view, at which its watch was set. The store lends it a thread and memory.
@@ -178,7 +221,7 @@ void Conversation::Sync(int32_t xid, const std::string& path) {
   };
   is_waiting_ = true;
   store_.Barrier([store = &store_, handle = handle_, finish](const absl::Status& status) {
-    const int64_t revision = status.ok() ? (*store->Read(Caller::Internal(), {}))->current_revision().value() : 0;
+    const int64_t revision = status.ok() ? store->facts().current_revision().value() : 0;
     handle->Resume(revision, std::bind_front(finish, status));
   });
 }

@@ -39,7 +39,7 @@ std::optional<std::string> Conversation::AnswerWord(std::string_view word, const
   if (!store_.IsFollowing() || !keys.status().ok())
     return "This ZooKeeper instance is not currently serving requests\n";
 
-  const storage::StateStore& state = **store_.Read(Caller::Internal(), {});
+  const StateFacts state = store_.facts();
   const WatchTable& watches = service_.watches_;
   const Service::Counts& counts = service_.counts_;
   const Service::Latency& latency = service_.latency_;

@@ -12,9 +12,9 @@ struct Options {
   std::string super_digest;  // A login with this digest passes every ACL. Empty if there is none.
   absl::Duration session_timeout_min = absl::Seconds(4);
   absl::Duration session_timeout_max = absl::Seconds(40);
-  size_t frame_bytes_max = (1 << 20) - 1;
-  size_t memory_bytes_max = size_t{1} << 30;  // This limits the buffers and watches of all connections.
-  int64_t ephemerals_max = 20'000;            // This limits the nodes of one session.
+  uint32_t frame_bytes_max = (1 << 20) - 1;
+  uint64_t memory_bytes_max = 1 << 30;  // This limits the buffers and watches of all connections.
+  uint32_t ephemerals_max = 20'000;     // This limits the nodes of one session.
 };
 
 }  // namespace keel::server::zookeeper

@@ -129,19 +129,7 @@ class PortImpl final : public Port {
     return absl::OkStatus();
   }
 
-  void AddMetrics() const {
-    Metrics& metrics = *parts_.metrics;
-    const Service::Counts& counts = service_.counts();
-    metrics.AddCounter("keel_zookeeper_requests_total", "Requests of ZooKeeper's clients.", &counts.received);
-    metrics.AddCounter("keel_zookeeper_refusals_total",
-                       "Refusals of ZooKeeper's clients, whose reasons are in the log.", &counts.refused);
-    metrics.AddSeries({.name = "keel_zookeeper_connections",
-                       .help = "Open connections of ZooKeeper's clients.",
-                       .value = [&counts] { return static_cast<double>(counts.connections); }});
-    metrics.AddSeries({.name = "keel_zookeeper_watches",
-                       .help = "Watched ZooKeeper paths, counted for each connection.",
-                       .value = [&counts] { return static_cast<double>(counts.watches); }});
-  }
+  const Service::Counts& counts() const override { return service_.counts(); }
 
   void Start() override {
     for (Acceptor& acceptor : acceptors_) acceptor.Accept();
@@ -193,7 +181,6 @@ absl::StatusOr<std::unique_ptr<Port>> Port::Bind(const std::vector<Url>& address
                                                  const Parts& parts) {
   auto port = std::make_unique<PortImpl>(options, parts);
   for (const Url& address : addresses) KEEL_RETURN_IF_ERROR(port->Listen(address));
-  port->AddMetrics();
   return port;
 }
 

@@ -5,6 +5,7 @@
 #include <vector>
 #include "base/url.h"
 #include "server/layers/zookeeper/port/options.h"
+#include "server/layers/zookeeper/port/service.h"
 #include "server/store/metrics.h"
 #include "server/store/store.h"
 #include "server/transport/net/fair_share.h"
@@ -17,7 +18,6 @@ class Port {
  public:
   struct Parts {
     Store* store;
-    Metrics* metrics;
     FairShare* connections;
     std::shared_ptr<TlsSource> tls;  // It may be null if no address has the scheme https.
     std::function<int()> synced_followers;
@@ -27,6 +27,7 @@ class Port {
                                                     const Parts& parts);
   virtual ~Port() = default;
 
+  virtual const Service::Counts& counts() const = 0;
   virtual void Start() = 0;
   // Closes all sockets, and waits for the thread. Sessions go on at other members. Idempotent.
   virtual void Stop() = 0;

@@ -9,10 +9,9 @@ namespace keel::server::zookeeper {
 
 absl::StatusOr<std::optional<TreeView>> TreeFeed::Next(const Caller& reader,
                                                        absl::FunctionRef<void(const News&)> deliver) {
-  if (next_view_ == nullptr)
-    next_view_ = std::make_shared<storage::ReadView>((*store_.Read(Caller::Internal(), {}))->View());
+  if (next_view_ == nullptr) next_view_ = std::make_shared<CheckedView>(store_.Look(kTreePrefix));
   // The rights are checked after the view is taken, so they are at least as new.
-  KEEL_RETURN_IF_ERROR(store_.Read(reader, NeedsOfTree(Access::kRead)).status());
+  KEEL_RETURN_IF_ERROR(store_.Authorize(reader, NeedsOfTree(Access::kRead)));
   KEEL_ASSIGN_OR_RETURN(const std::optional<storage::KeyFacts> head, next_view_->Find(kHeadKey));
   const int64_t shown = head.has_value() ? head->mod.revision.value() : 0;
   if (watch_ == nullptr) {

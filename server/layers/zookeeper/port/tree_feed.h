@@ -11,7 +11,7 @@ namespace keel::server::zookeeper {
 
 // The tree at one revision.
 struct TreeView {
-  std::shared_ptr<const storage::ReadView> keys;
+  std::shared_ptr<const CheckedView> keys;
   int64_t zxid = 0;
 
   int64_t revision() const { return keys->revision().value(); }
@@ -39,7 +39,7 @@ class TreeFeed {
   const std::function<void()> ready_;
   std::unique_ptr<CheckedWatch> watch_;  // It watches the head key.
   std::deque<mvccpb::KeyValue> heads_;   // These are received, but not delivered.
-  std::shared_ptr<const storage::ReadView> next_view_;
+  std::shared_ptr<const CheckedView> next_view_;
   int64_t delivered_revision_ = 0;
   Head head_;
 };

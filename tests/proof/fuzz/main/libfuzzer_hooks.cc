@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/random.h"
+#include "server/member/layer_list.h"
 #include "tests/proof/fuzz/mutation.h"
 #include "tests/proof/fuzz/target.h"
 
@@ -58,3 +59,6 @@ extern "C" size_t LLVMFuzzerCustomMutator(uint8_t* data, size_t size, size_t siz
 }
 
 }  // namespace keel::fuzz
+
+// The layers would bring the whole server along. The target `yaml` reaches their flags in keel-fuzz.
+std::vector<const keel::server::Layer*> keel::server::Layers() { return {}; }

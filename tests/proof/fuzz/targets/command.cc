@@ -12,6 +12,7 @@
 #include "tests/proof/fuzz/memory_state.h"
 #include "tests/proof/fuzz/mutation.h"
 #include "tests/proof/fuzz/target.h"
+#include "tests/support/families.h"
 
 namespace keel::fuzz {
 namespace command_target {
@@ -19,7 +20,7 @@ namespace command_target {
 using Response = server::CommandExecutor::Response;
 
 struct Replica {
-  Replica() : store(OpenState(medium)), executor({}, store.get()) {
+  Replica() : store(OpenState(medium)), executor({.families = server::TestFamilies()}, store.get()) {
     KEEL_CHECK_OK(store->Bootstrap({.cluster_id = 1, .members = {{.id = 1, .peer_urls = {"http://n1:2380"}}}}));
   }
 
@@ -52,7 +53,8 @@ struct Replica {
 
 bool Run(std::string_view input) {
   Replica one_by_one;
-  const auto leader = server::Applier::Create({}, one_by_one.store.get(), nullptr, nullptr, nullptr);
+  const auto leader =
+      server::Applier::Create({.families = server::TestFamilies()}, one_by_one.store.get(), nullptr, nullptr, nullptr);
   const std::vector<std::string> records = SplitRecords(input);
   std::vector<command::Command> commands;
   for (const std::string& record : records) {

@@ -2,7 +2,7 @@
 file(GLOB cases CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_test.cc)
 keel_room(keel_sim_full UNITY
   EXCEPT ${cases}
-  PUBLIC keel_sim keel_server_frontend keel_storage_log)
+  PUBLIC keel_sim keel_server_layers keel_storage_log)
 
 keel_test(sim_full_test PROGRAM sim FILES ${cases} LIBS keel_sim_full TIMEOUT 300)
 set_source_files_properties(watch_checker.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

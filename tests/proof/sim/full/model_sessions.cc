@@ -2,13 +2,14 @@
 
 #include "absl/time/time.h"
 #include "base/check.h"
+#include "server/layers/zookeeper/model/family.h"
 #include "server/store/apply/command_family.h"
 #include "tests/proof/sim/full/model.h"
 
 namespace keel::sim {
 
 std::string Model::ApplyFamily(uint64_t index, const command::FamilyCommand& command) {
-  if (command.family() == server::kZooKeeperFamily) {
+  if (command.family() == server::zookeeper::kFamily) {
     ApplyTreeCommand(index, command);
     return "";
   }

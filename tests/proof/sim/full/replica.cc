@@ -5,10 +5,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/layers/discovery/model/layout.h"
 #include "server/member/reconcile.h"
 #include "storage/log/raft_log.h"
 #include "tests/proof/sim/full/replica_parts.h"
 #include "tests/proof/sim/log_damage.h"
+#include "tests/support/families.h"
 
 namespace keel::sim {
 
@@ -117,8 +119,8 @@ absl::Status Replica::Open(Parts* parts) {
   leases.scheduler = p.scheduler.get();
   leases.election_timeout = absl::Microseconds(options_.sim.tick * options_.sim.core.election_ticks);
   p.leases = server::LeaseKeeper::Create(leases, self, lease_clock_.get(), p.store.get());
-  p.applier = server::Applier::Create({.incoming_dir = "/incoming"}, p.store.get(), p.proposer.get(), p.hub.get(),
-                                      p.leases.get());
+  p.applier = server::Applier::Create({.incoming_dir = "/incoming", .families = server::TestFamilies()}, p.store.get(),
+                                      p.proposer.get(), p.hub.get(), p.leases.get());
   OpenIdentity(reconciled.initial, parts);
   p.machine = std::make_unique<Machine>(this, p.applier.get());
   p.wire = std::make_unique<Wire>(this);
@@ -136,14 +138,19 @@ absl::Status Replica::Open(Parts* parts) {
   p.member.state = p.store.get();
   p.member.proposer = p.proposer.get();
   p.member.watch = p.hub.get();
+  p.member.families = server::TestFamilies();
   p.member.leases = p.leases.get();
   p.front.emplace(&p.member, server::Store::Options{.scheduler = p.scheduler.get(), .seed = random_.Next()});
   p.queue = server::OwnershipQueue::Create(&*p.front, {.withdrawal_max = absl::ZeroDuration()});
   p.lock = std::make_unique<server::LockApi>(&*p.front, p.queue.get());
   p.election = std::make_unique<server::ElectionApi>(&*p.front, p.queue.get());
-  if (options_.has_sessions) p.reaper.emplace(&*p.front, server::SessionReaper::Protocol::kConsul);
+  if (options_.has_sessions) {
+    namespace consul = server::consul;
+    p.reaper.emplace(&*p.front, server::Reaper::Rules{consul::kSessionPrefix, consul::kPrivatePrefix, consul::EndIfExpired});
+  }
   if (options_.has_tree) {
-    p.reaper.emplace(&*p.front, server::SessionReaper::Protocol::kZooKeeper);
+    namespace tree = server::zookeeper;
+    p.reaper.emplace(&*p.front, server::Reaper::Rules{tree::kSessionPrefix, tree::kTreePrefix, tree::EndIfExpired});
     const server::zookeeper::Service::Host host{
         .post = [this](std::function<void()> work) { After(random_.Between(0, kMillisecond), std::move(work)); },
         .random = [this] { return static_cast<int64_t>(random_.Next()); },

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tests/proof/sim/full/replica_parts.h"
+#include "tests/support/families.h"
 
 namespace keel::sim {
 
@@ -32,7 +33,7 @@ void Replica::CheckRestartEquivalence() {
   hub_options.seed = 0;
   const auto hub = server::WatchHub::Create(hub_options, twin->get(), clock_.get());
   const auto leases = server::LeaseKeeper::Create({}, raft::MemberId(1), clock_.get(), twin->get());
-  const auto applier = server::Applier::Create({}, twin->get(), proposer.get(), hub.get(), leases.get());
+  const auto applier = server::Applier::Create({.families = server::TestFamilies()}, twin->get(), proposer.get(), hub.get(), leases.get());
   std::vector<raft::Entry> entries;
   world_.Trace(node_, " durable at ", (*twin)->applied().index, " of ", store().applied().index);
   for (uint64_t i = (*twin)->applied().index + 1; i <= store().applied().index; ++i) {

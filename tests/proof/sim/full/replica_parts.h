@@ -19,7 +19,7 @@
 #include "raft/wire.h"
 #include "server/cluster/founding/founding_file.h"
 #include "server/cluster/membership/stored_membership.h"
-#include "server/recipes/session_reaper.h"
+#include "server/recipes/reaper.h"
 #include "server/store/apply/applier.h"
 #include "server/store/lifecycle.h"
 #include "storage/log/raft_log.h"
@@ -287,7 +287,7 @@ struct Replica::Parts {
   std::shared_ptr<server::OwnershipQueue> queue;
   std::unique_ptr<server::LockApi> lock;
   std::unique_ptr<server::ElectionApi> election;
-  std::optional<server::SessionReaper> reaper;
+  std::optional<server::Reaper> reaper;
   std::unique_ptr<server::zookeeper::Service> zookeeper;
   std::set<std::string> incoming;
 

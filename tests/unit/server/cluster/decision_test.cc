@@ -25,7 +25,7 @@ class DecisionTest : public ::testing::Test {
     standing.set_member_id(id);
     standing.set_directory_id(id);
     standing.add_peer_urls(absl::StrCat(id));
-    StateFacts state{.applied_index = 10, .membership_index = 1};
+    StateSummary state{.applied_index = 10, .membership_index = 1};
     raft::Membership membership;
     for (const uint64_t each : {1, 2, 3, 4, 5}) {
       state.members.push_back({.id = each, .peer_urls = {absl::StrCat(each)}, .directory = {.id = each}});

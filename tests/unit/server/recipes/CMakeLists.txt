@@ -1,1 +1,1 @@
-keel_test(recipes_test PROGRAM server LIBS keel_server_recipes keel_client QUICK .)
+keel_test(recipes_test PROGRAM server LIBS keel_server_layers keel_client QUICK .)

@@ -23,6 +23,7 @@
 #include "server/store/watch/watch_hub.h"
 #include "storage/state/state_store.h"
 #include "tests/support/eventually.h"
+#include "tests/support/families.h"
 #include "tests/support/temp_dir.h"
 #include "tests/unit/server/store/fake_clock.h"
 #include "tests/unit/server/store/fake_node.h"
@@ -81,6 +82,7 @@ class OneMember {
     store_ = std::move(*opened);
     options.others.insert(options.others.begin(), {.id = 1, .name = "m1"});
     KEEL_CHECK_OK(store_->Bootstrap({.cluster_id = 7, .members = options.others}));
+    member_.families = options.applier.families = TestFamilies();
     options.applier.incoming_dir = dir_.path() + "/incoming";
     proposer_ = Proposer::Create(options.proposer, 1, &clock_);
     watch_ = WatchHub::Create({}, store_.get(), &clock_);

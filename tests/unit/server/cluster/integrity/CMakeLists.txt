@@ -1,3 +1,3 @@
 keel_test(integrity_test PROGRAM server
-  LIBS keel_server_recipes keel_storage_state keel_raft
+  LIBS keel_server_layers keel_storage_state keel_raft
   QUICK .)

@@ -1,1 +1,1 @@
-keel_test(zookeeper_test PROGRAM server LIBS keel_server_frontend QUICK .)
+keel_test(zookeeper_test PROGRAM server LIBS keel_server_layers QUICK .)

@@ -1,0 +1,2 @@
+server_unit(layers config)
+target_link_libraries(keel_server_layers PRIVATE keel_release)

@@ -1,0 +1,10 @@
+#pragma once
+
+namespace keel::server {
+
+class Layer;
+
+// Serves configuration releases on the client port (docs/configuration.md).
+const Layer* ConfigLayer();
+
+}  // namespace keel::server
