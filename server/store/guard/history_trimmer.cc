@@ -1,6 +1,7 @@
 #include "server/store/guard/history_trimmer.h"
 
 #include "base/log.h"
+#include "server/cluster/versions/cluster_version.h"
 
 namespace keel::server {
 namespace {
@@ -11,9 +12,15 @@ constexpr absl::Duration kRemovalWaitMax = absl::Seconds(2);
 
 }  // namespace
 
-void HistoryTrimmer::Count(const CommandFamily& family, int64_t bytes) {
+bool HistoryTrimmer::Covers(std::string_view key) const {
+  return is_supported_ && member_.families->private_prefixes().NamedBy(storage::IntervalOf(key, "")) != nullptr;
+}
+
+void HistoryTrimmer::Count(const command::FamilyCommand& command, int64_t bytes) {
+  is_supported_ = command.cluster_version() >= kPrefixCompaction.since;
+  const CommandFamily& family = *member_.families->Find(command.family());
   const int64_t history = Estimate(family, bytes);
-  if (history == 0) return;
+  if (history == 0 || !is_supported_) return;
   const int64_t in_use = member_.state->sizes().in_use_bytes;
   const int64_t limit = member_.SizeLimit(in_use);
   const int64_t free = limit - in_use;

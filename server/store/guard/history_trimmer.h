@@ -14,8 +14,10 @@ class HistoryTrimmer {
  public:
   HistoryTrimmer(const Member* member, StreamMonitor* monitor) : member_(*member), monitor_(*monitor) {}
 
-  // Counts what a command has written, and may start a compaction. REQUIRES: the cluster has kPrefixCompaction.
-  void Count(const CommandFamily& family, int64_t bytes);
+  // Counts what a command has written, and may start a compaction.
+  void Count(const command::FamilyCommand& command, int64_t bytes);
+  // Returns whether the history of `key` will be compacted when needed, so that no put has to be refused for it.
+  bool Covers(std::string_view key) const;
   // Holds a write back while it could outrun such a compaction.
   void AwaitRoom(const Caller& caller, Done done);
 
@@ -31,6 +33,7 @@ class HistoryTrimmer {
 
   const Member& member_;
   StreamMonitor& monitor_;
+  std::atomic<bool> is_supported_ = true;  // The cluster version of the last command allows such a compaction.
   std::atomic<bool> is_compacting_ = false;
   std::atomic<bool> is_urgent_ = false;
   absl::Mutex mu_;

@@ -12,6 +12,7 @@
 #include "server/store/guard/client_shares.h"
 #include "server/store/guard/delayed_refusals.h"
 #include "server/store/guard/history_shares.h"
+#include "server/store/guard/history_trimmer.h"
 #include "server/store/guard/namespace_rates.h"
 #include "server/store/rights/authorize.h"
 #include "server/store/store_parts.h"
@@ -120,6 +121,8 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
     const Needs& charged = granted.has_value() ? *granted : needs_;
     if (auto refusal = parts_.rates->Admit(*namespaces, charged, now); refusal.has_value() || !needs_.stores)
       return refusal;
+    const auto is_trimmed = [this](const Needs::Keys& keys) { return parts_.trimmer->Covers(keys.key); };
+    if (terms_.may_write_private && std::ranges::all_of(charged.keys, is_trimmed)) return std::nullopt;
     auto admitted =
         parts_.histories->Admit(*member_.state, *namespaces, charged, static_cast<int64_t>(caller_.request_bytes));
     if (!admitted.ok()) {

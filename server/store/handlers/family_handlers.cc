@@ -68,8 +68,7 @@ class FamilyProposal : public std::enable_shared_from_this<FamilyProposal> {
     auto* const outcome = std::get_if<FamilyOutcome>(&result->response);
     if (outcome == nullptr) return done_(result->status);
     if (ticket_ != nullptr) parts_.shares->KeepForLease(storage::LeaseId(command_.first_lease()), std::move(ticket_));
-    if (command_.cluster_version() >= kPrefixCompaction.since)
-      parts_.trimmer->Count(*member_.families->Find(command_.family()), outcome->written_bytes);
+    parts_.trimmer->Count(command_, outcome->written_bytes);
     if (audits_changes_ && reply_.changed_keys.empty()) reply_.changed_keys = std::move(outcome->keys);
     reply_.bytes = std::move(outcome->reply);
     if (!outcome->is_unfinished || outcome->written_bytes == 0) return done_(result->status);
