@@ -10,6 +10,7 @@ class UpgradeTest(DiscoveryCase):
     def older_and_newer(self):
         members = Member(self), Member(self)
         members[0].program = released("keeld", "0.3")
+        members[1].set("--open-layer-records")
         return members
 
     def test_transactions_that_delete_trees_answer_and_store_the_same(self):

@@ -161,6 +161,7 @@ class LimitsTest(ZooKeeperCase):
 
     def test_watches_are_restored_after_a_write_with_too_many_notifications(self):
         member = self.member()
+        member.do("downgrade", "enable", "0.3")  # Later versions end such a session in steps.
         client, watcher = self.client(member), self.client(member)
         for _ in range(34):
             client.create("/" + "x" * 1_000_000, flags=3)
