@@ -1,7 +1,7 @@
 include(GNUInstallDirs)
 
 # These pure files are also part of the module release, which must not link gRPC.
-set(value_sources src/config_records.cc src/config_stage.cc src/txn.cc src/types.cc)
+set(value_sources ../records/config_records.cc ../records/config_stage.cc src/txn.cc src/types.cc)
 add_library(keel_client_values OBJECT ${value_sources})
 target_link_libraries(keel_client_values PRIVATE keel_base keel_warnings)
 target_include_directories(keel_client_values PRIVATE include)

@@ -7,8 +7,8 @@
 #include <thread>
 
 #include "absl/synchronization/mutex.h"
-#include "client/src/config_records.h"
 #include "keel/session.h"
+#include "records/config_records.h"
 
 namespace keel::client {
 

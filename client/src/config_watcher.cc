@@ -12,7 +12,7 @@
 #include "base/string_view.h"
 #include "base/timed_wait.h"
 #include "client/src/config_reporter.h"
-#include "client/src/config_stage.h"
+#include "records/config_stage.h"
 #include "client/src/retry_policy.h"
 #include "keel/client.h"
 

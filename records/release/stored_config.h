@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/src/config_records.h"
-#include "client/src/config_stage.h"
 #include "keel/kv.h"
+#include "records/config_records.h"
+#include "records/config_stage.h"
 #include "records/release/history.h"
 
 namespace keel::release {

@@ -30,7 +30,7 @@ ARROWS = {
     "storage/state": ["base", "proto", "storage"],
     "client": ["base", "certificate", "proto"],
     "document": ["base"],
-    "records": ["base", "document", "client/src/config_records.h", "client/src/config_stage.h"],
+    "records": ["base", "document", "records/config_records.h", "records/config_stage.h"],
     "server/transport": ["base", "certificate"],
     "server/cluster": BELOW_STORE,
     "server/store": BELOW_STORE,

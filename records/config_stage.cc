@@ -1,4 +1,4 @@
-#include "client/src/config_stage.h"
+#include "records/config_stage.h"
 
 #include <algorithm>
 #include <cstdint>

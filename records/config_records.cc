@@ -1,4 +1,4 @@
-#include "client/src/config_records.h"
+#include "records/config_records.h"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
