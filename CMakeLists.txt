@@ -26,16 +26,17 @@ include(KeelInstall)
 #   base <- proto <- raft <- storage <- server <- tools/keeld
 #   base <- proto <- client <- tools/keelctl, benchmarks/keel-bench
 #   base <- certificate <- client, server, tools
-#   base <- document <- release <- server, tools/keelctl
+#   base <- records <- client, server
+#   base <- document <- records/release <- server, tools/keelctl
 add_subdirectory(base)
 add_subdirectory(proto)
 add_subdirectory(certificate)
+add_subdirectory(records)
 add_subdirectory(client)
 add_subdirectory(tools/testing)
 if(NOT KEEL_CLIENT_ONLY)
   add_subdirectory(tools)  # Ninja goes in this order; with keelctl's large units last, one processor would end idle.
   add_subdirectory(document)
-  add_subdirectory(records/release)
   add_subdirectory(raft)
   add_subdirectory(storage)
   add_subdirectory(server)

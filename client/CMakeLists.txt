@@ -1,18 +1,9 @@
 include(GNUInstallDirs)
 
-# These pure files are also part of the module release, which must not link gRPC.
-set(value_sources ../records/config_records.cc ../records/config_stage.cc src/txn.cc src/types.cc)
-add_library(keel_client_values OBJECT ${value_sources})
-target_link_libraries(keel_client_values PRIVATE keel_base keel_warnings)
-target_include_directories(keel_client_values PRIVATE include)
-target_include_directories(keel_client_values SYSTEM PRIVATE ${KEEL_JSON_INCLUDE})
-keel_compile_together(keel_client_values)
-
 keel_room(keel_client UNITY
   DIRS . src
-  EXCEPT ${value_sources}
   PUBLIC keel_base
-  PRIVATE keel_certificate keel_proto keel_proto_grpc gRPC::grpc++ OpenSSL::Crypto absl::flat_hash_map absl::btree absl::inlined_vector)
+  PRIVATE keel_records keel_certificate keel_proto keel_proto_grpc gRPC::grpc++ OpenSSL::Crypto absl::flat_hash_map absl::btree absl::inlined_vector)
 if(TARGET keel_client)
   get_target_property(keel_client_type keel_client TYPE)
   if(keel_client_type STREQUAL "INTERFACE_LIBRARY")
@@ -22,7 +13,6 @@ if(TARGET keel_client)
                                $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
   endif()
 endif()
-target_sources(keel_client PRIVATE $<TARGET_OBJECTS:keel_client_values>)
 target_compile_features(keel_client PUBLIC cxx_std_20)
 target_include_directories(keel_client SYSTEM PRIVATE ${KEEL_JSON_INCLUDE})
 add_library(keel::client ALIAS keel_client)

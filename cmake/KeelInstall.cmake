@@ -15,10 +15,11 @@ function(keel_install)
   set_target_properties(keel_proto_grpc PROPERTIES EXPORT_NAME proto_grpc)
   set_target_properties(keel_base PROPERTIES EXPORT_NAME base)
   set_target_properties(keel_certificate PROPERTIES EXPORT_NAME certificate)
+  set_target_properties(keel_records PROPERTIES EXPORT_NAME records)
   set_target_properties(keel_testing PROPERTIES EXPORT_NAME testing)
   set_target_properties(keel_local_cluster PROPERTIES EXPORT_NAME local_cluster)
   install(TARGETS keel_testing keel_local_cluster EXPORT keel ARCHIVE)
-  install(TARGETS keel_client keel_certificate keel_proto_grpc keel_proto keel_base EXPORT keel ARCHIVE)
+  install(TARGETS keel_client keel_records keel_certificate keel_proto_grpc keel_proto keel_base EXPORT keel ARCHIVE)
   install(DIRECTORY client/include/keel tools/testing/include/keel DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}
           FILES_MATCHING PATTERN "*.h")
 

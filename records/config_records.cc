@@ -11,7 +11,7 @@
 #include "base/string_view.h"
 #include "base/utf8.h"
 
-namespace keel::client {
+namespace keel::records {
 namespace {
 
 constexpr size_t kFilesIdDigits = 16;
@@ -89,4 +89,4 @@ std::optional<ConfigReport> DecodeReport(std::string_view stored) {
   }
 }
 
-}  // namespace keel::client
+}  // namespace keel::records

@@ -9,7 +9,7 @@
 
 #include "absl/status/status.h"
 
-namespace keel::client {
+namespace keel::records {
 
 using ConfigFiles = std::map<std::string, std::string>;  // Maps each path below the prefix to the file's contents.
 
@@ -47,4 +47,4 @@ absl::Status CheckInstanceName(const std::string& name);
 std::string EncodeReport(const ConfigReport& report);
 std::optional<ConfigReport> DecodeReport(std::string_view stored);
 
-}  // namespace keel::client
+}  // namespace keel::records

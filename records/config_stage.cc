@@ -8,7 +8,7 @@
 #include "base/bounded_json.h"
 #include "base/sha256.h"
 
-namespace keel::client {
+namespace keel::records {
 
 std::string EncodeStagedChange(const StagedChange& change) {
   const nlohmann::json header = {{"percent", change.selector.percent},
@@ -37,7 +37,7 @@ std::optional<StagedChange> DecodeStagedChange(std::string_view stored) {
   return change;
 }
 
-bool Selects(const StageSelector& selector, const ConfigOptions& instance) {
+bool Selects(const StageSelector& selector, const ConfigInstance& instance) {
   if (!std::includes(instance.labels.begin(), instance.labels.end(), selector.labels.begin(), selector.labels.end())) {
     return false;
   }
@@ -50,21 +50,4 @@ bool Selects(const StageSelector& selector, const ConfigOptions& instance) {
   return position < selector.percent / 100 * 0x1p32;
 }
 
-bool ApplyStage(const std::vector<KeyValue>& staged, const ConfigOptions& instance, std::vector<KeyValue>* released) {
-  bool applied = false;
-  for (const KeyValue& stored : staged) {
-    std::optional<StagedChange> change = DecodeStagedChange(stored.value);
-    if (!change.has_value() || !Selects(change->selector, instance)) continue;
-    applied = true;
-    KeyValue kv = stored;
-    kv.key.erase(0, kStagedRoot.size());
-    auto at = std::ranges::lower_bound(*released, kv.key, {}, &KeyValue::key);
-    if (at != released->end() && at->key == kv.key) at = released->erase(at);
-    if (!change->value.has_value()) continue;
-    kv.value = *std::move(change->value);
-    released->insert(at, std::move(kv));
-  }
-  return applied;
-}
-
-}  // namespace keel::client
+}  // namespace keel::records

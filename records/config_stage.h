@@ -2,16 +2,20 @@
 
 // Encodes staged releases and decides which instances get them (docs/configuration.md, "Stored format"). Does no I/O.
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
-#include "keel/config_watcher.h"
-#include "keel/types.h"
+namespace keel::records {
 
-namespace keel::client {
+struct ConfigInstance {
+  std::string instance = {};
+  std::map<std::string, std::string> labels = {};
+};
 
 // An instance is selected if it has all the labels and the hash of its name falls within the percentage.
 struct StageSelector {
@@ -34,10 +38,27 @@ std::string EncodeStagedChange(const StagedChange& change);
 std::optional<StagedChange> DecodeStagedChange(std::string_view stored);
 
 // Returns whether the staged release applies to `instance`. Raising the percentage never deselects an instance.
-bool Selects(const StageSelector& selector, const ConfigOptions& instance);
+bool Selects(const StageSelector& selector, const ConfigInstance& instance);
 
 // Updates `released`, which is sorted by key, with each staged change whose selector matches `instance`. Returns
 // whether any matched.
-bool ApplyStage(const std::vector<KeyValue>& staged, const ConfigOptions& instance, std::vector<KeyValue>* released);
+template <typename StoredPair>
+bool ApplyStage(const std::vector<StoredPair>& staged, const ConfigInstance& instance,
+                std::vector<StoredPair>* released) {
+  bool applied = false;
+  for (const StoredPair& stored : staged) {
+    std::optional<StagedChange> change = DecodeStagedChange(stored.value);
+    if (!change.has_value() || !Selects(change->selector, instance)) continue;
+    applied = true;
+    StoredPair kv = stored;
+    kv.key.erase(0, kStagedRoot.size());
+    auto at = std::ranges::lower_bound(*released, kv.key, {}, &StoredPair::key);
+    if (at != released->end() && at->key == kv.key) at = released->erase(at);
+    if (!change->value.has_value()) continue;
+    kv.value = *std::move(change->value);
+    released->insert(at, std::move(kv));
+  }
+  return applied;
+}
 
-}  // namespace keel::client
+}  // namespace keel::records

@@ -33,7 +33,7 @@ target_link_libraries(keel_server_cluster
 server_unit(store . guard handlers read auth)
 server_unit(store apply lease rights watch)
 target_link_libraries(keel_server_store
-  PUBLIC keel_server_cluster
+  PUBLIC keel_server_cluster keel_records
   PRIVATE keel_certificate keel_storage_export OpenSSL::Crypto PkgConfig::CRYPT absl::btree)
 
 server_unit(recipes . lock)
@@ -55,9 +55,8 @@ keel_embed(keel_server_frontend frontend/console/web server/frontend/console/web
 # A change of the page's files compiles nothing else.
 set_source_files_properties(frontend/console/static_files.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-# Pure, and shared with keelctl. Of the client library it uses value types only, and links nothing.
+# Pure, and shared with keelctl.
 keel_room(keel_checkup UNITY DIRS frontend/ops/checkup PUBLIC keel_base)
-target_include_directories(keel_checkup PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/client/include>)
 
 # Each layer names its own units and libraries.
 file(GLOB layers CONFIGURE_DEPENDS layers/*/layer.cmake)

@@ -27,18 +27,18 @@ ConfigReporter::~ConfigReporter() {
   is_woken_ = true;
 }
 
-void ConfigReporter::Set(const ConfigReport& report) {
+void ConfigReporter::Set(const records::ConfigReport& report) {
   absl::MutexLock lock(&mu_);
   if (std::exchange(wanted_, report) != report) is_woken_ = true;
 }
 
 void ConfigReporter::Run(const std::stop_token& stop) {
-  std::optional<ConfigReport> stored;
+  std::optional<records::ConfigReport> stored;
   while (true) {
     absl::ReleasableMutexLock lock(&mu_);
     AwaitFor(&mu_, absl::Condition(&is_woken_), kConfigReportPause);
     is_woken_ = false;
-    const std::optional<ConfigReport> report = wanted_;
+    const std::optional<records::ConfigReport> report = wanted_;
     lock.Release();
     if (stop.stop_requested()) return;
     if (!report.has_value() || (report == stored && session_->alive())) continue;
@@ -48,13 +48,14 @@ void ConfigReporter::Run(const std::stop_token& stop) {
   }
 }
 
-absl::Status ConfigReporter::Store(const ConfigReport& report, const std::stop_token& stop) {
+absl::Status ConfigReporter::Store(const records::ConfigReport& report, const std::stop_token& stop) {
   if (session_ == nullptr || !session_->alive()) {
     KEEL_ASSIGN_OR_RETURN(session_, Session::Open(client_, {.ttl = kConfigReportTtl, .cancel = stop}));
   }
   // The lease is part of the key, so that two processes of one name cannot hide each other's refusal.
-  const std::string key = absl::StrCat(ReportsPrefix(prefix_), report.instance, "@", absl::Hex(session_->lease()));
-  return client_.kv().Put(key, EncodeReport(report), {.lease = session_->lease()}, {.cancel = stop}).status();
+  const std::string key =
+      absl::StrCat(records::ReportsPrefix(prefix_), report.instance, "@", absl::Hex(session_->lease()));
+  return client_.kv().Put(key, records::EncodeReport(report), {.lease = session_->lease()}, {.cancel = stop}).status();
 }
 
 }  // namespace keel::client

@@ -21,11 +21,11 @@ class ConfigReporter {
   ~ConfigReporter();
 
   // Does not wait for the network.
-  void Set(const ConfigReport& report);
+  void Set(const records::ConfigReport& report);
 
  private:
   void Run(const std::stop_token& stop);
-  absl::Status Store(const ConfigReport& report, const std::stop_token& stop);
+  absl::Status Store(const records::ConfigReport& report, const std::stop_token& stop);
 
   Client& client_;
   const std::string prefix_;
@@ -33,7 +33,7 @@ class ConfigReporter {
   std::unique_ptr<Session> session_;  // Only the thread uses it.
 
   absl::Mutex mu_;
-  std::optional<ConfigReport> wanted_ ABSL_GUARDED_BY(mu_);
+  std::optional<records::ConfigReport> wanted_ ABSL_GUARDED_BY(mu_);
   bool is_woken_ ABSL_GUARDED_BY(mu_) = false;
   std::jthread thread_;
 };

@@ -48,7 +48,7 @@ class ConfigCore::State {
         CachedPrefix::Open(client_, prefix_, {.on_update = [this](const auto& update) { TakeReleased(update); }}));
     if (follows_stages()) {
       KEEL_ASSIGN_OR_RETURN(stage_cache_,
-                            CachedPrefix::Open(client_, StagedKey(prefix_),
+                            CachedPrefix::Open(client_, records::StagedKey(prefix_),
                                                {.on_update = [this](const auto& update) { TakeStaged(update); }}));
       absl::MutexLock lock(&merge_mu_);
       KEEL_RETURN_IF_ERROR(TryReadBoth());
@@ -132,7 +132,7 @@ class ConfigCore::State {
   bool follows_stages() const { return !options_.instance.empty() || !options_.labels.empty(); }
 
   absl::Status StartReporter() {
-    KEEL_RETURN_IF_ERROR(CheckInstanceName(options_.instance));
+    KEEL_RETURN_IF_ERROR(records::CheckInstanceName(options_.instance));
     if (!prefix_.ends_with('/'))
       return absl::InvalidArgumentError(absl::StrCat("to report, the prefix '", prefix_, "' must end with a slash"));
     reporter_ = std::make_unique<ConfigReporter>(client_, prefix_, [this](const absl::Status& status) {
@@ -144,7 +144,7 @@ class ConfigCore::State {
 
   void Report(const PrefixView& keys) ABSL_EXCLUSIVE_LOCKS_REQUIRED(merge_mu_) {
     if (reporter_ == nullptr) return;
-    const std::string id = IdOfFiles(FilesBelow(prefix_, keys));
+    const std::string id = records::IdOfFiles(records::FilesBelow(prefix_, keys));
     const absl::Status parsed = rejected();
     if (parsed.ok()) running_id_ = id;
     reporter_->Set({.instance = options_.instance,
@@ -170,11 +170,11 @@ class ConfigCore::State {
   // The two watches are not in step, and a promotion changes both ranges at once. So while a stage exists, the watches
   // only say when to read both ranges at one revision.
   absl::Status TryReadBoth() ABSL_EXCLUSIVE_LOCKS_REQUIRED(merge_mu_) {
-    const Txn read = Txn().Then(Get(prefix_, {.prefix = true}), Get(StagedKey(prefix_), {.prefix = true}));
+    const Txn read = Txn().Then(Get(prefix_, {.prefix = true}), Get(records::StagedKey(prefix_), {.prefix = true}));
     KEEL_ASSIGN_OR_RETURN(const TxnResponse both, client_.kv().Commit(read, {.cancel = stop_.get_token()}));
     std::vector<KeyValue> kvs = both.responses.front().range().kvs;
     const std::vector<KeyValue>& staged = both.responses.back().range().kvs;
-    const bool is_staged = ApplyStage(staged, options_, &kvs);
+    const bool is_staged = records::ApplyStage(staged, {options_.instance, options_.labels}, &kvs);
     read_revision_ = both.header.revision;
     has_stage_ = !staged.empty();
     TakeIfChanged(PrefixView(std::move(kvs), read_revision_), is_staged);

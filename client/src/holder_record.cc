@@ -5,20 +5,12 @@
 
 #include <cerrno>
 #include <climits>
-#include <nlohmann/json.hpp>
 
 #include "absl/strings/str_cat.h"
+#include "records/holder.h"
 
 namespace keel {
 namespace {
-
-// This start tells a record from an election's proposal, and carries the number of the format.
-constexpr char kHolderRecordStart[] = R"({"keel_holder":1,)";
-constexpr size_t kHolderRecordBytesMax = 16384;
-
-std::string HolderJsonString(const std::string& text) {
-  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
 
 std::string SystemUserName() {
   passwd entry = {};
@@ -44,25 +36,13 @@ std::string client::HolderRecord(const LockOptions& options) {
   char host[HOST_NAME_MAX + 1] = {};
   if (gethostname(host, sizeof host) != 0) host[0] = '\0';
   const std::string program = std::string(program_invocation_short_name).substr(0, NAME_MAX);
-  return absl::StrCat(kHolderRecordStart, R"("host":)", HolderJsonString(host), R"(,"pid":)", getpid(),
-                      R"(,"program":)", HolderJsonString(program), R"(,"user":)", HolderJsonString(user), R"(,"note":)",
-                      HolderJsonString(TruncatedNote(options.note)), "}");
+  return records::EncodeHolder({host, getpid(), program, user, TruncatedNote(options.note)});
 }
 
 std::optional<LockHolder> ParseLockHolder(std::string_view value) {
-  if (!value.starts_with(kHolderRecordStart) || value.size() > kHolderRecordBytesMax) return std::nullopt;
-  const nlohmann::json record = nlohmann::json::parse(value, nullptr, /*allow_exceptions=*/false);
-  if (!record.is_object()) return std::nullopt;
-  const auto text = [&](const char* name) {
-    const auto field = record.find(name);
-    return field != record.end() && field->is_string() ? field->get<std::string>() : std::string();
-  };
-  const auto pid = record.find("pid");
-  return LockHolder{.host = text("host"),
-                    .pid = pid != record.end() && pid->is_number_integer() ? pid->get<int64_t>() : 0,
-                    .program = text("program"),
-                    .user = text("user"),
-                    .note = text("note")};
+  const std::optional<records::Holder> holder = records::DecodeHolder(value);
+  if (!holder.has_value()) return std::nullopt;
+  return LockHolder{holder->host, holder->pid, holder->program, holder->user, holder->note};
 }
 
 }  // namespace keel

@@ -1,118 +1,42 @@
 #include "client/src/service_instances.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
-#include "base/string_view.h"
-
 namespace keel::client {
-namespace {
 
-using Json = nlohmann::json;
-
-std::string HealthName(InstanceHealth health) {
-  switch (health) {
-    case InstanceHealth::kPassing:
-      return "passing";
-    case InstanceHealth::kFailing:
-      return "failing";
-    case InstanceHealth::kLeaving:
-      return "leaving";
-  }
-  return "passing";
+// Both enumerations of health list their values in the same order.
+records::Instance ToRecord(const ServiceInstance& instance) {
+  return {.address = instance.address, .health = static_cast<records::Health>(instance.report.health), .output = instance.report.output,
+          .weight = instance.weight, .load = instance.report.load, .metadata = instance.metadata};
 }
 
-InstanceHealth HealthOf(const std::string& name) {
-  if (name == "failing") return InstanceHealth::kFailing;
-  return name == "leaving" ? InstanceHealth::kLeaving : InstanceHealth::kPassing;
-}
-
-std::string StringAt(const Json& object, const char* key) {
-  const auto it = object.find(key);
-  return it != object.end() && it->is_string() ? it->get<std::string>() : "";
-}
-
-double NumberAt(const Json& object, const char* key, double otherwise) {
-  const auto it = object.find(key);
-  return it != object.end() && it->is_number() ? it->get<double>() : otherwise;
-}
-
-// What the endpoint's Metadata and the catalog record have in common.
-Json DetailsToJson(const ServiceInstance& instance) {
-  return {{"weight", instance.weight},
-          {"health", HealthName(instance.report.health)},
-          {"metadata", instance.metadata},
-          {"retained", false}};
-}
-
-void DetailsFromJson(const Json& details, ServiceInstance* instance) {
-  const double weight = NumberAt(details, "weight", 1);
-  if (weight > 0) instance->weight = weight;
-  instance->report.load = NumberAt(details, "load", 0);
-  instance->report.health = HealthOf(StringAt(details, "health"));
-  instance->report.output = StringAt(details, "output");
-  const auto retained = details.find("retained");
-  instance->is_retained = retained != details.end() && *retained == true;
-  const auto own = details.find("metadata");
-  if (own == details.end() || !own->is_object()) return;
-  for (const auto& [key, text] : own->items()) {
-    if (text.is_string()) instance->metadata[key] = text.get<std::string>();
-  }
-}
-
-// Bytes that are no UTF-8 are the application's mistake; a replaced one is better than none.
-std::string DumpJson(const Json& value) { return value.dump(-1, ' ', false, Json::error_handler_t::replace); }
-
-}  // namespace
-
-std::string InstanceToJson(const ServiceInstance& instance) {
-  Json metadata = DetailsToJson(instance);
-  metadata["load"] = instance.report.load;
-  return DumpJson({{"Op", 0}, {"Addr", instance.address}, {"Metadata", metadata}});
-}
-
-std::optional<ServiceInstance> InstanceFromJson(std::string_view name, std::string_view json) {
-  const Json value = Json::parse(json, nullptr, /*allow_exceptions=*/false);
-  if (!value.is_object()) return std::nullopt;
-  if (NumberAt(value, "Op", 0) != 0) return std::nullopt;  // A resolver's word for "delete".
-  ServiceInstance instance{.address = StringAt(value, "Addr")};
-  if (instance.address.empty()) instance.address = std::string(name);
-  const auto metadata = value.find("Metadata");
-  if (metadata != value.end() && metadata->is_object()) DetailsFromJson(*metadata, &instance);
+ServiceInstance FromRecord(const records::Instance& record) {
+  ServiceInstance instance{.address = record.address};
+  instance.weight = record.weight;
+  instance.metadata = record.metadata;
+  instance.is_retained = record.is_retained;
+  instance.report.health = static_cast<InstanceHealth>(record.health);
+  instance.report.load = record.load;
+  instance.report.output = record.output;
   return instance;
 }
 
-std::string CatalogPrefix(std::string_view service) {
-  return absl::StrCat(ToAbsl(kServiceCatalog), absl::StrReplaceAll(ToAbsl(service), {{"%", "%25"}, {"/", "%2F"}}), "/");
+std::string InstanceToJson(const ServiceInstance& instance) { return records::EncodeEndpoint(ToRecord(instance)); }
+
+std::optional<ServiceInstance> InstanceFromJson(std::string_view name, std::string_view json) {
+  const std::optional<records::Instance> record = records::DecodeEndpoint(name, json);
+  return record.has_value() ? std::optional(FromRecord(*record)) : std::nullopt;
 }
 
 std::string CatalogToJson(std::string_view service, const ServiceInstance& instance, const RegisterOptions& options,
                           const std::vector<std::string>& keys) {
-  constexpr size_t kOutputBytesMax = 512;
-  Json record = DetailsToJson(instance);
-  record["service"] = service;
-  record["address"] = instance.address;
-  record["output"] = instance.report.output.substr(0, kOutputBytesMax);
-  record["keys"] = keys;
-  record["guard"] = {{"share", options.guard_share}, {"seconds", absl::ToInt64Seconds(options.retain_max)}};
-  return DumpJson(record);
-}
-
-std::optional<CatalogEntry> CatalogFromJson(std::string_view key, std::string_view json) {
-  if (!key.starts_with(kServiceCatalog)) return std::nullopt;
-  key.remove_prefix(kServiceCatalog.size());
-  const size_t slash = key.find('/');
-  const Json record = Json::parse(json, nullptr, /*allow_exceptions=*/false);
-  if (slash == std::string_view::npos || !record.is_object()) return std::nullopt;
-  CatalogEntry entry{.service = absl::StrReplaceAll(ToAbsl(key.substr(0, slash)), {{"%25", "%"}, {"%2F", "/"}}),
-                     .instance = {.address = std::string(key.substr(slash + 1))}};
-  // If registrations of other protocols share an address, their keys differ by a suffix.
-  if (record.contains("id")) entry.instance.address = entry.instance.address.substr(0, entry.instance.address.find('#'));
-  DetailsFromJson(record, &entry.instance);
-  return entry;
+  records::Instance record = ToRecord(instance);
+  record.service = service;
+  record.keys = keys;
+  record.guard_share = options.guard_share;
+  record.guard_seconds = absl::ToDoubleSeconds(options.retain_max);
+  return records::EncodeCatalogRecord(record);
 }
 
 InstanceSet::InstanceSet(double vanish_part_max, absl::Duration vanish_window, absl::Duration retain_max)

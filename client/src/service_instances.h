@@ -12,28 +12,20 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "keel/service_registry.h"
+#include "records/service.h"
 
 namespace keel::client {
 
-// Every value of a registration contains this while the server's guard retains the registration.
-inline constexpr std::string_view kRetainedMark = R"("retained":true)";
+records::Instance ToRecord(const ServiceInstance& instance);
+ServiceInstance FromRecord(const records::Instance& record);
 
 std::string InstanceToJson(const ServiceInstance& instance);
 // nullopt: the value is none of a name resolver's. `name` (of the key) stands in for a missing address.
 std::optional<ServiceInstance> InstanceFromJson(std::string_view name, std::string_view json);
 
-inline constexpr std::string_view kServiceCatalog = "/keel/services/";
-// The common prefix of the catalog keys of `service`.
-std::string CatalogPrefix(std::string_view service);
 // `keys` are the registration's other keys, which the server's guard retains together with the catalog record.
 std::string CatalogToJson(std::string_view service, const ServiceInstance& instance, const RegisterOptions& options,
                           const std::vector<std::string>& keys);
-struct CatalogEntry {
-  std::string service;
-  ServiceInstance instance;
-};
-// nullopt: the pair is no catalog record.
-std::optional<CatalogEntry> CatalogFromJson(std::string_view key, std::string_view json);
 
 // The instances of a service, with the protection against mass expiry. Owned by one thread (or guarded by its owner).
 class InstanceSet {

@@ -3,13 +3,11 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
-#include <cmath>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "base/bitwise_crc32c.h"
@@ -22,7 +20,6 @@
 namespace keel::client {
 namespace {
 
-constexpr int kDnsTtlSeconds = 5;
 constexpr int kServiceWriteAttemptsMax = 4;
 constexpr size_t kOwnLeasesMax = 8;
 
@@ -71,8 +68,8 @@ ServiceKeys::ServiceKeys(Client& client, std::string_view service, const std::st
     : client_(client),
       service_(service),
       options_(options),
-      endpoint_key_(absl::StrCat(service_, "/", address)),
-      catalog_key_(CatalogPrefix(service) + address),
+      endpoint_key_(records::EndpointPrefix(service) + address),
+      catalog_key_(records::CatalogPrefix(service) + address),
       is_published_(options.publish != Publish::kNever) {
   const absl::StatusOr<Url> url = ParseUrl("http://" + address);
   if (options.dns_domain.empty() || !IsDnsLabel(service_) || !url.ok()) return;
@@ -81,8 +78,7 @@ ServiceKeys::ServiceKeys(Client& client, std::string_view service, const std::st
   host_ = url->host;
   port_ = url->port;
   dns_name_ = absl::StrCat(service_, ".", options.dns_domain);
-  const std::vector<std::string> labels = DnsLabels(dns_name_);
-  dns_key_ = absl::StrCat("/skydns/", absl::StrJoin(labels.rbegin(), labels.rend(), "/"), "/", label);
+  dns_key_ = records::CoreDnsPrefix(service_, options.dns_domain) + label;
 }
 
 absl::Status ServiceKeys::Write(const ServiceInstance& instance, LeaseId lease, const CallOptions& call) {
@@ -118,9 +114,7 @@ ServiceKeys::Values ServiceKeys::ValuesOf(const ServiceInstance& instance, std::
     keys.push_back(dns_key_);
     std::optional<std::string>& record = values[dns_key_];
     if (instance.report.health == InstanceHealth::kPassing) {
-      const int64_t weight = std::lround(std::clamp(instance.weight * 100, 1.0, 1e6));
-      record = absl::StrCat(R"({"host":")", host_, R"(","port":)", port_, R"(,"weight":)", weight, R"(,"ttl":)",
-                            kDnsTtlSeconds, R"(,"retained":false})");
+      record = records::EncodeCoreDnsRecord(ToRecord(instance), host_, port_);
     }
   }
   RegisterOptions options = {.guard_share = options_.guard_share, .retain_max = options_.retain_max};
@@ -176,7 +170,7 @@ absl::Status ServiceKeys::Adopt(const TxnResponse& found) {
     revisions.push_back(0);
     for (const KeyValue& kv : response.range().kvs) {
       const bool is_own = kv.lease != 0 && std::ranges::find(own_leases_, kv.lease) != own_leases_.end();
-      if (!is_own && kv.value.find(kRetainedMark) == std::string::npos) {
+      if (!is_own && kv.value.find(records::kRetainedMark) == std::string::npos) {
         return absl::AlreadyExistsError("it has been registered again, by somebody else");
       }
       revisions.back() = kv.mod_revision;

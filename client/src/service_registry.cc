@@ -268,17 +268,26 @@ absl::StatusOr<std::unique_ptr<ServicePool>> ServiceRegistry::Discover(std::stri
 absl::StatusOr<std::map<std::string, std::vector<ServiceInstance>>> ServiceRegistry::List(std::string_view service) {
   const std::string endpoints = absl::StrCat(ToAbsl(service), "/");
   Txn read;
-  read.Then(
-      Get(service.empty() ? std::string(client::kServiceCatalog) : client::CatalogPrefix(service), {.prefix = true}));
+  const std::vector<std::string> catalogs = records::CatalogPrefixes(service);
+  read.Then(Get(catalogs.back(), {.prefix = true}));
   if (!service.empty()) read.Then(Get(endpoints, {.prefix = true}));
   KEEL_ASSIGN_OR_RETURN(const TxnResponse found, client_.kv().Commit(read));
   std::map<std::string, std::map<std::string, ServiceInstance>> by_address;
-  for (const KeyValue& kv : found.responses.front().range().kvs) {
-    const auto entry = client::CatalogFromJson(kv.key, kv.value);
-    if (!entry) continue;
-    // An address with several records passes if one of them does.
-    const auto listed = by_address[entry->service].try_emplace(entry->instance.address, entry->instance).first;
-    if (entry->instance.report.health == InstanceHealth::kPassing) listed->second = entry->instance;
+  const auto add = [&](const RangeResponse& catalog, bool is_other_spelling) {
+    for (const KeyValue& kv : catalog.kvs) {
+      const std::optional<records::Instance> record = records::DecodeCatalogRecord(kv.key, kv.value);
+      if (!record || (is_other_spelling && record->id.empty())) continue;
+      // An address with several records passes if one of them does.
+      const auto [listed, is_new] = by_address[is_other_spelling ? std::string(service) : record->service].try_emplace(record->address);
+      if (is_new || record->health == records::Health::kPassing) listed->second = client::FromRecord(*record);
+    }
+  };
+  add(found.responses.front().range(), /*is_other_spelling=*/false);
+  if (catalogs.size() > 1) {
+    // The members publish an instance of Consul or Eureka in lower case. A user may have the right to one spelling only.
+    const absl::StatusOr<RangeResponse> published = client_.kv().Get(catalogs.front(), {.prefix = true});
+    if (!absl::IsPermissionDenied(published.status())) KEEL_RETURN_IF_ERROR(published.status());
+    if (published.ok()) add(*published, /*is_other_spelling=*/true);
   }
   if (!service.empty()) {
     for (const KeyValue& kv : found.responses.back().range().kvs) {

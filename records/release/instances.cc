@@ -10,12 +10,12 @@
 
 namespace keel::release {
 
-Offer OfferFor(const ConfigOptions& instance, const std::string& prefix, std::vector<KeyValue> released,
-               const std::vector<KeyValue>& staged, const std::string& head) {
+Offer OfferFor(const records::ConfigInstance& instance, const std::string& prefix, std::vector<records::Pair> released,
+               const std::vector<records::Pair>& staged, const std::string& head) {
   Offer offer;
-  offer.is_staged = client::ApplyStage(staged, instance, &released);
-  offer.files = client::FilesBelow(prefix, released);
-  offer.id = client::IdOfFiles(offer.files);
+  offer.is_staged = records::ApplyStage(staged, instance, &released);
+  offer.files = records::FilesBelow(prefix, released);
+  offer.id = records::IdOfFiles(offer.files);
   offer.number = NumberInHead(head, offer.id);
   return offer;
 }
@@ -25,15 +25,15 @@ std::string ReleaseName(int64_t number, const std::string& id) {
 }
 
 absl::StatusOr<std::vector<Instance>> ReadInstances(const Commit& commit, const std::string& prefix) {
-  const std::string root = client::ReportsPrefix(prefix);
-  const absl::StatusOr<TxnResponse> read = commit(Txn().Then(Get(root, {.prefix = true})));
+  const std::string root = records::ReportsPrefix(prefix);
+  const absl::StatusOr<records::TxnResult> read = commit({.ops = {records::Op::GetPrefix(root)}});
   if (absl::IsPermissionDenied(read.status()))
     return absl::PermissionDeniedError(absl::StrCat("to see the instances, the user needs read on the prefix ", root));
   KEEL_RETURN_IF_ERROR(read.status());
   std::vector<Instance> instances;
-  for (const KeyValue& kv : read->responses[0].range().kvs) {
+  for (const records::Pair& kv : read->reads[0]) {
     if (kv.key.find('/', root.size()) != std::string::npos) continue;
-    if (std::optional<client::ConfigReport> report = client::DecodeReport(kv.value))
+    if (std::optional<records::ConfigReport> report = records::DecodeReport(kv.value))
       instances.push_back({*std::move(report), kv.create_revision, kv.mod_revision});
   }
   // The keys have another order, because a lease may follow the name.
@@ -43,12 +43,12 @@ absl::StatusOr<std::vector<Instance>> ReadInstances(const Commit& commit, const 
 
 std::vector<Standing> StandingsOf(const StoredConfig& stored, const std::vector<Instance>& instances) {
   const absl::StatusOr<Stage> stage = StageOf(stored);
-  const std::string released_id = client::IdOfFiles(stored.files);
-  const std::string staged_id = stage.ok() ? client::IdOfFiles(WithChanges(stored.files, stage->changes)) : "";
+  const std::string released_id = records::IdOfFiles(stored.files);
+  const std::string staged_id = stage.ok() ? records::IdOfFiles(WithChanges(stored.files, stage->changes)) : "";
   const auto name = [&](const std::string& id) { return ReleaseName(NumberOf(stored.history, id), id); };
   std::vector<Standing> standings;
   for (const Instance& instance : instances) {
-    const client::ConfigReport& report = instance.report;
+    const records::ConfigReport& report = instance.report;
     const std::string& due = stage.ok() && instance.IsSelectedBy(stage->selector) ? staged_id : released_id;
     Standing& standing = standings.emplace_back();
     standing.instance = report.instance;

@@ -17,17 +17,17 @@ struct Offer {
   bool is_staged = false;
 };
 // The three parts must be of one revision.
-Offer OfferFor(const ConfigOptions& instance, const std::string& prefix, std::vector<KeyValue> released,
-               const std::vector<KeyValue>& staged, const std::string& head);
+Offer OfferFor(const records::ConfigInstance& instance, const std::string& prefix, std::vector<records::Pair> released,
+               const std::vector<records::Pair>& staged, const std::string& head);
 // Returns "release 7", or "files ID" if the number is 0.
 std::string ReleaseName(int64_t number, const std::string& id);
 
 struct Instance {
-  bool IsSelectedBy(const client::StageSelector& selector) const {
-    return client::Selects(selector, {.instance = report.instance, .labels = report.labels});
+  bool IsSelectedBy(const records::StageSelector& selector) const {
+    return records::Selects(selector, {.instance = report.instance, .labels = report.labels});
   }
 
-  client::ConfigReport report;
+  records::ConfigReport report;
   int64_t create_revision = 0;
   int64_t mod_revision = 0;
 };

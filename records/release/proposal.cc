@@ -20,7 +20,7 @@ absl::StatusOr<Changes> ValuesBeforeEdits(const Commit& commit, const StoredConf
   if (then.ok()) return ChangesBetween(stored.files, *then);
   if (!absl::IsOutOfRange(then.status())) return then.status();
   Changes before;
-  for (const KeyValue& each : stored.released) {
+  for (const records::Pair& each : stored.released) {
     const std::string name = each.key.substr(stored.prefix.size());
     if (each.create_revision > revision) {
       before[name] = std::nullopt;
@@ -40,7 +40,7 @@ absl::Status CheckNothingIsStaged(const StoredConfig& stored) {
 // Gives a rollback the schemas with which `files` were last in force, if the history knows them.
 absl::StatusOr<Proposal> WithSchemasOf(const Commit& commit, const StoredConfig& stored, const Files& files,
                                        Proposal proposal) {
-  const std::string id = client::IdOfFiles(files);
+  const std::string id = records::IdOfFiles(files);
   for (auto it = stored.history.rbegin(); it != stored.history.rend(); ++it) {
     if (it->second.id != id || it->second.state != kReleased) continue;
     KEEL_ASSIGN_OR_RETURN(Contents contents, ReadRelease(commit, stored, it->first));
@@ -59,7 +59,7 @@ absl::StatusOr<double> ParsePercent(const std::string& text) {
 }
 
 Proposal ProposeContents(const StoredConfig& stored, const Contents& wanted,
-                         std::optional<client::StageSelector> selector) {
+                         std::optional<records::StageSelector> selector) {
   Proposal proposal{.changes = ChangesBetween(stored.files, wanted.files), .schemas = wanted.schemas};
   if (selector.has_value() && !proposal.changes.empty()) {
     selector->seed = stored.prefix;
@@ -70,7 +70,7 @@ Proposal ProposeContents(const StoredConfig& stored, const Contents& wanted,
 
 absl::StatusOr<Proposal> ProposePromotion(const Commit& commit, const StoredConfig& stored) {
   KEEL_ASSIGN_OR_RETURN(Stage stage, StageOf(stored));
-  const int64_t staged_at = std::ranges::min_element(stored.staged, {}, &KeyValue::mod_revision)->mod_revision;
+  const int64_t staged_at = std::ranges::min_element(stored.staged, {}, &records::Pair::mod_revision)->mod_revision;
   std::set<std::string> unknown;
   KEEL_ASSIGN_OR_RETURN(const Changes edited, ValuesBeforeEdits(commit, stored, staged_at, &unknown));
   Proposal proposal{.changes = std::move(stage.changes)};
@@ -93,7 +93,7 @@ absl::StatusOr<Proposal> ProposeAbort(const StoredConfig& stored) {
 absl::StatusOr<Proposal> ProposeRollback(const Commit& commit, const StoredConfig& stored) {
   KEEL_RETURN_IF_ERROR(CheckNothingIsStaged(stored));
   KEEL_ASSIGN_OR_RETURN(const Files previous, ReadPreviousConfig(commit, stored));
-  const int64_t released_at = stored.previous.value_or(KeyValue()).mod_revision;
+  const int64_t released_at = stored.previous.value_or(records::Pair()).mod_revision;
   std::set<std::string> unknown;
   KEEL_ASSIGN_OR_RETURN(const Changes edited, ValuesBeforeEdits(commit, stored, released_at, &unknown));
   Proposal proposal{.message = "undo the last release"};

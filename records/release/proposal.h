@@ -13,9 +13,9 @@ namespace keel::release {
 // Every proposal also ends or replaces the stage.
 struct Proposal {
   Changes changes = {};
-  std::optional<Files> schemas = std::nullopt;                   // nullopt keeps those in force.
-  std::optional<client::StageSelector> selector = std::nullopt;  // nullopt releases to all instances.
-  std::string message = {};                                      // It is used if the author gives none.
+  std::optional<Files> schemas = std::nullopt;                    // nullopt keeps those in force.
+  std::optional<records::StageSelector> selector = std::nullopt;  // nullopt releases to all instances.
+  std::string message = {};                                       // It is used if the author gives none.
   // The keys edited since the staging or the last release, whose edits the proposal would overwrite.
   std::vector<std::string> overwritten = {};
 };
@@ -25,7 +25,7 @@ absl::StatusOr<double> ParsePercent(const std::string& text);
 
 // REQUIRES: the files have passed CheckFile().
 Proposal ProposeContents(const StoredConfig& stored, const Contents& wanted,
-                         std::optional<client::StageSelector> selector);
+                         std::optional<records::StageSelector> selector);
 // Proposes the staged changes for all instances. It and ProposeRollback() detect `overwritten` keys by reading the old
 // revision or, if that is compacted, by comparing mod revisions.
 absl::StatusOr<Proposal> ProposePromotion(const Commit& commit, const StoredConfig& stored);

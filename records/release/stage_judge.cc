@@ -9,7 +9,7 @@ StageJudge::Ruling StageJudge::Judge(const std::vector<Instance>& instances, abs
   std::vector<std::string> pending;
   for (const Instance& instance : instances) {
     if (!instance.IsSelectedBy(terms_.selector)) continue;
-    const client::ConfigReport& report = instance.report;
+    const records::ConfigReport& report = instance.report;
     roll[{report.instance, instance.create_revision}] = instance.mod_revision;
     if (report.refused == terms_.id)
       return {Decision::kAbort, absl::StrCat(report.instance, " refused it: ", report.reason)};

@@ -15,7 +15,7 @@ namespace keel::release {
 class StageJudge {
  public:
   struct Terms {
-    client::StageSelector selector = {};
+    records::StageSelector selector = {};
     std::string id = {};  // Identifies the staged files.
     absl::Duration healthy_for = {};
     absl::Duration timeout = {};  // The time that the instances have to accept the files.

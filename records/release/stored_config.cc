@@ -12,15 +12,17 @@
 namespace keel::release {
 namespace {
 
+using records::Op;
+
 absl::StatusOr<Files> ReadSaved(const Commit& commit, const std::string& prefix, int64_t number,
                                 const std::string& id) {
-  if (id == client::IdOfFiles({})) return Files();
-  KEEL_ASSIGN_OR_RETURN(const TxnResponse read,
-                        commit(Txn().Then(Get(SavedPrefix(prefix, number) + id, {.prefix = true}))));
+  if (id == records::IdOfFiles({})) return Files();
+  KEEL_ASSIGN_OR_RETURN(const records::TxnResult read,
+                        commit({.ops = {Op::GetPrefix(SavedPrefix(prefix, number) + id)}}));
   std::string encoded;
-  for (const KeyValue& piece : read.responses[0].range().kvs) encoded += piece.value;
-  std::optional<Files> files = client::DecodeFiles(encoded);
-  if (files.has_value() && client::IdOfFiles(*files) == id) return *std::move(files);
+  for (const records::Pair& piece : read.reads[0]) encoded += piece.value;
+  std::optional<Files> files = records::DecodeFiles(encoded);
+  if (files.has_value() && records::IdOfFiles(*files) == id) return *std::move(files);
   return absl::DataLossError(absl::StrCat("the copy of release ", number, " below ", SavedPrefix(prefix, number),
                                           " has been changed or deleted; apply its files again"));
 }
@@ -29,10 +31,10 @@ absl::StatusOr<Files> ReadSaved(const Commit& commit, const std::string& prefix,
 void CorrectStagedEntry(const StoredConfig& stored, Entry* entry) {
   const absl::StatusOr<Stage> stage = StageOf(stored);
   if (stage.ok() && (stored.staged.front().mod_revision == entry->revision ||
-                     client::IdOfFiles(WithChanges(stored.files, stage->changes)) == entry->id)) {
+                     records::IdOfFiles(WithChanges(stored.files, stage->changes)) == entry->id)) {
     return;
   }
-  const bool is_in_force = client::IdOfFiles(stored.files) == entry->id;
+  const bool is_in_force = records::IdOfFiles(stored.files) == entry->id;
   entry->state = is_in_force ? kReleased : kAborted;
   entry->note = is_in_force ? "" : "the stage has expired or was removed";
 }
@@ -84,24 +86,24 @@ absl::StatusOr<std::string> ConfigPrefix(std::string prefix) {
 }
 
 absl::StatusOr<StoredConfig> ReadStoredConfig(const Commit& commit, const std::string& prefix) {
-  const absl::StatusOr<TxnResponse> read =
-      commit(Txn().Then(Get(prefix, {.prefix = true}), Get(client::StagedKey(prefix), {.prefix = true}),
-                        Get(PreviousKey(prefix)), Get(HeadKey(prefix)), Get(EntriesPrefix(prefix), {.prefix = true})));
+  const absl::StatusOr<records::TxnResult> read =
+      commit({.ops = {Op::GetPrefix(prefix), Op::GetPrefix(records::StagedKey(prefix)), Op::Get(PreviousKey(prefix)),
+                      Op::Get(HeadKey(prefix)), Op::GetPrefix(EntriesPrefix(prefix))}});
   if (absl::IsPermissionDenied(read.status())) {
     return absl::PermissionDeniedError(absl::StrCat(read.status().message(), "; the user needs access to the prefixes ",
-                                                    prefix, ", ", client::StagedKey(prefix), " and ",
+                                                    prefix, ", ", records::StagedKey(prefix), " and ",
                                                     PreviousKey(prefix)));
   }
   KEEL_RETURN_IF_ERROR(read.status());
   StoredConfig stored;
   stored.prefix = prefix;
-  stored.revision = read->header.revision;
-  stored.released = read->responses[0].range().kvs;
-  stored.files = client::FilesBelow(prefix, stored.released);
-  stored.staged = read->responses[1].range().kvs;
-  for (const KeyValue& kv : read->responses[2].range().kvs) stored.previous = kv;
-  for (const KeyValue& kv : read->responses[3].range().kvs) KEEL_RETURN_IF_ERROR(CheckHeadFormat(kv.value));
-  for (const KeyValue& kv : read->responses[4].range().kvs) {
+  stored.revision = read->revision;
+  stored.released = read->reads[0];
+  stored.files = records::FilesBelow(prefix, stored.released);
+  stored.staged = read->reads[1];
+  for (const records::Pair& kv : read->reads[2]) stored.previous = kv;
+  for (const records::Pair& kv : read->reads[3]) KEEL_RETURN_IF_ERROR(CheckHeadFormat(kv.value));
+  for (const records::Pair& kv : read->reads[4]) {
     std::optional<Entry> entry = DecodeEntry(kv.value);
     if (!entry.has_value() || kv.key != EntryKey(prefix, entry->number))
       return absl::DataLossError(absl::StrCat(kv.key, " is not the record of a release; delete that key"));
@@ -119,13 +121,13 @@ absl::StatusOr<StoredConfig> ReadStoredConfig(const Commit& commit, const std::s
 }
 
 std::string Fingerprint(const StoredConfig& stored) {
-  return absl::StrCat(client::IdOfFiles(stored.files), client::IdOfFiles(client::FilesBelow("", stored.staged)),
+  return absl::StrCat(records::IdOfFiles(stored.files), records::IdOfFiles(records::FilesBelow("", stored.staged)),
                       stored.history.empty() ? 0 : stored.history.rbegin()->second.revision);
 }
 
 absl::StatusOr<Files> ReadConfigAt(const Commit& commit, const std::string& prefix, int64_t revision) {
-  const absl::StatusOr<TxnResponse> read = commit(Txn().Then(Get(prefix, {.prefix = true, .revision = revision})));
-  if (read.ok()) return client::FilesBelow(prefix, read->responses[0].range().kvs);
+  const absl::StatusOr<records::TxnResult> read = commit({.ops = {Op::GetPrefix(prefix, revision)}});
+  if (read.ok()) return records::FilesBelow(prefix, read->reads[0]);
   return absl::Status(read.status().code(),
                       absl::StrCat("cannot read ", prefix, " at revision ", revision, ": ", read.status().message()));
 }
@@ -135,14 +137,14 @@ absl::StatusOr<Files> ReadPreviousConfig(const Commit& commit, const StoredConfi
     return absl::NotFoundError(
         absl::StrCat("no earlier release of ", stored.prefix, " is recorded; name a revision with --to-revision"));
   }
-  const KeyValue& record = *stored.previous;
+  const records::Pair& record = *stored.previous;
   const absl::Status malformed =
       absl::DataLossError(absl::StrCat(record.key, " is malformed; name a revision with --to-revision"));
   const size_t line_end = record.value.find('\n');
   int64_t revision = 0;
   if (!absl::SimpleAtoi(record.value.substr(0, line_end), &revision) || revision <= 0) return malformed;
   if (line_end == std::string::npos) return ReadLargePrevious(commit, stored, revision, record.mod_revision);
-  const std::optional<Files> by_key = client::DecodeFiles(record.value.substr(line_end + 1));
+  const std::optional<Files> by_key = records::DecodeFiles(record.value.substr(line_end + 1));
   if (!by_key.has_value()) return malformed;
   Files files;
   for (const auto& [key, value] : *by_key) {
@@ -182,8 +184,8 @@ absl::StatusOr<Difference> ReadDifference(const Commit& commit, const StoredConf
 absl::StatusOr<Stage> StageOf(const StoredConfig& stored) {
   if (stored.staged.empty()) return absl::NotFoundError(absl::StrCat("no release of ", stored.prefix, " is staged"));
   Stage stage;
-  for (const KeyValue& kv : stored.staged) {
-    std::optional<client::StagedChange> change = client::DecodeStagedChange(kv.value);
+  for (const records::Pair& kv : stored.staged) {
+    std::optional<records::StagedChange> change = records::DecodeStagedChange(kv.value);
     if (!change.has_value()) {
       return absl::FailedPreconditionError(
           absl::StrCat(kv.key, " is malformed; 'keelctl config abort ", stored.prefix, "' removes it"));
@@ -193,12 +195,12 @@ absl::StatusOr<Stage> StageOf(const StoredConfig& stored) {
           absl::StrCat("the staged release is one of ", change->selector.seed, "; name that prefix"));
     }
     stage.selector = std::move(change->selector);
-    stage.changes[kv.key.substr(client::kStagedRoot.size() + stored.prefix.size())] = std::move(change->value);
+    stage.changes[kv.key.substr(records::kStagedRoot.size() + stored.prefix.size())] = std::move(change->value);
   }
   return stage;
 }
 
-std::string AudienceText(const client::StageSelector& selector) {
+std::string AudienceText(const records::StageSelector& selector) {
   std::string text = selector.percent < 100 ? absl::StrCat(selector.percent, "% of the instances") : "the instances";
   if (!selector.labels.empty())
     absl::StrAppend(&text, " with ", absl::StrJoin(selector.labels, ", ", absl::PairFormatter("=")));

@@ -3,24 +3,22 @@
 // Reads a configuration from the store (docs/configuration.md).
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "keel/kv.h"
 #include "records/config_records.h"
 #include "records/config_stage.h"
+#include "records/kv.h"
 #include "records/release/history.h"
 
 namespace keel::release {
 
-// Executes a transaction with the user's rights, and blocks until it has ended. It is this module's only I/O.
-using Commit = std::function<absl::StatusOr<TxnResponse>(const Txn&)>;
+using records::Commit;
 
-using Files = client::ConfigFiles;
+using Files = records::ConfigFiles;
 using Changes = std::map<std::string, std::optional<std::string>>;  // nullopt deletes the file.
 
 Changes ChangesBetween(const Files& before, const Files& after);
@@ -30,13 +28,13 @@ Files WithChanges(Files files, const Changes& changes);
 struct StoredConfig {
   std::string prefix;
   int64_t revision = 0;
-  std::vector<KeyValue> released;
+  std::vector<records::Pair> released;
   Files files;  // The contents of `released`.
-  std::vector<KeyValue> staged;
-  std::optional<KeyValue> previous;  // Records the configuration before the last release, for a rollback.
-  History recorded;                  // The entries as they are stored.
-  History history;                   // The same, corrected for a stage that has ended without a record.
-  absl::StatusOr<Files> schemas;     // The schemas of the release in force, or why they cannot be read.
+  std::vector<records::Pair> staged;
+  std::optional<records::Pair> previous;  // Records the configuration before the last release, for a rollback.
+  History recorded;                       // The entries as they are stored.
+  History history;                        // The same, corrected for a stage that has ended without a record.
+  absl::StatusOr<Files> schemas;          // The schemas of the release in force, or why they cannot be read.
 };
 
 // Returns `prefix` with a final slash, or kInvalidArgument if it is empty or covers Keel's own keys.
@@ -68,13 +66,13 @@ struct Difference {
 absl::StatusOr<Difference> ReadDifference(const Commit& commit, const StoredConfig& stored, int64_t number);
 
 struct Stage {
-  client::StageSelector selector;
+  records::StageSelector selector;
   Changes changes;
 };
 // Returns the staged release, or kNotFound if there is none. Returns kFailedPrecondition if the staged keys are
 // malformed or belong to another prefix.
 absl::StatusOr<Stage> StageOf(const StoredConfig& stored);
 // Returns a text such as "10% of the instances with zone=a".
-std::string AudienceText(const client::StageSelector& selector);
+std::string AudienceText(const records::StageSelector& selector);
 
 }  // namespace keel::release

@@ -16,18 +16,22 @@ constexpr size_t kBytesPerRequest = 1024;
 constexpr size_t kSavedPieceBytes = 512U << 10U;
 constexpr size_t kMessageBytesMax = 2000;
 
+using records::Condition;
+using records::Op;
+using records::Txn;
 using Ops = std::vector<Op>;
 
-// Returns an upper bound on the transaction's encoded size.
-size_t BytesOf(const Txn& txn) {
+// These return an upper bound on the encoded size.
+size_t BytesOf(const Ops& ops) {
   size_t bytes = 0;
-  for (const Compare& compare : txn.compares()) bytes += kBytesPerOp + compare.key.size() + compare.range_end.size();
-  for (const Op& op : txn.then_ops()) {
-    bytes += kBytesPerOp;
-    if (const PutOp* const put = op.put()) bytes += put->key.size() + put->value.size();
-    if (const DeleteOp* const del = op.del()) bytes += del->key.size() * (del->options.prefix ? 2 : 1);
-    if (const Txn* const nested = op.txn()) bytes += BytesOf(*nested);
-  }
+  for (const Op& op : ops)
+    bytes += kBytesPerOp + op.key.size() * (op.is_prefix ? 2 : 1) + op.value.size() + BytesOf(op.group);
+  return bytes;
+}
+
+size_t BytesOf(const Txn& txn) {
+  size_t bytes = BytesOf(txn.ops);
+  for (const Condition& each : txn.conditions) bytes += kBytesPerOp + each.key.size() * (each.is_prefix ? 2 : 1);
   return bytes;
 }
 
@@ -37,20 +41,19 @@ size_t BytesOf(const Txn& txn) {
 Txn IfUnchanged(const StoredConfig& stored, Ops ops) {
   const size_t width = ops.size() > kTxnOpsMax ? kNestedOpsMax : kTxnOpsMax;
   while (ops.size() > width) {
-    std::vector<Txn> groups((ops.size() + width - 1) / width);
-    for (size_t i = 0; i < ops.size(); ++i) groups[i / width].Then(std::move(ops[i]));
-    ops.assign(std::make_move_iterator(groups.begin()), std::make_move_iterator(groups.end()));
+    Ops groups((ops.size() + width - 1) / width, {.kind = Op::Kind::kGroup});
+    for (size_t i = 0; i < ops.size(); ++i) groups[i / width].group.push_back(std::move(ops[i]));
+    ops = std::move(groups);
   }
-  Txn txn;
-  txn.If((ModRevisionOf(stored.prefix) < stored.revision + 1).ForPrefix(),
-         (ModRevisionOf(client::StagedKey(stored.prefix)) < stored.revision + 1).ForPrefix(),
-         ModRevisionOf(PreviousKey(stored.prefix)) < stored.revision + 1,
-         ModRevisionOf(HeadKey(stored.prefix)) < stored.revision + 1);
-  if (!stored.staged.empty()) txn.If(VersionOf(stored.staged.front().key) > 0);
-  for (const KeyValue& kv : stored.released) {
-    if (txn.compares().size() < width) txn.If(VersionOf(kv.key) > 0);
+  Txn txn{.conditions = {Condition::NonePutAfter(stored.prefix, stored.revision),
+                         Condition::NonePutAfter(records::StagedKey(stored.prefix), stored.revision),
+                         Condition::NotPutAfter(PreviousKey(stored.prefix), stored.revision),
+                         Condition::NotPutAfter(HeadKey(stored.prefix), stored.revision)},
+          .ops = std::move(ops)};
+  if (!stored.staged.empty()) txn.conditions.push_back(Condition::Exists(stored.staged.front().key));
+  for (const records::Pair& kv : stored.released) {
+    if (txn.conditions.size() < width) txn.conditions.push_back(Condition::Exists(kv.key));
   }
-  for (Op& op : ops) txn.Then(std::move(op));
   return txn;
 }
 
@@ -75,13 +78,13 @@ class HistoryUpdate {
       return 0;
     }
     const Entry* const in_force = Newest(history_, kReleased);
-    if (!now.files.empty() && (in_force == nullptr || in_force->id != client::IdOfFiles(now.files)))
+    if (!now.files.empty() && (in_force == nullptr || in_force->id != records::IdOfFiles(now.files)))
       Add(now).message = "the keys as they were found, written outside the history";
 
     // A stage keeps its number when its audience changes, and when it is promoted.
     Entry* entry = history_.empty() ? nullptr : &history_.rbegin()->second;
-    if (entry != nullptr && entry->state == kStaged && entry->id == client::IdOfFiles(next.files) &&
-        entry->schemas_id == client::IdOfFiles(next.schemas)) {
+    if (entry != nullptr && entry->state == kStaged && entry->id == records::IdOfFiles(next.files) &&
+        entry->schemas_id == records::IdOfFiles(next.schemas)) {
       entry->note = "promoted by " + options_.author;
       entry->revision = 0;  // This has the record written again, with the staged keys.
     } else {
@@ -102,14 +105,14 @@ class HistoryUpdate {
     History kept = history_;
     for (const int64_t number : Surplus(history_)) {
       kept.erase(number);
-      ops.emplace_back(Delete(EntryKey(stored_.prefix, number)));
-      ops.emplace_back(Delete(SavedPrefix(stored_.prefix, number), {.prefix = true}));
+      ops.push_back(Op::Delete(EntryKey(stored_.prefix, number)));
+      ops.push_back(Op::DeletePrefix(SavedPrefix(stored_.prefix, number)));
     }
     for (const auto& [number, entry] : kept) {
       if (!stored_.recorded.contains(number) || stored_.recorded.at(number) != entry)
-        ops.emplace_back(Put(EntryKey(stored_.prefix, number), EncodeEntry(entry)));
+        ops.push_back(Op::Put(EntryKey(stored_.prefix, number), EncodeEntry(entry)));
     }
-    if (!ops.empty()) ops.emplace_back(Put(HeadKey(stored_.prefix), EncodeHead(kept)));
+    if (!ops.empty()) ops.push_back(Op::Put(HeadKey(stored_.prefix), EncodeHead(kept)));
     return ops;
   }
 
@@ -129,8 +132,8 @@ class HistoryUpdate {
     const Entry* const base = Newest(history_, kReleased);
     Entry entry{.number = history_.empty() ? 1 : history_.rbegin()->first + 1,
                 .time = absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", options_.time, absl::UTCTimeZone()),
-                .id = client::IdOfFiles(contents.files),
-                .schemas_id = client::IdOfFiles(contents.schemas),
+                .id = records::IdOfFiles(contents.files),
+                .schemas_id = records::IdOfFiles(contents.schemas),
                 .base = base == nullptr ? 0 : base->number};
     Save(contents.files, entry.id, &entry);
     if (entry.schemas_id != entry.id) Save(contents.schemas, entry.schemas_id, &entry);
@@ -139,12 +142,12 @@ class HistoryUpdate {
 
   // The id is part of the keys, so two authors who compete for one number cannot mix their pieces.
   void Save(const Files& files, const std::string& id, Entry* entry) {
-    const std::string encoded = client::EncodeFiles(files);
+    const std::string encoded = records::EncodeFiles(files);
     entry->bytes += encoded.size();
     for (size_t i = 0; i * kSavedPieceBytes < encoded.size(); ++i) {
-      copies_.emplace_back(
-          Put(absl::StrCat(SavedPrefix(stored_.prefix, entry->number), id, "/", absl::Dec(i, absl::kZeroPad5)),
-              encoded.substr(i * kSavedPieceBytes, kSavedPieceBytes)));
+      copies_.push_back(
+          Op::Put(absl::StrCat(SavedPrefix(stored_.prefix, entry->number), id, "/", absl::Dec(i, absl::kZeroPad5)),
+                  encoded.substr(i * kSavedPieceBytes, kSavedPieceBytes)));
     }
   }
 
@@ -167,27 +170,27 @@ Ops WithRelease(Ops ops, const StoredConfig& stored, const Changes& changes, con
   for (const auto& change : changes) {
     const std::string key = stored.prefix + change.first;
     const std::optional<std::string>& value = change.second;
-    ops.push_back(value.has_value() ? Op(Put(key, *value)) : Op(Delete(key)));
+    ops.push_back(value.has_value() ? Op::Put(key, *value) : Op::Delete(key));
   }
-  ops.emplace_back(Delete(client::StagedKey(stored.prefix), {.prefix = true}));
+  ops.push_back(Op::DeletePrefix(records::StagedKey(stored.prefix)));
   if (changes.empty()) return ops;
   const std::string key = PreviousKey(stored.prefix);
-  if (stored.released.empty()) return Joined(std::move(ops), {Delete(key)});
-  ops.emplace_back(
-      Put(key, absl::StrCat(stored.revision, "\n", client::EncodeFiles(client::FilesBelow("", stored.released)))));
-  if (!CheckFits(stored, ops, options).ok()) ops.back() = Put(key, absl::StrCat(stored.revision));
+  if (stored.released.empty()) return Joined(std::move(ops), {Op::Delete(key)});
+  ops.push_back(Op::Put(
+      key, absl::StrCat(stored.revision, "\n", records::EncodeFiles(records::FilesBelow("", stored.released)))));
+  if (!CheckFits(stored, ops, options).ok()) ops.back() = Op::Put(key, absl::StrCat(stored.revision));
   return ops;
 }
 
 // Adds the operations that replace the stage.
-Ops WithStage(Ops ops, const StoredConfig& stored, const Stage& stage, LeaseId lease) {
-  const std::string root = client::StagedKey(stored.prefix);
-  for (const KeyValue& kv : stored.staged) {
-    if (!stage.changes.contains(kv.key.substr(root.size()))) ops.emplace_back(Delete(kv.key));
+Ops WithStage(Ops ops, const StoredConfig& stored, const Stage& stage, int64_t lease) {
+  const std::string root = records::StagedKey(stored.prefix);
+  for (const records::Pair& kv : stored.staged) {
+    if (!stage.changes.contains(kv.key.substr(root.size()))) ops.push_back(Op::Delete(kv.key));
   }
   for (const auto& [name, value] : stage.changes)
-    ops.emplace_back(
-        Put(root + name, client::EncodeStagedChange({.selector = stage.selector, .value = value}), {.lease = lease}));
+    ops.push_back(
+        Op::Put(root + name, records::EncodeStagedChange({.selector = stage.selector, .value = value}), lease));
   return ops;
 }
 
@@ -197,7 +200,7 @@ absl::StatusOr<Writes> PlanWrites(const StoredConfig& stored, const Proposal& pr
   if (options.message.size() > kMessageBytesMax || options.author.size() > kMessageBytesMax)
     return absl::InvalidArgumentError(
         absl::StrCat("the message and the author may each have ", kMessageBytesMax, " bytes"));
-  for (const KeyValue& kv : stored.released) {
+  for (const records::Pair& kv : stored.released) {
     if (kv.lease == 0 || !proposal.changes.contains(kv.key.substr(stored.prefix.size()))) continue;
     return absl::FailedPreconditionError(absl::StrCat(kv.key,
                                                       " is attached to a lease, as locks and registrations are; "
@@ -226,7 +229,7 @@ absl::StatusOr<Writes> PlanWrites(const StoredConfig& stored, const Proposal& pr
 absl::StatusOr<int64_t> Write(const Commit& commit, const StoredConfig& stored, const Writes& writes) {
   int64_t revision = stored.revision;
   for (const Txn& txn : writes.txns) {
-    const absl::StatusOr<TxnResponse> done = commit(txn);
+    const absl::StatusOr<records::TxnResult> done = commit(txn);
     if (absl::IsUnknown(done.status()) || absl::IsDeadlineExceeded(done.status())) {
       return absl::UnknownError(absl::StrCat(done.status().message(),
                                              "; the change was made in full or not at all, and 'keelctl config status ",
@@ -235,7 +238,7 @@ absl::StatusOr<int64_t> Write(const Commit& commit, const StoredConfig& stored, 
     KEEL_RETURN_IF_ERROR(done.status());
     if (!done->succeeded)
       return absl::AbortedError(absl::StrCat("somebody else has just changed ", stored.prefix, "; nothing was done"));
-    revision = done->header.revision;
+    revision = done->revision;
   }
   return revision;
 }

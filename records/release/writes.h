@@ -17,13 +17,13 @@ struct WriteOptions {
   std::string message = {};
   absl::Time time = absl::UnixEpoch();
   size_t request_bytes_max = kRequestBytesDefault;  // The members' --max-request-bytes.
-  LeaseId stage_lease = 0;                          // If it is set, the stage ends with this lease.
+  int64_t stage_lease = 0;                          // If it is set, the stage ends with this lease.
 };
 
 struct Writes {
   // The last transaction makes the whole change. Any before it only save copies for the history. Each fails if the
   // configuration has changed since it was read. There is none if nothing would change.
-  std::vector<Txn> txns;
+  std::vector<records::Txn> txns;
   int64_t number = 0;  // The release that is made, staged or promoted, or 0.
 };
 

@@ -221,7 +221,7 @@ class ConfigAgent {
   // This runs on the reporter's thread.
   void SayReportResult(const absl::Status& status) {
     if (std::exchange(report_code_, status.code()) == status.code() || status.ok()) return;
-    const std::string advice = "; the user needs write on the prefix " + client::ReportsPrefix(options_.prefix);
+    const std::string advice = "; the user needs write on the prefix " + records::ReportsPrefix(options_.prefix);
     Say(absl::StrCat("cannot report: ", ErrorText(status), absl::IsPermissionDenied(status) ? advice : ""));
   }
 

@@ -19,6 +19,7 @@
 #include "tools/keelctl/config_text.h"
 #include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/labels.h"
+#include "tools/keelctl/records_commit.h"
 
 namespace keel::ctl {
 namespace {
@@ -57,7 +58,7 @@ class ConfigCommand {
   ConfigCommand(Context& context, const ConfigFlags& flags) : context_(context), flags_(flags) {}
 
   absl::Status Apply() {
-    KEEL_ASSIGN_OR_RETURN(const std::optional<client::StageSelector> selector, Selector());
+    KEEL_ASSIGN_OR_RETURN(const std::optional<records::StageSelector> selector, Selector());
     KEEL_ASSIGN_OR_RETURN(release::StageJudge::Terms terms, AutoTerms(selector.has_value()));
     KEEL_ASSIGN_OR_RETURN(const ConfigDirectory directory, ReadConfigDirectory(flags_.dir));
     for (const std::string& name : directory.skipped) context_.err << "skipped " << name << "\n";
@@ -78,7 +79,7 @@ class ConfigCommand {
         release::ProposeContents(stored_, {directory.files, directory.schemas}, selector);
     if (!flags_.is_automatic || !proposal.selector.has_value()) return Carry(proposal);
     terms.selector = *proposal.selector;
-    terms.id = client::IdOfFiles(directory.files);
+    terms.id = records::IdOfFiles(directory.files);
     return StageAndJudge(proposal, terms);
   }
 
@@ -133,7 +134,7 @@ class ConfigCommand {
     const bool is_single = flags_.Has("number");
     if (is_single) KEEL_RETURN_IF_ERROR(release::ReadRelease(commit_, stored_, flags_.number).status());
     const release::Entry* const latest = release::Newest(stored_.history, release::kReleased);
-    const bool is_edited = latest != nullptr && latest->id != client::IdOfFiles(stored_.files);
+    const bool is_edited = latest != nullptr && latest->id != records::IdOfFiles(stored_.files);
     if (is_edited) context_.err << "the keys have been edited since release " << latest->number << "\n";
     for (auto it = stored_.history.rbegin(); it != stored_.history.rend(); ++it) {
       const release::Entry& entry = it->second;
@@ -150,8 +151,8 @@ class ConfigCommand {
   using Ruling = release::StageJudge::Ruling;
 
   // Returns nullopt if the release is for all instances.
-  absl::StatusOr<std::optional<client::StageSelector>> Selector() const {
-    client::StageSelector selector;
+  absl::StatusOr<std::optional<records::StageSelector>> Selector() const {
+    records::StageSelector selector;
     KEEL_ASSIGN_OR_RETURN(selector.labels, ParseLabels("--label", flags_.labels));
     if (!flags_.Has("--percent")) return selector.labels.empty() ? std::nullopt : std::optional(selector);
     const absl::StatusOr<double> percent = release::ParsePercent(flags_.percent);
@@ -243,7 +244,7 @@ class ConfigCommand {
     // The lease takes the stage back if this process dies or loses the cluster.
     KEEL_ASSIGN_OR_RETURN(const auto session, Session::Open(*client_, {.ttl = kAutoStageTtl}));
     KEEL_RETURN_IF_ERROR(Carry(proposal, session->lease()));
-    const std::string judged_on = client::IdOfFiles(stored_.files);
+    const std::string judged_on = records::IdOfFiles(stored_.files);
     Ruling ruling = AwaitRuling(&judge, *session);
 
     if (const absl::Status read = Read(); !read.ok()) {
@@ -251,12 +252,12 @@ class ConfigCommand {
           absl::StrCat(ErrorText(read), "; the release was not promoted, and its stage expires by itself"));
     }
     if (!IsOwnStage(stored_.staged)) {
-      if (client::IdOfFiles(stored_.files) != terms.id)
+      if (records::IdOfFiles(stored_.files) != terms.id)
         return absl::AbortedError("the stage has expired, or somebody else has aborted or replaced it");
       context_.out << "somebody else has promoted the release\n";
       return absl::OkStatus();
     }
-    if (client::IdOfFiles(stored_.files) != judged_on)
+    if (records::IdOfFiles(stored_.files) != judged_on)
       ruling = {Decision::kAbort, "somebody has edited the keys meanwhile"};
     if (ruling.decision == Decision::kPromote) return Carry(release::ProposePromotion(commit_, stored_));
     message_ = ruling.reason.substr(0, kAbortReasonBytesMax);
@@ -264,9 +265,9 @@ class ConfigCommand {
     return absl::AbortedError("the release was aborted: " + message_);
   }
 
-  bool IsOwnStage(const std::vector<KeyValue>& staged) const {
+  bool IsOwnStage(const std::vector<records::Pair>& staged) const {
     return !staged.empty() &&
-           std::ranges::all_of(staged, [this](const KeyValue& kv) { return kv.mod_revision == written_at_; });
+           std::ranges::all_of(staged, [this](const records::Pair& kv) { return kv.mod_revision == written_at_; });
   }
 
   Ruling AwaitRuling(release::StageJudge* judge, const Session& session) {
@@ -276,8 +277,8 @@ class ConfigCommand {
     for (absl::Time last = Clock::Real().Now(); !Interrupt::Wait(kAutoLookInterval);) {
       if (!session.alive()) return {Decision::kAbort, "the stage's lease has ended"};
       const auto staged =
-          client_->kv().Get(client::StagedKey(stored_.prefix), {.prefix = true, .limit = 1, .keys_only = true});
-      if (staged.ok() && !IsOwnStage(staged->kvs)) return {Decision::kAbort, "the stage has changed"};
+          client_->kv().Get(records::StagedKey(stored_.prefix), {.prefix = true, .limit = 1, .keys_only = true});
+      if (staged.ok() && !IsOwnStage(ToPairs(staged->kvs))) return {Decision::kAbort, "the stage has changed"};
       const auto instances = release::ReadInstances(commit_, stored_.prefix);
       const absl::Time before = std::exchange(last, Clock::Real().Now());
       if (client::IsWorthAnotherTry(instances.status()) || client::IsWorthAnotherTry(staged.status())) continue;
@@ -294,7 +295,7 @@ class ConfigCommand {
   const ConfigFlags& flags_;
   std::string message_ = flags_.message;
   Client* client_ = nullptr;
-  const release::Commit commit_ = [this](const Txn& txn) { return client_->kv().Commit(txn); };
+  const release::Commit commit_ = [this](const records::Txn& txn) { return CommitRecords(client_->kv(), txn); };
   release::StoredConfig stored_;
   int64_t written_at_ = 0;  // The revision of this command's last change.
 };

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/status_macros.h"
 #include "base/timed_wait.h"
+#include "tools/keelctl/records_commit.h"
 
 namespace keel::ctl {
 namespace {
@@ -21,7 +22,7 @@ ConfigFeed::ConfigFeed(Client& client, std::string prefix, ConfigOptions instanc
     : client_(client), prefix_(std::move(prefix)), instance_(std::move(instance)) {}
 
 absl::StatusOr<release::Offer> ConfigFeed::Read() {
-  const Txn keys = Txn().Then(Get(prefix_, {.prefix = true}), Get(client::StagedKey(prefix_), {.prefix = true}));
+  const Txn keys = Txn().Then(Get(prefix_, {.prefix = true}), Get(records::StagedKey(prefix_), {.prefix = true}));
   absl::StatusOr<TxnResponse> read =
       client_.kv().Commit(may_read_head_ ? Txn(keys).Then(Get(release::HeadKey(prefix_))) : keys, {.fail_fast = true});
   if (may_read_head_ && absl::IsPermissionDenied(read.status())) {
@@ -32,12 +33,13 @@ absl::StatusOr<release::Offer> ConfigFeed::Read() {
   read_again_at_ = Clock::Real().Now() + (read.ok() ? kFeedRefreshInterval : kFeedRetryPause);
   if (absl::IsPermissionDenied(read.status())) {
     return absl::PermissionDeniedError(absl::StrCat(read.status().message(), "; the user needs read on the prefixes ",
-                                                    prefix_, " and ", client::StagedKey(prefix_)));
+                                                    prefix_, " and ", records::StagedKey(prefix_)));
   }
   KEEL_RETURN_IF_ERROR(read.status());
   const std::vector<OpResponse>& parts = read->responses;
   const std::string head = may_read_head_ && !parts[2].range().kvs.empty() ? parts[2].range().kvs[0].value : "";
-  release::Offer offer = release::OfferFor(instance_, prefix_, parts[0].range().kvs, parts[1].range().kvs, head);
+  release::Offer offer = release::OfferFor({instance_.instance, instance_.labels}, prefix_,
+                                           ToPairs(parts[0].range().kvs), ToPairs(parts[1].range().kvs), head);
   if (offer.files.empty()) return absl::NotFoundError(absl::StrCat("nothing is released below ", prefix_));
   return offer;
 }
@@ -61,7 +63,7 @@ void ConfigFeed::Watch() {
     absl::MutexLock lock(&mu_);
     (response.ok() && !response->canceled ? has_news_ : has_broken_) = true;
   };
-  for (const std::string& key : {prefix_, client::StagedKey(prefix_)})
+  for (const std::string& key : {prefix_, records::StagedKey(prefix_)})
     watchers_.push_back(client_.Watch(key, {.prefix = true, .start_revision = revision_ + 1}, notice));
 }
 

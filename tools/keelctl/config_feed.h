@@ -6,6 +6,7 @@
 
 #include "absl/synchronization/mutex.h"
 #include "keel/client.h"
+#include "keel/config_watcher.h"
 #include "records/release/instances.h"
 
 namespace keel::ctl {

@@ -51,7 +51,7 @@ absl::StatusOr<ConfigAgentOptions> AgentOptionsOf(const ConfigRunFlags& flags) {
     return absl::InvalidArgumentError("give either --watch or --require-current");
   KEEL_ASSIGN_OR_RETURN(options.prefix, release::ConfigPrefix(options.prefix));
   if (options.instance.instance.empty()) options.instance.instance = DefaultInstanceName();
-  KEEL_RETURN_IF_ERROR(client::CheckInstanceName(options.instance.instance));
+  KEEL_RETURN_IF_ERROR(records::CheckInstanceName(options.instance.instance));
   KEEL_ASSIGN_OR_RETURN(options.instance.labels, ParseLabels("--label", flags.labels));
   if (!flags.signal.empty()) {
     if (!options.exec.empty()) return absl::InvalidArgumentError("give either --signal or --exec");

@@ -93,7 +93,7 @@ absl::StatusOr<std::unique_ptr<ConfigTree>> ConfigTree::Open(const std::string& 
       return absl::FailedPreconditionError(
           absl::StrCat(dir, " holds the files of the ", owner, "; name another --dir"));
     tree->SetLink(tree->copies_ / "source", "prefix " + prefix);
-    if (client::IsIdOfFiles(good) && fs::exists(tree->copies_ / good / kNamesFile)) tree->accepted_ = good;
+    if (records::IsIdOfFiles(good) && fs::exists(tree->copies_ / good / kNamesFile)) tree->accepted_ = good;
     if (tree->IsIntact(good)) tree->good_ = good;
     return absl::OkStatus();
   };
@@ -105,7 +105,7 @@ absl::StatusOr<std::unique_ptr<ConfigTree>> ConfigTree::Open(const std::string& 
 
 absl::Status ConfigTree::Store(const release::Files& files) {
   KEEL_RETURN_IF_ERROR(release::CheckFileNames(files));
-  const std::string id = client::IdOfFiles(files);
+  const std::string id = records::IdOfFiles(files);
   const fs::path draft = copies_ / "new";
   absl::Status status = CatchFileErrors([&] {
     if (IsIntact(id)) return absl::OkStatus();
@@ -169,7 +169,7 @@ absl::Status ConfigTree::Revert() {
 
 bool ConfigTree::IsIntact(const std::string& id) const {
   const fs::path copy = copies_ / id;
-  if (!client::IsIdOfFiles(id) || !fs::is_directory(copy)) return false;
+  if (!records::IsIdOfFiles(id) || !fs::is_directory(copy)) return false;
   release::Files files;
   // Only the listed files count, because a program may add its own, as Python does with __pycache__.
   std::ifstream names(copy / kNamesFile);
@@ -180,7 +180,7 @@ bool ConfigTree::IsIntact(const std::string& id) const {
     text << file.rdbuf();
     files[name] = text.str();
   }
-  return client::IdOfFiles(files) == id;
+  return records::IdOfFiles(files) == id;
 }
 
 void ConfigTree::SetLink(const fs::path& link, const fs::path& target) const {
@@ -201,7 +201,7 @@ void ConfigTree::RemoveOldCopies() const {
   const fs::path current = LinkTarget(dir_ / release::kCurrentLink).filename();
   for (const fs::directory_entry& entry : fs::directory_iterator(copies_)) {
     const std::string id = entry.path().filename().string();
-    if (client::IsIdOfFiles(id) && id != current && id != accepted_ && id != earlier_) fs::remove_all(entry.path());
+    if (records::IsIdOfFiles(id) && id != current && id != accepted_ && id != earlier_) fs::remove_all(entry.path());
   }
 }
 

@@ -22,11 +22,24 @@ namespace {
 constexpr int kClockLooks = 4;
 constexpr absl::Duration kBetweenLooks = absl::Milliseconds(250);
 
+absl::StatusOr<CheckedStatus> StatusToCheck(const absl::StatusOr<StatusResponse>& status) {
+  if (!status.ok()) return status.status();
+  return CheckedStatus{.header = {status->header.cluster_id, status->header.member_id, status->header.revision},
+.version = status->version,
+.db_size_in_use = status->db_size_in_use,
+.db_size_quota = status->db_size_quota,
+.leader = status->leader,
+.raft_index = status->raft_index,
+.raft_term = status->raft_term,
+.raft_applied_index = status->raft_applied_index,
+.errors = status->errors};
+}
+
 void AskMember(const Context& context, Client& client, MemberFacts* member) {
   // The metrics are read in any case, because Status needs a login, and a login needs a quorum.
   auto status = std::async(std::launch::async, [&] { return client.maintenance().Status(member->endpoint); });
   const auto page = HttpGet(member->endpoint, "/metrics", context.flags.tls, context.flags.command_timeout);
-  member->status = status.get();
+  member->status = StatusToCheck(status.get());
   if (!page.ok()) {
     member->metrics = page.status();
     return;

@@ -7,9 +7,9 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "client/src/retry_policy.h"
-#include "client/src/service_instances.h"
 #include "keel/cached_prefix.h"
 #include "keel/service_registry.h"
+#include "records/service.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/json_line.h"
 #include "tools/keelctl/labels.h"
@@ -168,13 +168,15 @@ class InstanceChangePrinter {
 Outcome WatchServices(Context& context, const ServiceQuery& query) {
   const auto connected = context.client();
   if (!connected.ok()) return Outcome::Of(connected.status(), kExitBadConnection);
-  std::vector<std::string> prefixes = {std::string(client::kServiceCatalog)};
-  if (!query.name.empty()) prefixes = {client::CatalogPrefix(query.name), query.name + "/"};
+  std::vector<std::string> prefixes = records::CatalogPrefixes(query.name);
+  if (!query.name.empty()) prefixes.push_back(records::EndpointPrefix(query.name));
   std::atomic<bool> has_changed = true;
   std::vector<std::unique_ptr<CachedPrefix>> caches;
   for (const std::string& prefix : prefixes) {
     auto cache =
         CachedPrefix::Open(**connected, prefix, {.on_update = [&](const PrefixUpdate&) { has_changed = true; }});
+    const bool is_other_spelling = prefixes.size() > 2 && prefix == prefixes.front();
+    if (is_other_spelling && absl::IsPermissionDenied(cache.status())) continue;
     if (!cache.ok()) return Outcome::Of(cache.status());
     caches.push_back(*std::move(cache));
   }

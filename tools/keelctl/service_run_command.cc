@@ -11,8 +11,8 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "base/url.h"
-#include "client/src/service_instances.h"
 #include "client/src/service_keys.h"
+#include "records/service.h"
 #include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/labels.h"
 #include "tools/keelctl/service_announcer.h"
@@ -155,7 +155,7 @@ Outcome RunService(Context& context, const ServiceRunFlags& flags) {
   if (!absl::IsPermissionDenied(refusal)) return refusal.ok() ? Outcome{.code = *code} : Outcome::Of(refusal);
   return {kExitError,
           absl::StrCat(ErrorText(refusal), "; the user needs readwrite on the prefixes ", flags.name, "/ and ",
-                       client::CatalogPrefix(flags.name), ", and on the service's DNS records below /skydns/")};
+                       records::CatalogPrefix(flags.name), ", and on the service's DNS records below /skydns/")};
 }
 
 }  // namespace

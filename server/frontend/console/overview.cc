@@ -68,7 +68,7 @@ nlohmann::json MemberJson(const storage::MemberRecord& record, const MemberFacts
     json["error"] = std::string(facts.status.status().message());
     return json;
   }
-  const StatusResponse& status = *facts.status;
+  const CheckedStatus& status = *facts.status;
   json["has_leader"] = status.leader != 0;
   json["term"] = absl::StrCat(status.raft_term);
   json["revision"] = absl::StrCat(status.header.revision);

@@ -23,18 +23,16 @@ struct TimedSample {
   absl::Time answered;  // A wall-clock time.
 };
 
-StatusResponse StatusFromWire(const etcdserverpb::StatusResponse& wire) {
+CheckedStatus StatusFromWire(const etcdserverpb::StatusResponse& wire) {
   return {.header = {.member_id = wire.header().member_id(), .revision = wire.header().revision()},
           .version = wire.version(),
-          .db_size = wire.dbsize(),
           .db_size_in_use = wire.dbsizeinuse(),
           .db_size_quota = wire.dbsizequota(),
           .leader = wire.leader(),
           .raft_index = wire.raftindex(),
           .raft_term = wire.raftterm(),
           .raft_applied_index = wire.raftappliedindex(),
-          .errors = {wire.errors().begin(), wire.errors().end()},
-          .is_learner = wire.islearner()};
+          .errors = {wire.errors().begin(), wire.errors().end()}};
 }
 
 MemberFacts FactsFromSample(const storage::MemberRecord& record, const TimedSample& timed, absl::Time asked) {

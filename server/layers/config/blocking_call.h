@@ -7,6 +7,7 @@
 #include "records/release/stored_config.h"
 #include "server/frontend/rest/call.h"
 #include "server/frontend/rest/json_fields.h"
+#include "server/recipes/blocking_store.h"
 
 namespace keel::server::configs {
 
@@ -27,31 +28,26 @@ class BlockingCall {
   // Returns the TTL that the store gives a lease for which `ttl` is asked.
   int64_t GrantedTtl(int64_t ttl) const;
 
-  // The transactions may use only what the module release does: no Else(), and no comparison of values or leases.
   release::Commit commit() { return std::bind_front(&BlockingCall::Commit, this); }
   // Runs `look` in a linearizable read, perhaps more than once. It must check the rights to what it reveals.
   absl::Status Look(const std::function<absl::Status(rest::Reading&)>& look);
 
   template <typename Request, typename Response>
   absl::Status Execute(const Request& request, Response* response) {
-    Caller caller = call_.caller;
-    caller.request_bytes = request.ByteSizeLong();
-    return Await([&](Done done) { call_.backend.store.Execute(caller, request, response, std::move(done)); });
+    return store_.Execute(request, response);
   }
 
   // The reply memory of the largest read, which stands for the response until that is sent.
-  const std::shared_ptr<ReplyShare>& largest_share() const { return largest_share_; }
+  const std::shared_ptr<ReplyShare>& largest_share() const { return store_.largest_share(); }
 
  private:
-  static absl::Status Await(const std::function<void(Done)>& start);
-  absl::StatusOr<TxnResponse> Commit(const Txn& txn);
+  absl::StatusOr<records::TxnResult> Commit(const records::Txn& txn);
 
   const rest::Call& call_;
   const std::string& user_;
   absl::Status fields_status_;
   const rest::JsonFields fields_;
-  size_t largest_bytes_ = 0;
-  std::shared_ptr<ReplyShare> largest_share_;
+  BlockingStore store_{&call_.backend.store, call_.caller};
 };
 
 // Fills `answer`, which begins as an empty object.

@@ -99,7 +99,7 @@ absl::Status ListConfigs(BlockingCall& call, Json& answer) {
     Json& list = answer["configs"] = Json::array();
     for (const auto& [prefix, entry_key] : ConfigsBelow(reading, "", kListedConfigsMax)) {
       bool is_staged = false;
-      if (const std::string root = client::StagedKey(prefix); reading.MayRead(root))
+      if (const std::string root = records::StagedKey(prefix); reading.MayRead(root))
         reading.keys().ForEach(root, [&](std::string_view) {
           is_staged = true;
           return false;
@@ -138,7 +138,7 @@ absl::Status ShowState(BlockingCall& call, Json& answer) {
   KEEL_ASSIGN_OR_RETURN(const release::StoredConfig stored, ReadNamedConfig(call));
   const release::Entry* const latest = release::Newest(stored.history, release::kReleased);
   answer["files"] = stored.files.size();
-  answer["in_force"] = latest != nullptr && latest->id == client::IdOfFiles(stored.files) ? latest->number : 0;
+  answer["in_force"] = latest != nullptr && latest->id == records::IdOfFiles(stored.files) ? latest->number : 0;
   answer["history"] = Json::array();
   for (const auto& [number, entry] : stored.history) answer["history"].push_back(EntryJson(entry));
   if (!stored.staged.empty()) {
@@ -223,7 +223,7 @@ absl::StatusOr<release::Proposal> ProposeEdits(BlockingCall& call, const release
   if (fields.At("stage").is_null()) return release::ProposeContents(stored, wanted, std::nullopt);
   KEEL_ASSIGN_OR_RETURN(const double percent, release::ParsePercent(fields.Object("stage").Text("percent")));
   return release::ProposeContents(stored, wanted,
-                                  client::StageSelector{percent, fields.Object("stage").TextMap("labels")});
+                                  records::StageSelector{percent, fields.Object("stage").TextMap("labels")});
 }
 
 absl::StatusOr<release::Proposal> ProposeAction(BlockingCall& call, const release::StoredConfig& stored,

@@ -30,16 +30,16 @@ absl::Status CheckKnownName(const std::string& name, const std::set<std::string>
 }
 
 absl::Status CheckIdOrEmpty(const char* name, const std::string& id) {
-  if (id.empty() || client::IsIdOfFiles(id)) return absl::OkStatus();
+  if (id.empty() || records::IsIdOfFiles(id)) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat(name, ": '", id, "' is not the \"id\" of a release, which has 16 hexadecimal digits"));
 }
 
-std::vector<KeyValue> PairsBelow(rest::Reading& reading, const std::string& prefix) {
-  std::vector<KeyValue> pairs;
+std::vector<records::Pair> PairsBelow(rest::Reading& reading, const std::string& prefix) {
+  std::vector<records::Pair> pairs;
   reading.ForEachKey(prefix, [&](const std::string& key) {
     pairs.push_back({.key = key, .value = reading.keys().Get(key).value_or(Overlay::Stored()).value});
-    reading.Reserve(kCopiesWhileRendering * (sizeof(KeyValue) + key.size() + pairs.back().value.size()));
+    reading.Reserve(kCopiesWhileRendering * (sizeof(records::Pair) + key.size() + pairs.back().value.size()));
   });
   return pairs;
 }
@@ -51,16 +51,16 @@ Overlay::Stored HeadOf(rest::Reading& reading, const std::string& prefix) {
 }
 
 // Returns a text that is equal for all instances that get the same answer.
-std::string AudienceOf(const std::string& prefix, const ConfigOptions& instance, rest::Reading& reading) {
+std::string AudienceOf(const std::string& prefix, const records::ConfigInstance& instance, rest::Reading& reading) {
   std::string audience = absl::StrCat(HeadOf(reading, prefix).mod, ":");
   std::string last_header;
   bool is_selected = false;
-  reading.ForEachKey(client::StagedKey(prefix), [&](const std::string& key) {
+  reading.ForEachKey(records::StagedKey(prefix), [&](const std::string& key) {
     std::string header = reading.keys().Get(key).value_or(Overlay::Stored()).value;
     header.resize(header.find('\n') + 1);
     if (std::exchange(last_header, header) != header) {
-      const std::optional<client::StagedChange> change = client::DecodeStagedChange(header);
-      is_selected = change.has_value() && client::Selects(change->selector, instance);
+      const std::optional<records::StagedChange> change = records::DecodeStagedChange(header);
+      is_selected = change.has_value() && records::Selects(change->selector, instance);
     }
     audience += is_selected ? '1' : '0';
   });
@@ -69,10 +69,10 @@ std::string AudienceOf(const std::string& prefix, const ConfigOptions& instance,
 
 HttpHeaders::value_type TagOf(const std::string& id) { return {"ETag", absl::StrCat("\"", id, "\"")}; }
 
-absl::StatusOr<HttpResponse> RenderOffer(const std::string& prefix, const ConfigOptions& instance,
+absl::StatusOr<HttpResponse> RenderOffer(const std::string& prefix, const records::ConfigInstance& instance,
                                          rest::Reading& reading) {
   const release::Offer offer =
-      release::OfferFor(instance, prefix, PairsBelow(reading, prefix), PairsBelow(reading, client::StagedKey(prefix)),
+      release::OfferFor(instance, prefix, PairsBelow(reading, prefix), PairsBelow(reading, records::StagedKey(prefix)),
                         HeadOf(reading, prefix).value);
   if (reading.is_cut()) return HttpResponse();
   if (offer.files.empty()) return absl::NotFoundError(absl::StrCat("nothing is released below ", prefix));
@@ -95,7 +95,7 @@ absl::StatusOr<rest::BlockingQuery> ReleaseQuery(const Query& given) {
   for (const auto& [name, value] : given.pairs)
     KEEL_RETURN_IF_ERROR(CheckKnownName(name, {"prefix", "instance", "label", "known", "wait"}));
   KEEL_ASSIGN_OR_RETURN(const std::string prefix, release::ConfigPrefix(given.First("prefix")));
-  ConfigOptions instance{.instance = given.First("instance")};
+  records::ConfigInstance instance{.instance = given.First("instance")};
   for (const std::string& label : given.All("label")) {
     const size_t equals = label.find('=');
     if (equals == 0 || equals == std::string::npos ||
@@ -115,7 +115,7 @@ absl::StatusOr<rest::BlockingQuery> ReleaseQuery(const Query& given) {
                             .name = prefix,
                             .wait = *wait,
                             .variant = std::bind_front(AudienceOf, prefix, instance)};
-  query.needs.Add(NeedsOfPrefix(Access::kRead, client::StagedKey(prefix)));
+  query.needs.Add(NeedsOfPrefix(Access::kRead, records::StagedKey(prefix)));
   if (!known.empty())
     query.is_known = [tag = TagOf(known)](const HttpResponse& response) {
       return std::ranges::count(response.headers, tag) > 0;
@@ -123,17 +123,17 @@ absl::StatusOr<rest::BlockingQuery> ReleaseQuery(const Query& given) {
   return query;
 }
 
-absl::StatusOr<client::ConfigReport> ReportOf(const rest::JsonFields& fields) {
+absl::StatusOr<records::ConfigReport> ReportOf(const rest::JsonFields& fields) {
   for (const auto& field : fields.json().items())
     KEEL_RETURN_IF_ERROR(CheckKnownName(
         field.key(), {"prefix", "instance", "labels", "running", "refused", "reason", "healthy", "ttl"}));
-  client::ConfigReport report{.instance = fields.Text("instance"),
-                              .labels = fields.TextMap("labels"),
-                              .running = fields.Text("running"),
-                              .refused = fields.Text("refused"),
-                              .reason = fields.Text("reason"),
-                              .healthy = fields.At("healthy").is_null() || fields.Flag("healthy")};
-  KEEL_RETURN_IF_ERROR(client::CheckInstanceName(report.instance));
+  records::ConfigReport report{.instance = fields.Text("instance"),
+                               .labels = fields.TextMap("labels"),
+                               .running = fields.Text("running"),
+                               .refused = fields.Text("refused"),
+                               .reason = fields.Text("reason"),
+                               .healthy = fields.At("healthy").is_null() || fields.Flag("healthy")};
+  KEEL_RETURN_IF_ERROR(records::CheckInstanceName(report.instance));
   KEEL_RETURN_IF_ERROR(CheckIdOrEmpty("running", report.running));
   KEEL_RETURN_IF_ERROR(CheckIdOrEmpty("refused", report.refused));
   return report;
@@ -163,7 +163,7 @@ void ServeRelease(rest::Call& call) {
 }
 
 absl::Status TakeReport(BlockingCall& call, rest::Json& answer) {
-  const absl::StatusOr<client::ConfigReport> report = ReportOf(call.fields());
+  const absl::StatusOr<records::ConfigReport> report = ReportOf(call.fields());
   const absl::StatusOr<std::string> prefix = release::ConfigPrefix(call.fields().Text("prefix"));
   const auto asked_ttl = static_cast<int64_t>(call.fields().Number("ttl", kReportTtlMax));
   for (const absl::Status& status : {call.fields_status(), report.status(), prefix.status()})
@@ -171,16 +171,16 @@ absl::Status TakeReport(BlockingCall& call, rest::Json& answer) {
   const int64_t ttl = call.GrantedTtl(asked_ttl == 0 ? kReportTtlDefault : asked_ttl);
   answer["ttl"] = ttl;
 
-  const std::string key = client::ReportsPrefix(*prefix) + report->instance;
+  const std::string key = records::ReportsPrefix(*prefix) + report->instance;
   Overlay::Stored stored;
   KEEL_RETURN_IF_ERROR(call.Look([&](rest::Reading& reading) {
     stored = reading.keys().Get(key).value_or(Overlay::Stored());
     return reading.Authorize(NeedsOfKey(Access::kWrite, key));
   }));
   KEEL_ASSIGN_OR_RETURN(const int64_t lease, LeaseFor(call, stored.lease, ttl));
-  const std::string value = client::EncodeReport(*report);
+  const std::string value = records::EncodeReport(*report);
   if (lease == stored.lease && value == stored.value) return absl::OkStatus();
-  return call.commit()(Txn().Then(Put(key, value, {.lease = lease}))).status();
+  return call.commit()({.ops = {records::Op::Put(key, value, lease)}}).status();
 }
 
 }  // namespace keel::server::configs

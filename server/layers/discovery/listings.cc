@@ -1,11 +1,12 @@
 #include "server/layers/discovery/listings.h"
 
+#include "records/service.h"
 #include "server/layers/discovery/model/layout.h"
 
 namespace keel::server::consul {
 
 void ForEachListing(rest::Reading& reading, const std::string& service, absl::FunctionRef<void(const Listing&)> visit) {
-  for (const std::string& prefix : CatalogPrefixes(service)) {
+  for (const std::string& prefix : records::CatalogPrefixes(service)) {
     reading.ForEachKey(prefix, [&](const std::string& key) {
       if (const auto listing = ReadListing(reading.keys(), key)) visit(*listing);
     });
@@ -20,14 +21,6 @@ std::vector<consulpb::Registration> InstancesWithId(rest::Reading& reading, cons
     return instances.size() < max;
   });
   return instances;
-}
-
-std::vector<std::string> CatalogPrefixes(const std::string& service) {
-  if (service.empty()) return {kPublicPrefix};
-  std::vector<std::string> prefixes = {PublicPrefixes(service).catalog};
-  // A client of etcd's protocol stores the name in its own spelling.
-  if (PublicPrefix(service) != prefixes.front()) prefixes.push_back(PublicPrefix(service));
-  return prefixes;
 }
 
 }  // namespace keel::server::consul

@@ -7,8 +7,6 @@ namespace keel::server::consul {
 
 // Visits the instances that the caller may see, of one service or, for an empty name, of all in order.
 void ForEachListing(rest::Reading& reading, const std::string& service, absl::FunctionRef<void(const Listing&)> visit);
-// Returns the prefixes that ForEachListing() reads.
-std::vector<std::string> CatalogPrefixes(const std::string& service);
 
 // Returns the instances with this id on any node, whatever the caller's rights.
 std::vector<consulpb::Registration> InstancesWithId(rest::Reading& reading, const std::string& id, size_t max);

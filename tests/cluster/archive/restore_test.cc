@@ -420,7 +420,7 @@ TEST_F(BadArchiveTest, TheCommandLineTakesTimesWithAZoneOnly) {
 TEST(ArchiveDoctorTest, JudgesTheLagByTheMembersLimit) {
   const auto severities = [](const std::string& metrics) {
     ClusterFacts facts{.members = {{.name = "n1", .endpoint = "10.0.0.1:2379", .id = 1}}};
-    facts.members[0].status = StatusResponse();
+    facts.members[0].status = CheckedStatus();
     facts.members[0].metrics = MetricsPage::Parse(metrics);
     std::vector<Severity> found;
     for (const Finding& finding : Examine(facts)) {

@@ -3,6 +3,7 @@
 #include "records/release/writes.h"
 #include "tests/cluster/services/keelctl_fixture.h"
 #include "tests/support/eventually.h"
+#include "tools/keelctl/records_commit.h"
 
 namespace keel::test {
 namespace {
@@ -14,10 +15,10 @@ using ::testing::IsEmpty;
 TEST(StageSelectorTest, SelectsItsShareAndKeepsItWhenTheShareGrows) {
   int tenth = 0;
   for (int i = 0; i < 2000; ++i) {
-    const ConfigOptions instance{.instance = absl::StrCat("host-", i)};
-    if (!client::Selects({.percent = 10, .seed = "/c/"}, instance)) continue;
+    const records::ConfigInstance instance{.instance = absl::StrCat("host-", i)};
+    if (!records::Selects({.percent = 10, .seed = "/c/"}, instance)) continue;
     ++tenth;
-    EXPECT_TRUE(client::Selects({.percent = 11, .seed = "/c/"}, instance));
+    EXPECT_TRUE(records::Selects({.percent = 11, .seed = "/c/"}, instance));
   }
   EXPECT_NEAR(tenth, 200, 40);
 }
@@ -176,7 +177,7 @@ TEST_F(ConfigTest, AReleaseFailsAfterAnyConcurrentChange) {
   for (const Op& change :
        std::vector<Op>{Put("/c/new", ""), Put("/c/a", "2"), Delete("/c/a"), Put("/keel/config/staged//c/a", ""),
                        Delete("/keel/config/staged//c/a"), Put(release::HeadKey("/c/"), "")}) {
-    const release::Commit commit = [&kv](const Txn& txn) { return kv.Commit(txn); };
+    const release::Commit commit = [&kv](const records::Txn& txn) { return ctl::CommitRecords(kv, txn); };
     const release::StoredConfig stored = release::ReadStoredConfig(commit, "/c/").value();
     const release::Writes writes = release::PlanWrites(stored, {.changes = {{"b", "1"}}}, {}).value();
     ASSERT_TRUE(kv.Commit(Txn().Then(change)).ok());

@@ -48,10 +48,10 @@ TEST(ReleaseHistoryTest, DropsTheOldestButNeverTheReleaseInForce) {
   for (int64_t n = 1; n <= 103; ++n)
     stored.history[n] = {.number = n, .state = n <= 3 ? kReleased : kAborted, .base = n - 1};
   stored.recorded = stored.history;
-  const Writes writes = PlanWrites(stored, {.changes = {{"a", "1"}}, .selector = client::StageSelector()}, {}).value();
+  const Writes writes = PlanWrites(stored, {.changes = {{"a", "1"}}, .selector = records::StageSelector()}, {}).value();
   std::vector<std::string> deleted;
-  for (const Op& op : writes.txns.back().then_ops()) {
-    if (const DeleteOp* const del = op.del()) deleted.push_back(del->key);
+  for (const records::Op& op : writes.txns.back().ops) {
+    if (op.kind == records::Op::Kind::kDelete) deleted.push_back(op.key);
   }
   EXPECT_THAT(deleted,
               ElementsAre(EntryKey("/c/", 4), SavedPrefix("/c/", 4), EntryKey("/c/", 1), SavedPrefix("/c/", 1)));
@@ -63,15 +63,16 @@ TEST(ReleaseHistoryTest, DropsTheOldestButNeverTheReleaseInForce) {
 
 TEST(ReleaseRecordsTest, EveryCutAndChangedByteIsReadOrRefused) {
   const Entry entry{.number = 7, .message = "why"};
-  const client::ConfigReport report{.instance = "a", .labels = {{"zone", "b"}}};
+  const records::ConfigReport report{.instance = "a", .labels = {{"zone", "b"}}};
   EXPECT_EQ(DecodeEntry(EncodeEntry(entry)), entry);
-  EXPECT_EQ(client::EncodeReport(report),
+  EXPECT_EQ(records::EncodeReport(report),
             R"({"healthy":true,"instance":"a","labels":{"zone":"b"},"reason":"","refused":"","running":""})");
   const auto is_read = [](const std::string& text) {
-    return DecodeEntry(text) || client::DecodeReport(text) || client::DecodeFiles(text) || NumberInHead(text, "") != 0;
+    return DecodeEntry(text) || records::DecodeReport(text) || records::DecodeFiles(text) ||
+           NumberInHead(text, "") != 0;
   };
-  for (const std::string& whole : {EncodeEntry(entry), client::EncodeReport(report), EncodeHead({{7, entry}}),
-                                   client::EncodeFiles({{"a", "text"}})}) {
+  for (const std::string& whole : {EncodeEntry(entry), records::EncodeReport(report), EncodeHead({{7, entry}}),
+                                   records::EncodeFiles({{"a", "text"}})}) {
     EXPECT_TRUE(is_read(whole)) << whole;
     for (size_t i = 1; i < whole.size(); ++i) {
       EXPECT_FALSE(is_read(whole.substr(0, i))) << whole.substr(0, i);

@@ -35,7 +35,7 @@ constexpr double kFilesWarning = 0.8;
 constexpr double kArchiveLagProblemFactor = 10;  // Of the lag at which the member logs an error.
 
 // Of what may be stored; 0 where there is no limit.
-double QuotaShare(const StatusResponse& status) {
+double QuotaShare(const CheckedStatus& status) {
   if (status.db_size_quota <= 0) return 0;
   return static_cast<double>(status.db_size_in_use) / static_cast<double>(status.db_size_quota);
 }
@@ -309,7 +309,7 @@ class Examination {
   void Leader() {
     std::set<uint64_t> leaders;
     std::set<uint64_t> terms;
-    ForEachStatus([&](const MemberFacts& member, const StatusResponse& status) {
+    ForEachStatus([&](const MemberFacts& member, const CheckedStatus& status) {
       if (status.leader == 0) {
         Say(Severity::kProblem, "leader", absl::StrCat(Named(member), " knows no leader"),
             "check whether it reaches the others on their peer URLs");
@@ -343,7 +343,7 @@ class Examination {
 
   void Versions() {
     std::map<std::string, std::vector<std::string>> by_version;
-    ForEachStatus([&](const MemberFacts& member, const StatusResponse& status) {
+    ForEachStatus([&](const MemberFacts& member, const CheckedStatus& status) {
       by_version[status.version].push_back(member.name);
     });
     if (by_version.empty()) return;
@@ -358,7 +358,7 @@ class Examination {
 
   void Alarms() {
     std::set<std::string> alarms;  // Every member tells all: "memberID:171 alarm:NOSPACE ".
-    ForEachStatus([&](const MemberFacts&, const StatusResponse& status) {
+    ForEachStatus([&](const MemberFacts&, const CheckedStatus& status) {
       for (const std::string& error : status.errors) {
         if (absl::StrContains(error, "alarm:")) alarms.insert(error);
       }
@@ -396,7 +396,7 @@ class Examination {
   void Space() {
     double most = 0;
     std::optional<double> room;  // Where there is the least.
-    ForEachStatus([&](const MemberFacts& member, const StatusResponse& status) {
+    ForEachStatus([&](const MemberFacts& member, const CheckedStatus& status) {
       const double used = QuotaShare(status);
       most = std::max(most, used);
       std::optional<double> left = DiskRoom(member);
@@ -438,8 +438,8 @@ class Examination {
   void Lag() {
     uint64_t committed = 0;
     uint64_t most = 0;
-    ForEachStatus([&](const MemberFacts&, const StatusResponse& s) { committed = std::max(committed, s.raft_index); });
-    ForEachStatus([&](const MemberFacts& member, const StatusResponse& status) {
+    ForEachStatus([&](const MemberFacts&, const CheckedStatus& s) { committed = std::max(committed, s.raft_index); });
+    ForEachStatus([&](const MemberFacts& member, const CheckedStatus& status) {
       const uint64_t lag = committed - std::min(committed, status.raft_applied_index);
       most = std::max(most, lag);
       if (lag < kLagWarning) return;

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "keel/maintenance.h"
 #include "server/frontend/ops/checkup/expiry.h"
 #include "server/frontend/ops/checkup/metrics_page.h"
 
@@ -23,13 +23,34 @@ struct ClockBounds {
   bool known() const { return low > -absl::InfiniteDuration() && low <= high; }
 };
 
+// The parts of a member's answer to Status that are checked or shown.
+struct CheckedStatus {
+  struct Header {
+    uint64_t cluster_id = 0;
+    uint64_t member_id = 0;
+    int64_t revision = 0;
+  };
+
+  bool is_leader() const { return leader != 0 && leader == header.member_id; }
+
+  Header header = {};
+  std::string version = {};
+  int64_t db_size_in_use = 0;
+  int64_t db_size_quota = 0;
+  uint64_t leader = 0;
+  uint64_t raft_index = 0;
+  uint64_t raft_term = 0;
+  uint64_t raft_applied_index = 0;
+  std::vector<std::string> errors = {};
+};
+
 struct MemberFacts {
   std::string name;      // Or its id, when it has none yet.
   std::string endpoint;  // Empty: it never started, so it has none.
   uint64_t id = 0;       // 0: nobody lists the members, and this is an endpoint as it was given.
   std::vector<std::string> peer_urls;
   bool learner = false;
-  absl::StatusOr<StatusResponse> status = absl::UnknownError("not asked");
+  absl::StatusOr<CheckedStatus> status = absl::UnknownError("not asked");
   absl::StatusOr<MetricsPage> metrics = absl::UnknownError("not asked");
   ClockBounds clock;
   std::vector<Certificate> certificates;

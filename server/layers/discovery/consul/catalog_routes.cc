@@ -5,6 +5,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "records/service.h"
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/consul/api_call.h"
 #include "server/layers/discovery/consul/shapes.h"
@@ -53,7 +54,7 @@ Needs NeedsToWalk() { return rest::NeedsToList({kPublicPrefix, kNodePrefix}); }
 
 // Lists the instances of one service.
 absl::Status BlockOnService(ApiCall& call, Json (*shape)(const Listing&, const std::string&), bool only_passing) {
-  return call.Block(rest::NeedsToList(CatalogPrefixes(call.subject)),
+  return call.Block(rest::NeedsToList(records::CatalogPrefixes(call.subject)),
                     [&call, shape, only_passing](Reading& reading) -> absl::StatusOr<HttpResponse> {
                       KEEL_ASSIGN_OR_RETURN(JsonList list, call.NewList(reading, shape(SampleListing(), "")));
                       ForEachListing(reading, call.subject, [&](const Listing& listing) {
@@ -134,8 +135,8 @@ absl::Status ListHealth(ApiCall& call) {
 }
 
 absl::Status ListServiceChecks(ApiCall& call) {
-  return BlockOnChecks(call, rest::NeedsToList(CatalogPrefixes(call.subject)), JsonList::Kind::kArray, WalkService,
-                       [](const Json&) { return true; });
+  return BlockOnChecks(call, rest::NeedsToList(records::CatalogPrefixes(call.subject)), JsonList::Kind::kArray,
+                       WalkService, [](const Json&) { return true; });
 }
 
 absl::Status ListNodeChecks(ApiCall& call) {

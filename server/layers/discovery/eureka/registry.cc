@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "records/service.h"
 #include "server/frontend/rest/blocking_query.h"
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/eureka/instances.h"
@@ -74,7 +75,7 @@ absl::StatusOr<HttpResponse> RenderRegistry(const Selection& selection, Writer w
 void ReadRegistry(rest::Call& call, const Selection& selection) {
   const Writer writer{.is_json = absl::StrContains(HeaderOf(call.request, "Accept"), "json")};
   // Eureka's clients expect an answer also while there is no quorum.
-  rest::Answer(call, {.needs = rest::NeedsToList(consul::CatalogPrefixes(selection.app)),
+  rest::Answer(call, {.needs = rest::NeedsToList(records::CatalogPrefixes(selection.app)),
                       .render = std::bind_front(RenderRegistry, selection, writer),
                       .name = absl::StrCat(writer.is_json, call.request.path),
                       .consistency = Consistency::kSerializable});

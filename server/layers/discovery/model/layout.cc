@@ -13,8 +13,4 @@ std::string Unescape(std::string_view part) {
   return absl::StrReplaceAll(ToAbsl(part), {{"%25", "%"}, {"%2F", "/"}, {"%23", "#"}});
 }
 
-std::string PublicPrefix(std::string_view service) {
-  return kPublicPrefix + absl::StrReplaceAll(ToAbsl(service), {{"%", "%25"}, {"/", "%2F"}}) + "/";
-}
-
 }  // namespace keel::server::consul

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "records/service.h"
+
 namespace keel::server::consul {
 
 inline constexpr char kKvPrefix[] = "/consul/";
@@ -17,7 +19,7 @@ inline constexpr char kRegistrationPrefix[] = "/keel/consul/catalog/";
 inline constexpr char kNodePrefix[] = "/keel/consul/catalog/nodes/";
 inline constexpr char kInstancesPrefix[] = "/keel/consul/catalog/instances/";
 inline constexpr char kUnfinishedPrefix[] = "/keel/consul/unfinished/";
-inline constexpr char kPublicPrefix[] = "/keel/services/";
+inline constexpr const auto& kPublicPrefix = records::kServiceCatalog;
 // No key is stored below this prefix. The rights to PREFIX + NODE are the rights to the node.
 inline constexpr char kNodeRightsPrefix[] = "/keel/nodes/";
 
@@ -44,8 +46,6 @@ inline std::string NodesOfIdPrefix(std::string_view id) { return "/keel/consul/i
 inline std::string CheckOwnerKey(std::string_view node, std::string_view check) {
   return "/keel/consul/checks/" + Escape(node) + "/" + Escape(check);
 }
-// Returns the prefix of a service's records in the catalog that all clients read (docs/services.md).
-std::string PublicPrefix(std::string_view service);
 
 // A lease key is on the lease of a session or of a TTL check. It disappears when the time is up.
 inline std::string LeaseKey(const std::string& record_key, std::string_view check = "") {

@@ -17,7 +17,7 @@ constexpr size_t kTagOverheadBytes = 64;
 }  // namespace
 
 absl::StatusOr<CatalogReader::Instances> CatalogReader::Usable(const Caller& caller, const std::string& service) {
-  const std::string prefix = std::string(kCatalogPath) + service + "/";
+  const std::string prefix = records::CatalogPrefix(service);
   const std::string end = PrefixEnd(prefix);
   const Needs needs{.who = Needs::Who::kKeyUser, .kind = Needs::Kind::kRead, .keys = {{Access::kRead, prefix, end}}};
   absl::StatusOr<Instances> instances;

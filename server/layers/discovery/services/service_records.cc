@@ -4,24 +4,16 @@
 #include <optional>
 #include <utility>
 
-#include "base/bounded_json.h"
 #include "base/url.h"
 
 namespace keel::server {
 namespace {
 
 constexpr size_t kServiceKeysMax = 4;      // The most keys of one registration.
-constexpr size_t kNamedKeysMax = 16;       // Further names in a record are not looked up.
 constexpr int64_t kKeyLookupBytes = 1024;  // Looking a key up takes about as long as parsing this much.
 constexpr double kRetainSecondsMax = 86400;
-
-const nlohmann::json& JsonMember(const nlohmann::json& object, const char* name) {
-  static const nlohmann::json& null = *new nlohmann::json();
-  const auto member = object.find(name);
-  return member == object.end() ? null : *member;
-}
-
-double NumberOrZero(const nlohmann::json& value) { return value.is_number() ? value.get<double>() : 0; }
+// This path may occur anywhere in a key, because a client can prepend its own key prefix.
+constexpr std::string_view kCatalogPath = records::kServiceCatalog;
 
 std::optional<ServiceRecord::Key> ReadMarkedKey(const CheckedView& view, const std::string& key, storage::LeaseId lease,
                                                 std::string_view mark, int64_t* room_bytes) {
@@ -30,7 +22,8 @@ std::optional<ServiceRecord::Key> ReadMarkedKey(const CheckedView& view, const s
   if (!facts.has_value() || facts->lease != lease) return std::nullopt;
   std::string value = view.Value(key).value_or("");
   *room_bytes -= std::ssize(value);
-  if (key.size() + value.size() > kServiceKeyBytesMax || value.find(mark) == std::string::npos) return std::nullopt;
+  if (key.size() + value.size() > records::kServiceRecordBytesMax || value.find(mark) == std::string::npos)
+    return std::nullopt;
   return ServiceRecord::Key{.key = key, .value = std::move(value), .mod_revision = facts->mod.revision.value()};
 }
 
@@ -58,35 +51,18 @@ std::optional<ServiceRecord> ReadServiceRecord(const CheckedView& view, const st
 }  // namespace
 
 std::optional<CatalogInstance> ParseUsableInstance(std::string_view address, const std::string& catalog_value) {
-  if (address.size() + catalog_value.size() > kServiceKeyBytesMax) return std::nullopt;
-  const absl::StatusOr<Url> url = ParseUrl("http://" + std::string(address.substr(0, address.find('#'))));
-  const nlohmann::json json = ParseJsonRecord(catalog_value);
-  if (!url.ok() || json.is_null()) return std::nullopt;
-  const nlohmann::json& health = JsonMember(json, "health");
-  if (health == "failing" || health == "leaving") return std::nullopt;
-  const double weight = NumberOrZero(JsonMember(json, "weight"));
-  CatalogInstance instance{.host = url->host, .port = url->port, .weight = weight > 0 ? weight : 1};
-  const nlohmann::json& metadata = JsonMember(json, "metadata");
-  if (!metadata.is_object()) return instance;
-  for (const auto& [name, value] : metadata.items()) {
-    if (value.is_string()) instance.metadata.emplace_back(name, value.get<std::string>());
-  }
-  return instance;
+  if (address.size() + catalog_value.size() > records::kServiceRecordBytesMax) return std::nullopt;
+  const absl::StatusOr<Url> url = ParseUrl("http://" + records::AddressInSlot(address));
+  const std::optional<records::Instance> record = records::DecodeCatalogValue(catalog_value);
+  if (!url.ok() || !record.has_value() || record->health != records::Health::kPassing) return std::nullopt;
+  return CatalogInstance{url->host, url->port, record->weight, {record->metadata.begin(), record->metadata.end()}};
 }
 
 std::optional<GuardRequest> ParseGuardRequest(const std::string& catalog_value) {
-  const nlohmann::json json = ParseJsonRecord(catalog_value);
-  const nlohmann::json& guard = JsonMember(json, "guard");
-  const double share = NumberOrZero(JsonMember(guard, "share"));
-  const double seconds = NumberOrZero(JsonMember(guard, "seconds"));
-  if (!(share >= 0 && share < 1 && seconds >= 1)) return std::nullopt;
-  GuardRequest request{.share = share, .retain_seconds = static_cast<int64_t>(std::min(seconds, kRetainSecondsMax))};
-  const nlohmann::json& keys = JsonMember(json, "keys");
-  if (!keys.is_array()) return request;
-  for (const nlohmann::json& name : keys) {
-    if (name.is_string() && request.keys.size() < kNamedKeysMax) request.keys.push_back(name.get<std::string>());
-  }
-  return request;
+  const records::Instance record = records::DecodeCatalogValue(catalog_value).value_or(records::Instance());
+  if (!(record.guard_share >= 0 && record.guard_share < 1 && record.guard_seconds >= 1)) return std::nullopt;
+  return GuardRequest{record.guard_share, static_cast<int64_t>(std::min(record.guard_seconds, kRetainSecondsMax)),
+                      record.keys};
 }
 
 std::vector<ServiceRecord> ReadServiceRecords(const Store& store, storage::LeaseId lease, std::string_view mark,

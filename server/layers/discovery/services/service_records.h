@@ -10,18 +10,13 @@
 #include <utility>
 #include <vector>
 
+#include "records/service.h"
 #include "server/store/store.h"
 
 namespace keel::server {
 
-// This path may occur anywhere in a key, because a client can prepend its own key prefix.
-inline constexpr std::string_view kCatalogPath = "/keel/services/";
-inline constexpr size_t kServiceKeyBytesMax = 32768;  // The limit applies to key and value together.
-
-// Every value of a registration contains one of these JSON fields. ServiceGuard moves or deletes only keys that have
-// one, so a client cannot make it change a key that the client may not write.
-inline constexpr std::string_view kNotRetainedMark = R"("retained":false)";
-inline constexpr std::string_view kRetainedMark = R"("retained":true)";
+using records::kNotRetainedMark;
+using records::kRetainedMark;
 
 // What the catalog says of an instance that clients should use.
 struct CatalogInstance {

@@ -28,9 +28,8 @@ ClusterFacts Healthy(int members = 3) {
   ClusterFacts facts{.now = kNow, .read = absl::Milliseconds(2)};
   for (int i = 1; i <= members; ++i) {
     MemberFacts member{.name = absl::StrCat("n", i), .endpoint = absl::StrCat("10.0.0.", i, ":2379"), .id = 10u + i};
-    member.status = StatusResponse{.header = {.member_id = 10u + i},
+    member.status = CheckedStatus{.header = {.member_id = 10u + i},
                                    .version = "3.6.0",
-                                   .db_size = 1000,
                                    .db_size_in_use = 1000,
                                    .db_size_quota = 2'000'000,
                                    .leader = 11,
@@ -56,7 +55,7 @@ Severity Worst(const std::vector<Finding>& findings) {
   return worst;
 }
 
-StatusResponse& StatusOf(ClusterFacts& facts, size_t i) { return *facts.members[i].status; }
+CheckedStatus& StatusOf(ClusterFacts& facts, size_t i) { return *facts.members[i].status; }
 
 // Lets the first member say who votes: these ids.
 void AddVotes(ClusterFacts& facts, const std::vector<std::string>& ids) {

@@ -20,7 +20,7 @@ class OverviewTest : public ::testing::Test {
     facts_.members.push_back({.name = name,
                               .endpoint = "http://" + name,
                               .id = id,
-                              .status = StatusResponse{.header = {.member_id = id}, .leader = 1},
+                              .status = CheckedStatus{.header = {.member_id = id}, .leader = 1},
                               .metrics = MetricsPage::Parse(absl::StrCat("etcd_mvcc_put_total ", puts, "\n"))});
   }
 
