@@ -6,7 +6,7 @@ if(KEEL_CLIENT_ONLY)
 else()
   keel_proto(keel_proto
     PROTOS ${client_messages} command console consul founding health joining keel_auth keel_history keel_import
-           keel_locks keel_migration keel_token otlp/trace renewals
+           keel_locks keel_migration keel_object keel_token otlp/trace renewals
     GRPC ${client_services}
     TEST_GRPC lock election raft peer integrity
     CLIENT ${client_messages} ${client_services})

@@ -33,11 +33,12 @@ target_link_libraries(keel_server_cluster
 server_unit(store . guard handlers read auth)
 server_unit(store apply lease rights watch)
 target_link_libraries(keel_server_store
-  PUBLIC keel_server_cluster keel_records
+  PUBLIC keel_server_cluster
   PRIVATE keel_certificate keel_storage_export OpenSSL::Crypto PkgConfig::CRYPT absl::btree)
 
 server_unit(recipes . lock)
-target_link_libraries(keel_server_recipes PUBLIC keel_server_store)
+server_unit(recipes objects)
+target_link_libraries(keel_server_recipes PUBLIC keel_server_store keel_records)
 
 server_unit(upkeep . archive)
 target_link_libraries(keel_server_upkeep PUBLIC keel_server_store keel_storage_log keel_archive_io)

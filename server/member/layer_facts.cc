@@ -1,6 +1,7 @@
 #include "base/status_macros.h"
 #include "server/layers/layer.h"
 #include "server/member/layer_list.h"
+#include "server/member/object_model.h"
 #include "server/store/apply/families.h"
 
 namespace keel::server {
@@ -14,6 +15,16 @@ const Families& AllFamilies() {
     return new Families(std::move(all));
   }();
   return families;
+}
+
+const objects::Model& ObjectModel() {
+  static const objects::Model& model = *[] {
+    std::vector<objects::Model::Part> parts;
+    for (const Layer* const layer : Layers())
+      parts.push_back({layer->family() == nullptr ? "" : layer->family()->private_prefix, layer->objects()});
+    return new objects::Model(parts);
+  }();
+  return model;
 }
 
 std::vector<LayerSetting> SettingsOfLayers(LayerSettings* settings) {

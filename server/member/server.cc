@@ -52,6 +52,7 @@
 #include "server/member/member_ports.h"
 #include "server/member/member_tls.h"
 #include "server/member/member_versions.h"
+#include "server/member/object_model.h"
 #include "server/member/plain_text.h"
 #include "server/member/repair/repairer.h"
 #include "server/member/returning_member.h"
@@ -648,7 +649,7 @@ class ServerImpl final : public Server {
   }
 
   void CreateFrontends() {
-    etcd_.emplace(&*store_, &*locks_, metrics_.get(), config_.trace, config_.name);
+    etcd_.emplace(&*store_, &*locks_, metrics_.get(), config_.trace, config_.name, ObjectModel());
     StopLater(etcd_);
     const size_t message_bytes_max = config_.max_request_bytes + kGrpcOverheadBytes;
     rpc_ = RpcServer::Start(
@@ -678,6 +679,7 @@ class ServerImpl final : public Server {
       StopLater(gateway_);
     }
     AtStop([this] { layers_->Join(); });
+    AtStop([this] { etcd_->object_service.Stop(); });
     http_ = CreateHttpRouter(&member_, HttpScope::kClient, config_.gateway ? layers_->AddRoutes(gateway_.get()) : nullptr,
                              HttpAccessOf(config_, config_.listen_client_urls), console_.get());
     metrics_http_ = CreateHttpRouter(&member_, HttpScope::kMetrics);

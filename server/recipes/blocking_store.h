@@ -15,6 +15,7 @@ class BlockingStore {
  public:
   BlockingStore(Store* store, Caller caller) : store_(*store), caller_(std::move(caller)) {
     caller_.timeline = nullptr;
+    caller_.waits = false;
   }
 
   // Calls `start`, and waits for the end of the work that it begins.

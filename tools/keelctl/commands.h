@@ -13,7 +13,6 @@ void AddKvCommands(CLI::App& app, Context& context, Outcome& outcome);        //
 void AddTxnCommand(CLI::App& app, Context& context, Outcome& outcome);        // txn
 void AddWatchCommand(CLI::App& app, Context& context, Outcome& outcome);      // watch
 void AddHistoryCommands(CLI::App& app, Context& context, Outcome& outcome);   // history, diff
-void AddUndoCommand(CLI::App& app, Context& context, Outcome& outcome);       // undo
 void AddLeaseCommands(CLI::App& app, Context& context, Outcome& outcome);     // lease ...
 void AddLockCommands(CLI::App& app, Context& context, Outcome& outcome);      // lock, elect
 void AddServiceCommands(CLI::App& app, Context& context, Outcome& outcome);   // service ...
@@ -64,5 +63,8 @@ CLI::App* AddCommand(CLI::App& parent, const std::string& name, const std::strin
                      Context& context, Outcome& outcome, std::function<Outcome()> body);
 // Adds a command that only has others below it.
 CLI::App* AddGroup(CLI::App& parent, const std::string& name, const std::string& help);
+
+// With a `root`, the command takes the path of a node, and puts the root before it.
+void AddUndoCommand(CLI::App& app, Context& context, Outcome& outcome, const std::string& root = "");
 
 }  // namespace keel::ctl

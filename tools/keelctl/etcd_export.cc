@@ -19,6 +19,9 @@
 #include "storage/disk.h"
 #include "storage/export/etcd_database.h"
 #include "storage/snapshot/backup_file.h"
+#include "storage/state/auth_book.h"
+#include "storage/state/namespace_book.h"
+#include "storage/state/state_store.h"
 #include "tools/keelctl/snapshot_output.h"
 
 namespace keel::ctl {
@@ -55,7 +58,8 @@ absl::Status WriteEtcdDatabase(const std::string& checkpoint, const Maintenance:
 
 }  // namespace
 
-absl::StatusOr<uint64_t> ExportToEtcd(const EtcdExportOptions& options, const Maintenance::SnapshotProgress& progress) {
+absl::StatusOr<uint64_t> ExportToEtcd(const EtcdExportOptions& options, const Maintenance::SnapshotProgress& progress,
+                                      LeftOutOfEtcd* left_out) {
   std::error_code error;
   const bool is_same_object = server::archive::s3::IsUrl(options.file) && options.file == options.backup;
   if (is_same_object || std::filesystem::equivalent(options.backup, options.file, error)) {
@@ -84,6 +88,10 @@ absl::StatusOr<uint64_t> ExportToEtcd(const EtcdExportOptions& options, const Ma
     return file.Finish();
   };
   KEEL_RETURN_IF_ERROR(WriteSnapshot(options.file, options.recipients, produce));
+  KEEL_ASSIGN_OR_RETURN(const auto state, storage::StateStore::Open({.dir = checkpoint}));
+  left_out->tokens = state->auth()->settings().static_tokens().size();
+  const std::shared_ptr<const storage::NamespaceBook> namespaces = state->namespaces();
+  for (const auto& [prefix, each] : namespaces->all()) left_out->namespaces.push_back(prefix);
   return bytes;
 }
 

@@ -80,6 +80,8 @@ keelctl service run db --address 10.0.0.5 --port 5432 --check-command pg_isready
     {"keelctl service list", R"(keelctl service list                       # every service, with counts
 keelctl service list web                   # its instances, and why one fails)"},
     {"keelctl service watch", R"(keelctl service watch web)"},
+    {"keelctl service drain", R"(keelctl service drain web 10.0.0.7:8080)"},
+    {"keelctl service resume", R"(keelctl service resume web 10.0.0.7:8080)"},
     {"keelctl service resolve", R"(keelctl service resolve web                # the passing addresses, one a line
 keelctl service resolve web --tag zone=a)"},
     {"keelctl config apply", R"(keelctl config apply conf /config/web/ --dry-run      # check, and show the difference
@@ -153,6 +155,7 @@ keelctl undo /config/ --to-revision 1200 --archive /backup/keel --dry-run)"},
 keelctl import zookeeper /data/zookeeper --log-dir /logs/zookeeper)"},
     {"keelctl zookeeper tree", R"(keelctl zookeeper tree /solr --depth 2)"},
     {"keelctl zookeeper get", R"(keelctl zookeeper get /solr/aliases.json)"},
+    {"keelctl zookeeper undo", R"(keelctl zookeeper undo /solr/configs --before-delete)"},
     {"keelctl zookeeper drop", R"(keelctl zookeeper drop --force)"},
     {"keelctl token create", R"(keelctl token create prometheus --note discovery)"},
     {"keelctl token list", R"(keelctl token list)"},

@@ -17,6 +17,9 @@ constexpr char kRevisionAtPath[] = "/keel.api.History/RevisionAt";
 constexpr char kTokenChangePath[] = "/keel.api.Tokens/TokenChange";
 constexpr char kTokenListPath[] = "/keel.api.Tokens/TokenList";
 constexpr char kImportPath[] = "/keel.api.Imports/Import";
+constexpr char kObjectListPath[] = "/keel.api.Objects/ObjectList";
+constexpr char kObjectWritePath[] = "/keel.api.Objects/ObjectWrite";
+constexpr char kDrainPath[] = "/keel.api.Objects/Drain";
 
 // Calls a method that may safely be repeated.
 template <const char* kPath, typename Response, typename Request>
@@ -41,6 +44,21 @@ absl::StatusOr<Response> CallByPath(Client& client, const Request& request, cons
     call->request() = request;
     call->Start();
   });
+}
+
+template <const char* kPath, typename Response, typename Request>
+absl::StatusOr<Response> CallNewMember(Client& client, const Request& request, CallOptions options) {
+  absl::StatusOr<Response> answer = CallByPath<kPath, Response>(client, request, options);
+  if (!absl::IsUnimplemented(answer.status())) return answer;
+  options.fail_fast = true;
+  for (const std::string& endpoint : client.endpoints()) {
+    options.endpoint = endpoint;
+    answer = CallByPath<kPath, Response>(client, request, options);
+    const absl::Status& status = answer.status();
+    if (!absl::IsUnimplemented(status) && !absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status))
+      return answer;
+  }
+  return absl::UnimplementedError("--endpoints must name a running member of Keel 0.4 or newer");
 }
 
 }  // namespace
@@ -69,6 +87,20 @@ absl::StatusOr<api::TokenResponse> CallTokenList(Client& client) {
 
 absl::StatusOr<api::ImportResponse> CallImport(Client& client, const api::ImportRequest& request) {
   return CallByPath<kImportPath, api::ImportResponse>(client, request, {});
+}
+
+absl::StatusOr<api::ObjectListResponse> CallObjectList(Client& client, const api::ObjectListRequest& request,
+                                                       const CallOptions& call) {
+  return CallNewMember<kObjectListPath, api::ObjectListResponse>(client, request, call);
+}
+
+absl::StatusOr<api::ObjectWriteResponse> CallObjectWrite(Client& client, const api::ObjectWriteRequest& request,
+                                                         const CallOptions& call) {
+  return CallNewMember<kObjectWritePath, api::ObjectWriteResponse>(client, request, call);
+}
+
+absl::StatusOr<api::DrainResponse> CallDrain(Client& client, const api::DrainRequest& request) {
+  return CallNewMember<kDrainPath, api::DrainResponse>(client, request, {});
 }
 
 }  // namespace keel::ctl

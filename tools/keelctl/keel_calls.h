@@ -7,6 +7,7 @@
 #include "proto/keel_history.pb.h"
 #include "proto/keel_import.pb.h"
 #include "proto/keel_migration.pb.h"
+#include "proto/keel_object.pb.h"
 #include "proto/keel_token.pb.h"
 
 namespace keel::ctl {
@@ -17,5 +18,12 @@ absl::StatusOr<api::RevisionAtResponse> CallRevisionAt(Client& client, absl::Tim
 absl::StatusOr<api::TokenResponse> CallTokenChange(Client& client, const api::TokenChangeRequest& request);
 absl::StatusOr<api::TokenResponse> CallTokenList(Client& client);
 absl::StatusOr<api::ImportResponse> CallImport(Client& client, const api::ImportRequest& request);
+
+// These try the other endpoints if the first runs an older version.
+absl::StatusOr<api::ObjectListResponse> CallObjectList(Client& client, const api::ObjectListRequest& request,
+                                                       const CallOptions& call);
+absl::StatusOr<api::ObjectWriteResponse> CallObjectWrite(Client& client, const api::ObjectWriteRequest& request,
+                                                         const CallOptions& call);
+absl::StatusOr<api::DrainResponse> CallDrain(Client& client, const api::DrainRequest& request);
 
 }  // namespace keel::ctl

@@ -31,7 +31,7 @@ size_t SizeOf(const Op& op) { return op.put() == nullptr ? 0 : op.put()->key.siz
 }  // namespace
 
 Mirror::Mirror(Client& source, Client& destination, MirrorOptions options, Progress copied)
-    : source_(source), destination_(destination), options_(std::move(options)), copied_(std::move(copied)) {}
+    : source_(source), destination_(destination), options_(std::move(options)), copied_(std::move(copied)), objects_(source, destination, kCommitTimeout, options_.copies_instances, options_.warn) {}
 
 std::string Mirror::DestinationKey(std::string_view key) const {
   return absl::StrCat(options_.dest_prefix, ToAbsl(key.substr(options_.prefix.size())));
@@ -98,11 +98,12 @@ absl::StatusOr<int64_t> Mirror::CopyAll() {
   absl::Status failed;
   auto streamed =
       source_.kv().GetStream(options_.prefix, {.prefix = true, .revision = revision}, [&](std::vector<KeyValue> kvs) {
-        std::vector<Op> ops;
+        std::vector<MirrorObjects::Change> changes;
         for (KeyValue& kv : kvs) {
-          if (std::string key = DestinationKey(kv.key); !IsOurs(key)) ops.push_back(Put(key, kv.value));
+          if (std::string key = DestinationKey(kv.key); !IsOurs(key)) changes.push_back({std::move(kv), key});
         }
-        failed = Commit(std::move(ops), 0, kCopyBytesMax);
+        absl::StatusOr<std::vector<Op>> ops = objects_.Take(changes, revision);
+        failed = ops.ok() ? Commit(*std::move(ops), 0, kCopyBytesMax) : ops.status();
         if (failed.ok()) copied_(static_cast<int64_t>(kvs.size()), counted->count);
         return failed;
       });
@@ -115,6 +116,7 @@ absl::StatusOr<int64_t> Mirror::CopyAll() {
 absl::Status Mirror::Follow(int64_t from_revision, const std::function<bool()>& interrupted) {
   auto watcher = source_.Watch(options_.prefix, {.prefix = true, .start_revision = from_revision});
   while (!interrupted()) {
+    objects_.LookForPrivateRecords(options_.prefix);
     auto response = watcher->Next(absl::Now() + kMirrorLook);
     if (absl::IsDeadlineExceeded(response.status())) continue;
     if (!response.ok()) {
@@ -129,18 +131,14 @@ absl::Status Mirror::Follow(int64_t from_revision, const std::function<bool()>& 
     size_t next = 0;
     while (next < response->events.size()) {
       const int64_t revision = response->events[next].kv.mod_revision;
-      std::vector<Op> ops;
+      std::vector<MirrorObjects::Change> changes;
       for (; next < response->events.size() && response->events[next].kv.mod_revision == revision; ++next) {
         const Event& event = response->events[next];
         const std::string key = DestinationKey(event.kv.key);
-        if (IsOurs(key)) continue;
-        if (event.type == Event::Type::kPut) {
-          ops.push_back(Put(key, event.kv.value));
-        } else {
-          ops.push_back(Delete(key));
-        }
+        if (!IsOurs(key)) changes.push_back({event.kv, key, event.type == Event::Type::kDelete});
       }
-      const int64_t keys = static_cast<int64_t>(ops.size());
+      const int64_t keys = static_cast<int64_t>(changes.size());
+      KEEL_ASSIGN_OR_RETURN(std::vector<Op> ops, objects_.Take(changes, revision));
       KEEL_RETURN_IF_ERROR(Commit(std::move(ops), revision));
       copied_(keys, 0);
     }
@@ -149,7 +147,9 @@ absl::Status Mirror::Follow(int64_t from_revision, const std::function<bool()>& 
 }
 
 absl::Status Mirror::Run(const std::function<bool()>& interrupted) {
+  KEEL_RETURN_IF_ERROR(objects_.CheckDestination(options_.dest_prefix));
   KEEL_RETURN_IF_ERROR(CheckCopyIsApart());
+  objects_.LookForPrivateRecords(options_.prefix);
   if (options_.start_revision > 0) return Follow(options_.start_revision, interrupted);
   KEEL_ASSIGN_OR_RETURN(int64_t position, StoredPosition());
   if (position == 0) {

@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "keel/client.h"
+#include "tools/keelctl/mirror_objects.h"
 
 namespace keel::ctl {
 
@@ -21,6 +22,8 @@ struct MirrorOptions {
   // transaction as what it speaks of, so that a mirror that starts again misses nothing and repeats nothing. Empty: no
   // memory.
   std::string position_key;
+  bool copies_instances = false;
+  MirrorObjects::Warn warn = nullptr;
 };
 
 // Single-use; owned by one thread but for Cancel(). Both clients must outlive it.
@@ -56,6 +59,7 @@ class Mirror {
   Client& destination_;
   const MirrorOptions options_;
   const Progress copied_;
+  MirrorObjects objects_;
 };
 
 }  // namespace keel::ctl

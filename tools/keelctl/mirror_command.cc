@@ -17,6 +17,7 @@ struct MirrorFlags {
   std::string prefix;
   std::string dest_prefix;
   bool no_dest_prefix = false;
+  bool copies_instances = false;
   int64_t revision = 0;
   size_t txn_ops_max = 128;
   std::string position_key;
@@ -71,7 +72,9 @@ Outcome RunMirror(Context& context, const MirrorFlags& flags) {
                  .dest_prefix = dest_prefix,
                  .start_revision = flags.revision,
                  .txn_ops_max = flags.txn_ops_max,
-                 .position_key = flags.position_key},
+                 .position_key = flags.position_key,
+.copies_instances = flags.copies_instances,
+.warn = [&context](const std::string& text) { context.err << "Warning: " << text << std::endl; }},
                 report);
   const absl::Status ended = mirror.Run([] { return Interrupt::happened(); });
   context.out << keys << "\n" << std::flush;
@@ -94,6 +97,7 @@ void AddMirrorCommand(CLI::App& app, Context& context, Outcome& outcome) {
       ->capture_default_str();
   command->add_option("--resume", flags->position_key,
                       "a key of the destination that remembers how far the mirror has come; it goes on from there");
+  command->add_flag("--copy-instances", flags->copies_instances, "also copy the instances of services, which keep their last health when the mirror stops");
   command->add_option("--dest-user", flags->user, "NAME or NAME:PASSWORD at the destination");
   command->add_option("--dest-password", flags->password, "the password of --dest-user");
   command->add_option("--dest-cacert", flags->tls.cacert, "the CA bundle for the destination")->type_name("FILE");

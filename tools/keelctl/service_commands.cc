@@ -12,6 +12,7 @@
 #include "records/service.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/json_line.h"
+#include "tools/keelctl/keel_calls.h"
 #include "tools/keelctl/labels.h"
 #include "tools/keelctl/service_run_command.h"
 #include "tools/keelctl/text.h"
@@ -24,6 +25,7 @@ using ServiceList = std::map<std::string, std::vector<ServiceInstance>>;
 struct ServiceQuery {
   std::string name;
   std::vector<std::string> tags;
+  std::string address;
 };
 
 // Quotes text that has control characters or invalid UTF-8, so that stored data cannot control the terminal.
@@ -201,6 +203,33 @@ Outcome WatchServices(Context& context, const ServiceQuery& query) {
   return Outcome::Ok();
 }
 
+// Several registrations may share an address, and the address takes calls until all are drained.
+absl::Status DrainAddress(Context& context, const ServiceQuery& query, bool resumes) {
+  if (query.name.empty()) return absl::InvalidArgumentError("the name of the service is empty");
+  KEEL_ASSIGN_OR_RETURN(Client* const connected, context.client());
+  absl::Status outcome =
+      absl::NotFoundError(absl::StrCat("the catalog has no instance of '", query.name, "' at '", query.address,
+                                       "'; 'keelctl service list ", query.name, "' shows the addresses"));
+  for (const std::string& prefix : records::CatalogPrefixes(query.name)) {
+    const bool is_other_spelling = prefix != records::CatalogPrefix(query.name);
+    const absl::StatusOr<RangeResponse> found = connected->kv().Get(prefix + query.address, {.prefix = true});
+    if (absl::IsPermissionDenied(found.status()) && (is_other_spelling || outcome.ok())) continue;
+    KEEL_RETURN_IF_ERROR(found.status());
+    for (const KeyValue& kv : found->kvs) {
+      const std::optional<records::Instance> instance = records::DecodeCatalogRecord(kv.key, kv.value);
+      if (!instance.has_value() || instance->address != query.address || (is_other_spelling && instance->id.empty()))
+        continue;
+      api::DrainRequest request;
+      request.set_key(kv.key);
+      request.set_resumes(resumes);
+      KEEL_ASSIGN_OR_RETURN(const api::DrainResponse response, CallDrain(*connected, request));
+      context.out << response.outcome() << "\n";
+      outcome = absl::OkStatus();
+    }
+  }
+  return outcome;
+}
+
 }  // namespace
 
 void AddServiceCommands(CLI::App& app, Context& context, Outcome& outcome) {
@@ -216,6 +245,15 @@ void AddServiceCommands(CLI::App& app, Context& context, Outcome& outcome) {
   add("list", "list the services, or the instances of one with their health", ListServices);
   add("watch", "print the instances of all services or of one, then every change", WatchServices);
   add("resolve", "print the addresses of the passing instances", ResolveService)->required();
+  for (const bool resumes : {false, true}) {
+    CLI::App* command = AddCommand(
+        *service, resumes ? "resume" : "drain",
+        resumes ? "bring a drained instance back" : "take an instance out of DNS and discovery while it runs on",
+        Formats::kIgnored, context, outcome,
+        [&context, query, resumes] { return Outcome::Of(DrainAddress(context, *query, resumes)); });
+    command->add_option("name", query->name, "name of the service")->required();
+    command->add_option("address", query->address, "HOST:PORT of the instance")->required();
+  }
 }
 
 }  // namespace keel::ctl

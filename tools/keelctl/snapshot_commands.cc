@@ -15,6 +15,7 @@
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/etcd_export.h"
 #include "tools/keelctl/growth_watch.h"
+#include "tools/keelctl/keel_calls.h"
 #include "tools/keelctl/new_cluster_flags.h"
 #include "tools/keelctl/progress_bar.h"
 #include "tools/keelctl/snapshot_output.h"
@@ -67,6 +68,37 @@ void WarnOfEtcdQuota(Context& context, uint64_t file_bytes) {
               << " bytes; etcd refuses writes unless its --quota-backend-bytes is above that\n";
 }
 
+void WarnOfLeftOut(Context& context, LeftOutOfEtcd left_out) {
+  constexpr size_t kNamedMax = 10;
+  constexpr char kAdvice[] = "; a backup in Keel's format keeps them\n";
+  if (left_out.tokens > 0) context.err << "Warning: etcd's format leaves out the static tokens (" << left_out.tokens << "), so their clients are refused after a restore" << kAdvice;
+  std::vector<std::string>& names = left_out.namespaces;
+  if (names.empty()) return;
+  for (std::string& name : names) name = GoQuote(name);
+  if (const size_t count = names.size(); count > kNamedMax) {
+    names.resize(kNamedMax);
+    names.push_back(absl::StrCat("and ", count - kNamedMax, " more"));
+  }
+  context.err << "Warning: etcd's format leaves out the owners and limits of the namespaces (" << absl::StrJoin(names, ", ") << ")" << kAdvice;
+}
+
+void AskAndWarnOfLeftOut(Context& context, Client& client) {
+  // etcd and older members lack these methods, and so have nothing to lose.
+  const auto is_known = [&context](const absl::Status& status) {
+    if (status.ok() || absl::IsUnimplemented(status)) return true;
+    context.err << "Warning: etcd's format leaves out static tokens and namespaces, and the cluster did not say whether it has any: " << ErrorText(status) << "\n";
+    return false;
+  };
+  const absl::StatusOr<api::TokenResponse> tokens = CallTokenList(client);
+  if (!is_known(tokens.status())) return;
+  const absl::StatusOr<NamespacesResponse> listed = client.namespaces().List();
+  if (!is_known(listed.status())) return;
+  LeftOutOfEtcd left_out;
+  if (tokens.ok()) left_out.tokens = tokens->tokens().size();
+  for (const NamespaceStatus& each : listed.value_or(NamespacesResponse()).namespaces) left_out.namespaces.push_back(each.prefix);
+  WarnOfLeftOut(context, std::move(left_out));
+}
+
 // Returns the first endpoint that answers a linearizable read. Without a quorum, the member's data may be old, so the
 // choice is left to the user.
 absl::StatusOr<std::string> ChooseSource(Context& context, Client& client) {
@@ -114,6 +146,7 @@ Outcome RunSave(Context& context, const std::string& name, const std::string& fo
   if (!wants_etcd) return Outcome::Ok();
   if (saved->is_etcd_database) {
     WarnOfEtcdQuota(context, saved->bytes);
+    AskAndWarnOfLeftOut(context, **client);
     return Outcome::Ok();
   }
   constexpr char kTooOld[] =
@@ -127,13 +160,15 @@ Outcome RunExport(Context& context, EtcdExportOptions options) {
   const std::string name = std::exchange(options.file, OutputPath(options.file));
   if (Outcome refused = CheckOutput(name, options.recipients); refused.code != kExitOk) return refused;
   absl::StatusOr<uint64_t> bytes;
+  LeftOutOfEtcd left_out;
   {
     ProgressBar bar(context.err.raw(), "exporting");
-    bytes = ExportToEtcd(options, ShownOn(bar));
+    bytes = ExportToEtcd(options, ShownOn(bar), &left_out);
   }
   if (!bytes.ok()) return Outcome::Of(bytes.status());
   ReportSaved(context, name);
   WarnOfEtcdQuota(context, *bytes);
+  WarnOfLeftOut(context, std::move(left_out));
   return Outcome::Ok();
 }
 

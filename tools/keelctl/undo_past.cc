@@ -10,7 +10,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "base/status_macros.h"
 #include "server/member/restore/archive_restore.h"
+#include "server/recipes/blocking_store.h"
+#include "server/recipes/objects/deletion_finder.h"
 #include "storage/state/state_store.h"
 #include "tools/keelctl/event_line.h"
 #include "tools/keelctl/interrupt.h"
@@ -25,23 +28,15 @@ namespace {
 struct LastChange {
   int64_t revision = 0;          // 0 if the history has no such change.
   int64_t compact_revision = 0;  // Set if the search had to begin here.
-  int64_t keys = 0;              // The number of keys that `revision` changed.
-  // The latest of the revisions that changed the most keys.
-  int64_t largest_revision = 0;
-  int64_t largest_keys = 0;
-
-  void Count(int64_t changed_at) {
-    keys = std::exchange(revision, changed_at) == changed_at ? keys + 1 : 1;
-    if (keys < largest_keys) return;
-    largest_revision = revision;
-    largest_keys = keys;
-  }
+  objects::Deletions deletions = {};
 };
 
 // Finds the last revision up to `last` for which a watch with these options has an event.
-absl::StatusOr<LastChange> FindLastChange(Client& client, const std::string& prefix, WatchOptions options,
+absl::StatusOr<LastChange> FindLastChange(Client& client, const objects::Selection& selection, WatchOptions options,
                                           int64_t last) {
   constexpr absl::Duration kOutageMax = absl::Seconds(15);
+  const std::string& prefix = selection.common_prefix;
+  objects::DeletionFinder finder(selection);
   LastChange found;
   std::unique_ptr<Watcher> watcher = client.Watch(prefix, options);
   while (options.start_revision <= last && watcher->next_revision() <= last) {
@@ -52,15 +47,19 @@ absl::StatusOr<LastChange> FindLastChange(Client& client, const std::string& pre
       watcher->RequestProgress().IgnoreError();  // A watch that is catching up ignores this, so it is repeated.
     } else if (absl::IsOutOfRange(response.status())) {
       found = {.compact_revision = watcher->compact_revision()};
+      finder = objects::DeletionFinder(selection);
       options.start_revision = found.compact_revision;
       watcher = client.Watch(prefix, options);
     } else {
       KEEL_RETURN_IF_ERROR(response.status());
       for (const Event& event : response->events) {
-        if (event.kv.mod_revision <= last) found.Count(event.kv.mod_revision);
+        if (event.kv.mod_revision > last || !selection.Contains(event.kv.key)) continue;
+        found.revision = event.kv.mod_revision;
+        finder.Note(found.revision, event.kv.key, event.type == Event::Type::kDelete);
       }
     }
   }
+  found.deletions = finder.Finish();
   return found;
 }
 
@@ -80,14 +79,25 @@ absl::StatusOr<api::RevisionAtResponse> AskRevisionAt(Client& client, absl::Time
 }
 
 // A member's data directory in $TMPDIR, into which the archive is restored.
-struct UndoWorkDir {
-  ~UndoWorkDir() {
+struct UndoWorkDir final : objects::KeyReader {
+  ~UndoWorkDir() override {
     store.reset();
     Remove();
   }
   void Remove() const {
     std::error_code ignored;
     std::filesystem::remove_all(path, ignored);
+  }
+  absl::StatusOr<Page> Read(const objects::Span& span, int64_t revision, int64_t limit) override {
+    constexpr int64_t kPageKeysMax = 64;
+    etcdserverpb::RangeRequest request;
+    request.set_key(span.key);
+    request.set_range_end(span.range_end);
+    request.set_revision(revision);
+    request.set_limit(std::min(limit, kPageKeysMax));
+    etcdserverpb::RangeResponse response;
+    KEEL_RETURN_IF_ERROR(store->View().Range(request, &response));
+    return Page{server::PairsOfRange(response), response.count(), store->current_revision().value()};
   }
 
   std::string path;
@@ -96,8 +106,8 @@ struct UndoWorkDir {
 
 class PastFinder {
  public:
-  PastFinder(Client& client, const ResponseHeader& now, UndoTarget target, std::ostream& terminal)
-      : client_(client), now_(now), target_(std::move(target)), terminal_(terminal) {}
+  PastFinder(Client& client, const UndoView& view, const ResponseHeader& now, UndoTarget target, std::ostream& terminal)
+      : client_(client), view_(view), now_(now), target_(std::move(target)), terminal_(terminal) {}
 
   absl::StatusOr<UndoPast> Open() {
     if (target_.revision > now_.revision) {
@@ -120,15 +130,12 @@ class PastFinder {
       KEEL_ASSIGN_OR_RETURN(warning, LocateDelete());
     }
     const int64_t revision = target_.revision;
-    const auto counted = client_.kv().Get(target_.prefix, {.prefix = true, .revision = revision, .count_only = true});
-    if (absl::IsOutOfRange(counted.status())) {
+    absl::StatusOr<objects::Cursor> cursor = objects::Cursor::Open(view_.list, target_.prefix, revision);
+    if (absl::IsOutOfRange(cursor.status())) {
       return absl::OutOfRangeError(absl::StrCat("revision ", revision, " has been compacted"));
     }
-    KEEL_RETURN_IF_ERROR(counted.status());
-    return UndoPast{.revision = revision,
-                    .keys = counted->count,
-                    .warning = std::move(warning),
-                    .pairs = PairCursor(client_, target_.prefix, {.prefix = true, .revision = revision})};
+    KEEL_RETURN_IF_ERROR(cursor.status());
+    return UndoPast{.warning = std::move(warning), .cursor = *std::move(cursor)};
   }
 
   // Returns a warning if the prefix changed too close to `time` to tell on which side.
@@ -136,7 +143,7 @@ class PastFinder {
     KEEL_ASSIGN_OR_RETURN(const api::RevisionAtResponse at, AskRevisionAt(client_, time));
     target_.revision = at.at_least();
     const WatchOptions after{.prefix = true, .start_revision = at.at_least() + 1};
-    KEEL_ASSIGN_OR_RETURN(const LastChange near, FindLastChange(client_, target_.prefix, after, at.at_most()));
+    KEEL_ASSIGN_OR_RETURN(const LastChange near, FindLastChange(client_, view_.selection, after, at.at_most()));
     if (near.revision == 0) return "";
     return absl::StrCat("the changes up to revision ", near.revision,
                         " are too close to that time to place, and count as later; --to-revision is exact");
@@ -144,13 +151,13 @@ class PastFinder {
 
   // Returns a warning if the last deletion, which may be routine, hides a larger one.
   absl::StatusOr<std::string> LocateDelete() {
-    const WatchOptions deletes{.prefix = true, .start_revision = 1, .without_puts = true};
-    KEEL_ASSIGN_OR_RETURN(const LastChange last, FindLastChange(client_, target_.prefix, deletes, now_.revision));
-    if (last.revision != 0) {
-      target_.revision = last.revision - 1;
-      if (last.largest_revision == last.revision) return "";
-      return absl::StrCat("the earlier revision ", last.largest_revision, " deleted ", last.largest_keys,
-                          " keys with this prefix; to get those back, use --to-revision ", last.largest_revision - 1);
+    const WatchOptions deletes{.prefix = true, .start_revision = 1, .without_puts = !view_.selection.is_tree()};
+    KEEL_ASSIGN_OR_RETURN(const LastChange last, FindLastChange(client_, view_.selection, deletes, now_.revision));
+    if (const objects::Deletions& found = last.deletions; found.last.keys > 0) {
+      target_.revision = found.last.revision - 1;
+      if (found.largest.keys == found.last.keys) return "";
+      return absl::StrCat("the earlier revision ", found.largest.revision, " deleted ", found.largest.keys,
+                          " keys with this prefix; to get those back, use --to-revision ", found.largest.revision - 1);
     }
     const std::string none = absl::StrCat("no key under ", Shown(target_.prefix), " has been deleted");
     if (last.compact_revision == 0) return absl::NotFoundError(none);
@@ -176,7 +183,7 @@ class PastFinder {
       const server::archive::Location archive(target_.archive, {.identities = identities});
       KEEL_ASSIGN_OR_RETURN(auto planner, server::archive::Planner::Open(archive, options.selection));
       KEEL_RETURN_IF_ERROR(planner.PlanFor(server::archive::ToRevision{searched_from_}).status());
-      options.target = server::ToBeforeDelete{.key = target_.prefix, .is_prefix = true};
+      options.target = server::ToBeforeDelete{.key = target_.prefix, .is_prefix = true, .may_be_name = false};
     }
     return options;
   }
@@ -199,37 +206,18 @@ class PastFinder {
     KEEL_ASSIGN_OR_RETURN(const server::RestoredFromArchive restored, server::RestoreFromArchive(options));
     KEEL_ASSIGN_OR_RETURN(work->store, storage::StateStore::Open({.dir = options.member.data_dir + "/state"}));
 
-    etcdserverpb::RangeRequest request;
-    request.set_key(target_.prefix);
-    request.set_range_end(PrefixEnd(target_.prefix));
     // The replay ends at a whole log entry, and an entry of a migration holds many revisions.
-    request.set_revision(target_.time.has_value() || target_.revision == 0 ? restored.member.revision
-                                                                           : target_.revision);
-    request.set_limit(kPageKeys);
-    etcdserverpb::RangeResponse first;
-    KEEL_RETURN_IF_ERROR(work->store->View().Range(request, &first));
-    return UndoPast{.revision = request.revision(),
-                    .keys = first.count(),
-                    .is_from_archive = true,
-                    .warning = restored.warning,
-                    .pairs = PairCursor([work, request]() mutable { return NextPage(*work->store, &request); })};
+    const int64_t revision =
+        target_.time.has_value() || target_.revision == 0 ? restored.member.revision : target_.revision;
+    const auto list = [work, model = view_.model](const api::ObjectListRequest& page) {
+      return model.List(*work, page);
+    };
+    KEEL_ASSIGN_OR_RETURN(objects::Cursor cursor, objects::Cursor::Open(list, target_.prefix, revision));
+    return UndoPast{.is_from_archive = true, .warning = restored.warning, .cursor = std::move(cursor)};
   }
-
-  static absl::StatusOr<std::vector<KeyValue>> NextPage(const storage::StateStore& store,
-                                                        etcdserverpb::RangeRequest* request) {
-    etcdserverpb::RangeResponse response;
-    KEEL_RETURN_IF_ERROR(store.View().Range(*request, &response));
-    std::vector<KeyValue> page;
-    for (const mvccpb::KeyValue& kv : response.kvs()) {
-      page.push_back({.key = kv.key(), .value = kv.value(), .lease = kv.lease()});
-    }
-    if (!page.empty()) request->set_key(page.back().key + '\0');
-    return page;
-  }
-
-  static constexpr int64_t kPageKeys = 64;
 
   Client& client_;
+  const UndoView& view_;
   const ResponseHeader now_;
   UndoTarget target_;  // Its revision is set once it is known.
   std::ostream& terminal_;
@@ -238,9 +226,9 @@ class PastFinder {
 
 }  // namespace
 
-absl::StatusOr<UndoPast> OpenUndoPast(Client& client, const ResponseHeader& now, UndoTarget target,
-                                      std::ostream& terminal) {
-  return PastFinder(client, now, std::move(target), terminal).Open();
+absl::StatusOr<UndoPast> OpenUndoPast(Client& client, const UndoView& view, const ResponseHeader& now,
+                                      UndoTarget target, std::ostream& terminal) {
+  return PastFinder(client, view, now, std::move(target), terminal).Open();
 }
 
 }  // namespace keel::ctl

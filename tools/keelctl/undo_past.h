@@ -12,7 +12,8 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "keel/client.h"
-#include "tools/keelctl/pair_cursor.h"
+#include "server/recipes/objects/undo_planner.h"
+#include "tools/keelctl/cluster_objects.h"
 
 namespace keel::ctl {
 
@@ -26,16 +27,21 @@ struct UndoTarget {
   std::vector<std::string> identity_files;  // They decrypt the archive.
 };
 
+// Says how an undo sees the cluster. Without a member that knows objects, it sees plain keys.
+struct UndoView {
+  objects::Model model;
+  objects::Selection selection;
+  objects::Lister list;
+};
+
 struct UndoPast {
-  int64_t revision = 0;
-  int64_t keys = 0;
   bool is_from_archive = false;
   std::string warning;  // Set if the user may have meant another revision.
-  PairCursor pairs;
+  objects::Cursor cursor;
 };
 
 // `now` is the header of a linearizable read. Progress is shown on `terminal`.
-absl::StatusOr<UndoPast> OpenUndoPast(Client& client, const ResponseHeader& now, UndoTarget target,
-                                      std::ostream& terminal);
+absl::StatusOr<UndoPast> OpenUndoPast(Client& client, const UndoView& view, const ResponseHeader& now,
+                                      UndoTarget target, std::ostream& terminal);
 
 }  // namespace keel::ctl

@@ -3,59 +3,40 @@
 #include <cerrno>
 #include <cstdio>
 
+#include "base/status_macros.h"
+#include "server/recipes/objects/undo_planner.h"
+
 namespace keel::ctl {
 namespace {
-
-// This precedes each key and value in the file, which only the writing process reads.
-struct UndoWriteHeader {
-  uint64_t key_bytes;
-  uint64_t value_bytes;
-  int64_t lease;
-  int64_t deletes;
-  int64_t seen_revision;
-};
 
 absl::Status UndoFileError() { return storage::ErrnoStatus(errno, "keep the undo's changes in $TMPDIR"); }
 
 }  // namespace
 
-UndoVerdict DecideUndo(const KeyValue* past, const KeyValue* now, bool lease_has_ended, const UndoRules& rules) {
-  using enum UndoVerdict;
-  if (past == nullptr) return rules.delete_new ? kDelete : kKeepNew;
-  if (now != nullptr && now->value == past->value && (now->lease == past->lease || lease_has_ended)) return kSame;
-  if (now != nullptr && !rules.overwrite) return kKeepChanged;
-  // Without its lease, a lock or a registration would stay for ever.
-  if (lease_has_ended && !rules.drop_ended_leases) return kSkipLeased;
-  return now == nullptr ? kRestore : kOverwrite;
-}
-
-absl::Status UndoPlan::Add(const UndoWrite& write) {
-  const UndoWriteHeader header{write.key.size(), write.value.size(), write.lease, write.deletes, write.seen_revision};
+absl::Status UndoPlan::Add(const api::ObjectChange& change) {
+  const std::string encoded = change.SerializeAsString();
+  const size_t length = encoded.size();
   const auto put = [&](const void* data, size_t bytes) { return std::fwrite(data, 1, bytes, file_.get()) == bytes; };
-  if (!put(&header, sizeof header) || !put(write.key.data(), write.key.size()) ||
-      !put(write.value.data(), write.value.size())) {
-    return UndoFileError();
-  }
+  if (!put(&length, sizeof length) || !put(encoded.data(), length)) return UndoFileError();
+  ranks_.insert(server::objects::RankOf(change));
   ++size_;
   return absl::OkStatus();
 }
 
-absl::Status UndoPlan::Rewind() {
-  if (std::fflush(file_.get()) != 0 || std::fseek(file_.get(), 0, SEEK_SET) != 0) return UndoFileError();
-  return absl::OkStatus();
-}
-
-absl::StatusOr<UndoWrite> UndoPlan::Next() {
+absl::Status UndoPlan::ForEach(absl::FunctionRef<absl::Status(api::ObjectChange)> visit) {
   const auto get = [&](void* data, size_t bytes) { return std::fread(data, 1, bytes, file_.get()) == bytes; };
-  UndoWriteHeader header{};
-  if (!get(&header, sizeof header)) return UndoFileError();
-  UndoWrite write{.key = std::string(header.key_bytes, '\0'),
-                  .value = std::string(header.value_bytes, '\0'),
-                  .lease = header.lease,
-                  .deletes = header.deletes != 0,
-                  .seen_revision = header.seen_revision};
-  if (!get(write.key.data(), write.key.size()) || !get(write.value.data(), write.value.size())) return UndoFileError();
-  return write;
+  for (const int rank : ranks_) {
+    if (std::fflush(file_.get()) != 0 || std::fseek(file_.get(), 0, SEEK_SET) != 0) return UndoFileError();
+    for (int64_t i = 0; i < size_; ++i) {
+      size_t length = 0;
+      if (!get(&length, sizeof length)) return UndoFileError();
+      std::string encoded(length, '\0');
+      api::ObjectChange change;
+      if (!get(encoded.data(), length) || !change.ParseFromString(encoded)) return UndoFileError();
+      if (server::objects::RankOf(change) == rank) KEEL_RETURN_IF_ERROR(visit(std::move(change)));
+    }
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace keel::ctl

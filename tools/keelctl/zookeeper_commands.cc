@@ -1,4 +1,4 @@
-// The commands `zookeeper tree`, `get` and `drop`.
+// The commands `zookeeper tree`, `get`, `undo` and `drop`.
 
 #include <memory>
 #include "absl/strings/str_cat.h"
@@ -146,6 +146,8 @@ void AddZooKeeperCommands(CLI::App& app, Context& context, Outcome& outcome) {
                 [&context, flags](Client& client) { return ShowNode(context, client, flags->path, flags->only_data); });
   command->add_option("path", flags->path, "the node")->required();
   command->add_flag("--print-value-only", flags->only_data, "print only the data, byte for byte");
+
+  AddUndoCommand(group, context, outcome, zk::kNodePrefix);
 
   command = add("drop", "delete all nodes and end all sessions", Formats::kIgnored, [&context, flags](Client& client) {
     if (!flags->is_forced)

@@ -24,6 +24,7 @@ std::span<const EtcdMethod> EtcdMethods() {
   constexpr const char* kHistory = "keel.api.History";
   constexpr const char* kTokens = "keel.api.Tokens";
   constexpr const char* kImports = "keel.api.Imports";
+  constexpr const char* kObjects = "keel.api.Objects";
   // clang-format off
   static constexpr EtcdMethod kMethods[] = {
     {{kKv, "Range"}, kUnary, "kv/range", ServeUnary<pb::RangeRequest, WireReply>},
@@ -134,6 +135,12 @@ std::span<const EtcdMethod> EtcdMethods() {
 
     {{kHistory, "RevisionAt"}, kUnary, "keel/history/revision",
      ServeUnary<api::RevisionAtRequest, api::RevisionAtResponse>},
+
+    {{kObjects, "ObjectList"}, kUnary, "keel/object/list", ServeUnary<api::ObjectListRequest, api::ObjectListResponse>},
+    {{kObjects, "ObjectWrite"}, kUnary, "keel/object/write",
+     ServeUnary<api::ObjectWriteRequest, api::ObjectWriteResponse>},
+    {{kObjects, "Drain"}, kUnary, "keel/drain", ServeUnary<api::DrainRequest, api::DrainResponse>},
+    {{kObjects, "Undo"}, kWaiting, "keel/undo", ServeUnary<api::UndoRequest, api::UndoResponse>},
 
     {{kTokens, "TokenChange"}, kUnary, "keel/token/change", ServeUnary<api::TokenChangeRequest, api::TokenResponse>},
     {{kTokens, "TokenList"}, kUnary, "keel/token/list", ServeUnary<api::TokenListRequest, api::TokenResponse>},

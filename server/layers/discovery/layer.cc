@@ -9,6 +9,7 @@
 #include "server/layers/discovery/eureka/api.h"
 #include "server/layers/discovery/model/family.h"
 #include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/objects.h"
 #include "server/layers/discovery/relister.h"
 #include "server/layers/discovery/services/service_guard.h"
 #include "server/layers/layer.h"
@@ -140,6 +141,7 @@ class Running final : public RunningLayer {
 class Definition final : public Layer {
  public:
   const char* name() const override { return "discovery"; }
+  const LayerObjects* objects() const override { return DiscoveryObjects(); }
   const CommandFamily* family() const override { return &Family(); }
 
   std::vector<LayerSetting> Settings(LayerSettings* settings) const override {

@@ -6,6 +6,7 @@
 #include "server/layers/zookeeper/model/family.h"
 #include "server/layers/zookeeper/model/tree.h"
 #include "server/layers/zookeeper/node_sweeper.h"
+#include "server/layers/zookeeper/objects.h"
 #include "server/layers/zookeeper/port/port.h"
 #include "server/recipes/reaper.h"
 
@@ -109,6 +110,7 @@ class Running final : public RunningLayer {
 class Definition final : public Layer {
  public:
   const char* name() const override { return "zookeeper"; }
+  const LayerObjects* objects() const override { return NodeObjects(); }
   const CommandFamily* family() const override { return &Family(); }
 
   std::vector<LayerSetting> Settings(LayerSettings* settings) const override {

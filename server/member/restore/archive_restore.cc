@@ -6,7 +6,9 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/member/object_model.h"
 #include "server/member/restore/replay.h"
+#include "server/recipes/objects/deletion_finder.h"
 
 namespace keel::server {
 namespace {
@@ -16,7 +18,7 @@ void AddWarning(const std::string& text, RestoredFromArchive* restored) {
 }
 
 // The last delete below a prefix may be routine, such as the end of a lease, and hide the mistake before it.
-archive::ToRevision BeforePrefixDelete(const PrefixDelete& last, const PrefixDelete& largest,
+archive::ToRevision BeforePrefixDelete(const objects::Deletion& last, const objects::Deletion& largest,
                                        RestoredFromArchive* restored) {
   restored->deleted_keys = last.keys;
   if (largest.keys > last.keys) {
@@ -28,27 +30,49 @@ archive::ToRevision BeforePrefixDelete(const PrefixDelete& last, const PrefixDel
   return {last.revision - 1};
 }
 
+// Collects the deletions of one selection from stretches of the archive, of which the newest comes first.
+struct DeleteSearch {
+  void EndStretch() {
+    const objects::Deletions stretch = std::exchange(finder, objects::DeletionFinder(selection)).Finish();
+    if (found.last.keys == 0) found.last = stretch.last;
+    if (found.of_root.keys == 0) found.of_root = stretch.of_root;
+    if (stretch.largest.keys > found.largest.keys) found.largest = stretch.largest;
+  }
+
+  objects::Selection selection;
+  objects::DeletionFinder finder{selection};
+  objects::Deletions found = {};
+};
+
 // Finds the revision before the last deletion of `target`. Whether a request deletes a key depends on the state, so the
 // archive is replayed: from the newest base to the end, then from each earlier base to the one after it. The search
 // stops at a gap in the archive, because the last deletion might lie in the gap.
 absl::StatusOr<archive::ToRevision> FindDelete(const ToBeforeDelete& target, archive::Plan plan, ReplayOptions replay,
                                                archive::Planner* planner, RestoredFromArchive* restored) {
-  replay.watched_key = target.key;
-  PrefixDelete last;
-  PrefixDelete largest;
+  objects::Selection selection = objects::Selection::OfPrefix(target.key);
+  if (target.is_prefix || target.key.ends_with('/')) selection = ObjectModel().Select(target.key).value_or(selection);
+  selection.root = target.key;
+  DeleteSearch keys{selection};
+  DeleteSearch named{target.may_be_name ? ObjectModel().SelectByName(target.key) : objects::Selection()};
+  replay.on_change = [&](int64_t revision, std::string_view key, bool is_delete) {
+    for (DeleteSearch* const search : {&keys, &named}) search->finder.Note(revision, key, is_delete);
+  };
+  const objects::Deletion& last = keys.found.last;
+  const objects::Deletion& largest = keys.found.largest;
   while (true) {
     if (!plan.pieces.empty()) {
-      KEEL_ASSIGN_OR_RETURN(const Replayed replayed, ReplayArchive(plan, replay));
-      if (last.keys == 0) last = replayed.last_prefix_delete;
-      if (replayed.largest_prefix_delete.keys > largest.keys) largest = replayed.largest_prefix_delete;
+      KEEL_RETURN_IF_ERROR(ReplayArchive(plan, replay).status());
+      for (DeleteSearch* const search : {&keys, &named}) search->EndStretch();
       if (target.is_prefix && last.keys > 0) return BeforePrefixDelete(last, largest, restored);
-      if (replayed.delete_revision.has_value()) return archive::ToRevision{*replayed.delete_revision - 1};
+      if (keys.found.of_root.keys > 0) return archive::ToRevision{keys.found.of_root.revision - 1};
     }
     absl::StatusOr<archive::Plan> earlier = planner->PlanFor(archive::ToEarlierStretch{plan.base.first.position.index});
     if (absl::IsOutOfRange(earlier.status())) break;
     KEEL_ASSIGN_OR_RETURN(plan, std::move(earlier));
   }
   if (last.keys > 0 && target.key.ends_with('/')) return BeforePrefixDelete(last, largest, restored);
+  if (const objects::Deletion& found = target.is_prefix ? named.found.last : named.found.of_root; found.keys > 0)
+    return BeforePrefixDelete(found, target.is_prefix ? named.found.largest : found, restored);
   return absl::NotFoundError(absl::StrCat(
       "the archive has no delete of ", target.is_prefix ? "a key with the prefix" : "the key", " \"",
       absl::CHexEscape(target.key), "\" in its newest window, which begins with ", archive::MomentText(plan.base.first),

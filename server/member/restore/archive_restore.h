@@ -21,6 +21,8 @@ struct ToBeforeDelete {
   // If set, any key that begins with `key` counts. A key that ends in a slash, and was never deleted itself, is taken
   // as a prefix too.
   bool is_prefix = false;
+  bool may_be_name =
+      true;  // If no such key was deleted, `key` may name an object of a layer, such as a node by its path.
 };
 
 struct ArchiveRestoreOptions {

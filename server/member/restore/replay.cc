@@ -102,13 +102,13 @@ class Replayer {
   absl::Status ApplyAll(std::span<const raft::Entry> entries) {
     while (!entries.empty()) {
       std::span<const raft::Entry> group = entries.first(std::min<size_t>(entries.size(), kReplayGroupEntries));
-      if (options_.watched_key.has_value()) {
-        // Ends the group before the next compaction, which could remove deletes before NoteDeletes() sees them.
+      if (options_.on_change) {
+        // Ends the group before the next compaction, which could remove deletes before ReportChanges() sees them.
         group = {group.begin(), std::find_if(group.begin() + 1, group.end(), IsCompaction)};
       }
       const storage::Revision before = store_.current_revision();
       KEEL_RETURN_IF_ERROR(applier_->Apply(group));
-      if (options_.watched_key.has_value()) KEEL_RETURN_IF_ERROR(NoteDeletes(*options_.watched_key, before + 1));
+      if (options_.on_change) KEEL_RETURN_IF_ERROR(ReportChanges(before + 1));
       entries = entries.subspan(group.size());
     }
     return absl::OkStatus();
@@ -140,21 +140,14 @@ class Replayer {
     return batch.revision() > store_.current_revision();
   }
 
-  absl::Status NoteDeletes(const std::string& key, storage::Revision first) {
+  absl::Status ReportChanges(storage::Revision first) {
     const storage::Revision last = store_.current_revision();
     while (first <= last) {
       KEEL_ASSIGN_OR_RETURN(const auto revisions, store_.History(first, last, kReplayHistoryBytes));
       if (revisions.empty()) break;
       for (const storage::RevisionEventsPtr& revision : revisions) {
-        PrefixDelete deleted{.revision = revision->revision.value()};
-        for (const storage::Event& event : revision->events) {
-          if (event.type != storage::Event::Type::kDelete || !event.key.starts_with(key)) continue;
-          ++deleted.keys;
-          if (event.key == key) replayed_.delete_revision = deleted.revision;
-        }
-        if (deleted.keys == 0) continue;
-        replayed_.last_prefix_delete = deleted;
-        if (deleted.keys >= replayed_.largest_prefix_delete.keys) replayed_.largest_prefix_delete = deleted;
+        for (const storage::Event& event : revision->events)
+          options_.on_change(revision->revision.value(), event.key, event.type == storage::Event::Type::kDelete);
       }
       first = revisions.back()->revision + 1;
     }

@@ -4,8 +4,8 @@
 
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <string>
+#include <string_view>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -17,22 +17,12 @@ struct ReplayOptions {
   archive::Location archive_dir;
   std::string work_dir;        // Must not exist; it is removed afterwards.
   std::string checkpoint_dir;  // If set, this directory gets a checkpoint of the resulting state.
-  std::optional<std::string> watched_key;
-  std::function<void(uint64_t entries_done, uint64_t entries)> progress;  // May be null.
-};
-
-// The keys that one revision deleted, among those that begin with the watched key.
-struct PrefixDelete {
-  int64_t revision = 0;
-  int64_t keys = 0;  // Zero means that there was no such revision.
+  std::function<void(int64_t revision, std::string_view key, bool is_delete)> on_change;  // May be null.
+  std::function<void(uint64_t entries_done, uint64_t entries)> progress;                  // May be null.
 };
 
 struct Replayed {
   archive::Moment reached;  // The position and time of the last replayed entry, or of the base snapshot if none.
-  // The last revision that deleted the watched key.
-  std::optional<int64_t> delete_revision;
-  PrefixDelete last_prefix_delete;
-  PrefixDelete largest_prefix_delete;
 };
 
 // Replays `plan`. After the base and after each group of entries, compares the revision and the running hash with the

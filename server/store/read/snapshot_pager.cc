@@ -11,7 +11,9 @@
 #include "base/status_macros.h"
 #include "base/version.h"
 #include "storage/export/etcd_database.h"
+#include "storage/state/auth_book.h"
 #include "storage/state/file_check.h"
+#include "storage/state/namespace_book.h"
 
 namespace keel::server {
 namespace {
@@ -127,6 +129,11 @@ absl::Status SnapshotPager::OpenReader() {
   }
   KEEL_ASSIGN_OR_RETURN(std::unique_ptr<storage::EtcdDatabase> database,
                         storage::EtcdDatabase::Open(dir_, parts_->member->families->private_prefixes()));
+  const int tokens = parts_->member->state->auth()->settings().static_tokens_size();
+  const size_t namespaces = parts_->member->state->namespaces()->all().size();
+  if (tokens > 0 || namespaces > 0) {
+    KEEL_LOG_WARN("a backup in etcd's format leaves out static tokens and namespaces; `keelctl snapshot save` keeps them", {{"tokens", tokens}, {"namespaces", namespaces}});
+  }
   measuring_ = database.get();
   reader_ = std::move(database);
   return absl::OkStatus();

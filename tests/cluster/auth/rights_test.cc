@@ -72,7 +72,9 @@ TEST_F(AuthTest, S4_B096_B109_EveryMethodOfTheProtoFilesIsGuarded) {
                                               "LeaseLeases",   "MemberList",    "Status",         "Alarm",
                                               "UpgradeStatus", "NamespaceList", "RevisionAt"};
   std::map<std::string, std::string> requests = {{"Txn", "compare{key:'b'}"}, {"Watch", "create_request{key:'b'}"}};
-  for (const char* method : {"Range", "RangeStream", "Put", "DeleteRange"}) requests[method] = "key:'b'";
+  for (const char* method : {"Range", "RangeStream", "Put", "DeleteRange", "Drain"}) requests[method] = "key:'b'";
+  requests["ObjectList"] = requests["Undo"] = "prefix:'b'";
+  requests["ObjectWrite"] = "changes{object{key:'/consul/b'}}";
   EXPECT_GT(ClientMethods().size(), 50u);
   for (const auto& entry : ClientMethods()) {
     const std::string& method = entry.first;

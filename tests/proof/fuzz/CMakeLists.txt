@@ -31,7 +31,7 @@ if(KEEL_LIBFUZZER)
     set_source_files_properties(${file} PROPERTIES UNITY_GROUP ${folder})
   endforeach()
   target_include_directories(keel_fuzz_parsers PUBLIC ${root}/client/include)
-  target_link_libraries(keel_fuzz_parsers PUBLIC keel_certificate keel_server_store keel_storage_log OpenSSL::SSL CURL::libcurl PkgConfig::RE2
+  target_link_libraries(keel_fuzz_parsers PUBLIC keel_certificate keel_records keel_server_store keel_storage_log OpenSSL::SSL CURL::libcurl PkgConfig::RE2
                         PkgConfig::LDNS PkgConfig::NGHTTP2 ZLIB::ZLIB absl::flat_hash_map absl::flat_hash_set keel_document keel_archive_io snappy)
   # Do not instrument generated protobuf code, because the protobuf library is not instrumented either.
   target_compile_options(keel_proto PRIVATE -fno-sanitize=all)

@@ -28,16 +28,17 @@ ARROWS = {
     "raft": ["base", "proto"],
     "storage": ["base", "proto", "raft"],
     "storage/state": ["base", "proto", "storage"],
-    "client": ["base", "certificate", "proto"],
+    "client": ["base", "certificate", "proto", "records"],
     "document": ["base"],
-    "records": ["base", "document", "records/config_records.h", "records/config_stage.h"],
+    "records": ["base"],
+    "records/release": ["base", "document", "records"],
     "server/transport": ["base", "certificate"],
     "server/cluster": BELOW_STORE,
     "server/store": BELOW_STORE,
-    "server/recipes": ON_STORE,
+    "server/recipes": [*ON_STORE, "records/holder.h", "records/kv.h"],
     "server/upkeep": [*BELOW_STORE, "server/store"],
     "server/frontend": FRONT_END,
-    "server/frontend/etcd": FRONT_END,
+    "server/frontend/etcd": [*FRONT_END, "server/recipes/object_service.h"],
     "server/frontend/rest": [*FRONT_END, "server/recipes/change_waiters.h"],
     "server/frontend/ops": [*BELOW_STORE, "server/store", "server/frontend/etcd"],
     "server/layers": LAYER,
@@ -53,9 +54,10 @@ def lies_in(path, places):
 
 def wrong_includes(path, text):
     own = max((folder for folder in ARROWS if lies_in(path, [folder])), key=len)
-    included = re.findall(r'#include "([^"]+)"', text)
-    ours = [name for name in included if (ROOT / name.partition("/")[0]).is_dir()]
-    return [name for name in ours if not lies_in(name, [own, *ARROWS[own]])]
+    # The client library's installed headers are included as keel/NAME.
+    places = {name: re.sub("^keel/", "client/include/keel/", name) for name in re.findall(r'#include ["<]([^">]+)', text)}
+    ours = [name for name, place in places.items() if "/" in place and (ROOT / place.partition("/")[0]).is_dir()]
+    return [name for name in ours if not lies_in(places[name], [own, *ARROWS[own]])]
 
 
 def users_of(pattern, *allowed):
@@ -75,12 +77,16 @@ class ArchitectureTest(unittest.TestCase):
     def test_a_planted_include_is_found(self):
         for path, name in (
             ("raft/a.cc", "storage/disk.h"),
+            ("raft/a.cc", "keel/client.h"),
+            ("records/release/a.cc", "keel/kv.h"),
+            ("server/frontend/ops/a.cc", "keel/maintenance.h"),
             ("server/cluster/a.cc", "server/store/store.h"),
             ("server/layers/discovery/consul/a.cc", "server/store/store_parts.h"),
             ("server/layers/discovery/a.cc", "server/layers/zookeeper/layer.h"),
             ("server/upkeep/a.cc", "server/member/config.h"),
         ):
             self.assertEqual(wrong_includes(path, f'#include "{name}"'), [name])
+            self.assertEqual(wrong_includes(path, f"#include <{name}>"), [name])
 
     def test_only_the_store_and_the_cluster_reach_the_log(self):
         self.assertEqual(users_of(r"\b(Submit|ReadIndex)\(", "raft", "client", "server/store", "server/cluster"), [])

@@ -54,6 +54,8 @@ export async function exportFolder(prefix, outcome, signal) {
       'ok',
       `Exported ${count(keys, 'key')} as of revision ${revision}.`,
       isPart && ' Keys that you may not read are left out.',
+      '/keel/'.startsWith(prefix) && ' ZooKeeper’s tree and Consul’s sessions and checks are left out.',
+      ('/consul/'.startsWith(prefix) || prefix.startsWith('/consul/')) && ' The flags of Consul’s keys are left out.',
     ),
   );
 }

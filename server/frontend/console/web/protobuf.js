@@ -37,15 +37,3 @@ export function readFields(bytes) {
 
 // Returns an object that maps each field's number to its last value.
 export const readMessage = (bytes) => Object.fromEntries(readFields(bytes));
-
-const varintOf = (n) =>
-  n < 0x80 ? String.fromCharCode(n) : String.fromCharCode(0x80 | (n & 0x7f)) + varintOf(n >>> 7);
-
-// Encodes an object that maps field numbers to bytes or to small unsigned numbers.
-export function writeMessage(fields) {
-  const encode = ([number, value]) =>
-    typeof value === 'number'
-      ? varintOf((number << 3) | VARINT) + varintOf(value)
-      : varintOf((number << 3) | LENGTH) + varintOf(value.length) + value;
-  return Object.entries(fields).map(encode).join('');
-}

@@ -8,6 +8,7 @@
 #include "server/layers/discovery/consul/definitions.h"
 #include "server/layers/discovery/listings.h"
 #include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/maintenance.h"
 #include "server/layers/discovery/model/registrations.h"
 
 namespace keel::server::consul {
@@ -108,18 +109,7 @@ absl::Status UpdateCheck(ApiCall& call) {
 absl::Status SetMaintenance(ApiCall& call) {
   if (call.query.First("enable").empty()) return absl::InvalidArgumentError("Missing value for enable");
   KEEL_ASSIGN_OR_RETURN(const bool enables, call.Flag("enable"));
-  const std::string id = call.subject.empty() ? "_node_maintenance" : "_service_maintenance:" + call.subject;
-  consulpb::Request draft = Removal(call.node, "", id);
-  if (enables) {
-    draft.mutable_add()->set_node(call.node);
-    consulpb::Check& check = *draft.mutable_add()->add_checks();
-    check.set_id(id);
-    check.set_name(call.subject.empty() ? "Node Maintenance Mode" : "Service Maintenance Mode");
-    check.set_notes(call.query.First("reason").empty() ? "Maintenance mode is enabled" : call.query.First("reason"));
-    check.set_service_id(call.subject);
-    check.set_kind(consulpb::Check::MAINTENANCE);
-    check.set_health(consulpb::CRITICAL);
-  }
+  const consulpb::Request draft = MaintenanceRequest(call.node, call.subject, enables, call.query.First("reason"));
   call.ReadThenChange(draft, {}, [&call](rest::Reading& reading, consulpb::Request*) {
     if (call.subject.empty() || reading.keys().Has(RegistrationKey(call.node, call.subject))) return absl::OkStatus();
     return absl::NotFoundError("No service registered with ID \"" + call.subject + "\"");

@@ -5,6 +5,7 @@
 #include "base/status_macros.h"
 #include "raft/mutant.h"
 #include "server/layers/zookeeper/model/acl.h"
+#include "server/layers/zookeeper/model/restore.h"
 #include "server/layers/zookeeper/model/writes.h"
 #include "storage/state/key_interval.h"
 
@@ -56,6 +57,7 @@ class Execution {
 
   absl::StatusOr<std::string> operator()(const Writes& writes) {
     KEEL_RETURN_IF_ERROR(Admit(Access::kWrite));
+    if (writes.session == kRestoringSession && context_.version >= kRestoreVersion) return Restore(writes);
     KEEL_RETURN_IF_ERROR(CheckOwner(writes.session, writes.connection));
     Writer writer(&writes, Bound(kWorkPerMulti));
     std::vector<Reply> replies;
@@ -136,6 +138,16 @@ class Execution {
     if (head_.closed_by == 0) return absl::OkStatus();
     return absl::FailedPreconditionError(
         "the tree is closed until `keelctl import zookeeper` or `keelctl zookeeper drop` has finished");
+  }
+
+  // An undo passes the ACLs, so only root may ask for it.
+  absl::StatusOr<std::string> Restore(const Writes& writes) {
+    KEEL_RETURN_IF_ERROR(context_.authorize({.who = Needs::Who::kRoot}));
+    if (!has_tree_) PlantBuiltInNodes();
+    TreeEdit edit(&keys_, next_zxid_, writes.now_millis);
+    KEEL_RETURN_IF_ERROR(RestoreNodes(writes, keys_, edit));
+    Commit(edit);
+    return Finish(NoResult());
   }
 
   std::optional<Session> LiveSession(int64_t id) {

@@ -131,6 +131,14 @@ void TreeEdit::SetAcl(const std::string& path, std::string acl) {
   entry.is_node_changed = true;
 }
 
+void TreeEdit::RaiseSequence(const std::string& path, int32_t at_least) {
+  Entry& entry = EntryOf(path);
+  // A counter that has wrapped around is negative, and further on.
+  if (static_cast<uint32_t>(entry.facts.children.created) >= static_cast<uint32_t>(at_least)) return;
+  entry.facts.children.created = at_least;
+  entry.are_children_changed = true;
+}
+
 void TreeEdit::CountChild(const std::string& path, int32_t change) {
   Entry& parent = EntryOf(path);
   Children& children = parent.facts.children;

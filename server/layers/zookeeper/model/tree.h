@@ -62,6 +62,7 @@ class TreeEdit {
   void Delete(const std::string& path);
   void SetData(const std::string& path, const Data& data);
   void SetAcl(const std::string& path, std::string acl);
+  void RaiseSequence(const std::string& path, int32_t at_least);
 
   void Commit(NewsWriter* news);
 

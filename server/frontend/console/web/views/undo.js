@@ -10,9 +10,6 @@ import {count, dateTime, duration, number, parseRevision, shellWord} from '../fo
 import {checkbox, choice, field, valuesOf} from '../forms.js';
 import {poll} from '../poll.js';
 import {restartable} from '../scope.js';
-import {prefixSpan} from '../spans.js';
-import {census} from '../store.js';
-import {findDeletions, isWrite, planUndo, writeUndo} from '../undo.js';
 import {valueSummary} from '../value_view.js';
 import {
   badge,
@@ -31,16 +28,17 @@ import {
   toast,
 } from '../widgets.js';
 
-const ROWS_PER_VERDICT = 100;
+const UNDO_TIMEOUT_MS = 300000;
 const OUT_OF_RANGE = 11;
 const MOMENTS = {deletion: 'before the last deletion', time: 'a time', revision: 'a revision'};
 const VERDICTS = {
-  delete: ['problem', 'delete'],
-  overwrite: ['warning', 'overwrite'],
-  restore: ['ok', 'restore'],
-  keepChanged: ['plain', 'keep: changed since'],
-  keepNew: ['plain', 'keep: created since'],
-  skipLeased: ['plain', 'skip: lease has ended'],
+  DELETE: ['problem', 'delete'],
+  OVERWRITE: ['warning', 'overwrite'],
+  RESTORE: ['ok', 'restore'],
+  KEEP_CHANGED: ['plain', 'keep: changed since'],
+  KEEP_NEW: ['plain', 'keep: created since'],
+  SKIP_LEASED: ['plain', 'skip: lease has ended'],
+  SKIP_TIED: ['plain', 'skip: part of a session or an instance'],
 };
 // Each rule is [label, flag of keelctl undo].
 const RULES = {
@@ -93,8 +91,8 @@ function windows({members}) {
   ];
 }
 
-// Returns {revision, warning} for the moment that the form names, or null if the history has no deletion.
-async function findMoment(prefix, values, present, signal) {
+// Returns {revision, warning} for the moment that the form names. The member finds the last deletion itself.
+async function findMoment(values, signal) {
   if (values.to === 'revision') return {revision: parseRevision(values.revision)};
   if (values.to === 'time') {
     const found = await call('keel/history/revision', {unix_micros: BigInt(Date.parse(values.time)) * 1000n}, signal);
@@ -103,15 +101,13 @@ async function findMoment(prefix, values, present, signal) {
       `The revisions up to ${found.at_most} were too close to that time to tell. They count as later.`;
     return {revision: parseRevision(found.at_least), warning};
   }
-  const found = await findDeletions(prefix, present, signal);
-  if (found === null) return null;
-  const {last, largest} = found;
-  const warning = largest !== last && [
-    `The last deletion took ${count(last.keys, 'key')}, but an earlier one took ${number(largest.keys)}. `,
-    h('a', {href: address('undo', {prefix, revision: largest.revision - 1n})}, 'Go back to before that one'),
-  ];
-  return {revision: last.revision - 1n, warning};
+  return {};
 }
+
+const largerDeletion = (prefix, {larger_revision: revision, larger_keys: keys}) => [
+  `An earlier deletion took more than the last one: ${count(Number(keys), 'key')}. `,
+  h('a', {href: address('undo', {prefix, revision: BigInt(revision) - 1n})}, 'Go back to before that one'),
+];
 
 function archiveAdvice(prefix, values) {
   let moment = '--before-delete';
@@ -124,15 +120,20 @@ function archiveAdvice(prefix, values) {
   ];
 }
 
-function stepRow({key, past, now, verdict}) {
-  const shown = (pair) => (pair ? h('bdi.key', valueSummary(pair.value, 60)) : muted('absent'));
+function stepRow({past, now, verdict}) {
+  const {key, name} = past ?? now;
+  const valueOf = (object) => atob(object?.value ?? '');
+  const shown = (object) =>
+    object
+      ? [h('bdi.key', valueSummary(valueOf(object), 60)), object.remark && muted(` ${atob(object.remark)}`)]
+      : muted('absent');
   const compare = () =>
     inform('From the current value to the earlier one', [
-      h('p', keyText(key)),
-      diffView(now?.value ?? '', past?.value ?? ''),
+      h('p', keyText(atob(name ?? key))),
+      diffView(valueOf(now), valueOf(past)),
     ]);
   return [
-    keyLink(key),
+    name ? keyText(atob(name)) : keyLink(atob(key)),
     badge(...VERDICTS[verdict]),
     shown(past),
     shown(now),
@@ -140,8 +141,9 @@ function stepRow({key, past, now, verdict}) {
   ];
 }
 
-async function confirmAndWrite(target, prefix, revision, writes) {
-  const keys = count(writes.length, 'key');
+async function confirmAndWrite(target, prefix, request, changes) {
+  const {revision} = request;
+  const keys = count(changes, 'key');
   const question = h(
     'p',
     `${keys} below `,
@@ -149,75 +151,82 @@ async function confirmAndWrite(target, prefix, revision, writes) {
     ` will be as at revision ${revision}. Readers can see a large undo half done.`,
   );
   if (!(await confirmAction('Undo these changes?', question, 'Undo'))) return;
-  const progress = h('progress', {max: writes.length, value: 0, 'aria-label': 'Keys written'});
+  const progress = h('progress', {'aria-label': 'Keys written'});
   fill(target, h('div.toolbar', 'Undoing…', progress));
   const holdPage = (event) => event.preventDefault();
   addEventListener('beforeunload', holdPage);
-  const {written, conflicts, error} = await writeUndo(writes, (done) => (progress.value = done));
+  const answer = await call('keel/undo', request, undefined, UNDO_TIMEOUT_MS).catch((failure) => ({failure}));
+  const [written, conflicts] = [Number(answer.written ?? 0), Number(answer.conflicts ?? 0)];
+  const error = answer.failure ?? (answer.error && new Error(atob(answer.error)));
   removeEventListener('beforeunload', holdPage);
-  const outcome = `Changed ${error?.isTransient ? 'at least ' : ''}${number(written)} of ${keys}.`;
+  const outcome = `Changed ${answer.error || error?.isTransient ? 'at least ' : ''}${number(written)} of ${keys}.`;
   if (!target.isConnected) toast(outcome);
   fill(
     target,
     notice(
-      written === writes.length ? 'ok' : 'warning',
+      written === changes ? 'ok' : 'warning',
       outcome,
       ' ',
       h('a', {href: address('keys', {prefix})}, 'Show the keys'),
     ),
     error && problem(error, `To go on, preview revision ${revision} again.`),
-    conflicts.length > 0 && [
-      h('p', `${count(conflicts.length, 'key')} changed or lost a lease after the preview, and stayed untouched:`),
+    conflicts > 0 && [
+      h('p', `${count(conflicts, 'key')} changed or lost a lease after the preview, and stayed untouched:`),
       h(
         'ul.plain',
-        conflicts.slice(0, ROWS_PER_VERDICT).map((key) => h('li', keyLink(key))),
+        answer.conflict_keys.map((key) => h('li', keyLink(atob(key)))),
       ),
     ],
   );
 }
 
 async function showPreview(target, prefix, values, signal) {
-  const {revision: present} = await census(prefixSpan(prefix), signal);
-  const moment = await findMoment(prefix, values, present, signal);
-  if (moment === null)
+  const moment = await findMoment(values, signal);
+  const rules = {
+    overwrite: Boolean(values.overwrite),
+    delete_new: Boolean(values.deleteNew),
+    drop_ended_leases: Boolean(values.dropLeases),
+  };
+  const request = {prefix: btoa(prefix), revision: moment.revision, rules};
+  const plan = await call('keel/undo', request, signal, UNDO_TIMEOUT_MS);
+  const {revision, present} = plan;
+  if (!revision)
     return fill(
       target,
       notice('plain', 'The history has no deletion below this prefix.'),
       archiveAdvice(prefix, values),
     );
-  const {revision, warning} = moment;
-  const steps = await planUndo({prefix, revision, present, rules: values}, signal);
-  const writes = steps.filter(isWrite);
-  const warnings = writes.length > 0 && (await folderWarnings(prefix));
-  const groups = Object.keys(VERDICTS)
-    .map((verdict) => steps.filter((step) => step.verdict === verdict))
-    .filter(({length}) => length > 0);
+  const warning = moment.warning || (plan.larger_keys && largerDeletion(prefix, plan));
+  const changes = Number(plan.changes ?? 0);
+  const warnings = changes > 0 && (await folderWarnings(prefix));
+  const groups = Object.keys(VERDICTS).flatMap((name) => (plan.groups ?? []).filter(({verdict}) => verdict === name));
   const total = (group) =>
-    badge(VERDICTS[group[0].verdict][0], `${number(group.length)} to ${VERDICTS[group[0].verdict][1]}`);
-  const write = () => confirmAndWrite(target, prefix, revision, writes);
+    badge(VERDICTS[group.verdict][0], `${number(Number(group.count))} to ${VERDICTS[group.verdict][1]}`);
+  const write = () => confirmAndWrite(target, prefix, {...request, revision, present}, changes);
   fill(
     target,
     h('h2', keyText(prefix), ` at revision ${revision}`),
     warning && notice('warning', warning),
+    plan.warning && notice('plain', `Note that ${plan.warning}.`),
     warnings,
     h(
       'div.toolbar',
       groups.map(total),
-      writes.length > 0 &&
+      changes > 0 &&
         h(
           'div.actions',
           h('span.muted.read-only', 'Switch on “Allow edits” to undo.'),
-          h('button.primary.edit', {onclick: write}, `Change ${count(writes.length, 'key')}`),
+          h('button.primary.edit', {onclick: write}, `Change ${count(changes, 'key')}`),
         ),
     ),
-    steps.length === 0
+    groups.length === 0
       ? empty('Nothing to undo', 'The keys are as they were then.')
       : table(
           ['Key', 'Step', 'Then', 'Now', ''],
-          groups.flatMap((group) => group.slice(0, ROWS_PER_VERDICT).map(stepRow)),
+          groups.flatMap(({steps = []}) => steps.map(stepRow)),
         ),
-    groups.some(({length}) => length > ROWS_PER_VERDICT) &&
-      h('p.muted', `The first ${ROWS_PER_VERDICT} keys of each kind are listed.`),
+    groups.some((group) => Number(group.count) > (group.steps?.length ?? 0)) &&
+      h('p.muted', 'Only the first keys of each kind are listed.'),
   );
 }
 

@@ -58,7 +58,8 @@ export function zookeeperView({root, parameters, signal}) {
   const [stat, children, data, acl] = [h('div'), h('section'), h('section'), h('section')];
   let format = parameters.as;
   let shownData;
-  root.append(heading(ancestry(path)), errors, stat, h('div.split.node', children, h('div', data, acl)));
+  const undo = h('a.button.edit', {href: address('undo', {prefix: `/keel/zookeeper/nodes${path}`})}, 'Undo changes');
+  root.append(heading(ancestry(path), undo), errors, stat, h('div.split.node', children, h('div', data, acl)));
   followArrowKeys(children, signal);
   const refresh = async () => {
     const [node, page] = await Promise.all([readNode(path, signal), readChildren(path, after, PAGE, signal)]);
