@@ -198,6 +198,7 @@ void Driver::Execute(Ready ready) {
   if (ready.append) {
     for (const Entry& entry : ready.append->entries) {
       if (entry.type == EntryType::kMembership) env_.state_machine->OnMembershipAppended(entry);
+      if (entry.type == EntryType::kCommand) env_.state_machine->OnCommandAppended(entry);
     }
   }
   if (!ready.messages.empty()) env_.transport->Send(std::move(ready.messages));

@@ -36,6 +36,7 @@ target_link_libraries(keel_server_store
   PUBLIC keel_server_cluster
   PRIVATE keel_certificate keel_storage_export OpenSSL::Crypto PkgConfig::CRYPT absl::btree)
 
+server_unit(recipes holders)
 server_unit(recipes . lock)
 server_unit(recipes objects)
 target_link_libraries(keel_server_recipes PUBLIC keel_server_store keel_records)

@@ -27,6 +27,14 @@ const objects::Model& ObjectModel() {
   return model;
 }
 
+std::vector<const LockSource*> LocksOfLayers() {
+  std::vector<const LockSource*> sources;
+  for (const Layer* const layer : Layers()) {
+    if (layer->locks() != nullptr) sources.push_back(layer->locks());
+  }
+  return sources;
+}
+
 std::vector<LayerSetting> SettingsOfLayers(LayerSettings* settings) {
   std::vector<LayerSetting> all;
   for (const Layer* const layer : Layers()) std::ranges::copy(layer->Settings(settings), std::back_inserter(all));

@@ -10,6 +10,7 @@ namespace keel::server {
 
 class Families;
 class Layer;
+class LockSource;
 
 std::vector<const Layer*> Layers();
 
@@ -17,6 +18,7 @@ std::vector<const Layer*> Layers();
 
 const Families& AllFamilies();
 
+std::vector<const LockSource*> LocksOfLayers();
 std::vector<LayerSetting> SettingsOfLayers(LayerSettings* settings);
 absl::Status ValidateLayers(const LayerSettings& settings);
 

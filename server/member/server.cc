@@ -642,7 +642,7 @@ class ServerImpl final : public Server {
                                             .auth = auth_,
                                             .limits = config_.client_limits});
     AtStop([this] { store_->Join(); });
-    locks_.emplace(&*store_);
+    locks_.emplace(&*store_, LocksOfLayers());
     layers_.emplace(&config_, &member_, &*store_, &connections_, tls_.client_port());
     metrics_->SetReplies([this] { return store_->reply_stats(); });
     metrics_->SetNamespaces([this] { return store_->namespaces(); });

@@ -109,6 +109,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddUndoCommand(app, context, outcome);
   AddLeaseCommands(app, context, outcome);
   AddLockCommands(app, context, outcome);
+  AddLocksCommands(app, context, outcome);
   AddServiceCommands(app, context, outcome);
   AddConfigCommands(app, context, outcome);
   AddClusterCommands(app, context, outcome);
@@ -134,7 +135,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddToolCommands(app, context, outcome);
   KeepWordsAsTyped(app);
   PutIntoGroup(app, kKeyValueGroup, {"put", "get", "del", "txn", "watch", "history", "diff", "undo", "compaction"});
-  PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "elect", "service", "config"});
+  PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "locks", "elect", "service", "config"});
   PutIntoGroup(app, kOperationsGroup,
                {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot", "archive",
                 "restore", "namespace", "make-mirror", "migrate", "import", "zookeeper",
@@ -193,7 +194,7 @@ int Run(const Invocation& invocation, std::istream& in, std::ostream& out, std::
   CommandLine line = ReadCommandLine(app, invocation.args);
   context.after_dashes = std::move(line.after_dashes);
   context.had_dashes = line.had_dashes;
-  const bool is_group = !line.command->get_subcommands([](const CLI::App*) { return true; }).empty();
+  const bool is_group = line.command->get_require_subcommand_min() > 0;
   if (!line.unknown.empty() || (is_group && !line.help && !line.unknown_flag.empty())) {
     const Outcome unknown = UnknownCommand(app, line);
     err << "Error: " << unknown.message << "\n";

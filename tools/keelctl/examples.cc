@@ -65,6 +65,13 @@ keelctl diff /config/app /config/app.new   # two keys)"},
     {"keelctl lease list", R"(keelctl lease list)"},
     {"keelctl lease keep-alive", R"(keelctl lease keep-alive 694d81417acd4f10  # until interrupted
 keelctl lease keep-alive --once 694d81417acd4f10)"},
+    {"keelctl locks list", R"(keelctl locks                            # the locks and elections of all protocols
+keelctl locks list backup                # those with this text in their names
+keelctl locks list --protocol zookeeper)"},
+    {"keelctl locks show", R"(keelctl locks show /locks/backup)"},
+    {"keelctl locks break", R"(keelctl locks break /locks/backup
+keelctl locks break /locks/backup --dry-run  # what else would its holder lose?
+# The holder's session is not renewed any more. The lock passes on when the holder lets go, or when its TTL is over.)"},
     {"keelctl lock", R"(keelctl lock /locks/backup -- ./backup.sh  # run a command under the lock, then let go
 keelctl lock /locks/backup                 # hold it until Ctrl-C
 keelctl lock --try --note nightly /locks/backup -- ./backup.sh

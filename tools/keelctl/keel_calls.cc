@@ -11,6 +11,8 @@
 namespace keel::ctl {
 namespace {
 
+constexpr char kLockListPath[] = "/keel.api.Locks/LockList";
+constexpr char kLockBreakPath[] = "/keel.api.Locks/LockBreak";
 constexpr char kMigrationStepPath[] = "/keel.api.Migration/MigrationStep";
 constexpr char kMigrationStatusPath[] = "/keel.api.Migration/MigrationStatus";
 constexpr char kRevisionAtPath[] = "/keel.api.History/RevisionAt";
@@ -23,7 +25,8 @@ constexpr char kDrainPath[] = "/keel.api.Objects/Drain";
 
 // Calls a method that may safely be repeated.
 template <const char* kPath, typename Response, typename Request>
-absl::StatusOr<Response> CallByPath(Client& client, const Request& request, const CallOptions& options) {
+absl::StatusOr<Response> CallByPath(Client& client, const Request& request, const CallOptions& options,
+                                    const char* since = "0.3") {
   const auto send = [](client::Connection& connection, grpc::ClientContext* context, const Request& sent,
                        grpc::CompletionQueue* queue) {
     static const std::string path = kPath;  // gRPC keeps a pointer to it.
@@ -33,10 +36,11 @@ absl::StatusOr<Response> CallByPath(Client& client, const Request& request, cons
     return reader;
   };
   return client::Await<Response>([&](Callback<Response> done) {
-    auto finish = [done = std::move(done)](const absl::Status& status, Response& response) {
+    auto finish = [since, done = std::move(done)](const absl::Status& status, Response& response) {
       if (status.ok()) return done(std::move(response));
       if (!absl::IsUnimplemented(status)) return done(status);
-      done(absl::UnimplementedError(absl::StrCat("--endpoints must name Keel 0.3 or newer: ", status.message())));
+      done(absl::UnimplementedError(
+          absl::StrCat("--endpoints must name Keel ", since, " or newer: ", status.message())));
     };
     // The call deletes itself when it has finished.
     auto* const call = new client::UnaryCall<Request, Response, decltype(finish)>(
@@ -62,6 +66,14 @@ absl::StatusOr<Response> CallNewMember(Client& client, const Request& request, C
 }
 
 }  // namespace
+
+absl::StatusOr<api::LockListResponse> CallLockList(Client& client, const api::LockListRequest& request) {
+  return CallByPath<kLockListPath, api::LockListResponse>(client, request, {}, "0.4");
+}
+
+absl::StatusOr<api::LockBreakResponse> CallLockBreak(Client& client, const api::LockBreakRequest& request) {
+  return CallByPath<kLockBreakPath, api::LockBreakResponse>(client, request, {}, "0.4");
+}
 
 absl::StatusOr<api::MigrationResponse> CallMigrationStep(Client& client, const api::MigrationStepRequest& request) {
   return CallByPath<kMigrationStepPath, api::MigrationResponse>(client, request, {});

@@ -6,12 +6,15 @@
 #include "keel/client.h"
 #include "proto/keel_history.pb.h"
 #include "proto/keel_import.pb.h"
+#include "proto/keel_locks.pb.h"
 #include "proto/keel_migration.pb.h"
 #include "proto/keel_object.pb.h"
 #include "proto/keel_token.pb.h"
 
 namespace keel::ctl {
 
+absl::StatusOr<api::LockListResponse> CallLockList(Client& client, const api::LockListRequest& request);
+absl::StatusOr<api::LockBreakResponse> CallLockBreak(Client& client, const api::LockBreakRequest& request);
 absl::StatusOr<api::MigrationResponse> CallMigrationStep(Client& client, const api::MigrationStepRequest& request);
 absl::StatusOr<api::MigrationResponse> CallMigrationStatus(Client& client);
 absl::StatusOr<api::RevisionAtResponse> CallRevisionAt(Client& client, absl::Time time, const CallOptions& call);

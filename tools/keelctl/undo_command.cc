@@ -13,6 +13,7 @@
 #include "server/recipes/objects/change_writer.h"
 #include "tools/keelctl/age_flags.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/confirm.h"
 #include "tools/keelctl/event_line.h"
 #include "tools/keelctl/progress_bar.h"
 #include "tools/keelctl/target_time.h"
@@ -55,32 +56,8 @@ Outcome ResolveUndoTarget(const UndoFlags& flags, UndoTarget* target) {
       absl::StrCat("--to-time: '", flags.time, "' is no time with a zone; write it as 2026-03-01T12:00:04Z"));
 }
 
-// Lets a signal end the process for as long as this object lives.
-class FatalSignal {
- public:
-  explicit FatalSignal(int number) : number_(number) {
-    struct sigaction fatal = {};
-    fatal.sa_handler = SIG_DFL;
-    sigaction(number, &fatal, &before_);
-  }
-  ~FatalSignal() { sigaction(number_, &before_, nullptr); }
-
- private:
-  const int number_;
-  struct sigaction before_ = {};
-};
-
 Outcome ConfirmUndo(Context& context, int64_t keys) {
-  // The stream would resume its read after a handled signal. Nothing needs cleaning up at this point.
-  const FatalSignal interrupt(SIGINT);
-  const FatalSignal terminate(SIGTERM);
-  context.out << std::flush;
-  context.err << "Change " << keys << (keys == 1 ? " key" : " keys") << "? [y/N] " << std::flush;
-  std::string answer;
-  if (!std::getline(context.in, answer)) context.err << "\n";
-  answer = absl::AsciiStrToLower(absl::StripAsciiWhitespace(answer));
-  if (answer == "y" || answer == "yes") return Outcome::Ok();
-  return {kExitError, "nothing was changed; answer y, or pass --yes"};
+  return Outcome::Of(Confirm(context, absl::StrCat("Change ", keys, keys == 1 ? " key?" : " keys?")));
 }
 
 Outcome UndoFailure(const absl::Status& status) {

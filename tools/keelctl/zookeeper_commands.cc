@@ -9,6 +9,7 @@
 #include "server/layers/zookeeper/model/acl.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/json_line.h"
+#include "tools/keelctl/keel_calls.h"
 #include "tools/keelctl/text.h"
 #include "tools/keelctl/zookeeper_import.h"
 
@@ -52,6 +53,18 @@ std::string AclText(const std::string& packed) {
   });
 }
 
+// A member before version 0.4 cannot tell.
+std::string OwnerAddress(Client& client, const std::string& path) {
+  api::LockListRequest request;
+  request.set_name(path);
+  request.set_protocol("zookeeper");
+  const api::LockListResponse listed = CallLockList(client, request).value_or(api::LockListResponse());
+  for (const api::ListedLock& lock : listed.locks()) {
+    if (!lock.places().empty() && !lock.places(0).address().empty()) return lock.places(0).address();
+  }
+  return "unknown";
+}
+
 absl::Status ShowNode(Context& context, Client& client, const std::string& path, bool only_data) {
   int64_t revision = 0;
   KEEL_ASSIGN_OR_RETURN(const zk::WholeNode whole, FetchNode(client, path, &revision));
@@ -74,6 +87,7 @@ absl::Status ShowNode(Context& context, Client& client, const std::string& path,
                                    {"aversion", node.aversion},
                                    {"children", whole.children.count},
                                    {"data", data}};
+  if (node.kind == zk::Kind::kEphemeral && !only_data) fields["client"] = OwnerAddress(client, path);
   if (only_data) {
     context.out << data;
   } else if (context.flags.format == Format::kJson) {

@@ -72,6 +72,9 @@ void AddLeaseForwardMethods(RpcMethods* methods, const PeerIdentity* identity, D
   AddRenewalsMethod<peer::RecallRenewalsRequest, peer::RecallRenewalsResponse>(
       methods, "Recall", identity, delivery,
       [](RenewalRecorder& memory, const auto& request) { return memory.Recall(request); });
+  AddRenewalsMethod<peer::LeaseClientsRequest, peer::LeaseClientsResponse>(
+      methods, "Clients", identity, delivery,
+      [](RenewalRecorder& memory, const auto& request) { return memory.Clients(request); });
   AddPeerMethod<peer::RenewRequest, peer::RenewResponse>(
       methods, kLeaseForward, "Renew",
       [identity, delivery](const peer::RenewRequest& request, absl::Time deadline,
@@ -133,6 +136,12 @@ void LeaseForwardClient::RecallRenewals(RpcChannel* channel, peer::RecallRenewal
                                         absl::Time deadline, LeaseForwarder::Recalled done) {
   request.set_founding_id(identity_.founding_id());
   calls_.Ask<peer::RecallRenewalsResponse>(channel, "/keel.peer.Renewals/Recall", request, deadline, std::move(done));
+}
+
+void LeaseForwardClient::AskForClients(RpcChannel* channel, peer::LeaseClientsRequest request, absl::Time deadline,
+                                       LeaseForwarder::ClientsFound done) {
+  request.set_founding_id(identity_.founding_id());
+  calls_.Ask<peer::LeaseClientsResponse>(channel, "/keel.peer.Renewals/Clients", request, deadline, std::move(done));
 }
 
 }  // namespace keel::server

@@ -34,6 +34,8 @@ class LeaseForwardClient {
                       LeaseForwarder::Recorded done);
   void RecallRenewals(RpcChannel* channel, peer::RecallRenewalsRequest request, absl::Time deadline,
                       LeaseForwarder::Recalled done);
+  void AskForClients(RpcChannel* channel, peer::LeaseClientsRequest request, absl::Time deadline,
+                     LeaseForwarder::ClientsFound done);
 
   // Cancels what is under way, whose `done` is then called with an error, and waits for it. Idempotent.
   void Stop() { calls_.Stop(); }

@@ -224,6 +224,13 @@ class PeerNetworkImpl final : public PeerNetwork {
     lease_client_.RecallRenewals(channel.get(), request, deadline, std::move(done));
   }
 
+  void AskForClients(raft::MemberId to, const peer::LeaseClientsRequest& request, absl::Time deadline,
+                     ClientsFound done) override {
+    const std::shared_ptr<RpcChannel> channel = ChannelTo(to);
+    if (channel == nullptr) return done(absl::UnavailableError("the member is not connected"));
+    lease_client_.AskForClients(channel.get(), request, deadline, std::move(done));
+  }
+
   // --- PeerNetwork
 
   void Attach(raft::Node* node, LeaseTarget* leases, Delivery::IncomingDir incoming_dir) override {

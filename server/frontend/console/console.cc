@@ -30,7 +30,6 @@ namespace {
 // However many pages are open, the members are sampled no more often than this.
 constexpr absl::Duration kOverviewLifetime = absl::Milliseconds(900);
 constexpr int kQueuedRequestsMax = 64;  // The limit applies to each worker.
-constexpr size_t kLockNamesMax = 100;
 constexpr size_t kRevisionsMax = 500;
 
 // Requires Trusted Types but allows no policy, so assigning a string to innerHTML or a similar property is an error.
@@ -87,12 +86,6 @@ class ConsoleImpl final : public Console {
     } else if (name == "ages") {
       Answer(request, {}, &searcher_, std::move(done),
              [this, query](const auto&) { return Ages(query.All("revision")); });
-    } else if (name == "lock-leases") {
-      const ConsoleRead read{.name = {"etcdserverpb.Lease", "LeaseLeases"},
-                             .terms = {.needs = NeedsOf(etcdserverpb::LeaseLeasesRequest())},
-                             .shows_keys = true};
-      Answer(request, read, &searcher_, std::move(done),
-             [query](const auto& state) { return LeasesOfLocks(state, query.First("text")); });
     } else if (name == "search") {
       Search(request, query, std::move(done));
     } else {
@@ -175,14 +168,6 @@ class ConsoleImpl final : public Console {
     }
     if (const std::optional<std::string>& next = found->next; next.has_value())
       json["next"] = absl::Base64Escape(*next);
-    return JsonResponse(JsonText(json));
-  }
-
-  // Returns the lease ids of the locks whose names contain `text`. The page gets their keys from the gateway.
-  static HttpResponse LeasesOfLocks(const storage::StateStore& state, const std::string& text) {
-    const LockLeases found = FindLockLeases(state, text, kLockNamesMax);
-    nlohmann::json json = {{"leases", nlohmann::json::array()}, {"names", found.names}};
-    for (const int64_t lease : found.leases) json["leases"].push_back(absl::StrCat(lease));
     return JsonResponse(JsonText(json));
   }
 

@@ -38,17 +38,4 @@ struct KeyMatches {
 // Finds the keys that match `search`. Reads only the index, not the values.
 absl::StatusOr<KeyMatches> SearchKeys(const storage::KeyspaceReader& keys, const KeySearch& search);
 
-// Returns the name of the lock, election, read-write lock or semaphore that `key` belongs to, as a view into `key`.
-// Returns nullopt if `key` and `lease` match none of their key formats.
-std::optional<std::string_view> LockNameOf(std::string_view key, int64_t lease);
-
-struct LockLeases {
-  // Holds one lease for each of the first `names_max` locks in name order, without duplicates.
-  std::vector<int64_t> leases;
-  size_t names = 0;  // The total number of matching locks, which may exceed `names_max`.
-};
-
-// Finds the leases of the locks whose names contain `text`.
-LockLeases FindLockLeases(const storage::StateStore& store, std::string_view text, size_t names_max);
-
 }  // namespace keel::server

@@ -17,6 +17,7 @@ std::span<const EtcdMethod> EtcdMethods() {
   constexpr const char* kAuth = "etcdserverpb.Auth";
   constexpr const char* kLock = "v3lockpb.Lock";
   constexpr const char* kElection = "v3electionpb.Election";
+  constexpr const char* kLocks = "keel.api.Locks";
   constexpr const char* kHealth = "grpc.health.v1.Health";
   constexpr const char* kKeelCluster = "keel.api.Cluster";
   constexpr const char* kNamespaces = "keel.api.Namespaces";
@@ -120,6 +121,9 @@ std::span<const EtcdMethod> EtcdMethods() {
     {{kKeelCluster, "UpgradeStatus"}, kUnary, "keel/upgrade/status",
      ServeUnary<api::UpgradeStatusRequest, api::UpgradeStatusResponse>},
     {{kKeelCluster, "Scrub"}, kWaiting, "keel/scrub", ServeUnary<api::ScrubRequest, api::ScrubResponse>},
+
+    {{kLocks, "LockList"}, kUnary, "keel/lock/list", ServeUnary<api::LockListRequest, api::LockListResponse>},
+    {{kLocks, "LockBreak"}, kUnary, "keel/lock/break", ServeUnary<api::LockBreakRequest, api::LockBreakResponse>},
 
     {{kNamespaces, "NamespaceSet"}, kUnary, "keel/namespace/set",
      ServeUnary<api::NamespaceSetRequest, api::NamespaceSetResponse>},

@@ -90,7 +90,7 @@ void Call::Renew(int64_t lease, std::function<void(bool)> then) {
   if (lease == 0) return then(false);
   const auto renewal = std::make_shared<std::pair<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>>();
   renewal->first.set_id(lease);
-  backend.store.Execute(Caller::Internal(), renewal->first, &renewal->second,
+  backend.store.Execute(Caller{.origin = &origin, .is_internal = true}, renewal->first, &renewal->second,
                         [self = shared_from_this(), renewal, then = std::move(then)](const absl::Status& status) {
                           status.ok() ? then(renewal->second.ttl() > 0) : self->Fail(status);
                         });

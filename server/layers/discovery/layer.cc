@@ -12,6 +12,7 @@
 #include "server/layers/discovery/objects.h"
 #include "server/layers/discovery/relister.h"
 #include "server/layers/discovery/services/service_guard.h"
+#include "server/layers/discovery/session_locks.h"
 #include "server/layers/layer.h"
 #include "server/recipes/reaper.h"
 
@@ -142,6 +143,7 @@ class Definition final : public Layer {
  public:
   const char* name() const override { return "discovery"; }
   const LayerObjects* objects() const override { return DiscoveryObjects(); }
+  const LockSource* locks() const override { return &SessionLocks(); }
   const CommandFamily* family() const override { return &Family(); }
 
   std::vector<LayerSetting> Settings(LayerSettings* settings) const override {

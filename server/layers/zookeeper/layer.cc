@@ -5,6 +5,7 @@
 #include "server/layers/layer.h"
 #include "server/layers/zookeeper/model/family.h"
 #include "server/layers/zookeeper/model/tree.h"
+#include "server/layers/zookeeper/node_locks.h"
 #include "server/layers/zookeeper/node_sweeper.h"
 #include "server/layers/zookeeper/objects.h"
 #include "server/layers/zookeeper/port/port.h"
@@ -111,6 +112,7 @@ class Definition final : public Layer {
  public:
   const char* name() const override { return "zookeeper"; }
   const LayerObjects* objects() const override { return NodeObjects(); }
+  const LockSource* locks() const override { return &NodeLocks(); }
   const CommandFamily* family() const override { return &Family(); }
 
   std::vector<LayerSetting> Settings(LayerSettings* settings) const override {
@@ -122,6 +124,8 @@ class Definition final : public Layer {
          "The user whose rights ZooKeeper's clients have while authentication is on. Without one they are refused."},
         {"zookeeper-super-digest", "", &own.port.super_digest,
          "The digest, USER:HASH, of a ZooKeeper login that passes every ACL."},
+        {"zookeeper-list-sessions", "false", &own.port.lists_sessions,
+         "Answer cons and dump, which show addresses, sessions and ephemeral nodes to everybody who reaches the port."},
         {"zookeeper-min-session-timeout", "4s", &own.port.session_timeout_min,
          "The shortest timeout that a ZooKeeper session gets."},
         {"zookeeper-max-session-timeout", "40s", &own.port.session_timeout_max,

@@ -18,6 +18,7 @@
 #include "raft/membership.h"
 #include "server/cluster/membership/stored_membership.h"
 #include "server/store/apply/command_executor.h"
+#include "server/store/apply/command_family.h"
 #include "server/store/apply/command_name.h"
 #include "server/store/apply/parse_command.h"
 #include "server/store/apply/request_check.h"
@@ -147,6 +148,19 @@ class ApplierImpl final : public Applier {
     command::MembershipContext context;
     if (!change.ok() || !context.ParseFromString(change->context)) return;
     member_events_.appended(entry.id.index, MembersOf(context));
+  }
+
+  void OnCommandAppended(const raft::Entry& entry) override {
+    const CommandOutline outline = OutlineOf(entry.payload.view());
+    if (const CommandFamily* const family = options_.families->Find(outline.family)) {
+      const std::string key = family->ends_lease_of(outline.family_request);
+      if (!key.empty()) leases_->OnEndOfKeyAppended(key, entry.id.index);
+    }
+    if (!outline.ends_lease) return;
+    command::Command command;
+    if (!ParseCommand(entry.payload.view(), &command)) return;
+    const int64_t lease = command.has_lease_revoke() ? command.lease_revoke().id() : command.lease_bar().id();
+    leases_->OnEndAppended(storage::LeaseId(lease), entry.id.index);
   }
 
   void OnLeadership(raft::Role role, raft::Term term, raft::MemberId leader) override {

@@ -8,6 +8,7 @@
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/command_family.h"
 #include "server/store/apply/namespace_commands.h"
+#include "server/store/lease/lease_bar.h"
 #include "server/store/rights/authorize.h"
 #include "storage/state/namespace_book.h"
 
@@ -103,6 +104,7 @@ absl::Status CommandExecutor::ExecuteFamily(const command::Command& command, Ste
     return absl::IsNotFound(keys.status()) ? absl::DataLossError(keys.status().message()) : keys.status();
   if (step->result->status = reply.status(); !reply.ok()) return absl::OkStatus();
   if (cost > 0 || keys.enforces_limits()) KEEL_RETURN_IF_ERROR(CheckNamespaceLimits(keys, batch));
+  KEEL_RETURN_IF_ERROR(CheckKeepsBars(keys, batch));
   KEEL_RETURN_IF_ERROR(DefineNamespace(*known, keys, &batch));
   const int64_t bytes_before = batch.stored_bytes();
   KEEL_RETURN_IF_ERROR(WriteOverlay(keys, family.first_lease(), &batch, step->effects));

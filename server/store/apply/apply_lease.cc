@@ -1,5 +1,6 @@
 // The commands that change leases, those of clients and those of the leader's lease keeper.
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -7,7 +8,9 @@
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "server/store/apply/command_executor.h"
+#include "server/store/apply/overlay.h"
 #include "server/store/apply/request_check.h"
+#include "server/store/lease/lease_bar.h"
 
 namespace keel::server {
 namespace {
@@ -15,6 +18,14 @@ namespace {
 // A leader's opinion about deadlines counts in its own term only. It may have been proposed by a leader that has been
 // replaced meanwhile, and be committed by its successor, which has renewed the lease since.
 absl::Status FormerLeader() { return absl::FailedPreconditionError("proposed by a former leader"); }
+
+// Bars have no effect at apply while a member runs, or is about to run, a version that ignores them.
+bool HonorsBars(const storage::ApplyBatch& batch) {
+  const auto is_older = [](uint32_t version) { return version != 0 && version < kLeaseBars.since; };
+  return std::ranges::none_of(batch.Members(), [&](const storage::MemberRecord& member) {
+    return is_older(member.version.running) || is_older(member.version.downgrade_target);
+  });
+}
 
 }  // namespace
 
@@ -72,7 +83,32 @@ absl::Status CommandExecutor::LeaseCheckpoint(const command::LeaseCheckpoint& ch
     const storage::LeaseId id{item.id()};
     const std::optional<storage::LeaseRecord> lease = step->batch->Lease(id);
     if (!lease.has_value() || (item.grant_index() != 0 && lease->grant_index != item.grant_index())) continue;
+    if (IsBarred(*lease) && HonorsBars(*step->batch)) continue;
     step->batch->LeaseCheckpoint(id, item.remaining_ttl());
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CommandExecutor::LeaseBar(const command::LeaseBar& bar, Step* step) {
+  if (step->result->status = alarms_.Gate(-1); !step->result->status.ok()) return absl::OkStatus();
+  if (!HonorsBars(*step->batch)) {
+    return absl::FailedPreconditionError("a lock can be broken only at cluster version 0.4; see `keelctl upgrade status`");
+  }
+  const storage::LeaseId id{bar.id()};
+  KEEL_ASSIGN_OR_RETURN(const std::optional<storage::KeyFacts> key, step->batch->Find(bar.key()));
+  const bool still_holds =
+      key.has_value() && key->create.value() == bar.key_created() && (key->lease == id || key->lease.value() == 0);
+  if (!still_holds || !step->batch->LeaseExists(id)) return errors::kLeaseNotFound();
+  step->batch->LeaseCheckpoint(id, kBarredTtl);
+  return absl::OkStatus();
+}
+
+absl::Status CheckKeepsBars(const Overlay& keys, const storage::ApplyBatch& batch) {
+  for (const auto& [key, stored] : keys.changes()) {
+    if (!stored.has_value() || stored->new_lease_seconds == 0) continue;
+    KEEL_ASSIGN_OR_RETURN(const std::optional<storage::KeyFacts> before, batch.Find(key));
+    const std::optional<storage::LeaseRecord> lease = before.has_value() ? batch.Lease(before->lease) : std::nullopt;
+    if (lease.has_value() && IsBarred(*lease) && HonorsBars(batch)) return errors::kLeaseNotFound();
   }
   return absl::OkStatus();
 }

@@ -89,6 +89,7 @@ absl::Status CommandExecutor::Dispatch(const command::Command& command, Step* st
     case Command::kLeaseCheckpoint:
       if (command.has_version_change()) return VersionChange(command.version_change(), step);
       if (!command.layout_change().empty()) return ApplyLayoutChange(command, step->position.index, step->batch);
+      if (command.has_lease_bar()) return LeaseBar(command.lease_bar(), step);
       return LeaseCheckpoint(command.lease_checkpoint(), step);
     case Command::kAlarm:
       return Alarm(command, step);

@@ -31,6 +31,9 @@ struct CommandFamily {
   FamilyCall (*parse)(const std::string& request) = nullptr;
   // Returns whether an imported request may pass a full store.
   bool (*only_deletes)(const std::string& request) = [](const std::string&) { return false; };
+  // Returns the key on the lease of a session that the request ends, or nothing. Renewals of that lease then wait for
+  // the request. It is called in Raft's turn for every request, so it must be quick.
+  std::string (*ends_lease_of)(std::string_view request) = [](std::string_view) { return std::string(); };
 
   // Only the family writes below this prefix, and a range that does not name the prefix leaves it out.
   std::string private_prefix;

@@ -1,6 +1,7 @@
 #include "server/store/apply/parse_command.h"
 
 #include <google/protobuf/io/coded_stream.h>
+#include <google/protobuf/wire_format_lite.h>
 
 namespace keel::server {
 
@@ -22,6 +23,27 @@ bool IsBarePut(std::string_view bytes) {
   int put_bytes = 0;
   return input.ExpectTag(kRequestIdTag) && input.ReadVarint64(&request_id) && input.ExpectTag(kPutTag) &&
          input.ReadVarintSizeAsInt(&put_bytes) && put_bytes == size - input.CurrentPosition();
+}
+
+CommandOutline OutlineOf(std::string_view bytes) {
+  using command::Command, command::FamilyCommand;
+  using google::protobuf::internal::WireFormatLite;
+  google::protobuf::io::CodedInputStream input(reinterpret_cast<const uint8_t*>(bytes.data()),
+                                               static_cast<int>(bytes.size()));
+  CommandOutline outline;
+  for (uint32_t tag = input.ReadTag(); tag != (Command::kFamilyFieldNumber << 3 | 2); tag = input.ReadTag()) {
+    const int field = WireFormatLite::GetTagFieldNumber(tag);
+    outline.ends_lease |= field == Command::kLeaseRevokeFieldNumber || field == Command::kLeaseBarFieldNumber;
+    if (tag == 0 || !WireFormatLite::SkipField(&input, tag)) return outline;
+  }
+  // Fields are encoded in the order of their numbers.
+  uint32_t size = 0;
+  if (input.ReadVarint32(&size) && input.ExpectTag(FamilyCommand::kFamilyFieldNumber << 3) &&
+      input.ReadVarint32(&outline.family) && input.ExpectTag(FamilyCommand::kRequestFieldNumber << 3 | 2) &&
+      input.ReadVarint32(&size)) {
+    outline.family_request = bytes.substr(static_cast<size_t>(input.CurrentPosition()), size);
+  }
+  return outline;
 }
 
 }  // namespace keel::server

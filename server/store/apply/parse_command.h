@@ -13,4 +13,12 @@ bool ParseCommand(std::string_view bytes, command::Command* command);
 // True if `bytes` hold a request id, a put and nothing else. Reads only the tags: the put may still be malformed.
 bool IsBarePut(std::string_view bytes);
 
+// What the tags of a command's fields tell, without a copy.
+struct CommandOutline {
+  bool ends_lease = false;  // It revokes or bars a lease.
+  uint32_t family = 0;
+  std::string_view family_request;
+};
+CommandOutline OutlineOf(std::string_view bytes);
+
 }  // namespace keel::server

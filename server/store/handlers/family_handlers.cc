@@ -67,6 +67,9 @@ class FamilyProposal : public std::enable_shared_from_this<FamilyProposal> {
     reply_.revision = result->revision;
     auto* const outcome = std::get_if<FamilyOutcome>(&result->response);
     if (outcome == nullptr) return done_(result->status);
+    if (const storage::LeaseId granted(command_.first_lease());
+        caller_.origin != nullptr && member_.state->Lease(granted).has_value())
+      member_.leases->NoteClient(granted, caller_.origin->address);
     if (ticket_ != nullptr) parts_.shares->KeepForLease(storage::LeaseId(command_.first_lease()), std::move(ticket_));
     parts_.trimmer->Count(command_, outcome->written_bytes);
     if (audits_changes_ && reply_.changed_keys.empty()) reply_.changed_keys = std::move(outcome->keys);

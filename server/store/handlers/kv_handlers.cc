@@ -49,6 +49,21 @@ void WhenReadable(const StoreParts& parts, const Caller& caller, bool serializab
   AwaitReadable(*parts.member, caller, std::move(read));
 }
 
+// A renewal does not wait for long while other clients' writes are applied. It then finds its lease in the state that
+// this member has, and the leader judges that lease. Only the current state can fail the read.
+template <typename Attempt>
+void ReadToRenew(const StoreParts& parts, const Caller& caller, Done done, Attempt attempt) {
+  constexpr absl::Duration kPatience = absl::Milliseconds(100);
+  auto read = [&parts, caller, done = std::move(done), attempt](const absl::Status& current) mutable {
+    Done judge = [&parts, caller, is_current = current.ok(), done = std::move(done), attempt](absl::Status status) mutable {
+      if (is_current || status.ok()) return done(std::move(status));
+      WhenReadable(parts, caller, /*serializable=*/false, ReadSize::kMany, std::move(done), std::move(attempt));
+    };
+    ReadState(parts, caller, ReadSize::kMany, std::move(judge), std::move(attempt));
+  };
+  parts.member->AwaitCurrent(parts.member->clock->Now() + kPatience, std::move(read));
+}
+
 ReadSize SizeOf(const etcdserverpb::RangeRequest& request) {
   return request.range_end().empty() ? ReadSize::kPoint : ReadSize::kMany;
 }
@@ -245,10 +260,12 @@ void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::C
 
 void ReadInView(const StoreParts& parts, const Caller& caller, Consistency consistency, ViewAttempt attempt,
                 Done done) {
-  WhenReadable(parts, caller, consistency == Consistency::kSerializable, ReadSize::kMany, std::move(done),
-               [&parts, attempt = std::move(attempt)](const std::shared_ptr<ReplyShare>& share) {
-                 return attempt(parts.member->View(), share);
-               });
+  auto read = [&parts, attempt = std::move(attempt)](const std::shared_ptr<ReplyShare>& share) {
+    return attempt(parts.member->View(), share);
+  };
+  const bool serializable = consistency == Consistency::kSerializable;
+  if (caller.is_renewal && !serializable && parts.member->HasCaughtUp()) return ReadToRenew(parts, caller, std::move(done), std::move(read));
+  WhenReadable(parts, caller, serializable, ReadSize::kMany, std::move(done), std::move(read));
 }
 
 }  // namespace keel::server

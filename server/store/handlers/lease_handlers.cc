@@ -1,8 +1,11 @@
 #include <utility>
 
+#include "server/cluster/versions/version_keeper.h"
 #include "server/store/apply/request_check.h"
 #include "server/store/guard/client_shares.h"
 #include "server/store/handlers.h"
+#include "server/store/lease/lease_bar.h"
+#include "server/store/store.h"
 #include "server/store/store_parts.h"
 
 namespace keel::server {
@@ -12,8 +15,10 @@ void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::L
   ClientShares& shares = *parts.shares;
   const auto ticket = shares.leases().Take(shares.HolderOf(caller.identity.get(), caller.origin));
   if (!ticket.ok()) return done(ticket.status());
-  done = [&shares, ticket = *ticket, response, done = std::move(done)](absl::Status status) mutable {
-    if (status.ok()) shares.KeepForLease(storage::LeaseId(response->id()), std::move(ticket));
+  done = [&parts, origin = caller.origin, ticket = *ticket, response, done = std::move(done)](absl::Status status) mutable {
+    const storage::LeaseId id{response->id()};
+    if (status.ok()) parts.shares->KeepForLease(id, std::move(ticket));
+    if (status.ok() && origin != nullptr) parts.member->leases->NoteClient(id, origin->address);
     done(std::move(status));
   };
   if (auto status = parts.admission->AdmitBytes(QuotaCost(request)); !status.ok()) {
@@ -76,12 +81,22 @@ void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::L
   member->FillHeader(member->state->current_revision().value(), response->mutable_header());
   response->set_id(request.id());
   const storage::LeaseId id{request.id()};
+  if (caller.origin != nullptr) member->leases->NoteClient(id, caller.origin->address);
   auto renewed = [response, done = std::move(done)](absl::StatusOr<int64_t> ttl) mutable {
     if (!ttl.ok()) return done(std::move(ttl).status());
     response->set_ttl(*ttl);
     done(absl::OkStatus());
   };
   member->leases->Renew(id, caller.deadline, std::move(renewed));
+}
+
+void Store::FindLeaseClients(const std::vector<storage::LeaseId>& ids, absl::AnyInvocable<void(LeaseAddresses)> done) const {
+  parts_.member->leases->FindClients(ids, std::move(done));
+}
+
+void Store::RequireLeaseBars(Done done) const {
+  VersionKeeper* const versions = parts_.member->versions;
+  versions == nullptr ? done(absl::OkStatus()) : versions->Require(kLeaseBars, std::move(done));
 }
 
 }  // namespace keel::server

@@ -19,6 +19,7 @@ struct LeaseCall {
   enum class Stage {
     kQueued,      // For leadership to be confirmed, for a leader to appear, or for the next attempt.
     kConfirming,  // A quorum is being asked whether this member still leads.
+    kCatchingUp,  // The answer depends on entries that this member may not have applied yet.
     kForwarding,  // The leader has been asked.
     kEnding,      // The lease has expired; its end is on the way.
     kClearing,    // Renewed; a checkpoint is being taken back.
@@ -36,6 +37,9 @@ struct LeaseCall {
 
   Stage stage = Stage::kQueued;
   absl::Time not_before = absl::InfinitePast();  // Of the next attempt.
+  bool has_caught_up = false;                    // All that was committed before its arrival is applied here.
+  bool gives_way = false;     // At its deadline the peer is told to ask again, because the rest of its batch is waiting.
+  bool was_put_off = false;   // The leader has told this member to ask again.
 };
 
 using LeaseCallPtr = std::shared_ptr<LeaseCall>;

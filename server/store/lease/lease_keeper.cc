@@ -18,8 +18,10 @@
 #include "base/errors.h"
 #include "base/job.h"
 #include "base/log.h"
+#include "server/store/lease/lease_bar.h"
 #include "server/store/lease/lease_call.h"
 #include "server/store/lease/lease_table.h"
+#include "server/store/lease/pending_ends.h"
 #include "server/store/lease/renewal_quorum.h"
 
 namespace keel::server {
@@ -149,6 +151,12 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     return IsPromoted() ? table_.Find(id, clock_->Now()) : std::nullopt;
   }
 
+  void NoteClient(storage::LeaseId id, const std::string& address) override { memory_.clients().Note(id, address); }
+
+  void FindClients(const std::vector<storage::LeaseId>& ids, absl::AnyInvocable<void(LeaseAddresses)> done) override {
+    memory_.clients().FindInCluster(ids, forwarder_, std::min(options_.election_timeout, absl::Seconds(1)), std::move(done));
+  }
+
   absl::Status CheckExpiry() const override {
     absl::MutexLock lock(&mutex_);
     // A leader that has no table yet cannot tell that nothing is due.
@@ -191,6 +199,13 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     for (Action& action : actions) action();
   }
 
+  void OnEndAppended(storage::LeaseId id, raft::Index index) override {
+    if (leads_) pending_ends_.Add({.index = index, .id = id});
+  }
+  void OnEndOfKeyAppended(const std::string& key, raft::Index index) override {
+    if (leads_) pending_ends_.Add({.index = index, .key = key});
+  }
+
   // A member that installs a snapshot does not lead; the next promotion reads the new state.
   void OnStateReplaced() override {
     absl::MutexLock lock(&mutex_);
@@ -206,6 +221,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     term_ = term;
     leader_ = leader;
     ++epoch_;
+    leads_ = IsLeader();
     progressed_at_ = clock_->Now();
     job_.Wake();
   }
@@ -252,6 +268,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       } else {
         const absl::Time now = clock_->Now();
         for (const LeaseCallPtr& call : calls) Enqueue(call, now);
+        if (calls.size() > 1 && IsPromoted()) LetSlowCallsGiveWay(calls, now);
         return;
       }
     }
@@ -265,6 +282,29 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     earliest_deadline_ = std::min(earliest_deadline_, call->deadline);
     queued_.push_back(call);
     job_.Wake();
+  }
+
+  // Returns whether an entry that is not applied here yet could change the answer. REQUIRES: IsPromoted().
+  bool MustCatchUp(const LeaseCall& call) const ABSL_SHARED_LOCKS_REQUIRED(mutex_) {
+    if (call.has_caught_up) return false;
+    if (call.kind == Kind::kTimeToLive) return true;
+    const std::optional<LeaseTable::Facts> facts = table_.Find(call.id, call.arrived);
+    return !facts.has_value() || facts->remaining == absl::ZeroDuration() || pending_ends_.Contains(call.id);
+  }
+
+  // A peer's batch has one answer, for which the renewals that need nothing applied must not wait.
+  void LetSlowCallsGiveWay(absl::Span<const LeaseCallPtr> batch, absl::Time now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    pending_ends_.Update(node_->applied());
+    std::vector<LeaseCall*> slow;
+    for (const LeaseCallPtr& call : batch) {
+      if (MustCatchUp(*call) || table_.Find(call->id, now).value_or(LeaseTable::Facts()).checkpoint != 0) slow.push_back(call.get());
+    }
+    if (slow.size() == batch.size()) return;
+    for (LeaseCall* const call : slow) {
+      call->gives_way = true;
+      call->deadline = std::min(call->deadline, now + kDeadlineTick);
+      earliest_deadline_ = std::min(earliest_deadline_, call->deadline);
+    }
   }
 
   // A forwarded call or a proposal that has no answer after this time is given up.
@@ -327,6 +367,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       table_.Postpone(worked_at_, node_->outages().Since(worked_at_, now), now);
     }
     worked_at_ = now;
+    if (IsLeader()) pending_ends_.Update(node_->applied());
     if (earliest_deadline_ <= now) EndOverdue(now, actions);
     if (confirmed_ != nullptr && IsPromoted()) ServeConfirmed(now, actions);
     RouteQueued(now, actions);
@@ -372,12 +413,14 @@ class LeaseKeeperImpl final : public LeaseKeeper {
         earliest_deadline_ = std::min(earliest_deadline_, call->deadline);
       }
     }
-    for (const LeaseCallPtr& call : overdue) Finish(call, WhyLate(*call), actions);
+    for (const LeaseCallPtr& call : overdue) {
+      call->gives_way ? Finish(call, LeaseTimeToLive{.ttl = kLeaseIsEnding}, actions) : Finish(call, WhyLate(*call), actions);
+    }
   }
 
   absl::Status WhyLate(const LeaseCall& call) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     if (IsLeader()) {
-      const bool unconfirmed = call.stage == Stage::kConfirming || call.stage == Stage::kQueued;
+      const bool unconfirmed = call.stage == Stage::kConfirming || call.stage == Stage::kCatchingUp || call.stage == Stage::kQueued;
       return unconfirmed ? errors::kLeadershipUnconfirmed() : errors::kTimedOut();
     }
     if (leader_ == raft::kNobody) return errors::kNoLeader();
@@ -388,31 +431,65 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   void RouteQueued(absl::Time now, Actions* actions) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     if (IsLeader()) {
       if (confirming_ != nullptr || confirmed_ != nullptr) return;
+      if (IsPromoted()) SetAsideSlowCalls(now, actions);
       if (!queued_.empty() || !IsPromoted()) Confirm(now, actions);
       return;
     }
     std::deque<LeaseCallPtr> later;
-    std::vector<LeaseCallPtr> renewals;
-    const auto flush = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
-      if (!renewals.empty()) Forward(std::move(renewals), now, actions);
-      renewals.clear();
+    // What the leader will hardly answer at once travels apart, within the limit of the look-ups.
+    std::vector<LeaseCallPtr> quick;
+    std::vector<LeaseCallPtr> slow;
+    const auto flush = [&](std::vector<LeaseCallPtr>& renewals) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+      if (!renewals.empty()) Forward(std::exchange(renewals, {}), now, actions);
     };
     for (LeaseCallPtr& call : queued_) {
       if (call->stage != Stage::kQueued) continue;
+      const bool is_slow = call->kind == Kind::kTimeToLive || call->was_put_off || !store_->Lease(call->id).has_value();
       if (call->route == Route::kThisMember) {
         Finish(call, errors::kLeaseLeaderElsewhere(), actions);
       } else if (leader_ == raft::kNobody || leader_ == self_ || call->not_before > now ||
-                 forwards_ >= LimitFor(call->kind, kForwardsMax)) {
+                 forwards_ >= LimitFor(is_slow ? Kind::kTimeToLive : Kind::kRenew, kForwardsMax)) {
         later.push_back(std::move(call));
       } else if (call->kind == Kind::kTimeToLive) {
         Forward({std::move(call)}, now, actions);
       } else {
+        std::vector<LeaseCallPtr>& renewals = is_slow ? slow : quick;
         renewals.push_back(std::move(call));
-        if (renewals.size() == kRenewalsPerForwardMax) flush();
+        if (renewals.size() == kRenewalsPerForwardMax) flush(renewals);
       }
     }
-    flush();
+    flush(quick);
+    flush(slow);
     queued_ = std::move(later);
+  }
+
+  // Leaves in the queue only the renewals that the table can answer. The other calls return after a read index.
+  void SetAsideSlowCalls(absl::Time now, Actions* actions) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    std::vector<LeaseCallPtr> slow;
+    absl::Time deadline = now;
+    for (const LeaseCallPtr& call : queued_) {
+      if (call->stage != Stage::kQueued) continue;
+      if (MustCatchUp(*call)) {
+        call->stage = Stage::kCatchingUp;
+        deadline = std::max(deadline, call->deadline);
+        slow.push_back(call);
+      } else if (call->kind == Kind::kTimeToLive) {
+        Finish(call, LookUp(call->id, now), actions);
+      }
+    }
+    std::erase_if(queued_, [](const LeaseCallPtr& call) { return call->stage != Stage::kQueued; });
+    if (slow.empty()) return;
+    auto caught_up = [this, epoch = epoch_, slow = std::move(slow)](const absl::Status& status, raft::Index /*at*/) {
+      absl::MutexLock lock(&mutex_);
+      if (epoch != epoch_) return;
+      for (const LeaseCallPtr& call : slow) {
+        call->has_caught_up = status.ok();
+        call->arrived = clock_->Now();  // Leases may have expired meanwhile.
+        Requeue(call, absl::InfinitePast());
+      }
+      if (status.ok()) job_.Wake();
+    };
+    actions->push_back([this, deadline, caught_up = std::move(caught_up)]() mutable { node_->ReadIndex(deadline, std::move(caught_up)); });
   }
 
   void Confirm(absl::Time now, Actions* actions) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
@@ -437,20 +514,17 @@ class LeaseKeeperImpl final : public LeaseKeeper {
         OnConfirmed(group, status);
       };
       if (renewed.empty()) return node_->ReadIndex(deadline, confirmed);
-      // The round that records the renewals also does the work of a read index (Thesis §6.4).
-      quorum_->Record(renewed,
-                      [this, deadline, confirmed, bound = node_->commit_bound()](RenewalQuorum::Outcome outcome) {
-                        switch (outcome) {
-                          case RenewalQuorum::Outcome::kConfirmed:
-                            if (bound <= node_->commit()) return node_->WaitApplied(bound, deadline, confirmed);
-                            [[fallthrough]];  // A read index finds out whether a follower has committed more, without
-                                              // waiting for disks.
-                          case RenewalQuorum::Outcome::kRecorded:
-                            return node_->ReadIndex(deadline, confirmed);
-                          case RenewalQuorum::Outcome::kFailed:
-                            return confirmed(errors::kLeaseLeaderElsewhere(), bound);
-                        }
-                      });
+      // The round that records the renewals also confirms the leadership (Thesis §6.4).
+      quorum_->Record(renewed, [this, deadline, confirmed](RenewalQuorum::Outcome outcome) {
+        switch (outcome) {
+          case RenewalQuorum::Outcome::kConfirmed:
+            return confirmed(absl::OkStatus(), {});
+          case RenewalQuorum::Outcome::kRecorded:
+            return node_->ReadIndex(deadline, confirmed);
+          case RenewalQuorum::Outcome::kFailed:
+            return confirmed(errors::kLeaseLeaderElsewhere(), {});
+        }
+      });
     });
   }
 
@@ -522,7 +596,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
 
   // A quorum has said that this member led at some moment since the group set out, thus after its renewals had arrived.
   // A successor, if there is one by now, knows of the renewals. So they hold, counted from the request, however long
-  // the answer took: the answer also waits until all that was committed is applied.
+  // the answer took.
   //
   // A leader whose Raft has lost time since the group set out (a stopped process, a disk that hangs) may have been
   // deposed long ago without knowing. It asks again, for clients that count the TTL from the answer.
@@ -562,12 +636,14 @@ class LeaseKeeperImpl final : public LeaseKeeper {
 
   void ServeRenewal(const LeaseCallPtr& call, absl::Time now, absl::Duration waited, ClearingCalls* to_clear,
                     Actions* actions) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    // The state knows of a revocation a moment before the table does.
+    const std::optional<storage::LeaseRecord> lease = store_->Lease(call->id);
+    if (!lease.has_value() || IsBarred(*lease)) return Finish(call, LeaseTimeToLive{.ttl = 0}, actions);
     int64_t ttl = 0;
     switch (table_.Renew(call->id, now, waited, &ttl)) {
       case LeaseTable::Renewal::kRenewed:
         renewals_.fetch_add(1, std::memory_order_relaxed);
-        // Its revocation may have been committed a moment ago.
-        Finish(call, LeaseTimeToLive{.ttl = store_->Lease(call->id).has_value() ? ttl : 0}, actions);
+        Finish(call, LeaseTimeToLive{.ttl = ttl}, actions);
         break;
       case LeaseTable::Renewal::kCheckpointed:
         renewals_.fetch_add(1, std::memory_order_relaxed);
@@ -808,6 +884,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
           const LeaseCallPtr& call = group->calls[i];
           if (call->stage != Stage::kForwarding) continue;
           if (!usable || (call->kind == Kind::kRenew && (*answers)[i].ttl == kLeaseIsEnding)) {
+            call->was_put_off |= usable;
             Requeue(call, next);
           } else {
             Finish(call, (*answers)[i], &actions);
@@ -826,6 +903,9 @@ class LeaseKeeperImpl final : public LeaseKeeper {
   Proposer* proposer_ = nullptr;
   LeaseForwarder* forwarder_ = nullptr;
   RenewalMemory memory_;
+  // It gets the entries of this member's own terms. Those of earlier terms are applied before the promotion.
+  PendingEnds pending_ends_{store_};
+  std::atomic<bool> leads_ = false;
 
   // The worker's.
   std::shared_ptr<RenewalQuorum> quorum_;  // Of the last term in which this member led.

@@ -91,6 +91,8 @@ class LeaseKeeper : public LeaseTarget {
   virtual void OnRevoked(storage::LeaseId id) = 0;
   // The log has got an entry that may revoke or bar the lease. No member has applied it yet if this member leads.
   virtual void OnEndAppended(storage::LeaseId /*id*/, raft::Index /*index*/) {}
+  // The same for the lease that a key is on.
+  virtual void OnEndOfKeyAppended(const std::string& /*key*/, raft::Index /*index*/) {}
   virtual void OnStateReplaced() = 0;  // A snapshot was installed.
   // A new leader continues the deadlines that a quorum knows. Other leases get their TTL plus one election timeout.
   virtual void OnLeadership(raft::Role role, raft::Term term, raft::MemberId leader) = 0;

@@ -10,6 +10,7 @@
 #include "proto/renewals.pb.h"
 #include "raft/node.h"
 #include "server/cluster/lease_calls.h"
+#include "server/store/lease/lease_clients.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
@@ -28,7 +29,7 @@ class RenewalMemory final : public RenewalRecorder {
   static constexpr size_t kLeasesMax = 400000;
 
   RenewalMemory(raft::MemberId self, const Clock* clock, const storage::StateStore* store)
-      : self_(self), clock_(*clock), store_(*store), since_(clock->Now()) {}
+      : self_(self), clock_(*clock), store_(*store), clients_(self, clock, store), since_(clock->Now()) {}
   // Must be called before Record() and Recall().
   void Attach(const raft::Node* node) { node_ = node; }
 
@@ -40,6 +41,11 @@ class RenewalMemory final : public RenewalRecorder {
   absl::StatusOr<peer::RecallRenewalsResponse> Recall(const peer::RecallRenewalsRequest& request) const override;
 
   void OnGranted(const storage::LeaseRecord& lease);
+
+  peer::LeaseClientsResponse Clients(const peer::LeaseClientsRequest& request) const override {
+    return clients_.Find(request);
+  }
+  LeaseClients& clients() { return clients_; }
 
  private:
   struct Heard {
@@ -57,6 +63,7 @@ class RenewalMemory final : public RenewalRecorder {
   const Clock& clock_;
   const storage::StateStore& store_;
   const raft::Node* node_ = nullptr;
+  LeaseClients clients_;
 
   mutable absl::Mutex mutex_;
   absl::Time since_ ABSL_GUARDED_BY(mutex_);

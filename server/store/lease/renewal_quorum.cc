@@ -94,7 +94,10 @@ void RenewalQuorum::Record(const std::vector<storage::LeaseId>& ids, absl::AnyIn
   const std::set<raft::MemberId> voters = AllVoters(status.membership);
   // A sole voter records nothing. Another member can lead only after a membership change, which invalidates earlier
   // records.
-  if (voters.size() == voters.count(status.id)) return done(Outcome::kRecorded);
+  if (voters.size() == voters.count(status.id)) {
+    const bool leads = status.role == raft::Role::kLeader && status.term == term_;
+    return done(leads ? Outcome::kConfirmed : Outcome::kRecorded);
+  }
   const absl::Time now = parts_.clock->Now();
   if (std::exchange(horizon_membership_, status.membership_index) != status.membership_index) horizon_ = now;
 

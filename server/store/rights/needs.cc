@@ -95,6 +95,10 @@ Needs NeedsOf(const command::Command& command) {
       return {.who = Needs::Who::kAnyUser};  // The family checks the rest.
     case Command::kLeaseCheckpoint:
       if (!command.layout_change().empty()) break;
+      if (const command::LeaseBar& bar = command.lease_bar(); command.has_lease_bar()) {
+        if (!bar.owner().empty()) return {.who = Needs::Who::kNamedUser, .user = bar.owner()};
+        return {.who = Needs::Who::kAnyUser, .leases = {{Access::kWrite, bar.id()}}};
+      }
       [[fallthrough]];
     case Command::kLeaseExpire:
     case Command::kMemberAttributes:

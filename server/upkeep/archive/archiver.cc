@@ -48,6 +48,7 @@ class ArchiverImpl final : public Archiver {
   bool Accepts(const raft::Payload& command) const override { return inner_.Accepts(command); }
   bool IsQuick(const raft::Entry& entry) const override { return inner_.IsQuick(entry); }
   void OnMembershipAppended(const raft::Entry& entry) override { inner_.OnMembershipAppended(entry); }
+  void OnCommandAppended(const raft::Entry& entry) override { inner_.OnCommandAppended(entry); }
   void OnLeadership(raft::Role role, raft::Term term, raft::MemberId leader) override {
     inner_.OnLeadership(role, term, leader);
   }

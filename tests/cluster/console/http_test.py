@@ -65,14 +65,12 @@ class ConsoleTest(unittest.TestCase):
         self.cluster.enable_auth()
         alice = self.cluster.sign_in("alice", "alice-secret")
         own = {"key": "/billing/", "range_end": "/billing0", "text": "RATE"}
-        for name, parameters in (("overview", {}), ("ages", {"revision": 1}), ("lock-leases", {}), ("search", own)):
+        for name, parameters in (("overview", {}), ("ages", {"revision": 1}), ("search", own)):
             self.assertEqual(self.api(name, **parameters)[1]["message"], "etcdserver: user name is empty")
             self.assertEqual(self.api(name, "wrong", **parameters)[0], 401)
         self.assertEqual(self.api("overview", alice)[0], 200)
         self.assertEqual(len(self.api("search", alice, **own)[1]["kvs"]), 1)
         self.assertEqual(self.api("search", alice, key="/billing/", range_end="\0", text="lock")[0], 403)
-        self.assertEqual(self.api("lock-leases", alice)[0], 403)
-        self.assertEqual(self.api("lock-leases", self.cluster.token)[1], {"leases": [str(lease)], "names": 1})
 
     def test_a_search_goes_on_where_it_stopped_and_bad_input_is_refused(self):
         self.start()

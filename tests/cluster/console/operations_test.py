@@ -174,7 +174,7 @@ class OneMemberTest(PageTest):
             self.cluster.put(f"/who/{key}", value, lease)
         self.open("locks", search="/who/")
         page.row("/who/lock", "ann@web-1 backup[42]", MARKUP)
-        self.assertEqual([row[1::4] for row in page.rows()], [["lock", "1"], ["semaphore", "1"]])
+        self.assertEqual([row[2::5] for row in page.rows()], [["lock", "1"], ["semaphore", "1"]])
         self.assertNotIn("These are the first", page.text())
         page.click("/who/lock")
         page.row("waits, no. 1", "web-2")

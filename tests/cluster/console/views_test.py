@@ -7,7 +7,6 @@ from browser import Browser
 from members import Cluster, b64
 
 MARKUP = "<img src=x onerror=alert(1)><b>&amp;"
-REQUESTED_URLS = "return performance.getEntriesByType('resource').map((entry) => entry.name + '\\n').join('')"
 SETTINGS = '{"pool":{"min":2,"max":%d},"id":9007199254740993,"hosts":["db-1","db-2"],"debug":"no"}'
 
 
@@ -257,23 +256,19 @@ class ViewsTest(unittest.TestCase):
         self.addCleanup(candidate.kill)
         self.open("locks")
         page.row("/elections/scheduler", "election", MARKUP)
-        self.assertEqual(page.row("/locks/catalog")[1::4], ["read-write lock", "1"])
+        self.assertEqual(page.row("/locks/catalog")[2::5], ["read-write lock", "1"])
         row = page.row("/locks/backup")
-        self.assertEqual(row[1:3] + row[4:], ["lock", f"{leases[0]:x}", tokens[0], "2"])
-        self.assertRegex(row[3], "ago$|before this member started")
+        self.assertEqual(row[1:4] + row[6:], ["etcd", "lock", f"{leases[0]:x}", tokens[0], "2"])
+        self.assertRegex(row[4], r"^127\.0\.0\.1:\d+$")
+        self.assertRegex(row[5], "ago$|before this member started")
         page.screenshot("locks")
         self.assert_no_markup()
         page.click("/locks/backup")
         page.row("holder", "of 1 h")
         self.assertEqual([(row[0], row[4]) for row in page.rows()], list(zip(["holder", "waits, no. 1", "waits, no. 2"], tokens)))
         page.screenshot("lock")
-        page.run("performance.clearResourceTimings()")
-        released = self.cluster.call("lease/revoke", ID=str(leases[0]))["header"]["revision"]
-        for _ in range(5):
-            self.cluster.put("/later")
+        self.cluster.call("lease/revoke", ID=str(leases[0]))
         page.row("holder", f"{leases[1]:x}")
-        # The page must count the new holder's time from the release, not from its request for the lock.
-        self.assertIn(f"api/ages?revision={released}\n", page.run(REQUESTED_URLS))
 
     def test_leases_show_time_and_keys_and_can_be_revoked(self):
         page = self.page

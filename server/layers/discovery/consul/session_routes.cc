@@ -59,18 +59,22 @@ absl::Status RenewSession(ApiCall& call) {
   };
   const auto found = std::make_shared<Found>();
   const std::string key = SessionKey(call.subject);
-  const auto look = [&call, found, key](rest::Reading& reading) {
+  const absl::Status not_found = absl::NotFoundError("Session id '" + call.subject + "' not found");
+  const auto look = [&call, found, key, not_found](rest::Reading& reading) -> absl::Status {
     found->session = reading.keys().Load<consulpb::Session>(key).value_or(consulpb::Session());
     found->lease = reading.keys().Get(LeaseKey(key)).value_or(Overlay::Stored()).lease;
-    return AuthorizeSession(call, reading, found->session);
+    KEEL_RETURN_IF_ERROR(AuthorizeSession(call, reading, found->session));
+    return found->session.id().empty() || IsExpired(reading.keys(), found->session) ? not_found : absl::OkStatus();
+  };
+  const auto answer = [&call, found, not_found](bool lives) {
+    lives ? call.Respond(rest::JsonResponse("[" + JsonText(SessionJson(found->session)) + "]")) : call.Fail(not_found);
   };
   call.caller.is_renewal = true;
-  call.Read(rest::NeedsToList({key}), Consistency::kLinearizable, look, [&call, found] {
-    call.Renew(found->lease, [&call, found](bool is_renewed) {
-      const bool lives = !found->session.id().empty() && (is_renewed || found->session.lease_seconds() == 0);
-      call.Respond(lives ? rest::JsonResponse("[" + JsonText(SessionJson(found->session)) + "]")
-                         : Text(404, "Session id '" + call.subject + "' not found"));
-    });
+  call.Read(rest::NeedsToList({key}), Consistency::kLinearizable, look, [&call, found, look, answer] {
+    if (found->lease != 0) return call.Renew(found->lease, answer);
+    // A renewal's read may be stale, and a session without a TTL has no lease that the leader could judge.
+    call.caller.is_renewal = false;
+    call.Read(rest::NeedsToList({}), Consistency::kLinearizable, look, [answer] { answer(true); });
   });
   return absl::OkStatus();
 }

@@ -84,12 +84,21 @@ std::vector<std::string> DowngradeObstacles(Overlay& keys, uint32_t target) {
   return obstacles;
 }
 
+// The body is a request's first field, so other requests are not parsed.
+std::string LeaseKeyOfEndedSession(std::string_view bytes) {
+  constexpr char kEndSessionTag = Request::kEndSessionFieldNumber << 3 | 2;
+  const std::optional<Request> request =
+      bytes.starts_with(kEndSessionTag) ? ParseRequest(std::string(bytes)) : std::nullopt;
+  return request.has_value() ? LeaseKey(SessionKey(request->end_session().id())) : "";
+}
+
 }  // namespace
 
 const CommandFamily& Family() {
   static const CommandFamily& family =
       *new CommandFamily{.number = kFamily,
                          .parse = ParseAndBind<ParseRequest, Execute>,
+                         .ends_lease_of = LeaseKeyOfEndedSession,
                          .private_prefix = kPrivatePrefix,
                          .writers = "Consul's and Eureka's clients",
                          .advice = "destroy sessions and deregister instances through their APIs",

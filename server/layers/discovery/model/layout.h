@@ -15,6 +15,7 @@ inline constexpr char kSidePrefix[] = "/keel/consul/sides/";
 inline constexpr char kDelayPrefix[] = "/keel/consul/delays/";
 inline constexpr char kSpentKey[] = "/keel/consul/spent";
 inline constexpr char kSessionPrefix[] = "/keel/consul/sessions/";
+inline constexpr char kHeldPrefix[] = "/keel/consul/held/";
 inline constexpr char kRegistrationPrefix[] = "/keel/consul/catalog/";
 inline constexpr char kNodePrefix[] = "/keel/consul/catalog/nodes/";
 inline constexpr char kInstancesPrefix[] = "/keel/consul/catalog/instances/";
@@ -31,7 +32,7 @@ std::string Escape(std::string_view name);
 std::string Unescape(std::string_view part);
 
 inline std::string SessionKey(std::string_view id) { return kSessionPrefix + Escape(id); }
-inline std::string HeldPrefix(std::string_view session) { return "/keel/consul/held/" + Escape(session) + "/"; }
+inline std::string HeldPrefix(std::string_view session) { return kHeldPrefix + Escape(session) + "/"; }
 inline std::string BoundPrefix(std::string_view node) { return "/keel/consul/bound/" + Escape(node) + "/"; }
 inline std::string BoundPrefix(std::string_view node, std::string_view check) {
   return BoundPrefix(node) + Escape(check) + "/";

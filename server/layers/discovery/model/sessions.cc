@@ -41,10 +41,7 @@ void FreeLock(const CommandContext& context, const consulpb::Session& session, c
     freed.clear_session();
     WriteEntry(keys, held, std::move(freed));
   }
-  // Clients ask for a delay of a millisecond when they want none, because they cannot send zero.
-  const uint64_t delay = std::min(session.lock_delay_nanos(), kLockDelayNanosMax);
-  if (delay >= kNanosPerSecond)
-    keys.Put(kDelayPrefix + key, "", static_cast<int64_t>((delay - 1) / kNanosPerSecond + 1));
+  if (const int64_t delay = LockDelaySeconds(session); delay > 0) keys.Put(kDelayPrefix + key, "", delay);
 }
 
 // The change of the record makes the leader propose the session's end.
@@ -106,6 +103,12 @@ bool EndBindings(const CommandContext& context, const std::string& prefix, int64
 }
 
 }  // namespace
+
+int64_t LockDelaySeconds(const consulpb::Session& session) {
+  // Clients ask for a delay of a millisecond when they want none, because they cannot send zero.
+  const uint64_t delay = std::min(session.lock_delay_nanos(), kLockDelayNanosMax);
+  return delay < kNanosPerSecond ? 0 : static_cast<int64_t>((delay - 1) / kNanosPerSecond + 1);
+}
 
 bool IsExpired(Overlay& keys, const consulpb::Session& session) {
   return session.lease_seconds() > 0 && !keys.Has(LeaseKey(SessionKey(session.id())));

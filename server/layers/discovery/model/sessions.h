@@ -7,6 +7,7 @@
 
 namespace keel::server::consul {
 
+int64_t LockDelaySeconds(const consulpb::Session& session);
 // A session whose lease has ended is expired. It takes no lock, but holds its locks until the leader ends it.
 bool IsExpired(Overlay& keys, const consulpb::Session& session);
 // Only its creator and root may use a session. One without a creator is guarded like a lease: its user must be allowed

@@ -95,6 +95,7 @@ int Conversation::Advance(const TreeView& tree) {
 }
 
 bool Conversation::HasRequests() const {
+  if (phase_ == Phase::kGreeting) return HasBadLength(0);  // This is a word of four letters.
   return phase_ == Phase::kServing && (input_.size() > kPingBytes || saved_watches_.has_value());
 }
 
@@ -121,6 +122,7 @@ bool Conversation::TakeStep(const TreeView& tree) {
   if (const std::optional<Frame> frame = FrameAt(0); frame.has_value()) {
     if (output_.size() >= kBacklogBytes || !MayAnswer()) return false;
     ++service_.counts_.received;
+    ++received_;
     const size_t write_bytes = phase_ == Phase::kServing && IsWrite(frame->type) ? ExecuteWrites() : 0;
     if (write_bytes == 0) phase_ == Phase::kGreeting ? Greet(*frame) : Serve(*frame, tree);
     input_.Consume(std::max(write_bytes, frame->wire_size()));
@@ -156,6 +158,7 @@ std::optional<Conversation::Frame> Conversation::FrameAt(size_t position) const 
 
 void Conversation::Answer(int32_t xid, const Reply& reply) {
   ++service_.counts_.sent;
+  ++sent_;
   AppendFrame(output_.tail(), xid, reply);
   output_bytes_after_reply_ = output_.size();
   answered_zxid_ = std::max(answered_zxid_, reply.zxid);
@@ -163,6 +166,7 @@ void Conversation::Answer(int32_t xid, const Reply& reply) {
 
 void Conversation::Notify(EventType type, int64_t zxid, const std::string& path) {
   ++service_.counts_.sent;
+  ++sent_;
   AppendFrame(held_events_.has_value() ? &*held_events_ : output_.tail(), kNotificationXid,
               {.zxid = zxid, .body = Encode(type, kConnectedState, path)});
 }

@@ -95,6 +95,7 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
 
   // four_letter_words.cc. Returns nullopt if `word` is none.
   std::optional<std::string> AnswerWord(std::string_view word, const TreeView& tree) const;
+  std::string ListConnections() const;
 
   Service& service_;
   Store& store_;
@@ -111,6 +112,8 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   size_t output_bytes_after_reply_ = 0;
   std::optional<std::string> held_events_;  // The notifications that must follow the reply to a long read.
   int64_t answered_zxid_ = 0;
+  uint64_t received_ = 0;  // These count frames.
+  uint64_t sent_ = 0;
   FairShare::Ticket memory_;
   size_t memory_units_ = 0;
 

@@ -151,6 +151,7 @@ size_t Conversation::ExecuteWrites() {
   }
   if (xids.empty()) return 0;
   service_.counts_.received += xids.size() - 1;
+  received_ += xids.size() - 1;
   FamilyRequest request = ToFamilyRequest(std::move(writes));
   request.audit_parts = std::bind_front(AuditWrites, std::move(shapes));
   request.needs.Add(named);

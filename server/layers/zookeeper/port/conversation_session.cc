@@ -111,7 +111,7 @@ void Conversation::Renew() {
   heartbeat_.OnRenewalSent();
   const auto call = std::make_shared<std::pair<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>>();
   call->first.set_id(lease_);
-  store_.Execute(Caller::Internal(), call->first, &call->second,
+  store_.Execute(Caller{.origin = handle_->CallerOf("ping").origin, .is_internal = true}, call->first, &call->second,
                  [call, handle = handle_, sent = Now()](const absl::Status& status) {
                    handle->Post([sent, is_answered = status.ok(), ttl = call->second.ttl()](Conversation& self) {
                      if (self.phase_ != Phase::kServing) return;

@@ -1,4 +1,5 @@
-// Answers the commands of four letters that monitoring sends. None reveals a path, a session or a client's address.
+// Answers the commands of four letters that monitoring sends. Only `cons` and `dump` reveal paths, sessions and
+// addresses.
 
 #include <algorithm>
 #include "absl/strings/str_cat.h"
@@ -21,12 +22,68 @@ std::string ModeOf(const Store& store, const storage::StoredMembership& members,
   return store.leader() == self ? "leader" : "follower";
 }
 
+// The lists are made on the thread that answers the pings.
+constexpr size_t kListBytesMax = 8 << 20;
+constexpr char kListIsCut[] = "(The list is cut here; use keelctl locks.)\n";
+constexpr char kNotServing[] = "This ZooKeeper instance is not currently serving requests\n";
+
+// Keys pad a session's id with zeros, and ZooKeeper does not.
+std::string SessionText(std::string_view id) {
+  return "0x" + std::string(id.substr(std::min(id.find_first_not_of('0'), id.size())));
+}
+
+std::string DumpSessions(const TreeView& tree) {
+  Overlay keys(tree.keys.get());
+  std::string sessions, nodes, owner;
+  int64_t session_count = 0, owner_count = 0;
+  const auto has_room = [&] { return sessions.size() + nodes.size() < kListBytesMax; };
+  keys.ForEach(kSessionPrefix, [&](std::string_view id) {
+    if (id.ends_with('#')) return true;
+    ++session_count;
+    absl::StrAppend(&sessions, "\t", SessionText(id), "\n");
+    return has_room();
+  });
+  keys.ForEach(kEphemeralsPrefix, [&](std::string_view rest) {
+    if (const std::string_view id = rest.substr(0, rest.find('/')); id != owner) {
+      owner = id;
+      ++owner_count;
+      absl::StrAppend(&nodes, SessionText(id), ":\n");
+    }
+    nodes.append("\t").append(rest.substr(owner.size())).append("\n");
+    return has_room();
+  });
+  if (!keys.status().ok()) return kNotServing;
+  return absl::StrCat("SessionTracker dump:\nGlobal Sessions(", session_count, "):\n", sessions,
+                      "ephemeral nodes dump:\nSessions with Ephemerals (", owner_count, "):\n", nodes,
+                      has_room() ? "" : kListIsCut);
+}
+
 }  // namespace
+
+std::string Conversation::ListConnections() const {
+  std::string text;
+  for (const auto& [number, each] : service_.conversations_) {
+    if (text.size() >= kListBytesMax) return text + kListIsCut;
+    absl::StrAppend(&text, " /", each->handle_->address(), each->wants_input() ? "[1]" : "[0]",
+                    "(queued=", each->is_waiting_ ? 1 : 0, ",recved=", each->received_, ",sent=", each->sent_);
+    if (each->phase_ == Phase::kServing) {
+      absl::StrAppend(&text, ",sid=0x", absl::Hex(each->session_.id),
+                      ",to=", absl::ToInt64Milliseconds(each->heartbeat_.timeout()), ",lzxid=0x",
+                      absl::Hex(each->answered_zxid_));
+    }
+    text += ")\n";
+  }
+  return text + "\n";
+}
 
 std::optional<std::string> Conversation::AnswerWord(std::string_view word, const TreeView& tree) const {
   constexpr std::string_view kRefused[] = {"cons", "crst", "dirs", "dump", "gtmk",
                                            "hash", "srst", "stmk", "wchc", "wchp"};
   constexpr std::string_view kNeedLeader[] = {"conf", "mntr", "srvr", "stat", "wchs"};
+  if (service_.options_.lists_sessions && (word == "cons" || word == "dump")) {
+    if (!store_.IsFollowing()) return kNotServing;
+    return word == "cons" ? ListConnections() : DumpSessions(tree);
+  }
   if (std::ranges::count(kRefused, word) > 0)
     return std::string(word) + " is not executed because it is not in the whitelist.\n";
   if (word == "ruok") return "imok";
@@ -36,8 +93,7 @@ std::optional<std::string> Conversation::AnswerWord(std::string_view word, const
   Overlay keys(tree.keys.get());
   const int64_t nodes = keys.Count(kNodePrefix);
   const int64_t ephemerals = keys.Count(kEphemeralsPrefix);
-  if (!store_.IsFollowing() || !keys.status().ok())
-    return "This ZooKeeper instance is not currently serving requests\n";
+  if (!store_.IsFollowing() || !keys.status().ok()) return kNotServing;
 
   const StateFacts state = store_.facts();
   const WatchTable& watches = service_.watches_;

@@ -30,6 +30,7 @@ class Heartbeat {
     failed_ = now;
   }
 
+  absl::Duration timeout() const { return timeout_; }
   absl::Duration lease_time() const { return timeout_ + margin(); }
   // The client has been active since the last renewal was sent.
   bool is_owed() const { return is_owed_; }

@@ -15,6 +15,7 @@ struct Options {
   uint32_t frame_bytes_max = (1 << 20) - 1;
   uint64_t memory_bytes_max = 1 << 30;  // This limits the buffers and watches of all connections.
   uint32_t ephemerals_max = 20'000;     // This limits the nodes of one session.
+  bool lists_sessions = false;          // The words `cons` and `dump` are answered.
 };
 
 }  // namespace keel::server::zookeeper

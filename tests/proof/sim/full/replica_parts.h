@@ -75,6 +75,7 @@ class Replica::Machine final : public raft::StateMachine {
     applier_.OnLeadership(role, term, leader);
   }
   void OnMembershipAppended(const raft::Entry& entry) override { applier_.OnMembershipAppended(entry); }
+  void OnCommandAppended(const raft::Entry& entry) override { applier_.OnCommandAppended(entry); }
 
  private:
   Replica& replica_;

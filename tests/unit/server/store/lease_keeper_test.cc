@@ -127,6 +127,7 @@ TEST_F(LeaseKeeperTest, APeersRenewalsDoNotWaitForTheEndOfALease) {
 
 TEST_F(LeaseKeeperTest, ManyRenewalsShareARoundTrip) {
   AwaitPromotion();
+  member_.node().SetOtherVoters({kOther});
   for (int64_t id = 1; id <= 50; ++id) member_.Grant(id, 60);
   member_.node().HoldReads();
   std::vector<Ttl> renewals = {Renew(1)};
@@ -149,6 +150,7 @@ TEST_F(LeaseKeeperTest, ASteadyStreamOfRenewalsIsNotDelayed) {
 
 TEST_F(LeaseKeeperTest, AForwardedBatchTakesOneRoundTrip) {
   AwaitPromotion();
+  member_.node().SetOtherVoters({kOther});
   member_.Grant(1, 60);
   ASSERT_EQ(*Renew(1).Get(), 60);
   const size_t before = member_.node().reads();
@@ -162,6 +164,7 @@ TEST_F(LeaseKeeperTest, AForwardedBatchTakesOneRoundTrip) {
 
 TEST_F(LeaseKeeperTest, NothingIsPromisedUntilLeadershipIsConfirmed) {
   AwaitPromotion();
+  member_.node().SetOtherVoters({kOther});
   member_.Grant(5, 60);
   member_.node().HoldReads();
   const Ttl renewal = Renew(5);
@@ -174,6 +177,7 @@ TEST_F(LeaseKeeperTest, NothingIsPromisedUntilLeadershipIsConfirmed) {
 
 TEST_F(LeaseKeeperTest, AConfirmationFromBeforeAPauseIsNotBelieved) {
   AwaitPromotion();
+  member_.node().SetOtherVoters({kOther});
   member_.Grant(5, 60);
   member_.node().HoldReads();
   const Ttl renewal = Renew(5);
@@ -209,6 +213,7 @@ TEST(BusyLeaseKeeperTest, NothingExpiresWhileItsRenewalWaitsForWhatIsBeingApplie
   };
   const auto renew = [&](int64_t id) { return Renew(member.leases(), id, member.clock().Now() + absl::Seconds(7)); };
   ASSERT_TRUE(answered(renew(-1)));  // It has built its table.
+  member.node().SetOtherVoters({kOther});
   member.Grant(5, 2);
   member.Grant(6, 2);
   run(absl::Seconds(1));
@@ -241,6 +246,32 @@ TEST(BusyLeaseKeeperTest, NothingExpiresWhileItsRenewalWaitsForWhatIsBeingApplie
   run(absl::Seconds(1));
   EXPECT_TRUE(Eventually([&] { return !member.store().Lease(LeaseId{6}).has_value(); }));
   EXPECT_TRUE(member.store().Lease(LeaseId{5}).has_value());
+}
+
+TEST_F(LeaseKeeperTest, ARenewalWaitsForApplyOnlyIfItsOwnLeaseMayEnd) {
+  AwaitPromotion();
+  for (int64_t id = 5; id <= 7; ++id) member_.Grant(id, 60);
+  member_.Put("session", "", 7);
+  member_.node().HoldReads();
+  const raft::Index unapplied{member_.node().applied().value() + 1};
+  member_.leases().OnEndAppended(LeaseId{6}, unapplied);
+  member_.leases().OnEndOfKeyAppended("session", unapplied);
+  const TimeToLiveResult look_up = LookUp(5);
+  const Ttl revoked = Renew(6), destroyed = Renew(7), granted = Renew(8);
+  const Ttls batch = RenewAsLeader({5, 6});
+  EXPECT_EQ(*Renew(5).Get(), 60);
+  EXPECT_FALSE(look_up.IsSet() || revoked.IsSet() || destroyed.IsSet() || granted.IsSet());
+  member_.clock().Advance(absl::Milliseconds(50));
+  EXPECT_EQ(*batch.Get(), (std::vector<int64_t>{60, kLeaseIsEnding}));
+
+  member_.Revoke(6);
+  member_.Revoke(7);
+  member_.Grant(8, 30);
+  member_.node().ReleaseReads();
+  EXPECT_EQ(*revoked.Get(), 0);
+  EXPECT_EQ(*destroyed.Get(), 0);
+  EXPECT_EQ(*granted.Get(), 30);
+  EXPECT_EQ(look_up.Get()->granted_ttl, 60);
 }
 
 TEST_F(LeaseKeeperTest, TimeToLiveIsWhatRemainsTruncated) {
@@ -303,6 +334,7 @@ TEST_F(LeaseKeeperTest, WithoutALeaderARenewalEndsWithNoLeader) {
 
 TEST_F(LeaseKeeperTest, ARenewalOutlivesAChangeOfLeaders) {
   AwaitPromotion();
+  member_.node().SetOtherVoters({kOther});
   member_.Grant(5, 60);
   member_.node().HoldReads();
   const Ttl renewal = Renew(5);
@@ -310,6 +342,7 @@ TEST_F(LeaseKeeperTest, ARenewalOutlivesAChangeOfLeaders) {
   member_.node().SetLeader(raft::kNobody, raft::Term{2});
   member_.node().ReleaseReads();
   EXPECT_FALSE(renewal.WaitFor(std::chrono::milliseconds(50)));
+  member_.node().SetOtherVoters({});
   member_.node().SetLeader(kSelf, raft::Term{3});
   EXPECT_EQ(*renewal.Get(), 60);
 }
@@ -502,6 +535,7 @@ TEST_F(FollowerLeaseKeeperTest, WhatTheOldLeaderLeavesUnansweredDoesNotKeepOther
   std::vector<Ttl> renewals;
   std::vector<FakeForwarder::Forwarded> to_old;
   for (int64_t id = 1; id <= 16; ++id) {  // As many as may be on their way.
+    member_.Grant(id, 60);
     renewals.push_back(Renew(id));
     to_old.push_back(forwarder_.Take());
   }

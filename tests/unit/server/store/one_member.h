@@ -74,6 +74,17 @@ struct OneMemberOptions {
   bool simulates_leases = false;                   // The lease keeper runs on scheduler().
 };
 
+// The other voters keep no record of renewals, so the leader confirms each round by a read index.
+class ForgetfulPeers final : public LeaseForwarder {
+ public:
+  void Renew(raft::MemberId, std::vector<storage::LeaseId>, absl::Time, absl::AnyInvocable<void(absl::StatusOr<std::vector<int64_t>>)> done) override {
+    done(absl::UnavailableError("no peer leads"));
+  }
+  void TimeToLive(raft::MemberId, storage::LeaseId, absl::Time, absl::AnyInvocable<void(absl::StatusOr<LeaseTimeToLive>)> done) override {
+    done(absl::UnavailableError("no peer leads"));
+  }
+};
+
 class OneMember {
  public:
   explicit OneMember(OneMemberOptions options = {}) {
@@ -92,7 +103,7 @@ class OneMember {
     watch_->Start();
     node_ = std::make_unique<FakeNode>(applier_.get(), raft::MemberId{1}, raft::Index{2});
     proposer_->Attach(node_.get());
-    leases_->Attach(node_.get(), proposer_.get(), nullptr);
+    leases_->Attach(node_.get(), proposer_.get(), &peers_);
     member_ = {.cluster_id = 7,
                .member_id = 1,
                .name = "m1",
@@ -174,6 +185,7 @@ class OneMember {
   std::unique_ptr<storage::StateStore> store_;
   std::unique_ptr<Proposer> proposer_;
   std::unique_ptr<WatchHub> watch_;
+  ForgetfulPeers peers_;
   std::unique_ptr<LeaseKeeper> leases_;
   std::unique_ptr<Applier> applier_;
   std::unique_ptr<FakeNode> node_;

@@ -90,6 +90,8 @@ TEST_F(ConversationTest, AnAnswerWaitsForAnOverdueRenewal) {
   Resume();
   AwaitAnswer();
 
+  ASSERT_TRUE(Eventually([&] { return member_.leases().Find(member_.leases().Leases().front()).has_value(); }));
+  member_.node().SetOtherVoters({raft::MemberId(2)});
   member_.node().HoldReads();  // The leader cannot confirm that it still leads.
   member_.clock().Advance(absl::Milliseconds(kTimeoutMillis / 3));
   Send(Encode(1, Op::kPing));

@@ -1,11 +1,11 @@
-#include "server/frontend/console/key_finder.h"
+#include "server/recipes/holders/queue_locks.h"
 
 #include <gtest/gtest.h>
 
 namespace keel::server {
 namespace {
 
-TEST(KeyFinderTest, RecognisesThePlacesOfEveryLockRecipe) {
+TEST(QueueLocksTest, RecognisesThePlacesOfEveryLockRecipe) {
   const struct {
     const char* key;
     int64_t lease;
