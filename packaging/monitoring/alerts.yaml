@@ -224,3 +224,48 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} of {{ $labels.job }} has dropped audit records.'
           description: The disk of the audit log is full or too slow.
+
+  - name: keel-layers
+    rules:
+      - alert: KeelZooKeeperClientsRefused
+        expr: increase(keel_zookeeper_refusals_total{job=~".*keel.*"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} of {{ $labels.job }} keeps refusing ZooKeeper clients.'
+          description: The member's log says why, because the protocol cannot tell the client.
+      - alert: KeelConsulRequestsFailing
+        expr: rate(keel_consul_failures_total{job=~".*keel.*"}[5m]) / rate(keel_consul_requests_total{job=~".*keel.*"}[5m]) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} of {{ $labels.job }} fails over 5% of its Consul requests.'
+          description: The member answers with the status 500, mostly because it has no leader. Run `keelctl doctor`.
+      - alert: KeelEurekaRequestsFailing
+        expr: rate(keel_eureka_failures_total{job=~".*keel.*"}[5m]) / rate(keel_eureka_requests_total{job=~".*keel.*"}[5m]) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} of {{ $labels.job }} fails over 5% of its Eureka requests.'
+          description: Instances whose heartbeats fail are removed. Run `keelctl doctor`.
+      - alert: KeelDnsQueriesFailing
+        expr: rate(keel_dns_failures_total{job=~".*keel.*"}[5m]) / rate(keel_dns_queries_total{job=~".*keel.*"}[5m]) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} of {{ $labels.job }} fails over 5% of its DNS queries.'
+          description: The member answers with SERVFAIL. Run `keelctl doctor`.
+      - alert: KeelConsulRequestsRefused
+        expr: rate(keel_consul_refusals_total{job=~".*keel.*"}[5m]) / rate(keel_consul_requests_total{job=~".*keel.*"}[5m]) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} of {{ $labels.job }} refuses over 5% of its Consul requests.'
+          description: Clients lack a valid token or a right, or are over a limit. See the audit log and `keelctl namespace list`.
+      - alert: KeelLayerInTrouble
+        expr: keel_layer_trouble{job=~".*keel.*"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} of {{ $labels.job }} does not fully serve the clients of a protocol.'
+          description: '{{ $labels.text }}: {{ $labels.advice }}.'

@@ -288,6 +288,68 @@ tests:
       - {expr: *firing, eval_time: 1m, exp_samples: []}
       - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="KeelNamespaceRefusesWrites",job="keel-bad"}', value: 1}]}
 
+  - name: KeelZooKeeperClientsRefused
+    interval: 1m
+    input_series:
+      - {series: 'keel_zookeeper_refusals_total{job="keel-bad",instance="a"}', values: '0+1x20'}
+      - {series: 'keel_zookeeper_refusals_total{job="keel-good",instance="a"}', values: '0 5x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - {expr: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="KeelZooKeeperClientsRefused",job="keel-bad"}', value: 1}]}
+
+  - name: KeelConsulRequestsFailing
+    interval: 1m
+    input_series:
+      - {series: 'keel_consul_failures_total{job="keel-bad",instance="a"}', values: '0+10x20'}
+      - {series: 'keel_consul_requests_total{job="keel-bad",instance="a"}', values: '0+100x20'}
+      - {series: 'keel_consul_failures_total{job="keel-good",instance="a"}', values: '0+1x20'}
+      - {series: 'keel_consul_requests_total{job="keel-good",instance="a"}', values: '0+100x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - {expr: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="KeelConsulRequestsFailing",job="keel-bad"}', value: 1}]}
+
+  - name: KeelEurekaRequestsFailing
+    interval: 1m
+    input_series:
+      - {series: 'keel_eureka_failures_total{job="keel-bad",instance="a"}', values: '0+10x20'}
+      - {series: 'keel_eureka_requests_total{job="keel-bad",instance="a"}', values: '0+100x20'}
+      - {series: 'keel_eureka_failures_total{job="keel-good",instance="a"}', values: '0+1x20'}
+      - {series: 'keel_eureka_requests_total{job="keel-good",instance="a"}', values: '0+100x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - {expr: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="KeelEurekaRequestsFailing",job="keel-bad"}', value: 1}]}
+
+  - name: KeelDnsQueriesFailing
+    interval: 1m
+    input_series:
+      - {series: 'keel_dns_failures_total{job="keel-bad",instance="a"}', values: '0+10x20'}
+      - {series: 'keel_dns_queries_total{job="keel-bad",instance="a"}', values: '0+100x20'}
+      - {series: 'keel_dns_failures_total{job="keel-good",instance="a"}', values: '0+1x20'}
+      - {series: 'keel_dns_queries_total{job="keel-good",instance="a"}', values: '0+100x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - {expr: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="KeelDnsQueriesFailing",job="keel-bad"}', value: 1}]}
+
+  - name: KeelConsulRequestsRefused
+    interval: 1m
+    input_series:
+      - {series: 'keel_consul_refusals_total{job="keel-bad",instance="a"}', values: '0+10x20'}
+      - {series: 'keel_consul_requests_total{job="keel-bad",instance="a"}', values: '0+100x20'}
+      - {series: 'keel_consul_refusals_total{job="keel-good",instance="a"}', values: '0+1x20'}
+      - {series: 'keel_consul_requests_total{job="keel-good",instance="a"}', values: '0+100x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - {expr: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="KeelConsulRequestsRefused",job="keel-bad"}', value: 1}]}
+
+  - name: KeelLayerInTrouble
+    interval: 1m
+    input_series:
+      - {series: 'keel_layer_trouble{job="keel-bad",instance="a",layer="discovery"}', values: '1x20'}
+      - {series: 'keel_layer_trouble{job="keel-good",instance="a",layer="discovery"}', values: '1 stale'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - {expr: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="KeelLayerInTrouble",job="keel-bad"}', value: 1}]}
+
   - name: other jobs are left alone, and annotations are filled in
     interval: 1m
     input_series:
