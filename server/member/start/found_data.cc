@@ -73,6 +73,16 @@ raft::EntryId PositionOf(const storage::StateStore& store) {
   return {raft::Term(store.applied().term), raft::Index(store.applied().index)};
 }
 
+// Returns the membership with which Raft would start. `store` may be null.
+raft::Membership NewestMembership(const storage::RaftLog::Recovered& log, const storage::StateStore* store) {
+  if (store != nullptr) {
+    const raft::EntryId applied = PositionOf(*store);
+    if (log.memberships.empty() || log.last == applied.index || log.TermAt(applied.index) != applied.term)
+      return FromStored(store->membership());
+  }
+  return log.memberships.empty() ? raft::Membership() : log.memberships.back().membership;
+}
+
 }  // namespace
 
 FoundData::FoundData(const Config* config, storage::Keyring keys, storage::RaftLogObserver* observer, StateDonor* donor)
@@ -202,7 +212,9 @@ absl::Status FoundData::LookAtLog() {
     KEEL_ASSIGN_OR_RETURN(found, storage::DiagnoseLog(disk, LogOptions()));
   }
   // An observer never votes, so its log keeps `abstains` after a repair in case it is promoted. That is not damage.
-  const bool observes = member_->store != nullptr && member_->store->membership().IsObserver(found_.own.member_id());
+  const bool observes =
+      member_->store != nullptr &&
+      NewestMembership(facts, member_->store.get()).IsObserver(raft::MemberId(found_.own.member_id()));
   const bool is_noted = note_.has_value() && note_->kind == DamageNote::Kind::kAbstaining;
   if (found.damage.has_value() && found.damage->loss != storage::LogDamage::Loss::kNothing) {
     const bool may_return = found.log.sequences.empty() || storage::IsDeviceError(found.log.damage);
@@ -223,16 +235,14 @@ absl::Status FoundData::Describe() {
   storage::StateStore* const store = member_->store.get();
   Standing& own = found_.own;
   raft::EntryId last{log.TermAt(log.last).value_or(raft::Term()), log.last};
-  raft::Membership newest = log.memberships.empty() ? raft::Membership() : log.memberships.back().membership;
   if (store != nullptr) {
     const raft::EntryId applied = PositionOf(*store);
     if (log.TermAt(applied.index) != applied.term) last = applied;
-    if (last == applied || log.memberships.empty()) newest = FromStored(store->membership());
     DescribeState(FactsOf(*store), &own);
     found_.is_removed = std::ranges::binary_search(store->removed_members(), own.member_id());
     if (own.state() == Standing::SOUND) donor_.Offer(store, member_->data_dir->incoming_dir());
   }
-  DescribeLog(log.start.index, last, newest, &own);
+  DescribeLog(log.start.index, last, NewestMembership(log, store), &own);
   own.set_synced_index(log_->synced.value());
   if (own.state() != Standing::SOUND || own.log() != Standing::SOUND) own.set_loss_token(Incident().Token());
 

@@ -88,14 +88,14 @@ joining::Standing StandingAtRest(Data data, bool has_log_volume, bool has_state_
   }
   joining::Standing standing = Identify(data);
   const raft::InitialState initial = InitialStateOf(data);
-  server::DescribeLog(data.base.index, data.log.empty() ? data.base : data.log.back().id,
-                      initial.memberships.empty() ? initial.membership : initial.memberships.back().membership,
-                      &standing);
+  const raft::Membership& newest =
+      initial.memberships.empty() ? initial.membership : initial.memberships.back().membership;
+  server::DescribeLog(data.base.index, data.log.empty() ? data.base : data.log.back().id, newest, &standing);
   standing.set_waits(true);
   standing.set_synced_index(synced.value());
   if (data.state_is_damaged) standing.set_state(joining::Standing::DAMAGED);
   if (!has_state_volume) standing.set_state(joining::Standing::MISSING);
-  if (data.hard_state.abstains && !initial.membership.IsObserver(raft::MemberId(data.member_id)))
+  if (data.hard_state.abstains && !newest.IsObserver(raft::MemberId(data.member_id)))
     standing.set_log(joining::Standing::DOUBTFUL);
   if (data.log_is_damaged) standing.set_log(joining::Standing::DAMAGED);
   if (!has_log_volume) standing.set_log(joining::Standing::MISSING);

@@ -133,6 +133,8 @@ void Site::Answer(Host& host, const joining::Request& request, const std::functi
   if (host.member == nullptr) return;
   if (request.kind() != joining::Request::JOIN) return answer(StandingOf(host, request.member_id()));
   if (request.founding_id() != host.data->founding_id || !Observe(host)) return;
+  // The leader calls the joiner back, and must find an empty process.
+  if (std::ranges::find(hosts, request.name(), &Host::name)->applicant == nullptr) return;
   const absl::StatusOr<server::MemberPlan> plan = host.autopilot.Admit(request, ++last_id_);
   if (!plan.ok()) return world_.Trace(host.name, " refuses ", request.name(), ": ", plan.status().message());
   Count(host, plan->empty()                        ? "repeats an id"
