@@ -168,7 +168,7 @@ func needsClockLibrary(l *lab) error {
 
 // availableFaults returns the faults that can run here, and logs the rest. It exits if a requested one cannot run.
 func (l *lab) availableFaults() (faults []fault) {
-	for _, f := range catalog {
+	for _, f := range l.options.catalog() {
 		named := slices.Contains(l.options.Faults, f.name)
 		if !named && len(l.options.Faults) > 0 {
 			continue

@@ -22,6 +22,8 @@ type lab struct {
 	clients  []*client // All clients except the lab's own and the lock holders.
 	probes   map[host]*probe
 	watchers []*watcher
+
+	contenders contenders // Empty without -locks.
 }
 
 // tasks are goroutines that are stopped together.
@@ -49,8 +51,12 @@ func runLab(o *options) {
 	l := &lab{cluster: startCluster(o, record), options: o, record: record, random: newRandom(o.Seed, "faults")}
 	faults := l.availableFaults()
 	workloads, watches := newTasks(), newTasks()
-	l.startWatchers(watches)
-	l.startWorkloads(workloads)
+	if o.Locks {
+		l.startContenders(workloads)
+	} else {
+		l.startWatchers(watches)
+		l.startWorkloads(workloads)
+	}
 
 	err := l.injectUntil(deadline, faults)
 	workloads.stop()
@@ -111,7 +117,7 @@ func (l *lab) newestRecorded() (revision int64) {
 
 // injectUntil runs rounds that each inject every fault once. It stops early if the cluster does not recover.
 func (l *lab) injectUntil(deadline time.Duration, faults []fault) error {
-	if err := l.awaitWrites(l.members...); err != nil {
+	if err := errors.Join(l.awaitWrites(l.members...), l.contenders.awaitHolding()); err != nil {
 		return err
 	}
 	for round := 0; l.options.Rounds == 0 || round < l.options.Rounds; round++ {
@@ -143,7 +149,8 @@ func (l *lab) inject(f fault) error {
 		return err
 	}
 	in.times.Healed = now()
-	if err := l.awaitRecovery(); err != nil {
+	l.contenders.order(takeTurns)
+	if err := errors.Join(l.awaitRecovery(), l.contenders.awaitHolding()); err != nil {
 		return err
 	}
 	in.times.Recovered = now()

@@ -30,21 +30,32 @@ const (
 
 // options are the settings of a run. They reach the lab's other processes as JSON.
 type options struct {
-	Keeld        string
-	Keelctl      string
-	ClockLibrary string
-	MemberFlags  []string
-	Members      int
-	Observers    int
-	Faults       []string // Empty means all.
-	Duration     time.Duration
-	Rounds       int
-	Seed         uint64
-	Work         string
-	Keep         bool
+	Keeld         string
+	Keelctl       string
+	ClockLibrary  string
+	Locks         bool
+	LibraryHolder string
+	OlderKeeld    string
+	OlderVersion  string
+	MemberFlags   []string
+	Members       int
+	Observers     int
+	Faults        []string // Empty means all.
+	Duration      time.Duration
+	Rounds        int
+	Seed          uint64
+	Work          string
+	Keep          bool
 }
 
 func (o *options) historyFile() string { return filepath.Join(o.Work, "history.jsonl") }
+
+func (o *options) catalog() []fault {
+	if o.Locks {
+		return lockCatalog()
+	}
+	return catalog
+}
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == sandboxArgument {
@@ -55,6 +66,10 @@ func main() {
 	flag.StringVar(&o.Keeld, "keeld", "keeld", "the server to test")
 	flag.StringVar(&o.Keelctl, "keelctl", "keelctl", "the command line, for the faults that replace a member")
 	flag.StringVar(&o.ClockLibrary, "clock-library", "", "libkeel_test_shifted_time.so, for the faults of the wall clock")
+	flag.BoolVar(&o.Locks, "locks", false, "check the locks of all protocols, under the faults that -locks -list shows")
+	flag.StringVar(&o.LibraryHolder, "library-holder", "keel_library_holder", "the C++ library's contender, for -locks")
+	flag.StringVar(&o.OlderKeeld, "older-keeld", "", "a released server, for the rolling upgrade of -locks")
+	flag.StringVar(&o.OlderVersion, "older-version", "0.3", "the version of -older-keeld")
 	flag.IntVar(&o.Members, "members", 3, "voters: 3 or 5")
 	flag.IntVar(&o.Observers, "observers", 0, "observers beside them: at most 5")
 	flag.DurationVar(&o.Duration, "duration", 5*time.Minute, "no fault starts after this time; at most 12h")
@@ -74,7 +89,7 @@ func main() {
 		exit(exitError, "unexpected argument %q; see -help", flag.Arg(0))
 	case *list:
 		table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-		for _, fault := range catalog {
+		for _, fault := range o.catalog() {
 			fmt.Fprintf(table, "%s\t%s\n", fault.name, fault.description)
 		}
 		table.Flush()
@@ -100,7 +115,7 @@ func (o *options) resolve(faultPatterns string) (err error) {
 	case o.Rounds < 0:
 		return fmt.Errorf("-rounds is %d; use 0 or more", o.Rounds)
 	}
-	if o.Faults, err = matchFaults(faultPatterns); err != nil {
+	if o.Faults, err = matchFaults(o.catalog(), faultPatterns); err != nil {
 		return err
 	}
 	if o.Keeld, err = findProgram(o.Keeld); err != nil {
@@ -110,6 +125,16 @@ func (o *options) resolve(faultPatterns string) (err error) {
 	if o.Observers > 0 && o.Keelctl == "" {
 		return errors.New("-observers needs keelctl; name it with -keelctl")
 	}
+	if o.Locks {
+		if o.LibraryHolder, _ = findProgram(o.LibraryHolder); o.LibraryHolder == "" || o.Keelctl == "" || o.Observers > 0 {
+			return errors.New("-locks needs -library-holder and -keelctl, and takes no -observers")
+		}
+	}
+	if o.OlderKeeld != "" {
+		if o.OlderKeeld, err = findProgram(o.OlderKeeld); err != nil {
+			return err
+		}
+	}
 	if o.ClockLibrary != "" {
 		_, missing := os.Stat(o.ClockLibrary)
 		o.ClockLibrary, err = filepath.Abs(o.ClockLibrary)
@@ -118,7 +143,7 @@ func (o *options) resolve(faultPatterns string) (err error) {
 	return err
 }
 
-func matchFaults(patterns string) ([]string, error) {
+func matchFaults(catalog []fault, patterns string) ([]string, error) {
 	var names []string
 	for pattern := range strings.FieldsFuncSeq(patterns, func(r rune) bool { return r == ',' }) {
 		before := len(names)

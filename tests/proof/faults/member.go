@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"os"
@@ -22,6 +23,7 @@ type member struct {
 	record  recorder
 	disk    *disk // Nil where file systems cannot be mounted.
 
+	program       string // If empty, the member runs -keeld.
 	observes      bool
 	replicateFrom *member // If nil, an observer chooses the member to replicate from.
 
@@ -53,7 +55,7 @@ func (m *member) start() { m.launch(false) }
 // startDamaged starts a member whose data directory was tampered with. The member may refuse to run.
 func (m *member) startDamaged() { m.launch(true) }
 
-func (m *member) launch(mayRefuse bool) {
+func (m *member) launch(mayRefuse bool, flags ...string) {
 	state := "new"
 	if m.generation > 0 {
 		state = "existing"
@@ -63,7 +65,7 @@ func (m *member) launch(mayRefuse bool) {
 	if m.options.ClockLibrary != "" {
 		args = append(args, "env", "LD_PRELOAD="+m.options.ClockLibrary, "KEEL_TEST_WALL_CLOCK="+m.clockFile())
 	}
-	args = append(args, m.options.Keeld, "--name", m.name(), "--data-dir", m.dataDir(),
+	args = append(args, cmp.Or(m.program, m.options.Keeld), "--name", m.name(), "--data-dir", m.dataDir(),
 		"--listen-client-urls", clientURL, "--advertise-client-urls", clientURL,
 		"--listen-peer-urls", m.peerURL(), "--initial-advertise-peer-urls", m.peerURL(),
 		"--initial-cluster", m.initialCluster, "--initial-cluster-state", state,
@@ -71,7 +73,11 @@ func (m *member) launch(mayRefuse bool) {
 	if m.replicateFrom != nil {
 		args = append(args, "--replicate-from", m.replicateFrom.name())
 	}
-	args = append(args, m.options.MemberFlags...)
+	if m.options.Locks {
+		args = append(args, "--listen-consul-urls", "http://"+m.host.at(consulPort),
+			"--listen-zookeeper-addresses", m.host.at(zooKeeperPort))
+	}
+	args = append(append(args, m.options.MemberFlags...), flags...)
 
 	log, err := os.OpenFile(m.logFile(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	must(err)

@@ -49,7 +49,8 @@ func supervise(o *options) int {
 		fmt.Println()
 		code = checkHistory(o.historyFile())
 	}
-	if code == exitSkipped || code == 0 && !o.Keep {
+	isPlanted := code == exitViolation && len(o.Faults) == 1 && strings.HasPrefix(o.Faults[0], "planted-")
+	if code == exitSkipped || isPlanted && !o.Keep || code == 0 && !o.Keep {
 		must(os.RemoveAll(o.Work))
 		return code
 	}
@@ -124,10 +125,14 @@ func sandboxMain(args []string) {
 		exit(exitError, "%q is for the lab's own processes; see -help", sandboxArgument)
 	}
 	if role := args[0]; role != labRole {
-		if os.Getppid() != 1 || !hasLabInterface() {
+		if os.Getppid() != 1 || !hasLabInterface() && !o.Locks {
 			exit(exitError, "a lock holder runs only inside the lab")
 		}
-		lockHolderMain(role, &o)
+		if o.Locks {
+			contenderMain(role, &o)
+		} else {
+			lockHolderMain(role, &o)
+		}
 		return
 	}
 	if os.Getpid() != 1 || !networkIsUnused() {

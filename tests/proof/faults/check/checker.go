@@ -32,6 +32,7 @@ const (
 	MemberWentBack  Rule = "member went back"
 	WrongCompaction Rule = "wrong compaction"
 	TwoLockHolders  Rule = "two lock holders"
+	TokenWentBack   Rule = "token went back"
 	LeaseEndedEarly Rule = "lease ended early"
 	LeaseNeverEnded Rule = "lease never ended"
 	HashesDiffer    Rule = "hashes differ"
@@ -50,6 +51,7 @@ type Checker struct {
 	compactions []*history.Compaction
 	leases      []*history.Lease
 	faults      []*history.Fault
+	grants      map[history.Hold]history.Hold
 	final       *history.Final
 
 	keyspace      keyspace
@@ -64,6 +66,7 @@ type Checker struct {
 func New() *Checker {
 	return &Checker{
 		keyspace:   newKeyspace(),
+		grants:     map[history.Hold]history.Hold{},
 		positions:  map[string]int64{},
 		sightings:  map[int][]sighting{},
 		executedAt: map[*history.Call]int64{},
@@ -81,6 +84,8 @@ func (c *Checker) Add(record history.Record) {
 		c.compactions = append(c.compactions, record.Compaction)
 	case record.Lease != nil:
 		c.leases = append(c.leases, record.Lease)
+	case record.Hold != nil:
+		c.addHold(*record.Hold)
 	case record.Fault != nil:
 		c.faults = append(c.faults, record.Fault)
 	case record.Handover != nil:
@@ -100,6 +105,7 @@ func (c *Checker) Finish() *Report {
 	c.checkRealTime()
 	c.checkCompactions()
 	c.checkLeases()
+	c.checkHolds()
 	c.summarise()
 	return &c.report
 }

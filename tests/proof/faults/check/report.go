@@ -30,6 +30,7 @@ type Report struct {
 	SnapshotsInstalled             int
 	Leases                         int
 	LeaseLateness                  []time.Duration
+	Grants                         map[string]int // By lock. Only a run with -locks has any.
 	Handovers                      []history.Handover
 	Faults                         map[string]*FaultTimes
 }
@@ -101,6 +102,25 @@ func (t *FaultTimes) add(fault *history.Fault, accepted []*history.Call) {
 
 // Print writes the summary, then the first violations of each rule.
 func (r *Report) Print(out io.Writer) {
+	if len(r.Grants) > 0 {
+		r.printGrants(out)
+	} else {
+		r.printCalls(out)
+	}
+	r.printViolations(out)
+}
+
+func (r *Report) printGrants(out io.Writer) {
+	for _, name := range slices.Sorted(maps.Keys(r.Faults)) {
+		times := r.Faults[name].Recovery
+		fmt.Fprintf(out, "%-24s%d times; all contenders held again after %s s\n", name, len(times), medianAndMax(times))
+	}
+	for _, lock := range slices.Sorted(maps.Keys(r.Grants)) {
+		fmt.Fprintf(out, "grants:      %d through %s\n", r.Grants[lock], lock)
+	}
+}
+
+func (r *Report) printCalls(out io.Writer) {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "fault (median / max, s)\tcount\tnext accepted write\tlongest gap\thealed to all members")
 	injections := 0
@@ -128,6 +148,9 @@ func (r *Report) Print(out io.Writer) {
 		fmt.Fprintf(out, "handover:    a dead client's lock of %v passed on after %.2f s (%s)\n",
 			handover.TTL, handover.Took.Seconds(), handover.Fault)
 	}
+}
+
+func (r *Report) printViolations(out io.Writer) {
 	counts := map[Rule]int{}
 	for _, violation := range r.Violations {
 		if counts[violation.Rule]++; counts[violation.Rule] <= violationsShownPerRule {

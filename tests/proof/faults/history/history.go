@@ -20,6 +20,7 @@ type Record struct {
 	Watch      *WatchMessage `json:",omitempty"`
 	Compaction *Compaction   `json:",omitempty"`
 	Lease      *Lease        `json:",omitempty"`
+	Hold       *Hold         `json:",omitempty"`
 	Fault      *Fault        `json:",omitempty"`
 	Handover   *Handover     `json:",omitempty"`
 	Final      *Final        `json:",omitempty"`
@@ -114,6 +115,15 @@ type Lease struct {
 	LastAttempt time.Duration
 	NotFound    time.Duration `json:",omitempty"` // When a renewal was answered with "not found".
 	Revoked     time.Duration `json:",omitempty"` // When the client sent a revocation.
+}
+
+// Hold is a write to the resource that a lock protects.
+type Hold struct {
+	Lock, Holder string
+	Since        time.Duration // When the holder got the lock.
+	At           time.Duration // When it still believed that it had it.
+	Token        int64
+	Count        int64 `json:",omitempty"` // Consul's LockIndex, or ZooKeeper's sequence number.
 }
 
 // Fault is one injected fault. It was in force from Injected to Healed.
