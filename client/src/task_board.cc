@@ -23,6 +23,32 @@ absl::Status TaskIsLost(const std::string& id) {
   return absl::FailedPreconditionError(absl::StrCat("task: '", id, "' is not ours any more"));
 }
 
+// Returns OK if an earlier attempt has deleted the owner's key, which is absent at revision `gone`. Unlike an operator or
+// the end of a lease, that attempt deletes the task in the same revision.
+absl::Status FindOwnEnd(Patience& patience, const TaskKeys& keys, const TaskClaim::Facts& task, int64_t gone, Deadline deadline) {
+  const auto created = [&](const std::string& key, int64_t revision) -> absl::StatusOr<int64_t> {
+    const absl::StatusOr<RangeResponse> read = patience.TryGet(key, {.revision = revision, .keys_only = true}, deadline);
+    if (!read.ok()) return read.status();
+    return read->kvs.empty() ? 0 : read->kvs[0].create_revision;
+  };
+  bool is_compacted = false;  // The search cannot see revision `owned`.
+  for (int64_t owned = task.token; owned + 1 < gone;) {
+    const int64_t middle = owned + (gone - owned) / 2;
+    const absl::StatusOr<int64_t> owner = created(keys.Owner(task.id), middle);
+    if (!owner.ok() && !absl::IsOutOfRange(owner.status())) return owner.status();
+    if (owner.ok() && *owner != task.token) {
+      gone = middle;
+    } else {
+      owned = middle;
+      is_compacted = !owner.ok();
+    }
+  }
+  if (is_compacted)
+    return absl::UnknownError(absl::StrCat("task: whether '", task.id, "' was ended is unknown: an answer was lost, then the history"));
+  KEEL_ASSIGN_OR_RETURN(const int64_t doing, created(keys.Doing(task.id), gone));
+  return doing == 0 && gone > task.token ? absl::OkStatus() : TaskIsLost(task.id);
+}
+
 }  // namespace
 
 std::string TaskKeys::Key(std::string_view folder, std::string_view id) const {
@@ -72,9 +98,7 @@ absl::Status TaskClaim::End(std::vector<Op> ops, Deadline deadline) {
   });
   absl::Status status = answer.status();
   if (answer.ok() && !answer->succeeded && in_doubt && !patience_.session_lost()) {
-    // The owner's key is gone, though the lease it was attached to lives: nobody but an earlier attempt of ours can
-    // have deleted it.
-    status = absl::OkStatus();
+    status = FindOwnEnd(patience_, keys_, facts_, answer->header.revision, deadline);
   } else if (in_doubt && patience_.session_lost() && !(answer.ok() && answer->succeeded)) {
     status = absl::UnknownError(
         absl::StrCat("task: whether '", facts_.id, "' was ended is unknown: an answer was lost, then the session"));

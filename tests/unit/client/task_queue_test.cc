@@ -168,13 +168,20 @@ TEST(TaskQueueTest, AfterTheWriteThatFillsTheServerATaskMayHaveBeenEnded) {
   ASSERT_TRUE(id.ok()) << id.status();
   auto task = tasks.Take(Soon());
   ASSERT_TRUE(task.ok()) << task.status();
+  ASSERT_TRUE(tasks.Add("small", Soon()).ok());
+  auto deposed = tasks.Take(Soon());
+  ASSERT_TRUE(deposed.ok()) << deposed.status();
   for (int i = 0; i < 100 && client->kv().Put(absl::StrCat(i), large).ok(); ++i) {
   }
   EXPECT_EQ(task->GiveBack(Soon()).code(), absl::StatusCode::kResourceExhausted);
   EXPECT_FALSE(task->held());
   // As if that had been the one.
-  ASSERT_TRUE(client->kv().Delete(absl::StrCat("tasks/owner/", *id)).ok());
+  ASSERT_TRUE(client->kv().Commit(Txn().Then(Delete("tasks/owner/" + *id), Delete("tasks/doing/" + *id))).ok());
+  // An operator takes the other task away, and its next worker completes it.
+  EXPECT_EQ(deposed->GiveBack(Soon()).code(), absl::StatusCode::kResourceExhausted);
+  for (const char* folder : {"tasks/owner/", "tasks/doing/"}) ASSERT_TRUE(client->kv().Delete(folder + deposed->id()).ok());
   EXPECT_EQ(task->Complete({}, Soon()), absl::OkStatus());
+  EXPECT_EQ(deposed->Complete({}, Soon()).code(), absl::StatusCode::kFailedPrecondition);
 }
 
 TEST(TaskQueueTest, ManyWorkersDoEachTaskOnce) {
