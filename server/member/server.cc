@@ -626,6 +626,7 @@ class ServerImpl final : public Server {
     member_.downgrade_obstacles = std::bind_front(AskDowngradeObstacles, &member_, tls_.peers().client);
     member_.scrub = [this](ScrubDone done) { scrubber_->Request(std::move(done)); };
     member_.clock = &Clock::Real();
+    member_.rollback = rollback_.emplace(config_.lock_grace, data_.join_file.get()).gate();
     member_.start_gate = &start_gate_;
     member_.state = data_.store.get();
     member_.proposer = proposer_.get();
@@ -796,7 +797,9 @@ class ServerImpl final : public Server {
     if (archiver_ != nullptr) archiver_->Start();
     joining_.emplace(&config_, data_.join_file->record(), &member_, peers_.get());
     StopLater(joining_);
-    lookout_->Start({&member_, peers_.get(), &*joining_, &*repairer_, [this] { Removed(); }});
+    rollback_->Start(&member_, &*store_, data_.identity.starts);
+    StopLater(rollback_);
+    lookout_->Start({&member_, peers_.get(), &*joining_, &*repairer_, &*rollback_, [this] { Removed(); }});
     StopLater(lookout_);
     StopLater(layers_);
     KEEL_RETURN_IF_ERROR(layers_->Start());
@@ -909,6 +912,7 @@ class ServerImpl final : public Server {
   std::string root_hash_;
   Bootstrapped data_;
   std::optional<MemberJoining> joining_;
+  std::optional<RollbackKeeper> rollback_;
   std::optional<Lookout> lookout_;
   std::optional<Repairer> repairer_;
   std::optional<Scrubber> scrubber_;

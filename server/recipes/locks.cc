@@ -18,6 +18,7 @@ Needs NeedsToQueue(const std::string& name, int64_t lease) {
   Needs needs = NeedsToSeeQueue(name);
   needs.kind = Needs::Kind::kChange;
   needs.stores = true;
+  needs.takes_lock = true;
   const Needs::Keys queue = needs.keys.front();
   if (lease == 0) {
     // Without a lease the key is not known yet, so the caller needs write access to the queue's whole range.

@@ -177,16 +177,16 @@ keelctl snapshot save s3://backups/keel.age --recipient="$RECIPIENT")"},
 zstd -dc backup.zst | keelctl snapshot status -)"},
     {"keelctl snapshot restore", R"(keelctl snapshot restore backup --name=n1 --data-dir=/var/lib/keel \
   --initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380 \
-  --initial-advertise-peer-urls=http://10.0.0.1:2380 --bump-revision=1000000000 --mark-compacted)"},
+  --initial-advertise-peer-urls=http://10.0.0.1:2380 --advance-revision)"},
     {"keelctl snapshot export-etcd", R"(keelctl snapshot export-etcd backup etcd.db
 etcdutl snapshot restore etcd.db --data-dir=/var/lib/etcd)"},
     {"keelctl snapshot import-etcd", R"(etcdctl snapshot save etcd.db
-keelctl snapshot import-etcd etcd.db --name=n1 --data-dir=/var/lib/keel --bump-revision=1000000000 --mark-compacted)"},
+keelctl snapshot import-etcd etcd.db --name=n1 --data-dir=/var/lib/keel --advance-revision)"},
     {"keelctl restore", R"(keelctl restore --from /backup/keel --to-time 2026-03-01T12:00:04Z --data-dir=/var/lib/keel
 keelctl restore --from s3://backups/keel --identity=key.txt --to-before-delete /config/ --prefix
 keelctl restore --from /backup/keel --to-before-delete /config/leader --name=n1 --data-dir=/var/lib/keel \
   --initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380 \
-  --initial-advertise-peer-urls=http://10.0.0.1:2380 --bump-revision=1000000000 --mark-compacted)"},
+  --initial-advertise-peer-urls=http://10.0.0.1:2380 --advance-revision)"},
     {"keelctl archive status", R"(keelctl archive status /backup/keel
 keelctl archive status /backup/keel --quick -w json)"},
     {"keelctl archive prune", R"(keelctl archive prune /backup/keel --retention 168h)"},

@@ -17,6 +17,10 @@ void NewClusterFlags::AddTo(CLI::App* command) {
   command->add_option("--bump-revision", bump_revision, "add this to the revision in the backup");
   command->add_flag("--mark-compacted", mark_compacted,
                     "compact everything up to the bumped revision, so that watchers and caches start over");
+  command->add_flag("--advance-revision", advance_revision,
+                    "at the first start, skip and compact all revisions that may have been used (needs keeld 0.4)");
+  command->add_flag("--keep-leases", keep_leases,
+                    "let clients go on with their sessions; only for a backup that lacks no write");
   const auto not_empty = [](const std::string& value) { return std::string(value.empty() ? "it is empty" : ""); };
   command->add_option("--encryption-key-file", encryption.file, "encrypt the directory with the key in this file")
       ->check(not_empty);
@@ -32,6 +36,8 @@ Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
   if (mark_compacted && bump_revision == 0) {
     return Outcome::BadArguments("--mark-compacted needs --bump-revision: without it the old revisions stay in use");
   }
+  if (advance_revision && (keep_leases || bump_revision > 0))
+    return Outcome::BadArguments("--advance-revision goes with neither --keep-leases nor --bump-revision");
   auto members = server::ParseInitialCluster(initial_cluster.empty() ? absl::StrCat(name, "=http://localhost:2380")
                                                                      : initial_cluster);
   if (!members.ok()) return Outcome::Of(members.status());
@@ -46,6 +52,8 @@ Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
   options->initial_cluster_token = token;
   options->initial_advertise_peer_urls = *std::move(urls);
   options->bump_revision = bump_revision;
+  options->advances_revision = advance_revision;
+  options->keeps_leases = keep_leases;
   return Outcome::Ok();
 }
 
@@ -54,6 +62,13 @@ void ReportRestored(Context& context, const server::RestoreOptions& options, con
               << restored.revision << " into " << options.data_dir << ": member "
               << absl::StrCat(absl::Hex(restored.member_id)) << " of cluster "
               << absl::StrCat(absl::Hex(restored.cluster_id)) << "\n";
+  if (!options.advances_revision && options.bump_revision == 0) {
+    context.err
+        << "Warning: revisions after the backup will be used again, so the fencing tokens of locks can repeat, and "
+           "watchers and waiters can miss changes; --advance-revision prevents that\n";
+  }
+  if (options.keeps_leases)
+    context.err << "Warning: sessions go on, so a lock that was granted after the backup can get a second holder\n";
 }
 
 }  // namespace keel::ctl

@@ -18,6 +18,8 @@ struct NewClusterFlags {
   std::string peer_urls = "http://localhost:2380";
   int64_t bump_revision = 0;
   bool mark_compacted = false;
+  bool advance_revision = false;
+  bool keep_leases = false;
   server::KeySources encryption;
 
   // Adds the flags to `command`. This object must stay alive until they are parsed.

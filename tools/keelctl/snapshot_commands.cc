@@ -190,6 +190,8 @@ Outcome RunRestore(Context& context, const RestoreFlags& flags,
       .file = flags.file, .skip_hash_check = flags.skip_hash_check, .drop_auth = flags.drop_auth};
   options.identity_files = flags.identity_files;
   if (Outcome refused = flags.cluster.Resolve(&options); refused.code != kExitOk) return refused;
+  // An import that keeps the revisions is a planned move, which clients are meant to outlive.
+  options.keeps_leases |= restore == server::RestoreEtcdSnapshot && !options.advances_revision && options.bump_revision == 0;
   absl::StatusOr<server::Restored> restored;
   {
     ProgressBar bar(context.err.raw(), "restoring");

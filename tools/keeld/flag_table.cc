@@ -90,6 +90,14 @@ absl::Status ReadIntervalInto(std::string_view text, absl::Duration default_valu
   return absl::OkStatus();
 }
 
+absl::Status SetLockGrace(std::string_view text, Config* config) {
+  config->lock_grace.reset();
+  if (text.empty()) return absl::OkStatus();
+  absl::Duration& grace = config->lock_grace.emplace();
+  KEEL_RETURN_IF_ERROR(ReadDurationInto(text, &grace));
+  return grace < absl::ZeroDuration() ? absl::InvalidArgumentError("it must not be negative") : absl::OkStatus();
+}
+
 absl::Status SetDowngradeCheckTime(std::string_view text, Config* config) {
   return ReadIntervalInto(text, Config().downgrade_check_time, &config->downgrade_check_time);
 }
@@ -425,6 +433,10 @@ const Flag kFlags[] = {
     {.name = "restore-identity",
      .help = "Files with the age secret keys that decrypt --restore-from. Take them off the members afterwards.",
      .set = SetNames<&Config::restore_identity>},
+    {.name = "lock-grace",
+     .help = "How long new locks wait after a restore or recovery; set it to the longest TTL of a holder. By default "
+             "it follows the leases that are left, between 20s and 60s.",
+     .set = SetLockGrace},
     {.name = "form-empty",
      .kind = kBool,
      .default_text = "false",

@@ -82,6 +82,8 @@ void ChangeLayout(const joining::LayoutChange& change, uint64_t index,
     layout->set_declared_size(change.declared_size());
     layout->set_declared_at(index);
   }
+  if (change.grace_ends() != 0 && change.grace_ends() == layout->rollback().index())
+    layout->mutable_rollback()->clear_grace_millis();
   auto& former = *layout->mutable_former_foundings();
   if (change.has_former_founding() && std::count(former.begin(), former.end(), change.former_founding()) == 0) {
     if (former.size() >= kFormerFoundingsMax) former.erase(former.begin());

@@ -3,6 +3,7 @@
 #include <utility>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/store/undone.h"
 #include "storage/state/auth_book.h"
 
 namespace keel::server::rest {
@@ -71,7 +72,9 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
         index = std::max(index, view.UnchangedSince(keys.key, keys.range_end).value());
       if (std::exchange(entry.index, index) != index) entry.response = nullptr;
     }
-    const bool is_due = std::cmp_greater(entry.index, query_.known_index) || is_time_up_;
+    const int64_t undone_at =
+        std::cmp_greater(query_.known_index, entry.index) ? UndoneAt(store_, query_.known_index) : 0;
+    const bool is_due = std::cmp_greater(entry.index, query_.known_index) || undone_at != 0 || is_time_up_;
     if (is_due && entry.response == nullptr) {
       Reading reading(&store_, call_->backend.own_prefix, caller_, &view, share.get());
       absl::StatusOr<HttpResponse> rendered = query_.render(reading);
@@ -87,7 +90,7 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
     }
     if (!is_due || !share->Grow(entry.response->body.size())) return absl::OkStatus();
     response_.emplace(*entry.response).held = share;
-    query_.add_headers(entry.index, &*response_);
+    query_.add_headers(std::max(entry.index, undone_at), &*response_);
     return absl::OkStatus();
   }
 

@@ -11,9 +11,6 @@
 namespace keel::server {
 namespace {
 
-// Keeps revisions and fencing tokens above all that the lost cluster may have handed out.
-constexpr int64_t kRevisionBump = 1'000'000'000;
-
 absl::StatusOr<archive::Catalog> ListArchive(const std::string& place, archive::Checked depth) {
   return archive::ScanArchive(place, [depth](const archive::FileName&) { return depth; });
 }
@@ -64,7 +61,7 @@ absl::Status PrepareFirstState(const Config& config) {
                          .initial_cluster = config.initial_cluster,
                          .initial_cluster_token = config.initial_cluster_token,
                          .initial_advertise_peer_urls = config.initial_advertise_peer_urls,
-                         .bump_revision = kRevisionBump};
+                         .advances_revision = true};
   options.archived_revision = ArchivedRevision(config);
   options.identity_files = config.restore_identity;
   KEEL_ASSIGN_OR_RETURN(options.keys, LoadKeys(config.encryption));

@@ -14,6 +14,7 @@
 #include "server/store/apply/applier.h"
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/parse_command.h"
+#include "server/store/apply/rollback.h"
 #include "server/upkeep/archive/archiver.h"
 #include "server/upkeep/archive/files.h"
 #include "storage/snapshot/snapshot_stream.h"
@@ -33,7 +34,7 @@ absl::Status InArchiveFile(const archive::FileHeader& header, const absl::Status
 bool IsCompaction(const raft::Entry& entry) {
   command::Command command;
   return entry.type == raft::EntryType::kCommand && ParseCommand(entry.payload.view(), &command) &&
-         (command.has_compaction() || command.namespace_change().has_compaction());
+         (command.has_compaction() || IsRollback(command) || command.namespace_change().has_compaction());
 }
 
 // Applies entries to a state as a member does, but without answers, watches or lease expiry.
@@ -116,8 +117,8 @@ class Replayer {
 
   absl::Status ApplyWithinRevision(std::span<const raft::Entry> entries) {
     for (size_t i = 0; i < entries.size(); ++i) {
-      if (store_.current_revision().value() == plan_.last_revision) {
-        KEEL_ASSIGN_OR_RETURN(has_ended_, WouldChangeKeys(entries[i]));
+      if (store_.current_revision().value() == plan_.last_revision || IsCompaction(entries[i])) {
+        KEEL_ASSIGN_OR_RETURN(has_ended_, WouldGoTooFar(entries[i]));
         if (has_ended_) break;
       }
       KEEL_RETURN_IF_ERROR(applier_->Apply(entries.subspan(i, 1)));
@@ -125,8 +126,8 @@ class Replayer {
     return absl::OkStatus();
   }
 
-  // Tests whether the entry changes keys, by executing it in a batch that is never committed.
-  absl::StatusOr<bool> WouldChangeKeys(const raft::Entry& entry) {
+  // Tests whether the entry passes the last revision, by executing it in a batch that is never committed.
+  absl::StatusOr<bool> WouldGoTooFar(const raft::Entry& entry) {
     command::Command command;
     if (entry.type != raft::EntryType::kCommand || !ParseCommand(entry.payload.view(), &command)) return false;
     CommandExecutor executor({.families = &AllFamilies()}, &store_);
@@ -137,11 +138,12 @@ class Replayer {
     ApplyEffects effects;
     KEEL_RETURN_IF_ERROR(
         executor.Execute(command, position, CommandExecutor::Response::kUnread, &batch, &result, &effects));
-    return batch.revision() > store_.current_revision();
+    return batch.revision().value() > plan_.last_revision.value_or(INT64_MAX);
   }
 
   absl::Status ReportChanges(storage::Revision first) {
     const storage::Revision last = store_.current_revision();
+    first = std::max(first, store_.compact_revision());  // A rollback skips revisions.
     while (first <= last) {
       KEEL_ASSIGN_OR_RETURN(const auto revisions, store_.History(first, last, kReplayHistoryBytes));
       if (revisions.empty()) break;

@@ -98,9 +98,11 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
     }
     KEEL_RETURN_IF_ERROR(store->AdvanceRevision(store->current_revision() + options.bump_revision));
   }
-  if (store->current_revision().value() < options.archived_revision) {
+  // Such a distance means that the cluster has been restored or recovered since the backup.
+  constexpr int64_t kLostRevisionsMax = 1'000'000'000;
+  if (store->current_revision().value() < options.archived_revision - kLostRevisionsMax) {
     return absl::FailedPreconditionError(absl::StrCat(
-        "the restored cluster would begin at revision ", store->current_revision().value(),
+        "the backup is at revision ", store->current_revision().value(),
         ", but the archive has reached revision ", options.archived_revision,
         "; mount the members' volumes, restore from the archive, or name another --archive-dir to give its writes up"));
   }
@@ -189,6 +191,16 @@ absl::StatusOr<std::string_view> ImageIn(const std::string& path, const storage:
   return image;
 }
 
+// The file in `work` takes the place of the one that a joining member has in `target`.
+absl::Status OweRollback(const RestoreOptions& options, const std::string& target, const std::string& work) {
+  JoinFile present(target);
+  KEEL_RETURN_IF_ERROR(present.Read());
+  return JoinFile(work).Update([&](joining::Record& record) {
+    record = present.record();
+    record.mutable_owed_rollback()->set_advances_revision(options.advances_revision);
+  });
+}
+
 absl::StatusOr<Restored> Restore(const RestoreOptions& options, const Unpack& unpack) {
   KEEL_ASSIGN_OR_RETURN(const Config config, ConfigOf(options));
   const InitialIds cluster = ComputeIds(config);
@@ -224,6 +236,7 @@ absl::StatusOr<Restored> Restore(const RestoreOptions& options, const Unpack& un
   Restored restored;
   KEEL_RETURN_IF_ERROR(FillState(cluster, options, unpack, *dir, &restored));
   KEEL_RETURN_IF_ERROR(dir->OutgrowFlags());
+  if (!options.keeps_leases) KEEL_RETURN_IF_ERROR(OweRollback(options, target.string(), work));
   // Last: only now the directory is a member's.
   KEEL_RETURN_IF_ERROR(
       dir->WriteIdentity({.cluster_id = cluster.cluster_id, .member_id = *cluster.self, .name = config.name}));

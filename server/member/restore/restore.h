@@ -32,7 +32,9 @@ struct RestoreOptions {
   // These files hold the age identities that decrypt a backup or an archive. With any, a plain backup is refused.
   std::vector<std::string> identity_files;
   archive::ByteProgress progress;  // It reports downloads, decryption and checks, and may be null.
-  int64_t archived_revision = 0;   // A restore that would begin below it is refused.
+  int64_t archived_revision = 0;   // A restore of a much older state is refused.
+  bool advances_revision = false;  // The first start skips all revisions that may have been used.
+  bool keeps_leases = false;  // Clients may go on renewing, and new locks do not wait.
 };
 
 struct Restored {

@@ -168,6 +168,13 @@ class Lobby {
   absl::Status Open(const Decision& decision, const Situation& situation, const Survey& survey) {
     EndWait();
     if (!decision.reason.empty()) KEEL_LOG_WARN(decision.reason, {{"damage", situation.damage}});
+    const bool loses_entries = decision.accepts_loss && situation.own.log() != joining::Standing::SOUND;
+    if ((decision.step == kRecover || loses_entries) && !config_.drill) {
+      KEEL_RETURN_IF_ERROR(data_.join_file().Update([](joining::Record& record) {
+        record.mutable_owed_rollback()->set_id(Random::EntropySeed() | 1);
+        record.mutable_owed_rollback()->set_advances_revision(true);
+      }));
+    }
     KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Open(decision));
     const Fellows fellows(situation.own, survey);
     for (const joining::Standing* const fellow : fellows.all()) {

@@ -50,6 +50,7 @@ void Lookout::Serve(const joining::Request& request, absl::Time deadline,
                     const PeerAnswer<joining::Standing>& answer) const {
   if (!is_running_)
     return answer(absl::UnavailableError(config_.drill ? "this is a drill" : "the member is starting or stopping"));
+  if (request.gives_writes_up() && parts_.member->node->leader() == raft::kNobody) parts_.rollback->Expect();
   if (request.kind() != joining::Request::JOIN) return answer(StandingFor(request));
   parts_.joining->Admit(request, inquiry_.peer_options(), deadline, [this, answer](const absl::StatusOr<uint64_t>& id) {
     if (!id.ok()) return answer(id.status());

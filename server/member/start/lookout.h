@@ -11,6 +11,7 @@
 #include "server/member/joining/member_joining.h"
 #include "server/member/repair/repairer.h"
 #include "server/member/start/inquiry.h"
+#include "server/member/start/rollback_keeper.h"
 
 namespace keel::server {
 
@@ -22,6 +23,7 @@ class Lookout {
     PeerNetwork* network = nullptr;
     MemberJoining* joining = nullptr;
     const Repairer* repairer = nullptr;
+    RollbackKeeper* rollback = nullptr;
     std::function<void()> retire;  // Ends the member as a removed one.
   };
 

@@ -8,6 +8,7 @@
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/command_family.h"
 #include "server/store/apply/namespace_commands.h"
+#include "server/store/apply/rollback.h"
 #include "server/store/lease/lease_bar.h"
 #include "server/store/rights/authorize.h"
 #include "storage/state/namespace_book.h"
@@ -97,8 +98,9 @@ absl::Status CommandExecutor::ExecuteFamily(const command::Command& command, Ste
   const auto authorize = [&](const Needs& needs) {
     return command.internal() ? absl::OkStatus() : Authorize(batch, command.caller(), needs);
   };
+  const uint32_t version = std::min(family.cluster_version(), OldestVersion(batch));
   absl::StatusOr<std::string> reply = execute({keys, batch.auth().enabled() ? command.caller().user() : "", authorize,
-                                               std::min(family.cluster_version(), OldestVersion(batch))});
+                                               version, version >= kRollbacks.since ? family.rollback_revision() : 0});
   // No failed read may pass for an answer, because the other members have not met it.
   if (!keys.status().ok())
     return absl::IsNotFound(keys.status()) ? absl::DataLossError(keys.status().message()) : keys.status();

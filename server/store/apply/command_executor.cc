@@ -7,6 +7,7 @@
 #include "server/cluster/versions/cluster_version.h"
 #include "server/store/apply/migration_state.h"
 #include "server/store/apply/request_check.h"
+#include "server/store/apply/rollback.h"
 #include "server/store/rights/auth_change.h"
 #include "server/store/rights/authorize.h"
 #include "storage/state/namespace_errors.h"
@@ -88,6 +89,9 @@ absl::Status CommandExecutor::Dispatch(const command::Command& command, Step* st
       return LeaseExpire(command.lease_expire(), step);
     case Command::kLeaseCheckpoint:
       if (command.has_version_change()) return VersionChange(command.version_change(), step);
+      // An older version ignores a rollback, so this one does too.
+      if (IsRollback(command) && OldestVersion(*step->batch) >= kRollbacks.since)
+        return ApplyRollback(command, step->position.index, step->batch, step->effects);
       if (!command.layout_change().empty()) return ApplyLayoutChange(command, step->position.index, step->batch);
       if (command.has_lease_bar()) return LeaseBar(command.lease_bar(), step);
       return LeaseCheckpoint(command.lease_checkpoint(), step);

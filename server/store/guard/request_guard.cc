@@ -14,12 +14,15 @@
 #include "server/store/guard/history_shares.h"
 #include "server/store/guard/history_trimmer.h"
 #include "server/store/guard/namespace_rates.h"
+#include "server/store/guard/rollback_gate.h"
 #include "server/store/rights/authorize.h"
 #include "server/store/store_parts.h"
 #include "storage/state/namespace_errors.h"
 
 namespace keel::server {
 namespace {
+
+constexpr absl::Duration kGatePoll = absl::Milliseconds(50);
 
 // Returns null if the caller has no token, no certificate and no user of its port.
 absl::StatusOr<std::shared_ptr<const auth::Identity>> Identify(const StoreParts& parts, const Caller& caller,
@@ -63,7 +66,7 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
       return done_(std::move(status));
     if (AwaitsCutover()) return done_(MigratingError());
     const absl::Status allowed = CheckRights();
-    allowed.ok() ? Limit() : ConfirmRefusal(allowed);
+    allowed.ok() ? AwaitGate() : ConfirmRefusal(allowed);
   }
 
  private:
@@ -93,9 +96,33 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
       // Moves from Raft's thread to a reader thread, because verifying a signature is slow.
       parts_.readers->Run([this, self] {
         const absl::Status allowed = CheckRights();
-        allowed.ok() ? Limit() : Refuse(Phrase(allowed));
+        allowed.ok() ? AwaitGate() : Refuse(Phrase(allowed));
       });
     });
+  }
+
+  void AwaitGate() {
+    if (member_.rollback == nullptr) return Limit();
+    if (needs_.takes_lock && !member_.HasCaughtUp()) {
+      return AwaitReadable(member_, caller_, [this, self = shared_from_this()](const absl::Status& readable) {
+        if (!readable.ok()) return Refuse(readable);
+        parts_.readers->Run([this, self] { AwaitGate(); });
+      });
+    }
+    absl::Status closed = member_.rollback->Check(terms_, *member_.state);
+    if (closed.ok()) return Limit();
+    const absl::Time due = member_.clock->Now() + kGatePoll;
+    // A lock waits for as long as its client does, because many clients do not try again.
+    if (!member_.rollback->is_due() && member_.node->leader() != raft::kNobody)
+      caller_.deadline = std::min(caller_.client_deadline, due + member_.limits.request_timeout);
+    const bool must_answer = caller_.port_user != nullptr && needs_.kind == Needs::Kind::kRead;
+    if (must_answer || caller_.is_cancelled() || due + kGatePoll >= caller_.deadline) return Refuse(closed);
+    if (caller_.timeline != nullptr) caller_.timeline->was_delayed = true;
+    parts_.refusals->Add(due, caller_.request_bytes, std::move(closed),
+                         [this, due, self = shared_from_this()](const absl::Status& refusal) {
+                           // The call comes early if too many requests wait, or the member stops.
+                           member_.clock->Now() < due ? Refuse(refusal) : AwaitGate();
+                         });
   }
 
   // A request that is over a limit of its namespace is refused after a delay.

@@ -1,4 +1,5 @@
 #include <utility>
+#include "server/cluster/joining/layout.h"
 #include "server/cluster/versions/version_keeper.h"
 #include "server/store/apply/command_family.h"
 #include "server/store/guard/client_shares.h"
@@ -54,6 +55,7 @@ class FamilyProposal : public std::enable_shared_from_this<FamilyProposal> {
     parts_.complete_grant(&grant);
     command_.set_first_lease(grant.id());
     command_.set_cluster_version(RecordedClusterVersion(*member_.state));
+    command_.set_rollback_revision(LayoutOf(*member_.state).rollback().revision());
     command::Command command;
     *command.mutable_family() = command_;
     command.set_internal(caller_.is_internal);

@@ -18,6 +18,7 @@
 #include "base/errors.h"
 #include "base/job.h"
 #include "base/log.h"
+#include "server/cluster/joining/layout.h"
 #include "server/store/lease/lease_bar.h"
 #include "server/store/lease/lease_call.h"
 #include "server/store/lease/lease_table.h"
@@ -609,6 +610,7 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       return;
     }
     ClearingCalls to_clear;
+    const uint64_t rollback_index = LayoutOf(*store_).rollback().index();
     std::vector<storage::LeaseId> slow;  // Recorded again, so that a successor counts from the answer too.
     actions->reserve(actions->size() + group->calls.size());
     for (const LeaseCallPtr& call : group->calls) table_.Prefetch(call->id);
@@ -616,6 +618,8 @@ class LeaseKeeperImpl final : public LeaseKeeper {
       if (call->stage == Stage::kDone) continue;
       if (call->kind == Kind::kTimeToLive) {
         Finish(call, LookUp(call->id, now), actions);
+      } else if (IsGrantedBefore(call->id, rollback_index)) {
+        Finish(call, LeaseTimeToLive{.ttl = 0}, actions);
       } else if (!group->records) {
         Requeue(call, absl::InfinitePast());
       } else {
@@ -625,6 +629,11 @@ class LeaseKeeperImpl final : public LeaseKeeper {
     }
     if (!slow.empty()) actions->push_back([this, slow = std::move(slow)] { quorum_->Record(slow, [](auto) {}); });
     if (!to_clear.empty()) ClearCheckpoints(std::move(to_clear), now, actions);
+  }
+
+  bool IsGrantedBefore(storage::LeaseId id, uint64_t index) const {
+    const std::optional<storage::LeaseRecord> lease = index == 0 ? std::nullopt : store_->Lease(id);
+    return lease.has_value() && lease->grant_index < index;
   }
 
   LeaseTimeToLive LookUp(storage::LeaseId id, absl::Time now) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {

@@ -25,6 +25,8 @@ void AddNeeds(const etcdserverpb::TxnRequest& request, Needs* needs) {
   using etcdserverpb::RequestOp;
   for (const etcdserverpb::Compare& compare : request.compare()) {
     needs->keys.push_back({Access::kRead, compare.key(), compare.range_end()});
+    needs->takes_lock |=
+        compare.target() == etcdserverpb::Compare::CREATE || compare.target() == etcdserverpb::Compare::VERSION;
   }
   for (const auto* branch : {&request.success(), &request.failure()}) {
     for (const RequestOp& op : *branch) {
@@ -52,6 +54,8 @@ template <typename Request>
 Needs KeyNeeds(const Request& request) {
   Needs needs{.who = Needs::Who::kKeyUser, .kind = Needs::Kind::kRead};
   AddNeeds(request, &needs);
+  // Every recipe for a lock asks whether a key exists, and puts one on a lease.
+  needs.takes_lock &= !needs.leases.empty();
   return needs;
 }
 
@@ -114,6 +118,7 @@ Needs NeedsOf(const command::Command& command) {
 
 void Needs::Add(const Needs& other) {
   if (other.kind == Kind::kChange) kind = Kind::kChange;
+  takes_lock |= other.takes_lock;
   keys.insert(keys.end(), other.keys.begin(), other.keys.end());
   kept.insert(kept.end(), other.kept.begin(), other.kept.end());
 }

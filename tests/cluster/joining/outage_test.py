@@ -224,7 +224,8 @@ class ConsentTest(OutageCase):
         a.set("--restore-from=backup")
         self.launch(a)
         self.put(a)
-        self.wait(lambda: "revision 1000000002" in run(KEELCTL, "archive", "status", "archive").text)
+        revision = a.call("kv/put", key=b64("last"))["header"]["revision"]
+        self.wait(lambda: f"revision {revision}" in run(KEELCTL, "archive", "status", "archive").text)
         lose(a)
         a.launch()
         self.says(a, "but the archive has reached revision")

@@ -107,7 +107,7 @@ class SessionsTest(ZooKeeperCase):
         client.create("/lost")
         member.stop()
         place = [f"--{name}={member.settings[name]}" for name in ("name", "initial-cluster", "initial-advertise-peer-urls")]
-        member.do("snapshot", "restore", "backup", "--data-dir=restored", "--bump-revision=1000", "--mark-compacted", *place)
+        member.do("snapshot", "restore", "backup", "--data-dir=restored", "--bump-revision=1000", "--mark-compacted", "--keep-leases", *place)
         member.set("--data-dir=restored")
         self.assertTrue(member.start())
         eventually(lambda: member.log().count("ready to serve client requests") == 2)

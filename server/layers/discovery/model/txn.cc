@@ -97,7 +97,9 @@ class TxnRun {
     if (op.verb() == Operation::LOCK || op.verb() == Operation::UNLOCK) {
       KEEL_RETURN_IF_ERROR(CheckLocking(op, old.session()));
       entry.set_session(op.verb() == Operation::LOCK ? op.session() : "");
-      entry.set_lock_index(old.lock_index() + (old.session().empty() ? 1 : 0));
+      // The count goes on above all that a rollback has undone, since it grows more slowly than the revision.
+      const uint64_t used = std::max(old.lock_index(), static_cast<uint64_t>(context_.rollback_revision));
+      entry.set_lock_index(old.session().empty() ? used + 1 : old.lock_index());
     }
     entry = WriteEntry(keys_, before, std::move(entry));
     entry.clear_value();
@@ -163,6 +165,7 @@ Needs NeedsOf(const consulpb::Txn& txn) {
     const Access access = op.verb() >= Operation::DELETE ? Access::kWrite : Access::kRead;
     const bool is_tree = op.verb() == Operation::GET_TREE || op.verb() == Operation::DELETE_TREE;
     needs.Add(is_tree ? NeedsOfPrefix(access, kKvPrefix + op.key()) : NeedsOfKey(access, kKvPrefix + op.key()));
+    needs.takes_lock |= op.verb() == Operation::LOCK;
     needs.stores |= op.verb() >= Operation::SET && op.verb() != Operation::UNLOCK;
   }
   return needs;

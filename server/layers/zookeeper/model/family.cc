@@ -35,10 +35,11 @@ class Execution {
 
   absl::StatusOr<std::string> operator()(const Connect& connect) {
     KEEL_RETURN_IF_ERROR(Admit(Access::kRead));
+    if (connect.resumes && IsRolledBack(connect.session.id)) return absl::NotFoundError("the session has expired");
     if (connect.zxid_seen > head_.zxid) {
-      return absl::OutOfRangeError(absl::StrCat("the client has seen zxid ", connect.zxid_seen, ", but the tree is at ",
-                                                head_.zxid,
-                                                "; after a restore, or a move without an import, restart the client"));
+      return absl::OutOfRangeError(
+          absl::StrCat("the client has seen zxid ", connect.zxid_seen, ", but the tree is at ", head_.zxid,
+                       "; after a restore with --keep-leases, or a move without an import, restart the client"));
     }
     const Session& session = connect.session;
     if (connect.resumes) {
@@ -65,7 +66,7 @@ class Execution {
       Request request;
       if (ParseRequest(bytes, &request) != Error::kOk || !IsWrite(request.type))
         return absl::InvalidArgumentError("a write is malformed");
-      TreeEdit edit(&keys_, next_zxid_, writes.now_millis);
+      TreeEdit edit(&keys_, next_zxid_, writes.now_millis, context_.rollback_revision);
       if (writer.Execute(request, edit, &replies.emplace_back())) Commit(edit);
       replies.back().zxid = head_.zxid;
     }
@@ -79,7 +80,7 @@ class Execution {
     } else if (!has_tree_ || keys_.Has(LeaseKey(end.session)) || !keys_.Has(SessionKey(end.session))) {
       return NoResult();
     }
-    TreeEdit edit(&keys_, next_zxid_, 0);
+    TreeEdit edit(&keys_, next_zxid_, 0, context_.rollback_revision);
     keys_.ForEach(EphemeralPrefix(end.session), [&](std::string_view name) {
       if (edit.work() > Bound(kWorkPerStep)) {
         keys_.MarkUnfinished();
@@ -99,7 +100,7 @@ class Execution {
   absl::StatusOr<std::string> operator()(const Sweep& sweep) {
     KEEL_RETURN_IF_ERROR(Admit(Access::kWrite));
     for (const std::string& path : sweep.paths) {
-      TreeEdit edit(&keys_, next_zxid_, sweep.now_millis);
+      TreeEdit edit(&keys_, next_zxid_, sweep.now_millis, context_.rollback_revision);
       const NodeFacts* const facts = edit.Find(path);
       if (facts == nullptr || !facts->HasPerished(sweep.now_millis)) continue;
       edit.Delete(path);
@@ -144,10 +145,16 @@ class Execution {
   absl::StatusOr<std::string> Restore(const Writes& writes) {
     KEEL_RETURN_IF_ERROR(context_.authorize({.who = Needs::Who::kRoot}));
     if (!has_tree_) PlantBuiltInNodes();
-    TreeEdit edit(&keys_, next_zxid_, writes.now_millis);
+    TreeEdit edit(&keys_, next_zxid_, writes.now_millis, context_.rollback_revision);
     KEEL_RETURN_IF_ERROR(RestoreNodes(writes, keys_, edit));
     Commit(edit);
     return Finish(NoResult());
+  }
+
+  // Such a session may have had nodes that are gone, and only its expiry tells the client so.
+  bool IsRolledBack(int64_t id) {
+    return context_.rollback_revision != 0 &&
+           keys_.Get(SessionKey(id)).value_or(Overlay::Stored()).mod <= context_.rollback_revision;
   }
 
   std::optional<Session> LiveSession(int64_t id) {

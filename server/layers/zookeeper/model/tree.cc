@@ -9,6 +9,8 @@ namespace {
 
 // A short command can delete nodes with long paths and ACLs, so its size does not bound its news.
 constexpr size_t kNewsBytesMax = 32 << 20;
+// A sequence number has only 31 bits, so it cannot follow the revision.
+constexpr int32_t kSequenceSkip = 10'000'000;
 constexpr size_t kEventOverheadBytes = 20;
 constexpr int64_t kCopiesOfPath = 8;
 
@@ -139,10 +141,20 @@ void TreeEdit::RaiseSequence(const std::string& path, int32_t at_least) {
   entry.are_children_changed = true;
 }
 
+int32_t TreeEdit::NextSequence(const std::string& path) {
+  const Entry& parent = EntryOf(path);
+  const int32_t next = parent.facts.children.created;
+  if (rollback_revision_ == 0 || parent.are_children_changed || next > INT32_MAX - 2 * kSequenceSkip) return next;
+  const std::optional<Overlay::Stored> counts = keys_.Get(ChildrenKey(path));
+  const int64_t counted_at =
+      counts.has_value() ? counts->mod : keys_.Get(NodeKey(path)).value_or(Overlay::Stored()).create;
+  return counted_at != 0 && counted_at <= rollback_revision_ ? next + kSequenceSkip : next;
+}
+
 void TreeEdit::CountChild(const std::string& path, int32_t change) {
   Entry& parent = EntryOf(path);
   Children& children = parent.facts.children;
-  children = {WrappingSum(children.created, std::max(change, 0)), WrappingSum(children.count, change), zxid_};
+  children = {WrappingSum(NextSequence(path), std::max(change, 0)), WrappingSum(children.count, change), zxid_};
   parent.are_children_changed = true;
   Report(EventType::kChildrenChanged, path, parent);
 }

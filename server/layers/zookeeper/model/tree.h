@@ -50,10 +50,13 @@ class NewsWriter {
 // once, however often it is named. The caller checks that a change is allowed.
 class TreeEdit {
  public:
-  TreeEdit(Overlay* keys, int64_t zxid, int64_t now_millis) : keys_(*keys), zxid_(zxid), now_millis_(now_millis) {}
+  TreeEdit(Overlay* keys, int64_t zxid, int64_t now_millis, int64_t rollback_revision)
+      : keys_(*keys), zxid_(zxid), now_millis_(now_millis), rollback_revision_(rollback_revision) {}
 
   // Returns null if there is no such node. The facts stay current for as long as this object lives.
   const NodeFacts* Find(const std::string& path);
+  // Returns the number of the next child. After a rollback it skips those that lost children may have had.
+  int32_t NextSequence(const std::string& path);
   // Returns how many ephemeral nodes the session had before this edit.
   int64_t CountEphemerals(int64_t session) { return keys_.Count(EphemeralPrefix(session)); }
 
@@ -94,6 +97,7 @@ class TreeEdit {
   Overlay& keys_;
   const int64_t zxid_;
   const int64_t now_millis_;
+  const int64_t rollback_revision_;
   std::map<std::string, Entry> entries_;
   std::vector<PendingEvent> events_;
   std::set<std::string> acls_;

@@ -33,6 +33,10 @@ constexpr CreateMode kCreateModes[] = {{},
 
 }  // namespace
 
+bool CreatesEphemeral(const Operation& write) {
+  return write.mode >= 0 && write.mode < std::ssize(kCreateModes) && kCreateModes[write.mode].is_ephemeral;
+}
+
 bool Writer::Execute(const Request& request, TreeEdit& edit, Reply* reply) {
   const std::vector<Operation>& operations = request.operations;
   std::string* const out = &reply->body;
@@ -85,7 +89,8 @@ Error Writer::Create(const Operation& op, TreeEdit& edit, std::string* out) {
   const NodeFacts* const parent = edit.Find(ParentOf(op.path));
   if (parent == nullptr) return Error::kNoNode;
   if (!May(*parent, kCreate)) return Error::kNoAuth;
-  const std::string path = mode.is_sequential ? absl::StrFormat("%s%010d", op.path, parent->children.created) : op.path;
+  const std::string path =
+      mode.is_sequential ? absl::StrFormat("%s%010d", op.path, edit.NextSequence(ParentOf(op.path))) : op.path;
   if (!IsValidPath(path)) return Error::kBadArguments;
   if (edit.Find(path) != nullptr) return Error::kNodeExists;
   if (parent->node.kind == Kind::kEphemeral) return Error::kNoChildrenForEphemerals;

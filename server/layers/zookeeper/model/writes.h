@@ -38,4 +38,6 @@ class Writer {
   std::map<int32_t, std::map<std::string, bool>> verdicts_;  // By right and ACL.
 };
 
+bool CreatesEphemeral(const Operation& write);
+
 }  // namespace keel::server::zookeeper

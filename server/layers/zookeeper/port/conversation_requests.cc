@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "server/layers/zookeeper/model/acl.h"
 #include "server/layers/zookeeper/model/family.h"
+#include "server/layers/zookeeper/model/writes.h"
 #include "server/layers/zookeeper/port/conversation.h"
 #include "server/layers/zookeeper/port/reads.h"
 #include "storage/state/namespace_errors.h"
@@ -142,6 +143,7 @@ size_t Conversation::ExecuteWrites() {
     // A full store refuses a command as a whole, and must not refuse deletes.
     if (bytes > 0 && (bytes + frame->wire_size() > kCommandBytes || Stores(write) != named.stores)) break;
     named.stores = Stores(write);
+    named.takes_lock |= std::ranges::any_of(write.operations, CreatesEphemeral);
     NameKeys(write, Access::kWrite, &named);
     writes.requests.emplace_back(frame->from_type());
     xids.push_back(frame->xid);

@@ -1,0 +1,132 @@
+#include "server/member/start/rollback_keeper.h"
+
+#include <algorithm>
+#include "absl/time/clock.h"
+#include "base/log.h"
+#include "server/cluster/joining/layout.h"
+#include "server/store/apply/migration_state.h"
+#include "server/store/apply/rollback.h"
+
+namespace keel::server {
+namespace {
+
+constexpr absl::Duration kRollbackPoll = absl::Milliseconds(20);
+constexpr absl::Duration kGracePoll = absl::Milliseconds(500);
+constexpr int kTimeoutsToExpectRollback = 10;
+// These are the default TTL of a session in etcd's client and in the library, and the interval of its renewals.
+constexpr absl::Duration kDefaultGraceMax = absl::Seconds(60);
+constexpr absl::Duration kDefaultGraceMin = absl::Seconds(20);
+// At this rate revisions stay below 10^14 until 2056. Clients in Lua print larger numbers inexactly.
+constexpr absl::Time kRevisionEpoch = absl::FromUnixSeconds(1'735'689'600);
+constexpr absl::Duration kTimePerRevision = absl::Microseconds(10);
+constexpr int64_t kSkipWithoutClock = 1'000'000'000;
+
+// Only the clock also passes the revisions of a cluster that was restored from the same backup before.
+int64_t UnusedRevision(int64_t current) {
+  const int64_t by_clock = (absl::Now() - kRevisionEpoch) / kTimePerRevision;
+  return by_clock > current ? by_clock : current + kSkipWithoutClock;
+}
+
+// The leases that are left are the only evidence of how long the lost ones were.
+absl::Duration DefaultGrace(const storage::StateStore& state) {
+  absl::Duration grace = kDefaultGraceMin;
+  for (const storage::LeaseRecord& lease : state.Leases()) {
+    if (const absl::Duration ttl = absl::Seconds(lease.granted_ttl); ttl <= kDefaultGraceMax)
+      grace = std::max(grace, ttl);
+  }
+  return grace;
+}
+
+// A member that has never started does not count, because a restored majority must serve without it.
+bool IgnoresRollbacks(const storage::MemberRecord& member) {
+  const storage::VersionRecord& version = member.version;
+  return (version.running < kRollbacks.since && (version.running != 0 || !member.name.empty())) ||
+         (version.downgrade_target != 0 && version.downgrade_target < kRollbacks.since);
+}
+
+}  // namespace
+
+RollbackKeeper::RollbackKeeper(std::optional<absl::Duration> grace, JoinFile* file)
+    : grace_(grace), file_(*file), owes_(file->record().has_owed_rollback()) {
+  gate_.set_is_due(owes_);
+}
+
+void RollbackKeeper::Start(const Member* member, Store* store, uint64_t starts) {
+  member_ = member;
+  store_ = store;
+  starts_ = starts;
+  job_.Start();
+}
+
+void RollbackKeeper::Expect() {
+  absl::MutexLock lock(&mu_);
+  expected_after_ = LayoutOf(*member_->state).rollback().index();
+  expected_until_ = member_->clock->Now() + kTimeoutsToExpectRollback * member_->limits.election_timeout;
+  gate_.set_is_due(true);
+  job_.Wake();
+}
+
+absl::Duration RollbackKeeper::Step() {
+  if (owes_ && member_->HasCaughtUp() && Settle(file_.record().owed_rollback())) {
+    owes_ = false;
+    // If this write fails, the next start only checks again.
+    file_.Update([](joining::Record& record) { record.clear_owed_rollback(); }).IgnoreError();
+  }
+  const joining::Rollback last = LayoutOf(*member_->state).rollback();
+  TimeGrace(last);
+  absl::MutexLock lock(&mu_);
+  gate_.set_is_due(owes_ || (last.index() <= expected_after_ && member_->clock->Now() < expected_until_));
+  return gate_.is_due() ? kRollbackPoll : kGracePoll;
+}
+
+// Returns true once nothing is left to do.
+bool RollbackKeeper::Settle(const joining::OwedRollback& owed) {
+  const storage::StateStore& state = *member_->state;
+  const uint64_t applied = state.applied().index;  // It is read first, so that apply notices a rollback in between.
+  const joining::Rollback last = LayoutOf(state).rollback();
+  // A migration has served no client, and must keep the revisions of its source.
+  if ((last.index() != 0 && (owed.id() == 0 || owed.id() == last.id())) || IsMigrating(MigrationOf(state))) return true;
+  const std::vector<storage::MemberRecord> members = state.members();
+  const auto own = std::ranges::find(members, member_->member_id, &storage::MemberRecord::id);
+  if (own == members.end() || own->directory.starts < starts_) return false;  // Its version is not recorded yet.
+  if (const auto older = std::ranges::find_if(members, IgnoresRollbacks); older != members.end()) {
+    KEEL_LOG_WARN(
+        "an older version keeps the cluster from ending its sessions and advancing its revision; restart "
+        "the clients that hold locks or watches",
+        {{"member", older->name}});
+    return true;
+  }
+  if (!proposal_.expired()) return false;
+  joining::LayoutChange change;
+  joining::Rollback& rollback = *change.mutable_rollback();
+  rollback.set_id(owed.id());
+  rollback.set_index(applied);
+  rollback.set_grace_millis(absl::ToInt64Milliseconds(grace_.has_value() ? *grace_ : DefaultGrace(state)));
+  if (owed.advances_revision()) rollback.set_revision(UnusedRevision(state.current_revision().value()));
+  Propose(change);
+  return false;
+}
+
+// Each member counts from when it has seen the rollback, so the first one to finish is never early.
+void RollbackKeeper::TimeGrace(const joining::Rollback& last) {
+  if (last.grace_millis() == 0) return;
+  if (timed_index_ != last.index()) {
+    const absl::Duration grace = absl::Milliseconds(last.grace_millis());
+    timed_index_ = last.index();
+    grace_end_ = member_->clock->Now() + std::min(grace, grace_.value_or(grace));
+    KEEL_LOG_INFO("a restore or recovery has ended all sessions; new locks wait until former holders must know",
+                  {{"lock-grace", absl::FormatDuration(grace)}, {"revision", last.revision()}});
+  }
+  if (member_->clock->Now() < grace_end_ || !proposal_.expired()) return;
+  joining::LayoutChange change;
+  change.set_grace_ends(last.index());
+  Propose(change);
+}
+
+void RollbackKeeper::Propose(const joining::LayoutChange& change) {
+  const auto pending = std::make_shared<bool>();
+  proposal_ = pending;
+  store_->Propose(Caller::Internal(), LayoutCommand(change), [pending](const absl::StatusOr<ApplyResult>&) {});
+}
+
+}  // namespace keel::server

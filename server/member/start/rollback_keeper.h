@@ -1,0 +1,50 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include "base/job.h"
+#include "server/member/joining/join_file.h"
+#include "server/store/guard/rollback_gate.h"
+#include "server/store/store.h"
+
+namespace keel::server {
+
+// Proposes the rollback that this member owes after a restore or a recovery, and the end of its grace
+// (server/member/restore/README.md). Thread-safe.
+class RollbackKeeper {
+ public:
+  // `grace` is --lock-grace. The pointers must live until Stop().
+  RollbackKeeper(std::optional<absl::Duration> grace, JoinFile* file);
+  void Start(const Member* member, Store* store, uint64_t starts);
+  void Stop() { job_.Stop(); }
+
+  RollbackGate* gate() { return &gate_; }
+  // Holds clients back for a few seconds, or until the rollback that another member has announced.
+  void Expect();
+
+ private:
+  absl::Duration Step();
+  bool Settle(const joining::OwedRollback& owed);
+  void TimeGrace(const joining::Rollback& last);
+  void Propose(const joining::LayoutChange& change);
+
+  const std::optional<absl::Duration> grace_;
+  JoinFile& file_;
+  const Member* member_ = nullptr;
+  Store* store_ = nullptr;
+  uint64_t starts_ = 0;
+  RollbackGate gate_;
+
+  // Only the job uses these.
+  bool owes_;
+  std::weak_ptr<bool> proposal_;  // It expires when the last proposal has been answered.
+  uint64_t timed_index_ = 0;
+  absl::Time grace_end_;
+
+  absl::Mutex mu_;
+  uint64_t expected_after_ ABSL_GUARDED_BY(mu_) = 0;
+  absl::Time expected_until_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
+  Job job_{"rollback", [this] { return Step(); }};
+};
+
+}  // namespace keel::server
