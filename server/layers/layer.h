@@ -7,6 +7,7 @@
 #include <optional>
 #include "absl/status/status.h"
 #include "server/frontend/rest/port.h"
+#include "server/layers/member_report.h"
 #include "server/layers/settings.h"
 
 namespace keel::server {
@@ -25,7 +26,7 @@ struct LayerHost {
   bool serves_console = false;
   // Until this is true after a start, the state may be older than what the member has answered before.
   std::function<bool()> has_caught_up;
-  std::function<int()> synced_followers;
+  std::function<MemberReport(MemberReport::Detail)> report;
   // Returns the options of the port --listen-NAME-urls, with the member's limits, certificates and rules for browsers.
   std::function<rest::Port::Options(const char* name, const std::vector<Url>& urls)> http_port;
 };

@@ -1,21 +1,46 @@
 #include "server/member/member_layers.h"
 
+#include <cmath>
 #include <ranges>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/cluster/versions/version_keeper.h"
+#include "server/frontend/ops/checkup/metrics_page.h"
 #include "server/member/layer_list.h"
 #include "server/member/member_ports.h"
 
 namespace keel::server {
 namespace {
 
-int CountSyncedVoters(const Member* member) {
-  const auto status = member->node->status();
-  return static_cast<int>(std::ranges::count_if(status.followers, [&status](const raft::FollowerStatus& follower) {
-    return follower.id != status.core.id && follower.recently_active &&
-           follower.state == raft::FollowerStatus::State::kReplicate &&
-           std::ranges::count(status.core.membership.voters, follower.id) > 0;
-  }));
+void CountFollowers(const Member& member, MemberReport* report) {
+  const auto status = member.node->status();
+  const storage::StoredMembership membership = member.state->membership();
+  for (const raft::FollowerStatus& follower : status.followers) {
+    if (follower.id == status.core.id || !follower.recently_active) continue;
+    ++report->connected;
+    if (follower.state != raft::FollowerStatus::State::kReplicate) continue;
+    const uint64_t id = follower.id.value();
+    ++(membership.IsObserver(id)  ? report->synced_observers
+       : membership.IsLearner(id) ? report->synced_learners
+                                  : report->synced_voters);
+  }
+}
+
+MemberReport ReportOn(const Member* member, MemberReport::Detail detail) {
+  MemberReport report{.takes_commands = RecordedClusterVersion(*member->state) >= kOtherProtocols.since};
+  for (const etcdserverpb::AlarmMember& alarm : member->state->alarms()) {
+    report.is_full |= alarm.alarm() == etcdserverpb::NOSPACE;
+    report.takes_commands &= alarm.alarm() != etcdserverpb::CORRUPT;
+  }
+  CountFollowers(*member, &report);
+  if (detail == MemberReport::Detail::kBrief) return report;
+  const MetricsPage page = MetricsPage::Parse(member->metrics->Render(*member)).value_or(MetricsPage());
+  report.open_descriptors = std::llround(page.Sum("process_open_fds"));
+  report.descriptors_max = std::llround(page.Sum("process_max_fds"));
+  report.leader_changes = std::llround(page.Sum("etcd_server_leader_changes_seen_total"));
+  report.log_syncs = std::llround(page.Sum("etcd_disk_wal_fsync_duration_seconds_count"));
+  report.log_sync_millis = std::llround(1000 * page.Sum("etcd_disk_wal_fsync_duration_seconds_sum"));
+  return report;
 }
 
 rest::Port::Options HttpPortOptions(const Config* config, const LayerHost* host, const char* name,
@@ -43,7 +68,7 @@ MemberLayers::MemberLayers(const Config* config, const Member* member, Store* st
             .tls = std::move(tls),
             .serves_console = config->console,
             .has_caught_up = std::bind_front(&Member::HasCaughtUp, member),
-            .synced_followers = std::bind_front(CountSyncedVoters, member),
+            .report = std::bind_front(ReportOn, member),
             .http_port = std::bind_front(HttpPortOptions, config, &host_)} {
   for (const Layer* const layer : Layers()) layers_.emplace_back(layer->name(), layer->Create(&host_));
 }

@@ -75,7 +75,8 @@ bool ReadAuditTime(const std::string& text, absl::Time* time) {
 bool PassesFilter(const AuditFilter& filter, const AuditRecord& record) {
   // A notice about dropped records passes every filter, because any of those records might have matched.
   if (record.contains("dropped")) return true;
-  if (!filter.user.empty() && AuditField(record, "user") != filter.user) return false;
+  const bool has_identity = absl::StrContains(" " + AuditField(record, "identity") + " ", " " + filter.user + " ");
+  if (!filter.user.empty() && AuditField(record, "user") != filter.user && !has_identity) return false;
   if (!filter.outcome.empty() && AuditField(record, "outcome") != filter.outcome) return false;
   if (!filter.rpc.empty() && !absl::EqualsIgnoreCase(AuditMethod(record), filter.rpc) &&
       AuditField(record, "rpc") != filter.rpc)
@@ -104,7 +105,7 @@ std::string AuditText(const AuditRecord& record) {
     absl::StrAppend(&text, keys.type == Permission::Type::kRead ? " read=" : " write=", AuditWord(keys.key));
     if (!keys.range_end.empty()) absl::StrAppend(&text, " end=", AuditWord(keys.range_end));
   }
-  for (const char* name : {"target_user", "target_role", "truncated", "revision", "error"}) {
+  for (const char* name : {"identity", "target_user", "target_role", "truncated", "revision", "error"}) {
     if (!AuditField(record, name).empty()) absl::StrAppend(&text, " ", name, "=", word(name));
   }
   return text;
@@ -163,7 +164,7 @@ void AddAuditCommand(CLI::App& app, Context& context, Outcome& outcome) {
                    return RunAudit(context, *filter);
                  });
   command->add_option("file", filter->files, "files of keeld --audit-log; -: standard input");
-  command->add_option("--by", filter->user, "only calls of this user");
+  command->add_option("--by", filter->user, "only calls of this user, or of a ZooKeeper login such as sasl:app");
   command->add_option("--rpc", filter->rpc, "only this method: Put, Txn, UserAdd, ...");
   command->add_option("--outcome", filter->outcome, "only ok, denied or error");
   command->add_option("--touches", filter->key, "only calls that name this key, or a range with it");

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/consul_import.h"
 #include "tools/keelctl/json_line.h"
@@ -43,27 +44,57 @@ Outcome RunConsulImport(Context& context, ConsulImportOptions options) {
 
 struct ZooKeeperImportFlags {
   ZooKeeperSource source;
+  std::string config;
   bool overwrites = false;
   bool is_dry_run = false;
 };
 
-Outcome RunZooKeeperImport(Context& context, const ZooKeeperImportFlags& flags) {
-  std::vector<std::string> warnings;
-  const absl::StatusOr<ZooKeeperImage> image = ReadZooKeeperDirectory(flags.source, &warnings);
-  for (const std::string& warning : warnings) context.err << "Warning: " << Printable(warning) << "\n";
-  if (!image.ok()) return {kExitError, Printable(std::string(image.status().message()))};
-  if (!flags.is_dry_run) {
-    const auto client = context.client();
-    if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
-    const absl::Status imported = ImportZooKeeperTree(*image, flags.overwrites, **client);
-    if (!imported.ok()) return Outcome::Of(imported);
+std::string ShellWord(const std::string& word) {
+  if (word.find_first_of(" \t\n\"'\\$`()[]{}<>|&;*?!") == std::string::npos) return word;
+  return "'" + absl::StrReplaceAll(word, {{"'", "'\\''"}}) + "'";
+}
+
+Outcome ImportIfItFits(Context& context, const ZooKeeperImportFlags& flags, const ZooKeeperImage& image,
+                       std::vector<std::string>* warnings) {
+  context.flags.request_bytes_max = std::numeric_limits<int>::max();  // The members' own limit applies.
+  const auto client = context.client();
+  const absl::Status fits = client.ok() ? CheckZooKeeperImport(image, flags.overwrites, **client) : client.status();
+  // The files can be checked before the cluster exists.
+  if (flags.is_dry_run && (absl::IsUnavailable(fits) || absl::IsDeadlineExceeded(fits))) {
+    warnings->push_back(
+        absl::StrCat("only the files were checked, and not whether the cluster takes them: ", fits.message()));
+    return Outcome::Ok();
   }
+  if (!client.ok()) return Outcome::Of(fits, kExitBadConnection);
+  if (absl::IsFailedPrecondition(fits))
+    return {kExitError, Printable(absl::StrCat(fits.message(), "; nothing was changed"))};
+  return Outcome::Of(!fits.ok() || flags.is_dry_run ? fits : ImportZooKeeperTree(image, flags.overwrites, **client));
+}
+
+Outcome RunZooKeeperImport(Context& context, ZooKeeperImportFlags flags) {
+  if (flags.source.data_dir.empty() && flags.config.empty())
+    return Outcome::BadArguments("give ZooKeeper's dataDir, or its zoo.cfg as --config");
+  std::vector<std::string> warnings;
+  absl::StatusOr<std::vector<std::string>> keeld_flags = std::vector<std::string>();
+  if (!flags.config.empty()) keeld_flags = ReadZooKeeperConfig(flags.config, &flags.source, &warnings);
+  if (!keeld_flags.ok()) return {kExitError, Printable(std::string(keeld_flags.status().message()))};
+  // The flags come first, because a refusal may be for lack of them.
+  if (context.flags.format != Format::kJson && !keeld_flags->empty()) {
+    context.out << "Flags for every member:\n";
+    for (const std::string& flag : *keeld_flags) context.out << "  " << ShellWord(flag) << "\n";
+  }
+  const absl::StatusOr<ZooKeeperImage> image = ReadZooKeeperDirectory(flags.source, &warnings);
+  Outcome outcome = image.ok() ? ImportIfItFits(context, flags, *image, &warnings)
+                               : Outcome{kExitError, Printable(std::string(image.status().message()))};
+  for (const std::string& warning : warnings) context.err << "Warning: " << Printable(warning) << "\n";
+  if (outcome.code != kExitOk) return outcome;
   const size_t nodes = image->nodes().size(), sessions = image->session_timeouts().size();
   if (context.flags.format == Format::kJson) {
     context.out << JsonLine({{"imported", !flags.is_dry_run},
                              {"nodes", nodes},
                              {"sessions", sessions},
                              {"zxid", image->zxid()},
+                             {"flags", *keeld_flags},
                              {"warnings", warnings}});
   } else {
     context.out << absl::StrCat(
@@ -78,14 +109,16 @@ void AddZooKeeperImport(CLI::App& group, Context& context, Outcome& outcome) {
   CLI::App* command =
       AddCommand(group, "zookeeper", "take over the nodes and sessions of a stopped ZooKeeper", Formats::kTextOrJson,
                  context, outcome, [&context, flags] { return RunZooKeeperImport(context, *flags); });
-  command->add_option("datadir", flags->source.data_dir, "the dataDir of the server that led last")
-      ->type_name("DIR")
-      ->required();
+  command->add_option("datadir", flags->source.data_dir, "the dataDir of the server that led last")->type_name("DIR");
+  command
+      ->add_option("--config", flags->config,
+                   "its zoo.cfg, to find the folders and to print the matching flags of keeld")
+      ->type_name("FILE");
   command->add_option("--log-dir", flags->source.log_dir, "its dataLogDir, if it has one")->type_name("DIR");
   command->add_flag("--snapshot-only", flags->source.is_snapshot_only,
                     "read no log, and so lose the changes since the snapshot");
   command->add_flag("--overwrite", flags->overwrites, "delete the nodes that Keel's tree has already");
-  command->add_flag("--dry-run", flags->is_dry_run, "only read and check the files");
+  command->add_flag("--dry-run", flags->is_dry_run, "only check the files, and whether the cluster takes them");
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// The commands `zookeeper tree`, `get`, `undo` and `drop`.
+// The commands `zookeeper tree`, `get`, `undo`, `drop` and `export`.
 
 #include <memory>
 #include "absl/strings/str_cat.h"
@@ -11,6 +11,7 @@
 #include "tools/keelctl/json_line.h"
 #include "tools/keelctl/keel_calls.h"
 #include "tools/keelctl/text.h"
+#include "tools/keelctl/zookeeper_export.h"
 #include "tools/keelctl/zookeeper_import.h"
 
 namespace keel::ctl {
@@ -131,6 +132,18 @@ absl::Status ShowTree(Context& context, Client& client, const std::string& top, 
   return absl::OkStatus();
 }
 
+absl::Status ExportTree(Context& context, Client& client, const std::string& dir, bool keeps_sessions) {
+  KEEL_ASSIGN_OR_RETURN(const ZooKeeperExport done, ExportZooKeeperTree(client, dir, keeps_sessions));
+  for (const std::string& warning : done.warnings) context.err << "Warning: " << warning << "\n";
+  if (context.flags.format == Format::kJson) {
+    context.out << JsonLine(
+        {{"nodes", done.nodes}, {"sessions", done.sessions}, {"file", done.file}, {"warnings", done.warnings}});
+  } else {
+    context.out << absl::StrCat("Nodes: ", done.nodes, "\nSessions: ", done.sessions, "\nSnapshot: ", done.file, "\n");
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 void AddZooKeeperCommands(CLI::App& app, Context& context, Outcome& outcome) {
@@ -139,6 +152,8 @@ void AddZooKeeperCommands(CLI::App& app, Context& context, Outcome& outcome) {
     size_t depth = SIZE_MAX;
     bool only_data = false;
     bool is_forced = false;
+    std::string dir;
+    bool drops_sessions = false;
   };
   const auto flags = std::make_shared<Flags>();
   CLI::App& group = *AddGroup(app, "zookeeper", "the tree of ZooKeeper's clients");
@@ -172,6 +187,12 @@ void AddZooKeeperCommands(CLI::App& app, Context& context, Outcome& outcome) {
     return absl::OkStatus();
   });
   command->add_flag("--force", flags->is_forced, "really do it");
+
+  command = add(
+      "export", "write a dataDir from which ZooKeeper starts with this tree", Formats::kTextOrJson,
+      [&context, flags](Client& client) { return ExportTree(context, client, flags->dir, !flags->drops_sessions); });
+  command->add_option("dir", flags->dir, "the folder, which must not hold ZooKeeper's files yet")->required();
+  command->add_flag("--without-sessions", flags->drops_sessions, "leave out the sessions and their ephemeral nodes");
 }
 
 }  // namespace keel::ctl

@@ -34,13 +34,20 @@ bool IsNextZxid(int64_t last, int64_t next) {
   return next - 1 == last || (next >> 32 > last >> 32 && (next & UINT32_MAX) <= 1);
 }
 
-// A snapshot encodes the kind of a node in its owner.
+// A snapshot encodes the kind of a node in its owner. Version 3.5.3 marked a TTL with the sign bit alone.
+constexpr auto kTtlMark = static_cast<int64_t>(uint64_t{0xff} << 56);
+
+int64_t EncodeOwner(const zk::Node& node) {
+  if (node.kind == zk::Kind::kContainer) return INT64_MIN;
+  return node.kind == zk::Kind::kTtl ? kTtlMark | node.owner : node.owner;
+}
+
 void DecodeOwner(zk::Node* node) {
-  constexpr auto kTtlMark = static_cast<int64_t>(uint64_t{0xff} << 56);
+  const int64_t mark = node->owner & ~zk::kTtlMillisMax;
   if (node->owner == INT64_MIN) {
     node->kind = zk::Kind::kContainer;
     node->owner = 0;
-  } else if ((node->owner & ~zk::kTtlMillisMax) == kTtlMark) {
+  } else if (mark == kTtlMark || mark == INT64_MIN) {
     node->kind = zk::Kind::kTtl;
     node->owner &= zk::kTtlMillisMax;
   } else if (node->owner != 0) {
@@ -87,6 +94,27 @@ std::string ZooKeeperPasswordOf(int64_t session) {
   return password;
 }
 
+std::string EncodeZooKeeperSnapshot(const std::map<std::string, zk::WholeNode>& nodes,
+                                    const std::map<int64_t, int32_t>& session_timeouts) {
+  std::string file = "ZKSN" + zk::Encode(2, int64_t{-1}, static_cast<int32_t>(session_timeouts.size()));
+  for (const auto& [id, millis] : session_timeouts) zk::Append(&file, id, millis);
+  std::map<std::string, int64_t> acls;
+  for (const auto& [path, whole] : nodes) acls.try_emplace(whole.node.acl, std::ssize(acls) + 1);
+  zk::Append(&file, static_cast<int32_t>(acls.size()));
+  for (const auto& [packed, number] : acls) zk::Append(&file, number, zk::UnpackAcl(packed));
+  // The root has the empty path, because a slash ends the nodes and the file.
+  const std::string end = "/";
+  for (const auto& [path, whole] : nodes) {
+    const zk::Node& node = whole.node;
+    zk::Append(&file, path == end ? "" : path, whole.data, acls[node.acl], node.czxid, node.mzxid, node.ctime,
+               node.mtime, node.version, whole.children.created, node.aversion, EncodeOwner(node),
+               whole.children.pzxid);
+  }
+  zk::Append(&file, end);
+  zk::Append(&file, Adler32(file), end);
+  return file;
+}
+
 struct ZooKeeperImage::Transaction {
   int64_t session = 0;
   int32_t xid = 0;
@@ -104,6 +132,16 @@ absl::Status ZooKeeperImage::ReadSnapshot(std::string_view file, int64_t zxid) {
   int64_t checksum = 0;
   if (!is_whole || !in.Read(checksum)) return BadZooKeeperFile("it is cut or damaged near byte ", size);
   return checksum == Adler32(file.substr(0, size)) ? absl::OkStatus() : BadZooKeeperFile("its checksum is wrong");
+}
+
+void ZooKeeperImage::BeginEmpty() {
+  lacks_snapshot_ = true;
+  AddBuiltInNodes();
+}
+
+void ZooKeeperImage::AddBuiltInNodes() {
+  for (const std::string_view path : zk::kBuiltInPaths)
+    nodes_.try_emplace(std::string(path), zk::WholeNode{.path = std::string(path), .data = ""});
 }
 
 bool ZooKeeperImage::ReadTree(zk::JuteReader& in) {
@@ -163,6 +201,10 @@ absl::Status ZooKeeperImage::ReplayEntry(std::string_view payload) {
   if (!in.Read(txn.session, txn.xid, txn.zxid, txn.millis, txn.type))
     return BadZooKeeperFile("a transaction has no header");
   if (txn.zxid <= zxid_) return absl::OkStatus();
+  // A single server counts from epoch 0, and an ensemble from epoch 1.
+  if (lacks_snapshot_ && zxid_ == 0 && txn.zxid != 1 && txn.zxid != (int64_t{1} << 32) + 1)
+    return BadZooKeeperFile("there is no snapshot, and the logs begin only at zxid 0x", absl::Hex(txn.zxid),
+                            "; check that this is the dataDir");
   if (!IsNextZxid(zxid_, txn.zxid))
     return BadZooKeeperFile("the transactions between zxid 0x", absl::Hex(zxid_), " and 0x", absl::Hex(txn.zxid),
                             " are missing");
@@ -257,12 +299,27 @@ zk::WholeNode* ZooKeeperImage::Find(const std::string& path) {
   return found == nodes_.end() ? nullptr : &found->second;
 }
 
+void ZooKeeperImage::WarnAbout(const zk::AclEntry& entry) {
+  constexpr size_t kSha1Characters = 28;
+  const zk::Identity& who = entry.who;
+  if (!zk::ResolveAcl({entry}, {}).has_value()) {
+    warnings_.insert("no client can match some ACL entries of the scheme " + who.scheme +
+                     "; change them with the login of --zookeeper-super-digest");
+  } else if (who.scheme == zk::kSaslScheme) {
+    warnings_.insert(
+        "some ACLs name SASL logins, for which every member needs --zookeeper-jaas-file or --zookeeper-keytab");
+  } else if (who.scheme == "digest" && who.id.size() - who.id.find(':') != 1 + kSha1Characters) {
+    warnings_.insert(
+        "some ACLs have digests that are not of SHA-1; set --zookeeper-digest-algorithm to ZooKeeper's digestAlg");
+  }
+}
+
 absl::Status ZooKeeperImage::Finish() {
+  if (lacks_snapshot_ && zxid_ == 0) return BadZooKeeperFile("there is neither a snapshot nor a transaction");
   if (newest_in_snapshot_ > zxid_)
     return BadZooKeeperFile("the snapshot needs the log up to zxid 0x", absl::Hex(newest_in_snapshot_),
                             ", but that ends at 0x", absl::Hex(zxid_));
-  for (const std::string_view path : zk::kBuiltInPaths)
-    nodes_.try_emplace(std::string(path), zk::WholeNode{.path = std::string(path), .data = ""});
+  AddBuiltInNodes();
   nodes_[zk::kConfigPath].data = "";  // Curator would turn to the servers that it names.
   for (const auto& [path, whole] : nodes_) {
     zk::WholeNode* const parent = zk::IsValidPath(path) ? Find(zk::ParentOf(path)) : nullptr;
@@ -272,13 +329,13 @@ absl::Status ZooKeeperImage::Finish() {
     if (path != "/") ++parent->children.count;
     // Like ZooKeeper at its start, Keel soon deletes the nodes of a session that is not listed.
     if (whole.node.kind == zk::Kind::kEphemeral) session_timeouts_.try_emplace(whole.node.owner, 1);
+    if (whole.data.has_value() && whole.data->size() >= size_t{1} << 20)
+      warnings_.insert(
+          "clients can rewrite the nodes of over 1 MiB only if --zookeeper-max-request-bytes is raised like "
+          "jute.maxbuffer");
     if (parent->path == "/zookeeper/quota")
       warnings_.insert("quotas are copied, but not enforced; `keelctl namespace set` limits the whole tree");
-    for (const zk::AclEntry& entry : acl) {
-      if (zk::ResolveAcl({entry}, {}).has_value()) continue;
-      warnings_.insert("no client can match some ACL entries of the scheme " + entry.who.scheme +
-                       "; change them with the login of --zookeeper-super-digest");
-    }
+    for (const zk::AclEntry& entry : acl) WarnAbout(entry);
   }
   return absl::OkStatus();
 }

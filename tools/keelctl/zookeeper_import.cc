@@ -1,16 +1,22 @@
 #include "tools/keelctl/zookeeper_import.h"
 
 #include <filesystem>
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "base/random.h"
 #include "base/status_macros.h"
+#include "keel/maintenance.h"
+#include "keel/namespaces.h"
 #include "server/layers/zookeeper/model/commands.h"
 #include "server/layers/zookeeper/model/family.h"
+#include "server/layers/zookeeper/model/tree.h"
 #include "server/store/apply/command_family.h"
 #include "storage/mapped_file.h"
+#include "storage/small_file.h"
 #include "tools/keelctl/keel_calls.h"
+#include "tools/keelctl/zookeeper_config.h"
 
 namespace keel::ctl {
 
@@ -19,6 +25,8 @@ namespace zk = server::zookeeper;
 namespace {
 
 using FilesByZxid = std::map<int64_t, std::string>;
+
+constexpr size_t kTreeStepBytes = 256 << 10;
 
 // Finds the files named KIND.ZXID, in the folder version-2 if there is one.
 absl::StatusOr<FilesByZxid> ListZooKeeperFiles(std::filesystem::path dir, const std::string& kind) {
@@ -32,9 +40,12 @@ absl::StatusOr<FilesByZxid> ListZooKeeperFiles(std::filesystem::path dir, const 
       files[zxid] = each->path();
   }
   if (error) return absl::NotFoundError(absl::StrCat("cannot read ", dir.string(), ": ", error.message()));
-  if (!files.empty()) return files;
+  return files;
+}
+
+absl::Status NoZooKeeperFileError(const std::string& dir, const std::string& kind) {
   return absl::NotFoundError(absl::StrCat(
-      dir.string(), " has no file ", kind, ".ZXID; ",
+      dir, " has no file ", kind, ".ZXID; ",
       kind == "log"
           ? "give ZooKeeper's dataLogDir as --log-dir, or --snapshot-only to do without the changes since the snapshot"
           : "give ZooKeeper's dataDir"));
@@ -57,16 +68,20 @@ absl::Status ReadImage(const FilesByZxid& snapshots, const FilesByZxid& logs, Zo
     if (read.ok()) break;
     warnings->push_back(absl::StrCat(snapshot->second, " is not used: ", read.message()));
   }
-  if (snapshot == snapshots.rend()) return absl::DataLossError("no snapshot can be read");
+  if (snapshots.empty()) {
+    image->BeginEmpty();
+  } else if (snapshot == snapshots.rend()) {
+    return absl::DataLossError("no snapshot can be read");
+  }
   // A log is named after its first transaction.
-  auto log = logs.upper_bound(snapshot->first);
+  auto log = logs.upper_bound(image->zxid());
   if (log != logs.begin()) --log;
   for (; log != logs.end(); ++log) {
     KEEL_ASSIGN_OR_RETURN(const auto file, storage::MappedFile::Open(log->second));
     const absl::Status replayed = image->ReplayLog(file->bytes());
     if (!replayed.ok()) return absl::DataLossError(absl::StrCat(log->second, ": ", replayed.message()));
   }
-  if (image->zxid() < snapshots.rbegin()->first)
+  if (!snapshots.empty() && image->zxid() < snapshots.rbegin()->first)
     return absl::DataLossError("the logs do not reach the newest snapshot");
   return image->Finish();
 }
@@ -108,9 +123,8 @@ class TreeReplacement {
 
   template <typename Record>
   absl::Status Add(const Record& record, std::vector<Record>* list) {
-    constexpr size_t kStepBytes = 256 << 10;
     const size_t bytes = zk::Encode(record).size();
-    if (bytes_ + bytes > kStepBytes) KEEL_RETURN_IF_ERROR(Send(Step::kAdd).status());
+    if (bytes_ + bytes > kTreeStepBytes) KEEL_RETURN_IF_ERROR(Send(Step::kAdd).status());
     list->push_back(record);
     bytes_ += bytes;
     return absl::OkStatus();
@@ -130,15 +144,134 @@ class TreeReplacement {
   size_t bytes_ = 0;
 };
 
+// Sends a step as large as the import's largest. It belongs to no run, so a member that takes it refuses it at apply.
+absl::Status ProbeLargestStep(const ZooKeeperImage& image, Client& client) {
+  constexpr size_t kSessionBytes = 64, kAdvisedMarginBytes = 16 << 10;
+  size_t total = kSessionBytes * image.session_timeouts().size();
+  std::pair<size_t, std::string> largest;
+  for (const auto& [path, node] : image.nodes()) {
+    const size_t bytes = zk::Encode(node).size();
+    total += bytes;
+    if (bytes > largest.first) largest = {bytes, path};
+  }
+  const size_t bytes = std::max(largest.first, std::min(total, kTreeStepBytes));
+  api::ImportRequest request;
+  request.set_family(zk::kFamily);
+  request.set_request(
+      zk::EncodeCommand(zk::Replace{.step = zk::Replace::Step::kAdd, .nodes = {{.data = std::string(bytes, ' ')}}}));
+  absl::Status answer = CallImport(client, request).status();
+  if (absl::StrContains(answer.message(), "has taken over")) return absl::OkStatus();
+  if (!absl::StrContains(answer.message(), "too large") && !absl::StrContains(answer.message(), "larger than"))
+    return answer;
+  return absl::FailedPreconditionError(
+      absl::StrCat("the import needs requests of ", bytes, " bytes, and its largest node, ", largest.second, ", has ",
+                   largest.first, "; restart the members with --max-request-bytes=", bytes + kAdvisedMarginBytes));
+}
+
+struct TreeSize {
+  int64_t keys = 0;
+  int64_t bytes = 0;
+};
+
+// Measures the keys below `prefix` that the import will write.
+TreeSize SizeBelow(const std::string& prefix, const ZooKeeperImage& image) {
+  TreeSize size;
+  const auto add = [&](const std::string& key, const std::string& value) {
+    if (key.starts_with(prefix)) size = {size.keys + 1, size.bytes + std::ssize(key) + std::ssize(value)};
+  };
+  add(zk::kHeadKey, zk::Encode(zk::Head(), zk::News()));
+  for (const auto& [path, node] : image.nodes()) zk::ForEachKeyOf(node, add);
+  for (const auto& [id, millis] : image.session_timeouts()) {
+    add(zk::SessionKey(id), zk::Encode(zk::Session{.password_hash = zk::HashPassword("")}));
+    add(zk::LeaseKey(id), "");
+  }
+  return size;
+}
+
+absl::Status CheckNamespacesTakeTree(const ZooKeeperImage& image, Client& client) {
+  KEEL_ASSIGN_OR_RETURN(const NamespacesResponse listed, client.namespaces().List());
+  for (const NamespaceStatus& space : listed.namespaces) {
+    const bool is_within = space.prefix.starts_with(zk::kTreePrefix);
+    if (!is_within && !std::string_view(zk::kTreePrefix).starts_with(space.prefix)) continue;
+    const TreeSize size = SizeBelow(space.prefix, image);
+    for (const auto& [unit, use, added] :
+         {std::tuple("bytes", space.bytes, size.bytes), std::tuple("keys", space.keys, size.keys)}) {
+      const int64_t needed = added + (is_within ? 0 : use.used);
+      if (use.limit == 0 || needed <= use.limit) continue;
+      return absl::FailedPreconditionError(absl::StrCat("the namespace ", space.prefix, " needs room for ", needed, " ",
+                                                        unit, "; raise its limit with `keelctl namespace set ",
+                                                        space.prefix, " --max-", unit, "=N`"));
+    }
+  }
+  return absl::OkStatus();
+}
+
+// The former tree stays as history, and each of its keys gets a tombstone.
+absl::Status CheckStoreTakesTree(const ZooKeeperImage& image, Client& client) {
+  constexpr int64_t kBytesPerRecord = 64, kBytesPerTombstone = 160;
+  KEEL_ASSIGN_OR_RETURN(const RangeResponse former,
+                        client.kv().Get(zk::kTreePrefix, {.prefix = true, .count_only = true}));
+  const TreeSize size = SizeBelow("", image);
+  const int64_t needed = size.bytes + kBytesPerRecord * size.keys + kBytesPerTombstone * former.count;
+  absl::Status asked = absl::UnavailableError("no member has said how much space it has");
+  for (const std::string& endpoint : client.endpoints()) {
+    const absl::StatusOr<StatusResponse> member = client.maintenance().Status(endpoint);
+    if (!member.ok()) continue;
+    asked = absl::OkStatus();
+    if (const int64_t free = member->db_size_quota - member->db_size_in_use;
+        member->db_size_quota > 0 && needed > free) {
+      return absl::FailedPreconditionError(absl::StrCat("the tree needs about ", needed, " bytes, but ", endpoint,
+                                                        " has room for ", free,
+                                                        "; raise --quota-backend-bytes, or free space"));
+    }
+  }
+  return asked;
+}
+
 }  // namespace
+
+absl::StatusOr<std::vector<std::string>> ReadZooKeeperConfig(const std::string& file, ZooKeeperSource* source,
+                                                             std::vector<std::string>* warnings) {
+  KEEL_ASSIGN_OR_RETURN(const std::string text, storage::ReadSmallFile(file));
+  ZooKeeperSettings settings;
+  for (const char* name : {"environment", "zookeeper-env.sh", "java.env"}) {
+    const absl::StatusOr<std::string> options =
+        storage::ReadSmallFile(std::filesystem::path(file).replace_filename(name));
+    if (absl::IsNotFound(options.status())) continue;
+    KEEL_RETURN_IF_ERROR(options.status());
+    ParseJavaOptions(*options, &settings);
+  }
+  ParseZooCfg(text, &settings);
+  if (settings.contains("dynamicConfigFile"))
+    ParseZooCfg(storage::ReadSmallFile(settings["dynamicConfigFile"]).value_or(""), &settings);
+  // A dataDir that is given is a copy, to which the server's logs may not belong.
+  if (source->data_dir.empty()) {
+    source->data_dir = settings["dataDir"];
+    if (source->log_dir.empty()) source->log_dir = settings["dataLogDir"];
+  }
+  if (source->data_dir.empty()) return absl::InvalidArgumentError(file + " names no dataDir; give ZooKeeper's zoo.cfg");
+  return KeeldFlagsFor(settings, warnings);
+}
+
+absl::Status CheckZooKeeperImport(const ZooKeeperImage& image, bool overwrites, Client& client) {
+  KEEL_ASSIGN_OR_RETURN(const RangeResponse nodes,
+                        client.kv().Get(zk::kNodePrefix, {.prefix = true, .count_only = true}));
+  if (!overwrites && nodes.count > std::ssize(zk::kBuiltInPaths)) return zk::TreeInUseError();
+  KEEL_RETURN_IF_ERROR(CheckNamespacesTakeTree(image, client));
+  KEEL_RETURN_IF_ERROR(CheckStoreTakesTree(image, client));
+  return ProbeLargestStep(image, client);
+}
 
 absl::StatusOr<ZooKeeperImage> ReadZooKeeperDirectory(const ZooKeeperSource& source,
                                                       std::vector<std::string>* warnings) {
   KEEL_ASSIGN_OR_RETURN(const FilesByZxid snapshots, ListZooKeeperFiles(source.data_dir, "snapshot"));
+  const std::string& log_dir = source.log_dir.empty() ? source.data_dir : source.log_dir;
   FilesByZxid logs;
   if (!source.is_snapshot_only) {
-    KEEL_ASSIGN_OR_RETURN(logs, ListZooKeeperFiles(source.log_dir.empty() ? source.data_dir : source.log_dir, "log"));
+    KEEL_ASSIGN_OR_RETURN(logs, ListZooKeeperFiles(log_dir, "log"));
   }
+  if (logs.empty() && snapshots.empty()) return NoZooKeeperFileError(source.data_dir, "snapshot");
+  if (logs.empty() && !source.is_snapshot_only) return NoZooKeeperFileError(log_dir, "log");
   ZooKeeperImage image;
   if (const absl::Status read = ReadImage(snapshots, logs, &image, warnings); !read.ok()) {
     return absl::DataLossError(

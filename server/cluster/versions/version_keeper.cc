@@ -105,6 +105,12 @@ void VersionKeeper::RecordMissingVersions() const {
   }
 }
 
+uint32_t RecordedClusterVersion(const storage::StateStore& state) {
+  std::vector<MemberVersion> members;
+  for (storage::MemberRecord& record : state.members()) members.push_back({.record = std::move(record)});
+  return ClusterVersion(members);
+}
+
 command::Command VersionCommand(const command::VersionChange& change) {
   command::Command command;
   command.set_internal(true);

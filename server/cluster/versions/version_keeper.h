@@ -72,4 +72,7 @@ class VersionKeeper {
 // Wraps `change` in a command that version 0.1 applies as a no-op.
 command::Command VersionCommand(const command::VersionChange& change);
 
+// Returns the cluster version by the members' records, without asking anybody.
+uint32_t RecordedClusterVersion(const storage::StateStore& state);
+
 }  // namespace keel::server

@@ -1,5 +1,6 @@
 #include "server/layers/zookeeper/layer.h"
 
+#include <openssl/evp.h>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/layers/layer.h"
@@ -17,8 +18,32 @@ namespace {
 struct Flags {
   std::vector<Url> addresses;
   Options port;
+  SaslServer::Options sasl;
   absl::Duration sweep_interval = absl::Minutes(1);
 };
+
+absl::Status CheckLogins(const Flags& own) {
+  const auto refuse = [](const auto&... parts) { return absl::InvalidArgumentError(absl::StrCat(parts...)); };
+  const std::string& algorithm = own.port.digest_algorithm;
+  const EVP_MD* const hash = EVP_get_digestbyname(algorithm.c_str());
+  if (hash == nullptr)
+    return refuse("--zookeeper-digest-algorithm=", algorithm, ": give one such as SHA1, SHA-256 or SHA3-256");
+  // The error leaves the value out, which may be a password.
+  const auto hash_characters = static_cast<size_t>(EVP_MD_get_size(hash) + 2) / 3 * 4;
+  const std::string& digest = own.port.super_digest;
+  const size_t colon = digest.find(':');
+  if (!digest.empty() && (colon == std::string::npos || digest.size() != colon + 1 + hash_characters)) {
+    return refuse("--zookeeper-super-digest must be USER:HASH; `printf USER:PASSWORD | openssl dgst -", algorithm,
+                  " -binary | base64` prints the hash");
+  }
+  KEEL_ASSIGN_OR_RETURN(const auto sasl, SaslServer::Load(own.sasl));
+  for (const std::string& scheme : own.port.required_logins) {
+    if (scheme == "sasl" ? sasl != nullptr : scheme == "digest" || scheme == "x509") continue;
+    return refuse("--zookeeper-required-logins: no client could log in with '", scheme,
+                  "'; give digest, x509, or sasl with --zookeeper-jaas-file or --zookeeper-keytab");
+  }
+  return absl::OkStatus();
+}
 
 absl::Status CheckFlags(const Flags& own) {
   const auto refuse = [](const auto&... parts) { return absl::InvalidArgumentError(absl::StrCat(parts...)); };
@@ -39,21 +64,15 @@ absl::Status CheckFlags(const Flags& own) {
     return refuse("--zookeeper-memory-bytes=", own.port.memory_bytes_max, ": give at least ", least);
   }
   if (own.port.ephemerals_max == 0) return refuse("--zookeeper-max-ephemerals=0: give at least 1");
-  // The error leaves the value out, which may be a password.
-  constexpr size_t kHashCharacters = 28;
-  const std::string& digest = own.port.super_digest;
-  const size_t colon = digest.find(':');
-  if (!digest.empty() && (colon == std::string::npos || digest.size() != colon + 1 + kHashCharacters)) {
-    return refuse("--zookeeper-super-digest must be USER:HASH; `printf USER:PASSWORD | openssl sha1 -binary | base64` ",
-                  "prints the hash");
-  }
-  return absl::OkStatus();
+  return CheckLogins(own);
 }
 
 void AddMetrics(const Service::Counts& counts, Metrics& metrics) {
   metrics.AddCounter("keel_zookeeper_requests_total", "Requests of ZooKeeper's clients.", &counts.received);
   metrics.AddCounter("keel_zookeeper_refusals_total", "Refusals of ZooKeeper's clients, whose reasons are in the log.",
                      &counts.refused);
+  metrics.AddCounter("keel_zookeeper_failed_logins_total", "Failed or missing logins of ZooKeeper's clients.",
+                     &counts.failed_logins);
   metrics.AddSeries({.name = "keel_zookeeper_connections",
                      .help = "Open connections of ZooKeeper's clients.",
                      .value = [&counts] { return static_cast<double>(counts.connections); }});
@@ -70,8 +89,10 @@ class Running final : public RunningLayer {
     sessions_.emplace(host_.store, Reaper::Rules{kSessionPrefix, kTreePrefix, EndIfExpired});
     sweeper_.emplace(host_.store, flags_.sweep_interval);
     if (!flags_.addresses.empty()) {
-      KEEL_ASSIGN_OR_RETURN(port_, Port::Bind(flags_.addresses, flags_.port,
-                                              {host_.store, host_.connections, host_.tls, host_.synced_followers}));
+      Options options = flags_.port;
+      KEEL_ASSIGN_OR_RETURN(options.sasl, SaslServer::Load(flags_.sasl));
+      KEEL_ASSIGN_OR_RETURN(
+          port_, Port::Bind(flags_.addresses, options, {host_.store, host_.connections, host_.tls, host_.report}));
     }
     AddMetrics(port_ != nullptr ? port_->counts() : no_counts_, *host_.metrics);
     return absl::OkStatus();
@@ -126,6 +147,26 @@ class Definition final : public Layer {
          "The digest, USER:HASH, of a ZooKeeper login that passes every ACL."},
         {"zookeeper-list-sessions", "false", &own.port.lists_sessions,
          "Answer cons and dump, which show addresses, sessions and ephemeral nodes to everybody who reaches the port."},
+        {"zookeeper-super-users", "", &own.port.super_users, "The ids of the SASL logins that pass every ACL."},
+        {"zookeeper-super-certificate", "", &own.port.super_certificate,
+         "The subject of a client certificate that passes every ACL."},
+        {"zookeeper-skip-acls", "false", &own.port.skips_acls,
+         "Let every ZooKeeper client pass every ACL, like skipACL."},
+        {"zookeeper-digest-algorithm", "SHA1", &own.port.digest_algorithm, "The hash of logins of the scheme digest."},
+        {"zookeeper-jaas-file", "", &own.sasl.jaas_file,
+         "ZooKeeper's JAAS file, with the users for DIGEST-MD5 or the keytab for Kerberos."},
+        {"zookeeper-jaas-section", "Server", &own.sasl.jaas_section, "The server's section of the JAAS file."},
+        {"zookeeper-keytab", "", &own.sasl.keytab, "The keytab for Kerberos logins, in place of the JAAS file's."},
+        {"zookeeper-auth-to-local", "DEFAULT", &own.sasl.names.rules,
+         "The rules that shorten the names of Kerberos principals."},
+        {"zookeeper-remove-principal-host", "false", &own.sasl.names.removes_host,
+         "Leave a principal's host out of its id."},
+        {"zookeeper-remove-principal-realm", "false", &own.sasl.names.removes_realm,
+         "Leave a principal's realm out of its id."},
+        {"zookeeper-required-logins", "", &own.port.required_logins,
+         "Refuse ZooKeeper's clients without a login of one of these schemes: sasl, x509, digest."},
+        {"zookeeper-allow-failed-sasl", "false", &own.port.allows_failed_sasl,
+         "Let a client go on without an identity if its SASL login fails."},
         {"zookeeper-min-session-timeout", "4s", &own.port.session_timeout_min,
          "The shortest timeout that a ZooKeeper session gets."},
         {"zookeeper-max-session-timeout", "40s", &own.port.session_timeout_max,

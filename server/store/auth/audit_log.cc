@@ -106,7 +106,8 @@ void AuditLog::Record(Decision decision, const Needs& needs) {
     if (fits(sizeof lease)) entry.needs.leases.push_back(lease);
   }
   entry.truncated = entry.truncated || has_cut_text;
-  const size_t bytes = entry.bytes += sizeof entry + entry.decision.caller.user().size();
+  const size_t bytes = entry.bytes +=
+      sizeof entry + entry.decision.caller.user().size() + entry.decision.identity.size();
   if (queued_bytes_.fetch_add(bytes) + bytes <= options_.queue_bytes_max) {
     absl::MutexLock lock(&mu_);
     if (std::exchange(is_idle_, false)) job_.Wake();
@@ -120,6 +121,7 @@ std::string AuditLog::LineOf(const Entry& entry) const {
   const Decision& decision = entry.decision;
   nlohmann::ordered_json line = {{"time", TimeText(entry.time)}};
   SetBytes("user", decision.caller.user(), &line);
+  SetBytes("identity", decision.identity, &line);
   line["proof"] = absl::AsciiStrToLower(auth::Identity::Proof_Name(decision.caller.proof()));
   line["address"] = decision.address;
   line["rpc"] = absl::StrCat(decision.service, "/", decision.method);

@@ -31,6 +31,7 @@ class AuditLog {
     const char* method = "";
     int64_t revision = 0;
     absl::Status status;
+    std::string identity = {};  // Who the client is in its own protocol, if its port stands for a user.
   };
 
   // An error names the file and the cause.

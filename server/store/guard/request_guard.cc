@@ -271,6 +271,8 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
                                 .method = caller_.name.method,
                                 .revision = revision,
                                 .status = outcome};
+    // Such a port has its own logins, and names them in the place of a certificate's user.
+    if (caller_.port_user != nullptr && caller_.origin != nullptr) decision.identity = caller_.origin->common_name;
     if (outcome.ok() && terms_.audit_parts && AuditInParts(decision)) return;
     if (needs_.who != Needs::Who::kAnybody) return log->Record(std::move(decision), needs_);
     // This is a login. An unknown name is not recorded, because it may be a password in the wrong field.

@@ -10,12 +10,6 @@
 namespace keel::server {
 namespace {
 
-uint32_t RecordedClusterVersion(const storage::StateStore& state) {
-  std::vector<MemberVersion> members;
-  for (storage::MemberRecord& record : state.members()) members.push_back({.record = std::move(record)});
-  return ClusterVersion(members);
-}
-
 // Proposes a request once the cluster supports it, and again for as long as apply leaves it unfinished.
 class FamilyProposal : public std::enable_shared_from_this<FamilyProposal> {
  public:

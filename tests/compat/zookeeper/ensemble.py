@@ -12,6 +12,8 @@ from wire import Client, word
 
 CLIENTS = SOURCE / "tests/compat/zookeeper/clients"
 SUPER = "super:" + base64.b64encode(hashlib.sha1(b"super:pw").digest()).decode()
+SASL_PROVIDER = "zookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
+DIGEST_MODULE = "org.apache.zookeeper.server.auth.DigestLoginModule required"
 
 
 @functools.cache
@@ -43,8 +45,8 @@ class Member(Server):
 
 
 class RealZooKeeper:
-    def __init__(self, case, *properties, name="zookeeper"):
-        self.zookeeper = case.port()
+    def __init__(self, case, *properties, name="zookeeper", port=None):
+        self.zookeeper = port or case.port()
         write(f"{name}.cfg", f"""dataDir=./{name}\ndataLogDir=./{name}-log\nclientPortAddress=127.0.0.1\nclientPort={self.zookeeper}\ntickTime=2000
               maxSessionTimeout=600000\nadmin.enableServer=false\nforceSync=no\npreAllocSize=64\nextendedTypesEnabled=true""")
         properties = [*properties, f"zookeeper.DigestAuthenticationProvider.superDigest={SUPER}", "znode.container.checkIntervalMs=3600000"]

@@ -55,7 +55,7 @@ class FormatTest(ZooKeeperCase):
             "children/": (3, 4, Long(5)), "nodes//a": (node(3, NOW), None), "children/a": (1, 1, Long(4)),
             "nodes/a//e0000000000": (node(4, NOW, EPHEMERAL, 7, own), b"x"), "ephemerals/0000000000000007/a/e0000000000": (),
             "nodes//t": (node(5, NOW, TTL, 100), b""), "perishable/t": (), "nodes//c": (node(5, NOW, CONTAINER), b""), "perishable/c": (),
-        }, pack([(Long(3), 0, pack("/a")), (Long(4), 0, pack("/a/e0000000000")), (Long(4), wire.QUOTA_EXCEEDED, b""),
+        }, pack([(Long(3), 0, pack("/a")), (Long(4), 0, pack("/a/e0000000000")), (Long(4), wire.OVER_LIMIT, b""),
                  (Long(5), 0, pack((*results, -1, True, -1)))]))
 
         self.assert_effect((SWEEP, Long(NOW + 101), ["/c", "/t"]), {

@@ -4,6 +4,7 @@ import contextlib
 import json
 import socket
 import ssl
+import time
 
 import wire
 from ensemble import SUPER, Member, ZooKeeperCase
@@ -106,19 +107,28 @@ class LimitsTest(ZooKeeperCase):
             member.do("namespace", "set", PREFIX, limit)
             client, script = self.client(member), Script()
             replies = client.pipeline([wire.create(f"/{number:02}", script.randbytes(100_000)) for number in range(50)])
-            self.assertEqual({reply.error for reply in replies}, {0, wire.QUOTA_EXCEEDED})
+            self.assertEqual({reply.error for reply in replies}, {0, wire.OVER_LIMIT})
             client = self.client(member)
             self.assertEqual(client.children("/")[:-1], [reply.value[1:] for reply in replies if reply.error == 0])
             client.must(wire.DELETE, "/00", -1)
             member.do("zookeeper", "drop", "--force")
 
-    def test_a_rate_refuses_requests_but_not_sessions(self):
+    def test_a_rate_slows_requests_down(self):
+        member = self.member()
+        member.do("namespace", "set", PREFIX, "--requests-per-second=10")
+        began = time.monotonic()
+        replies = self.client(member).pipeline([(wire.SET, "/", b"", -1), (wire.EXISTS, "/", False)] * 10)
+        self.assertEqual([reply.value.version for reply in replies], [number // 2 + 1 for number in range(20)])
+        self.assertGreater(time.monotonic() - began, 0.9)
+
+    def test_a_rate_ends_no_session(self):
         member = self.member()
         member.do("namespace", "set", PREFIX, "--requests-per-second=1")
-        for request in (wire.GET, "/", False), (wire.SET_ACL, "/", wire.OPEN, -1):
-            client = self.client(member)
-            self.assertIn(wire.QUOTA_EXCEEDED, [reply.error for reply in client.pipeline([request] * 50)])
-            client.must(wire.CLOSE)
+        clients = [self.client(member, timeout=8000) for _ in range(30)]
+        for client in clients:
+            client.socket.settimeout(8)
+            client.send((wire.EXISTS, "/", False), (wire.PING,))
+        self.assertEqual({(client.reply().error, client.reply().error) for client in reversed(clients)}, {(0, 0)})
 
     def test_clients_that_never_read_take_bounded_memory(self):
         member = self.member()
@@ -150,11 +160,11 @@ class LimitsTest(ZooKeeperCase):
         client, other = self.client(member), self.client(member)
         one = wire.create("/e", flags=3)
         client.must(*wire.multi([one] * 998))
-        self.assertEqual([error for _, error, _ in client.must(*wire.multi([one] * 3))], [0, 0, wire.QUOTA_EXCEEDED])
+        self.assertEqual([error for _, error, _ in client.must(*wire.multi([one] * 3))], [0, 0, wire.OVER_LIMIT])
         replies = client.pipeline([one, one, one, wire.create("/p")])
-        self.assertEqual([reply.error for reply in replies], [0, 0, wire.QUOTA_EXCEEDED, 0])
+        self.assertEqual([reply.error for reply in replies], [0, 0, wire.OVER_LIMIT, 0])
         other.must(wire.DELETE, replies[0].value, -1)
-        self.assertEqual([reply.error for reply in client.pipeline([one, one])], [0, wire.QUOTA_EXCEEDED])
+        self.assertEqual([reply.error for reply in client.pipeline([one, one])], [0, wire.OVER_LIMIT])
         kept = other.must(*one)
         client.must(wire.CLOSE)
         self.assertEqual(other.children("/"), [kept[1:], "p", "zookeeper"])

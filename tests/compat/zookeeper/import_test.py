@@ -5,7 +5,6 @@ import shutil
 
 import wire
 from ensemble import RealZooKeeper, ZooKeeperCase
-from harness import eventually
 from script import Script
 
 
@@ -52,6 +51,21 @@ class ImportTest(ZooKeeperCase):
             client.must(wire.CLOSE)
             self.assert_refused(member.ctl("zookeeper", "get", "/lock"), "there is no node /lock")
 
+    def test_zookeeper_starts_from_an_export(self):
+        member, script = self.member("--zookeeper-sweep-interval=1h"), Script()
+        root = self.client(member).log_in("super:pw")
+        root.pipeline([*(script.write() for _ in range(1000)), wire.create("/q"), wire.create("/q/", None, wire.SEQUENTIAL), wire.create("/lock", flags=wire.EPHEMERAL),
+                       (wire.CONTAINER, "/box", None, wire.OPEN, 4), (wire.TTL, "/ttl", b"", wire.OPEN, 5, wire.Long(10**9))])
+        self.assertIn("extendedTypesEnabled", member.do("zookeeper", "export", "back"))
+        target = RealZooKeeper(self, name="back")
+        client = self.client(target, zxid=root.zxid).log_in("super:pw")
+        self.assertEqual(client.dump(), root.dump())
+        self.assertEqual(client.create("/q/", flags=wire.SEQUENTIAL), "/q/0000000001")
+        target.process.kill()
+        target.process.wait()
+        member.do("import", "zookeeper", "--config=back.cfg", "--overwrite")
+        self.assertRegex(member.do("zookeeper", "get", "/box") + member.do("zookeeper", "get", "/ttl"), "(?s)container.*TTL 277h46m40s")
+
     def test_damaged_files_are_made_up_for_or_refused(self):
         member, (_, nodes) = self.member("--zookeeper-sweep-interval=1h"), self.record("data", "")
         words = "import", "zookeeper", "data", "--overwrite"
@@ -60,9 +74,8 @@ class ImportTest(ZooKeeperCase):
         shutil.copytree("data-log", "data", dirs_exist_ok=True)
 
         small = self.member("--max-request-bytes=100000")
-        self.assert_refused(small.ctl(*words), "closed to clients")
-        self.assertRaises(ConnectionError, self.client, small)
-        eventually(lambda: "the tree is closed until" in small.log())
+        self.assert_refused(small.ctl(*words), "--max-request-bytes")
+        self.assertEqual(self.client(small).children("/"), ["zookeeper"])
 
         # Each older snapshot leads to the same tree.
         for snapshot in reversed(files("data/*/snapshot.*")[1:]):

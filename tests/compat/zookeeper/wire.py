@@ -1,6 +1,7 @@
 """A ZooKeeper client that hides nothing: no retry, no reconnect, and no ping of its own."""
 
 import collections
+import hashlib
 import io
 import socket
 import struct
@@ -9,7 +10,7 @@ CREATE, DELETE, EXISTS, GET, SET, GET_ACL, SET_ACL, CHILDREN, SYNC = range(1, 10
 PING, CHILDREN2, CHECK, MULTI, CREATE2, RECONFIG, CHECK_WATCHES, REMOVE_WATCHES, CONTAINER = range(11, 20)
 AUTH, SET_WATCHES, SASL, EPHEMERALS, DESCENDANTS, SET_WATCHES2, ADD_WATCH, WHO_AM_I = range(100, 108)
 TTL, MULTI_READ, CLOSE = 21, 22, -11
-NO_NODE, NO_AUTH, AUTH_FAILED, QUOTA_EXCEEDED = -101, -102, -115, -125
+NO_NODE, NO_AUTH, AUTH_FAILED, LOGIN_REQUIRED, OVER_LIMIT = -101, -102, -115, -124, -8
 CREATED, DELETED, CHANGED, CHILDREN_CHANGED = range(1, 5)
 EPHEMERAL, SEQUENTIAL = 1, 2
 OPEN = [(31, "world", "anyone")]
@@ -77,7 +78,7 @@ class Reader(io.BytesIO):
 
 RESULTS = {-1: "number", CREATE: "text", CREATE2: "text stat", CONTAINER: "text stat", TTL: "text stat", EXISTS: "stat", GET: "data stat",
            SET: "stat", GET_ACL: "acl stat", SET_ACL: "stat", CHILDREN: "names", CHILDREN2: "names stat", SYNC: "text", MULTI: "results",
-           MULTI_READ: "results", EPHEMERALS: "names", DESCENDANTS: "number", ADD_WATCH: "number", WHO_AM_I: "identities"}
+           MULTI_READ: "results", EPHEMERALS: "names", DESCENDANTS: "number", ADD_WATCH: "number", WHO_AM_I: "identities", SASL: "data"}
 
 
 class Client:
@@ -131,7 +132,7 @@ class Client:
             wanted, kind = self.asked.popleft()
             assert xid == wanted
             self.zxid = max(self.zxid, zxid)
-            value = None if error else frame.result(kind)
+            value = None if error and kind != SASL else frame.result(kind)
         assert frame.read() == b""
         return Reply(xid, zxid, error, value)
 
@@ -164,6 +165,17 @@ class Client:
     def log_in(self, credentials="u:p"):
         self.must(AUTH, 0, "digest", credentials)
         return self
+
+    def sasl(self, user, password, encoding="latin-1", **changes):
+        """Logs in with DIGEST-MD5, and returns the last reply. `changes` replace fields of the response."""
+        def md5(*parts):
+            return hashlib.md5(b":".join(part if isinstance(part, bytes) else part.encode(encoding) for part in parts))
+
+        fields = {"username": user, "realm": "zk-sasl-md5", "nonce": self.must(SASL, b"").split(b'"')[3].decode(), "cnonce": "c",
+                  "nc": "00000001", "qop": "auth", "digest-uri": "zookeeper/zk-sasl-md5"} | changes
+        secret = md5(md5(user, fields["realm"], password).digest(), *(fields[name] for name in ("nonce", "cnonce", "authzid") if name in fields))
+        fields["response"] = md5(secret.hexdigest(), fields["nonce"], fields["nc"], "c", fields["qop"], md5("AUTHENTICATE", fields["digest-uri"]).hexdigest()).hexdigest()
+        return self.ask(SASL, ",".join(f'{name}="{value}"' for name, value in fields.items()))
 
     def is_closed(self):
         try:

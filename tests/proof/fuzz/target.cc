@@ -17,13 +17,17 @@ Target PrepareTarget(std::string_view name) {
   // Keep temporary files in memory if possible, because the snapshot writer syncs every file.
   if (access("/dev/shm", W_OK) == 0) setenv("TMPDIR", "/dev/shm", 1);
 
-  const Target targets[] = {CommandTarget(),         DnsTarget(),         EtcdDatabaseTarget(),
-                            GrpcFramingTarget(),     IndexFileTarget(),   JsonTarget(),
-                            LogRecoveryTarget(),     RaftMessageTarget(), RpcSessionTarget(),
-                            SnapshotStreamTarget(),  TxnScriptTarget(),   UrlTarget(),
-                            WebSocketTarget(),       YamlTarget(),        AgeFileTarget(),
-                            S3TextTarget(),          EnvelopeTarget(),    ConsulFilterTarget(),
-                            ConsulRequestTarget(),   SchemaTarget(),      ZooKeeperFilesTarget(),
+  const Target targets[] = {CommandTarget(),         DnsTarget(),
+                            EtcdDatabaseTarget(),    GrpcFramingTarget(),
+                            IndexFileTarget(),       JsonTarget(),
+                            LogRecoveryTarget(),     RaftMessageTarget(),
+                            RpcSessionTarget(),      SnapshotStreamTarget(),
+                            TxnScriptTarget(),       UrlTarget(),
+                            WebSocketTarget(),       YamlTarget(),
+                            AgeFileTarget(),         S3TextTarget(),
+                            EnvelopeTarget(),        ConsulFilterTarget(),
+                            ConsulRequestTarget(),   SchemaTarget(),
+                            ZooKeeperFilesTarget(),  ZooKeeperLoginsTarget(),
                             ZooKeeperRequestTarget()};
   for (const Target& target : targets) {
     if (target.name == name) return target;

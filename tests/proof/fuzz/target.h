@@ -41,6 +41,7 @@ Target UrlTarget();
 Target WebSocketTarget();
 Target YamlTarget();
 Target ZooKeeperFilesTarget();
+Target ZooKeeperLoginsTarget();
 Target ZooKeeperRequestTarget();
 
 // Returns the target called `name`, or lists the targets and exits if there is none. Also turns off logging and keeps

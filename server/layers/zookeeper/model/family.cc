@@ -19,6 +19,7 @@ constexpr int64_t kZxidMax = int64_t{1} << 62;  // It leaves room to count on.
 constexpr uint32_t kBoundedRulesVersion = 4;
 constexpr int64_t kWorkPerStep = 48 << 20;
 constexpr int64_t kWorkPerMulti = 1 << 30;
+constexpr uint32_t kSaslVersion = 4;
 
 std::string NoResult() { return ""; }
 
@@ -60,7 +61,8 @@ class Execution {
     KEEL_RETURN_IF_ERROR(Admit(Access::kWrite));
     if (writes.session == kRestoringSession && context_.version >= kRestoreVersion) return Restore(writes);
     KEEL_RETURN_IF_ERROR(CheckOwner(writes.session, writes.connection));
-    Writer writer(&writes, Bound(kWorkPerMulti));
+    Writer writer(&writes, Bound(kWorkPerMulti),
+                  context_.version >= kSaslVersion ? AclRules::kWithSasl : AclRules::kBeforeSasl);
     std::vector<Reply> replies;
     for (const std::string& bytes : writes.requests) {
       Request request;
@@ -112,10 +114,7 @@ class Execution {
   absl::StatusOr<std::string> operator()(const Replace& replace) {
     using Step = Replace::Step;
     KEEL_RETURN_IF_ERROR(context_.authorize({.who = Needs::Who::kRoot}));
-    if (replace.step == Step::kCloseUnused && IsInUse()) {
-      return absl::FailedPreconditionError(
-          "keel: the ZooKeeper tree has nodes already; --overwrite deletes them and ends all sessions");
-    }
+    if (replace.step == Step::kCloseUnused && IsInUse()) return TreeInUseError();
     if (replace.step <= Step::kClose) head_.closed_by = replace.run;
     if (replace.run == 0 || head_.closed_by != replace.run)
       return absl::FailedPreconditionError("keel: another import or drop of the ZooKeeper tree has taken over");
@@ -240,6 +239,11 @@ const CommandFamily& Family() {
                          .first_key = kHeadKey,
                          .history_seconds = 300};
   return family;
+}
+
+absl::Status TreeInUseError() {
+  return absl::FailedPreconditionError(
+      "keel: the ZooKeeper tree has nodes already; --overwrite deletes them and ends all sessions");
 }
 
 Needs NeedsOfTree(Access access) {

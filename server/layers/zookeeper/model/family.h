@@ -12,6 +12,9 @@ inline constexpr uint32_t kFamily = 2;  // This number is in the log.
 
 const CommandFamily& Family();
 
+// Returns the refusal of an import that would replace the nodes of clients.
+absl::Status TreeInUseError();
+
 // Returns the right to read or write the whole tree, which the user of the port needs.
 Needs NeedsOfTree(Access access);
 

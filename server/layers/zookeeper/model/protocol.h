@@ -59,7 +59,9 @@ enum class Error : int32_t {
   kAuthFailed = -115,
   kNoWatcher = -121,
   kReconfigDisabled = -123,
-  kQuotaExceeded = -125,
+  kLoginRequired = -124,
+  // QuotaExceeded came with ZooKeeper 3.7, and ends some older clients for good.
+  kOverLimit = kBadArguments,
 };
 
 enum class EventType : int32_t { kCreated = 1, kDeleted = 2, kDataChanged = 3, kChildrenChanged = 4 };

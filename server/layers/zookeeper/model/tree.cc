@@ -60,10 +60,14 @@ Children LoadChildren(Overlay& keys, std::string_view path, const Node& node) {
   return Load<Children>(keys, ChildrenKey(path)).value_or(NoChildren(node));
 }
 
+void ForEachKeyOf(const WholeNode& whole, absl::FunctionRef<void(const std::string&, const std::string&)> visit) {
+  visit(NodeKey(whole.path), Encode(whole.node, whole.data));
+  if (whole.children != NoChildren(whole.node)) visit(ChildrenKey(whole.path), Encode(whole.children));
+  if (const std::string index = IndexKey(whole.path, whole.node); !index.empty()) visit(index, "");
+}
+
 void PlantNode(Overlay& keys, const WholeNode& whole) {
-  keys.Put(NodeKey(whole.path), Encode(whole.node, whole.data));
-  if (whole.children != NoChildren(whole.node)) keys.Put(ChildrenKey(whole.path), Encode(whole.children));
-  if (const std::string index = IndexKey(whole.path, whole.node); !index.empty()) keys.Put(index, "");
+  ForEachKeyOf(whole, [&keys](const std::string& key, const std::string& value) { keys.Put(key, value); });
 }
 
 void NewsWriter::Add(EventType type, int64_t zxid, std::string path, const std::string& acl) {

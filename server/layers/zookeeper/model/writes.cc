@@ -66,7 +66,7 @@ Error Writer::ExecuteOne(const Operation& op, TreeEdit& edit, std::string* out) 
   if (op.type == Op::kDelete) return Delete(op, edit);
   if (!IsValidPath(op.path)) return Error::kBadArguments;
   const bool sets_acl = op.type == Op::kSetAcl;
-  std::optional<std::string> acl = sets_acl ? ResolveAcl(op.acl, command_.client) : "";
+  std::optional<std::string> acl = sets_acl ? ResolveAcl(op.acl, command_.client, rules_) : "";
   if (!acl.has_value()) return Error::kInvalidAcl;
   const NodeFacts* const facts = edit.Find(op.path);
   if (facts == nullptr) return Error::kNoNode;
@@ -84,7 +84,7 @@ Error Writer::Create(const Operation& op, TreeEdit& edit, std::string* out) {
   const bool is_ttl_valid =
       mode.has_ttl ? op.ttl_millis > 0 && op.ttl_millis <= kTtlMillisMax : op.type != Op::kCreateTtl;
   if (!is_ttl_valid || !HasParent(op.path)) return Error::kBadArguments;
-  std::optional<std::string> acl = ResolveAcl(op.acl, command_.client);
+  std::optional<std::string> acl = ResolveAcl(op.acl, command_.client, rules_);
   if (!acl.has_value()) return Error::kInvalidAcl;
   const NodeFacts* const parent = edit.Find(ParentOf(op.path));
   if (parent == nullptr) return Error::kNoNode;
@@ -95,10 +95,10 @@ Error Writer::Create(const Operation& op, TreeEdit& edit, std::string* out) {
   if (edit.Find(path) != nullptr) return Error::kNodeExists;
   if (parent->node.kind == Kind::kEphemeral) return Error::kNoChildrenForEphemerals;
   created_acl_bytes_ += acl->size();
-  if (created_acl_bytes_ > kCreatedAclBytesMax) return Error::kQuotaExceeded;
+  if (created_acl_bytes_ > kCreatedAclBytesMax) return Error::kOverLimit;
   if (mode.is_ephemeral) {
     if (!ephemerals_.has_value()) ephemerals_ = edit.CountEphemerals(command_.session);
-    if (++*ephemerals_ > command_.ephemerals_max) return Error::kQuotaExceeded;
+    if (++*ephemerals_ > command_.ephemerals_max) return Error::kOverLimit;
   }
 
   Node node;
@@ -128,7 +128,7 @@ Error Writer::Delete(const Operation& op, TreeEdit& edit) {
 bool Writer::May(const NodeFacts& facts, int32_t right) {
   if (facts.node.acl.empty()) return true;
   const auto [verdict, is_new] = verdicts_[right].try_emplace(facts.node.acl);
-  if (is_new) verdict->second = Allows(facts.node.acl, command_.client, right);
+  if (is_new) verdict->second = Allows(facts.node.acl, command_.client, right, rules_);
   return verdict->second;
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "server/layers/zookeeper/model/acl.h"
 #include "server/layers/zookeeper/model/commands.h"
 #include "server/layers/zookeeper/model/tree.h"
 
@@ -18,7 +19,8 @@ struct Reply {
 class Writer {
  public:
   // A multi fails once TreeEdit::work() exceeds `work_max`.
-  Writer(const Writes* command, int64_t work_max) : command_(*command), work_max_(work_max) {}
+  Writer(const Writes* command, int64_t work_max, AclRules rules)
+      : command_(*command), work_max_(work_max), rules_(rules) {}
 
   // Fills in the reply's error and body. Returns false if `edit` must be dropped. REQUIRES: IsWrite(request.type).
   bool Execute(const Request& request, TreeEdit& edit, Reply* reply);
@@ -32,6 +34,7 @@ class Writer {
 
   const Writes& command_;
   const int64_t work_max_;
+  const AclRules rules_;
   size_t created_acl_bytes_ = 0;
   std::optional<int64_t> ephemerals_;  // The session's nodes at the first ephemeral create, plus the attempts since.
   // A long multi would hold up apply if it evaluated a long ACL for each operation.

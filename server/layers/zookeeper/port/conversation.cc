@@ -49,8 +49,9 @@ Conversation::Conversation(Service* service, uint64_t number, Peer peer, std::fu
       local_port_(peer.local_port),
       handle_(std::make_shared<Handle>(service, number, std::move(peer.origin))),
       on_change_(std::move(on_change)),
-      deadline_(Now() + kGraceTime),
-      identities_(std::move(peer.identities)) {}
+      deadline_(Now() + kGraceTime) {
+  for (const Identity& proven : peer.identities) AddIdentity(proven);
+}
 
 bool Conversation::wants_input() const {
   if (has_input_ended_ || phase_ >= Phase::kDraining) return false;
@@ -123,6 +124,7 @@ bool Conversation::TakeStep(const TreeView& tree) {
     if (output_.size() >= kBacklogBytes || !MayAnswer()) return false;
     ++service_.counts_.received;
     ++received_;
+    if (phase_ == Phase::kServing && RefusesWithoutLogin(*frame)) return true;
     const size_t write_bytes = phase_ == Phase::kServing && IsWrite(frame->type) ? ExecuteWrites() : 0;
     if (write_bytes == 0) phase_ == Phase::kGreeting ? Greet(*frame) : Serve(*frame, tree);
     input_.Consume(std::max(write_bytes, frame->wire_size()));
@@ -161,6 +163,7 @@ void Conversation::Answer(int32_t xid, const Reply& reply) {
   ++sent_;
   AppendFrame(output_.tail(), xid, reply);
   output_bytes_after_reply_ = output_.size();
+  throttled_since_ = absl::InfiniteFuture();
   answered_zxid_ = std::max(answered_zxid_, reply.zxid);
 }
 
@@ -193,7 +196,8 @@ void Conversation::Execute(const char* method, FamilyRequest request,
 
 // A connection's first unit is free, so one with little to hold is never refused.
 void Conversation::ChargeMemory() {
-  const size_t bytes = input_.size() + output_.size() + (held_events_.has_value() ? held_events_->size() : 0) +
+  const size_t bytes = input_.size() + throttled_frames_.size() + output_.size() +
+                       (held_events_.has_value() ? held_events_->size() : 0) +
                        (saved_watches_.has_value() ? saved_watches_->bytes() : 0) + service_.watches_.BytesOf(number_);
   const size_t units = bytes / Service::kMemoryUnitBytes;
   const size_t before = std::exchange(memory_units_, units);

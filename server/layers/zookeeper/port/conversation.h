@@ -36,6 +36,7 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   void OnEvent(const Event& event, const std::string& acl);
   void OnSessionChanged() { is_session_in_doubt_ = true; }
   void Tick(absl::Time now);
+  void RetryThrottled();
 
  private:
   // While draining, the connection sends its remaining output.
@@ -75,13 +76,26 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   bool MayAnswer();
   void Renew();
   void CloseSession(int32_t xid);
+
+  // conversation_logins.cc
   void LogIn(const Frame& frame);
+  void TakeSaslToken(const Frame& frame);
+  void AnswerSasl(int32_t xid, const absl::StatusOr<Mechanism::Step>& step);
+  // Returns false if the connection has too many identities then, or too long ones.
+  bool AddIdentity(const Identity& proven);
+  void AuditLogin(const absl::Status& outcome);
+  // Ends the connection, and returns true, if it must log in before this request.
+  bool RefusesWithoutLogin(const Frame& frame);
 
   // conversation_requests.cc
   void Serve(const Frame& frame, const TreeView& tree);
   void ServePaths(const Frame& frame, const TreeView& tree);
   // Executes the writes that the input begins with, and returns their size. Returns zero if the first is malformed.
   size_t ExecuteWrites();
+  // If `why` is the limit of a rate, it keeps these `count` requests for a later try, and returns true.
+  bool Throttle(const absl::Status& why, std::string_view frames, size_t count);
+  // Returns who the next request must be for the store, so that it meets the rates or passes them.
+  Needs::Who WhoForRates() const;
   // Answers requests that have surely had no effect. After any other failure it ends the connection.
   void AnswerFailure(const std::vector<int32_t>& xids, const absl::Status& why, const TreeView& tree);
   // These two return the error that the request has met so far, for the audit log.
@@ -96,6 +110,8 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   // four_letter_words.cc. Returns nullopt if `word` is none.
   std::optional<std::string> AnswerWord(std::string_view word, const TreeView& tree) const;
   std::string ListConnections() const;
+  // Returns whether a session could begin here, given a leader.
+  bool TakesSessions(const MemberReport& member, const TreeView& tree) const;
 
   Service& service_;
   Store& store_;
@@ -118,13 +134,18 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   size_t memory_units_ = 0;
 
   bool is_waiting_ = false;
-  Step next_step_;  // It ends the wait, at a view of at least `next_revision_`.
+  bool is_syncing_ = false;
+  std::string throttled_frames_;
+  absl::Time throttled_since_ = absl::InfiniteFuture();  // Every answer resets it.
+  Step next_step_;                                       // It ends the wait, at a view of at least `next_revision_`.
   int64_t next_revision_ = 0;
   std::optional<SavedWatches> saved_watches_;  // They are restored before the next request is taken.
   int32_t saved_watches_xid_ = 0;
 
   Session session_;
   Identities identities_;
+  bool has_begun_sasl_ = false;
+  std::shared_ptr<Mechanism> sasl_;  // It exists during the exchange.
   int64_t lease_ = 0;
   Heartbeat heartbeat_;
   bool is_session_in_doubt_ = false;
@@ -145,6 +166,8 @@ class Conversation::Handle final : public OpenStream {
     return {.name = {"zookeeper", method}, .origin = &origin_, .port_user = &user_};
   }
   const std::string& address() const { return origin_.address; }
+  // Adds a login for the audit log. REQUIRES: no request but a renewal is under way.
+  void NoteLogin(const std::string& name) { origin_.common_name += origin_.common_name.empty() ? name : " " + name; }
 
   // Runs `work` on the service's thread and wakes the conversation, unless it has ended.
   void Post(std::function<void(Conversation&)> work) const;
@@ -159,7 +182,7 @@ class Conversation::Handle final : public OpenStream {
   const uint64_t number_;
   const std::function<void(std::function<void()>)> post_;
   const std::string user_;
-  const ClientOrigin origin_;
+  ClientOrigin origin_;
 };
 
 }  // namespace keel::server::zookeeper

@@ -30,7 +30,7 @@ void NameKeys(const Request& request, Access access, Needs* needs) {
 // Returns nullopt if the request may have been executed, or if the client should try another member.
 std::optional<Error> ErrorFor(const absl::Status& status) {
   if (absl::IsPermissionDenied(status)) return Error::kNoAuth;
-  if (storage::IsOverLimit(status) || status == errors::kNoSpace()) return Error::kQuotaExceeded;
+  if (storage::IsOverLimit(status) || status == errors::kNoSpace()) return Error::kOverLimit;
   const std::optional<std::string> type = ErrorTypeOf(status);
   if (type == errors::kRequestTooLarge.text || type == errors::kReplyTooLarge.text) return Error::kBadArguments;
   return std::nullopt;
@@ -76,8 +76,7 @@ void Conversation::Serve(const Frame& frame, const TreeView& tree) {
     case Op::kAuth:
       return LogIn(frame);
     case Op::kSasl:
-      Answer(frame.xid, {.error = Error::kAuthFailed});
-      return Refuse(absl::UnimplementedError("SASL is not supported; use digest logins or client certificates"));
+      return TakeSaslToken(frame);
     case Op::kReconfig:
       return Answer(frame.xid, {tree.zxid, Error::kReconfigDisabled});
     case Op::kSetWatches:
@@ -104,7 +103,7 @@ void Conversation::ServePaths(const Frame& frame, const TreeView& tree) {
   if (malformed != Error::kOk) return Answer(frame.xid, {tree.zxid, malformed});
 
   // The store decides at once, since the caller is a port's user. The tree's feed has checked the right to this view.
-  RequestTerms terms{.needs = {.who = Needs::Who::kKeyUser, .kind = Needs::Kind::kRead}, .uses_live_data = true};
+  RequestTerms terms{.needs = {.who = WhoForRates(), .kind = Needs::Kind::kRead}, .uses_live_data = true};
   NameKeys(request, Access::kRead, &terms.needs);
   bool is_served = false;
   const auto serve = [&](const Caller&, Done done) {
@@ -113,7 +112,8 @@ void Conversation::ServePaths(const Frame& frame, const TreeView& tree) {
                                                                           : absl::OkStatus());
   };
   store_.Guard(handle_->CallerOf("read"), std::move(terms), serve, [&](const absl::Status& status) {
-    if (!is_served) AnswerFailure({frame.xid}, status, tree);
+    if (!is_served && !Throttle(status, input_.view().substr(0, frame.wire_size()), 1))
+      AnswerFailure({frame.xid}, status, tree);
   });
 }
 
@@ -157,19 +157,47 @@ size_t Conversation::ExecuteWrites() {
   FamilyRequest request = ToFamilyRequest(std::move(writes));
   request.audit_parts = std::bind_front(AuditWrites, std::move(shapes));
   request.needs.Add(named);
+  request.needs.who = WhoForRates();
   request.needs.stores = named.stores;
   if (named.stores)
     request.command.set_stored_bytes(static_cast<int64_t>(bytes) + std::ssize(named.keys) * kWriteOverheadBytes);
-  Execute(
-      "write", std::move(request),
-      [this, xids = std::move(xids), began = Now()](const absl::StatusOr<FamilyReply>& result, const TreeView& tree) {
-        if (!result.ok()) return AnswerFailure(xids, result.status(), tree);
-        service_.latency_.Add(Now() - began);
-        std::vector<Reply> replies;
-        KEEL_CHECK(JuteReader(result->bytes).Read(replies) && replies.size() == xids.size());
-        for (size_t i = 0; i < xids.size(); ++i) Answer(xids[i], replies[i]);
-      });
+  Execute("write", std::move(request),
+          [this, xids = std::move(xids), frames = std::string(input_.view().substr(0, bytes)), began = Now()](
+              const absl::StatusOr<FamilyReply>& result, const TreeView& tree) {
+            if (Throttle(result.status(), frames, xids.size())) return;
+            if (!result.ok()) return AnswerFailure(xids, result.status(), tree);
+            service_.latency_.Add(Now() - began);
+            std::vector<Reply> replies;
+            KEEL_CHECK(JuteReader(result->bytes).Read(replies) && replies.size() == xids.size());
+            for (size_t i = 0; i < xids.size(); ++i) Answer(xids[i], replies[i]);
+          });
   return bytes;
+}
+
+bool Conversation::Throttle(const absl::Status& why, std::string_view frames, size_t count) {
+  const std::optional<storage::ExceededLimit> exceeded = storage::ExceededLimitOf(why);
+  if (!exceeded.has_value() || exceeded->limit != storage::NamespaceLimit::kRequests) return false;
+  is_waiting_ = true;
+  throttled_frames_ = frames;
+  throttled_since_ = std::min(throttled_since_, Now());
+  service_.throttled_.emplace(throttled_since_, number_);
+  service_.counts_.received -= count;  // The next try counts them.
+  received_ -= count;
+  return true;
+}
+
+void Conversation::RetryThrottled() {
+  throttled_frames_.append(input_.view());
+  input_.Consume(input_.size());
+  input_.tail()->append(std::exchange(throttled_frames_, {}));
+  is_waiting_ = false;
+}
+
+// A client gives its connection up after two thirds of its timeout without an answer, and some do after one third.
+Needs::Who Conversation::WhoForRates() const {
+  const bool is_starved =
+      throttled_since_ != absl::InfiniteFuture() && Now() - throttled_since_ > heartbeat_.timeout() / 4;
+  return is_starved ? Needs::Who::kAnyUser : Needs::Who::kKeyUser;
 }
 
 void Conversation::AnswerFailure(const std::vector<int32_t>& xids, const absl::Status& why, const TreeView& tree) {
@@ -220,9 +248,10 @@ void Conversation::ServeLongRead(int32_t xid, Request request, const TreeView& t
 
 void Conversation::Sync(int32_t xid, const std::string& path) {
   const auto finish = [this, xid, path](const absl::Status& status, const TreeView& tree) {
+    is_syncing_ = false;
     status.ok() ? Answer(xid, {.zxid = tree.zxid, .body = Encode(path)}) : Refuse(status);
   };
-  is_waiting_ = true;
+  is_waiting_ = is_syncing_ = true;
   store_.Barrier([store = &store_, handle = handle_, finish](const absl::Status& status) {
     const int64_t revision = status.ok() ? store->facts().current_revision().value() : 0;
     handle->Resume(revision, std::bind_front(finish, status));

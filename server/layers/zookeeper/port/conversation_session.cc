@@ -1,8 +1,6 @@
 // Opens, renews and ends the session of a conversation.
 
-#include <openssl/sha.h>
 #include <algorithm>
-#include "absl/strings/escaping.h"
 #include "raft/mutant.h"
 #include "server/layers/zookeeper/model/acl.h"
 #include "server/layers/zookeeper/model/family.h"
@@ -11,19 +9,9 @@
 namespace keel::server::zookeeper {
 namespace {
 
-constexpr size_t kIdentitiesMax = 32;
-
 int32_t MillisOf(absl::Duration time) {
   return static_cast<int32_t>(
       std::min<int64_t>(absl::ToInt64Milliseconds(absl::Ceil(time, absl::Milliseconds(1))), INT32_MAX));
-}
-
-// `credentials` are "user:password".
-Identity DigestOf(const std::string& credentials) {
-  std::string hash(SHA_DIGEST_LENGTH, '\0');
-  SHA1(reinterpret_cast<const unsigned char*>(credentials.data()), credentials.size(),
-       reinterpret_cast<unsigned char*>(hash.data()));
-  return {"digest", credentials.substr(0, credentials.find(':')) + ":" + absl::Base64Escape(hash)};
 }
 
 // The namespace's rate must not end sessions, so the request names its key only for the audit log.
@@ -129,27 +117,6 @@ void Conversation::CloseSession(int32_t xid) {
             if (reply.ok()) Answer(xid, {tree.zxid});
             Drain();
           });
-}
-
-void Conversation::LogIn(const Frame& frame) {
-  int32_t unused = 0;
-  std::string scheme, credentials;
-  if (!JuteReader(frame.body()).Read(unused, scheme, credentials)) return Drain();
-  if (scheme == "digest") {
-    const Identity login = DigestOf(credentials);
-    if (std::ranges::count(identities_, login) == 0) {
-      identities_.push_back(login);
-      if (login.id == service_.options_.super_digest) identities_.push_back({std::string(kSuperScheme), ""});
-    }
-  }
-  // The connection itself has proven an address or a certificate.
-  const bool is_known = scheme != kSuperScheme && std::ranges::count(identities_, scheme, &Identity::scheme) > 0;
-  if (is_known && identities_.size() <= kIdentitiesMax && Encode(identities_).size() <= kAclBytesMax)
-    return Answer(frame.xid, {});
-  Answer(frame.xid, {.error = Error::kAuthFailed});
-  Refuse(absl::InvalidArgumentError(is_known
-                                        ? "the connection has too many logins, or too long ones"
-                                        : "a login has neither the scheme digest nor ip, nor x509 with a certificate"));
 }
 
 }  // namespace keel::server::zookeeper

@@ -76,24 +76,36 @@ std::string Conversation::ListConnections() const {
   return text + "\n";
 }
 
+bool Conversation::TakesSessions(const MemberReport& member, const TreeView& tree) const {
+  Overlay keys(tree.keys.get());
+  // The members' versions are not known before the first leader.
+  return (member.takes_commands || !store_.IsFollowing()) &&
+         Load<Head>(keys, kHeadKey).value_or(Head()).closed_by == 0 &&
+         store_.AdmitStream(handle_->CallerOf("connect"), CallClass::kStream, handle_).ok();
+}
+
 std::optional<std::string> Conversation::AnswerWord(std::string_view word, const TreeView& tree) const {
   constexpr std::string_view kRefused[] = {"cons", "crst", "dirs", "dump", "gtmk",
                                            "hash", "srst", "stmk", "wchc", "wchp"};
-  constexpr std::string_view kNeedLeader[] = {"conf", "mntr", "srvr", "stat", "wchs"};
-  if (service_.options_.lists_sessions && (word == "cons" || word == "dump")) {
-    if (!store_.IsFollowing()) return kNotServing;
-    return word == "cons" ? ListConnections() : DumpSessions(tree);
-  }
-  if (std::ranges::count(kRefused, word) > 0)
+  constexpr std::string_view kServed[] = {"conf", "envi", "isro", "mntr", "ruok", "srvr", "stat", "wchs"};
+  const bool is_list = service_.options_.lists_sessions && (word == "cons" || word == "dump");
+  if (!is_list && std::ranges::count(kRefused, word) > 0)
     return std::string(word) + " is not executed because it is not in the whitelist.\n";
-  if (word == "ruok") return "imok";
+  if (!is_list && std::ranges::count(kServed, word) == 0) return std::nullopt;
   if (word == "envi") return "Environment:\nzookeeper.version=" + VersionLine() + "\n";
-  if (word == "isro") return store_.IsFollowing() ? "rw" : "null";
-  if (std::ranges::count(kNeedLeader, word) == 0) return std::nullopt;
+  const MemberReport member =
+      service_.host_.report(word == "mntr" ? MemberReport::Detail::kWithCounters : MemberReport::Detail::kBrief);
+  // As in ZooKeeper, `ruok` needs no leader, because liveness probes would restart the members that wait for one.
+  if (!TakesSessions(member, tree) || (word != "ruok" && !store_.IsFollowing()))
+    return word == "isro" ? "null" : kNotServing;
+  if (word == "ruok") return "imok";
+  if (word == "isro") return member.is_full ? "ro" : "rw";
+  if (is_list) return word == "cons" ? ListConnections() : DumpSessions(tree);
   Overlay keys(tree.keys.get());
   const int64_t nodes = keys.Count(kNodePrefix);
   const int64_t ephemerals = keys.Count(kEphemeralsPrefix);
-  if (!store_.IsFollowing() || !keys.status().ok()) return kNotServing;
+  const int64_t sessions = keys.Count(kSessionPrefix) / 2;  // Each has a second key, on its lease.
+  if (!keys.status().ok()) return kNotServing;
 
   const StateFacts state = store_.facts();
   const WatchTable& watches = service_.watches_;
@@ -138,7 +150,26 @@ std::optional<std::string> Conversation::AnswerWord(std::string_view word, const
   add("ephemerals_count", ephemerals);
   add("watch_count", watches.size());
   if (const auto use = state.UseOf(kTreePrefix); use.has_value()) add("approximate_data_size", use->bytes);
-  if (mode == "leader") add("synced_followers", service_.host_.synced_followers());
+  add("global_sessions", sessions);
+  add("local_sessions", 0);
+  add("auth_failed_count", counts.failed_logins.load());
+  add("open_file_descriptor_count", member.open_descriptors);
+  add("max_file_descriptor_count", member.descriptors_max);
+  add("cnt_election_time", member.leader_changes);
+  add("cnt_fsynctime", member.log_syncs);
+  add("sum_fsynctime", member.log_sync_millis);
+  add("avg_fsynctime", member.log_sync_millis / std::max<int64_t>(member.log_syncs, 1));
+  if (mode == "standalone") return text;
+  add("peer_state", mode.substr(0, mode.size() - 2) + "ing - broadcast");
+  add("quorum_size", state.membership().voters.size());
+  if (mode != "leader") return text;
+  add("learners", member.connected);
+  add("followers", member.connected);  // This is the name before ZooKeeper 3.6.
+  add("synced_followers", member.synced_voters);
+  add("synced_non_voting_followers", member.synced_learners);
+  add("synced_observers", member.synced_observers);
+  add("pending_syncs",
+      std::ranges::count_if(service_.conversations_, [](const auto& each) { return each.second->is_syncing_; }));
   return text;
 }
 

@@ -111,7 +111,7 @@ class PortImpl final : public Port {
                  {.post = std::bind_front(&IoLoop::Post, loop_),
                   .random = SecretNumber,
                   .unix_millis = [] { return absl::ToUnixMillis(absl::Now()); },
-                  .synced_followers = parts.synced_followers},
+                  .report = parts.report},
                  parts.store) {}
   ~PortImpl() override { PortImpl::Stop(); }
 

@@ -20,7 +20,7 @@ class Port {
     Store* store;
     FairShare* connections;
     std::shared_ptr<TlsSource> tls;  // It may be null if no address has the scheme https.
-    std::function<int()> synced_followers;
+    std::function<MemberReport(MemberReport::Detail)> report;
   };
 
   static absl::StatusOr<std::unique_ptr<Port>> Bind(const std::vector<Url>& addresses, const Options& options,

@@ -35,6 +35,14 @@ std::shared_ptr<Conversation> Service::Accept(Peer peer, std::function<void()> o
 void Service::Tick() {
   const absl::Time now = store_.clock().Now();
   for (auto next = conversations_.begin(); next != conversations_.end();) std::shared_ptr(next++->second)->Tick(now);
+  // Those that have waited longest get the rate's next tokens.
+  for (const auto& [since, number] : std::exchange(throttled_, {})) {
+    const std::shared_ptr<Conversation> conversation = Find(number);
+    if (conversation == nullptr) continue;
+    conversation->RetryThrottled();
+    if (queued_.insert(number).second) queue_.push_back(number);
+    RequestTurn();
+  }
   counts_.watches = watches_.size();
 }
 

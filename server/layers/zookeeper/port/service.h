@@ -4,6 +4,8 @@
 #include <deque>
 #include <map>
 #include <set>
+#include "base/run_queue.h"
+#include "server/layers/member_report.h"
 #include "server/layers/zookeeper/port/node_cache.h"
 #include "server/layers/zookeeper/port/options.h"
 #include "server/layers/zookeeper/port/tree_feed.h"
@@ -32,7 +34,7 @@ class Service {
     std::function<void(std::function<void()>)> post;
     std::function<int64_t()> random;
     std::function<int64_t()> unix_millis;
-    std::function<int()> synced_followers = [] { return 0; };
+    std::function<MemberReport(MemberReport::Detail)> report = [](MemberReport::Detail) { return MemberReport(); };
   };
   // Any thread may read these.
   struct Counts {
@@ -41,6 +43,7 @@ class Service {
     std::atomic<uint64_t> received = 0;
     std::atomic<uint64_t> sent = 0;
     std::atomic<uint64_t> refused = 0;
+    std::atomic<uint64_t> failed_logins = 0;
   };
   static constexpr absl::Duration kTickInterval = absl::Milliseconds(100);
 
@@ -95,9 +98,11 @@ class Service {
   std::set<uint64_t> awake_;
   std::deque<uint64_t> queue_;  // The conversations with requests, in the order in which they will be served.
   std::set<uint64_t> queued_;   // The numbers in `queue_`.
+  std::set<std::pair<absl::Time, uint64_t>> throttled_;  // The conversations that wait for a rate, and since when.
   absl::Time next_warning_ = absl::InfinitePast();
   std::atomic<bool> is_turn_requested_ = false;
   TreeFeed feed_{&store_, [this] { RequestTurn(); }};
+  RunQueue logins_{"sasl", store_.scheduler()};  // It has at most one task for each connection.
 };
 
 }  // namespace keel::server::zookeeper

@@ -19,6 +19,12 @@
         <dependency><groupId>org.apache.curator</groupId><artifactId>curator-x-discovery</artifactId><version>5.9.0</version></dependency>
       </dependencies>
     </profile>
+    <profile>
+      <id>kafka</id>
+      <dependencies>
+        <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>3.9.1</version></dependency>
+      </dependencies>
+    </profile>
   </profiles>
   <build>
     <plugins>

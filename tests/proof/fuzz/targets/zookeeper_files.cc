@@ -44,6 +44,10 @@ bool Run(std::string_view input) {
     children += whole.children.count;
   }
   KEEL_CHECK(children + 1 == std::ssize(image.nodes()));
+  ctl::ZooKeeperImage exported;
+  KEEL_CHECK_OK(exported.ReadSnapshot(ctl::EncodeZooKeeperSnapshot(image.nodes(), image.session_timeouts()), 0));
+  KEEL_CHECK(exported.nodes().size() == image.nodes().size() &&
+             exported.session_timeouts() == image.session_timeouts());
   return true;
 }
 
