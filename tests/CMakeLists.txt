@@ -19,6 +19,6 @@ keel_test_folders(unit/server transport/net transport/rpc transport/http cluster
                   frontend/ops layers/zookeeper member)
 keel_test_folders(unit/tools keeld keelctl document)
 keel_test_folders(cluster end_to_end archive auth console input monitoring namespaces observers pages services
-                  config joining layers library move wall_clock EXTENDED install)
+                  config joining layers library move new_layer wall_clock EXTENDED install)
 keel_test_folders(proof scenarios sim sim/full sim/joining sim/main crash member_crash failing_files EXTENDED explorer mutants faults fuzz)
 keel_test_folders(compat consul differential contract upgrade export zookeeper EXTENDED interop)
