@@ -2,6 +2,7 @@
 #include "server/layers/layer.h"
 #include "server/member/layer_list.h"
 #include "server/member/object_model.h"
+#include "server/store/apply/command_family.h"
 #include "server/store/apply/families.h"
 
 namespace keel::server {
