@@ -5,7 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/layers/discovery/model/family.h"
 #include "server/layers/discovery/model/layout.h"
+#include "server/layers/zookeeper/model/family.h"
 #include "server/member/reconcile.h"
 #include "storage/log/raft_log.h"
 #include "tests/proof/sim/full/replica_parts.h"
