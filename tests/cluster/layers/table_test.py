@@ -29,7 +29,7 @@ compaction        kept     kept     kept      kept       kept       kept      ke
 rewrites          history  history  endless   kept       endless    kept      kept      kept      history  kept
 short_history     history  history  kept      kept       history    history   history   history   history  kept
 full_store        frees    frees    frees     frees      frees      frees     frees     frees     frees    kept
-namespaces        limited  limited  limited   limited    limited    limited   limited   limited   limited  kept
+namespaces        limited  limited  slowed    slowed     limited    limited   limited   limited   limited  kept
 lease_revoke      kept     gone     kept      gone       kept       gone      relisted  gone      kept     kept
 lock_break        kept     broken   kept      broken     kept       broken    kept      kept      kept     kept
 delete_private    kept     kept     closed    closed     closed     closed    closed    closed    kept     kept
@@ -166,6 +166,8 @@ class TableTest(LayersCase):
         member = self.fill(self.member())
         for kind in self.kinds.values():
             kind.remove(member)
+        # The keys for gRPC's resolver outlast their instances on a short lease, whose end takes a revision.
+        eventually(lambda: not member.keys("web/") and not member.keys("shop/"))
 
         def undo(kind, prefix=None):
             words = ("zookeeper", "undo", os.path.dirname(kind.path)) if kind.layer == "zookeeper" else ("undo", prefix or kind.prefix)
@@ -178,13 +180,13 @@ class TableTest(LayersCase):
 
         def skipped(kind):
             revision = member.revision()
-            self.assertRegex(undo(kind).text, r"skip .*(lease|session|ephemeral|register)")
+            self.assertRegex(undo(kind).text, r"skipped .*(lease|session|ephemeral|register)")
             self.assertEqual(member.revision(), revision)
             self.is_gone(kind)
 
         def refused(kind):
             revision = member.revision()
-            self.assert_refused(undo(kind, kind.private), "Consul")
+            self.assert_refused(undo(kind, kind.private), "private records")
             self.assertEqual(member.revision(), revision)
             undo(kind)  # The value may come back, but not its lock.
             self.is_gone(kind)
@@ -217,6 +219,7 @@ class TableTest(LayersCase):
         eventually(lambda: "compacted" in member.ctl("get", "/keel/zookeeper/head", f"--rev={self.filled}").text)
         self.check_row()
         self.assertIn("/app/key", member.do("get", "--prefix", "/", "--keys-only", f"--rev={self.filled}"))
+        member.do("namespace", "set", "/keel/zookeeper/", "--history=5m")  # This is the default.
         member.do("namespace", "set", "/", "--max-keys=1000")
 
     def test_full_store(self):
@@ -251,7 +254,17 @@ class TableTest(LayersCase):
                 member.must("keel/namespace/remove", prefix=b64(kind.prefix))
             self.assertNotRegex(repr(kind.read(member)), f"attempt{attempt}|{re.escape(b64(f'attempt{attempt}'))}")
 
-        self.check_row(limited=limited)
+        def slowed(kind):
+            """ZooKeeper's clients know no refusal for a rate, so their requests wait."""
+            member.must("keel/namespace/set", definition={"prefix": b64(kind.prefix), "requests_per_second": 10})
+            began = time.monotonic()
+            for _ in range(20):
+                kind.change(member)
+                self.assertIn(kind.beat(member), (True, None))
+            self.assertGreater(time.monotonic() - began, 0.8)
+            self.assertNotIn(kind.read(member), (kind.before, None))
+
+        self.check_row(limited=limited, slowed=slowed)
 
     def test_lease_revoke(self):
         member = self.fill(self.member())
@@ -304,7 +317,9 @@ class TableTest(LayersCase):
             kind.change(source)
             copied(self.kinds["Key"])
             self.assertIsNone(kind.read(self.asked))
-            self.assertRegex(read("mirror.log"), "(?i)Warning: .*" + {"Session": "session", "Catalog": "instance", "Eureka": "instance"}.get(type(kind).__name__, kind.layer))
+            self.assertRegex(read("mirror.log"), "Warning: the mirror leaves out .*" + re.match("/keel/[a-z]+/", kind.private)[0])
+            if kind.prefix.startswith("/keel/services/"):
+                self.assertIn("registered instances", read("mirror.log"))
 
         self.check_row(copied=copied, named=named)
         self.assertIsNone(mirror.poll(), read("mirror.log"))
