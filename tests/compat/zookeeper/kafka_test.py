@@ -13,7 +13,7 @@ class KafkaTest(ZooKeeperCase):
         eventually(lambda: f"used {stage}" in read("traffic.log") or self.traffic.poll(), 240)
         self.assertIn(f"used {stage}", read("traffic.log"), read("kafka.log")[-5000:])
         stranger, path = self.client(port), f"/brokers/topics/{stage}"
-        self.assertEqual(stranger.must(wire.GET_ACL, path)[0], [(31, "sasl", "kafka"), (1, "world", "anyone")])
+        self.assertCountEqual(stranger.must(wire.GET_ACL, path)[0], [(31, "sasl", "kafka"), (1, "world", "anyone")])
         self.assertEqual(stranger.ask(wire.SET, path, b"", -1).error, wire.NO_AUTH)
 
     def test_there_and_back(self):

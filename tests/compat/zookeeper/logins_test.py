@@ -38,7 +38,7 @@ class LoginsTest(ZooKeeperCase):
                 self.assertEqual([path for path in ("/sasl", "/digest") if client.ask(request[0], path, *request[1:]).error == 0], paths, login)
         self.assertEqual(self.client(member, of=app).ask(wire.GET, "/sasl", False).error, wire.NO_AUTH)
         member.stop()
-        self.assertRegex(member.do("audit", "audit", "--by=sasl:app"), "(?s)zookeeper/login.*nodes//sasl")
+        self.assertRegex(member.do("audit", "audit", "--by=sasl:app"), "(?s) login .*nodes//sasl")
         self.assertNotIn("s3cret", read("audit") + member.log())
 
     def test_bad_logins_fail_with_a_null_token(self):

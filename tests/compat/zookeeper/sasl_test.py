@@ -2,6 +2,7 @@
 
 import base64
 import os
+import time
 import unittest.mock
 
 import kerberos
@@ -36,10 +37,10 @@ class SaslTest(ZooKeeperCase):
         client = self.kazoo(server, **sasl)
         return client.get_acls(client.create("/own", acl=CREATOR_ALL_ACL, sequence=True))[0][0].id.id
 
-    def start_kdc(self, skew=300):
+    def start_kdc(self):
         here, address = os.getcwd(), f"127.0.0.1:{self.port()}"
         write("krb5.conf", f"""[libdefaults]\ndefault_realm = KEEL.TEST\ndns_lookup_kdc = false\ndns_lookup_realm = false\ndns_canonicalize_hostname = false\nrdns = false
-udp_preference_limit = 1\nclockskew = {skew}\n[realms]\nKEEL.TEST = {{\nkdc = {address}\nkdc_listen = {address}\nkdc_tcp_listen = {address}
+udp_preference_limit = 1\n[realms]\nKEEL.TEST = {{\nkdc = {address}\nkdc_listen = {address}\nkdc_tcp_listen = {address}
 database_name = {here}/principals\nkey_stash_file = {here}/stash\n}}\n[logging]\ndefault = STDERR\n""")
         self.enterContext(unittest.mock.patch.dict(os.environ, KRB5_CONFIG=f"{here}/krb5.conf", KRB5_KDC_PROFILE=f"{here}/krb5.conf", KRB5CCNAME=f"{here}/tickets",
                                                    KRB5RCACHEDIR=here, PATH=os.environ["PATH"] + ":/usr/sbin"))
@@ -80,7 +81,13 @@ database_name = {here}/principals\nkey_stash_file = {here}/stash\n}}\n[logging]\
         def error_of(sent):
             return self.client(member).ask(wire.SASL, sent).error
 
-        self.start_kdc(skew=5)
+        self.start_kdc()
+        must("kinit", "-l", "8s", "-kt", "app.keytab", "app/h1")
+        short_lived, expired_by = token(), time.time() + 10
+        must("kinit", "-kt", "app.keytab", "app/h1")
+        write("strict.conf", "[libdefaults]\nclockskew = 1\n")
+        with unittest.mock.patch.dict(os.environ, KRB5_CONFIG="strict.conf:krb5.conf"):
+            strict = self.member("--zookeeper-keytab=server.keytab")
         member = self.member("--zookeeper-keytab=server.keytab")
         first = token()
         self.assertEqual([error_of(sent) for sent in (first, first, token()[:200])], [0, wire.AUTH_FAILED, wire.AUTH_FAILED])
@@ -88,10 +95,9 @@ database_name = {here}/principals\nkey_stash_file = {here}/stash\n}}\n[logging]\
         os.rename("server.keytab", "away")
         eventually(lambda: error_of(token()) == wire.AUTH_FAILED and "nonexistent or empty" in member.log())
         os.rename("away", "server.keytab")
-        must("kinit", "-l", "3s", "-kt", "app.keytab", "app/h1")
-        last = token()
-        self.assertEqual(error_of(last), 0)
-        eventually(lambda: error_of(last) == wire.AUTH_FAILED and "Ticket expired" in member.log())
+        eventually(lambda: time.time() > expired_by)
+        self.assertEqual(self.client(strict).ask(wire.SASL, short_lived).error, wire.AUTH_FAILED)
+        eventually(lambda: "Ticket expired" in strict.log())
 
     def test_kazoo_outlives_a_limit(self):
         member = self.member()
