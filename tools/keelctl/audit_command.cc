@@ -58,7 +58,8 @@ std::vector<Permission> AuditKeys(const AuditRecord& record) {
 }
 
 std::string AuditMethod(const AuditRecord& record) {
-  const std::string rpc = AuditField(record, "rpc");
+  std::string rpc = AuditField(record, "rpc");
+  if (rpc.ends_with('/')) rpc.pop_back();  // A route that takes a name after it.
   return rpc.substr(rpc.rfind('/') + 1);
 }
 

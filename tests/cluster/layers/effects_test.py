@@ -70,6 +70,7 @@ class ChargesTest(LayersCase):
                     "/services/one/": "ok ok", "/services/replaced/": "ok ok", "/services/all/": "ok ok"}
         found = {end: " ".join(line["outcome"] for line in lines if any(each["key"].endswith(end) for each in line.get("keys", []))) for end in expected}
         self.assertEqual(found, expected)
+        self.assertRegex(member.ctl("audit", "audit", "--rpc=deregister").stdout.decode(), " deregister .*/keel/services/one/")
 
 
 class StepsTest(LayersCase):
