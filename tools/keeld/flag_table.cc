@@ -95,7 +95,9 @@ absl::Status SetLockGrace(std::string_view text, Config* config) {
   if (text.empty()) return absl::OkStatus();
   absl::Duration& grace = config->lock_grace.emplace();
   KEEL_RETURN_IF_ERROR(ReadDurationInto(text, &grace));
-  return grace < absl::ZeroDuration() ? absl::InvalidArgumentError("it must not be negative") : absl::OkStatus();
+  // A settings file takes a number without a unit for nanoseconds.
+  if (grace == absl::ZeroDuration() || grace >= absl::Milliseconds(1)) return absl::OkStatus();
+  return absl::InvalidArgumentError("it must be 0s or at least 1ms; give a unit, as in 60s");
 }
 
 absl::Status SetDowngradeCheckTime(std::string_view text, Config* config) {

@@ -41,6 +41,12 @@ void LimitToken(WayOut* way) {
 
 }  // namespace
 
+bool AcceptsLostEntries(const Situation& situation) {
+  const joining::Standing& own = situation.own;
+  return CanAcceptLoss(own) && own.log() != joining::Standing::SOUND &&
+         (situation.flags.accept_data_loss == own.loss_token() || situation.flags.recover == own.loss_token());
+}
+
 Inquiry::Inquiry(const Config* config, const PeerTls& tls)
     : config_(*config),
       peer_options_{.addresses = JoinAddresses(*config).value_or(std::vector<Url>()),
@@ -89,10 +95,7 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
   Applicant::Round round;
   round.request.set_member_id(own.member_id());
   *round.request.mutable_peer_urls() = own.peer_urls();
-  const StartFlags& flags = situation.flags;
-  const bool accepts_loss = CanAcceptLoss(own) && own.log() != joining::Standing::SOUND &&
-                            (flags.accept_data_loss == own.loss_token() || flags.recover == own.loss_token());
-  round.request.set_gives_writes_up(accepts_loss || situation.record.owed_rollback().id() != 0);
+  round.request.set_gives_writes_up(AcceptsLostEntries(situation) || situation.record.owed_rollback().id() != 0);
   const bool is_admitted = own.founding_id() != 0 || !own.is_outside();
   if (hello != nullptr && is_admitted) round.request.set_hello(hello->SerializeAsString());
   // A peer whose host is down must not delay an ordinary restart for long.

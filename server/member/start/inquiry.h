@@ -15,6 +15,9 @@
 
 namespace keel::server {
 
+// Returns true if the flags consent to the loss of this member's log. Its surveys then announce a rollback.
+bool AcceptsLostEntries(const Situation& situation);
+
 // Describe() and advice() are thread-safe. One thread at a time may call the other methods.
 class Inquiry {
  public:

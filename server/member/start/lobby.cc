@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -104,7 +105,9 @@ class Lobby {
     Publish(situation.own);
     KEEL_ASSIGN_OR_RETURN(const Survey survey, AskPeers(situation));
     if (HasState(situation.own)) KEEL_RETURN_IF_ERROR(CheckFlags(config_, data_.member(), survey));
-    const Decision decision = Decide(situation, survey);
+    Decision decision = Decide(situation, survey);
+    if (!HavePeersDrained(situation, survey) && decision.accepts_loss)
+      decision = {kWait, "waiting until the other members hold their clients back"};
     if (decision.step == kWait) {
       inquiry_.Advise(situation, survey);
       return Wait(situation, decision.reason);
@@ -115,6 +118,19 @@ class Lobby {
     KEEL_RETURN_IF_ERROR(
         data_.join_file().Update([&](joining::Record& record) { Remember(situation, survey, decision, &record); }));
     return CarryOut(decision, situation, survey);
+  }
+
+  // A peer that hears of an accepted loss admits no more requests. Those that already wait there for a leader would
+  // overtake the rollback, so they must time out first.
+  bool HavePeersDrained(const Situation& situation, const Survey& survey) {
+    const absl::Time now = Clock::Real().Now();
+    const absl::Duration request_timeout = absl::Seconds(5) + 2 * absl::Milliseconds(config_.election_ms);
+    std::map<uint64_t, absl::Time> before = std::exchange(told_at_, {});
+    for (const joining::Standing& other : survey.answers) {
+      if (AcceptsLostEntries(situation) && !other.waits())
+        told_at_.insert(*before.try_emplace(other.process(), now).first);
+    }
+    return std::ranges::all_of(told_at_, [&](const auto& told) { return now - told.second > request_timeout; });
   }
 
   absl::StatusOr<Survey> AskPeers(const Situation& situation) {
@@ -351,6 +367,7 @@ class Lobby {
   Inquiry inquiry_;
   absl::Time next_look_ = absl::InfinitePast();
   absl::Time observes_from_ = absl::InfinitePast();
+  std::map<uint64_t, absl::Time> told_at_;  // By Standing.process.
   bool has_copied_ = false;
   bool refuses_clients_ = false;
   WaitingLog forming_log_{"waiting to form or join a cluster"};
