@@ -20,8 +20,8 @@
 #include "storage/export/etcd_database.h"
 #include "storage/snapshot/backup_file.h"
 #include "storage/state/auth_book.h"
-#include "storage/state/namespace_book.h"
-#include "storage/state/state_store.h"
+#include "storage/state/meta_codec.h"
+#include "storage/state/rocks_engine.h"
 #include "tools/keelctl/snapshot_output.h"
 
 namespace keel::ctl {
@@ -56,6 +56,19 @@ absl::Status WriteEtcdDatabase(const std::string& checkpoint, const Maintenance:
   }
 }
 
+absl::Status FindLeftOut(const std::string& checkpoint, LeftOutOfEtcd* left_out) {
+  KEEL_ASSIGN_OR_RETURN(const auto state, storage::OpenRocksEngineForReading(checkpoint));
+  KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> settings, state->GetMeta(storage::kAuthKey));
+  // The export itself refuses damaged settings.
+  if (storage::AuthBook book; settings.has_value() && book.Load(storage::kAuthKey, *settings) == true)
+    left_out->tokens = book.settings().static_tokens().size();
+  const std::unique_ptr<storage::EngineIterator> meta = state->MetaIterator();
+  for (meta->Seek(storage::kNamespacePrefix); meta->Valid() && meta->key().starts_with(storage::kNamespacePrefix);
+       meta->Next())
+    left_out->namespaces.emplace_back(meta->key().substr(storage::kNamespacePrefix.size()));
+  return meta->status("scan of meta");
+}
+
 }  // namespace
 
 absl::StatusOr<uint64_t> ExportToEtcd(const EtcdExportOptions& options, const Maintenance::SnapshotProgress& progress,
@@ -79,6 +92,7 @@ absl::StatusOr<uint64_t> ExportToEtcd(const EtcdExportOptions& options, const Ma
       !status.ok()) {
     return absl::Status(status.code(), absl::StrCat(server::BackupName(options.backup), ": ", status.message()));
   }
+  KEEL_RETURN_IF_ERROR(FindLeftOut(checkpoint, left_out));
   uint64_t bytes = 0;
   const auto produce = [&](const std::string& path) {
     client::SnapshotFile file(path);
@@ -88,10 +102,6 @@ absl::StatusOr<uint64_t> ExportToEtcd(const EtcdExportOptions& options, const Ma
     return file.Finish();
   };
   KEEL_RETURN_IF_ERROR(WriteSnapshot(options.file, options.recipients, produce));
-  KEEL_ASSIGN_OR_RETURN(const auto state, storage::StateStore::Open({.dir = checkpoint}));
-  left_out->tokens = state->auth()->settings().static_tokens().size();
-  const std::shared_ptr<const storage::NamespaceBook> namespaces = state->namespaces();
-  for (const auto& [prefix, each] : namespaces->all()) left_out->namespaces.push_back(prefix);
   return bytes;
 }
 

@@ -40,9 +40,17 @@ class KeysAndInstances final : public LayerObjects {
   absl::Status Describe(objects::KeyReader& keys, const records::Pair& pair, int64_t revision,
                         api::Object* object) const override {
     if (pair.lease != 0) return absl::OkStatus();  // A client of etcd's protocol has taken the key over.
-    KEEL_ASSIGN_OR_RETURN(const auto side,
-                          LoadPart<consulpb::Entry>(keys, kSidePrefix + pair.key.substr(kKvPrefixBytes), revision));
-    if (side.key_created() != pair.create_revision) return absl::OkStatus();
+    const std::string side_key = kSidePrefix + pair.key.substr(kKvPrefixBytes);
+    absl::StatusOr<consulpb::Entry> found = LoadPart<consulpb::Entry>(keys, side_key, revision);
+    // A namespace can keep a key's history for longer than that of its flags. The present flags then stay.
+    const bool is_compacted = absl::IsOutOfRange(found.status());
+    if (is_compacted) found = LoadPart<consulpb::Entry>(keys, side_key, 0);
+    KEEL_ASSIGN_OR_RETURN(const consulpb::Entry side, std::move(found));
+    if (is_compacted) {
+      if (side.flags() != 0) object->set_details(absl::StrCat(side.flags()));
+      object->set_remark("with flags that are no longer known");
+    }
+    if (is_compacted || side.key_created() != pair.create_revision) return absl::OkStatus();
     if (side.flags() != 0) {
       object->set_details(absl::StrCat(side.flags()));
       object->set_remark("with flags " + object->details());

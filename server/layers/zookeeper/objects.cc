@@ -15,7 +15,7 @@ constexpr size_t kSelectedPathBytesMax = 4096;  // The keys of a path's ancestor
 
 std::string ParentKeyOf(const std::string& key) {
   const std::string path = PathOfNodeKey(key);
-  return path != "/" && IsValidPath(path) ? NodeKey(ParentOf(path)) : "";
+  return path != "/" && path.size() <= kSelectedPathBytesMax && IsValidPath(path) ? NodeKey(ParentOf(path)) : "";
 }
 
 absl::StatusOr<int32_t> SequenceAt(objects::KeyReader& keys, const std::string& path, int64_t revision) {

@@ -18,6 +18,7 @@ class FamilyProposal : public std::enable_shared_from_this<FamilyProposal> {
         caller_(std::move(caller)),
         command_(request.command),
         audits_changes_(request.audits_changes),
+        required_version_(request.feature.since),
         reply_(*reply),
         done_(std::move(done)) {}
 
@@ -48,7 +49,8 @@ class FamilyProposal : public std::enable_shared_from_this<FamilyProposal> {
     pb::LeaseGrantRequest grant;
     parts_.complete_grant(&grant);
     command_.set_first_lease(grant.id());
-    command_.set_cluster_version(RecordedClusterVersion(*member_.state));
+    // The members may have confirmed the required version before the log has recorded it.
+    command_.set_cluster_version(std::max(RecordedClusterVersion(*member_.state), required_version_));
     command_.set_rollback_revision(LayoutOf(*member_.state).rollback().revision());
     command::Command command;
     *command.mutable_family() = command_;
@@ -80,6 +82,7 @@ class FamilyProposal : public std::enable_shared_from_this<FamilyProposal> {
   Caller caller_;
   command::FamilyCommand command_;
   const bool audits_changes_;
+  const uint32_t required_version_;
   FamilyReply& reply_;
   Done done_;
   FairShare::Ticket ticket_;

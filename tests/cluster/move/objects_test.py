@@ -93,6 +93,16 @@ class Objects(LayerCase):
         server.do("--user=root:pw", "auth", "disable")
         self.assertEqual(entries(server), {f"a/{name}": (b"v", flags, None) for flags, name in enumerate(["plain", "gone", "lost", "lock"])})
 
+    def test_a_value_outlives_the_history_of_its_flags(self):
+        server = self.layered("--auto-compaction-retention=1s")
+        server.do("namespace", "set", "/consul/", "--history=1h")
+        consul(server, "kv/a?flags=1", b"v")
+        consul(server, "kv/a", method="DELETE")
+        undo = ["undo", "/consul/", "--before-delete"]
+        eventually(lambda: "no longer known" in server.do(*undo, "--dry-run"))
+        server.do(*undo, "-y")
+        self.assertEqual(entries(server), {"a": (b"v", 0, None)})
+
     def test_a_subtree_comes_back_from_the_history_and_the_archive(self):
         server = self.layered("--archive-dir=archive")
         eventually(lambda: server.ctl("archive", "status", "archive").returncode == 0)

@@ -77,15 +77,13 @@ export async function* pages(spans, options, signal) {
   }
 }
 
-// These build the parts of a transaction. `seen` is the pair that was read, or nothing if the key was absent.
-export const unchanged = (key, seen) => ({
+// `seen` is the pair that was read, or nothing if the key was absent.
+const unchanged = (key, seen) => ({
   key: btoa(key),
   target: 'MOD',
   result: 'EQUAL',
   mod_revision: seen?.modified ?? 0n,
 });
-export const put = (key, value, lease) => ({request_put: {key: btoa(key), value: btoa(value), lease}});
-export const deletion = (key) => ({request_delete_range: {key: btoa(key)}});
 
 // Puts `value`, or deletes the key if `value` is null, provided that the key still matches `seen` (null if absent). A
 // put keeps the lease. Returns {done, current}; `current` is the conflicting pair, or null.

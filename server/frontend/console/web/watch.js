@@ -17,7 +17,7 @@ export class CompactedError extends Error {
 // Watches `spans` from revision `start` on, and calls onChanges([{deleted, ...pair}], index of the span). Resolves when
 // onChanges returns true, or when all changes up to revision `until` have been delivered; rejects when the watch
 // breaks.
-export function watch({spans, start, until, filters, onOpen, onChanges, signal}) {
+export function watch({spans, start, until, onOpen, onChanges, signal}) {
   const url = new URL('../v3/watch', location.href);
   url.protocol = url.protocol.replace('http', 'ws');
   return new Promise((resolve, reject) => {
@@ -39,7 +39,7 @@ export function watch({spans, start, until, filters, onOpen, onChanges, signal})
     socket.onclose = () => end(new ApiError(`${location.host} does not answer`, null));
     socket.onopen = () => {
       spans.forEach((span, i) =>
-        send({create_request: {...toWire(span), start_revision: `${start}`, filters, watch_id: i + 1}}),
+        send({create_request: {...toWire(span), start_revision: `${start}`, watch_id: i + 1}}),
       );
       // Requests progress repeatedly, because a watch ignores the request until it has caught up.
       if (until !== undefined) progressTimer = setInterval(() => send({progress_request: {}}), PROGRESS_INTERVAL_MS);
