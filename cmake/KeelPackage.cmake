@@ -5,6 +5,7 @@ set(packaging "${PROJECT_SOURCE_DIR}/packaging")
 # Only packages install these, because `cmake --install` must not write outside its prefix.
 install(FILES "${packaging}/keeld.yaml" DESTINATION ../etc/keel COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES "${packaging}/keeld.service" DESTINATION lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
+install(FILES "${packaging}/keel-agent.service" DESTINATION lib/systemd/system COMPONENT keelctl EXCLUDE_FROM_ALL)
 install(DIRECTORY "${packaging}/monitoring" DESTINATION share/keel COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES LICENSE DESTINATION share/doc/keel-server RENAME copyright COMPONENT keeld)
 install(FILES LICENSE DESTINATION share/doc/keelctl RENAME copyright COMPONENT keelctl)

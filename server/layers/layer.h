@@ -27,6 +27,7 @@ struct LayerHost {
   // Until this is true after a start, the state may be older than what the member has answered before.
   std::function<bool()> has_caught_up;
   std::function<MemberReport(MemberReport::Detail)> report;
+  std::function<bool(uint64_t member)> is_unreachable;  // This member tries to connect to that one, and fails.
   // Returns the options of the port --listen-NAME-urls, with the member's limits, certificates and rules for browsers.
   std::function<rest::Port::Options(const char* name, const std::vector<Url>& urls)> http_port;
 };

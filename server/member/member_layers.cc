@@ -60,7 +60,7 @@ rest::Port::Options HttpPortOptions(const Config* config, const LayerHost* host,
 }  // namespace
 
 MemberLayers::MemberLayers(const Config* config, const Member* member, Store* store, FairShare* connections,
-                           std::shared_ptr<TlsSource> tls)
+                           std::shared_ptr<TlsSource> tls, std::function<bool(uint64_t)> is_unreachable)
     : host_{.settings = &config->layers,
             .store = store,
             .metrics = member->metrics,
@@ -69,6 +69,7 @@ MemberLayers::MemberLayers(const Config* config, const Member* member, Store* st
             .serves_console = config->console,
             .has_caught_up = std::bind_front(&Member::HasCaughtUp, member),
             .report = std::bind_front(ReportOn, member),
+            .is_unreachable = std::move(is_unreachable),
             .http_port = std::bind_front(HttpPortOptions, config, &host_)} {
   for (const Layer* const layer : Layers()) layers_.emplace_back(layer->name(), layer->Create(&host_));
 }

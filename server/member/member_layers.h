@@ -10,7 +10,7 @@ namespace keel::server {
 class MemberLayers final : public RunningLayer {
  public:
   MemberLayers(const Config* config, const Member* member, Store* store, FairShare* connections,
-               std::shared_ptr<TlsSource> tls);
+               std::shared_ptr<TlsSource> tls, std::function<bool(uint64_t)> is_unreachable);
 
   HttpHandler* AddRoutes(HttpHandler* next) override;
   absl::Status Start() override;

@@ -644,7 +644,10 @@ class ServerImpl final : public Server {
                                             .limits = config_.client_limits});
     AtStop([this] { store_->Join(); });
     locks_.emplace(&*store_, LocksOfLayers());
-    layers_.emplace(&config_, &member_, &*store_, &connections_, tls_.client_port());
+    layers_.emplace(&config_, &member_, &*store_, &connections_, tls_.client_port(), [this](uint64_t id) {
+      return std::ranges::any_of(peers_->counters(),
+                                 [id](const PeerCounters& each) { return each.peer.value() == id && !each.connected; });
+    });
     metrics_->SetReplies([this] { return store_->reply_stats(); });
     metrics_->SetNamespaces([this] { return store_->namespaces(); });
   }

@@ -111,6 +111,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddLockCommands(app, context, outcome);
   AddLocksCommands(app, context, outcome);
   AddServiceCommands(app, context, outcome);
+  AddAgentCommand(app, context, outcome);
   AddConfigCommands(app, context, outcome);
   AddClusterCommands(app, context, outcome);
   AddResizeCommand(app, context, outcome);
@@ -135,7 +136,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   AddToolCommands(app, context, outcome);
   KeepWordsAsTyped(app);
   PutIntoGroup(app, kKeyValueGroup, {"put", "get", "del", "txn", "watch", "history", "diff", "undo", "compaction"});
-  PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "locks", "elect", "service", "config"});
+  PutIntoGroup(app, kCoordinationGroup, {"lease", "lock", "locks", "elect", "service", "agent", "config"});
   PutIntoGroup(app, kOperationsGroup,
                {"member", "endpoint", "alarm", "move-leader", "defrag", "upgrade", "downgrade", "snapshot", "archive",
                 "restore", "namespace", "make-mirror", "migrate", "import", "zookeeper",

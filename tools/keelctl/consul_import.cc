@@ -1,11 +1,13 @@
 #include "tools/keelctl/consul_import.h"
 
+#include <set>
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/layers/discovery/consul/definitions.h"
 #include "server/layers/discovery/model/family.h"
 #include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/public_records.h"
 #include "server/layers/discovery/model/txn.h"
 #include "tools/keelctl/http_get.h"
 #include "tools/keelctl/keel_calls.h"
@@ -107,7 +109,8 @@ class ConsulImporter {
   }
 
   // A node that has an agent is named by its address, so that its programs find their own registrations.
-  static absl::StatusOr<consulpb::Request> RegistrationOf(const JsonFields& entry) {
+  absl::StatusOr<consulpb::Request> RegistrationOf(const JsonFields& entry) const {
+    bool has_agent = false;
     const JsonFields node = entry.Object("Node");
     nlohmann::json body = node.json();
     body["NodeMeta"] = node.At("Meta");
@@ -117,24 +120,48 @@ class ConsulImporter {
         body["Checks"].push_back(check.json());
       } else if (check.Text("Status") == "passing") {
         body["Node"] = node.Text("Address");
+        has_agent = true;
       } else {
         return absl::FailedPreconditionError("its node is down");
       }
     }
-    return server::consul::ParseCatalogRegistration(body);
+    KEEL_ASSIGN_OR_RETURN(consulpb::Request request, server::consul::ParseCatalogRegistration(body));
+    // Nothing runs these checks here, so they must not pass for ever.
+    for (consulpb::Check& check : *request.mutable_add()->mutable_checks()) {
+      if (!has_agent || check.service_id().empty() || check.id().starts_with("_service_maintenance:")) continue;
+      check.set_kind(consulpb::Check::TTL);
+      check.set_period_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(options_.check_ttl)));
+      check.set_is_imported(true);
+    }
+    return request;
+  }
+
+  // Returns whether Keel has the instance, and keeps it. Its program may have registered it on another node.
+  absl::StatusOr<bool> Stays(const consulpb::Add& add, const consulpb::Registration& instance) {
+    namespace consul = server::consul;
+    KEEL_ASSIGN_OR_RETURN(const auto known, client_.kv().Get(consul::RegistrationKey(add.node(), instance.id())));
+    if (!known.kvs.empty()) return !options_.overwrites;
+    const std::string address = consul::PublicAddress(instance, add.registrations(0));
+    const std::string key = consul::PublicPrefixes(instance.service()).catalog + address;
+    KEEL_ASSIGN_OR_RETURN(const auto listed, client_.kv().Get(key, {.prefix = true}));
+    return std::ranges::any_of(listed.kvs, [&](const KeyValue& kv) {
+      const std::optional<records::Instance> record = records::DecodeCatalogRecord(kv.key, kv.value);
+      return record.has_value() && record->id == instance.id() && record->address == address &&
+             !copied_.contains(consul::RegistrationKey(record->node, record->id));
+    });
   }
 
   absl::Status WriteInstance(const consulpb::Request& request) {
     const consulpb::Add& add = request.add();
     for (const consulpb::Registration& record : add.registrations()) {
-      if (record.id().empty() || options_.overwrites) continue;
-      KEEL_ASSIGN_OR_RETURN(const auto known,
-                            client_.kv().Get(server::consul::RegistrationKey(add.node(), record.id())));
-      if (known.kvs.empty()) continue;
+      if (record.id().empty()) continue;
+      KEEL_ASSIGN_OR_RETURN(const bool stays, Stays(add, record));
+      if (!stays) continue;
       ++report_.existing;
       return absl::OkStatus();
     }
     KEEL_RETURN_IF_ERROR(Send(request).status());
+    copied_.insert(server::consul::RegistrationKey(add.node(), add.registrations().rbegin()->id()));
     ++report_.instances;
     report_.checks += add.checks_size();
     return absl::OkStatus();
@@ -143,6 +170,7 @@ class ConsulImporter {
   const ConsulImportOptions& options_;
   Client& client_;
   ConsulImportReport& report_;
+  std::set<std::string> copied_;  // The keys of the instances that this run has written.
 };
 
 }  // namespace

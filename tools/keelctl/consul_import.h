@@ -12,6 +12,7 @@ struct ConsulImportOptions {
   std::string token;
   TlsOptions tls;
   bool overwrites = false;
+  absl::Duration check_ttl;  // The checks that an agent ran for an instance keep their status for this long.
 };
 
 struct ConsulImportReport {

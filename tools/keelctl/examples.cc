@@ -81,6 +81,7 @@ keelctl lock --ttl=30 /locks/backup -- sh -c 'upload --token "$KEEL_FENCING_TOKE
 # SIGTERM and, before anybody else can have the lock, SIGKILL.)"},
     {"keelctl elect", R"(keelctl elect /leaders/indexer "$HOSTNAME" # wait to be elected, lead until Ctrl-C
 keelctl elect --listen /leaders/indexer    # print who leads, now and at every change)"},
+    {"keelctl agent", R"(keelctl agent --members keel-1:8500,keel-2:8500 --config-dir /etc/consul.d)"},
     {"keelctl service run",
      R"(keelctl service run web --port 8080 --check http://127.0.0.1:8080/health --tag zone=a -- ./server
 keelctl service run db --address 10.0.0.5 --port 5432 --check-command pg_isready   # already running)"},

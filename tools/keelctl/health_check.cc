@@ -21,10 +21,7 @@ namespace keel::ctl {
 namespace {
 
 constexpr size_t kCheckOutputBytesMax = 400;
-
-void KeepBeginning(const char* data, size_t size, std::string* kept) {
-  kept->append(data, std::min(size, kCheckOutputBytesMax - kept->size()));
-}
+constexpr size_t kCommandOutputBytesMax = 4096;
 
 int IsCheckCancelled(void* cancel, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
   return static_cast<const std::stop_token*>(cancel)->stop_requested() ? 1 : 0;
@@ -63,29 +60,10 @@ absl::Status CheckOverNetwork(const HealthCheck& check, const CheckLimits& limit
 }
 
 absl::Status CheckByCommand(const HealthCheck& check, const CheckLimits& limits, const std::stop_token& cancel) {
-  int ends[2];
-  if (pipe2(ends, O_CLOEXEC) != 0) return CheckFailed("pipe", strerror(errno));
-  fcntl(ends[0], F_SETFL, O_NONBLOCK);
   std::string output;
-  const auto read_output = [&] {
-    char buffer[65536];
-    const ssize_t size = read(ends[0], buffer, sizeof buffer);
-    if (size > 0) KeepBeginning(buffer, static_cast<size_t>(size), &output);
-  };
-  const absl::Time deadline = Clock::Real().Now() + limits.timeout;
-  bool has_exited = false;
-  const auto end = RunChildCommand(
-      {"sh", "-c", check.text}, {},
-      [&] {
-        read_output();
-        return has_exited || cancel.stop_requested() || Clock::Real().Now() >= deadline ? Verdict::kKill
-                                                                                        : Verdict::kRun;
-      },
-      absl::ZeroDuration(), {.is_detached = true, .output_fd = ends[1], .on_exit = [&] { has_exited = true; }});
-  read_output();
-  close(ends[0]);
-  close(ends[1]);
+  const auto end = RunCheckCommand({"sh", "-c", check.text}, limits.timeout, cancel, &output);
   KEEL_RETURN_IF_ERROR(end.status());
+  output.resize(std::min(output.size(), kCheckOutputBytesMax));
   if (!end->by_itself) return CheckTimedOut(limits);
   if (end->signal != 0) return CheckFailed(absl::StrCat("ended by signal ", end->signal), output);
   return end->exit_code == 0 ? absl::OkStatus() : CheckFailed(absl::StrCat("exit status ", end->exit_code), output);
@@ -125,6 +103,32 @@ absl::StatusOr<HealthCheck> ParseCheckUrl(const std::string& text) {
                      .text = text,
                      .url = absl::StrCat(scheme == "grpc" ? "http://" : "https://", target),
                      .grpc_service = path};
+}
+
+absl::StatusOr<CommandEnd> RunCheckCommand(const std::vector<std::string>& argv, absl::Duration timeout,
+                                           const std::stop_token& cancel, std::string* output) {
+  int ends[2];
+  if (pipe2(ends, O_CLOEXEC) != 0) return CheckFailed("pipe", strerror(errno));
+  fcntl(ends[0], F_SETFL, O_NONBLOCK);
+  const auto read_output = [&] {
+    char buffer[65536];
+    const ssize_t size = read(ends[0], buffer, sizeof buffer);
+    if (size > 0) output->append(buffer, std::min(static_cast<size_t>(size), kCommandOutputBytesMax - output->size()));
+  };
+  const absl::Time deadline = Clock::Real().Now() + timeout;
+  bool has_exited = false;
+  auto end = RunChildCommand(
+      argv, {},
+      [&] {
+        read_output();
+        return has_exited || cancel.stop_requested() || Clock::Real().Now() >= deadline ? Verdict::kKill
+                                                                                        : Verdict::kRun;
+      },
+      absl::ZeroDuration(), {.is_detached = true, .output_fd = ends[1], .on_exit = [&] { has_exited = true; }});
+  read_output();
+  close(ends[0]);
+  close(ends[1]);
+  return end;
 }
 
 absl::Status RunHealthCheck(const HealthCheck& check, const CheckLimits& limits, const std::stop_token& cancel) {

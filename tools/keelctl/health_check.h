@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "tools/keelctl/child_command.h"
 
 namespace keel::ctl {
 
@@ -31,6 +32,10 @@ struct CheckLimits {
 // Returns OK if the check passes, or else the reason. It blocks for at most `limits.timeout`, and returns within a
 // second of a cancellation.
 absl::Status RunHealthCheck(const HealthCheck& check, const CheckLimits& limits, const std::stop_token& cancel = {});
+
+// Runs a check's command, and kills it after `timeout`. The empty `output` gets the beginning of what it prints.
+absl::StatusOr<CommandEnd> RunCheckCommand(const std::vector<std::string>& argv, absl::Duration timeout,
+                                           const std::stop_token& cancel, std::string* output);
 
 // Changes an instance's health only after enough equal results in a row, to prevent flapping. Starts as failing.
 class HealthThresholds {

@@ -5,6 +5,7 @@
 #include "absl/strings/str_replace.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/consul_import.h"
+#include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/json_line.h"
 #include "tools/keelctl/text.h"
 #include "tools/keelctl/zookeeper_import.h"
@@ -12,7 +13,10 @@
 namespace keel::ctl {
 namespace {
 
-Outcome RunConsulImport(Context& context, ConsulImportOptions options) {
+Outcome RunConsulImport(Context& context, ConsulImportOptions options, const std::string& check_ttl) {
+  const absl::StatusOr<absl::Duration> ttl = DurationFlag("--check-ttl", check_ttl, absl::Seconds(1));
+  if (!ttl.ok()) return Outcome::Of(ttl.status(), kExitBadArguments);
+  options.check_ttl = *ttl;
   const auto client = context.client();
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
   if (options.url.ends_with('/')) options.url.pop_back();
@@ -33,6 +37,9 @@ Outcome RunConsulImport(Context& context, ConsulImportOptions options) {
     if (report.checks > 0)
       context.out << "Checks that keep their status and do not run until they are registered again: " << report.checks
                   << "\n";
+    if (report.checks > 0)
+      context.out << "Those that an agent ran for an instance turn critical after " << absl::FormatDuration(*ttl)
+                  << " (--check-ttl).\n";
     for (const std::string& instance : report.left_out) context.out << "Left out: " << Printable(instance) << "\n";
   }
   if (!imported.ok()) return Outcome::Of(imported);
@@ -125,16 +132,19 @@ void AddZooKeeperImport(CLI::App& group, Context& context, Outcome& outcome) {
 
 void AddImportCommand(CLI::App& app, Context& context, Outcome& outcome) {
   const auto options = std::make_shared<ConsulImportOptions>();
+  const auto check_ttl = std::make_shared<std::string>("1h");
   CLI::App& group = *AddGroup(app, "import", "take over the data of another store");
   CLI::App* command =
       AddCommand(group, "consul", "copy the keys and services of a running Consul", Formats::kTextOrJson, context,
-                 outcome, [&context, options] { return RunConsulImport(context, *options); });
+                 outcome, [&context, options, check_ttl] { return RunConsulImport(context, *options, *check_ttl); });
   command->add_option("--from", options->url, "the URL of Consul's HTTP API")->required();
   command->add_option("--from-token", options->token, "a token that may read everything; or CONSUL_HTTP_TOKEN")
       ->envname("CONSUL_HTTP_TOKEN");
   command->add_option("--from-cacert", options->tls.ca_file, "the CA bundle for Consul")->type_name("FILE");
   command->add_option("--from-cert", options->tls.cert_file, "the client certificate for Consul")->type_name("FILE");
   command->add_option("--from-key", options->tls.key_file, "the key of --from-cert")->type_name("FILE");
+  command->add_option("--check-ttl", *check_ttl, "how long an instance stays healthy unless it registers again")
+      ->capture_default_str();
   command->add_flag("--overwrite", options->overwrites, "replace the keys and instances that Keel has already");
   AddZooKeeperImport(group, context, outcome);
 }

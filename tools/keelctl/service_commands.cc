@@ -2,14 +2,18 @@
 #include <atomic>
 #include <map>
 #include <memory>
+#include <set>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "client/src/retry_policy.h"
+#include "client/src/service_instances.h"
 #include "keel/cached_prefix.h"
 #include "keel/service_registry.h"
 #include "records/service.h"
+#include "records/service_checks.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/json_line.h"
 #include "tools/keelctl/keel_calls.h"
@@ -20,7 +24,15 @@
 namespace keel::ctl {
 namespace {
 
-using ServiceList = std::map<std::string, std::vector<ServiceInstance>>;
+// The further fields are those of an instance that came through Consul's or Eureka's API.
+struct ListedInstance : ServiceInstance {
+  std::string id = {};
+  std::string node = {};
+  records::InstanceChecks checks = {};
+
+  bool warns() const { return report.health == InstanceHealth::kPassing && checks.warns(); }
+};
+using ServiceList = std::map<std::string, std::vector<ListedInstance>>;
 
 struct ServiceQuery {
   std::string name;
@@ -35,44 +47,94 @@ std::string ServiceText(const std::string& text) {
   return is_plain ? text : GoQuote(text);
 }
 
-std::string HealthText(const ServiceInstance& instance) {
+std::string HealthText(const ListedInstance& instance) {
   if (instance.report.health == InstanceHealth::kLeaving) return "leaving";
   return instance.report.health == InstanceHealth::kPassing ? "passing" : "failing";
 }
 
-std::string StateText(const ServiceInstance& instance) {
-  return HealthText(instance) + (instance.is_retained ? " (retained)" : "");
+std::string StatusText(const ListedInstance& instance) { return instance.warns() ? "warning" : HealthText(instance); }
+
+std::string StateText(const ListedInstance& instance) {
+  return StatusText(instance) + (instance.is_retained ? " (retained)" : "");
 }
 
-std::string TagsText(const ServiceInstance& instance) {
+std::string TagsText(const ListedInstance& instance) {
   return ServiceText(absl::StrJoin(instance.metadata, ",", absl::PairFormatter("=")));
 }
 
-nlohmann::ordered_json InstanceJson(const std::string& service, const ServiceInstance& instance) {
-  return {{"service", service},
-          {"address", instance.address},
-          {"health", HealthText(instance)},
-          {"retained", instance.is_retained},
-          {"weight", instance.weight},
-          {"tags", instance.metadata},
-          {"output", instance.report.output}};
+nlohmann::ordered_json InstanceJson(const std::string& service, const ListedInstance& instance) {
+  nlohmann::ordered_json json = {{"service", service},
+                                 {"address", instance.address},
+                                 {"health", HealthText(instance)},
+                                 {"retained", instance.is_retained},
+                                 {"weight", instance.weight},
+                                 {"tags", instance.metadata},
+                                 {"output", instance.report.output}};
+  if (instance.id.empty()) return json;
+  json["status"] = StatusText(instance);
+  json["id"] = instance.id;
+  json["node"] = instance.node;
+  json["checks"] = instance.checks.statuses;
+  return json;
 }
 
 void PrintServicesJson(Context& context, const ServiceList& services) {
   nlohmann::ordered_json all = nlohmann::ordered_json::array();
   for (const auto& [name, instances] : services) {
-    for (const ServiceInstance& instance : instances) all.push_back(InstanceJson(name, instance));
+    for (const ListedInstance& instance : instances) all.push_back(InstanceJson(name, instance));
   }
   context.out << JsonLine(all);
+}
+
+// The library lists addresses. This has one entry for each record, under the name that was registered.
+absl::StatusOr<ServiceList> ReadInstances(Client& connected, const std::string& name) {
+  ServiceList services;
+  std::set<std::string> addresses;
+  for (const std::string& prefix : records::CatalogPrefixes(name)) {
+    const bool is_other_spelling = !name.empty() && prefix != records::CatalogPrefix(name);
+    const absl::StatusOr<RangeResponse> found = connected.kv().Get(prefix, {.prefix = true});
+    if (absl::IsPermissionDenied(found.status()) && (is_other_spelling || !services.empty())) continue;
+    KEEL_RETURN_IF_ERROR(found.status());
+    for (const KeyValue& kv : found->kvs) {
+      const std::optional<records::Instance> record = records::DecodeCatalogRecord(kv.key, kv.value);
+      if (!record.has_value() || (is_other_spelling && record->id.empty())) continue;
+      const records::InstanceChecks checks = records::DecodeChecks(kv.value);
+      const std::string& spelled = absl::EqualsIgnoreCase(checks.name, record->service) ? checks.name : record->service;
+      services[name.empty() ? spelled : name].push_back(
+          {client::FromRecord(*record), record->id, record->node, checks});
+      addresses.insert(record->address);
+    }
+  }
+  if (name.empty()) return services;
+  // Some clients write only an endpoint.
+  const std::string prefix = records::EndpointPrefix(name);
+  const absl::StatusOr<RangeResponse> endpoints = connected.kv().Get(prefix, {.prefix = true});
+  if (absl::IsPermissionDenied(endpoints.status()) && !services.empty() && records::PublishedName(name) != name)
+    return services;
+  KEEL_RETURN_IF_ERROR(endpoints.status());
+  for (const KeyValue& kv : endpoints->kvs) {
+    const auto instance = client::InstanceFromJson(kv.key.substr(prefix.size()), kv.value);
+    if (instance.has_value() && addresses.insert(instance->address).second) services[name].push_back({*instance});
+  }
+  return services;
+}
+
+// Keeps the healthiest instance of each address. REQUIRES: FindInstances() has sorted them.
+void MergeAddresses(ServiceList* services) {
+  for (auto& [name, instances] : *services)
+    instances.erase(std::ranges::unique(instances, {}, &ListedInstance::address).begin(), instances.end());
 }
 
 // Returns the instances that have all the query's tags. Services with no such instance are left out.
 absl::StatusOr<ServiceList> FindInstances(Context& context, const ServiceQuery& query) {
   KEEL_ASSIGN_OR_RETURN(const auto tags, ParseLabels("--tag", query.tags));
   KEEL_ASSIGN_OR_RETURN(Client* const connected, context.client());
-  KEEL_ASSIGN_OR_RETURN(ServiceList services, ServiceRegistry(*connected).List(query.name));
+  KEEL_ASSIGN_OR_RETURN(ServiceList services, ReadInstances(*connected, query.name));
   for (auto& [name, instances] : services) {
-    std::erase_if(instances, [&](const ServiceInstance& each) { return !std::ranges::includes(each.metadata, tags); });
+    std::erase_if(instances, [&](const ListedInstance& each) { return !std::ranges::includes(each.metadata, tags); });
+    std::ranges::stable_sort(instances, {}, [](const ListedInstance& each) {
+      return std::tuple(each.address, each.report.health, each.warns());
+    });
   }
   std::erase_if(services, [](const auto& service) { return service.second.empty(); });
   return services;
@@ -90,21 +152,22 @@ Outcome ListServices(Context& context, const ServiceQuery& query) {
   if (context.flags.format == Format::kJson) {
     PrintServicesJson(context, *services);
   } else if (query.name.empty()) {
-    Table table({"service", "passing", "failing", "retained"});
+    Table table({"service", "passing", "failing", "retained", "warning"});
     for (const auto& [name, instances] : *services) {
       std::map<std::string, int> count;
-      for (const ServiceInstance& each : instances) ++count[each.is_retained ? "retained" : HealthText(each)];
+      for (const ListedInstance& each : instances) ++count[each.is_retained ? "retained" : StatusText(each)];
       table.AddRow({ServiceText(name), absl::StrCat(count["passing"]), absl::StrCat(count["failing"]),
-                    absl::StrCat(count["retained"])});
+                    absl::StrCat(count["retained"]), absl::StrCat(count["warning"])});
     }
     context.out << table.ToString();
   } else if (services->empty()) {
     return NoSuchInstance(query);
   } else {
-    Table table({"address", "health", "weight", "tags", "output"});
-    for (const ServiceInstance& each : services->begin()->second) {
+    Table table({"address", "health", "weight", "tags", "output", "id", "node", "checks"});
+    for (const ListedInstance& each : services->begin()->second) {
       table.AddRow({ServiceText(each.address), StateText(each), absl::StrCat(each.weight), TagsText(each),
-                    ServiceText(each.report.output)});
+                    ServiceText(each.report.output), ServiceText(each.id), ServiceText(each.node),
+                    ServiceText(absl::StrJoin(each.checks.statuses, ",", absl::PairFormatter("=")))});
     }
     context.out << table.ToString();
   }
@@ -116,8 +179,9 @@ Outcome ResolveService(Context& context, const ServiceQuery& query) {
   auto services = FindInstances(context, query);
   if (!services.ok()) return Outcome::Of(services.status());
   if (services->empty()) return NoSuchInstance(query);
-  std::vector<ServiceInstance>& instances = services->begin()->second;
-  std::erase_if(instances, [](const ServiceInstance& each) { return each.report.health != InstanceHealth::kPassing; });
+  MergeAddresses(&*services);
+  std::vector<ListedInstance>& instances = services->begin()->second;
+  std::erase_if(instances, [](const ListedInstance& each) { return each.report.health != InstanceHealth::kPassing; });
   if (instances.empty()) {
     return {kExitError, absl::StrCat("no instance of '", query.name, "' is passing; 'keelctl service list ", query.name,
                                      "' says why")};
@@ -125,7 +189,7 @@ Outcome ResolveService(Context& context, const ServiceQuery& query) {
   if (context.flags.format == Format::kJson) {
     PrintServicesJson(context, *services);
   } else {
-    for (const ServiceInstance& each : instances) context.out << ServiceText(each.address) << "\n";
+    for (const ListedInstance& each : instances) context.out << ServiceText(each.address) << "\n";
   }
   return Outcome::Ok();
 }
@@ -135,10 +199,11 @@ class InstanceChangePrinter {
  public:
   explicit InstanceChangePrinter(Context& context) : context_(context) {}
 
-  void Print(const ServiceList& services) {
+  void Print(ServiceList services) {
+    MergeAddresses(&services);
     auto gone = std::exchange(lines_, {});
     for (const auto& [name, instances] : services) {
-      for (const ServiceInstance& instance : instances) {
+      for (const ListedInstance& instance : instances) {
         if (instance.report.health == InstanceHealth::kLeaving) continue;
         const std::string& line = lines_[{name, instance.address}] = Line(name, instance);
         const auto before = gone.extract({name, instance.address});
@@ -154,7 +219,7 @@ class InstanceChangePrinter {
 
  private:
   bool is_json() const { return context_.flags.format == Format::kJson; }
-  std::string Line(const std::string& name, const ServiceInstance& instance) const {
+  std::string Line(const std::string& name, const ListedInstance& instance) const {
     if (is_json()) return JsonLine(InstanceJson(name, instance));
     std::vector<std::string> words = {ServiceText(name), ServiceText(instance.address), StateText(instance),
                                       TagsText(instance), ServiceText(instance.report.output)};

@@ -1,9 +1,13 @@
 #include "server/frontend/rest/blocking_query.h"
 
 #include <utility>
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "base/status_macros.h"
 #include "server/store/undone.h"
+#include "server/transport/net/gzip.h"
 #include "storage/state/auth_book.h"
 
 namespace keel::server::rest {
@@ -51,7 +55,8 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
     KEEL_RETURN_IF_ERROR(store_.Authorize(*caller_, query_.needs));
     const std::string& user = caller_->who().user();
     if (query_.name.empty() || (rights.has_value() && user.empty())) return std::string();
-    return absl::StrCat(rights.has_value(), " ", rights.value_or(0), " ", user.size(), " ", user, query_.name);
+    return absl::StrCat(query_.gzip_from_bytes, " ", rights.has_value(), " ", rights.value_or(0), " ", user.size(), " ",
+                        user, query_.name);
   }
 
   // Sets the response, unless the query has to wait.
@@ -70,6 +75,8 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
       int64_t index = 1;
       for (const Needs::Keys& keys : query_.needs.keys)
         index = std::max(index, view.UnchangedSince(keys.key, keys.range_end).value());
+      for (const std::string& prefix : query_.further_prefixes)
+        index = std::max(index, view.UnchangedSince(prefix, PrefixEnd(prefix)).value());
       if (std::exchange(entry.index, index) != index) entry.response = nullptr;
     }
     const int64_t undone_at =
@@ -80,11 +87,17 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
       absl::StatusOr<HttpResponse> rendered = query_.render(reading);
       KEEL_RETURN_IF_ERROR(reading.status());
       if (!rendered.ok() || reading.is_cut()) return rendered.status();
+      if (rendered->body.size() >= query_.gzip_from_bytes) {
+        rendered->body = Gzip(rendered->body);
+        rendered->headers.emplace_back("Content-Encoding", "gzip");
+        rendered->headers.emplace_back("Vary", "Accept-Encoding");
+      }
       entry.response = std::make_shared<HttpResponse>(*std::move(rendered));
       is_news = true;
     }
     if (is_news && !key.empty()) cache.Put(key, entry);
-    if (is_due && query_.is_known != nullptr && query_.is_known(*entry.response)) {
+    if (is_due && query_.is_known != nullptr && query_.is_known(*entry.response) &&
+        !(is_time_up_ && query_.repeats_known)) {
       if (is_time_up_) response_ = HttpResponse{.status = 304};
       return absl::OkStatus();
     }
@@ -99,6 +112,7 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
     ChangeWaiters::Waiter waiter{
         .seen = seen_, .deadline = deadline_, .needs_leader = query_.consistency == Consistency::kLinearizable};
     for (const Needs::Keys& keys : query_.needs.keys) waiter.ranges.emplace(keys.key, keys.range_end);
+    for (const std::string& prefix : query_.further_prefixes) waiter.ranges.emplace(prefix, PrefixEnd(prefix));
     waiter.wake = [this, self = shared_from_this()](Reason reason) {
       if (reason == Reason::kCancelled)
         return std::exchange(end_,
@@ -135,6 +149,16 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
 };
 
 }  // namespace
+
+bool AcceptsGzip(const HttpRequest& request) {
+  const std::string codings =
+      absl::StrReplaceAll(absl::AsciiStrToLower(HeaderOf(request, "Accept-Encoding")), {{" ", ""}});
+  const std::vector<std::string> listed = absl::StrSplit(codings, ',');
+  return std::ranges::any_of(listed, [](const std::string& coding) {
+    return coding == "gzip" ||
+           (coding.starts_with("gzip;q=") && coding.find_first_of("123456789") != std::string::npos);
+  });
+}
 
 void Answer(Call& call, BlockingQuery query) { std::make_shared<RunningQuery>(call, std::move(query))->Start(); }
 

@@ -22,8 +22,13 @@ struct BlockingQuery {
   std::function<std::string(Reading&)> variant = nullptr;
   // If set, the query also waits while the client has its answer already, and ends with the status 304 after `wait`.
   std::function<bool(const HttpResponse&)> is_known = nullptr;
+  bool repeats_known = false;  // The wait for `is_known` ends with the answer, and not with 304.
+  // The answer also changes with these keys. Unlike `needs`, they spend no rate and are not audited.
+  std::vector<std::string> further_prefixes = {};
+  size_t gzip_from_bytes = SIZE_MAX;  // A body of at least this size is compressed.
 };
 
+bool AcceptsGzip(const HttpRequest& request);
 void Answer(Call& call, BlockingQuery query);
 
 }  // namespace keel::server::rest

@@ -55,6 +55,9 @@ void CatalogCall::Heartbeat(std::function<absl::Status(rest::Reading&, consulpb:
     // A limit may refuse the change. The TTL must then run out only if the instance has reported its failure.
     const bool renews = plan->is_unchanged || report.health() != consulpb::CRITICAL;
     plan->lease = renews && alive.has_value() ? alive->lease : 0;
+    // An agent's callers read their notes back. Only the first is written, since a note often holds the time.
+    if (!report.output().empty() && FindCheck(*owner, report.check())->output().empty())
+      plan->is_unchanged &= ReadNode(reading.keys(), report.node()).agent().empty();
     // The change lists an instance again whose record somebody has deleted.
     reading.Allow(kPublicPrefix);
     plan->is_unchanged &= owner->id().empty() || IsPublished(reading.keys(), *owner);

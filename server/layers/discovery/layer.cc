@@ -1,6 +1,7 @@
 #include "server/layers/discovery/layer.h"
 
 #include <unistd.h>
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/layers/discovery/checks/check_runner.h"
@@ -30,8 +31,15 @@ struct Flags {
   bool consul_open_unowned_sessions = false;
   std::vector<std::string> check_networks;
   std::string check_ca_file;
-  uint32_t check_guard_percent = 50;
+  std::string check_guard_percent;
+  bool discovery_open_names = false;
 };
+
+// Returns more than 100 if the flag is malformed.
+uint32_t GuardPercent(const Flags& own, uint32_t unset) {
+  uint32_t percent = unset;
+  return own.check_guard_percent.empty() || absl::SimpleAtoi(own.check_guard_percent, &percent) ? percent : UINT32_MAX;
+}
 
 absl::Status CheckDns(const Flags& own) {
   constexpr size_t kDomainBytesMax = 100;  // The names below it must still be short enough for DNS.
@@ -58,7 +66,7 @@ absl::Status CheckHealthFlags(const Flags& own) {
   if (!own.check_ca_file.empty() && access(own.check_ca_file.c_str(), R_OK) != 0) {
     return absl::InvalidArgumentError(absl::StrCat("--check-ca-file: cannot read ", own.check_ca_file));
   }
-  if (own.check_guard_percent <= 100) return absl::OkStatus();
+  if (GuardPercent(own, 100) <= 100) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat("--check-guard-percent=", own.check_guard_percent, ": give a number from 0 to 100"));
 }
@@ -71,9 +79,11 @@ class Running final : public RunningLayer {
     jobs_ = std::make_unique<Jobs>(host_, CheckRunner::Options{.may_probe = !flags_.listen_consul_urls.empty(),
                                                                .networks = api_.check_networks,
                                                                .ca_file = flags_.check_ca_file,
-                                                               .guard_percent = flags_.check_guard_percent});
+                                                               .consul_guard_percent = GuardPercent(flags_, 100),
+                                                               .eureka_guard_percent = GuardPercent(flags_, 50)});
     KEEL_RETURN_IF_ERROR(dns_.Start());
     KEEL_RETURN_IF_ERROR(consul_.Bind());
+    if (!flags_.listen_eureka_urls.empty()) changes_.Start();
     return eureka_.Bind();
   }
 
@@ -84,6 +94,7 @@ class Running final : public RunningLayer {
 
   void Stop() override {
     eureka_.Stop();
+    changes_.Stop();
     consul_.Stop();
     dns_.Stop();
     if (jobs_ == nullptr) return;
@@ -123,20 +134,26 @@ class Running final : public RunningLayer {
 
   const LayerHost& host_;
   const Flags flags_ = host_.settings->Get<Flags>();
-  const ApiOptions api_{flags_.datacenter, *IpNetworks::Parse(flags_.consul_trusted_proxies),
-                        *IpNetworks::Parse(flags_.check_networks), flags_.consul_open_unowned_sessions};
+  const ApiOptions api_{flags_.datacenter,
+                        {*IpNetworks::Parse(flags_.consul_trusted_proxies), flags_.discovery_open_names},
+                        *IpNetworks::Parse(flags_.check_networks),
+                        flags_.consul_open_unowned_sessions,
+                        std::bind_front(ServerListings, host_.store, host_.is_unreachable)};
+  eureka::RecentChanges changes_{host_.store};
   ServiceGuard guard_{host_.store};
   std::unique_ptr<Jobs> jobs_;
   dns::Frontend dns_{{.addresses = flags_.listen_dns_addresses,
                       .tls = host_.tls,
                       .zones = {dns::HostLabels(flags_.dns_domain), flags_.datacenter},
                       .user = flags_.dns_user,
-                      .has_caught_up = host_.has_caught_up},
+                      .has_caught_up = host_.has_caught_up,
+                      .servers = api_.servers},
                      host_.store,
                      host_.metrics};
   rest::Port consul_{host_.http_port("consul", flags_.listen_consul_urls), kPrivatePrefix,
                      std::bind_front(Serve, std::cref(api_))};
-  rest::Port eureka_{host_.http_port("eureka", flags_.listen_eureka_urls), kPrivatePrefix, eureka::Serve};
+  rest::Port eureka_{host_.http_port("eureka", flags_.listen_eureka_urls), kPrivatePrefix,
+                     std::bind_front(eureka::Serve, std::cref(api_.callers), &changes_)};
 };
 
 class Definition final : public Layer {
@@ -166,8 +183,11 @@ class Definition final : public Layer {
          "Networks that health checks may call besides their instance's address."},
         {"check-ca-file", "", &own.check_ca_file,
          "The authorities that health checks trust, in place of the system's."},
-        {"check-guard-percent", "50", &own.check_guard_percent,
-         "If more of a service's instances fall silent together, they stay listed for ten minutes. 100: never."},
+        {"check-guard-percent", "", &own.check_guard_percent,
+         "If more of a service's instances fall silent together, they stay listed for ten minutes. 100: never. Unset: "
+         "100 for Consul's instances, 50 for Eureka's."},
+        {"discovery-open-names", "false", &own.discovery_open_names,
+         "Let a user register its instances on any node and under any VIP of Eureka, without a right to those."},
         {"listen-eureka-urls", "", PortSetting{&own.listen_eureka_urls},
          "URLs, such as http://127.0.0.1:8761, that serve Eureka's REST API."},
     };

@@ -6,21 +6,17 @@
 namespace keel::server::consul {
 
 void ForEachListing(rest::Reading& reading, const std::string& service, absl::FunctionRef<void(const Listing&)> visit) {
-  for (const std::string& prefix : records::CatalogPrefixes(service)) {
+  const auto prefixes = service.empty() ? records::CatalogPrefixes(service) : SpelledPrefixes(reading.keys(), service);
+  for (const std::string& prefix : prefixes) {
     reading.ForEachKey(prefix, [&](const std::string& key) {
       if (const auto listing = ReadListing(reading.keys(), key)) visit(*listing);
     });
   }
 }
 
-std::vector<consulpb::Registration> InstancesWithId(rest::Reading& reading, const std::string& id, size_t max) {
-  std::vector<consulpb::Registration> instances;
-  reading.keys().ForEach(NodesOfIdPrefix(id), [&](std::string_view node) {
-    if (auto instance = reading.keys().Load<consulpb::Registration>(RegistrationKey(Unescape(node), id)))
-      instances.push_back(*std::move(instance));
-    return instances.size() < max;
-  });
-  return instances;
+void FollowService(const std::string& service, rest::BlockingQuery* query) {
+  query->needs = rest::NeedsToList(records::CatalogPrefixes(service));
+  query->further_prefixes = CapitalPrefixes(service);
 }
 
 }  // namespace keel::server::consul

@@ -76,6 +76,7 @@ HttpRequest ToRequest(http::request<http::string_body> message) {
   }
   // Not through the message: the target's host may be longer than RequestParser::kFieldBytesMax.
   if (!target.host.empty()) request.headers.emplace_back("Host", std::move(target.host));
+  if (target.was_unclean) request.headers.emplace_back(kUncleanPathHeader, "true");
   request.body = std::move(message.body());
   return request;
 }

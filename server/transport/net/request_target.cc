@@ -77,7 +77,10 @@ RequestTarget ParseRequestTarget(std::string_view target) {
   parsed.path = DecodeUrl(path, UrlPart::kPath).value_or(std::string(path));
   if (parsed.path.empty() && !parsed.host.empty()) parsed.path = "/";
   // A target without a leading slash stays unchanged, so that it cannot match any route.
-  if (parsed.path.starts_with('/')) parsed.path = CleanPath(parsed.path);
+  if (!parsed.path.starts_with('/')) return parsed;
+  std::string clean = CleanPath(parsed.path);
+  parsed.was_unclean = clean != parsed.path;
+  parsed.path = std::move(clean);
   return parsed;
 }
 

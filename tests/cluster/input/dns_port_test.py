@@ -115,12 +115,13 @@ class AnswerTest(DnsCase):
         self.assertRegex(answer, r"(?s)\n;canary.wEb.*\n0a000001.addr.west.consul.\s+0\s+IN\s+A\s+10.0.0.1")
         for expected, questions in {
             "NOERROR": ["web2.service.consul AAAA", "web.sd.example MX", "service.west.consul", "_tcp.sd.example", "addr.sd.example"],
-            "NXDOMAIN": ["we.service.consul", "zone-b.web.sd.example", "web.service.east.consul", "web.consul", "0a.addr.consul"],
+            "NXDOMAIN": ["we.service.consul", "zone-b.web.sd.example", "web.consul", "0a.addr.consul"],
         }.items():
             for question in questions:
                 self.assertRegex(dig(server, *question.split()), rf"(?s)status: {expected}.*ANSWER: 0, AUTHORITY: 1.*\s0\s+IN\s+SOA")
         for question in "other.example", "web.keel.internal", "web.service.consul TXT CH", ". NS":
             self.assertEqual(status(server, *question.split()), "REFUSED", question)
+        self.assertEqual(status(server, "web.service.east.consul"), "SERVFAIL")
         self.assertIn("Transfer failed", dig(server, "consul", "AXFR"))
         self.assertEqual(status(server, "consul", "+edns=1", "+noednsnegotiation"), "BADVERS")
 

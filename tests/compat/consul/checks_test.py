@@ -1,5 +1,6 @@
 """The health checks that the cluster runs, against the test's own listeners."""
 
+import socket
 import ssl
 import time
 
@@ -85,15 +86,28 @@ class ChecksTest(DiscoveryCase):
         self.assertGreaterEqual(time.monotonic() - began, 2)
         self.assertEqual((api.get("session/list"), api.ask("GET", "kv/lock").status), ([], 404))
 
-    def test_a_mass_failure_is_retained(self):
-        member = self.member()
-        api, closed = member.consul, self.port()
-        api.register("web", ID="slow", Check={"HTTP": Instance(self).url + "/hang", "Interval": "1s", "Timeout": "1m", "Status": "passing"})
-        for n in 1, 2:
-            api.register("web", ID=f"dead{n}", Port=n, Check={"TCP": f":{closed}", "Interval": "1s", "Status": "passing"})
-        eventually(lambda: member.do("service", "list", "web").count("(retained)") == 2)
-        self.assertEqual(set(api.checks("web").values()), {"passing"})
+    def test_the_guard_keeps_only_silent_instances_without_locks_and_only_if_asked(self):
+        member, plain = self.member("--check-guard-percent=50"), self.member().consul
+        api, url, closed = member.consul, Instance(self).url + "/hang", self.port()
+        for each in api, plain:
+            for name, failing in ("silent", {"HTTP": url, "Timeout": "100ms"}), ("refusing", {"TCP": f":{closed}"}):
+                for n in range(3):
+                    check = failing if n else {"HTTP": url, "Timeout": "1m"}
+                    each.register(name, ID=f"{name}{n}", Port=n, Check={**check, "Interval": "1s", "Status": "passing"})
+        for each, name in (plain, "silent"), (api, "refusing"):
+            eventually(lambda each=each, name=name: list(each.checks(name).values()).count("critical") == 2)
+        eventually(lambda: member.do("service", "list", "silent").count("(retained)") == 2)
+        self.assertEqual(set(api.checks("silent").values()), {"passing"})
         self.assertGreaterEqual(member.metric("keel_check_retentions_total"), 2)
+        api.session(Checks=["service:silent1"])
+        eventually(lambda: api.get("session/list") == [])
+
+    def test_every_service_gets_its_turn_among_many_silent_ones(self):
+        api = self.member().consul
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=1))
+        for n in range(100):
+            api.register(f"m{n}", Checks=[{"HTTP": f"http://127.0.0.1:{silent.getsockname()[1]}", "Interval": "1s", "Timeout": "2s"}] * 30)
+        self.assertRegex(first_result(api, "web", HTTP=Instance(self).url), "^passing")
 
     def test_the_hanging_checks_of_one_service_do_not_hold_up_another(self):
         api, instance = self.member().consul, Instance(self)

@@ -2,12 +2,13 @@
 
 import contextlib
 import json
+import operator
 import os
 import random
 import re
 import urllib.parse
 
-from discovery import DiscoveryCase
+from discovery import Agent, DiscoveryCase, dig
 from harness import b64, eventually
 
 KEYS = ["a", "ab", "a/b", "a/c/d", "a/c/", "b"]
@@ -60,15 +61,14 @@ def normal_catalog(value):
     dropped = {"CreateIndex", "ModifyIndex", "TaggedAddresses", "ServiceTaggedAddresses", "Proxy", "ServiceProxy", "consul-network-segment"}
     dropped |= {"ID"} if "Datacenter" in value else {"Output"} if value.get("CheckID") == "serfHealth" else set()
     fields = {name: normal_catalog(field) for name, field in value.items() if name not in dropped}
-    if fields.get("Checks"):
-        fields["Checks"] = [check for check in fields["Checks"] if (check["Node"], check["CheckID"]) != ("external", "serfHealth")]
     return {name: field for name, field in fields.items() if field or name.islower()}
 
 
 class DifferentialTest(DiscoveryCase):
     def setUp(self):
         super().setUp()
-        self.consul, self.keel = Side(self.real_consul()), Side(self.member().consul)
+        self.server = self.member()
+        self.consul, self.keel = Side(self.real_consul()), Side(self.server.consul)
         seed = int(os.environ.get("KEEL_SEED", "1"))
         print(f"KEEL_SEED={seed}")
         self.random, self.history = random.Random(seed), []
@@ -118,7 +118,6 @@ class DifferentialTest(DiscoveryCase):
             name, id_ = ("web", "db")[number % 2], f"i{number}"
             service = {"ID": id_, "Port": self.pick(0, 80), "Address": self.pick("", "127.0.0.7"), "Tags": [[], ["x"], ["x", "y"], ["y"]][number],
                        "Meta": self.pick(None, {"env": "prod"}, {"env": "test"}), "Weights": self.pick(None, {"Passing": 3, "Warning": 2})}
-            external = f"e{number}"  # An id of its own, because Keel deregisters a unique id on any node.
             check = self.pick(f"service:{id_}", f"service:{id_}:1", f"extra{number}")
             self.both("PUT", *self.pick(
                 *[("agent/service/register" + self.pick("", "?replace-existing-checks"), {**service, "Name": name, "Checks": [{"TTL": "1h"}] * self.random.randrange(3)})] * 3,
@@ -128,13 +127,50 @@ class DifferentialTest(DiscoveryCase):
                 ("agent/check/register", {"Name": f"extra{number}", "TTL": "1h", "ServiceID": id_ if number else ""}),
                 (f"agent/{self.pick('maintenance', f'service/maintenance/{id_}')}?enable={self.pick('true', 'false', 'false')}&reason=work",),
                 ("catalog/register", {"Node": "external", "Address": self.pick("127.0.0.8", "127.0.0.9"), "NodeMeta": {"rack": self.pick("1", "2")},
-                                      "Service": {**service, "ID": external, "Service": name}, "Check": {"Name": id_, "ServiceID": external, "Status": self.pick(*HEALTHS)}}),
-                ("catalog/deregister", {"Node": "external", **self.pick({}, {"ServiceID": external}, {"CheckID": id_})}),
+                                      "Service": {**service, "ID": id_, "Service": name}, "Check": {"Name": id_, "ServiceID": id_, "Status": self.pick(*HEALTHS)}}),
+                ("catalog/deregister", {"Node": "external", **self.pick({}, {"ServiceID": id_}, {"CheckID": id_})}),
             ))
             self.both("GET", f"health/service/{name}?" + self.pick("", "passing", "tag=x&tag=Y", "node-meta=rack:1"))
             self.both("GET", f"health/service/{name}?filter=" + urllib.parse.quote(self.expression()))
             self.both("GET", self.pick("catalog/services", f"catalog/service/{name}", f"health/checks/{name}", "health/state/critical",
                                        "catalog/node/external", "agent/services", "agent/checks", "health/service/web?filter=Unknown==1"))
+
+    def same_dns(self, name, kind):
+        def answers():
+            return [dig(port, name, kind) for port in (self.server.dns, self.consul.api.dns)]
+
+        with contextlib.suppress(AssertionError):  # Consul's catalog lags behind its agents, and a death takes time.
+            eventually(lambda: operator.eq(*answers()), seconds=30)
+            return
+        self.assertEqual(*answers(), "\n".join(["", *self.history[-8:], f"differs: {name} {kind}"]))
+
+    def test_hosts_their_deaths_and_dns(self):
+        hosts = {n: (Agent(self, [self.server], n), self.real_consul(self.consul.api, n)) for n in (2, 3, 4)}
+        for step in range(60):
+            number, id_ = self.pick(*hosts), self.pick("web", "other")
+            service = {"Name": "web", "ID": id_, "Port": 80 + len(id_), "Address": self.pick("", f"127.0.1.{number}"), "Check": {"TTL": "1h", "Status": "passing"},
+                       "Tags": self.pick([], ["x"], ["X", "a=b"]), "Meta": self.pick(None, {"x": "y"}, {"x": ""}),
+                       "Weights": self.pick(None, {"Passing": 9000, "Warning": 0})}
+            path, body = self.pick(*[("service/register", service)] * 3, (f"service/deregister/{id_}", None),
+                                   (f"check/{self.pick('pass', 'warn', 'fail')}/service:{id_}", None), (f"maintenance?enable={step % 4 == 0}", None))
+            self.history.append(f"host{number} {path} {body}")
+            self.assertEqual(*(api.ask("PUT", "agent/" + path, body).status for api in hosts[number]), self.history[-1])
+            self.assertEqual(*(api.ask("GET", f"agent/health/service/id/{id_}").status for api in hosts[number]), self.history[-1])
+            self.same_dns(self.pick("web", "web", "x.web", "a=b.web", "a-b.web", "_web._tcp") + ".service.consul", self.pick("A", "SRV"))
+        for number, pair in hosts.items():
+            for api in pair:
+                api.put("agent/maintenance?enable=false")
+                api.register("db", Port=5432)
+                api.put(f"kv/{number}?acquire={api.session(Behavior='delete')}")
+            self.same_dns(f"host{number}.node.consul", "A")
+            self.same_dns(f"{number}.0.0.127.in-addr.arpa", "PTR")
+        self.both("GET", "health/service/db")
+        for api in *hosts[2], *hosts[3]:
+            api.process.kill()
+        eventually(lambda: self.server.dig("db.service.consul") == ["127.0.0.4"], seconds=15)
+        self.same_dns("db.service.consul", "SRV")
+        self.both("GET", "health/service/db")
+        self.both("GET", "kv/?keys")
 
 
 class ImportTest(DiscoveryCase):
@@ -159,3 +195,14 @@ class ImportTest(DiscoveryCase):
         eventually(lambda: "a/b" in consul.get("catalog/services"))
         self.assertRegex(member.ctl(*command).text, "Left out: a/b on .*slash")
         self.assertEqual((keel.checks("web%20shop"), keel.checks("web%20shop", "Type")), ({"web": "passing"}, {"web": "ttl"}))
+
+    def test_an_imported_instance_is_replaced_by_its_program_or_fails(self):
+        consul, member = self.real_consul(), self.member()
+        for n in 6, 7, 8:
+            consul.register("web", ID=f"web-{n}", Address=f"127.0.0.{n}", Check={"TTL": "1h", "Status": "passing"})
+        eventually(lambda: len(consul.checks("web")) == 3)
+        member.consul.but("127.0.0.6").register("web", ID="web-6", Address="127.0.0.6")
+        member.do("import", "consul", f"--from=http://{consul.address}", "--check-ttl=2s")
+        member.consul.but("127.0.0.7").register("web", ID="web-7", Address="127.0.0.7")
+        eventually(lambda: member.consul.checks("web") == {"web-8": "critical"})
+        self.assertEqual((len(member.consul.get("catalog/service/web")), member.dig("web.service.consul")), (3, ["127.0.0.6", "127.0.0.7"]))

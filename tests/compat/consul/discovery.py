@@ -1,6 +1,7 @@
 """Members with the ports for Consul, Eureka and DNS, a real Consul, and instances to check. All are on loopback."""
 
 import contextlib
+import gzip
 import http.client
 import http.server
 import json
@@ -9,7 +10,7 @@ import struct
 import threading
 import unittest
 
-from harness import SOURCE, Case, Server, eventually, must, run
+from harness import KEELCTL, SOURCE, Case, Server, eventually, must, read, run
 
 
 def tool(package, program):
@@ -20,13 +21,18 @@ def tool(package, program):
     return f"{found.stdout.decode().strip()}/{program}"
 
 
+def dig(port, name, kind="A", style="+short"):
+    return sorted(must("dig", "-r", "@127.0.0.1", "-p", str(port), style, "+time=30", "-q", name, "-t", kind).decode().splitlines())
+
+
 class Answer:
     """Reads the response on a connection, and closes it."""
 
     def __init__(self, connection):
         with contextlib.closing(connection):
             response = connection.getresponse()
-            self.status, self.headers, self.text = response.status, response.headers, response.read().decode(errors="replace")
+            self.status, self.headers, body = response.status, response.headers, response.read()
+        self.text = (gzip.decompress(body) if self.headers["Content-Encoding"] == "gzip" else body).decode(errors="replace")
         self.index = int(self.headers.get("X-Consul-Index", 0))
         self.value = json.loads(self.text) if self.text and "json" in self.headers.get("Content-Type", "") else self.text
 
@@ -91,7 +97,7 @@ class Member(Server):
                  f"--listen-dns-addresses=127.0.0.1:{self.dns}", *flags)
 
     def dig(self, name, kind="A"):
-        return sorted(must("dig", "-r", "@127.0.0.1", "-p", str(self.dns), "+short", "+time=30", name, kind).decode().splitlines())
+        return dig(self.dns, name, kind)
 
     def keys(self, prefix):
         return self.do("get", "--prefix", "--keys-only", prefix).split()
@@ -101,6 +107,30 @@ class Member(Server):
 
     def await_waiters(self, count):
         eventually(lambda: self.metric("keel_client_waiters") == count)
+
+
+class Agent(Api):
+    """`keelctl agent` for the host 127.0.0.NUMBER, whose node is hostNUMBER."""
+
+    def __init__(self, case, members, number, *flags):
+        super().__init__(case.port())
+        self.case = case
+        self.command = (KEELCTL, "agent", f"--listen={self.address}", f"--node=host{number}", f"--address=127.0.0.{number}",
+                        "--members=" + ",".join(member.consul.address for member in members), *flags)
+        self.start()
+
+    def start(self):
+        self.process = self.case.spawn(f"agent-{self.port}.log", *self.command)
+        eventually(lambda: self.process.poll() is not None or self.poll("agent/self"))
+        assert self.process.poll() is None, self.log()
+
+    def restart(self):
+        self.process.kill()
+        self.process.wait()
+        self.start()
+
+    def log(self):
+        return read(f"agent-{self.port}.log")
 
 
 class Instance(http.server.ThreadingHTTPServer):
@@ -167,11 +197,14 @@ class DiscoveryCase(Case):
         leader = eventually(lambda: members[0].consul.get("status/leader"))
         return sorted(members, key=lambda member: not member.peer_url.endswith(leader))
 
-    def real_consul(self):
+    def real_consul(self, server=None, number=1):
+        """Starts Consul's server or, for the host 127.0.0.NUMBER, an agent of `server`."""
         api = Api(self.port())
-        ports = f"ports {{ http={api.port} serf_lan={self.port()} server={self.port()} serf_wan=-1 dns=-1 grpc=-1 }}"
-        self.spawn("consul.log", tool("consul=1.7.3", "consul"), "agent", "-dev", "-bind=127.0.0.1", "-node=127.0.0.1", "-log-level=err",
-                   "-hcl", ports + " disable_update_check=true connect { enabled=false }")
+        api.dns, api.serf = self.port(), self.port()
+        ports = f"ports {{ http={api.port} serf_lan={api.serf} server={self.port()} serf_wan=-1 dns={api.dns} grpc=-1 }}"
+        role = (f"-node=host{number}", f"-data-dir=consul{number}", f"-join=127.0.0.1:{server.serf}") if server else ("-dev", "-node=127.0.0.1")
+        api.process = self.spawn("consul.log", tool("consul=1.7.3", "consul"), "agent", *role, f"-bind=127.0.0.{number}", "-log-level=err",
+                                 "-hcl", ports + " disable_update_check=true connect { enabled=false }")
         eventually(lambda: api.poll("health/service/consul"))
         return api
 

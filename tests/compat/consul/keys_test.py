@@ -110,6 +110,14 @@ class KeysTest(DiscoveryCase):
         member = self.member()
         for request, body, status, text in [
             ("PUT kv/a", "x" * 524289, 413, "too large"),
+            ("DELETE kv//?recurse", None, 400, "empty"),
+            ("DELETE kv?recurse", None, 400, "empty"),
+            ("PUT kv/a/../b", "", 400, "empty"),
+            ("GET kv/a//b", None, 301, ""),
+            ("PUT agent/service/register", {"Name": "a", "Chek": {"TTL": "1s"}}, 400, 'unknown field "Chek"'),
+            ("PUT agent/service/register", {"Name": "a", "Checks": [{"TTL": "1s", "Staus": "passing"}]}, 400, "Staus"),
+            ("PUT catalog/deregister", {"Node": "a", "Service": "b"}, 400, "unknown field"),
+            ("PUT txn", [{"KV": {"Verb": "delete-tree", "Prefix": "a"}}], 400, "unknown field"),
             ("PUT kv/a?cas=x", "", 400, "?cas"),
             ("PUT kv/a?cas=%zz", "", 400, "escape"),
             ("PUT kv/a?ns=team", "", 501, "?ns=team"),
@@ -121,7 +129,7 @@ class KeysTest(DiscoveryCase):
             ("PUT session/create", {"TTL": "inf"}, 400, "TTL"),
             ("PUT agent/service/register", {"Name": "a", "Port": 65536}, 400, "Port"),
             ("PUT agent/service/register", {"Name": "/consul"}, 400, "slash"),
-            ("PUT agent/service/register", {"Name": "a", "Address": "x/y"}, 400, "Invalid service address"),
+            ("PUT agent/service/register", {"Name": "a", "Address": "0.0.0.0"}, 400, "Invalid service address"),
             ("PUT agent/service/register", {"Name": "a", "Tags": ["x" * 30000]}, 400, "reduce"),
             ("PUT agent/service/register", {"Name": "a", "Connect": {"SidecarService": {}}}, 501, "mesh"),
             ("GET health/service/a?filter=" + "(" * 3000, None, 500, "levels"),

@@ -3,7 +3,7 @@
 import json
 import re
 
-from discovery import Answer, DiscoveryCase, Member
+from discovery import Agent, Answer, DiscoveryCase, Instance, Member
 from eureka_test import document
 from harness import (
     AUTHORITY,
@@ -43,7 +43,8 @@ class RightsTest(DiscoveryCase):
             if path in ("status/leader", "status/peers", "catalog/datacenters"):
                 self.assertTrue(self.server.consul.get(path))
                 continue
-            body = [] if path == "txn" else {"Name": "x", "Node": "x", "Address": "x", "TTL": "1h", "Status": "passing"}
+            body = {"txn": [], "agent/service/register": {"Name": "x"}, "agent/check/register": {"Name": "x", "TTL": "1h"},
+                    "agent/check/update/": {"Status": "passing"}}.get(path, {"Node": "x", "Address": "x"})
             for token, text in ("", "Permission denied"), ("wrong", "ACL not found"):
                 with self.subTest(path):
                     self.assert_refused(self.server.consul.ask(method, f"{path}{'x' * path.endswith('/')}?enable=1&token={token}", body), 403, text)
@@ -77,6 +78,40 @@ class RightsTest(DiscoveryCase):
         self.assertEqual([app["name"] for app in eureka.get("apps")["applications"]["application"]], ["BOB"])
         self.server.do(ROOT, "role", "revoke-permission", "ann", "/consul/ann/", "--prefix")
         self.assertEqual(self.ann.get("kv/?keys"), [])
+
+    def test_a_team_neither_takes_nor_learns_anothers_id_vip_or_node(self):
+        self.ann.but("127.0.0.2").register("ann", ID="one", Address="127.0.0.7")
+        self.assertEqual([self.bob.ask("PUT", f"agent/service/deregister/{name}").status for name in ("one", "none")], [200, 200])
+        self.bob.but("127.0.0.3").register("bob", ID="one", Address="127.0.0.7")
+        self.assertEqual(self.ann.get("agent/service/one")["Service"], "ann")
+        self.root.put("catalog/register", {"Node": "127.0.0.9", "Address": "127.0.0.9", "NodeMeta": {"private": "yes"}})
+        self.server.do("--user=bob:pw", "put", "/keel/services/bob/127.0.0.9:1", "{}")
+        self.assertNotIn("private", self.bob.ask("GET", "catalog/nodes").text)
+        eureka = self.server.eureka.but(X_Consul_Token=self.tokens["bob"]["secret"])
+        self.assertEqual(eureka.ask("PUT", "apps/ANN/none").status, 403)
+        self.assertNotIn("ANN", eureka.ask("GET", "apps/delta").text)
+
+        def statuses():
+            names = {}, {"vipAddress": "bob,ANN"}, {"secureVipAddress": "ann"}, {"ipAddr": "127.0.0.9"}
+            return [*(eureka.ask("POST", "apps/BOB", document(**{"app": "BOB", "vipAddress": "bob", **each})).status for each in names),
+                    self.bob.ask("PUT", "catalog/register", {"Node": "127.0.0.9", "SkipNodeUpdate": True, "Service": {"Service": "bob"}}).status]
+
+        self.assertEqual(statuses(), [204, 403, 403, 403, 403])
+        self.server.stop()
+        self.server.set("--discovery-open-names=true")
+        self.assertTrue(self.server.start())
+        self.assertEqual(statuses(), [204, 204, 204, 204, 200])
+
+    def test_an_agent_needs_only_the_right_to_its_node(self):
+        token = "--token=" + self.tokens["bob"]["secret"]
+        self.assertRaisesRegex(AssertionError, "/keel/nodes/host2", Agent, self, [self.server], 2, token)
+        self.server.do(ROOT, "role", "grant-permission", "bob", "readwrite", "/keel/nodes/host2")
+        agent = Agent(self, [self.server], 2, token)
+        self.assertEqual([agent.ask("PUT", f"kv/{user}/a").status for user in ("ann", "bob")], [403, 200])
+        Instance(self).register(agent.but(X_Consul_Token=self.tokens["ann"]["secret"]), "ann")
+        eventually(lambda: self.ann.get("health/service/ann?passing"))
+        elsewhere = self.ann.but(X_Keel_Node="host2", X_Keel_Agent="other")
+        self.assert_refused(elsewhere.ask("PUT", "agent/service/register", {"Name": "ann"}), 500, "not registered as its node")
 
     def test_a_session_from_before_authentication_is_guarded_by_its_keys(self):
         self.server.do(ROOT, "auth", "disable")

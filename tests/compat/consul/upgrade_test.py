@@ -3,6 +3,7 @@
 import random
 
 from discovery import DiscoveryCase, Member
+from eureka_test import document
 from harness import b64, eventually, released
 
 
@@ -11,6 +12,14 @@ class UpgradeTest(DiscoveryCase):
         members = Member(self), Member(self)
         members[0].program = released("keeld", "0.3")
         members[1].set("--open-layer-records")
+        return members
+
+    def mixed_cluster(self):
+        members = self.older_and_newer()
+        for member in members:
+            member.set("--election-timeout=2500", "--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
+            member.launch()
+        eventually(lambda: all("ready to serve client requests" in member.log() for member in members))
         return members
 
     def test_transactions_that_delete_trees_answer_and_store_the_same(self):
@@ -32,12 +41,20 @@ class UpgradeTest(DiscoveryCase):
         for older, newer in zip(*map(story, self.older_and_newer()), strict=True):
             self.assertEqual(newer, older)
 
+    def test_both_versions_store_the_same_catalog(self):
+        members = older, newer = self.mixed_cluster()
+        for n in 2, 3:
+            newer.consul.but(f"127.0.0.{n}").register("Web", ID="w", Address="127.0.0.7", Check={"TTL": "1h", "Status": "warning"})
+            newer.eureka.must("POST", "apps/WEB", document(ipAddr=f"127.0.0.{n}", lastDirtyTimestamp=str(9 - n), status="STARTING"))
+            newer.eureka.put("apps/WEB/h:1/status?value=UP")
+        newer.consul.put("catalog/register", {"Node": "n", "Address": "n", "Check": {"Name": "c", "Definition": {"TCP": "n:1"}}})
+        newer.consul.but("127.0.0.2").put("agent/service/deregister/w")
+        self.assert_refused(newer.consul.ask("PUT", "agent/service/register", {"Name": "u", "Address": "a/b"}), 500, older.name)
+        for prefix in "/keel/consul", "/keel/services":
+            self.assertEqual(*(member.call("kv/range", key=b64(prefix + "/"), range_end=b64(prefix + "0"))["kvs"] for member in members))
+
     def test_a_session_ends_in_one_step_beside_an_older_member(self):
-        members = older, newer = self.older_and_newer()
-        for member in members:
-            member.set("--election-timeout=2500", "--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
-            member.launch()
-        eventually(lambda: all("ready to serve client requests" in member.log() for member in members))
+        members = older, newer = self.mixed_cluster()
         session = newer.consul.session()
         for n in range(12):
             newer.consul.put(f"kv/{n}?acquire={session}", "x" * 500000)

@@ -26,7 +26,7 @@ export async function inMaintenance(instances, signal) {
   }
 }
 
-export const canDrain = ({state}) => state === 'passing' || state === 'failing';
+export const canDrain = ({state}) => ['passing', 'warning', 'failing'].includes(state);
 export const survivesRestart = isConsuls;
 
 // drain() and resume() resolve to a text that says what they did.

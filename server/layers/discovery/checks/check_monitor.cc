@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/layers/discovery/model/layout.h"
+
 namespace keel::server::consul {
 namespace {
 
 using consulpb::Check;
 using consulpb::Report;
-
-constexpr size_t kSilentInstancesMin = 2;
 
 absl::Duration PeriodOf(const Check& check) { return absl::Milliseconds(std::max<uint64_t>(check.period_ms(), 1000)); }
 
@@ -29,6 +29,7 @@ bool IsListed(const CheckMonitor::Checks& checks) {
 
 void MonitoredCheck::OnProbed(CheckResult result, absl::Time now) {
   is_probing = false;
+  was_silent = result.is_silent;
   if (!result.is_silent) {
     heard_at = now;
     if (IsSilent(*this)) verdict.reset();
@@ -44,7 +45,9 @@ void CheckMonitor::Track(const std::string& key, std::vector<MonitoredCheck> che
   Checks known;
   if (const auto service = service_of_key_.extract(key))
     known = std::move(services_[service.mapped()].instances.extract(key).mapped());
+  silent_agents_.erase(key);
   for (MonitoredCheck& given : checks) {
+    if (given.check.id() == kSerfHealth && given.lease == 0) silent_agents_.insert(key);
     const auto same = std::ranges::find_if(known, [&given](const auto& each) { return IsSameCheck(*each, given); });
     service_of_key_[key] = given.service;
     MonitoredCheck& monitored = *services_[given.service].instances[key].emplace_back(
@@ -70,6 +73,7 @@ CheckMonitor::Checks CheckMonitor::TakeDue(absl::Time now) {
     for (const auto& [key, checks] : service.instances) {
       for (const auto& monitored : checks) {
         if (monitored->next_probe > now || monitored->is_probing || monitored->check.kind() == Check::TTL) continue;
+        if (monitored->check.probe().runs_on_agent() != options_.is_agent) continue;
         const absl::Duration period = PeriodOf(monitored->check);
         monitored->next_probe = now + period - (now - absl::UnixEpoch() + phase) % period;
         monitored->probed_at = now;
@@ -82,6 +86,8 @@ CheckMonitor::Checks CheckMonitor::TakeDue(absl::Time now) {
 }
 
 void CheckMonitor::CountSilence(Service* service, absl::Time now) const {
+  const double share = service->instances.begin()->second.front()->guard_percent / 100.0;
+  if (share >= 1) return;
   absl::Time first_silence = absl::InfiniteFuture();
   for (const auto& [key, checks] : service->instances) {
     for (const auto& each : checks) {
@@ -91,6 +97,7 @@ void CheckMonitor::CountSilence(Service* service, absl::Time now) const {
   service->is_in_doubt = false;
   if (first_silence == absl::InfiniteFuture()) return;
   const auto is_overdue = [&](const auto& each) {
+    if (each->check.probe().runs_on_agent()) return false;
     return (each->lease != 0 ? options_.last_renewal(each->lease) : each->heard_at) <
            first_silence - PeriodOf(each->check) / 2;
   };
@@ -106,31 +113,28 @@ void CheckMonitor::CountSilence(Service* service, absl::Time now) const {
       ++overdue;
     }
   }
-  const auto is_too_many = [&](size_t count) {
-    return count >= kSilentInstancesMin && 100 * count > options_.guard_percent * listed;
-  };
-  if (is_too_many(silent)) service->exceeded_at = now;
-  service->is_in_doubt = is_too_many(silent + overdue);
+  service->guard.Count(silent, listed, share, now);
+  service->is_in_doubt = MassFailureGuard::IsMassFailure(silent + overdue, listed, share);
 }
 
 std::optional<Report::Kind> CheckMonitor::Decide(const Service& service, const MonitoredCheck& monitored,
-                                                 absl::Time now) {
+                                                 absl::Time now) const {
   const Check& check = monitored.check;
-  if (check.remove_after_ms() > 0 && !check.service_id().empty() &&
+  if (!options_.is_agent && check.remove_after_ms() > 0 && (!check.service_id().empty() || check.id() == kSerfHealth) &&
       now - monitored.critical_since >= absl::Milliseconds(check.remove_after_ms())) {
     return Report::REMOVE_INSTANCE;
   }
   if (!monitored.verdict.has_value()) return std::nullopt;
   if (IsSilent(monitored) && check.health() != consulpb::CRITICAL && now - monitored.silent_since < kRetainMax) {
-    // Instances come back one by one, so each gets a whole period after the mass failure has ended.
     const bool is_guarded =
-        now - service.exceeded_at <= PeriodOf(check) + absl::Milliseconds(check.probe().timeout_ms());
-    if (is_guarded && !check.is_retained()) return Report::RETAIN;
-    if (is_guarded || service.is_in_doubt) return std::nullopt;
+        service.guard.Retains(PeriodOf(check) + absl::Milliseconds(check.probe().timeout_ms()), now);
+    if ((is_guarded || service.is_in_doubt) && !options_.has_sessions(monitored))
+      return is_guarded && !check.is_retained() ? std::optional(Report::RETAIN) : std::nullopt;
   }
   if (check.expiry_removes()) return Report::REMOVE_INSTANCE;
   // A new check is critical without a reason, so its first failure is written too.
-  const bool lacks_reason = check.health() == consulpb::CRITICAL && check.output().empty();
+  const bool lacks_reason =
+      check.health() == consulpb::CRITICAL && check.output().empty() && !monitored.verdict->output.empty();
   if (monitored.verdict->health != check.health() || check.is_retained() || lacks_reason) return Report::RESULT;
   return std::nullopt;
 }
@@ -142,6 +146,10 @@ std::vector<Report> CheckMonitor::Review(absl::Time now, size_t max) {
     CountSilence(&service, now);
     for (const auto& [key, checks] : service.instances) {
       for (const auto& monitored : checks) {
+        // An agent that is cut off cannot report a recovery, so that time does not count towards a removal.
+        if (monitored->critical_since < now && !monitored->check.service_id().empty() &&
+            silent_agents_.contains(RegistrationKey(monitored->node, "")))
+          monitored->critical_since = now;
         const std::optional<Report::Kind> kind = Decide(service, *monitored, now);
         if (!kind.has_value() || reports.size() == max || now - monitored->reported_at < options_.repeat_after)
           continue;

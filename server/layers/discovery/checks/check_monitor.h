@@ -4,10 +4,12 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 #include "absl/time/time.h"
 #include "proto/consul.pb.h"
+#include "server/layers/discovery/services/mass_failure_guard.h"
 
 namespace keel::server::consul {
 
@@ -17,7 +19,7 @@ struct CheckResult {
   bool is_silent = false;  // The instance was not heard, so the fault may be the leader's or the network's.
 };
 
-// What the leader knows of one TTL, HTTP, TCP or gRPC check.
+// What the leader or an agent knows of one check that has a TTL or is probed.
 struct MonitoredCheck {
   // Records the result of the probe that CheckMonitor::TakeDue() has asked for.
   void OnProbed(CheckResult result, absl::Time now);
@@ -25,8 +27,9 @@ struct MonitoredCheck {
   consulpb::Check check;  // As stored.
   std::string node;
   std::string host;
-  std::string service;  // Empty for a node's check.
-  int64_t lease = 0;    // The lease of a TTL check. Zero once it has expired.
+  std::string service;           // Empty for a node's check.
+  int64_t lease = 0;             // The lease of a TTL check. Zero once it has expired.
+  uint32_t guard_percent = 100;  // It is the same for all checks of a service.
 
   std::optional<CheckResult> verdict;  // What the stored check should say.
   absl::Time silent_since;             // Valid while the verdict is a silent one.
@@ -36,7 +39,8 @@ struct MonitoredCheck {
   absl::Time probed_at = absl::InfinitePast();
   absl::Time next_probe = absl::InfinitePast();
   bool is_probing = false;
-  int64_t streak = 0;  // The number of successes in a row, or minus the number of failures.
+  bool was_silent = false;  // The last probe got no answer.
+  int64_t streak = 0;       // The number of successes in a row, or minus the number of failures.
 };
 
 // Decides when checks are probed, and which results are written, with the guard against mass failure (docs/consul.md).
@@ -46,9 +50,11 @@ class CheckMonitor {
   using Checks = std::vector<std::shared_ptr<MonitoredCheck>>;
   static constexpr absl::Duration kRetainMax = absl::Minutes(10);
   struct Options {
-    uint32_t guard_percent = 50;
+    bool is_agent = false;        // An agent probes its own checks, and the leader all others.
     absl::Duration repeat_after;  // A report that has had no effect is repeated after this time.
     std::function<absl::Time(int64_t lease)> last_renewal;
+    // The guard spares no check on which a session depends, because that would keep the session's locks.
+    std::function<bool(const MonitoredCheck&)> has_sessions = [](const MonitoredCheck&) { return false; };
   };
 
   explicit CheckMonitor(Options options) : options_(std::move(options)) {}
@@ -62,18 +68,19 @@ class CheckMonitor {
 
  private:
   struct Service {
-    std::map<std::string, Checks> instances;        // By key.
-    absl::Time exceeded_at = absl::InfinitePast();  // When too many instances were last silent.
+    std::map<std::string, Checks> instances;  // By key.
+    MassFailureGuard guard;
     bool is_in_doubt = false;  // Too many would be silent if those fail that have not been heard lately.
   };
 
   void CountSilence(Service* service, absl::Time now) const;
-  static std::optional<consulpb::Report::Kind> Decide(const Service& service, const MonitoredCheck& monitored,
-                                                      absl::Time now);
+  std::optional<consulpb::Report::Kind> Decide(const Service& service, const MonitoredCheck& monitored,
+                                               absl::Time now) const;
 
   const Options options_;
   std::map<std::string, Service> services_;
   std::map<std::string, std::string> service_of_key_;
+  std::set<std::string> silent_agents_;  // The keys of their nodes.
 };
 
 }  // namespace keel::server::consul

@@ -7,7 +7,7 @@
 #include "base/ip_address.h"
 #include "base/job.h"
 #include "server/layers/discovery/checks/check_monitor.h"
-#include "server/layers/discovery/checks/prober.h"
+#include "server/layers/discovery/checks/check_probes.h"
 #include "server/recipes/leader_watch.h"
 #include "server/recipes/own_requests.h"
 #include "server/store/metrics.h"
@@ -22,7 +22,8 @@ class CheckRunner {
     bool may_probe = false;
     IpNetworks networks;
     std::string ca_file;
-    uint32_t guard_percent = 50;
+    uint32_t consul_guard_percent = 100;
+    uint32_t eureka_guard_percent = 50;
   };
 
   CheckRunner(Options options, Store* store, Metrics* metrics);
@@ -34,13 +35,14 @@ class CheckRunner {
   absl::Duration Step();
   absl::Status Load(const std::set<std::string>& changed);
   void StartProbe(const std::shared_ptr<MonitoredCheck>& monitored);
-  Probe::Options ProbeOptionsOf(const MonitoredCheck& monitored) const;
+  bool HasSessions(const MonitoredCheck& monitored) const;
   absl::Time LastRenewal(int64_t lease) const;
 
   const Options options_;
   Store& store_;
   std::atomic<uint64_t> probes_ = 0;
   std::atomic<uint64_t> retentions_ = 0;
+  const ProbeRules rules_{options_.networks, options_.ca_file, &store_.clock(), &probes_};
   LeaderWatch watch_;
   OwnRequests requests_{&store_};
   // These two exist while the watch is open.

@@ -1,6 +1,7 @@
 #include "server/layers/discovery/checks/probe.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <utility>
 #include "absl/strings/ascii.h"
@@ -135,7 +136,11 @@ Probe::Outcome Probe::Finish(CURLcode code) {
     // libcurl's detailed text includes the elapsed time, so it would differ from run to run.
     long error = 0;
     curl_easy_getinfo(handle(), CURLINFO_OS_ERRNO, &error);
-    return {.failure = error != 0 ? strerror(static_cast<int>(error)) : curl_easy_strerror(code), .is_silent = true};
+    // A refusal, a reset or a bad certificate is an answer of the host.
+    const bool is_silent =
+        code == CURLE_COULDNT_RESOLVE_HOST || error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT;
+    return {.failure = error != 0 ? strerror(static_cast<int>(error)) : curl_easy_strerror(code),
+            .is_silent = is_silent};
   }
   Outcome outcome{.body = body_};
   curl_easy_getinfo(handle(), CURLINFO_RESPONSE_CODE, &outcome.http_status);

@@ -6,7 +6,7 @@
 namespace keel::server {
 namespace {
 
-constexpr size_t kRunningProbesMax = 1024;
+constexpr size_t kPlacesByHistory[] = {768, 1024, 1280};
 // A group starts this many at a time, so that a burst does not overflow the listen queue of a host with many instances.
 constexpr int kStartsAtOnce = 16;
 
@@ -23,28 +23,41 @@ Prober::~Prober() {
   for (const auto& [handle, running] : running_) curl_multi_remove_handle(multi_.get(), handle);
 }
 
-void Prober::Add(const std::string& group, Task task) { groups_[group].waiting.push_back(std::move(task)); }
+void Prober::Add(const std::string& group, History history, Task task) {
+  Group& found = groups_[{group, history}];
+  found.places = kPlacesByHistory[static_cast<size_t>(history)];
+  if (found.waiting.empty()) turns_.push_back(&found);
+  found.waiting.push_back(std::move(task));
+}
 
 bool Prober::StartSome() {
-  bool has_started = false;
-  for (auto& [name, group] : groups_) {
-    for (int i = 0; i < kStartsAtOnce && !group.waiting.empty() && group.running + running_.size() < kRunningProbesMax;
-         ++i) {
-      has_started = true;
-      Task task = std::move(group.waiting.front());
-      group.waiting.pop_front();
-      std::optional<Probe::Options> options = task.start();
-      if (!options.has_value()) continue;
-      auto probe = std::make_unique<Probe>(*std::move(options));
-      CURL* const handle = probe->handle();
-      // libcurl keeps the parsed authorities between probes only if they come from a file alone.
-      curl_easy_setopt(handle, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-      ++group.running;
-      running_.emplace(handle, Running{std::move(probe), &group, std::move(task)});
-      if (curl_multi_add_handle(multi_.get(), handle) != CURLM_OK) Finish(handle, CURLE_FAILED_INIT);
+  for (int round = 0; round < kStartsAtOnce; ++round) {
+    std::list<Group*> served;
+    for (auto turn = turns_.begin(); turn != turns_.end();) {
+      const auto own = turn++;
+      if ((*own)->running + running_.size() >= (*own)->places) continue;
+      StartNext(*own);
+      served.splice(served.end(), turns_, own);
     }
+    if (served.empty()) return round > 0;
+    served.remove_if([](const Group* group) { return group->waiting.empty(); });
+    turns_.splice(turns_.end(), served);
   }
-  return has_started;
+  return true;
+}
+
+void Prober::StartNext(Group* group) {
+  Task task = std::move(group->waiting.front());
+  group->waiting.pop_front();
+  std::optional<Probe::Options> options = task.start();
+  if (!options.has_value()) return;
+  auto probe = std::make_unique<Probe>(*std::move(options));
+  CURL* const handle = probe->handle();
+  // libcurl keeps the parsed authorities between probes only if they come from a file alone.
+  curl_easy_setopt(handle, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  ++group->running;
+  running_.emplace(handle, Running{std::move(probe), group, std::move(task)});
+  if (curl_multi_add_handle(multi_.get(), handle) != CURLM_OK) Finish(handle, CURLE_FAILED_INIT);
 }
 
 void Prober::Finish(CURL* handle, CURLcode code) {

@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/layers/discovery/consul/api_call.h"
 #include "server/layers/discovery/consul/definitions.h"
 #include "server/transport/net/request_target.h"
@@ -60,6 +61,12 @@ constexpr Route kRoutes[] = {
     {"GET", "agent/services", ListOwnServices, kFilters},
     {"GET", "agent/checks", ListOwnChecks, kFilters},
     {"GET", "agent/service/", GetOwnService},
+    {"GET", "agent/health/service/id/", GetOwnHealth},
+    {"GET", "agent/health/service/name/", GetOwnHealth},
+    {"PUT", "agent/keel/join", JoinAgent},
+    {"PUT", "agent/keel/alive", RenewAgent},
+    {"GET", "agent/keel/state", GetAgentState},
+    {"PUT", "agent/keel/report", ReportAgentCheck},
     {"GET", "agent/self", GetSelf},
     {"GET", "status/leader", GetLeader},
     {"GET", "status/peers", ListPeers},
@@ -104,12 +111,21 @@ absl::Status Dispatch(const Route& route, ApiCall& call) {
   if (path.ends_with('/') && path != "kv/" && call.subject.empty())
     return absl::InvalidArgumentError(absl::StrCat("Missing name or ID after ", route.path));
   call.caller.name = {"consul", route.path};
-  return route.handle(call);
+  if (!path.starts_with("agent/") && path != "session/create") return route.handle(call);
+  if (call.node.empty())
+    return absl::InvalidArgumentError("the proxy's X-Forwarded-For has no IP address for the caller");
+  const bool needs_agent = call.is_agent || call.request.path.starts_with(kAgentRoutes);
+  if (!needs_agent || (call.is_agent && route.handle == JoinAgent)) return route.handle(call);
+  VerifyAgent(call, [&route, &call] {
+    if (const absl::Status started = route.handle(call); !started.ok()) call.Fail(started);
+  });
+  return absl::OkStatus();
 }
 
 }  // namespace
 
 void Serve(const ApiOptions& options, rest::Backend* backend, HttpRequest request, HttpDone done) {
+  if (std::optional<HttpResponse> answer = AnswerUncleanPath(request)) return done(*std::move(answer));
   const auto call = std::make_shared<ApiCall>(&options, backend, std::move(request), std::move(done));
   std::string path = call->request.path.starts_with("/v1/") ? call->request.path.substr(4) : "";
   if (path == "kv") path += '/';

@@ -1,33 +1,16 @@
 #include "server/layers/discovery/consul/api_call.h"
 
-#include "absl/strings/ascii.h"
-#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "base/random.h"
 #include "base/status_macros.h"
 #include "server/frontend/rest/json_text.h"
+#include "server/layers/discovery/consul/agent_protocol.h"
 
 namespace keel::server::consul {
 namespace {
 
-// Each trusted proxy names the hop before it, so X-Forwarded-For is read from its end.
-std::string NodeOf(const HttpRequest& request, const std::string& address, const IpNetworks& proxies) {
-  const IpAddress local = IpAddress::Parse("127.0.0.1").value();
-  IpAddress node = IpAddress::Parse(address.substr(0, address.rfind(':'))).value_or(local);  // A Unix socket has none.
-  std::vector<absl::string_view> hops;
-  for (const auto& [name, value] : request.headers) {
-    if (!absl::EqualsIgnoreCase(name, "X-Forwarded-For")) continue;
-    for (const absl::string_view hop : absl::StrSplit(value, ',')) hops.push_back(absl::StripAsciiWhitespace(hop));
-  }
-  for (; !hops.empty() && proxies.Contains(node); hops.pop_back()) {
-    const std::optional<IpAddress> hop = IpAddress::Parse(std::string(hops.back()));
-    if (!hop.has_value() || (hop->is_loopback() && !node.is_loopback())) break;
-    node = *hop;
-  }
-  return (node.is_loopback() && !node.is_v4() ? local : node).ToString();
-}
+constexpr size_t kGzipFromBytes = 1400;  // A smaller answer fits into one packet.
 
 }  // namespace
 
@@ -42,14 +25,14 @@ void JsonList::Add(const rest::Json& entry, const std::string& name) {
 ApiCall::ApiCall(const ApiOptions* given, rest::Backend* of, HttpRequest asked, HttpDone done)
     : CatalogCall(of, std::move(asked), std::move(done)),
       options(*given),
-      node(NodeOf(request, origin.address, options.trusted_proxies)) {}
+      address(AddressOfCaller(request, options.callers.trusted_proxies)),
+      is_agent(!HeaderOf(request, kSecretHeader).empty()),
+      node(is_agent ? HeaderOf(request, kNodeHeader) : address) {}
 
-absl::Status ApiCall::Block(Needs needs, rest::BlockingQuery::Render render) {
-  rest::BlockingQuery blocking{
-      .needs = std::move(needs),
-      .render = std::move(render),
-      .consistency = consistency(),
-      .add_headers = [this](int64_t index, HttpResponse* response) { AddReadHeaders(index, response); }};
+absl::Status ApiCall::Block(rest::BlockingQuery blocking) {
+  blocking.consistency = consistency();
+  blocking.add_headers = [this](int64_t index, HttpResponse* response) { AddReadHeaders(index, response); };
+  if (rest::AcceptsGzip(request)) blocking.gzip_from_bytes = kGzipFromBytes;
   if (const std::string index = query.First("index"); !index.empty() && !absl::SimpleAtoi(index, &blocking.known_index))
     return absl::InvalidArgumentError("Invalid index");
   const std::optional<absl::Duration> wait =
@@ -61,7 +44,8 @@ absl::Status ApiCall::Block(Needs needs, rest::BlockingQuery::Render render) {
   blocking.wait += blocking.wait / 16 * random.Between(0, 1000) / 1000;
   if (blocking.needs.is_checked_later) {
     blocking.name =
-        absl::StrCat(request.path.starts_with("/v1/agent/") ? node : "", " ", request.path.size(), request.path);
+        absl::StrCat(request.path.starts_with("/v1/agent/") ? absl::StrCat(is_agent, node.size(), " ", node) : "", " ",
+                     request.path.size(), request.path);
     for (const auto& [name, value] : query.pairs) {
       if (name != "index" && name != "wait" && name != "token")
         absl::StrAppend(&blocking.name, name.size(), " ", name, value.size(), " ", value);

@@ -33,8 +33,11 @@ class ApiCall : public CatalogCall {
  public:
   ApiCall(const ApiOptions* given, rest::Backend* of, HttpRequest asked, HttpDone done);
 
-  // Starts a blocking query. Its answer may depend on the node only below /v1/agent/.
-  absl::Status Block(Needs needs, rest::BlockingQuery::Render render);
+  // Starts a blocking query. Its answer may depend on the node only below /v1/agent/, or through a variant.
+  absl::Status Block(Needs needs, rest::BlockingQuery::Render render) {
+    return Block({.needs = std::move(needs), .render = std::move(render)});
+  }
+  absl::Status Block(rest::BlockingQuery blocking);
   // `sample` is as for CompileFilter().
   absl::StatusOr<JsonList> NewList(rest::Reading& reading, const rest::Json& sample,
                                    JsonList::Kind kind = JsonList::Kind::kArray) const;
@@ -46,8 +49,11 @@ class ApiCall : public CatalogCall {
   absl::StatusOr<bool> Flag(const char* name) const;
 
   const ApiOptions& options;
-  const std::string node;  // The caller's IP address, which takes the place of its agent.
-  std::string subject;     // The path behind its route: a key, a name or an id.
+  const std::string address;  // As AddressOfCaller() gives it.
+  const bool is_agent;
+  // The name that the caller's agent gives, or else `address`. Only session/create and agent/ have verified it.
+  const std::string node;
+  std::string subject;  // The path behind its route: a key, a name or an id.
 };
 
 // These are the handlers of the routes, by file. A handler either starts the call's steps, or returns an error.
@@ -82,9 +88,18 @@ absl::Status ListNodeChecks(ApiCall& call);
 absl::Status ListChecksInState(ApiCall& call);
 absl::Status ListNodes(ApiCall& call);
 absl::Status GetNode(ApiCall& call);
+// own_node_routes.cc
+Needs NeedsOfOwnNode(const ApiCall& call);
+absl::Status GetOwnHealth(ApiCall& call);
 absl::Status ListOwnServices(ApiCall& call);
 absl::Status ListOwnChecks(ApiCall& call);
 absl::Status GetOwnService(ApiCall& call);
+// agent_routes.cc
+void VerifyAgent(ApiCall& call, std::function<void()> then);
+absl::Status JoinAgent(ApiCall& call);
+absl::Status RenewAgent(ApiCall& call);
+absl::Status GetAgentState(ApiCall& call);
+absl::Status ReportAgentCheck(ApiCall& call);
 // cluster_routes.cc
 absl::Status GetLeader(ApiCall& call);
 absl::Status ListPeers(ApiCall& call);

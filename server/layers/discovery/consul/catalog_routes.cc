@@ -35,86 +35,115 @@ bool HasTags(const ApiCall& call, const Registration& instance) {
   });
 }
 
-// A caller sees the nodes that it has the right to, and those of the instances that it sees.
-void WalkCatalog(const ApiCall& call, Reading& reading, Visit visit_node, Visit visit_instance) {
-  std::set<std::string> nodes;
-  ForEachListing(reading, "", [&](const Listing& listing) {
-    nodes.insert(listing.node.node());
-    if (HasNodeMeta(call, listing.node)) visit_instance(listing.instance);
-  });
+// Visits the stored nodes that the caller has the right to.
+void ForEachNode(Reading& reading, Visit visit) {
   for (const std::string& name : reading.keys().Below(kNodePrefix)) {
-    if (!IsLeaseKey(name) && reading.MayRead(kNodeRightsPrefix + Unescape(name))) nodes.insert(Unescape(name));
-  }
-  for (const std::string& name : nodes) {
-    if (const Registration node = ReadNode(reading.keys(), name); HasNodeMeta(call, node)) visit_node(node);
+    if (!IsLeaseKey(name) && reading.MayRead(kNodeRightsPrefix + Unescape(name)))
+      visit(ReadNode(reading.keys(), Unescape(name)));
   }
 }
 
-Needs NeedsToWalk() { return rest::NeedsToList({kPublicPrefix, kNodePrefix}); }
-
-// Lists the instances of one service.
-absl::Status BlockOnService(ApiCall& call, Json (*shape)(const Listing&, const std::string&), bool only_passing) {
-  return call.Block(rest::NeedsToList(records::CatalogPrefixes(call.subject)),
-                    [&call, shape, only_passing](Reading& reading) -> absl::StatusOr<HttpResponse> {
-                      KEEL_ASSIGN_OR_RETURN(JsonList list, call.NewList(reading, shape(SampleListing(), "")));
-                      ForEachListing(reading, call.subject, [&](const Listing& listing) {
-                        if (only_passing && WorstCheck(listing.instance, listing.node).health() != consulpb::PASSING)
-                          return;
-                        if (HasTags(call, listing.instance) && HasNodeMeta(call, listing.node))
-                          list.Add(shape(listing, call.options.datacenter));
-                      });
-                      return rest::JsonResponse(list.ToString());
-                    });
+bool CoversServers(const std::string& service) {
+  return service.empty() || absl::EqualsIgnoreCase(service, kServersService);
 }
 
-// Lists the checks that `wanted` accepts, of the instances and nodes that `walk` visits.
-absl::Status BlockOnChecks(ApiCall& call, Needs needs, JsonList::Kind kind,
-                           void (*walk)(const ApiCall&, Reading&, Visit),
-                           const std::function<bool(const Json&)>& wanted) {
-  return call.Block(std::move(needs), [&call, kind, walk, wanted](Reading& reading) -> absl::StatusOr<HttpResponse> {
-    KEEL_ASSIGN_OR_RETURN(JsonList list, call.NewList(reading, ChecksJson(SampleListing().node).front(), kind));
-    walk(call, reading, [&](const Registration& owner) {
-      for (const Json& check : ChecksJson(owner)) {
-        if (wanted(check)) list.Add(check, check["CheckID"].get<std::string>());
+// Does as ForEachListing(), with the members. A member whose host has an agent is on that agent's node.
+void ForEachEntry(const ApiCall& call, Reading& reading, const std::string& service,
+                  absl::FunctionRef<void(const Listing&)> visit) {
+  if (CoversServers(service) && reading.MayRead(records::CatalogPrefix(kServersService))) {
+    std::vector<Listing> servers = call.options.servers();
+    ForEachNode(reading, [&servers](const Registration& node) {
+      for (Listing& server : servers) {
+        if (server.node.node() != (node.agent().empty() ? node.node() : node.address())) continue;
+        server.node = node;
+        server.instance.set_node(node.node());
       }
     });
-    return rest::JsonResponse(list.ToString());
+    for (const Listing& server : servers) visit(server);
+  }
+  ForEachListing(reading, service, visit);
+}
+
+// A program that has no agent looks its own node up, also before it has registered anything.
+bool ShowsCallersNode(const ApiCall& call) {
+  return !call.is_agent && !call.address.empty() &&
+         (call.request.path == "/v1/catalog/nodes" || call.subject == call.address);
+}
+
+// A caller sees the nodes that it has the right to, and those of the instances that it sees.
+void WalkCatalog(const ApiCall& call, Reading& reading, Visit visit_node, Visit visit_instance) {
+  std::map<std::string, Registration> nodes;
+  if (ShowsCallersNode(call)) nodes[call.address].set_node(call.address);
+  ForEachEntry(call, reading, "", [&](const Listing& listing) {
+    // A record that a client has written itself may name any host, so its listing has only the node's name.
+    if (Registration& known = nodes[listing.node.node()]; known.create_index() == 0) known = listing.node;
+    if (HasNodeMeta(call, listing.node)) visit_instance(listing.instance);
   });
+  ForEachNode(reading, [&nodes](const Registration& node) { nodes[node.node()] = node; });
+  for (const auto& [name, node] : nodes) {
+    if (HasNodeMeta(call, node)) visit_node(node);
+  }
 }
 
 void WalkAll(const ApiCall& call, Reading& reading, Visit visit) { WalkCatalog(call, reading, visit, visit); }
 
-void WalkService(const ApiCall& call, Reading& reading, Visit visit) {
-  ForEachListing(reading, call.subject, [&](const Listing& listing) {
-    if (HasNodeMeta(call, listing.node)) visit(listing.instance);
-  });
+// Starts a query about one service or, for an empty name, about all services and nodes.
+absl::Status BlockOnCatalog(ApiCall& call, const std::string& service, rest::BlockingQuery::Render render) {
+  rest::BlockingQuery query{.render = std::move(render)};
+  FollowService(service, &query);
+  if (CoversServers(service)) {
+    query.further_prefixes.emplace_back(kNodePrefix);
+    query.variant = [&call](Reading&) {
+      std::string unstored = ShowsCallersNode(call) ? call.address : "";
+      for (const Listing& server : call.options.servers()) unstored += server.instance.SerializeAsString();
+      return unstored;
+    };
+  }
+  return call.Block(std::move(query));
 }
 
-// Visits the caller's node and its instances. Those of other protocols are left out, because programs such as
-// registrator remove from this list what they do not know.
-void WalkOwnNode(const ApiCall& call, Reading& reading, Visit visit) {
-  const auto visit_key = [&](const std::string& key) {
-    const auto record = IsLeaseKey(key) ? std::nullopt : reading.keys().Load<Registration>(key);
-    if (record.has_value() && record->eureka().empty() && reading.Authorize(NeedsOf(Access::kRead, *record)).ok())
-      visit(*record);
+// Lists the instances of one service.
+absl::Status BlockOnService(ApiCall& call, Json (*shape)(const Listing&, const std::string&), bool only_passing) {
+  const auto render = [&call, shape, only_passing](Reading& reading) -> absl::StatusOr<HttpResponse> {
+    KEEL_ASSIGN_OR_RETURN(JsonList list, call.NewList(reading, shape(SampleListing(), "")));
+    ForEachEntry(call, reading, call.subject, [&](const Listing& listing) {
+      if (only_passing && WorstCheck(listing.instance, listing.node).health() != consulpb::PASSING) return;
+      if (HasTags(call, listing.instance) && HasNodeMeta(call, listing.node))
+        list.Add(shape(listing, call.options.datacenter));
+    });
+    return rest::JsonResponse(list.ToString());
   };
-  visit_key(RegistrationKey(call.node, ""));
-  reading.ForEachKey(InstancePrefix(call.node), visit_key);
+  return BlockOnCatalog(call, call.subject, render);
 }
 
-Needs NeedsOfOwnNode(const ApiCall& call) {
-  return rest::NeedsToList({InstancePrefix(call.node), RegistrationKey(call.node, "")});
+// Lists the checks that `wanted` accepts, of one service or of all instances and nodes.
+absl::Status BlockOnChecks(ApiCall& call, const std::string& service, const std::function<bool(const Json&)>& wanted) {
+  return BlockOnCatalog(call, service, [&call, service, wanted](Reading& reading) -> absl::StatusOr<HttpResponse> {
+    KEEL_ASSIGN_OR_RETURN(JsonList list, call.NewList(reading, ChecksJson(SampleListing().node).front()));
+    const auto add = [&](const Registration& owner) {
+      for (const Json& check : ChecksJson(owner)) {
+        if (wanted(check)) list.Add(check);
+      }
+    };
+    if (service.empty()) {
+      WalkAll(call, reading, add);
+    } else {
+      ForEachEntry(call, reading, service, [&](const Listing& listing) {
+        if (HasNodeMeta(call, listing.node)) add(listing.instance);
+      });
+    }
+    return rest::JsonResponse(list.ToString());
+  });
 }
 
 }  // namespace
 
 absl::Status ListServiceNames(ApiCall& call) {
-  return call.Block(rest::NeedsToList({kPublicPrefix}), [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
+  return BlockOnCatalog(call, "", [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
     const std::string expression = call.query.First("filter");
     KEEL_ASSIGN_OR_RETURN(const Filter filter, CompileFilter(expression, CatalogEntryJson(SampleListing(), "")));
     std::map<std::string, std::set<std::string>> tags;
-    if (expression.empty() && !call.query.Has("node-meta")) tags["consul"];
-    ForEachListing(reading, "", [&](const Listing& listing) {
+    ForEachEntry(call, reading, "", [&](const Listing& listing) {
       if (!HasNodeMeta(call, listing.node) ||
           (!expression.empty() && !filter(CatalogEntryJson(listing, call.options.datacenter))))
         return;
@@ -135,27 +164,22 @@ absl::Status ListHealth(ApiCall& call) {
 }
 
 absl::Status ListServiceChecks(ApiCall& call) {
-  return BlockOnChecks(call, rest::NeedsToList(records::CatalogPrefixes(call.subject)), JsonList::Kind::kArray,
-                       WalkService, [](const Json&) { return true; });
+  return BlockOnChecks(call, call.subject, [](const Json&) { return true; });
 }
 
 absl::Status ListNodeChecks(ApiCall& call) {
-  return BlockOnChecks(call, NeedsToWalk(), JsonList::Kind::kArray, WalkAll,
-                       [&call](const Json& check) { return check["Node"] == call.subject; });
+  return BlockOnChecks(call, "", [&call](const Json& check) {
+    return absl::EqualsIgnoreCase(check["Node"].get<std::string>(), call.subject);
+  });
 }
 
 absl::Status ListChecksInState(ApiCall& call) {
-  return BlockOnChecks(call, NeedsToWalk(), JsonList::Kind::kArray, WalkAll,
+  return BlockOnChecks(call, "",
                        [&call](const Json& check) { return call.subject == "any" || check["Status"] == call.subject; });
 }
 
-absl::Status ListOwnChecks(ApiCall& call) {
-  return BlockOnChecks(call, NeedsOfOwnNode(call), JsonList::Kind::kObject, WalkOwnNode,
-                       [](const Json& check) { return check["CheckID"] != kSerfHealth; });
-}
-
 absl::Status ListNodes(ApiCall& call) {
-  return call.Block(NeedsToWalk(), [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
+  return BlockOnCatalog(call, "", [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
     KEEL_ASSIGN_OR_RETURN(JsonList list, call.NewList(reading, NodeJson(SampleListing().node, "")));
     WalkCatalog(
         call, reading, [&](const Registration& node) { list.Add(NodeJson(node, call.options.datacenter)); },
@@ -165,39 +189,20 @@ absl::Status ListNodes(ApiCall& call) {
 }
 
 absl::Status GetNode(ApiCall& call) {
-  return call.Block(NeedsToWalk(), [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
+  return BlockOnCatalog(call, "", [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
     const auto kind =
         call.request.path.starts_with("/v1/catalog/node/") ? JsonList::Kind::kObject : JsonList::Kind::kArray;
     KEEL_ASSIGN_OR_RETURN(JsonList services, call.NewList(reading, ServiceJson(SampleListing().instance), kind));
     Json node;
     WalkAll(call, reading, [&](const Registration& record) {
-      if (record.node() != call.subject) return;
+      if (!absl::EqualsIgnoreCase(record.node(), call.subject)) return;
       if (!record.id().empty()) return services.Add(ServiceJson(record), record.id());
       node = NodeJson(record, call.options.datacenter);
     });
     return rest::JsonResponse(
-        node.is_null() ? "null"
-                       : absl::StrCat(R"({"Node":)", JsonText(node), R"(,"Services":)", services.ToString(), "}"));
-  });
-}
-
-absl::Status ListOwnServices(ApiCall& call) {
-  return call.Block(NeedsOfOwnNode(call), [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
-    KEEL_ASSIGN_OR_RETURN(JsonList list,
-                          call.NewList(reading, ServiceJson(SampleListing().instance), JsonList::Kind::kObject));
-    WalkOwnNode(call, reading, [&list](const Registration& record) {
-      if (!record.id().empty()) list.Add(ServiceJson(record), record.id());
-    });
-    return rest::JsonResponse(list.ToString());
-  });
-}
-
-absl::Status GetOwnService(ApiCall& call) {
-  return call.Block(NeedsOfOwnNode(call), [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
-    const auto instance = reading.keys().Load<Registration>(RegistrationKey(call.node, call.subject));
-    if (!instance.has_value()) return Text(404, "unknown service ID: " + call.subject);
-    KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kRead, *instance)));
-    return rest::JsonResponse(JsonText(ServiceJson(*instance)));
+        node.is_null() && kind == JsonList::Kind::kObject
+            ? "null"
+            : absl::StrCat(R"({"Node":)", JsonText(node), R"(,"Services":)", services.ToString(), "}"));
   });
 }
 

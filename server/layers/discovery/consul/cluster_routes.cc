@@ -6,6 +6,9 @@
 #include "base/version.h"
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/consul/api_call.h"
+#include "server/layers/discovery/consul/shapes.h"
+#include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/registrations.h"
 
 namespace keel::server::consul {
 namespace {
@@ -51,6 +54,36 @@ Json AddressesOf(const char* role, const ApiCall& call) {
   return addresses;
 }
 
+// Consul gives each figure as a string.
+Json SelfStats(const ApiCall& call) {
+  const Json leaders = AddressesOf("Leader", call);
+  const size_t voters = AddressesOf("Voter", call).size();
+  Json stats;
+  stats["build"] = Json::object_t{{"version", kConsulVersion}, {"revision", "keel-" + std::string(kVersion)}};
+  stats["consul"] =
+      Json::object_t{{"acl", call.backend.store.facts().rights_revision().has_value() ? "enabled" : "disabled"},
+                     {"known_servers", absl::StrCat(voters)},
+                     {"leader_addr", leaders.empty() ? Json("") : leaders.front()},
+                     {"server", "false"}};
+  stats["raft"] = Json::object_t{{"applied_index", absl::StrCat(call.backend.store.facts().applied().index)},
+                                 {"num_peers", absl::StrCat(voters - 1)}};
+  return stats;
+}
+
+Json SelfJson(const ApiCall& call, const consulpb::Registration& node) {
+  const std::string& datacenter = call.options.datacenter;
+  Json self;
+  self["Config"] = Json::object_t{{"Datacenter", datacenter},   {"NodeName", call.node},
+                                  {"NodeID", node.node_uuid()}, {"Server", false},
+                                  {"Version", kConsulVersion},  {"Revision", "keel-" + std::string(kVersion)}};
+  self["Member"] = Json::object_t{
+      {"Name", call.node}, {"Addr", HostOf(node, node)}, {"Status", 1}, {"Tags", Json::object_t{{"dc", datacenter}}}};
+  self["Meta"] = NodeJson(node, datacenter)["Meta"];
+  self["Stats"] = SelfStats(call);
+  self["DebugConfig"] = self["Coord"] = Json::object();
+  return self;
+}
+
 }  // namespace
 
 // Clients ask for the leader, the peers and the datacenters without a token.
@@ -66,18 +99,16 @@ absl::Status ListDatacenters(ApiCall& call) {
 }
 
 absl::Status GetSelf(ApiCall& call) {
-  Json self;
-  self["Config"] = Json::object_t{{"Datacenter", call.options.datacenter},
-                                  {"NodeName", call.node},
-                                  {"Server", false},
-                                  {"Version", kConsulVersion},
-                                  {"Revision", "keel-" + std::string(kVersion)}};
-  self["Member"] = Json::object_t{{"Name", call.node},
-                                  {"Addr", call.node},
-                                  {"Status", 1},
-                                  {"Tags", Json::object_t{{"dc", call.options.datacenter}}}};
-  self["DebugConfig"] = self["Meta"] = Json::object();
-  return AnswerTo(Needs::Who::kAnyUser, call, self);
+  const auto self = std::make_shared<std::string>();
+  const auto look = [&call, self](rest::Reading& reading) {
+    consulpb::Registration node = ReadNode(reading.keys(), call.node);
+    if (!reading.MayRead(kNodeRightsPrefix + call.node)) node.clear_meta();
+    *self = JsonText(SelfJson(call, node));
+    return absl::OkStatus();
+  };
+  call.Read({.who = Needs::Who::kAnyUser, .kind = Needs::Kind::kRead}, Consistency::kSerializable, look,
+            [&call, self] { call.Respond(rest::JsonResponse(*self)); });
+  return absl::OkStatus();
 }
 
 absl::Status GetRaftConfiguration(ApiCall& call) {

@@ -84,7 +84,7 @@ absl::Status ReadHttpProbe(const JsonFields& fields, consulpb::Probe* probe) {
   return absl::OkStatus();
 }
 
-absl::Status ReadProbe(const JsonFields& fields, const std::string& node, Check* check) {
+absl::Status ReadProbe(const JsonFields& fields, const Registrant& from, Check* check) {
   const absl::Duration interval = fields.Duration("Interval");
   if (interval == absl::ZeroDuration()) return InvalidCheck("Interval must be > 0 for Script, HTTP, or TCP checks");
   check->set_period_ms(ToMilliseconds(std::max(interval, absl::Seconds(1))));
@@ -94,7 +94,13 @@ absl::Status ReadProbe(const JsonFields& fields, const std::string& node, Check*
   probe.set_passes(static_cast<uint32_t>(fields.Number("SuccessBeforePassing", UINT32_MAX)));
   probe.set_failures(static_cast<uint32_t>(fields.Number("FailuresBeforeCritical", UINT32_MAX)));
   probe.set_skips_verify(fields.Flag("TLSSkipVerify"));
-  probe.set_registrant(node);
+  probe.set_runs_on_agent(from.is_agent);
+  if (!from.is_agent) probe.set_registrant(from.node);
+  if (fields.Has("Args")) {
+    check->set_kind(Check::SCRIPT);
+    if (timeout_ms == 0) probe.set_timeout_ms(30'000);
+    return absl::OkStatus();
+  }
   check->set_kind(fields.Has("HTTP") ? Check::HTTP : fields.Has("TCP") ? Check::TCP : Check::GRPC);
   if (check->kind() == Check::HTTP) return ReadHttpProbe(fields, &probe);
   std::string target = fields.Text("TCP", fields.Text("GRPC"));
@@ -122,11 +128,12 @@ absl::StatusOr<Check> ReadFixedCheck(const JsonFields& fields) {
   return check;
 }
 
-absl::StatusOr<Check> ReadCheck(const JsonFields& fields, const std::string& node) {
+absl::StatusOr<Check> ReadCheck(const JsonFields& fields, const Registrant& from) {
   for (const char* name : {"Args", "ScriptArgs", "Script", "DockerContainerID", "OSService"}) {
-    if (fields.Has(name))
+    if (fields.Has(name) && (from.file.empty() || std::string_view(name) != "Args"))
       return InvalidCheck(
-          absl::StrCat("Keel runs no scripts (", name, "); use `keelctl service run --check-command` or a TTL check"));
+          absl::StrCat("Keel runs no scripts (", name,
+                       "), except for the args in a file of `keelctl agent`; use that, or a TTL check"));
   }
   for (const char* name : {"UDP", "H2PING", "AliasService", "AliasNode", "TLSServerName"}) {
     if (fields.Has(name)) return NotServedError(absl::StrCat("checks with ", name));
@@ -135,25 +142,47 @@ absl::StatusOr<Check> ReadCheck(const JsonFields& fields, const std::string& nod
   if (const absl::Duration after = fields.Duration("DeregisterCriticalServiceAfter"); after > absl::ZeroDuration()) {
     check.set_remove_after_ms(ToMilliseconds(std::max(after, absl::Minutes(1))));
   }
+  check.set_file(from.file);
   check.set_kind(Check::TTL);
   check.set_period_ms(ToMilliseconds(fields.Duration("TTL")));
-  const int kinds = (check.period_ms() > 0) + fields.Has("HTTP") + fields.Has("TCP") + fields.Has("GRPC");
+  const int kinds =
+      (check.period_ms() > 0) + fields.Has("HTTP") + fields.Has("TCP") + fields.Has("GRPC") + fields.Has("Args");
   if (kinds != 1)
     return InvalidCheck(kinds == 0 ? "TTL must be > 0 for TTL checks" : "give only one of TTL, HTTP, TCP and GRPC");
-  if (check.period_ms() == 0) KEEL_RETURN_IF_ERROR(ReadProbe(fields, node, &check));
+  if (check.period_ms() == 0) KEEL_RETURN_IF_ERROR(ReadProbe(fields, from, &check));
   return check;
 }
 
-std::vector<JsonFields> CheckFields(const JsonFields& fields) {
-  std::vector<JsonFields> checks = fields.Objects("Checks");
-  // Some clients send a check with empty fields when there is none.
-  const JsonFields single = fields.Object("Check");
-  for (const auto& [name, value] : single.json().items()) {
-    if (!single.Has(name) || value == 0) continue;
-    checks.insert(checks.begin(), single);
-    break;
+// Rebuilds the Definition of a check in the catalog, so that each field has the type that clients expect.
+absl::StatusOr<std::string> ReadDefinition(const JsonFields& fields) {
+  constexpr size_t kDefinitionBytesMax = 8u << 10;
+  rest::Json definition;
+  for (const char* name : {"HTTP", "Method", "Body", "TCP", "UDP", "GRPC", "TLSServerName"}) {
+    if (fields.Has(name)) definition[name] = fields.Text(name);
   }
-  return checks;
+  for (const char* name : {"TLSSkipVerify", "TCPUseTLS", "GRPCUseTLS"}) {
+    if (fields.Flag(name)) definition[name] = true;
+  }
+  for (const char* name : {"Interval", "Timeout", "DeregisterCriticalServiceAfter"}) {
+    if (fields.Duration(name) > absl::ZeroDuration()) definition[name] = absl::FormatDuration(fields.Duration(name));
+  }
+  const JsonFields headers = fields.Object("Header");
+  for (const auto& [name, values] : headers.json().items()) definition["Header"][name] = headers.Texts(name);
+  std::string text = definition.is_null() ? "" : definition.dump();
+  if (text.size() > kDefinitionBytesMax)
+    return InvalidCheck(absl::StrCat("its Definition has more than ", kDefinitionBytesMax, " bytes"));
+  return text;
+}
+
+// An agent tags a service's IP address for both networks, unless the definition does.
+void TagOwnAddress(Registration* instance) {
+  const std::optional<IpAddress> ip = IpAddress::Parse(instance->address());
+  if (!ip.has_value()) return;
+  rest::Json addresses = rest::ParseJson(instance->tagged_addresses()).value_or(rest::Json());
+  for (const char* network : {"lan_ipv", "wan_ipv"})
+    addresses.emplace(absl::StrCat(network, ip->is_v4() ? 4 : 6),
+                      rest::Json{{"Address", instance->address()}, {"Port", instance->port()}});
+  instance->set_tagged_addresses(addresses.dump());
 }
 
 // Calls `read`. A field of a wrong type is reported first, because it may have caused the other error.
@@ -168,20 +197,24 @@ absl::StatusOr<consulpb::Request> ReadRequest(
 
 }  // namespace
 
-absl::StatusOr<consulpb::Request> ParseAgentService(const rest::Json& body, const std::string& node) {
-  return ReadRequest(body, [&node](const JsonFields& fields, consulpb::Request* request) -> absl::Status {
+absl::StatusOr<consulpb::Request> ParseAgentService(const rest::Json& body, const Registrant& from) {
+  return ReadRequest(body, [&from](const JsonFields& fields, consulpb::Request* request) -> absl::Status {
     consulpb::Add& add = *request->mutable_add();
-    add.set_node(node);
+    add.set_node(from.node);
     add.set_keeps_health(true);
-    KEEL_ASSIGN_OR_RETURN(const Registration instance, ReadService(fields, "Name"));
+    KEEL_ASSIGN_OR_RETURN(Registration instance, ReadService(fields, "Name"));
+    instance.set_file(from.file);
+    TagOwnAddress(&instance);
+    add.set_replaces_twins(true);
     *add.add_registrations() = instance;
     KEEL_RETURN_IF_ERROR(Validate(add));  // Each check repeats the instance's names.
     const std::vector<JsonFields> checks = CheckFields(fields);
     for (const JsonFields& each : checks) {
       Check& check = *add.add_checks();
-      KEEL_ASSIGN_OR_RETURN(check, ReadCheck(each, node));
+      KEEL_ASSIGN_OR_RETURN(check, ReadCheck(each, from));
       const std::string number = checks.size() > 1 ? absl::StrCat(":", add.checks_size()) : "";
       check.set_id(each.Text("CheckID", absl::StrCat("service:", instance.id(), number)));
+      if (!from.file.empty()) check.set_id(each.Text("ID", check.id()));
       check.set_name(each.Text("Name", absl::StrCat("Service '", instance.service(), "' check")));
       check.set_service_id(instance.id());
     }
@@ -189,16 +222,17 @@ absl::StatusOr<consulpb::Request> ParseAgentService(const rest::Json& body, cons
   });
 }
 
-absl::StatusOr<consulpb::Request> ParseAgentCheck(const rest::Json& body, const std::string& node) {
-  return ReadRequest(body, [&node](const JsonFields& fields, consulpb::Request* request) -> absl::Status {
-    if (!fields.Has("Name")) return absl::InvalidArgumentError("Missing check name");
+absl::StatusOr<consulpb::Request> ParseAgentCheck(const rest::Json& body, const Registrant& from) {
+  return ReadRequest(body, [&from](const JsonFields& fields, consulpb::Request* request) -> absl::Status {
+    if (!fields.Has("Name") && (from.file.empty() || !fields.Has("ID")))
+      return absl::InvalidArgumentError("Missing check name");
     consulpb::Add& add = *request->mutable_add();
-    add.set_node(node);
+    add.set_node(from.node);
     add.set_keeps_health(true);
     Check& check = *add.add_checks();
-    KEEL_ASSIGN_OR_RETURN(check, ReadCheck(fields, node));
+    KEEL_ASSIGN_OR_RETURN(check, ReadCheck(fields, from));
     check.set_id(fields.Text("ID", check.id()));
-    return absl::OkStatus();
+    return RefuseBuiltInCheck(check.id());
   });
 }
 
@@ -222,7 +256,9 @@ absl::StatusOr<consulpb::Request> ParseCatalogRegistration(const rest::Json& bod
       KEEL_ASSIGN_OR_RETURN(*add.add_registrations(), ReadService(fields.Object("Service"), "Service"));
     }
     for (const JsonFields& check : CheckFields(fields)) {
-      KEEL_ASSIGN_OR_RETURN(*add.add_checks(), ReadFixedCheck(check));
+      Check& added = *add.add_checks();
+      KEEL_ASSIGN_OR_RETURN(added, ReadFixedCheck(check));
+      KEEL_ASSIGN_OR_RETURN(*added.mutable_definition(), ReadDefinition(check.Object("Definition")));
     }
     return absl::OkStatus();
   });
@@ -292,6 +328,22 @@ absl::StatusOr<consulpb::Health> ParseHealth(const std::string& name) {
 
 absl::Status NotServedError(const std::string& what) {
   return absl::UnimplementedError("Keel does not serve " + what + "; docs/consul.md lists its differences from Consul");
+}
+
+std::vector<JsonFields> CheckFields(const JsonFields& fields) {
+  std::vector<JsonFields> checks = fields.Objects("Checks");
+  // Some clients send a check with empty fields when there is none.
+  const JsonFields single = fields.Object("Check");
+  for (const auto& [name, value] : single.json().items()) {
+    if (!single.Has(name) || value == 0) continue;
+    checks.insert(checks.begin(), single);
+    break;
+  }
+  return checks;
+}
+
+absl::Status RefuseBuiltInCheck(const std::string& id) {
+  return id == kSerfHealth ? InvalidCheck("serfHealth is built in; choose another ID") : absl::OkStatus();
 }
 
 }  // namespace keel::server::consul

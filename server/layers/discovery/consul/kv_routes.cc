@@ -7,6 +7,7 @@
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/consul/api_call.h"
 #include "server/layers/discovery/consul/definitions.h"
+#include "server/layers/discovery/consul/field_names.h"
 #include "server/layers/discovery/consul/shapes.h"
 #include "server/layers/discovery/model/entries.h"
 #include "server/layers/discovery/model/layout.h"
@@ -139,7 +140,7 @@ absl::Status DeleteKey(ApiCall& call) {
 
 absl::Status RunTxn(ApiCall& call) {
   if (call.request.body.size() > kValueBytesMax) return RefuseAsTooLarge(call);
-  KEEL_ASSIGN_OR_RETURN(const rest::Json body, rest::ParseJson(call.request.body));
+  KEEL_ASSIGN_OR_RETURN(const rest::Json body, ParseBody(call.request.body, Body::kTxn));
   KEEL_ASSIGN_OR_RETURN(consulpb::Request request, ParseTxn(body));
   request.set_opens_unowned_sessions(call.options.opens_unowned_sessions);
   if (const int count = request.txn().operations_size(); count > kTxnOperationsMax) {

@@ -4,9 +4,11 @@
 #include "base/status_macros.h"
 #include "server/layers/discovery/checks/address_rule.h"
 #include "server/layers/discovery/checks/probe.h"
+#include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/layers/discovery/consul/api_call.h"
 #include "server/layers/discovery/consul/definitions.h"
-#include "server/layers/discovery/listings.h"
+#include "server/layers/discovery/consul/field_names.h"
+#include "server/layers/discovery/consul/locate.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/maintenance.h"
 #include "server/layers/discovery/model/registrations.h"
@@ -19,7 +21,7 @@ absl::Status CheckTargets(const ApiCall& call, const consulpb::Add& add, const s
   for (const consulpb::Check& check : add.checks()) {
     const std::string host = HostOfUrl(check.probe().url());
     const std::optional<IpAddress> address = IpAddress::Parse(host);
-    if (!address.has_value() || std::ranges::count(kLocalHosts, host) > 0) continue;
+    if (call.is_agent || !address.has_value() || std::ranges::count(kLocalHosts, host) > 0) continue;
     KEEL_RETURN_IF_ERROR((AddressRule{instance, call.node, call.options.check_networks}.Check(host, *address)));
   }
   return absl::OkStatus();
@@ -33,8 +35,13 @@ consulpb::Request Removal(const std::string& node, const std::string& id, const 
   return request;
 }
 
-absl::StatusOr<rest::Json> CatalogBody(const ApiCall& call) {
-  KEEL_ASSIGN_OR_RETURN(rest::Json body, rest::ParseJson(call.request.body));
+Registrant RegistrantOf(const ApiCall& call) {
+  constexpr size_t kFileBytesMax = 1024;
+  return {call.node, call.is_agent, call.is_agent ? HeaderOf(call.request, kFileHeader).substr(0, kFileBytesMax) : ""};
+}
+
+absl::StatusOr<rest::Json> CatalogBody(const ApiCall& call, Body kind) {
+  KEEL_ASSIGN_OR_RETURN(rest::Json body, ParseBody(call.request.body, kind));
   absl::Status error;
   const std::string& own = call.options.datacenter;
   if (rest::JsonFields(body, &error).Text("Datacenter", own) != own)
@@ -46,8 +53,8 @@ absl::StatusOr<rest::Json> CatalogBody(const ApiCall& call) {
 }  // namespace
 
 absl::Status RegisterService(ApiCall& call) {
-  KEEL_ASSIGN_OR_RETURN(const rest::Json body, rest::ParseJson(call.request.body));
-  KEEL_ASSIGN_OR_RETURN(consulpb::Request request, ParseAgentService(body, call.node));
+  KEEL_ASSIGN_OR_RETURN(const rest::Json body, ParseBody(call.request.body, Body::kService));
+  KEEL_ASSIGN_OR_RETURN(consulpb::Request request, ParseAgentService(body, RegistrantOf(call)));
   KEEL_ASSIGN_OR_RETURN(const bool replaces, call.Flag("replace-existing-checks"));
   request.mutable_add()->set_drops_other_checks(replaces);
   KEEL_RETURN_IF_ERROR(CheckTargets(call, request.add(), request.add().registrations(0).address()));
@@ -56,49 +63,52 @@ absl::Status RegisterService(ApiCall& call) {
 }
 
 absl::Status DeregisterService(ApiCall& call) {
-  call.ReadThenChange(
-      Removal(call.node, call.subject, ""), {}, [&call](rest::Reading& reading, consulpb::Request* request) {
-        // An id that only one node has can be removed from anywhere.
-        const auto instances = InstancesWithId(reading, call.subject, 2);
-        if (instances.size() == 1) request->mutable_remove()->set_node(instances.front().node());
-        if (instances.size() < 2 || reading.keys().Has(RegistrationKey(call.node, call.subject)))
-          return absl::OkStatus();
-        return absl::NotFoundError(absl::StrCat("Unknown service ID \"", call.subject, "\" on the node ", call.node,
-                                                ", and several others have it; use catalog/deregister"));
-      });
+  call.ReadThenChange({}, {}, [&call](rest::Reading& reading, consulpb::Request* request) -> absl::Status {
+    KEEL_ASSIGN_OR_RETURN(const std::string node, NodeOfInstance(call, reading, call.subject));
+    *request = Removal(node, call.subject, "");
+    return absl::OkStatus();
+  });
   return absl::OkStatus();
 }
 
 absl::Status RegisterCheck(ApiCall& call) {
-  KEEL_ASSIGN_OR_RETURN(const rest::Json body, rest::ParseJson(call.request.body));
-  KEEL_ASSIGN_OR_RETURN(const consulpb::Request draft, ParseAgentCheck(body, call.node));
-  call.ReadThenChange(draft, {}, [&call](rest::Reading& reading, consulpb::Request* request) {
-    const auto owner =
-        reading.keys().Load<consulpb::Registration>(RegistrationKey(call.node, request->add().checks(0).service_id()));
+  KEEL_ASSIGN_OR_RETURN(const rest::Json body, ParseBody(call.request.body, Body::kCheck));
+  KEEL_ASSIGN_OR_RETURN(const consulpb::Request draft, ParseAgentCheck(body, RegistrantOf(call)));
+  call.ReadThenChange(draft, {}, [&call](rest::Reading& reading, consulpb::Request* request) -> absl::Status {
+    const std::string& id = request->add().checks(0).service_id();
+    const std::string node = NodeOfInstance(call, reading, id).value_or(call.node);
+    request->mutable_add()->set_node(node);
+    const auto owner = reading.keys().Load<consulpb::Registration>(RegistrationKey(node, id));
+    if (owner.has_value()) KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kWrite, *owner)));
     return CheckTargets(call, request->add(), owner.has_value() ? owner->address() : "");
   });
   return absl::OkStatus();
 }
 
 absl::Status DeregisterCheck(ApiCall& call) {
-  call.Change(Removal(call.node, "", call.subject), HttpResponse());
+  KEEL_RETURN_IF_ERROR(RefuseBuiltInCheck(call.subject));
+  call.ReadThenChange({}, {}, [&call](rest::Reading& reading, consulpb::Request* request) {
+    *request = Removal(NodeOfCheck(call, reading, call.subject), "", call.subject);
+    return absl::OkStatus();
+  });
   return absl::OkStatus();
 }
 
 absl::Status FeedCheck(ApiCall& call, consulpb::Health health, const std::string& output) {
-  call.Heartbeat(
-      [&call, health, output = output.substr(0, kCheckOutputBytesMax)](rest::Reading&, consulpb::Report* report) {
-        report->set_node(call.node);
-        report->set_check(call.subject);
-        report->set_health(health);
-        report->set_output(output);
-        return absl::OkStatus();
-      });
+  KEEL_RETURN_IF_ERROR(RefuseBuiltInCheck(call.subject));
+  call.Heartbeat([&call, health, output = output.substr(0, kCheckOutputBytesMax)](rest::Reading& reading,
+                                                                                  consulpb::Report* report) {
+    report->set_node(NodeOfCheck(call, reading, call.subject));
+    report->set_check(call.subject);
+    report->set_health(health);
+    report->set_output(output);
+    return absl::OkStatus();
+  });
   return absl::OkStatus();
 }
 
 absl::Status UpdateCheck(ApiCall& call) {
-  KEEL_ASSIGN_OR_RETURN(const rest::Json body, rest::ParseJson(call.request.body));
+  KEEL_ASSIGN_OR_RETURN(const rest::Json body, ParseBody(call.request.body, Body::kCheckUpdate));
   absl::Status error;
   const rest::JsonFields fields(body, &error);
   KEEL_ASSIGN_OR_RETURN(const consulpb::Health health, ParseHealth(fields.Text("Status")));
@@ -109,23 +119,32 @@ absl::Status UpdateCheck(ApiCall& call) {
 absl::Status SetMaintenance(ApiCall& call) {
   if (call.query.First("enable").empty()) return absl::InvalidArgumentError("Missing value for enable");
   KEEL_ASSIGN_OR_RETURN(const bool enables, call.Flag("enable"));
-  const consulpb::Request draft = MaintenanceRequest(call.node, call.subject, enables, call.query.First("reason"));
-  call.ReadThenChange(draft, {}, [&call](rest::Reading& reading, consulpb::Request*) {
-    if (call.subject.empty() || reading.keys().Has(RegistrationKey(call.node, call.subject))) return absl::OkStatus();
+  call.ReadThenChange({}, {}, [&call, enables](rest::Reading& reading, consulpb::Request* request) -> absl::Status {
+    const std::string node = NodeOfInstance(call, reading, call.subject).value_or(call.node);
+    *request = MaintenanceRequest(node, call.subject, enables, call.query.First("reason"));
+    if (call.subject.empty() || reading.keys().Has(RegistrationKey(node, call.subject))) return absl::OkStatus();
     return absl::NotFoundError("No service registered with ID \"" + call.subject + "\"");
   });
   return absl::OkStatus();
 }
 
 absl::Status RegisterInCatalog(ApiCall& call) {
-  KEEL_ASSIGN_OR_RETURN(const rest::Json body, CatalogBody(call));
+  KEEL_ASSIGN_OR_RETURN(const rest::Json body, CatalogBody(call, Body::kCatalogRegistration));
   KEEL_ASSIGN_OR_RETURN(const consulpb::Request request, ParseCatalogRegistration(body));
-  call.Change(request, rest::JsonResponse("true"));
+  // An instance takes an id on its node, and shows the node to its team.
+  const bool is_open = call.options.callers.opens_names || request.add().node() == call.address;
+  const bool needs_node =
+      !is_open && request.add().registrations_size() == 1 && !request.add().registrations(0).id().empty();
+  const auto change = [&call, request] { call.Change(request, rest::JsonResponse("true")); };
+  const auto look = [key = kNodeRightsPrefix + request.add().node()](rest::Reading& reading) {
+    return reading.Authorize(NeedsOfKey(Access::kWrite, key));
+  };
+  needs_node ? call.Read(rest::NeedsToList({}), Consistency::kLinearizable, look, change) : change();
   return absl::OkStatus();
 }
 
 absl::Status DeregisterFromCatalog(ApiCall& call) {
-  KEEL_ASSIGN_OR_RETURN(const rest::Json body, CatalogBody(call));
+  KEEL_ASSIGN_OR_RETURN(const rest::Json body, CatalogBody(call, Body::kCatalogRemoval));
   absl::Status error;
   const rest::JsonFields fields(body, &error);
   const consulpb::Request request =

@@ -7,6 +7,7 @@
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/consul/api_call.h"
 #include "server/layers/discovery/consul/definitions.h"
+#include "server/layers/discovery/consul/locate.h"
 #include "server/layers/discovery/consul/shapes.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/sessions.h"
@@ -48,7 +49,21 @@ absl::Status OpenSession(ApiCall& call) {
   KEEL_ASSIGN_OR_RETURN(consulpb::Request request, ParseSession(body, call.node));
   const std::string id = NewSessionId();
   request.mutable_create_session()->set_id(id);
-  call.Change(request, rest::JsonResponse(absl::StrCat(R"({"ID":")", id, R"("})")));
+  const HttpResponse created = rest::JsonResponse(absl::StrCat(R"({"ID":")", id, R"("})"));
+  const consulpb::Session& session = request.create_session();
+  std::string check = session.service_checks().empty() ? "" : session.service_checks(0);
+  for (const std::string& each : session.node_checks()) {
+    if (each != kSerfHealth) check = each;
+  }
+  if (check.empty() || call.is_agent || session.node() != call.node) {
+    call.Change(request, created);
+    return absl::OkStatus();
+  }
+  // The check's instance may have been registered from another address.
+  call.ReadThenChange(request, created, [&call, check](rest::Reading& reading, consulpb::Request* located) {
+    located->mutable_create_session()->set_node(NodeOfCheck(call, reading, check));
+    return absl::OkStatus();
+  });
   return absl::OkStatus();
 }
 

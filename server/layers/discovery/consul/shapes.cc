@@ -2,6 +2,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
+#include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
 
@@ -21,13 +22,18 @@ Json MetaJson(const Registration& owner) {
   return meta;
 }
 
-Json TaggedAddressesJson(const Registration& owner) {
-  const absl::StatusOr<Json> parsed = rest::ParseJson(owner.tagged_addresses());
+Json StoredObject(const std::string& text) {
+  const absl::StatusOr<Json> parsed = rest::ParseJson(text);
   return parsed.ok() && parsed->is_object() ? *parsed : Json::object();
 }
 
 Json CheckJson(const Registration& owner, const consulpb::Check& check) {
-  const bool has_type = check.kind() != consulpb::Check::FIXED;
+  const Json definition = StoredObject(check.definition());
+  const bool has_type = check.kind() != consulpb::Check::FIXED && check.id() != kSerfHealth;
+  std::string type = has_type ? consulpb::Check::Kind_Name(check.kind()) : "";
+  for (const char* name : {"GRPC", "TCP", "HTTP"}) {
+    if (definition.contains(name) && definition.contains("Interval")) type = name;
+  }
   return Json::object_t{{"Node", owner.node()},
                         {"CheckID", check.id()},
                         {"Name", check.name()},
@@ -37,17 +43,13 @@ Json CheckJson(const Registration& owner, const consulpb::Check& check) {
                         {"ServiceID", owner.id()},
                         {"ServiceName", owner.service()},
                         {"ServiceTags", TextsJson(owner.tags())},
-                        {"Type", has_type ? absl::AsciiStrToLower(consulpb::Check::Kind_Name(check.kind())) : ""},
-                        {"Definition", Json::object()},
+                        {"Type", absl::AsciiStrToLower(type)},
+                        {"Definition", definition},
                         {"CreateIndex", check.create_index()},
                         {"ModifyIndex", check.modify_index()}};
 }
 
 }  // namespace
-
-const char* HealthName(consulpb::Health health) {
-  return health == consulpb::PASSING ? "passing" : health == consulpb::WARNING ? "warning" : "critical";
-}
 
 Json EntryJson(const consulpb::Entry& entry) {
   Json json = Json::object_t{{"Key", entry.key()},
@@ -82,7 +84,7 @@ Json NodeJson(const Registration& node, const std::string& datacenter) {
                         {"Node", node.node()},
                         {"Address", HostOf(node, node)},
                         {"Datacenter", datacenter},
-                        {"TaggedAddresses", TaggedAddressesJson(node)},
+                        {"TaggedAddresses", StoredObject(node.tagged_addresses())},
                         {"Meta", MetaJson(node)},
                         {"CreateIndex", node.create_index()},
                         {"ModifyIndex", node.modify_index()}};
@@ -95,7 +97,7 @@ Json ServiceJson(const Registration& instance) {
       {"Service", instance.service()},
       {"Tags", TextsJson(instance.tags())},
       {"Address", instance.address()},
-      {"TaggedAddresses", TaggedAddressesJson(instance)},
+      {"TaggedAddresses", StoredObject(instance.tagged_addresses())},
       {"Meta", MetaJson(instance)},
       {"Port", instance.port()},
       {"Weights", Json::object_t{{"Passing", instance.passing_weight()}, {"Warning", instance.warning_weight()}}},
@@ -109,11 +111,12 @@ Json ServiceJson(const Registration& instance) {
 Json ChecksJson(const Registration& owner) {
   Json checks = Json::array();
   for (const consulpb::Check& check : owner.checks()) checks.push_back(CheckJson(owner, check));
-  if (owner.id().empty()) {
+  if (owner.id().empty() && FindCheck(owner, kSerfHealth) == nullptr &&
+      (owner.address().empty() || IsCallersNode(owner))) {
     consulpb::Check serf;
     serf.set_id(kSerfHealth);
     serf.set_name("Serf Health Status");
-    serf.set_output("Keel does not check nodes");
+    serf.set_output("Keel does not check a node that has no agent");
     checks.push_back(CheckJson(owner, serf));
   }
   return checks;

@@ -8,13 +8,11 @@
 
 namespace keel::server::consul {
 
-const char* HealthName(consulpb::Health health);
-
 rest::Json EntryJson(const consulpb::Entry& entry);
 rest::Json SessionJson(const consulpb::Session& session);
 rest::Json NodeJson(const consulpb::Registration& node, const std::string& datacenter);
 rest::Json ServiceJson(const consulpb::Registration& instance);
-// Returns the checks of an instance, or those of a node with its serfHealth.
+// Returns the checks of an instance, or those of a node. A caller's node has a serfHealth that always passes.
 rest::Json ChecksJson(const consulpb::Registration& owner);
 // These two return an entry of health/service, and one of catalog/service.
 rest::Json HealthEntryJson(const Listing& listing, const std::string& datacenter);

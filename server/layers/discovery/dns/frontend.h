@@ -22,6 +22,7 @@ class Frontend {
     std::string user;
     // Until this is true after a start, the state may be older than what the member has answered before.
     std::function<bool()> has_caught_up;
+    consul::ListServers servers;
   };
 
   Frontend(Options options, Store* store, Metrics* metrics);
@@ -31,7 +32,9 @@ class Frontend {
 
  private:
   std::string Answer(std::string_view packet, Transport transport, const std::string& sender);
-  absl::StatusOr<CatalogReader::Instances> Find(const std::string& sender, const std::string& service);
+  // Returns what `read` finds in the catalog, and logs a failure.
+  template <typename Read>
+  auto Find(const std::string& sender, const Labels& name, Read read) -> decltype(read(Caller()));
 
   const Options options_;
   const Clock& clock_;

@@ -18,7 +18,7 @@ constexpr size_t kEdnsBytesMax = 8192;  // HAProxy asks for this much.
 constexpr size_t kTcpBytesMax = 65535;
 constexpr size_t kOptRecordBytes = 11;
 constexpr size_t kRecordFieldBytes = 10;  // Type, class, TTL and length.
-constexpr size_t kPointerBytes = 2;       // An answer's name points at the question's.
+constexpr size_t kPointerBytes = 2;       // An answer's name points at the question's, or at a CNAME's target.
 
 using Packet = std::unique_ptr<ldns_pkt, decltype(&ldns_pkt_free)>;
 
@@ -72,6 +72,16 @@ ldns_rr* NewAnswer(const std::string& owner, const Record& record) {
   switch (record.type) {
     case Type::kSoa:
       return NewSoa(owner);
+    case Type::kTxt: {
+      ldns_rr* const texts = NewRecord(owner, record.type, {});
+      for (size_t at = 0; at == 0 || at < record.text.size(); at += UINT8_MAX) {
+        const std::string part = record.text.substr(at, UINT8_MAX);
+        ldns_rr_push_rdf(texts, Field(LDNS_RDF_TYPE_STR, static_cast<char>(part.size()) + part));
+      }
+      return texts;
+    }
+    case Type::kNs:
+    case Type::kPtr:
     case Type::kCname:
       return NewRecord(owner, record.type, {NameField(WireName(record.target))});
     case Type::kSrv:
@@ -101,16 +111,17 @@ void AddSections(const Query& query, const Reply& reply, ldns_pkt* packet) {
   size_t space = query.reply_bytes_max - LDNS_HEADER_SIZE - query.name_as_sent.size() - 2 * sizeof(uint16_t) -
                  (query.has_edns ? kOptRecordBytes : 0);
   for (const Record& record : reply.answers) {
-    if (!AddIfItFits(packet, LDNS_SECTION_ANSWER, NewAnswer(query.name_as_sent, record), &space)) {
+    if (!AddIfItFits(packet, LDNS_SECTION_ANSWER,
+                     NewAnswer(record.owner.empty() ? query.name_as_sent : WireName(record.owner), record), &space)) {
       return ldns_pkt_set_tc(packet, true);
     }
   }
   if (reply.answers.empty() && !reply.zone.empty()) {
     AddIfItFits(packet, LDNS_SECTION_AUTHORITY, NewSoa(WireName(reply.zone)), &space);
   }
-  std::set<std::string_view> added;
+  std::set<Labels> added;
   for (const Record& record : reply.answers) {
-    if (record.type != Type::kSrv || record.address.empty() || !added.insert(record.address).second) continue;
+    if (record.target.empty() || record.address.empty() || !added.insert(record.target).second) continue;
     if (!AddIfItFits(packet, LDNS_SECTION_ADDITIONAL, NewAddress(WireName(record.target), record.address), &space))
       return;
   }
@@ -138,7 +149,9 @@ Rcode ReadQuestion(const uint8_t* wire, size_t size, Query* query) {
       std::max(query->reply_bytes_max, std::min<size_t>(ldns_pkt_edns_udp_size(parsed), kEdnsBytesMax));
   if (ldns_pkt_edns_version(parsed) != 0) return Rcode::kBadVers;
   const bool is_transfer = type == LDNS_RR_TYPE_AXFR || type == LDNS_RR_TYPE_IXFR;
-  return is_transfer || query->record_class != LDNS_RR_CLASS_IN ? Rcode::kRefused : Rcode::kOk;
+  return is_transfer || (query->record_class != LDNS_RR_CLASS_IN && query->record_class != LDNS_RR_CLASS_ANY)
+             ? Rcode::kRefused
+             : Rcode::kOk;
 }
 
 }  // namespace

@@ -13,7 +13,17 @@
 namespace keel::server::dns {
 
 enum class Transport { kUdp, kTcp };
-enum class Type : uint16_t { kA = 1, kCname = 5, kSoa = 6, kAaaa = 28, kSrv = 33, kAny = 255 };
+enum class Type : uint16_t {
+  kA = 1,
+  kNs = 2,
+  kCname = 5,
+  kSoa = 6,
+  kPtr = 12,
+  kTxt = 16,
+  kAaaa = 28,
+  kSrv = 33,
+  kAny = 255
+};
 enum class Rcode : uint8_t {
   kOk = 0,
   kFormErr = 1,
@@ -41,14 +51,16 @@ struct Query {
   Rcode objection = Rcode::kOk;  // The reply, if the query is not one that this server answers.
 };
 
-// An A or AAAA record has `address`, a CNAME `target`, and an SRV record `target` and the numbers. An SRV record with
-// an address also gets an additional record for its target.
+// An A or AAAA record has `address`, a TXT record `text`, an SRV record `target` and the numbers, and the others
+// `target`. A record with both a target and an address also gets an additional record for its target.
 struct Record {
   Type type = Type::kA;
   std::string address;
   Labels target;
   uint16_t port = 0;
   uint16_t weight = 0;
+  std::string text = {};
+  Labels owner = {};  // It is empty for the question's name.
 };
 
 struct Reply {

@@ -1,5 +1,6 @@
 #include "server/layers/discovery/dns/names.h"
 
+#include <arpa/inet.h>
 #include <algorithm>
 #include <utility>
 #include "absl/strings/ascii.h"
@@ -45,15 +46,32 @@ Subject::Kind ReadService(const Labels& name, Subject* subject) {
     subject->service = name.back();
     subject->tag = absl::StrJoin(name.begin(), name.end() - 1, ".");
   }
-  return IsHostLabel(subject->service) ? Subject::Kind::kService : Subject::Kind::kNothing;
+  const bool is_name = !subject->service.empty() && subject->service.find_first_of("/%") == std::string::npos;
+  return is_name ? Subject::Kind::kService : Subject::Kind::kNothing;
 }
 
 Subject::Kind ReadBelowConsul(Labels name, const std::string& datacenter, Subject* subject) {
   ConsumeSuffix({datacenter}, &name);
   if (ConsumeSuffix({"addr"}, &name)) return ReadAddress(name, subject);
+  if (ConsumeSuffix({"node"}, &name)) {
+    subject->node = absl::StrJoin(name, ".");
+    return name.empty() ? Subject::Kind::kBranch : Subject::Kind::kNode;
+  }
   // The form of RFC 2782 may leave "service" out.
   const bool is_service = name.empty() || name.back().starts_with('_') || ConsumeSuffix({"service"}, &name);
-  return is_service ? ReadService(name, subject) : Subject::Kind::kNothing;
+  if (is_service) return ReadService(name, subject);
+  const bool is_remote = name.size() > 2 && (name.end()[-2] == "service" || name.end()[-2] == "node");
+  return is_remote ? Subject::Kind::kOtherDatacenter : Subject::Kind::kNothing;
+}
+
+// Returns the bytes of the address, or an empty string.
+std::string ReadReverse(Labels name) {
+  if (char bytes[4]; ConsumeSuffix({"in-addr", "arpa"}, &name))
+    return {bytes,
+            inet_pton(AF_INET, absl::StrJoin(name.rbegin(), name.rend(), ".").c_str(), bytes) == 1 ? sizeof bytes : 0};
+  if (!ConsumeSuffix({"ip6", "arpa"}, &name) || name.size() != 32) return "";
+  const std::string hex = absl::StrJoin(name.rbegin(), name.rend(), "");
+  return hex.size() == 32 && std::ranges::all_of(hex, absl::ascii_isxdigit) ? absl::HexStringToBytes(hex) : "";
 }
 
 }  // namespace
@@ -76,6 +94,8 @@ Subject SubjectOf(Labels name, const Zones& zones) {
     subject.address_zone.insert(subject.address_zone.end(), zones.own.begin(), zones.own.end());
     if (name.empty()) return subject;
     subject.kind = ConsumeSuffix({"addr"}, &name) ? ReadAddress(name, &subject) : ReadService(name, &subject);
+  } else if (subject.address = ReadReverse(name); !subject.address.empty()) {
+    subject.kind = Subject::Kind::kReverse;
   }
   return subject;
 }

@@ -28,12 +28,16 @@ struct Subject {
     kBranch,  // The name has no records, but names below it may. NXDOMAIN would deny those too (RFC 8020).
     kAddress,
     kService,
+    kNode,
+    kReverse,  // The name spells an address below in-addr.arpa or ip6.arpa.
+    kOtherDatacenter,
   };
 
   Kind kind = Kind::kForeign;
   Labels zone;
   Labels address_zone;  // The targets of SRV records are directly below this name.
   std::string address;  // 4 or 16 bytes.
+  std::string node;
   std::string service;
   std::string tag;  // Empty: any.
 };

@@ -34,14 +34,25 @@ Json ReadDataCenter(const JsonFields& fields) {
   return Json::object_t{{"@class", "com.netflix.appinfo.AmazonInfo"}, {"name", "Amazon"}, {"metadata", metadata}};
 }
 
+// Some clients read a field in any case of letters, so a second spelling would bypass the checks of the first.
+void EraseKnownFields(Json* document) {
+  constexpr char kKnown[] =
+      " @class metadata overriddenstatus hostname ipaddr vipaddress securevipaddress homepageurl statuspageurl "
+      "healthcheckurl securehealthcheckurl appgroupname asgname sid lastupdatedtimestamp lastdirtytimestamp "
+      "datacenterinfo instanceid status port secureport countryid iscoordinatingdiscoveryserver actiontype leaseinfo "
+      "app ";
+  std::erase_if(document->get_ref<Json::object_t&>(), [&kKnown](const auto& field) {
+    return absl::StrContains(kKnown, " " + absl::AsciiStrToLower(field.first) + " ");
+  });
+}
+
 // Gives each known field its one type, because a client rejects the whole registry for one malformed instance. Unknown
 // fields stay as they are.
 Json Normalized(const JsonFields& fields) {
   Json document = fields.json();
-  for (const char* name : {"metadata", "overriddenstatus", "overriddenStatus", "@class"}) document.erase(name);
+  EraseKnownFields(&document);
   for (const char* name : {"hostName", "ipAddr", "vipAddress", "secureVipAddress", "homePageUrl", "statusPageUrl",
                            "healthCheckUrl", "secureHealthCheckUrl", "appGroupName", "asgName", "sid"}) {
-    document.erase(name);
     if (fields.Has(name)) document[name] = fields.Text(name);
   }
   for (const char* name : {"lastUpdatedTimestamp", "lastDirtyTimestamp"})
@@ -72,8 +83,7 @@ Json Normalized(const JsonFields& fields) {
 // Returns the stored document, or makes one for an instance that came by another protocol.
 Json DocumentOf(const consul::Listing& listing) {
   const consulpb::Registration& instance = listing.instance;
-  absl::StatusOr<Json> stored = rest::ParseJson(instance.eureka());
-  if (stored.ok() && stored->is_object() && (*stored)["status"].is_string()) return *std::move(stored);
+  if (Json stored = StoredDocument(instance); !stored.is_null()) return stored;
   const std::string& host = consul::HostOf(instance, listing.node);
   const std::string vip = absl::AsciiStrToLower(instance.service());
   const Json document = Json::object_t{{"instanceId", instance.node() + ":" + instance.id()},
@@ -86,6 +96,20 @@ Json DocumentOf(const consul::Listing& listing) {
   return Normalized(JsonFields(document, &unused));
 }
 
+// An override counts unless the instance has since said that it is down or starting.
+std::string StatusOf(const consul::Listing& listing, const consulpb::Check* set) {
+  const consulpb::Check* const lease = listing.instance.eureka().empty()
+                                           ? nullptr
+                                           : consul::FindCheck(listing.instance, LeaseCheckId(listing.instance.id()));
+  std::string own = lease == nullptr ? "UP" : LeaseStatus(*lease);
+  if (set != nullptr && set->output() != "UP" &&
+      (lease == nullptr || own == "UP" || own == "OUT_OF_SERVICE" || set->modify_index() > lease->modify_index()))
+    return set->output();
+  const consulpb::Check& worst = consul::WorstCheck(listing.instance, listing.node);
+  if (own != "UP" || worst.health() != consulpb::CRITICAL) return own;
+  return worst.kind() == consulpb::Check::MAINTENANCE ? "OUT_OF_SERVICE" : "DOWN";
+}
+
 }  // namespace
 
 std::string CatalogId(const std::string& app, const std::string& instance_id) {
@@ -94,6 +118,33 @@ std::string CatalogId(const std::string& app, const std::string& instance_id) {
 
 bool IsStatus(const std::string& text) {
   return text == "UP" || text == "DOWN" || text == "STARTING" || text == "OUT_OF_SERVICE" || text == "UNKNOWN";
+}
+
+void SetLeaseStatus(const std::string& status, consulpb::Check* lease) {
+  lease->set_notes("The instance's status is " + status);
+  lease->set_health(status == "UP" ? consulpb::PASSING : consulpb::CRITICAL);
+}
+
+std::string LeaseStatus(const consulpb::Check& lease) {
+  const std::string status = lease.notes().substr(lease.notes().rfind(' ') + 1);
+  return IsStatus(status) ? status : "UP";
+}
+
+consulpb::Check OverrideCheck(const std::string& id, const std::string& status) {
+  consulpb::Check check;
+  check.set_id(OverrideCheckId(id));
+  check.set_name("Eureka status override");
+  check.set_service_id(id);
+  check.set_health(status == "UP" ? consulpb::PASSING : consulpb::CRITICAL);
+  check.set_output(status);
+  return check;
+}
+
+Json StoredDocument(const consulpb::Registration& instance) {
+  absl::StatusOr<Json> stored = rest::ParseJson(instance.eureka());
+  const bool is_sound =
+      stored.ok() && stored->is_object() && (*stored)["status"].is_string() && (*stored)["instanceId"].is_string();
+  return is_sound ? *std::move(stored) : Json();
 }
 
 absl::StatusOr<consulpb::Request> ParseInstance(const std::string& app, const Json& body) {
@@ -116,6 +167,7 @@ absl::StatusOr<consulpb::Request> ParseInstance(const std::string& app, const Js
   instance.set_passing_weight(1);
   instance.set_warning_weight(1);
   instance.set_eureka(document.dump());
+  instance.set_changed_at(fields.Number("lastDirtyTimestamp", INT64_MAX));
   for (const auto& [name, value] : fields.TextMap("metadata")) {
     if (name == "@class") continue;
     consulpb::Pair& pair = *instance.add_meta();
@@ -125,12 +177,13 @@ absl::StatusOr<consulpb::Request> ParseInstance(const std::string& app, const Js
   consulpb::Check& lease = *request.mutable_add()->add_checks();
   lease.set_id(LeaseCheckId(instance.id()));
   lease.set_name("Eureka lease");
-  lease.set_notes("The instance says that it is " + document["status"].get<std::string>());
   lease.set_service_id(instance.id());
   lease.set_kind(consulpb::Check::TTL);
   lease.set_period_ms(1000 * document["leaseInfo"]["durationInSecs"].get<uint64_t>());
   lease.set_expiry_removes(true);
-  lease.set_health(document["status"] == "UP" ? consulpb::PASSING : consulpb::CRITICAL);
+  SetLeaseStatus(document["status"], &lease);
+  if (const std::string set = fields.Text("overriddenStatus"); IsStatus(set) && set != "UNKNOWN")
+    *request.mutable_add()->add_checks() = OverrideCheck(instance.id(), set);
   KEEL_RETURN_IF_ERROR(error);
   return request;
 }
@@ -144,12 +197,7 @@ Json InstanceJson(const consul::Listing& listing) {
   const consulpb::Check* const set = consul::FindCheck(listing.instance, OverrideCheckId(listing.instance.id()));
   const bool is_overridden = set != nullptr && IsStatus(set->output());
   document["overriddenStatus"] = is_overridden ? set->output() : "UNKNOWN";
-  const consulpb::Check& worst = consul::WorstCheck(listing.instance, listing.node);
-  if (document["status"] == "UP" && worst.health() == consulpb::CRITICAL) {
-    document["status"] = is_overridden && set->output() != "UP"         ? set->output()
-                         : worst.kind() == consulpb::Check::MAINTENANCE ? "OUT_OF_SERVICE"
-                                                                        : "DOWN";
-  }
+  document["status"] = StatusOf(listing, is_overridden ? set : nullptr);
   return document;
 }
 

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "records/service.h"
+#include "base/status_macros.h"
 #include "server/frontend/rest/blocking_query.h"
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/eureka/instances.h"
@@ -41,23 +41,55 @@ struct Writer {
 bool IsSelected(const Selection& selection, const rest::Json& document) {
   if (selection.field.empty()) return true;
   if (!document.contains(selection.field) || !document[selection.field].is_string()) return false;
+  if (selection.shape == Selection::Shape::kInstance) return document[selection.field] == selection.value;
   const std::vector<std::string> listed = absl::StrSplit(document[selection.field].get<std::string>(), ',');
-  return document[selection.field] == selection.value || std::ranges::count(listed, selection.value) > 0;
+  return document[selection.field] == selection.value || std::ranges::any_of(listed, [&](const std::string& vip) {
+           return absl::EqualsIgnoreCase(vip, selection.value);
+         });
 }
 
-absl::StatusOr<HttpResponse> RenderRegistry(const Selection& selection, Writer writer, rest::Reading& reading) {
-  std::map<std::string, std::vector<std::string>> instances_by_app;
-  std::map<std::string, int> count_by_status;
+// Applications may share an id. The oldest instance keeps it, so that no team can take another's.
+HttpResponse RenderInstance(const Selection& selection, Writer writer, rest::Reading& reading) {
+  HttpResponse response{.status = 404};
+  uint64_t oldest = UINT64_MAX;
   consul::ForEachListing(reading, selection.app, [&](const consul::Listing& listing) {
     const rest::Json document = InstanceJson(listing);
-    if (!IsSelected(selection, document)) return;
-    ++count_by_status[document["status"]];
-    reading.Reserve(instances_by_app[document["app"]].emplace_back(writer.Value("instance", document)).size());
+    if (!IsSelected(selection, document) || listing.instance.create_index() >= oldest) return;
+    oldest = listing.instance.create_index();
+    response = writer.Document("instance", writer.Value("instance", document));
   });
-  if (instances_by_app.empty() && selection.shape != Selection::Shape::kApplications)
-    return HttpResponse{.status = 404};
-  if (selection.shape == Selection::Shape::kInstance)
-    return writer.Document("instance", instances_by_app.begin()->second.front());
+  return response;
+}
+
+absl::StatusOr<HttpResponse> RenderRegistry(const Selection& selection, Writer writer, RecentChanges* changes,
+                                            rest::Reading& reading) {
+  if (selection.shape == Selection::Shape::kInstance) return RenderInstance(selection, writer, reading);
+  // A later delta must report the removal of each instance that this answer has.
+  if (selection.app.empty()) KEEL_RETURN_IF_ERROR(changes->Refresh());
+  std::map<std::string, std::vector<std::string>> instances_by_app;
+  std::map<std::string, int> count_by_status;
+  const auto add = [&](const rest::Json& document) {
+    reading.Reserve(instances_by_app[document["app"]].emplace_back(writer.Value("instance", document)).size());
+  };
+  int64_t version = 1;
+  if (selection.shape == Selection::Shape::kDelta) {
+    version = changes->ForEach([&](const RecentChanges::Entry& entry) {
+      if (reading.is_cut() || !reading.MayRead(entry.key)) return;
+      if (entry.action != RecentChanges::kDeleted) ++count_by_status[entry.status];
+      if (entry.action.empty()) return;
+      rest::Json document = InstanceJson(entry.listing);
+      document["actionType"] = entry.action;
+      add(document);
+    });
+  } else {
+    consul::ForEachListing(reading, selection.app, [&](const consul::Listing& listing) {
+      const rest::Json document = InstanceJson(listing);
+      if (!IsSelected(selection, document)) return;
+      ++count_by_status[document["status"]];
+      add(document);
+    });
+  }
+  if (instances_by_app.empty() && selection.shape == Selection::Shape::kApplication) return HttpResponse{.status = 404};
   std::vector<std::string> apps;
   apps.reserve(instances_by_app.size());
   for (auto& [app, instances] : instances_by_app)
@@ -67,18 +99,23 @@ absl::StatusOr<HttpResponse> RenderRegistry(const Selection& selection, Writer w
   for (const auto& [status, count] : count_by_status) absl::StrAppend(&hash, status, "_", count, "_");
   return writer.Document(
       "applications",
-      writer.Group("applications", {{"versions__delta", "1"}, {"apps__hashcode", hash}}, "application", apps));
+      writer.Group("applications", {{"versions__delta", absl::StrCat(version)}, {"apps__hashcode", hash}},
+                   "application", apps));
 }
 
 }  // namespace
 
-void ReadRegistry(rest::Call& call, const Selection& selection) {
+void ReadRegistry(rest::Call& call, const Selection& selection, RecentChanges* changes) {
   const Writer writer{.is_json = absl::StrContains(HeaderOf(call.request, "Accept"), "json")};
   // Eureka's clients expect an answer also while there is no quorum.
-  rest::Answer(call, {.needs = rest::NeedsToList(records::CatalogPrefixes(selection.app)),
-                      .render = std::bind_front(RenderRegistry, selection, writer),
-                      .name = absl::StrCat(writer.is_json, call.request.path),
-                      .consistency = Consistency::kSerializable});
+  rest::BlockingQuery query{
+      .render = std::bind_front(RenderRegistry, selection, writer, changes),
+      .name = absl::StrCat(writer.is_json, selection.shape == Selection::Shape::kDelta ? changes->expiries() : 0,
+                           call.request.path),
+      .consistency = Consistency::kSerializable};
+  consul::FollowService(selection.app, &query);
+  if (rest::AcceptsGzip(call.request)) query.gzip_from_bytes = 1;
+  rest::Answer(call, std::move(query));
 }
 
 }  // namespace keel::server::eureka

@@ -2,12 +2,13 @@
 
 #include <string>
 #include "server/frontend/rest/call.h"
+#include "server/layers/discovery/eureka/recent_changes.h"
 
 namespace keel::server::eureka {
 
 // Says which instances a read is about.
 struct Selection {
-  enum class Shape { kApplications, kApplication, kInstance };
+  enum class Shape { kApplications, kApplication, kInstance, kDelta };
 
   Shape shape = Shape::kApplications;
   std::string app;    // Empty: all.
@@ -16,6 +17,6 @@ struct Selection {
 };
 
 // Answers with the selected instances, as JSON if the caller accepts that and otherwise as XML.
-void ReadRegistry(rest::Call& call, const Selection& selection);
+void ReadRegistry(rest::Call& call, const Selection& selection, RecentChanges* changes);
 
 }  // namespace keel::server::eureka

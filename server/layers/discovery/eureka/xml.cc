@@ -1,5 +1,6 @@
 #include "server/layers/discovery/eureka/xml.h"
 
+#include <expat.h>
 #include <algorithm>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
@@ -29,7 +30,66 @@ std::string XmlText(const rest::Json& value) {
       {{"&", "&amp;"}, {"<", "&lt;"}, {">", "&gt;"}, {"\"", "&quot;"}, {"\xef\xbf\xbe", ""}, {"\xef\xbf\xbf", ""}});
 }
 
+class XmlReader {
+ public:
+  absl::StatusOr<rest::Json> Read(const std::string& text) {
+    XML_Parser parser = parser_.get();
+    XML_SetUserData(parser, this);
+    XML_SetElementHandler(parser, OnStart, OnEnd);
+    XML_SetCharacterDataHandler(parser, OnText);
+    XML_SetStartDoctypeDeclHandler(parser, OnDoctype);
+    if (XML_Parse(parser, text.data(), static_cast<int>(text.size()), 1) == XML_STATUS_OK)
+      return std::move(open_.front().fields);
+    if (XML_GetErrorCode(parser) == XML_ERROR_ABORTED)
+      return absl::InvalidArgumentError(
+          absl::StrCat("the XML has a DOCTYPE, or more than ", kDepthMax, " levels or ", kValuesMax, " values"));
+    return absl::InvalidArgumentError(absl::StrCat("the XML is malformed in line ", XML_GetCurrentLineNumber(parser),
+                                                   ": ", XML_ErrorString(XML_GetErrorCode(parser))));
+  }
+
+ private:
+  static constexpr size_t kDepthMax = 12;
+  static constexpr int kValuesMax = 5000;
+  struct Element {
+    rest::Json fields;
+    std::string text;
+  };
+
+  static void OnStart(void* self, const char*, const char** attributes) {
+    XmlReader& reader = *static_cast<XmlReader*>(self);
+    rest::Json& fields = reader.open_.emplace_back().fields;
+    for (; *attributes != nullptr && ++reader.values_ <= kValuesMax; attributes += 2)
+      fields[absl::StrCat("@", attributes[0])] = attributes[1];
+    if (++reader.values_ > kValuesMax || reader.open_.size() > kDepthMax + 1)
+      XML_StopParser(reader.parser_.get(), XML_FALSE);
+  }
+
+  static void OnEnd(void* self, const char* name) {
+    std::vector<Element>& open = static_cast<XmlReader*>(self)->open_;
+    Element element = std::move(open.back());
+    open.pop_back();
+    absl::StripAsciiWhitespace(&element.text);
+    if (!element.text.empty()) (element.fields.is_null() ? element.fields : element.fields["$"]) = element.text;
+    if (!element.fields.is_null()) open.back().fields[name] = std::move(element.fields);
+  }
+
+  static void OnText(void* self, const char* text, int size) {
+    static_cast<XmlReader*>(self)->open_.back().text.append(text, static_cast<size_t>(size));
+  }
+
+  // Entities could make a small text very large.
+  static void OnDoctype(void* self, const char*, const char*, const char*, int) {
+    XML_StopParser(static_cast<XmlReader*>(self)->parser_.get(), XML_FALSE);
+  }
+
+  std::unique_ptr<XML_ParserStruct, void (*)(XML_Parser)> parser_{XML_ParserCreate(nullptr), XML_ParserFree};
+  std::vector<Element> open_ = std::vector<Element>(1);
+  int values_ = 0;
+};
+
 }  // namespace
+
+absl::StatusOr<rest::Json> ParseXml(const std::string& text) { return XmlReader().Read(text); }
 
 std::string ToXml(const std::string& name, const rest::Json& value) {
   if (!IsXmlName(name) || value.is_null()) return "";

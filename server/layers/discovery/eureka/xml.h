@@ -9,4 +9,7 @@ namespace keel::server::eureka {
 // field whose name cannot be an element's is left out.
 std::string ToXml(const std::string& name, const rest::Json& value);
 
+// Reads such XML as an object whose one field is the root. Texts are strings, and an empty element is left out.
+absl::StatusOr<rest::Json> ParseXml(const std::string& text);
+
 }  // namespace keel::server::eureka

@@ -4,35 +4,71 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/layers/discovery/model/catalog_editor.h"
+#include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
 #include "server/layers/discovery/model/sessions.h"
 
 namespace keel::server::consul {
+namespace {
 
-absl::Status AddToCatalog(const consulpb::Add& add, const CommandContext& context) {
-  KEEL_RETURN_IF_ERROR(Validate(add));
-  if (!add.former_node().empty() && add.former_node() != add.node()) {
-    CatalogEditor former(context, add.former_node());
-    for (const consulpb::Registration& given : add.registrations()) former.Edit(given.id()).reset();
-    KEEL_RETURN_IF_ERROR(former.Save());
+using ChecksById = std::map<std::string, consulpb::Check>;
+
+// Removes the request's instances from another node. From version 0.4 on, their checks come along.
+absl::Status LeaveNode(const std::string& node, const consulpb::Add& add, const CommandContext& context,
+                       ChecksById* moved) {
+  CatalogEditor former(context, node);
+  for (const consulpb::Registration& given : add.registrations()) {
+    std::optional<consulpb::Registration>& record = former.Edit(given.id());
+    if (record.has_value() && context.version >= kAgentRulesVersion) {
+      for (const consulpb::Check& check : record->checks()) moved->emplace(check.id(), check);
+    }
+    record.reset();
   }
+  return former.Save();
+}
+
+absl::Status PutRegistration(consulpb::Registration given, const consulpb::Add& add, const CommandContext& context,
+                             CatalogEditor* editor) {
+  std::optional<consulpb::Registration>& record = editor->Edit(given.id());
+  const bool has_new_rules = context.version >= kAgentRulesVersion;
+  if (has_new_rules && record.has_value() && !record->agent().empty()) {
+    if (given.agent().empty()) return absl::OkStatus();  // Only its agent describes such a node.
+    KEEL_RETURN_IF_ERROR(CheckAgentClaim(add, given, *record, context.keys));
+  }
+  given.set_node(add.node());
+  given.clear_checks();
+  if (record.has_value() && !add.drops_other_checks()) {
+    for (const consulpb::Check& check : record->checks()) {
+      if (!(has_new_rules && check.is_imported())) *given.add_checks() = check;
+    }
+  }
+  record = std::move(given);
+  return absl::OkStatus();
+}
+
+absl::Status AddToNode(const consulpb::Add& add, const ChecksById& moved, const CommandContext& context) {
   CatalogEditor editor(context, add.node());
-  std::map<std::string, consulpb::Check> checks;
+  ChecksById checks;
+  for (const auto& [id, check] : moved) {
+    if (!add.drops_other_checks() && !check.is_imported() && !context.keys.Has(CheckOwnerKey(add.node(), id)))
+      checks[id] = check;
+  }
   for (consulpb::Check check : add.checks()) {
-    if (const auto old = editor.TakeCheck(check.id()); old.has_value() && add.keeps_health()) {
+    if (check.id() == kSerfHealth && check.kind() != consulpb::Check::TTL &&
+        !ReadNode(context.keys, add.node()).agent().empty())
+      continue;
+    std::optional<consulpb::Check> old = editor.TakeCheck(check.id());
+    if (!old.has_value() && moved.contains(check.id())) old = moved.at(check.id());
+    if (old.has_value() && add.keeps_health()) {
       check.set_health(old->health());
       check.set_output(old->output());
     }
     checks[check.id()] = check;
   }
-  for (consulpb::Registration given : add.registrations()) {
+  for (const consulpb::Registration& given : add.registrations()) {
     if (given.id().empty() && add.keeps_node() && context.keys.Has(RegistrationKey(add.node(), ""))) continue;
-    std::optional<consulpb::Registration>& record = editor.Edit(given.id());
-    given.set_node(add.node());
-    given.clear_checks();
-    if (record.has_value() && !add.drops_other_checks()) *given.mutable_checks() = record->checks();
-    record = std::move(given);
+    KEEL_RETURN_IF_ERROR(PutRegistration(given, add, context, &editor));
   }
   for (const auto& [id, check] : checks) {
     KEEL_RETURN_IF_ERROR(editor.PutCheck(check));
@@ -41,9 +77,55 @@ absl::Status AddToCatalog(const consulpb::Add& add, const CommandContext& contex
   return editor.Save();
 }
 
+// Returns the stored instance if it is newer than the one that a client of Eureka has sent.
+std::optional<consulpb::Registration> NewerThan(const consulpb::Add& add, Overlay& keys) {
+  const consulpb::Registration& given = add.registrations(0);
+  if (given.changed_at() == 0) return std::nullopt;
+  for (const std::string& node : {add.node(), add.former_node()}) {
+    auto stored = keys.Load<consulpb::Registration>(RegistrationKey(node, given.id()));
+    if (stored.has_value() && stored->changed_at() > given.changed_at()) return stored;
+  }
+  return std::nullopt;
+}
+
+// Returns the rights and rules for the result of a check that an agent has run.
+absl::StatusOr<CommandContext> ContextOfAgent(const consulpb::Report& report, CommandContext context) {
+  KEEL_RETURN_IF_ERROR(context.authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + report.node())));
+  const std::optional<consulpb::Registration> owner = OwnerOfCheck(context.keys, report.node(), report.check());
+  if (report.kind() == consulpb::Report::RESULT && owner.has_value() &&
+      FindCheck(*owner, report.check())->probe().runs_on_agent())
+    context.authorize = [](const Needs&) { return absl::OkStatus(); };
+  return context;
+}
+
+}  // namespace
+
+absl::Status AddToCatalog(consulpb::Add add, const CommandContext& context) {
+  KEEL_RETURN_IF_ERROR(Validate(add, context.version));
+  std::vector<std::string> former_nodes = {add.former_node()};
+  if (context.version >= kAgentRulesVersion && add.registrations_size() == 1 && !add.registrations(0).id().empty()) {
+    if (const auto newer = NewerThan(add, context.keys)) return context.authorize(NeedsOf(Access::kWrite, *newer));
+    const consulpb::Registration node = ReadNode(context.keys, add.node());
+    if (add.replaces_twins()) former_nodes = NodesOfTwins(context.keys, add.registrations(0), node);
+    // A move would end the sessions that depend on the instance's checks.
+    if (add.replaces_twins() && former_nodes.size() == 1 && node.agent().empty() &&
+        !add.registrations(0).address().empty() && CountFallibleBindings(context.keys, former_nodes[0]) > 0) {
+      if (!context.keys.Has(RegistrationKey(add.node(), add.registrations(0).id()))) add.set_node(former_nodes[0]);
+    }
+  }
+  ChecksById moved;
+  for (const std::string& node : former_nodes) {
+    if (!node.empty() && node != add.node()) KEEL_RETURN_IF_ERROR(LeaveNode(node, add, context, &moved));
+  }
+  return AddToNode(add, moved, context);
+}
+
 absl::Status RemoveFromCatalog(const consulpb::Remove& remove, const CommandContext& context) {
   CatalogEditor editor(context, remove.node());
-  if (remove.resumes() && context.version >= kBoundedRulesVersion) editor.Resume();
+  if (remove.resumes() && context.version >= kBoundedRulesVersion) {
+    editor.Resume();
+    return editor.Save();
+  }
   if (!remove.check().empty()) {
     editor.TakeCheck(remove.check());
     return editor.Save();
@@ -56,8 +138,12 @@ absl::Status RemoveFromCatalog(const consulpb::Remove& remove, const CommandCont
   return editor.Save();
 }
 
-absl::Status ReportHealth(const consulpb::Report& report, const CommandContext& context) {
+absl::Status ReportHealth(const consulpb::Report& report, const CommandContext& given) {
   using consulpb::Report;
+  const bool has_agents = given.version >= kAgentRulesVersion;
+  KEEL_ASSIGN_OR_RETURN(const CommandContext context, has_agents&& report.is_from_agent()
+                                                          ? ContextOfAgent(report, given)
+                                                          : absl::StatusOr<CommandContext>(given));
   CatalogEditor editor(context, report.node());
   std::optional<consulpb::Check> check = editor.TakeCheck(report.check());
   if (report.kind() == Report::HEARTBEAT || report.kind() == Report::RENEWAL) {
@@ -67,6 +153,11 @@ absl::Status ReportHealth(const consulpb::Report& report, const CommandContext& 
     if (!check.has_value() || check->modify_index() != report.modify_index()) return absl::OkStatus();
     const std::string lease_key = LeaseKey(RegistrationKey(report.node(), check->service_id()), check->id());
     if (report.only_if_expired() && context.keys.Has(lease_key)) return absl::OkStatus();
+  }
+  if (report.kind() == Report::REMOVE_INSTANCE && has_agents && check->id() == kSerfHealth) {
+    consulpb::Remove whole;
+    whole.set_node(report.node());
+    return RemoveFromCatalog(whole, context);
   }
   if (report.kind() == Report::REMOVE_INSTANCE) {
     editor.Edit(check->service_id()).reset();

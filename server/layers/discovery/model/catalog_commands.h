@@ -7,9 +7,9 @@
 
 namespace keel::server::consul {
 
-absl::Status AddToCatalog(const consulpb::Add& add, const CommandContext& context);
+absl::Status AddToCatalog(consulpb::Add add, const CommandContext& context);
 absl::Status RemoveFromCatalog(const consulpb::Remove& remove, const CommandContext& context);
-absl::Status ReportHealth(const consulpb::Report& report, const CommandContext& context);
+absl::Status ReportHealth(const consulpb::Report& report, const CommandContext& given);
 absl::Status AddMeta(const consulpb::Registration& given, const CommandContext& context);
 
 // Returns the answer to a heartbeat for a check that does not exist or has no TTL.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/public_records.h"
 #include "server/layers/discovery/model/registrations.h"
@@ -168,6 +169,7 @@ bool CatalogEditor::SaveRecord(const std::string& id, Change* change) {
   if (!change->after.has_value()) {
     keys_.Delete(key);
     keys_.Delete(id_key);
+    if (context_.version >= kAgentRulesVersion && !before.id().empty()) MarkNamesakes(keys_, before);
     return change->before.has_value();
   }
   Registration& after = *change->after;
@@ -176,7 +178,7 @@ bool CatalogEditor::SaveRecord(const std::string& id, Change* change) {
   Stamp(before, keys_.revision(), &after);
   const bool has_changed = after.modify_index() != before.modify_index();
   if (!has_changed && !has_node_changed_ && (id.empty() || IsPublished(keys_, after))) return false;
-  if (!id.empty()) Publish(keys_, ReadNode(keys_, node_), &after);
+  if (!id.empty()) Publish(keys_, ReadNode(keys_, node_), context_.version, &after);
   if (!id.empty() && !change->before.has_value()) keys_.Put(id_key, "");
   keys_.Put(key, after.SerializeAsString());
   return has_changed;

@@ -6,6 +6,8 @@ namespace keel::server::consul {
 
 // From this version on, commands are bounded, and unowned sessions are guarded.
 inline constexpr uint32_t kBoundedRulesVersion = 4;
+// From this version on, nodes may have agents, instances move with their checks, and catalog records name the checks.
+inline constexpr uint32_t kAgentRulesVersion = 4;
 
 // Says who may use a session that was created while authentication was off.
 enum class UnownedSessions { kOpenToAnyUser, kGuardedByTheirKeys };

@@ -16,6 +16,8 @@ using consulpb::Request;
 constexpr int64_t kStoredOverheadBytes = 256;
 constexpr size_t kWithdrawalBytesMax = 2048;
 constexpr int64_t kWorkPerCommand = 4 << 20;
+constexpr VersionedFeature kAgents = {.name = "agents, and addresses that are no host names",
+                                      .since = kAgentRulesVersion};
 
 // Names the record for the audit log. The rights to it depend on what it holds.
 Needs NeedsOfRecord(std::string key, bool stores) {
@@ -35,7 +37,8 @@ Needs NeedsToAdd(const consulpb::Add& add) {
   if (add.registrations().empty())
     return NeedsOfRecord(CheckOwnerKey(add.node(), add.checks().empty() ? "" : add.checks(0).id()),
                          !OnlyWithdraws(add));
-  Needs needs{.who = Needs::Who::kKeyUser, .stores = true};
+  // An agent must be able to restart while the store is full, or its host would fail.
+  Needs needs{.who = Needs::Who::kKeyUser, .stores = add.registrations(0).agent().empty()};
   for (consulpb::Registration given : add.registrations()) {
     given.set_node(add.node());
     needs.Add(NeedsOf(Access::kWrite, given));
@@ -53,8 +56,9 @@ Needs NeedsOfRequest(const Request& request) {
   if (request.has_report()) {
     // An instance must be able to fail while the store is full.
     const consulpb::Report& report = request.report();
-    return NeedsOfRecord(CheckOwnerKey(report.node(), report.check()),
-                         report.kind() == consulpb::Report::HEARTBEAT && report.health() != consulpb::CRITICAL);
+    return NeedsOfRecord(CheckOwnerKey(report.node(), report.check()), report.kind() == consulpb::Report::HEARTBEAT &&
+                                                                           report.health() != consulpb::CRITICAL &&
+                                                                           report.check() != kSerfHealth);
   }
   const consulpb::Remove& remove = request.remove();
   return NeedsOfRecord(remove.check().empty() ? RegistrationKey(remove.node(), remove.id())
@@ -81,6 +85,14 @@ std::vector<std::string> DowngradeObstacles(Overlay& keys, uint32_t target) {
   add(kOtherProtocols.since, kSessionPrefix, "end Consul's sessions; destroy them");
   add(kBoundedRulesVersion, kUnfinishedPrefix,
       "finish the change of a Consul node that is under way; try again in a moment");
+  if (target >= kAgentRulesVersion) return obstacles;
+  keys.ForEach(kNodePrefix, [&](std::string_view name) {
+    if (IsLeaseKey(name) || !keys.Has(CheckOwnerKey(Unescape(name), kSerfHealth))) return true;
+    obstacles.push_back(absl::StrCat("version ", FormatVersion(target),
+                                     " does not serve agents, such as that of the node ", Unescape(name),
+                                     "; stop them, and remove their nodes with /v1/catalog/deregister"));
+    return false;
+  });
   return obstacles;
 }
 
@@ -111,6 +123,9 @@ FamilyRequest ToFamilyRequest(const Request& request) {
   FamilyRequest wrapped{.needs = NeedsOfRequest(request), .grants_lease = request.create_session().lease_seconds() > 0};
   for (const consulpb::Check& check : request.add().checks())
     wrapped.grants_lease |= check.kind() == consulpb::Check::TTL;
+  if (request.report().is_from_agent() ||
+      (request.has_add() && !Validate(request.add(), /*version=*/0).ok() && Validate(request.add()).ok()))
+    wrapped.feature = kAgents;
   wrapped.audits_changes = request.has_end_session();
   if (request.has_txn()) wrapped.audit_parts = AuditTxn;
   wrapped.command.set_family(kFamily);

@@ -19,12 +19,13 @@ inline constexpr char kHeldPrefix[] = "/keel/consul/held/";
 inline constexpr char kRegistrationPrefix[] = "/keel/consul/catalog/";
 inline constexpr char kNodePrefix[] = "/keel/consul/catalog/nodes/";
 inline constexpr char kInstancesPrefix[] = "/keel/consul/catalog/instances/";
+inline constexpr char kCheckOwnerPrefix[] = "/keel/consul/checks/";
 inline constexpr char kUnfinishedPrefix[] = "/keel/consul/unfinished/";
 inline constexpr const auto& kPublicPrefix = records::kServiceCatalog;
 // No key is stored below this prefix. The rights to PREFIX + NODE are the rights to the node.
 inline constexpr char kNodeRightsPrefix[] = "/keel/nodes/";
 
-// Every node has this check, and it always passes.
+// The lease of a node's agent is a TTL check of this id. On a node that has no such check, it counts as passing.
 inline constexpr char kSerfHealth[] = "serfHealth";
 
 // Makes a name one part of a key, by escaping '%', '/' and '#'.
@@ -45,7 +46,7 @@ inline std::string RegistrationKey(std::string_view node, std::string_view id) {
 }
 inline std::string NodesOfIdPrefix(std::string_view id) { return "/keel/consul/ids/" + Escape(id) + "/"; }
 inline std::string CheckOwnerKey(std::string_view node, std::string_view check) {
-  return "/keel/consul/checks/" + Escape(node) + "/" + Escape(check);
+  return kCheckOwnerPrefix + Escape(node) + "/" + Escape(check);
 }
 
 // A lease key is on the lease of a session or of a TTL check. It disappears when the time is up.

@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <cmath>
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/sha256.h"
 #include "base/url.h"
 #include "records/service.h"
+#include "records/service_checks.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
 
@@ -16,6 +19,8 @@ namespace {
 using consulpb::Registration;
 
 constexpr size_t kPublicMetadataBytesMax = 20000;
+constexpr size_t kPublicCheckBytesMax = 1500;
+constexpr size_t kCapitalPrefixesMax = 64;
 
 std::string Digest(const Registration& instance) {
   Sha256 hash;
@@ -31,6 +36,23 @@ std::map<std::string, std::string> MetadataOf(const Registration& instance) {
   }
   for (const consulpb::Pair& pair : instance.meta()) metadata[pair.name()] = pair.value();
   return metadata;
+}
+
+// If the ids are too long for the record, it has the worst checks.
+records::InstanceChecks PublicChecks(const Registration& instance, const Registration& node) {
+  records::InstanceChecks checks;
+  if (records::PublishedName(instance.service()) != instance.service()) checks.name = instance.service();
+  size_t bytes = 0;
+  for (const consulpb::Health health : {consulpb::CRITICAL, consulpb::WARNING, consulpb::PASSING}) {
+    for (const Registration* owner : {&instance, &node}) {
+      for (const consulpb::Check& check : owner->checks()) {
+        if (check.health() != health) continue;
+        bytes += check.id().size() + std::string_view(HealthName(health)).size();
+        if (bytes <= kPublicCheckBytesMax) checks.statuses[check.id()] = HealthName(health);
+      }
+    }
+  }
+  return checks;
 }
 
 // The key is marked as leaving for a second. If it just vanished, a ServicePool might keep the instance as it does in a
@@ -99,10 +121,17 @@ bool IsPublished(Overlay& keys, const Registration& instance) {
                                     instance.id());
 }
 
-void Publish(Overlay& keys, const Registration& node, Registration* instance) {
+std::string PublicAddress(const Registration& instance, const Registration& node) {
+  std::string host = HostOf(instance, node);
+  host.resize(std::min(host.size(), host.find('#')));  // That character would end the address in a slot.
+  return Url{.host = host, .port = static_cast<uint16_t>(instance.port())}.Target();
+}
+
+void Publish(Overlay& keys, const Registration& node, uint32_t version, Registration* instance) {
   const PublicPrefixes prefixes(instance->service());
   const std::string& host = HostOf(*instance, node);
-  const std::string address = Url{.host = host, .port = static_cast<uint16_t>(instance->port())}.Target();
+  const std::string address = PublicAddress(*instance, node);
+  const bool is_dialable = IsHost(host) || version < kAgentRulesVersion;
   if (records::AddressInSlot(instance->slot()) != address || !IsPublished(keys, *instance)) {
     Withdraw(keys, *instance);
     instance->set_slot(keys.Has(prefixes.catalog + address) ? address + "#" + Digest(*instance) : address);
@@ -120,7 +149,7 @@ void Publish(Overlay& keys, const Registration& node, Registration* instance) {
                                  .is_retained = worst.is_retained(),
                                  .node = instance->node(),
                                  .id = instance->id()};
-  if (is_usable && instance->port() != 0) {
+  if (is_usable && is_dialable && instance->port() != 0) {
     keys.Put(prefixes.endpoints + instance->slot(), records::EncodeEndpoint(record));
   } else {
     WithdrawEndpoint(keys, prefixes, *instance);
@@ -128,9 +157,10 @@ void Publish(Overlay& keys, const Registration& node, Registration* instance) {
   if (!prefixes.core_dns.empty()) {
     const std::string key = prefixes.core_dns + Digest(*instance);
     keys.Delete(key);
-    if (is_usable) keys.Put(key, records::EncodeCoreDnsRecord(record, host, instance->port()));
+    if (is_usable && is_dialable) keys.Put(key, records::EncodeCoreDnsRecord(record, host, instance->port()));
   }
-  keys.Put(prefixes.catalog + instance->slot(), records::EncodeCatalogRecord(record));
+  const auto checks = version >= kAgentRulesVersion ? PublicChecks(*instance, node) : records::InstanceChecks();
+  keys.Put(prefixes.catalog + instance->slot(), records::WithChecks(records::EncodeCatalogRecord(record), checks));
 }
 
 void Withdraw(Overlay& keys, const Registration& instance) {
@@ -156,6 +186,35 @@ std::optional<Listing> ReadListing(Overlay& keys, const std::string& key) {
     }
   }
   return ListingOfRecord(*stored, *record);
+}
+
+std::vector<std::string> CapitalPrefixes(const std::string& service) {
+  const std::string lower = PublicPrefixes(service).catalog;
+  std::vector<std::string> prefixes;
+  for (size_t i = std::string_view(kPublicPrefix).size(); i < lower.size(); ++i) {
+    const auto letter = static_cast<unsigned char>(lower[i]);
+    if (!absl::ascii_islower(letter)) continue;
+    if (prefixes.size() == kCapitalPrefixesMax) {
+      prefixes.push_back(lower.substr(0, i));
+      break;
+    }
+    prefixes.push_back(lower.substr(0, i) + absl::ascii_toupper(letter));
+  }
+  return prefixes;
+}
+
+std::vector<std::string> SpelledPrefixes(Overlay& keys, const std::string& service) {
+  const std::string lower = PublicPrefixes(service).catalog;
+  std::vector<std::string> found = {lower};
+  for (const std::string& prefix : CapitalPrefixes(service)) {
+    keys.ForEach(prefix, [&](std::string_view rest) {
+      const std::string spelled = (prefix + std::string(rest)).substr(0, lower.size());
+      if (spelled != found.back() && spelled != lower && absl::EqualsIgnoreCase(spelled, lower))
+        found.push_back(spelled);
+      return true;
+    });
+  }
+  return found;
 }
 
 }  // namespace keel::server::consul

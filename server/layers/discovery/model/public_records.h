@@ -23,8 +23,10 @@ struct PublicPrefixes {
 absl::Status CheckPublishable(const consulpb::Registration& instance);
 // Returns false if the instance's catalog record is gone, or another client has overwritten it.
 bool IsPublished(Overlay& keys, const consulpb::Registration& instance);
+// Returns the address in the instance's public keys.
+std::string PublicAddress(const consulpb::Registration& instance, const consulpb::Registration& node);
 // Writes the instance's public keys, and sets its slot. Those in its former slot are withdrawn.
-void Publish(Overlay& keys, const consulpb::Registration& node, consulpb::Registration* instance);
+void Publish(Overlay& keys, const consulpb::Registration& node, uint32_t version, consulpb::Registration* instance);
 void Withdraw(Overlay& keys, const consulpb::Registration& instance);
 
 // An instance of a service, however it was registered.
@@ -34,5 +36,11 @@ struct Listing {
 };
 // Reads the instance that a key of the catalog stands for. Returns nullopt if it is malformed or leaving.
 std::optional<Listing> ReadListing(Overlay& keys, const std::string& key);
+
+// The client library keeps the case of a service's name. Returns prefixes below which the catalog keys of all spellings
+// with a capital letter lie. Only other names with capitals share them.
+std::vector<std::string> CapitalPrefixes(const std::string& service);
+// Returns the catalog prefix of the service in lower case, and those of its other spellings that have records.
+std::vector<std::string> SpelledPrefixes(Overlay& keys, const std::string& service);
 
 }  // namespace keel::server::consul

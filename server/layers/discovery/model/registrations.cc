@@ -24,17 +24,14 @@ absl::Status CheckName(const char* what, const std::string& name) {
                                                  "': give printable text of at most ", kNameBytesMax, " bytes"));
 }
 
-absl::Status CheckHost(const char* what, const std::string& host) {
+absl::Status CheckHost(const char* what, const std::string& host, uint32_t version) {
   KEEL_RETURN_IF_ERROR(CheckName(what, host));
-  const auto is_allowed = [](unsigned char c) {
-    return absl::ascii_isalnum(c) || c == '.' || c == ':' || c == '-' || c == '_';
-  };
-  if (std::ranges::all_of(host, is_allowed) && host != "0.0.0.0" && host != "::") return absl::OkStatus();
+  if ((IsHost(host) || version >= kAgentRulesVersion) && host != "0.0.0.0" && host != "::") return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat("Invalid ", what, " '", host, "': give an IP address or a host name"));
 }
 
-absl::Status CheckRegistration(const consulpb::Registration& given) {
-  if (!given.address().empty()) KEEL_RETURN_IF_ERROR(CheckHost("service address", given.address()));
+absl::Status CheckRegistration(const consulpb::Registration& given, uint32_t version) {
+  if (!given.address().empty()) KEEL_RETURN_IF_ERROR(CheckHost("service address", given.address(), version));
   if (given.id().empty() && given.service().empty()) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(CheckName("service name", given.service()));
   // The name begins the instance's endpoint key.
@@ -95,21 +92,33 @@ Needs NeedsOf(Access access, const consulpb::Registration& registration) {
   return needs;
 }
 
-absl::Status Validate(const consulpb::Add& add) {
-  KEEL_RETURN_IF_ERROR(CheckHost("node", add.node()));
+absl::Status Validate(const consulpb::Add& add, uint32_t version) {
+  KEEL_RETURN_IF_ERROR(CheckHost("node", add.node(), version));
   if (add.registrations_size() + add.checks_size() > kAddedMax) {
     return absl::InvalidArgumentError(absl::StrCat("the request has more than ", kAddedMax, " instances and checks"));
   }
-  for (const consulpb::Registration& given : add.registrations()) KEEL_RETURN_IF_ERROR(CheckRegistration(given));
+  for (const consulpb::Registration& given : add.registrations())
+    KEEL_RETURN_IF_ERROR(CheckRegistration(given, version));
   for (const consulpb::Check& check : add.checks()) {
     KEEL_RETURN_IF_ERROR(CheckName("check ID", check.id()));
-    if (check.id() == kSerfHealth)
+    if (check.probe().runs_on_agent() && version < kAgentRulesVersion)
+      return absl::InvalidArgumentError("Invalid check: an agent needs the cluster version 0.4");
+    if (check.id() == kSerfHealth && (version < kAgentRulesVersion || !check.service_id().empty()))
       return absl::InvalidArgumentError("Invalid check: serfHealth is built in; choose another ID");
     if (check.kind() >= consulpb::Check::TTL && (check.period_ms() == 0 || check.period_ms() > kPeriodMsMax)) {
       return absl::InvalidArgumentError("Invalid check: its TTL or interval must be between 1ms and ten years");
     }
   }
   return absl::OkStatus();
+}
+
+bool IsHost(const std::string& address) {
+  return std::ranges::all_of(
+      address, [](unsigned char c) { return absl::ascii_isalnum(c) || c == '.' || c == ':' || c == '-' || c == '_'; });
+}
+
+const char* HealthName(consulpb::Health health) {
+  return health == consulpb::PASSING ? "passing" : health == consulpb::WARNING ? "warning" : "critical";
 }
 
 }  // namespace keel::server::consul

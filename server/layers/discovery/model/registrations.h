@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include "proto/consul.pb.h"
+#include "server/layers/discovery/model/context.h"
 #include "server/store/apply/overlay.h"
 #include "server/store/rights/needs.h"
 
@@ -27,6 +28,9 @@ const std::string& HostOf(const consulpb::Registration& instance, const consulpb
 // Returns the rights to see or change an instance or a node. For an instance they are the rights to its public keys.
 Needs NeedsOf(Access access, const consulpb::Registration& registration);
 // Returns kInvalidArgument if the request is beyond a limit, or has a name that cannot be part of a key.
-absl::Status Validate(const consulpb::Add& add);
+absl::Status Validate(const consulpb::Add& add, uint32_t version = kAgentRulesVersion);
+// An address may be any text, such as a URL. This says whether it is an IP address or a host name.
+bool IsHost(const std::string& address);
+const char* HealthName(consulpb::Health health);
 
 }  // namespace keel::server::consul

@@ -71,13 +71,13 @@ void Invalidate(const CommandContext& context, const consulpb::Session& session)
 }
 
 absl::Status CheckBinding(const std::string& node, const std::string& id, const CommandContext& context) {
-  if (id == kSerfHealth) return absl::OkStatus();
   const std::optional<consulpb::Registration> owner = OwnerOfCheck(context.keys, node, id);
-  if (!owner.has_value() || !context.authorize(NeedsOf(Access::kRead, *owner)).ok()) {
+  const bool is_serf = id == kSerfHealth;
+  if (is_serf && (!owner.has_value() || context.version < kAgentRulesVersion)) return absl::OkStatus();
+  if (!owner.has_value() || (!is_serf && !context.authorize(NeedsOf(Access::kRead, *owner)).ok())) {
     return absl::FailedPreconditionError(absl::StrCat("Missing check '", id, "' registration"));
   }
-  if (context.version >= kBoundedRulesVersion &&
-      context.keys.Count(BoundPrefix(node)) - context.keys.Count(BoundPrefix(node, kSerfHealth)) >= kBindingsMax) {
+  if (context.version >= kBoundedRulesVersion && CountFallibleBindings(context.keys, node) >= kBindingsMax) {
     return absl::ResourceExhaustedError(absl::StrCat(kBindingsMax, " sessions depend on the checks of the node ", node,
                                                      ", which is the most; destroy some, or use a TTL"));
   }
@@ -162,6 +162,11 @@ void EndBoundSessions(const CommandContext& context, const std::string& prefix) 
 
 bool EndSessionsOfNode(const CommandContext& context, const std::string& node) {
   return EndBindings(context, BoundPrefix(node), context.version >= kBoundedRulesVersion ? kBindingsMax : INT64_MAX);
+}
+
+int64_t CountFallibleBindings(Overlay& keys, const std::string& node) {
+  const int64_t all = keys.Count(BoundPrefix(node));
+  return keys.Has(CheckOwnerKey(node, kSerfHealth)) ? all : all - keys.Count(BoundPrefix(node, kSerfHealth));
 }
 
 }  // namespace keel::server::consul

@@ -21,4 +21,7 @@ void EndBoundSessions(const CommandContext& context, const std::string& prefix);
 // Ends the sessions that depend on any check of the node. Returns false if it has left some for the next command.
 bool EndSessionsOfNode(const CommandContext& context, const std::string& node);
 
+// Counts how often sessions depend on those checks of the node that can fail.
+int64_t CountFallibleBindings(Overlay& keys, const std::string& node);
+
 }  // namespace keel::server::consul

@@ -12,8 +12,6 @@ namespace {
 // The upper half of a retention lease's id is "kept" in ASCII, so a new leader finds these leases without reading any
 // key.
 constexpr int64_t kRetentionTag = 0x6b657074;
-// A mass expiry needs at least this many missing instances, however small the service is.
-constexpr size_t kMissingInstancesMin = 2;
 // Limits what is read in one pass, because lease renewals wait meanwhile.
 constexpr int64_t kBytesPerDecisionMax = 8 << 20;
 constexpr size_t kGuardTxnBytesMax = 65536;
@@ -75,7 +73,7 @@ void ServiceGuard::OnLeading(const std::vector<storage::LeaseRecord>& leases, Fi
       Service& service = services_[record.service];
       service.share = record.share;
       service.ttl = kInheritedGuardWindow;
-      service.exceeded_at = now;
+      service.guard.Trip(now);
       service.retention_leases.push_back(lease.id);
     }
   }
@@ -99,12 +97,9 @@ std::vector<command::Command> ServiceGuard::BeforeExpiry(const std::vector<Lease
   std::vector<command::Command> commands;
   for (auto& [name, records] : by_service) {
     Service& service = services_[name];
-    if (now - service.exceeded_at >= kGuardReviewInterval) {
-      if (!IsShareExceeded(name, &service, now)) {
-        for (const ServiceRecord& record : records) service.vanished[record.keys.front().key] = now;
-        continue;
-      }
-      service.exceeded_at = now;
+    if (now - service.guard.tripped_at() >= kGuardReviewInterval && !CountMissing(name, &service, now)) {
+      for (const ServiceRecord& record : records) service.vanished[record.keys.front().key] = now;
+      continue;
     }
     if (service.retention_leases.empty()) {
       KEEL_LOG_WARN("mass expiry of a service; its records are retained", {{"share", service.share}});
@@ -142,10 +137,7 @@ void ServiceGuard::Review(const std::string& name, Service* service, absl::Time 
   std::erase_if(service->vanished, [&](const auto& entry) { return now - entry.second > service->ttl; });
   std::erase_if(service->retention_leases, [&](storage::LeaseId id) { return !state_.Lease(id).has_value(); });
   if (service->retention_leases.empty()) return;
-  if (IsShareExceeded(name, service, now)) service->exceeded_at = now;
-  // Instances return one by one, so the retained records stay until a whole TTL has passed with no mass expiry and no
-  // returning instance.
-  if (now - std::max(service->exceeded_at, service->returned_at) <= service->ttl) return;
+  if (CountMissing(name, service, now) || service->guard.Retains(service->ttl, now)) return;
   service->retained = 0;  // The deletions below must not count as instances that came back.
   int64_t room_bytes = kBytesPerDecisionMax;
   for (const storage::LeaseId lease : service->retention_leases) {
@@ -157,7 +149,7 @@ void ServiceGuard::Review(const std::string& name, Service* service, absl::Time 
   }
 }
 
-bool ServiceGuard::IsShareExceeded(const std::string& name, Service* service, absl::Time now) const {
+bool ServiceGuard::CountMissing(const std::string& name, Service* service, absl::Time now) const {
   std::string end = name;
   ++end.back();  // Makes the end of the prefix range. The name ends with a slash, so this cannot overflow.
   std::vector<storage::LeaseId> leases;
@@ -169,7 +161,7 @@ bool ServiceGuard::IsShareExceeded(const std::string& name, Service* service, ab
       });
   if (!read.ok()) return false;
   const auto retained = static_cast<size_t>(std::ranges::count_if(leases, IsRetentionLease));
-  if (retained < std::exchange(service->retained, retained)) service->returned_at = now;
+  if (retained < std::exchange(service->retained, retained)) service->guard.OnReturn(now);
   std::erase_if(service->vanished, [&](const auto& entry) { return now - entry.second > service->ttl; });
   // An instance counts as missing after half its TTL without a renewal. In a partition, leases expire within a third of
   // a TTL of each other, so all affected instances count as missing by the first expiry.
@@ -180,7 +172,7 @@ bool ServiceGuard::IsShareExceeded(const std::string& name, Service* service, ab
   };
   const size_t missing = service->vanished.size() + static_cast<size_t>(std::ranges::count_if(leases, is_missing));
   const size_t all = service->vanished.size() + leases.size();
-  return missing >= kMissingInstancesMin && static_cast<double>(missing) > service->share * static_cast<double>(all);
+  return service->guard.Count(missing, all, service->share, now);
 }
 
 storage::LeaseId ServiceGuard::NewRetentionLease() {

@@ -9,6 +9,7 @@
 
 #include "absl/time/time.h"
 #include "proto/command.pb.h"
+#include "server/layers/discovery/services/mass_failure_guard.h"
 #include "server/layers/discovery/services/service_records.h"
 #include "server/store/store.h"
 #include "storage/state/state_store.h"
@@ -34,14 +35,13 @@ class ServiceGuard final : public ExpiryHook {
     absl::Duration ttl;  // The TTL of the instance that expired last.
     // The catalog keys that expired in the last `ttl` and were not retained.
     std::map<std::string, absl::Time> vanished;
-    absl::Time exceeded_at = absl::InfinitePast();  // When too many instances were last seen missing.
-    size_t retained = 0;                            // The number of retained instances at the last count.
-    absl::Time returned_at = absl::InfinitePast();  // When `retained` last fell.
+    MassFailureGuard guard;
+    size_t retained = 0;  // The number of retained instances at the last count.
     std::vector<storage::LeaseId> retention_leases;
   };
 
-  // Returns true if the missing fraction of the service's instances exceeds its `share`. `name` is its catalog prefix.
-  bool IsShareExceeded(const std::string& name, Service* service, absl::Time now) const;
+  // Tells the guard how many instances are missing, and returns its verdict. `name` is the catalog prefix.
+  bool CountMissing(const std::string& name, Service* service, absl::Time now) const;
   void Review(const std::string& name, Service* service, absl::Time now, std::vector<command::Command>* commands) const;
   storage::LeaseId NewRetentionLease();
 

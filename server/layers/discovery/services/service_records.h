@@ -24,6 +24,15 @@ struct CatalogInstance {
   uint16_t port = 0;
   double weight = 1;
   std::vector<std::pair<std::string, std::string>> metadata;
+  bool is_registered = false;  // It came through Consul's or Eureka's API, and has the following.
+  std::vector<std::string> tags = {};
+  std::string node = {};  // It is empty if the instance has an address of its own.
+};
+
+struct CatalogNode {
+  std::string name;  // In lower case.
+  std::string host;
+  std::vector<std::pair<std::string, std::string>> metadata = {};
 };
 
 // Returns nullopt if the instance is failing or leaving, or if its address or its catalog value is malformed.

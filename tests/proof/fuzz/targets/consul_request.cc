@@ -1,4 +1,5 @@
-// Input: records of one letter for the kind of request, and its JSON body. After the letter p comes a command's bytes.
+// Input: records of one letter for the kind of request, and its JSON or XML body. After the letter p comes a command's
+// bytes.
 
 #include <expat.h>
 #include "base/check.h"
@@ -27,9 +28,13 @@ absl::StatusOr<consulpb::Request> Parse(std::string_view record) {
     if (auto request = consul::ParseRequest(std::string(record))) return *std::move(request);
     return absl::InvalidArgumentError("no command");
   }
+  if (kind == 'x') {
+    KEEL_ASSIGN_OR_RETURN(const nlohmann::json document, server::eureka::ParseXml(std::string(record)));
+    return server::eureka::ParseInstance("WEB", document);
+  }
   KEEL_ASSIGN_OR_RETURN(const nlohmann::json body, server::rest::ParseJson(std::string(record)));
-  if (kind == 's') return consul::ParseAgentService(body, kNode);
-  if (kind == 'c') return consul::ParseAgentCheck(body, kNode);
+  if (kind == 's') return consul::ParseAgentService(body, {kNode});
+  if (kind == 'c') return consul::ParseAgentCheck(body, {kNode});
   if (kind == 'n') return consul::ParseCatalogRegistration(body);
   if (kind == 't') return consul::ParseTxn(body);
   if (kind == 'e') return server::eureka::ParseInstance("WEB", body);
@@ -109,6 +114,7 @@ std::vector<std::string> Seeds() {
       JoinRecords(
           {R"(e{"instance":{"app":"WEB","hostName":"h","ipAddr":"10.0.0.1","port":{"$":80,"@enabled":"true"},"status":"UP","x":[{"y":1}],
                    "dataCenterInfo":{"name":"Amazon","metadata":{"instance-id":"i"}},"leaseInfo":{"durationInSecs":9},"metadata":{"a":"b"}}})",
+           R"(x<instance><app>WEB</app><hostName>x</hostName><ipAddr>10.0.0.2</ipAddr><port enabled="true">80</port></instance>)",
            service})};
 }
 

@@ -29,9 +29,14 @@ bool CheckReply(std::string_view packet, const std::vector<server::CatalogInstan
     for (const server::CatalogInstance& instance : instances) found.push_back(&instance);
     return absl::StatusOr<decltype(found)>(found);
   };
+  const auto node = [](dns::Directory::NodeFilter wanted) -> absl::StatusOr<std::optional<server::CatalogNode>> {
+    const server::CatalogNode only{"a.b", "web.service.consul", {{"long", std::string(300, 'x')}}};
+    return wanted(only) ? std::optional(only) : std::nullopt;
+  };
+  const auto service_at = [](const std::string&) { return absl::StatusOr<std::string>("web"); };
   Random random(1);
   const std::string reply =
-      dns::EncodeReply(*query, dns::Resolve(*query, {{"keel", "internal"}, "dc1"}, find, &random));
+      dns::EncodeReply(*query, dns::Resolve(*query, {{"keel", "internal"}, "dc1"}, {find, node, service_at}, &random));
   KEEL_CHECK_LE(reply.size(), query->reply_bytes_max);
   KEEL_CHECK(reply.starts_with(packet.substr(0, 2)) && !dns::ParseQuery(reply, dns::Transport::kUdp).has_value());
   ldns_pkt* parsed = nullptr;
@@ -58,6 +63,9 @@ std::vector<std::string> Seeds() {
           QueryFor("zone-a.web.keel.internal", 28, true),
           QueryFor("0a000001.addr.keel.internal", 1, false),
           QueryFor("consul", 6, true),
+          QueryFor("a.b.node.consul", 1, false),
+          QueryFor("a.b.node.consul", 16, false),
+          QueryFor("1.0.0.10.in-addr.arpa", 12, false),
           R"(db.example:80{"health":"passing","weight":0.5,"metadata":{"zone":"a"}})"};
 }
 

@@ -1,6 +1,7 @@
 #include "server/layers/discovery/checks/check_monitor.h"
 #include <gtest/gtest.h>
 #include "absl/strings/str_cat.h"
+#include "server/layers/discovery/model/layout.h"
 
 namespace keel::server::consul {
 namespace {
@@ -16,7 +17,8 @@ class CheckMonitorTest : public testing::Test {
       stored_[i] = {.check = definition_,
                     .node = absl::StrCat(i),
                     .service = "web",
-                    .lease = kind == consulpb::Check::TTL ? static_cast<int64_t>(i) + 1 : 0};
+                    .lease = kind == consulpb::Check::TTL ? static_cast<int64_t>(i) + 1 : 0,
+                    .guard_percent = 50};
       renewed_[i] = now_;
       Track(i);
     }
@@ -116,6 +118,22 @@ TEST_F(CheckMonitorTest, ALoneExpiryCountsAtOnceButStaggeredOnesAreOneMassFailur
   EXPECT_EQ(After(8, "ssss"), "-ppp");
   EXPECT_EQ(After(2, "ssss"), "-rrr");
   EXPECT_EQ(After(600, "ssss"), "----");
+}
+
+TEST_F(CheckMonitorTest, RemovesNothingWhileTheAgentIsSilent) {
+  definition_.set_remove_after_ms(60'000);
+  Register(consulpb::Check::HTTP);
+  MonitoredCheck agent{.node = "0"};
+  agent.check.set_id(kSerfHealth);
+  agent.check.set_kind(consulpb::Check::TTL);
+  agent.check.set_health(consulpb::CRITICAL);
+  agent.check.set_output("TTL expired");
+  monitor_.Track(RegistrationKey("0", ""), {agent}, now_);
+  EXPECT_EQ(After(100, "ffpp"), "c-pp");
+  agent.lease = 1;
+  monitor_.Track(RegistrationKey("0", ""), {agent}, now_);
+  EXPECT_EQ(After(50, "ffpp"), "c-pp");
+  EXPECT_EQ(After(10, "ffpp"), "--pp");
 }
 
 TEST_F(CheckMonitorTest, RemovesAnInstanceThatStaysCritical) {

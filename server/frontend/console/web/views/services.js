@@ -29,6 +29,7 @@ const REDRAW_MS = 500;
 // The states are ordered from most to least urgent.
 const STATES = {
   failing: 'problem',
+  warning: 'warning',
   retained: 'warning',
   unknown: 'warning',
   drained: 'accent',
@@ -46,6 +47,7 @@ const tagList = (tags) =>
 
 function matches(instance, text) {
   const words = [showKey(instance.service), showKey(instance.address), instance.state, ...instance.tags];
+  words.push(instance.id, instance.node);
   return words.some((word) => word.toLowerCase().includes(text));
 }
 
@@ -116,6 +118,18 @@ function drainButton(instance, catalog) {
   return canDrain(instance) && editButton('Drain', subject, () => askToDrain(instance, catalog));
 }
 
+const shownText = (text) => showKey(fromText(text.slice(0, 512).replace(/\s+/g, ' ')));
+
+const instanceCell = ({pair, address: at, id, node}) => [
+  keyLink(pair.key, at || pair.key),
+  id !== '' && h('div.muted', h('bdi', shownText(id)), ' on ', h('bdi', shownText(node))),
+];
+
+const checkCell = ({checks, output}) => [
+  h('bdi.output', shownText(output)),
+  checks.length > 0 && tagList(checks.map(([id, status]) => shownText(`${id}: ${status}`))),
+];
+
 function instanceTable(instances, times, catalog) {
   return [
     instances.some(({state}) => state === 'retained') &&
@@ -129,11 +143,9 @@ function instanceTable(instances, times, catalog) {
       instances
         .slice(0, ROWS_MAX)
         .map((instance) => [
-          keyLink(instance.pair.key, instance.address || instance.pair.key),
+          instanceCell(instance),
           badge(STATES[instance.state], instance.state),
-          instance.state === 'retained'
-            ? muted(`last known: ${instance.health}`)
-            : h('bdi.output', showKey(fromText(instance.output.slice(0, 512).replace(/\s+/g, ' ')))),
+          instance.state === 'retained' ? muted(`last known: ${instance.health}`) : checkCell(instance),
           tagList(instance.tags),
           instance.weight,
           instance.pair.modified in times && age(times[instance.pair.modified]),

@@ -1,0 +1,30 @@
+#pragma once
+
+// What `keelctl agent` and the members agree on. The agent's own routes need the right to write its node:
+//   PUT join    registers the node. The body is that of catalog/register, with a TTL and the flag Restarts.
+//   PUT alive   renews the node's lease.
+//   GET state   is a blocking query for a consulpb::NodeState.
+//   PUT report  takes the consulpb::Report of a check that the agent has run.
+
+#include <optional>
+#include <string>
+#include "server/transport/net/http_message.h"
+
+namespace keel::server::consul {
+
+inline constexpr char kAgentRoutes[] = "/v1/agent/keel/";
+
+inline constexpr char kNodeHeader[] = "X-Keel-Node";
+// Each run of an agent makes up a secret. It shows that a request with another token comes from the agent's host.
+inline constexpr char kSecretHeader[] = "X-Keel-Agent";
+// A registration with this header comes from that file of the agent, and may have scripts.
+inline constexpr char kFileHeader[] = "X-Keel-File";
+// This refusal makes an agent join again.
+inline constexpr char kUnknownAgentText[] = "the agent of this host is not registered as its node; see the agent's log";
+
+// Percent-encodes a decoded path.
+std::string EncodePath(const std::string& path);
+// Returns the answer to a request whose path has an empty part, as an unset variable in a script leaves it.
+std::optional<HttpResponse> AnswerUncleanPath(const HttpRequest& request);
+
+}  // namespace keel::server::consul

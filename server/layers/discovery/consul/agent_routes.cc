@@ -1,0 +1,110 @@
+// The routes of `keelctl agent` (agent_protocol.h).
+
+#include "base/sha256.h"
+#include "base/status_macros.h"
+#include "server/layers/discovery/consul/agent_protocol.h"
+#include "server/layers/discovery/consul/api_call.h"
+#include "server/layers/discovery/consul/definitions.h"
+#include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/registrations.h"
+
+namespace keel::server::consul {
+namespace {
+
+constexpr char kAliveOutput[] = "Agent alive and reachable";
+constexpr absl::Duration kDeadNodeKept = absl::Hours(72);
+
+std::string DigestOfSecret(const ApiCall& call) {
+  Sha256 hash;
+  hash.Update(HeaderOf(call.request, kSecretHeader));
+  return hash.Finish();
+}
+
+}  // namespace
+
+void VerifyAgent(ApiCall& call, std::function<void()> then) {
+  const auto look = [&call](rest::Reading& reading) {
+    if (ReadNode(reading.keys(), call.node).agent() == DigestOfSecret(call)) return absl::OkStatus();
+    return absl::FailedPreconditionError(kUnknownAgentText);
+  };
+  call.caller.is_renewal = true;  // The request may be one, and must then wait for no list.
+  call.Read(rest::NeedsToList({}), Consistency::kSerializable, look, [&call, then = std::move(then)] {
+    call.caller.is_renewal = false;
+    then();
+  });
+}
+
+absl::Status JoinAgent(ApiCall& call) {
+  KEEL_ASSIGN_OR_RETURN(const rest::Json body, rest::ParseJson(call.request.body));
+  KEEL_ASSIGN_OR_RETURN(consulpb::Request request, ParseCatalogRegistration(body));
+  consulpb::Add& add = *request.mutable_add();
+  if (add.registrations_size() != 1 || !add.registrations(0).id().empty() || !add.checks().empty())
+    return absl::InvalidArgumentError("an agent joins with nothing but its node");
+  absl::Status error;
+  const rest::JsonFields fields(body, &error);
+  add.set_restarts_agent(fields.Flag("Restarts"));
+  add.mutable_registrations(0)->set_agent(DigestOfSecret(call));
+  consulpb::Check& lease = *add.add_checks();
+  lease.set_id(kSerfHealth);
+  lease.set_name("Serf Health Status");
+  lease.set_output(kAliveOutput);
+  lease.set_kind(consulpb::Check::TTL);
+  lease.set_period_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(fields.Duration("TTL"))));
+  lease.set_remove_after_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(kDeadNodeKept)));
+  if (error.ok()) call.Change(request, HttpResponse());
+  return error;
+}
+
+absl::Status RenewAgent(ApiCall& call) {
+  call.Heartbeat([&call](rest::Reading& reading, consulpb::Report* report) {
+    if (!OwnerOfCheck(reading.keys(), call.node, kSerfHealth).has_value())
+      return absl::FailedPreconditionError(kUnknownAgentText);
+    report->set_node(call.node);
+    report->set_check(kSerfHealth);
+    report->set_output(kAliveOutput);
+    return absl::OkStatus();
+  });
+  return absl::OkStatus();
+}
+
+absl::Status GetAgentState(ApiCall& call) {
+  return call.Block(NeedsOfOwnNode(call), [&call](rest::Reading& reading) -> absl::StatusOr<HttpResponse> {
+    consulpb::NodeState state;
+    *state.add_records() = ReadNode(reading.keys(), call.node);
+    KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kWrite, state.records(0))));
+    reading.ForEachKey(InstancePrefix(call.node), [&](const std::string& key) {
+      const auto instance = IsLeaseKey(key) ? std::nullopt : reading.keys().Load<consulpb::Registration>(key);
+      if (!instance.has_value()) return;
+      // The agent may have no right to the service, so it learns only of what has passed through it.
+      consulpb::Registration shown;
+      for (const consulpb::Check& check : instance->checks()) {
+        if (check.probe().runs_on_agent() || !check.file().empty()) *shown.add_checks() = check;
+      }
+      if (shown.checks().empty() && instance->file().empty()) return;
+      shown.set_id(instance->id());
+      shown.set_file(instance->file());
+      reading.Reserve(shown.ByteSizeLong());
+      *state.add_records() = std::move(shown);
+    });
+    return HttpResponse{.headers = {{"Content-Type", "application/x-protobuf"}}, .body = state.SerializeAsString()};
+  });
+}
+
+absl::Status ReportAgentCheck(ApiCall& call) {
+  consulpb::Report given;
+  if (!given.ParseFromString(call.request.body) || !consulpb::Health_IsValid(given.health()))
+    return absl::InvalidArgumentError("the report is malformed");
+  consulpb::Request request;
+  consulpb::Report& report = *request.mutable_report();
+  report.set_kind(consulpb::Report::RESULT);
+  report.set_is_from_agent(true);
+  report.set_node(call.node);
+  report.set_check(given.check());
+  report.set_health(given.health());
+  report.set_output(given.output().substr(0, kCheckOutputBytesMax));
+  report.set_modify_index(given.modify_index());
+  call.Change(request, HttpResponse());
+  return absl::OkStatus();
+}
+
+}  // namespace keel::server::consul

@@ -1,0 +1,86 @@
+#include "server/layers/discovery/consul/locate.h"
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "server/layers/discovery/model/identity.h"
+#include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/registrations.h"
+
+namespace keel::server::consul {
+namespace {
+
+// Chooses among the instances on other nodes than the caller's.
+class InstanceChoice {
+ public:
+  InstanceChoice(const ApiCall& call, rest::Reading& reading)
+      : call_(call), reading_(reading), host_(HostOf({}, ReadNode(reading.keys(), call.node))) {}
+
+  // Returns false once no further instance can matter. `is_named` says that the request's id may name the instance.
+  bool Offer(const consulpb::Registration& instance, bool is_named) {
+    const consulpb::Registration node = ReadNode(reading_.keys(), instance.node());
+    if (instance.id().empty() || !instance.eureka().empty() || !IsCallersNode(node)) return true;
+    // What another team has registered must neither stand in the way nor show.
+    const bool may_write = reading_.Authorize(NeedsOf(Access::kWrite, instance)).ok();
+    if (!may_write && !reading_.Authorize(NeedsOf(Access::kRead, instance)).ok()) return true;
+    if (may_write && HostOf(instance, node) == host_ && (host_ != "127.0.0.1" || instance.node() == host_)) {
+      at_caller_ = instance.node();
+      return false;
+    }
+    if (call_.is_agent || instance.address().empty()) return true;
+    std::optional<std::string>& found = may_write ? writable_ : readable_;
+    found = !found.has_value() && is_named && HasOwnId(reading_.keys(), instance) ? instance.node() : "";
+    return true;
+  }
+
+  // Returns an empty string if the choice would be a guess.
+  std::string node() const { return at_caller_.value_or(writable_.value_or(readable_.value_or(call_.node))); }
+
+ private:
+  const ApiCall& call_;
+  rest::Reading& reading_;
+  const std::string host_;
+  std::optional<std::string> at_caller_;
+  std::optional<std::string> writable_;
+  std::optional<std::string> readable_;
+};
+
+}  // namespace
+
+absl::StatusOr<std::string> NodeOfInstance(const ApiCall& call, rest::Reading& reading, const std::string& id) {
+  if (id.empty() || reading.keys().Has(RegistrationKey(call.node, id))) return call.node;
+  InstanceChoice choice(call, reading);
+  ForEachWithId(reading.keys(), id, [&choice](const auto& each) { return choice.Offer(each, /*is_named=*/true); });
+  if (!choice.node().empty()) return choice.node();
+  return absl::NotFoundError(absl::StrCat("Unknown service ID \"", id, "\" on the node ", call.node,
+                                          ". Another host has it, but several may use that ID; ask from that host, or "
+                                          "use catalog/deregister or `keelctl service drain`"));
+}
+
+std::string NodeOfCheck(const ApiCall& call, rest::Reading& reading, const std::string& check) {
+  Overlay& keys = reading.keys();
+  if (keys.Has(CheckOwnerKey(call.node, check))) return call.node;
+  InstanceChoice choice(call, reading);
+  bool is_found = false;
+  const auto offer = [&](const consulpb::Registration& owner) {
+    if (FindCheck(owner, check) == nullptr) return true;
+    is_found = true;
+    // Hosts that register themselves may all call their check "alive", even if their instances' ids differ.
+    return choice.Offer(owner, absl::StrContains(check, owner.id()) || owner.address() != owner.node());
+  };
+  if (constexpr std::string_view kDefault = "service:"; check.starts_with(kDefault)) {
+    const std::string id = check.substr(kDefault.size());
+    ForEachWithId(keys, id, offer);
+    if (!is_found) ForEachWithId(keys, id.substr(0, id.rfind(':')), offer);
+  }
+  const std::string suffix = "/" + Escape(check);
+  if (!is_found) {
+    keys.ForEach(kCheckOwnerPrefix, [&](std::string_view name) {
+      if (!name.ends_with(suffix)) return true;
+      const auto owner = OwnerOfCheck(keys, Unescape(name.substr(0, name.find('/'))), check);
+      return !owner.has_value() || offer(*owner);
+    });
+  }
+  return choice.node().empty() ? call.node : choice.node();
+}
+
+}  // namespace keel::server::consul

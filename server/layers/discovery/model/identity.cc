@@ -1,0 +1,110 @@
+#include "server/layers/discovery/model/identity.h"
+
+#include <algorithm>
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "base/ip_address.h"
+#include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/public_records.h"
+#include "server/layers/discovery/model/registrations.h"
+
+namespace keel::server::consul {
+namespace {
+
+// A command looks at this many instances of one id, so the number is part of its effect.
+constexpr int kNamesakesMax = 16;
+constexpr char kSharedIdMark[] = "shared";
+
+bool IsLoopbackHost(const std::string& host) {
+  const std::optional<IpAddress> address = IpAddress::Parse(host);
+  return address.has_value() ? address->is_loopback() : host == "localhost";
+}
+
+std::string LettersAndDigits(std::string text) {
+  std::erase_if(text, absl::ascii_ispunct);
+  return absl::AsciiStrToLower(text);
+}
+
+std::string HostOfInstance(Overlay& keys, const consulpb::Registration& instance) {
+  return HostOf(instance, ReadNode(keys, instance.node()));
+}
+
+std::vector<consulpb::Registration> FirstNamesakes(Overlay& keys, const std::string& id) {
+  std::vector<consulpb::Registration> found;
+  ForEachWithId(keys, id, [&found](const consulpb::Registration& each) {
+    found.push_back(each);
+    return std::ssize(found) < kNamesakesMax;
+  });
+  return found;
+}
+
+}  // namespace
+
+bool IsCallersNode(const consulpb::Registration& node) {
+  return node.agent().empty() && IpAddress::Parse(node.node()).has_value();
+}
+
+void ForEachWithId(Overlay& keys, const std::string& id, absl::FunctionRef<bool(const consulpb::Registration&)> visit) {
+  keys.ForEach(NodesOfIdPrefix(id), [&](std::string_view node) {
+    const auto instance = keys.Load<consulpb::Registration>(RegistrationKey(Unescape(node), id));
+    return !instance.has_value() || visit(*instance);
+  });
+}
+
+std::vector<std::string> NodesOfTwins(Overlay& keys, const consulpb::Registration& instance,
+                                      const consulpb::Registration& node) {
+  const std::string& host = HostOf(instance, node);
+  std::vector<consulpb::Registration> candidates = FirstNamesakes(keys, instance.id());
+  // If many hosts share the id, the address finds the twin.
+  if (const auto listed = ReadListing(keys, PublicPrefixes(instance.service()).catalog + PublicAddress(instance, node)))
+    candidates.push_back(listed->instance);
+  std::vector<std::string> nodes;
+  for (const consulpb::Registration& other : candidates) {
+    if (other.node() == node.node() || other.id() != instance.id() || !other.eureka().empty() ||
+        !absl::EqualsIgnoreCase(other.service(), instance.service()))
+      continue;
+    // A loopback address means something else on each machine.
+    if (IsLoopbackHost(host) && other.node() != HostOf(node, node) &&
+        !(IsLoopbackHost(other.node()) && IsLoopbackHost(HostOf(node, node))))
+      continue;
+    if (IsCallersNode(ReadNode(keys, other.node())) && HostOfInstance(keys, other) == host &&
+        std::ranges::count(nodes, other.node()) == 0)
+      nodes.push_back(other.node());
+  }
+  return nodes;
+}
+
+void MarkNamesakes(Overlay& keys, const consulpb::Registration& removed) {
+  for (const consulpb::Registration& other : FirstNamesakes(keys, removed.id())) {
+    if (absl::EqualsIgnoreCase(other.service(), removed.service()) && HasOwnId(keys, other) &&
+        other.address() != HostOfInstance(keys, removed))
+      keys.Put(NodesOfIdPrefix(other.id()) + Escape(other.node()), kSharedIdMark);
+  }
+}
+
+bool HasOwnId(Overlay& keys, const consulpb::Registration& instance) {
+  // These are the default ids of Consul and of Spring, which are the same on every host.
+  const std::string id = LettersAndDigits(instance.id());
+  const std::string name = LettersAndDigits(instance.service());
+  if (instance.address().empty() || id == name || id == absl::StrCat(name, instance.port())) return false;
+  return keys.Get(NodesOfIdPrefix(instance.id()) + Escape(instance.node())).value_or(Overlay::Stored()).value.empty();
+}
+
+absl::Status CheckAgentClaim(const consulpb::Add& add, const consulpb::Registration& given,
+                             const consulpb::Registration& stored, Overlay& keys) {
+  if (stored.agent().empty() || stored.agent() == given.agent()) return absl::OkStatus();
+  const bool has_same_id = stored.node_uuid() == given.node_uuid();
+  const bool has_same_address = stored.address() == given.address();
+  const std::string taken = absl::StrCat(kNodeTakenText, add.node(), ", at ", stored.address());
+  if (keys.Has(LeaseKey(RegistrationKey(add.node(), ""), kSerfHealth))) {
+    if (add.restarts_agent() && has_same_id && has_same_address) return absl::OkStatus();
+    return absl::FailedPreconditionError(taken + "; stop it, or choose another --node");
+  }
+  // The other host may only be cut off, and its instances must not pass for this one's.
+  if (has_same_id || has_same_address || keys.Count(InstancePrefix(add.node())) == 0) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      taken + ". It is silent, but has instances; if that host is gone, remove the node with /v1/catalog/deregister");
+}
+
+}  // namespace keel::server::consul

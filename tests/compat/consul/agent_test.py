@@ -1,0 +1,94 @@
+"""`keelctl agent` stands for its host, runs its checks, and loads its files."""
+
+import json
+import os
+import signal
+
+from discovery import Agent, Answer, DiscoveryCase, Instance
+from harness import KEELCTL, eventually, run, write
+
+
+class AgentTest(DiscoveryCase):
+    def test_a_silent_host_leaves_dns_and_frees_its_locks_until_it_is_back(self):
+        member = self.member()
+        api, agent = member.consul, Agent(self, [member], 2, "--ttl=4s", "--node-meta=rack=a")
+        api.but("127.0.0.2").register("web", Port=80)
+        agent.register("web", Port=80)
+        self.assertEqual([(each["Node"], each["NodeMeta"]) for each in api.get("catalog/service/web")], [("host2", {"rack": "a"})])
+        self.assertTrue(agent.put(f"kv/a%20b%3F?acquire={agent.session(Behavior='delete')}"))
+        self.assertEqual((member.dig("web.service.consul"), api.get("kv/?keys")), (["127.0.0.2"], ["a b?"]))
+        agent.process.send_signal(signal.SIGSTOP)
+        eventually(lambda: not api.get("kv/?keys"))
+        self.assertEqual(member.dig("web.service.consul"), [])
+        self.assert_refused(api.ask("PUT", "session/create", {"Node": "host2"}), 500, "critical")
+        self.assertIn("has instances", self.rival(member, "127.0.0.3"))
+        agent.process.send_signal(signal.SIGCONT)
+        eventually(lambda: member.dig("web.service.consul") == ["127.0.0.2"])
+        self.assertIn("does not serve agents", member.ctl("downgrade", "validate", "0.3").text)
+        api.put("catalog/deregister", {"Node": "host2"})
+        eventually(lambda: member.dig("host2.node.consul") == ["127.0.0.2"])
+
+    def rival(self, member, address):
+        done = run(KEELCTL, "agent", f"--members={member.consul.address}", f"--listen=127.0.0.1:{self.port()}", "--node=host2", f"--address={address}")
+        self.assertEqual(done.returncode, 1)
+        return done.text
+
+    def test_a_restart_a_rival_and_bad_requests_change_nothing(self):
+        member, instance = self.member(), Instance(self)
+        agent = Agent(self, [member], 2, "--ttl=1m")
+        agent.register("web", Check={"HTTP": instance.url, "Interval": "1s"})
+        session = agent.session()
+        eventually(lambda: agent.checks("web") == {"web": "passing"})
+        for address in "127.0.0.2", "127.0.0.3":
+            self.assertIn("another agent has the node name host2", self.rival(member, address))
+        script = {"Name": "x", "Args": ["true"], "Interval": "1s"}
+        for request, body, status in [("PUT agent/check/register", script, 400), ("PUT agent/check/fail/serfHealth", None, 400),
+                                      ("GET agent/keel/state", None, 404), ("DELETE kv//?recurse", None, 400)]:
+            self.assertEqual(agent.but(X_Keel_File="a").ask(*request.split(), body).status, status, request)
+        self.assertEqual(agent.but(Origin="http://other.example").ask("GET", "agent/self").status, 403)
+        agent.restart()
+        agent.put(f"session/renew/{session}")
+        self.assertEqual(member.dig("web.service.consul"), ["127.0.0.2"])
+        instance.status = 503
+        eventually(lambda: agent.checks("web") == {"web": "critical"})
+        self.assertEqual(member.metric("keel_check_probes_total"), 0)
+        agent.process.terminate()
+        self.assertEqual(agent.process.wait(), 0)
+
+    def test_a_waiting_query_and_the_lease_leave_a_member_that_hangs(self):
+        members = self.cluster()
+        agent = Agent(self, members[1:], 2)
+        session, waiting = agent.session(), agent.watch("kv/a?raw")
+        (used,) = eventually(lambda: [member for member in members if member.metric("keel_client_waiters") == 2])
+        self.assertEqual(len(agent.get("health/service/consul")), 3)
+        used.process.send_signal(signal.SIGSTOP)
+        members[0].consul.put("kv/a", "new")
+        self.assertEqual(Answer(waiting).text, "new")
+        agent.put(f"session/renew/{session}")
+        used.process.kill()
+        eventually(lambda: len(agent.get("health/service/consul?passing")) == len(members[0].dig("consul.service.consul", "SRV")) == 2)
+
+    def test_files_define_instances_and_a_broken_one_removes_none(self):
+        os.mkdir("d")
+        write("d/web.json", json.dumps({"service": {"name": "web", "check": {"args": ["echo", "ran"], "interval": "1s"}}}))
+        write("d/db.json", json.dumps({"services": [{"name": "db"}], "checks": [{"id": "disk", "service_id": "db", "ttl": "1h"}]}))
+        member = self.member()
+        strict = Agent(self, [member], 3, "--config-dir=d")
+        self.assert_refused(strict.ask("PUT", "agent/reload"), 500, "--enable-local-script-checks")
+        self.assertEqual(list(strict.get("agent/checks")), ["disk"])
+        agent = Agent(self, [member], 2, "--config-dir=d", "--enable-local-script-checks", "--ttl=1m")
+        agent.register("api")
+        eventually(lambda: agent.checks("web") == {"web": "passing"})
+        self.assertEqual(agent.checks("web", "Output"), {"web": "ran\n"})
+        os.rename("d/db.json", "d/db.hcl")
+        for broken in '{"servise": {"name": "web"}}', '{"service": {"name": "web", "chek": {"ttl": "1s"}}}', "{":
+            write("d/web.json", broken)
+            self.assert_refused(agent.ask("PUT", "agent/reload"), 500, "does not read HCL")
+        self.assertRegex(agent.log(), r"(?s)ignores servise.*chek.*web.json is left out.*line 1")
+        agent.restart()
+        eventually(lambda: agent.checks("web") == {"web": "warning"})
+        self.assertEqual(sorted(agent.get("agent/services")), ["api", "db", "web"])
+        os.remove("d/db.hcl")
+        write("d/web.json", '{"service": {"name": "web"}}')
+        agent.process.send_signal(signal.SIGHUP)
+        eventually(lambda: (sorted(agent.get("agent/services")), agent.get("agent/checks")) == (["api", "web"], {}))

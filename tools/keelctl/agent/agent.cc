@@ -1,0 +1,104 @@
+#include "tools/keelctl/agent/agent.h"
+
+#include <csignal>
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "server/frontend/ops/http_access.h"
+#include "server/layers/discovery/consul/agent_protocol.h"
+#include "server/layers/discovery/model/registrations.h"
+#include "server/transport/http/client_listener.h"
+#include "tools/keelctl/agent/file_sync.h"
+#include "tools/keelctl/agent/node_lease.h"
+#include "tools/keelctl/interrupt.h"
+
+namespace keel::ctl::agent {
+namespace {
+
+// A blocking query lasts for ten minutes and a sixteenth at most.
+constexpr absl::Duration kReadPatience = absl::Minutes(11);
+constexpr absl::Duration kWritePatience = absl::Minutes(1);
+// A heartbeat must reach the next member well before its TTL is over.
+constexpr absl::Duration kRenewalPatience = absl::Seconds(3);
+
+std::atomic<bool> g_must_reload = false;
+
+// Passes the requests of the host's programs on to a member.
+class Relay final : public server::HttpHandler {
+ public:
+  Relay(const Options& options, MemberLink* link, FileSync* files)
+      : access_{.hosts = {options.node, options.listen.host}, .admits_local_hosts = true},
+        link_(*link),
+        files_(*files) {}
+
+  void Handle(server::HttpRequest request, server::HttpDone done) override {
+    if (std::optional<server::HttpResponse> refusal = Refusal(request)) return done(*std::move(refusal));
+    if (request.path == "/v1/agent/reload" && request.method == "PUT") return files_.Reload(std::move(done));
+    server::HttpHeaders headers;
+    for (const char* name : {"Accept", "Accept-Encoding", "Authorization", "X-Consul-Token"}) {
+      if (std::string value = HeaderOf(request, name); !value.empty()) headers.emplace_back(name, std::move(value));
+    }
+    request.headers = std::move(headers);
+    const bool renews = request.path.starts_with("/v1/agent/check/") || request.path.starts_with("/v1/session/renew/");
+    const absl::Duration patience = request.method == "GET" ? kReadPatience
+                                    : renews                ? kRenewalPatience
+                                                            : kWritePatience;
+    link_.Send(std::move(request), patience, std::move(done));
+  }
+
+ private:
+  std::optional<server::HttpResponse> Refusal(const server::HttpRequest& request) const {
+    if (access_.Refusal(request).has_value())
+      return server::Text(403, "the agent serves no web pages, and no other host name than localhost and its node's");
+    if (!HeaderOf(request, server::consul::kSecretHeader).empty())
+      return server::Text(400, "--members names an agent; give it the members' --listen-consul-urls");
+    // libcurl would cut the query at this character, and so drop the conditions behind it.
+    if (request.query.find('#') != std::string::npos) return server::Text(400, "write # in the query as %23");
+    if (!request.path.starts_with("/v1/") || request.path.starts_with(server::consul::kAgentRoutes))
+      return server::Text(404, "the agent serves Consul's API below /v1/, and has no such route");
+    if (request.method != "GET" && request.method != "PUT" && request.method != "DELETE")
+      return server::Text(405, absl::StrCat("method ", request.method, " not allowed"));
+    return server::consul::AnswerUncleanPath(request);
+  }
+
+  const server::HttpAccess access_;
+  MemberLink& link_;
+  FileSync& files_;
+};
+
+}  // namespace
+
+absl::Status Run(const Options& options, std::ostream& log) {
+  if (options.node.empty() || !server::consul::IsHost(options.node))
+    return absl::InvalidArgumentError("--node: '" + options.node +
+                                      "' is not a name of letters, digits, dots and dashes");
+  KEEL_ASSIGN_OR_RETURN(
+      const auto listener,
+      server::ClientListener::Bind({.listen = {options.listen}, .too_large_text = "Request body too large"}));
+  Interrupt::Install();
+  std::signal(SIGHUP, [](int) { g_must_reload = true; });
+  std::signal(SIGPIPE, [](int) {});  // Scripts would inherit SIG_IGN.
+  absl::Mutex log_mutex;
+  const Say say = [&](const std::string& line) {
+    absl::MutexLock lock(&log_mutex);
+    log << "keelctl agent: " << line << "\n" << std::flush;
+  };
+  MemberLink link(&options);
+  HostChecks checks(&options, &link, say);
+  FileSync files(&options, &link, &checks, say);
+  NodeLease lease(&options, &link, say, [&files] { files.Reload(); });
+  Relay relay(options, &link, &files);
+  bool is_serving = false;
+  while (lease.refusal().ok() && !Interrupt::Wait(absl::Milliseconds(is_serving ? 200 : 10))) {
+    if (g_must_reload.exchange(false)) files.Reload();
+    // Until then callers wait in the listen queue, so that their first request finds the node.
+    if (is_serving || !lease.has_tried()) continue;
+    listener->Start(&relay);
+    is_serving = true;
+    say("serving Consul's API at " + listener->addresses().front().ToString());
+  }
+  listener->Stop();
+  link.Stop();
+  return lease.refusal();
+}
+
+}  // namespace keel::ctl::agent

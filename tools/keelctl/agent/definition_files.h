@@ -1,0 +1,33 @@
+#pragma once
+
+#include <map>
+#include <set>
+#include "proto/consul.pb.h"
+#include "tools/keelctl/agent/agent.h"
+
+namespace keel::ctl::agent {
+
+using Scripts = std::map<std::string, std::vector<std::string>>;  // The command of each script check, by its id.
+
+// A service or a check, as a file defines it.
+struct Definition {
+  std::string file;  // The file's name without its extension, percent-encoded.
+  std::string json;
+  std::string token;
+  consulpb::Add add;
+  Scripts scripts;
+};
+
+struct DefinitionFiles {
+  std::vector<Definition> definitions;  // The services come first, because a check may name one.
+  // What these files have registered stays, because it is not certain that they no longer define it.
+  std::set<std::string> doubtful;
+  bool is_listed = false;  // The folder could be read.
+  std::vector<std::string> errors;
+  std::vector<std::string> remarks;
+};
+
+// Reads the files of `options.config_dir`. A file with an error gives no definition.
+DefinitionFiles ReadDefinitionFiles(const Options& options);
+
+}  // namespace keel::ctl::agent

@@ -1,0 +1,105 @@
+#include "tools/keelctl/agent/file_sync.h"
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "server/layers/discovery/consul/agent_protocol.h"
+#include "server/transport/http/http_text.h"
+
+namespace keel::ctl::agent {
+namespace {
+
+constexpr absl::Duration kSyncPatience = absl::Seconds(10);
+constexpr absl::Duration kSyncRetry = absl::Seconds(5);
+
+}  // namespace
+
+void FileSync::Reload(server::HttpDone done) {
+  absl::MutexLock lock(&mu_);
+  reloads_.push_back(std::move(done));
+  job_.Wake();
+}
+
+void FileSync::Load() {
+  files_ = ReadDefinitionFiles(options_);
+  for (const std::string& line : files_.errors) say_(line);
+  for (const std::string& line : files_.remarks) say_(line);
+  unregistered_ = files_.definitions;
+  failures_.clear();
+  std::erase_if(scripts_,
+                [this](const auto& file) { return files_.is_listed && !files_.doubtful.contains(file.first); });
+  Scripts all;
+  for (const Definition& definition : files_.definitions) {
+    tokens_[definition.file] = definition.token;
+    for (const auto& [id, argv] : definition.scripts) all[id] = scripts_[definition.file][id] = argv;
+  }
+  for (const auto& [file, scripts] : scripts_) all.insert(scripts.begin(), scripts.end());
+  checks_.SetScripts(std::move(all));
+}
+
+absl::Status FileSync::Put(const std::string& route, const Definition& definition) {
+  server::HttpRequest request{.method = "PUT",
+                              .path = "/v1/agent/" + route,
+                              .headers = {{server::consul::kFileHeader, definition.file}},
+                              .body = definition.json};
+  if (!definition.token.empty()) request.headers.emplace_back("X-Consul-Token", definition.token);
+  const server::HttpResponse answer = link_.Ask(std::move(request), kSyncPatience);
+  if (answer.status == 200) return absl::OkStatus();
+  return absl::UnavailableError(
+      absl::StrCat(definition.file, ".json: ", route, " has failed, and will be tried again: ", answer.body));
+}
+
+absl::Status FileSync::RemoveUndefined() {
+  const server::HttpResponse answer =
+      link_.Ask({.method = "GET", .path = absl::StrCat(server::consul::kAgentRoutes, "state")}, kSyncPatience);
+  consulpb::NodeState state;
+  if (answer.status != 200 || !state.ParseFromString(answer.body))
+    return absl::UnavailableError("cannot list the node's instances, and will try again: " +
+                                  answer.body.substr(0, 500));
+  std::set<std::string> services;
+  std::set<std::string> checks;
+  for (const Definition& definition : files_.definitions) {
+    for (const consulpb::Registration& instance : definition.add.registrations()) services.insert(instance.id());
+    for (const consulpb::Check& check : definition.add.checks()) checks.insert(check.id());
+  }
+  absl::Status removed;
+  const auto remove = [&](const std::string& file, const std::string& route) {
+    const bool awaits_successor = std::ranges::count(unregistered_, file, &Definition::file) > 0;
+    if (file.empty() || files_.doubtful.contains(file) || awaits_successor) return false;
+    removed.Update(Put(route, {.file = file, .token = tokens_[file]}));
+    return true;
+  };
+  for (const consulpb::Registration& record : state.records()) {
+    if (!services.contains(record.id()) && remove(record.file(), "service/deregister/" + record.id())) continue;
+    for (const consulpb::Check& check : record.checks()) {
+      if (!checks.contains(check.id())) remove(check.file(), "check/deregister/" + check.id());
+    }
+  }
+  return removed;
+}
+
+absl::Duration FileSync::Step() {
+  std::vector<server::HttpDone> reloads;
+  {
+    absl::MutexLock lock(&mu_);
+    reloads.swap(reloads_);
+  }
+  if (!reloads.empty()) Load();
+  const std::vector<std::string> known = std::exchange(failures_, {});
+  const auto has_passed = [&](const absl::Status& status) {
+    if (!status.ok() && std::ranges::count(known, failures_.emplace_back(status.message())) == 0)
+      say_(failures_.back());
+    return status.ok();
+  };
+  std::erase_if(unregistered_, [&](const Definition& each) {
+    return has_passed(Put(each.add.registrations().empty() ? "check/register" : "service/register", each));
+  });
+  if (files_.is_listed) has_passed(RemoveUndefined());
+  std::vector<std::string> errors = files_.errors;
+  errors.insert(errors.end(), failures_.begin(), failures_.end());
+  for (server::HttpDone& done : reloads) {
+    if (done != nullptr) done(server::Text(errors.empty() ? 200 : 500, absl::StrJoin(errors, "\n")));
+  }
+  return failures_.empty() ? Job::kUntilWoken : kSyncRetry;
+}
+
+}  // namespace keel::ctl::agent

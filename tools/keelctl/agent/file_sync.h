@@ -1,0 +1,40 @@
+#pragma once
+
+#include "tools/keelctl/agent/host_checks.h"
+
+namespace keel::ctl::agent {
+
+// Registers what the agent's files define, and removes what they no longer define.
+class FileSync {
+ public:
+  FileSync(const Options* options, MemberLink* link, HostChecks* checks, Say say)
+      : options_(*options), link_(*link), checks_(*checks), say_(std::move(say)) {
+    job_.Start(Job::kUntilWoken);
+  }
+
+  // Reads the files again. If `done` is set, it learns of the errors of the first attempt. Thread-safe.
+  void Reload(server::HttpDone done = nullptr);
+
+ private:
+  absl::Duration Step();
+  void Load();
+  absl::Status Put(const std::string& route, const Definition& definition);
+  absl::Status RemoveUndefined();
+
+  const Options& options_;
+  MemberLink& link_;
+  HostChecks& checks_;
+  const Say say_;
+  absl::Mutex mu_;
+  std::vector<server::HttpDone> reloads_ ABSL_GUARDED_BY(mu_);
+
+  // Only the job uses these.
+  DefinitionFiles files_;
+  std::map<std::string, Scripts> scripts_;     // By file. A file that has become doubtful keeps its own.
+  std::map<std::string, std::string> tokens_;  // By file, also of those that are gone, to remove their instances.
+  std::vector<Definition> unregistered_;       // Only these are sent again, because a registration restarts a TTL.
+  std::vector<std::string> failures_;
+  Job job_{"files", [this] { return Step(); }};
+};
+
+}  // namespace keel::ctl::agent

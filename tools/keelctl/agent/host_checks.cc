@@ -1,0 +1,122 @@
+#include "tools/keelctl/agent/host_checks.h"
+
+#include "absl/strings/str_cat.h"
+#include "server/layers/discovery/consul/agent_protocol.h"
+#include "server/transport/http/http_text.h"
+#include "tools/keelctl/health_check.h"
+
+namespace keel::ctl::agent {
+namespace {
+
+namespace consul = server::consul;
+
+constexpr absl::Duration kTick = absl::Milliseconds(200);
+constexpr size_t kRunningScriptsMax = 64;
+
+consul::CheckResult RunScript(const std::vector<std::string>& argv, absl::Duration timeout,
+                              const std::stop_token& stop) {
+  consul::CheckResult result;
+  const absl::StatusOr<CommandEnd> end = RunCheckCommand(argv, timeout, stop, &result.output);
+  if (!end.ok()) return {.output = std::string(end.status().message())};
+  if (!end->by_itself) return {.output = "no answer within " + absl::FormatDuration(timeout)};
+  if (end->exit_code <= 1) result.health = end->exit_code == 0 ? consulpb::PASSING : consulpb::WARNING;
+  return result;
+}
+
+}  // namespace
+
+HostChecks::HostChecks(const Options* options, MemberLink* link, Say say)
+    : link_(*link), say_(std::move(say)), rules_{*IpNetworks::Parse({"0.0.0.0/0", "::/0"}), options->check_ca_file} {}
+
+HostChecks::~HostChecks() {
+  job_.Stop();
+  stop_.request_stop();
+}
+
+void HostChecks::SetScripts(Scripts scripts) {
+  absl::MutexLock lock(&mu_);
+  if (!std::exchange(scripts_, std::move(scripts)).has_value()) job_.Start();
+}
+
+void HostChecks::FollowState(absl::Time now) {
+  if (now >= ask_at_) {
+    ask_at_ = absl::InfiniteFuture();
+    link_.Send(
+        {.method = "GET", .path = absl::StrCat(consul::kAgentRoutes, "state"), .query = "wait=1m&index=" + index_},
+        absl::Seconds(90), [this](server::HttpResponse response) {
+          absl::MutexLock lock(&mu_);
+          state_ = std::move(response);
+        });
+  }
+  absl::MutexLock lock(&mu_);
+  const std::optional<server::HttpResponse> answer = std::exchange(state_, std::nullopt);
+  if (!answer.has_value()) return;
+  consulpb::NodeState state;
+  const bool is_sound = answer->status == 200 && state.ParseFromString(answer->body);
+  index_ = server::HeaderOf({.headers = answer->headers}, "X-Consul-Index");
+  ask_at_ = is_sound ? now : now + absl::Seconds(1);
+  if (!is_sound) return;
+  std::set<std::string> gone = std::exchange(tracked_, {});
+  for (const consulpb::Registration& record : state.records()) {
+    std::vector<consul::MonitoredCheck> checks;
+    for (const consulpb::Check& check : record.checks()) {
+      if (check.probe().runs_on_agent()) checks.push_back({.check = check, .service = record.id()});
+    }
+    monitor_.Track(record.id(), std::move(checks), now);
+    tracked_.insert(record.id());
+    gone.erase(record.id());
+  }
+  for (const std::string& id : gone) monitor_.Track(id, {}, now);
+}
+
+void HostChecks::RunScripts(absl::Time now) {
+  std::erase_if(runs_, [now](ScriptRun& run) {
+    if (run.result.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return false;
+    if (const auto check = run.check.lock()) check->OnProbed(run.result.get(), now);
+    return true;
+  });
+  absl::MutexLock lock(&mu_);
+  for (; !due_scripts_.empty() && runs_.size() < kRunningScriptsMax; due_scripts_.pop_front()) {
+    const auto due = due_scripts_.front().lock();
+    if (due == nullptr) continue;
+    if (scripts_.has_value() && scripts_->contains(due->check.id())) {
+      runs_.push_back({due, std::async(std::launch::async, RunScript, scripts_->at(due->check.id()),
+                                       absl::Milliseconds(due->check.probe().timeout_ms()), stop_.get_token())});
+    } else {
+      // A broken file must not take a live instance out of DNS, and a check that does not run must not pass.
+      due->OnProbed({std::max(due->check.health(), consulpb::WARNING),
+                     "the agent has no usable file with this script; see its log"},
+                    now);
+    }
+  }
+}
+
+void HostChecks::Report(const consulpb::Report& report) {
+  --reports_left_;
+  link_.Send(
+      {.method = "PUT", .path = absl::StrCat(consul::kAgentRoutes, "report"), .body = report.SerializeAsString()},
+      absl::Seconds(10), [this, check = report.check()](const server::HttpResponse& response) {
+        const bool has_failed = response.status != 200;
+        if (!is_refused_.exchange(has_failed) && has_failed)
+          say_(absl::StrCat("cannot report the check ", check, ", and will try again: ", response.body));
+        ++reports_left_;
+      });
+}
+
+absl::Duration HostChecks::Step() {
+  const absl::Time now = Clock::Real().Now();
+  FollowState(now);
+  for (const auto& due : monitor_.TakeDue(now)) {
+    if (due->check.kind() == consulpb::Check::SCRIPT) {
+      due_scripts_.push_back(due);
+    } else {
+      QueueProbe(due, &rules_, &prober_);
+    }
+  }
+  RunScripts(now);
+  prober_.Run(kTick);
+  for (const consulpb::Report& report : monitor_.Review(Clock::Real().Now(), reports_left_)) Report(report);
+  return std::max(absl::ZeroDuration(), now + kTick - Clock::Real().Now());
+}
+
+}  // namespace keel::ctl::agent

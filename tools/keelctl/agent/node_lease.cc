@@ -1,0 +1,84 @@
+#include "tools/keelctl/agent/node_lease.h"
+
+#include <unistd.h>
+#include <fstream>
+#include <nlohmann/json.hpp>
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "base/sha256.h"
+#include "server/frontend/rest/json_text.h"
+#include "server/layers/discovery/consul/agent_protocol.h"
+#include "server/layers/discovery/model/identity.h"
+
+namespace keel::ctl::agent {
+namespace {
+
+// The agent stores nothing, so its id comes from its place. Only one process on a host can listen there.
+std::string NodeId(const Options& options) {
+  std::string machine;
+  std::ifstream("/etc/machine-id") >> machine;
+  char host[256] = "";
+  gethostname(host, sizeof host - 1);
+  Sha256 hash;
+  hash.Update(absl::StrCat(machine, " ", host, " ", options.listen.ToString(), " ", options.node));
+  std::string id = absl::BytesToHexString(hash.Finish().substr(0, 16));
+  for (const size_t dash : {8u, 13u, 18u, 23u}) id.insert(dash, 1, '-');
+  return id;
+}
+
+}  // namespace
+
+server::HttpResponse NodeLease::Join() {
+  if (address_.empty()) {
+    server::HttpResponse reached = link_.Ask({.method = "GET", .path = "/v1/status/leader"}, period_);
+    address_ = link_.local_address();
+    if (address_.empty() && reached.status != 200) return reached;
+  }
+  nlohmann::json node = {{"Node", options_.node},
+                         {"ID", NodeId(options_)},
+                         {"Address", address_},
+                         {"NodeMeta", options_.meta},
+                         {"TTL", absl::FormatDuration(options_.ttl)},
+                         {"Restarts", !has_joined_}};
+  for (const char* network : {"lan", "wan"}) {
+    node["TaggedAddresses"][network] = address_;
+    node["TaggedAddresses"][absl::StrCat(network, address_.find(':') == std::string::npos ? "_ipv4" : "_ipv6")] =
+        address_;
+  }
+  server::HttpResponse answer = link_.Ask(
+      {.method = "PUT", .path = absl::StrCat(server::consul::kAgentRoutes, "join"), .body = server::JsonText(node)},
+      std::max(period_, absl::Seconds(2)));
+  if (answer.status != 200) return answer;
+  has_joined_ = true;
+  trouble_.clear();
+  say_(absl::StrCat("registered as the node ", options_.node, " at ", address_));
+  on_joined_();
+  return answer;
+}
+
+absl::Duration NodeLease::Step() {
+  server::HttpResponse answer;
+  if (has_joined_)
+    answer = link_.Ask({.method = "PUT", .path = absl::StrCat(server::consul::kAgentRoutes, "alive")}, period_);
+  if (!has_joined_ || answer.body == server::consul::kUnknownAgentText) answer = Join();
+  if (answer.status == 200) {
+    if (!std::exchange(trouble_, "").empty()) say_("the node's lease is renewed again");
+    has_tried_ = true;
+    return period_;
+  }
+  std::string trouble = answer.body.substr(0, 500);
+  if (answer.status == 403) trouble += "; --token must be allowed to write the key /keel/nodes/" + options_.node;
+  if (answer.status == 404 || answer.status == 501)
+    trouble = "--members must name the Consul ports of members of version 0.4 or later";
+  const bool is_news = std::exchange(trouble_, trouble) != trouble;
+  if (!has_joined_ &&
+      (answer.status == 400 || answer.status == 403 || trouble.starts_with(server::consul::kNodeTakenText))) {
+    is_refused_ = true;
+    return Job::kUntilWoken;
+  }
+  if (is_news) say_("cannot keep the node alive, and will try again: " + trouble);
+  has_tried_ = true;
+  return std::min(period_, absl::Seconds(1));
+}
+
+}  // namespace keel::ctl::agent

@@ -1,0 +1,40 @@
+#pragma once
+
+#include <atomic>
+#include "tools/keelctl/agent/member_link.h"
+
+namespace keel::ctl::agent {
+
+// Registers the node, and renews its lease. It never removes the node, so a restart within the TTL changes nothing.
+class NodeLease {
+ public:
+  // `on_joined` runs after each registration.
+  NodeLease(const Options* options, MemberLink* link, Say say, std::function<void()> on_joined)
+      : options_(*options), link_(*link), say_(std::move(say)), on_joined_(std::move(on_joined)) {
+    job_.Start();
+  }
+
+  // Returns whether the first attempt has ended. Thread-safe.
+  bool has_tried() const { return has_tried_; }
+  // Returns an error if the cluster has refused the first registration, and trying again would not help. Thread-safe.
+  absl::Status refusal() const { return is_refused_ ? absl::FailedPreconditionError(trouble_) : absl::OkStatus(); }
+
+ private:
+  absl::Duration Step();
+  server::HttpResponse Join();
+
+  const Options& options_;
+  MemberLink& link_;
+  const Say say_;
+  const std::function<void()> on_joined_;
+  // The lease outlasts a pause and three members that hang.
+  const absl::Duration period_ = options_.ttl / 5;
+  std::string address_ = options_.address;
+  bool has_joined_ = false;
+  std::string trouble_;  // It does not change once `is_refused_` is set.
+  std::atomic<bool> has_tried_ = false;
+  std::atomic<bool> is_refused_ = false;
+  Job job_{"node-lease", [this] { return Step(); }};
+};
+
+}  // namespace keel::ctl::agent
