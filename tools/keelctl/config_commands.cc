@@ -11,6 +11,7 @@
 #include "client/src/retry_policy.h"
 #include "keel/client.h"
 #include "keel/session.h"
+#include "records/release/nested_configs.h"
 #include "records/release/stage_judge.h"
 #include "records/release/writes.h"
 #include "tools/keelctl/commands.h"
@@ -198,6 +199,7 @@ class ConfigCommand {
                                              "; nothing was done. Apply files that include the edit, or overwrite it "
                                              "with --force (--force --dry-run shows the difference)"));
     }
+    if (!flags_.force) KEEL_RETURN_IF_ERROR(release::CheckSparesNestedConfigs(commit_, stored_, *proposal));
     release::WriteOptions options{.author = flags_.author.empty() ? DefaultAuthor(context_.flags.user) : flags_.author,
                                   .message = message_,
                                   .time = absl::Now(),
@@ -318,8 +320,7 @@ void AddConfigCommands(CLI::App& app, Context& context, Outcome& outcome) {
     command->add_flag("--dry-run", flags->dry_run, "show the difference and change nothing");
     command->add_option("-m,--message", flags->message, "the reason, for the history");
     command->add_option("--author", flags->author, "name for the history; default: the user, or LOGIN@HOST");
-    if (body == &ConfigCommand::Promote || body == &ConfigCommand::Rollback)
-      command->add_flag("--force", flags->force, "overwrite keys that were edited after the stage or the release");
+    command->add_flag("--force", flags->force, "overwrite later edits, and other configurations below the prefix");
     return command;
   };
   CLI::App* apply =

@@ -9,6 +9,7 @@
 #include "base/status_macros.h"
 #include "records/release/file_rules.h"
 #include "records/release/instances.h"
+#include "records/release/nested_configs.h"
 #include "records/release/writes.h"
 #include "server/layers/config/config_finder.h"
 
@@ -251,6 +252,7 @@ absl::Status MakeChange(BlockingCall& call, Json& answer) {
   const absl::StatusOr<release::Proposal> proposal = ProposeAction(call, stored, &problems);
   KEEL_RETURN_IF_ERROR(call.fields_status());
   KEEL_RETURN_IF_ERROR(proposal.status());
+  KEEL_RETURN_IF_ERROR(release::CheckSparesNestedConfigs(call.commit(), stored, *proposal));
   KEEL_ASSIGN_OR_RETURN(const release::Writes writes, release::PlanWrites(stored, *proposal, options));
   answer["number"] = writes.number;
   if (!is_dry_run) {

@@ -22,6 +22,19 @@ class History(ConfigCase):
     def value(self, key):
         return self.server.do("get", key, "--print-value-only").removesuffix("\n")
 
+    def test_a_short_prefix_spares_the_configurations_below_it(self):
+        self.apply(workers(1))
+        self.apply({f"{folder}/a": "" for folder in range(70)})
+        self.prepare(workers(2))
+        self.server.do("config", "apply", "conf", "/c/team/web/")
+        for words in ("apply", "conf", "/c/"), ("apply", "conf", "/c/team", "--dry-run"), ("rollback", "/c/", "--to=1"):
+            self.refused("/c/team/web/ is a configuration of its own", *words)
+        self.server.do("config", "apply", "conf", "/d/new/", "--percent=10")
+        self.refused("/d/new/ is a configuration of its own", "abort", "/d/")
+        self.assertEqual(self.value("/c/team/web/app.json"), workers(2)["app.json"])
+        self.apply(workers(3), "--force")
+        self.assertEqual(self.files(), workers(3))
+
     def test_the_log_and_its_rollbacks_outlive_a_compaction(self):
         self.apply({**workers(1), "schema.json": "{}"}, "-m", "first", "--author=ann")
         self.apply(workers(2), "--percent=10", "-m", "second", "--author=bob")

@@ -43,21 +43,10 @@ TEST(ShellBlocksTest, FindsTheCommandsAndWhyTheyAreLeftOut) {
   EXPECT_EQ(blocks[2].left_out, "");
 }
 
-constexpr const char* kPages[] = {"README.md",
-                                  "docs/keelctl.md",
-                                  "docs/operations.md",
-                                  "docs/tls.md",
-                                  "docs/auth.md",
-                                  "docs/archive.md",
-                                  "docs/services.md",
-                                  "docs/dns.md",
-                                  "docs/locks.md",
-                                  "docs/configuration.md",
-                                  "docs/observers.md",
-                                  "docs/joining.md",
-                                  "docs/outage.md",
-                                  "docs/consul.md",
-                                  "docs/configuration-instances.md"};
+constexpr const char* kPages[] = {
+    "README.md",         "docs/keelctl.md",  "docs/operations.md", "docs/tls.md",    "docs/auth.md",
+    "docs/archive.md",   "docs/services.md", "docs/dns.md",        "docs/locks.md",  "docs/configuration.md",
+    "docs/observers.md", "docs/joining.md",  "docs/outage.md",     "docs/consul.md", "docs/configuration-instances.md"};
 
 std::string Contents(const std::string& path) {
   std::ifstream file(path);

@@ -1,0 +1,54 @@
+#include "records/release/nested_configs.h"
+
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+
+namespace keel::release {
+namespace {
+
+constexpr size_t kFoldersPerRead = 32;
+
+absl::Status NestedConfigError(const StoredConfig& stored, const std::string& nested) {
+  return absl::FailedPreconditionError(
+      absl::StrCat(nested, " is a configuration of its own, which this change of ", stored.prefix,
+                   " would overwrite; nothing was done. Correct the prefix, or use keelctl with --force"));
+}
+
+// Returns the prefixes of the folders in which the proposal replaces or deletes a file.
+std::set<std::string> ChangedFolders(const StoredConfig& stored, const Proposal& proposal) {
+  std::set<std::string> folders;
+  for (const auto& [name, text] : proposal.changes) {
+    if (!stored.files.contains(name)) continue;
+    for (size_t slash = name.find('/'); slash != std::string::npos; slash = name.find('/', slash + 1))
+      folders.insert(stored.prefix + name.substr(0, slash + 1));
+  }
+  return folders;
+}
+
+}  // namespace
+
+absl::Status CheckSparesNestedConfigs(const Commit& commit, const StoredConfig& stored, const Proposal& proposal) {
+  for (const records::Pair& kv : stored.staged) {
+    const std::string owner = records::DecodeStagedChange(kv.value).value_or(records::StagedChange()).selector.seed;
+    if (owner != stored.prefix && owner.starts_with(stored.prefix)) return NestedConfigError(stored, owner);
+  }
+  std::set<std::string> folders = ChangedFolders(stored, proposal);
+  while (!folders.empty()) {
+    std::vector<std::string> asked;
+    records::Txn txn;
+    for (; !folders.empty() && asked.size() < kFoldersPerRead; folders.erase(folders.begin())) {
+      asked.push_back(*folders.begin());
+      txn.ops.push_back(records::Op::Get(HeadKey(asked.back())));
+      txn.ops.push_back(records::Op::Get(PreviousKey(asked.back())));  // Version 0.2 wrote no head.
+    }
+    KEEL_ASSIGN_OR_RETURN(const records::TxnResult found, commit(txn));
+    for (size_t i = 0; i < found.reads.size(); ++i) {
+      if (!found.reads[i].empty()) return NestedConfigError(stored, asked[i / 2]);
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace keel::release
