@@ -24,6 +24,9 @@ function(keel_precompiled_header name)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     # Clang's file names its headers by absolute paths, so ccache must not hand it to another checkout.
     set_property(TARGET ${name} PROPERTY CXX_COMPILER_LAUNCHER "")
+  elseif(KEEL_CCACHE)
+    # The preprocessor would read the outdated precompiled header, and ccache would then overlook changed headers.
+    set_property(TARGET ${name} PROPERTY CXX_COMPILER_LAUNCHER env CCACHE_DEPEND=1 ${CMAKE_CXX_COMPILER_LAUNCHER})
   endif()
   add_dependencies(${name} keel_proto_generated)
 endfunction()
