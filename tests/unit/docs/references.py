@@ -1,7 +1,8 @@
 """references.py ROOT: prints every reference to documentation that leads nowhere, and fails if there is one.
 
 A reference is a relative link in a Markdown file, with or without an anchor, or a citation in any other text file. A
-citation is a Markdown file's path from the root, optionally followed by a comma and quoted headings.
+citation is a Markdown file's path from the root, optionally followed by a comma and quoted headings. A page of the manual
+that its index lacks is reported too.
 """
 
 import os
@@ -9,6 +10,7 @@ import re
 import sys
 from collections import Counter
 from collections.abc import Iterator
+from itertools import chain
 from pathlib import Path
 from urllib.parse import unquote
 
@@ -57,6 +59,14 @@ def broken_links(root: Path, page: Path, text: str) -> Iterator[Finding]:
             yield match.start(), f"{link}: no such heading"
 
 
+def unlisted_pages(index: Path, text: str) -> Iterator[Finding]:
+    listed = {(match[1] or match[2]).partition("#")[0] for match in LINK.finditer(text)}
+    for page in sorted(index.parent.rglob("*.md")):
+        name = page.relative_to(index.parent).as_posix()
+        if page != index and name not in listed:
+            yield 0, f"{name}: the index lacks this page"
+
+
 def broken_citations(root: Path, text: str) -> Iterator[Finding]:
     for match in CITATION.finditer(text):
         page = root / match["page"]
@@ -86,6 +96,8 @@ def check(root: Path) -> list[str]:
         text = path.read_text(encoding="utf-8", errors="replace")
         if path.suffix == ".md":
             findings = broken_links(root, path, text)
+            if path == root / "docs/README.md":
+                findings = chain(findings, unlisted_pages(path, text))
         elif ".md" in text and "\0" not in text:
             findings = broken_citations(root, text)
         else:

@@ -40,6 +40,10 @@ class LinkTest(unittest.TestCase):
             with self.subTest(link):
                 self.assertEqual(check("README.md", f"[a]({link})"), [f"README.md:1: {link}: no such heading"])
 
+    def test_the_index_lists_every_page(self):
+        self.assertEqual(check("docs/README.md", "[a](guide.md#limits)"), [])
+        self.assertEqual(check("docs/README.md", "guide.md"), ["docs/README.md:1: guide.md: the index lacks this page"])
+
     def test_code_holds_no_links(self):
         self.assertEqual(check("README.md", "`f[0](x)`\n```cpp\n[&](int x) {};\n[](auto) {};\n```\n"), [])
 
