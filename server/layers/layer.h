@@ -3,6 +3,7 @@
 // A layer brings a data model with its ports and jobs. README.md says how to write one.
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include "absl/status/status.h"
@@ -56,6 +57,8 @@ class RunningLayer {
 
   // Any thread may call this after Start().
   virtual std::vector<LayerTrouble> Troubles() const { return {}; }
+  // Returns the settings in which members must agree, for `keelctl doctor`. They become the labels of a public metric.
+  virtual std::map<std::string, std::string> SharedSettings() const { return {}; }
 };
 
 // Immutable.

@@ -85,6 +85,13 @@ absl::Status MemberLayers::Start() {
       "keel_layer_trouble",
       "1 while the clients of a layer are not fully served. The labels layer, text and advice say why.",
       [this] { return TroubleLabels(); });
+  Metrics::Labels shared;
+  for (const auto& [name, layer] : layers_) {
+    for (const auto& [setting, value] : layer->SharedSettings()) shared[absl::StrCat(name, "_", setting)] = value;
+  }
+  host_.metrics->AddInfo("keel_layer_settings",
+                         "Its labels are the settings of open ports in which all members must agree.",
+                         [shared] { return shared; });
   return absl::OkStatus();
 }
 

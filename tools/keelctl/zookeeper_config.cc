@@ -40,8 +40,37 @@ constexpr std::pair<const char*, const char*> kLostSettings[] = {
     {"znode.container.maxNeverUsedIntervalMs", "a container that never had a child will stay"},
     {"audit.enable", "--audit-log takes its place, in another format"}};
 
-void AddSetting(absl::string_view name, std::string value, ZooKeeperSettings* settings) {
-  (*settings)[std::string(absl::StripPrefix(name, "zookeeper."))] = std::move(value);
+// These system properties lack the prefix "zookeeper.", so zoo.cfg cannot set them.
+bool IsJvmSetting(absl::string_view name) {
+  const absl::string_view group = name.substr(0, name.find('.'));
+  return group == "java" || group == "jute" || group == "znode" || group == "readonlymode";
+}
+
+// The rules for principals contain $0 to $9, which do not count.
+bool NeedsShell(const std::string& value) {
+  for (size_t i = 0; i + 1 < value.size(); ++i) {
+    const char next = value[i + 1];
+    if (value[i] == '`' || (value[i] == '$' && (absl::ascii_isalpha(next) || absl::StrContains("_{(", next))))
+      return true;
+  }
+  return false;
+}
+
+void AddJavaOption(absl::string_view word, bool is_conditional, ZooKeeperSettings* settings,
+                   std::vector<std::string>* warnings) {
+  const std::string plain = absl::StrReplaceAll(absl::StripSuffix(word, ";"), {{"\"", ""}, {"'", ""}, {"\\", ""}});
+  const size_t option = plain.find("-D");
+  const size_t equals = plain.find('=', option);
+  if (equals == std::string::npos) return;
+  absl::string_view name = absl::string_view(plain).substr(option + 2, equals - option - 2);
+  const bool has_prefix = absl::ConsumePrefix(&name, "zookeeper.");
+  if (has_prefix == IsJvmSetting(name)) return;
+  if (const std::string value = plain.substr(equals + 1); is_conditional || NeedsShell(value)) {
+    warnings->push_back(
+        absl::StrCat(name, ": it depends on the shell, and was left out; see the server's command line"));
+  } else {
+    (*settings)[std::string(name)] = value;
+  }
 }
 
 class FlagTranslation {
@@ -105,10 +134,11 @@ class FlagTranslation {
       if (name.starts_with("authProvider.")) CheckProvider(name, value.substr(value.rfind('.') + 1));
     }
     Add("super-users", absl::StrJoin(supers, ","));
-    Add("required-logins", IsOn("sessionRequireClientSASLAuth") ? "sasl"
-                           : IsOn("enforce.auth.enabled")       ? Get("enforce.auth.schemes")
-                                                                : "");
-    Add("skip-acls", Get("skipACL") == "yes" ? "true" : "");
+    std::string schemes =
+        IsOn("enforce.auth.enabled") ? absl::StrReplaceAll(Get("enforce.auth.schemes"), {{" ", ""}}) : "";
+    if (absl::StrContains("," + schemes + ",", ",ip,")) schemes.clear();  // Every client has that scheme.
+    Add("required-logins", IsOn("sessionRequireClientSASLAuth") ? "sasl" : schemes);
+    if (Get("skipACL") == "yes") Warn("skipACL", "Keel will check ACLs, unless you add --zookeeper-skip-acls");
     if (Get("DigestAuthenticationProvider.enabled") == "false")
       Warn("DigestAuthenticationProvider.enabled", "logins of the scheme digest will be taken");
     const std::string words = Get("4lw.commands.whitelist");
@@ -151,7 +181,7 @@ class FlagTranslation {
 
 }  // namespace
 
-void ParseZooCfg(std::string_view text, ZooKeeperSettings* settings) {
+void ParseZooCfg(std::string_view text, ZooKeeperSettings* settings, std::vector<std::string>* warnings) {
   std::string line;
   for (absl::string_view part : absl::StrSplit(absl::StripPrefix(ToAbsl(text), "\xef\xbb\xbf"), '\n')) {
     part = absl::StripAsciiWhitespace(part);
@@ -162,20 +192,28 @@ void ParseZooCfg(std::string_view text, ZooKeeperSettings* settings) {
     const std::string name = line.substr(0, line.find_first_of("=: \t"));
     absl::string_view value = absl::StripAsciiWhitespace(absl::StripPrefix(line, name));
     if (!absl::ConsumePrefix(&value, "=")) absl::ConsumePrefix(&value, ":");
-    AddSetting(name, std::string(absl::StripAsciiWhitespace(value)), settings);
+    if (name.starts_with("zookeeper.") || IsJvmSetting(name)) {
+      warnings->push_back(name + ": ZooKeeper ignores this name in zoo.cfg, so it was left out");
+    } else {
+      (*settings)[name] = std::string(absl::StripAsciiWhitespace(value));
+    }
     line.clear();
   }
 }
 
-void ParseJavaOptions(std::string_view text, ZooKeeperSettings* settings) {
+void ParseJavaOptions(std::string_view text, ZooKeeperSettings* settings, std::vector<std::string>* warnings) {
+  int open_conditions = 0;
+  bool is_for_clients = false;
   for (const absl::string_view line : absl::StrSplit(ToAbsl(text), '\n')) {
+    bool follows_test = false;
     for (const absl::string_view word : absl::StrSplit(line, absl::ByAnyChar(" \t\r"), absl::SkipEmpty())) {
       if (word[0] == '#') break;
-      const std::string plain = absl::StrReplaceAll(word, {{"\"", ""}, {"'", ""}, {"\\", ""}});
-      const size_t option = plain.find("-D");
-      const size_t equals = plain.find('=', option);
-      if (equals != std::string::npos)
-        AddSetting(plain.substr(option + 2, equals - option - 2), plain.substr(equals + 1), settings);
+      if (word == "if" || word == "case") ++open_conditions;
+      if (word == "fi" || word == "esac") --open_conditions;
+      follows_test |= word == "&&" || word == "||";
+      if (absl::ascii_isupper(word[0]) && absl::StrContains(word, '='))
+        is_for_clients = absl::StartsWith(word, "CLIENT_");
+      if (!is_for_clients) AddJavaOption(word, open_conditions > 0 || follows_test, settings, warnings);
     }
   }
 }

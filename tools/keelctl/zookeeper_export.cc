@@ -82,7 +82,8 @@ void AddNeededSettings(const FetchedTree& tree, std::vector<std::string>* warnin
 
 absl::StatusOr<ZooKeeperExport> ExportZooKeeperTree(Client& client, const std::string& dir, bool keeps_sessions) {
   if (dir.empty()) return absl::InvalidArgumentError("the folder's name is empty");
-  const std::string folder = dir + "/version-2";
+  const bool is_inner = (std::filesystem::path(dir) / "").parent_path().filename() == "version-2";
+  const std::string folder = is_inner ? dir : dir + "/version-2";
   if (std::error_code error; std::filesystem::exists(folder, error) && !std::filesystem::is_empty(folder, error))
     return absl::FailedPreconditionError(
         folder + " is not empty, and ZooKeeper would mix its files with the snapshot; name another folder");

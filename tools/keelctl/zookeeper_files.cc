@@ -307,7 +307,8 @@ void ZooKeeperImage::WarnAbout(const zk::AclEntry& entry) {
                      "; change them with the login of --zookeeper-super-digest");
   } else if (who.scheme == zk::kSaslScheme) {
     warnings_.insert(
-        "some ACLs name SASL logins, for which every member needs --zookeeper-jaas-file or --zookeeper-keytab");
+        "some ACLs name SASL logins, for which every member needs version 0.4, and --zookeeper-jaas-file or "
+        "--zookeeper-keytab");
   } else if (who.scheme == "digest" && who.id.size() - who.id.find(':') != 1 + kSha1Characters) {
     warnings_.insert(
         "some ACLs have digests that are not of SHA-1; set --zookeeper-digest-algorithm to ZooKeeper's digestAlg");

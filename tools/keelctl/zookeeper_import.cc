@@ -51,6 +51,27 @@ absl::Status NoZooKeeperFileError(const std::string& dir, const std::string& kin
           : "give ZooKeeper's dataDir"));
 }
 
+// Orders sets of logs by how far they reach.
+std::pair<int64_t, uintmax_t> ReachOf(const FilesByZxid& logs) {
+  if (logs.empty()) return {};
+  std::error_code ignored;
+  return {logs.rbegin()->first, std::filesystem::file_size(logs.rbegin()->second, ignored)};
+}
+
+// It sees only the processes that this user may inspect.
+bool IsOpenInSomeProcess(const std::string& file) {
+  std::error_code error;
+  const std::filesystem::path wanted = std::filesystem::canonical(file, error);
+  if (error) return false;
+  using Listing = std::filesystem::directory_iterator;
+  for (Listing process("/proc", error); process != Listing(); process.increment(error)) {
+    for (Listing fd(process->path() / "fd", error); fd != Listing(); fd.increment(error)) {
+      if (std::filesystem::read_symlink(fd->path(), error) == wanted) return true;
+    }
+  }
+  return false;
+}
+
 absl::Status ReadSnapshotFile(const std::string& path, int64_t zxid, ZooKeeperImage* image) {
   constexpr size_t kUnpackedBytesMax = size_t{3} << 30;
   KEEL_ASSIGN_OR_RETURN(const auto file, storage::MappedFile::Open(path));
@@ -239,11 +260,11 @@ absl::StatusOr<std::vector<std::string>> ReadZooKeeperConfig(const std::string& 
         storage::ReadSmallFile(std::filesystem::path(file).replace_filename(name));
     if (absl::IsNotFound(options.status())) continue;
     KEEL_RETURN_IF_ERROR(options.status());
-    ParseJavaOptions(*options, &settings);
+    ParseJavaOptions(*options, &settings, warnings);
   }
-  ParseZooCfg(text, &settings);
+  ParseZooCfg(text, &settings, warnings);
   if (settings.contains("dynamicConfigFile"))
-    ParseZooCfg(storage::ReadSmallFile(settings["dynamicConfigFile"]).value_or(""), &settings);
+    ParseZooCfg(storage::ReadSmallFile(settings["dynamicConfigFile"]).value_or(""), &settings, warnings);
   // A dataDir that is given is a copy, to which the server's logs may not belong.
   if (source->data_dir.empty()) {
     source->data_dir = settings["dataDir"];
@@ -272,6 +293,17 @@ absl::StatusOr<ZooKeeperImage> ReadZooKeeperDirectory(const ZooKeeperSource& sou
   }
   if (logs.empty() && snapshots.empty()) return NoZooKeeperFileError(source.data_dir, "snapshot");
   if (logs.empty() && !source.is_snapshot_only) return NoZooKeeperFileError(log_dir, "log");
+  if (!logs.empty()) {
+    KEEL_ASSIGN_OR_RETURN(const FilesByZxid beside, ListZooKeeperFiles(source.data_dir, "log"));
+    if (ReachOf(beside) > ReachOf(logs)) {
+      return absl::FailedPreconditionError(
+          absl::StrCat(source.data_dir, " has later logs than ", log_dir,
+                       "; nothing was imported; name only the folders that ZooKeeper used last"));
+    }
+    if (IsOpenInSomeProcess(logs.rbegin()->second))
+      warnings->push_back(
+          "ZooKeeper seems to run, and what it writes from now on will be missing; stop it before the final import");
+  }
   ZooKeeperImage image;
   if (const absl::Status read = ReadImage(snapshots, logs, &image, warnings); !read.ok()) {
     return absl::DataLossError(

@@ -2,6 +2,8 @@
 
 #include <openssl/evp.h>
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "base/log.h"
 #include "base/status_macros.h"
 #include "server/layers/layer.h"
 #include "server/layers/zookeeper/model/family.h"
@@ -90,6 +92,8 @@ class Running final : public RunningLayer {
     sweeper_.emplace(host_.store, flags_.sweep_interval);
     if (!flags_.addresses.empty()) {
       Options options = flags_.port;
+      if (options.skips_acls)
+        KEEL_LOG_WARN("--zookeeper-skip-acls lets every ZooKeeper client read and change every node");
       KEEL_ASSIGN_OR_RETURN(options.sasl, SaslServer::Load(flags_.sasl));
       KEEL_ASSIGN_OR_RETURN(
           port_, Port::Bind(flags_.addresses, options, {host_.store, host_.connections, host_.tls, host_.report}));
@@ -118,6 +122,19 @@ class Running final : public RunningLayer {
     Overlay keys(&view);
     if (Load<Head>(keys, kHeadKey).value_or(Head()).closed_by == 0) return {};
     return {{"ZooKeeper's tree is closed for an import or a drop", "wait for it, or repeat it if it was interrupted"}};
+  }
+
+  std::map<std::string, std::string> SharedSettings() const override {
+    if (port_ == nullptr) return {};
+    const auto text = [](bool is_on) { return is_on ? "on" : "off"; };
+    std::vector<std::string> required = flags_.port.required_logins;
+    std::ranges::sort(required);
+    return {{"sasl", text(!flags_.sasl.jaas_file.empty() || !flags_.sasl.keytab.empty())},
+            {"required_logins", required.empty() ? "off" : absl::StrJoin(required, ",")},
+            {"skip_acls", text(flags_.port.skips_acls)},
+            {"digest_algorithm", flags_.port.digest_algorithm},
+            {"remove_principal_host", text(flags_.sasl.names.removes_host)},
+            {"remove_principal_realm", text(flags_.sasl.names.removes_realm)}};
   }
 
  private:

@@ -59,12 +59,42 @@ class MovingTest(ZooKeeperCase):
         client.sasl("app", "pw")
         self.assertEqual((client.timeout, client.must(wire.SET, "/huge", client.must(wire.GET, "/huge", False)[0], 0).size), (50_000, 3_000_000))
 
+    def test_only_settings_in_force_become_flags(self):
+        write_log("data", {"/a": b""})
+        write("zoo.cfg", "dataDir=data\nclientPort=1\nsuperUser=admin\nzookeeper.superUser=bob\nskipACL=yes\njute.maxbuffer=9999\n"
+                         "enforce.auth.enabled=true\nenforce.auth.schemes=ip, sasl\n")
+        write("java.env", 'SERVER_JVMFLAGS="-Djava.security.auth.login.config=own -DsuperUser.1=eve -Dzookeeper.sasl.serverconfig=$NAME"\n'
+                          'CLIENT_JVMFLAGS="-Xmx1g \\\n -Djava.security.auth.login.config=other"\n'
+                          'if [ -n "$RESCUE" ]; then\n JVMFLAGS=-Dzookeeper.superUser.2=rescue\nfi\n')
+        checked = json.loads(self.member().ctl("import", "zookeeper", "--config=zoo.cfg", "--dry-run", "-w", "json").stdout)
+        self.assertEqual(checked["flags"][3:], ["--zookeeper-jaas-file=own", "--zookeeper-super-users=admin"])
+        self.assertEqual([text.split(":")[0] for text in checked["warnings"]],
+                         ["sasl.serverconfig", "superUser.2", "zookeeper.superUser", "jute.maxbuffer", "skipACL"])
+
+    def test_logs_that_may_lack_writes_are_noticed(self):
+        member = self.member()
+        write_log("stale", {"/a": b""})
+        write_log("data", {"/a": b"", "/b": b""})
+        self.assert_refused(member.ctl("import", "zookeeper", "data", "--log-dir=stale"), "data has later logs than stale")
+        with open("data/log.1", "ab"):
+            self.assertIn("seems to run", member.ctl("import", "zookeeper", "data", "--dry-run").text)
+        self.assertNotIn("seems to run", member.do("import", "zookeeper", "data"))
+
+    def test_the_doctor_compares_who_gets_in(self):
+        leader, follower, _ = self.cluster()
+        self.assertNotIn("zookeeper_", leader.ctl("doctor").text)
+        follower.stop()
+        follower.set("--zookeeper-skip-acls")
+        follower.start()
+        eventually(lambda: "zookeeper_skip_acls is off at" in leader.ctl("doctor").text)
+
     def test_an_export_overwrites_nothing_and_can_end_the_sessions(self):
         member = self.member()
         self.assert_refused(member.ctl("zookeeper", "export", "out"), "there is no ZooKeeper tree")
         self.client(member).pipeline([wire.create("/a"), wire.create("/a/e", flags=wire.EPHEMERAL)])
         self.assertIn("Nodes: 5\nSessions: 0", member.do("zookeeper", "export", "out", "--without-sessions"))
-        self.assert_refused(member.ctl("zookeeper", "export", "out"), "is not empty")
+        for folder in "out", "out/version-2/":
+            self.assert_refused(member.ctl("zookeeper", "export", folder), "is not empty")
         member.do("import", "zookeeper", "out", "--snapshot-only", "--overwrite")
         stat = self.connected(member).must(wire.EXISTS, "/a", False)
         self.assertEqual((stat.children, stat.cversion, stat.pzxid), (0, 2, 1 << 32))

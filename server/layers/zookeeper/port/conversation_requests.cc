@@ -193,10 +193,10 @@ void Conversation::RetryThrottled() {
   is_waiting_ = false;
 }
 
-// A client gives its connection up after two thirds of its timeout without an answer, and some do after one third.
+// Kazoo gives its connection up if it gets no answer for a third of its timeout, less 0.4 s.
 Needs::Who Conversation::WhoForRates() const {
   const bool is_starved =
-      throttled_since_ != absl::InfiniteFuture() && Now() - throttled_since_ > heartbeat_.timeout() / 4;
+      throttled_since_ != absl::InfiniteFuture() && Now() - throttled_since_ > heartbeat_.timeout() / 6;
   return is_starved ? Needs::Who::kAnyUser : Needs::Who::kKeyUser;
 }
 

@@ -87,7 +87,7 @@ class JaasParser {
     while (!rest_.empty()) {
       size_t size = 1;
       if (rest_.starts_with("//")) {
-        size = rest_.find('\n');
+        size = rest_.find_first_of("\r\n");
       } else if (rest_.starts_with("/*")) {
         size = std::min(rest_.find("*/", 2), rest_.size()) + 2;
       } else if (!absl::ascii_isspace(static_cast<unsigned char>(rest_[0]))) {

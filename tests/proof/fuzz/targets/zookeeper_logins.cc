@@ -45,8 +45,8 @@ bool Run(std::string_view input) {
     return names.ok();
   }
   ctl::ZooKeeperSettings settings;
-  (kind == 'e' ? ctl::ParseJavaOptions : ctl::ParseZooCfg)(text, &settings);
   std::vector<std::string> warnings;
+  (kind == 'e' ? ctl::ParseJavaOptions : ctl::ParseZooCfg)(text, &settings, &warnings);
   for (const std::string& flag : ctl::KeeldFlagsFor(settings, &warnings)) KEEL_CHECK(flag.starts_with("--")) << flag;
   return !settings.empty();
 }
