@@ -174,7 +174,8 @@ Outcome RunLock(Context& context, const LockArguments& arguments) {
     outcome = arguments.command.empty() ? HoldLock(context, **client, **session, mutex)
                                         : RunUnderLock(context, arguments, **session, mutex);
     if (mutex.held()) {
-      const absl::Status status = mutex.Unlock();
+      absl::Status status = mutex.Unlock();
+      if (absl::IsResourceExhausted(status)) status = (*session)->Close();  // No rate refuses that.
       if (!status.ok() && outcome.code == kExitOk && outcome.message.empty()) outcome = Outcome::Of(status);
     }
   }

@@ -148,9 +148,10 @@ absl::StatusOr<api::LockListResponse> FetchLocksNamed(Client& client, const std:
 }
 
 absl::Status NoHolderError(const LocksFlags& flags) {
-  return absl::NotFoundError(
-      absl::StrCat(flags.session.empty() ? "nobody holds " : "session " + flags.session + " does not hold ",
-                   GoQuote(flags.subject), ", or you may not read it; `keelctl locks` lists the locks"));
+  return absl::NotFoundError(absl::StrCat(
+      flags.session.empty() ? "nobody holds " : "session " + flags.session + " does not hold ", GoQuote(flags.subject),
+      ", or you may not read it; `keelctl locks` lists the locks, and `keelctl lock --show` any other key that is in "
+      "the way"));
 }
 
 absl::Status ShowPlaces(Context& context, Client& client, const LocksFlags& flags) {

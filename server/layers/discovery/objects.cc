@@ -58,7 +58,7 @@ class KeysAndInstances final : public LayerObjects {
     if (side.session().empty()) return absl::OkStatus();
     // A locked key comes back as the end of its session would leave it: released, or not at all.
     KEEL_ASSIGN_OR_RETURN(const auto session, LoadPart<consulpb::Session>(keys, SessionKey(side.session()), revision));
-    if (session.deletes_keys()) object->set_tie(api::Object::CLIENT);
+    object->set_tie(session.deletes_keys() ? api::Object::CLIENT : api::Object::LEASE);
     return absl::OkStatus();
   }
 

@@ -1,6 +1,7 @@
 #include "server/recipes/objects/undo_planner.h"
 
 #include "base/status_macros.h"
+#include "server/recipes/holders/queue_locks.h"
 
 namespace keel::server::objects {
 namespace {
@@ -11,10 +12,16 @@ constexpr int64_t kFirstPageObjects = 16;
 constexpr size_t kWantedPageBytes = 1 << 20;
 constexpr size_t kKnownLeasesMax = 100000;
 
+bool IsPlaceInLock(const api::Object& object) {
+  return object.tie() == api::Object::FREE && LockNameOf(object.key(), object.lease()).has_value();
+}
+
 UndoStep::Verdict Decide(const UndoStep& step, const api::UndoRules& rules) {
   const api::Object& past = step.past();
   const api::Object& now = step.now();
-  const bool is_tied = past.tie() == api::Object::CLIENT || now.tie() == api::Object::CLIENT;
+  // An undo must neither take a lock from its holder, nor give it back to one that has released it.
+  const bool is_tied = past.tie() == api::Object::CLIENT || now.tie() != api::Object::FREE || IsPlaceInLock(now) ||
+                       (IsPlaceInLock(past) && !step.drops_lease());
   if (!step.has_past()) {
     if (!rules.delete_new()) return UndoStep::KEEP_NEW;
     return is_tied ? UndoStep::SKIP_TIED : UndoStep::DELETE;

@@ -28,6 +28,23 @@ def acquire(api, *keys, **fields):
 
 
 class LocksTest(LayersCase):
+    def test_an_undo_neither_takes_a_lock_nor_gives_one_back(self):
+        member = self.member()
+        enqueue(member, "/released", 7)
+        member.consul.put("kv/old", "before")
+        before = member.revision()
+        member.do("del", "/released/7")
+        enqueue(member, "/job", 9)
+        acquire(member.consul, "old", "new")
+        self.assertIn("skipped", member.ctl("undo", "/", f"--to-revision={before}", "--overwrite", "--delete-new", "--yes").text)
+        self.assertEqual((sorted(locks(member)), member.consul.get("kv/old")[0]["Value"]), (["/job", "new", "old"], None))
+
+    def test_a_rate_does_not_fail_a_command_that_has_run(self):
+        member = self.member()
+        member.do("namespace", "set", "/r/", "--requests-per-second=1")
+        member.do("lock", "/r/job", "true")
+        self.assertEqual(member.must("lease/leases").get("leases", []), [])
+
     def test_any_member_lists_the_holders_of_all_protocols(self):
         first, second, asked = self.cluster("--zookeeper-list-sessions")
         token = enqueue(first, "/job", 9, value='{"keel_holder":1,"host":"web-1","pid":4,"program":"cron","user":"ann","note":"a\\nb"}')
