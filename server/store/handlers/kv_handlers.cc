@@ -95,20 +95,31 @@ absl::Status CheckStreamable(const etcdserverpb::RangeRequest& request) {
   return absl::OkStatus();
 }
 
-void ProposeTxn(const Member& member, const Caller& caller, const etcdserverpb::TxnRequest& request,
+void ProposeTxn(const StoreParts& parts, const Caller& caller, const etcdserverpb::TxnRequest& request,
                 etcdserverpb::TxnResponse* response, Done done) {
   command::Command command;
   *command.mutable_txn() = request;
-  if (SplitWideWrites(member.families->private_prefixes(), command.mutable_txn())) {
-    done = [&request, response, done = std::move(done)](absl::Status status) mutable {
-      if (status.ok()) JoinSplitDeletes(request, response);
-      done(std::move(status));
+  const Member& member = *parts.member;
+  const WideSplit split = SplitWideWrites(member.families->private_prefixes(), *member.state, command.mutable_txn());
+  if (split.has_deletes || split.is_guarded) {
+    done = [&parts, caller, &request, response, split, done = std::move(done)](absl::Status status) mutable {
+      if (!status.ok()) return done(std::move(status));
+      if (split.is_guarded && !response->succeeded()) {
+        if (IsTooLate(parts, caller)) return done(ReadError(absl::DeadlineExceededError(""), caller));
+        parts.readers->Run([&parts, caller, &request, response, done = std::move(done)]() mutable {
+          ProposeTxn(parts, caller, request, response, std::move(done));
+        });
+        return;
+      }
+      if (split.is_guarded) RemoveGuard(response);
+      JoinSplitDeletes(request, response);
+      done(absl::OkStatus());
     };
   }
   Propose(member, caller, std::move(command), response, std::move(done));
 }
 
-void ProposeWideDelete(const Member& member, const Caller& caller, const etcdserverpb::DeleteRangeRequest& request,
+void ProposeWideDelete(const StoreParts& parts, const Caller& caller, const etcdserverpb::DeleteRangeRequest& request,
                        etcdserverpb::DeleteRangeResponse* response, Done done) {
   const auto txn = std::make_shared<std::pair<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>>();
   *txn->first.add_success()->mutable_request_delete_range() = request;
@@ -119,7 +130,7 @@ void ProposeWideDelete(const Member& member, const Caller& caller, const etcdser
     }
     done(std::move(status));
   };
-  ProposeTxn(member, caller, txn->first, &txn->second, std::move(answer));
+  ProposeTxn(parts, caller, txn->first, &txn->second, std::move(answer));
 }
 
 }  // namespace
@@ -196,7 +207,7 @@ void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::D
             etcdserverpb::DeleteRangeResponse* response, Done done) {
   if (auto status = CheckDeleteRange(request); !status.ok()) return done(std::move(status));
   if (parts.member->families->private_prefixes().HidesPartOf(storage::IntervalOf(request.key(), request.range_end()))) {
-    return ProposeWideDelete(*parts.member, caller, request, response, std::move(done));
+    return ProposeWideDelete(parts, caller, request, response, std::move(done));
   }
   command::Command command;
   *command.mutable_delete_range() = request;
@@ -210,7 +221,7 @@ void Handle(const StoreParts& parts, const Caller& caller, const etcdserverpb::T
     return parts.admission->RefuseBytes(std::move(status), std::move(done));
   }
   if (auto status = CheckTxn(request, parts.member->limits.txn_ops_max); !status.ok()) return done(std::move(status));
-  if (!IsReadOnly(request)) return ProposeTxn(*parts.member, caller, request, response, std::move(done));
+  if (!IsReadOnly(request)) return ProposeTxn(parts, caller, request, response, std::move(done));
   const Member* member = parts.member;
   const absl::Time asked = member->clock->Now();
   WhenReadable(parts, caller, IsSerializable(request), SizeOf(request), std::move(done),

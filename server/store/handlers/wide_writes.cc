@@ -19,31 +19,81 @@ std::vector<Request> VisibleParts(const storage::HiddenPrefixes& hidden, const R
   return parts;
 }
 
-void SplitWideCompares(const storage::HiddenPrefixes& hidden, etcdserverpb::TxnRequest* txn) {
-  for (int i = 0; i < txn->compare_size(); ++i) {
-    // Any other compare would fail for an empty part.
-    if (!IsWide(hidden, txn->compare(i)) || !HoldsWithoutKeys(txn->compare(i))) continue;
-    const std::vector<etcdserverpb::Compare> parts = VisibleParts(hidden, txn->compare(i));
-    *txn->mutable_compare(i) = parts.front();
-    txn->mutable_compare()->Add(parts.begin() + 1, parts.end());
+class WideSplitter {
+ public:
+  WideSplitter(const storage::HiddenPrefixes& hidden, const storage::StateStore& state)
+      : hidden_(hidden), state_(state) {}
+
+  WideSplit Run(etcdserverpb::TxnRequest* txn) {
+    Split(txn);
+    if (guards_.empty()) return {.has_deletes = has_deletes_};
+    etcdserverpb::TxnRequest inner = std::exchange(*txn, {});
+    txn->mutable_compare()->Add(guards_.begin(), guards_.end());
+    *txn->add_success()->mutable_request_txn() = std::move(inner);
+    return {.has_deletes = has_deletes_, .is_guarded = true};
   }
-}
+
+ private:
+  using Compare = etcdserverpb::Compare;
+
+  void Split(etcdserverpb::TxnRequest* txn) {
+    SplitCompares(txn);
+    for (auto* const branch : {txn->mutable_success(), txn->mutable_failure()}) {
+      for (etcdserverpb::RequestOp& op : *branch) {
+        if (op.has_request_txn()) Split(op.mutable_request_txn());
+        if (!op.has_request_delete_range() || !IsWide(hidden_, op.request_delete_range())) continue;
+        for (auto& part : VisibleParts(hidden_, op.request_delete_range()))
+          *op.mutable_request_txn()->add_success()->mutable_request_delete_range() = std::move(part);
+        has_deletes_ = true;
+      }
+    }
+  }
+
+  void SplitCompares(etcdserverpb::TxnRequest* txn) {
+    for (int i = 0; i < txn->compare_size(); ++i) {
+      if (!IsWide(hidden_, txn->compare(i))) continue;
+      std::vector<Compare> parts = VisibleParts(hidden_, txn->compare(i));
+      Compare first = parts.front();
+      // Such a compare fails for an empty part, but should only if all parts are empty.
+      if (!HoldsWithoutKeys(first)) std::erase_if(parts, [this](const Compare& part) { return !GuardHasKeys(part); });
+      if (parts.empty()) parts.push_back(std::move(first));
+      *txn->mutable_compare(i) = parts.front();
+      txn->mutable_compare()->Add(parts.begin() + 1, parts.end());
+    }
+  }
+
+  // Returns whether the range has a key here, and adds the guard that apply finds the same.
+  bool GuardHasKeys(const Compare& part) {
+    bool has_keys = false;
+    const auto note = [&has_keys](std::string_view, const storage::KeyFacts&) {
+      has_keys = true;
+      return false;
+    };
+    state_.View().ForEach(part.key(), part.range_end(), note).IgnoreError();
+    Compare& guard = guards_.emplace_back(part);
+    guard.set_target(Compare::VERSION);
+    guard.set_result(has_keys ? Compare::GREATER : Compare::EQUAL);
+    guard.set_version(0);
+    return has_keys;
+  }
+
+  const storage::HiddenPrefixes& hidden_;
+  const storage::StateStore& state_;
+  std::vector<Compare> guards_;
+  bool has_deletes_ = false;
+};
 
 }  // namespace
 
-bool SplitWideWrites(const storage::HiddenPrefixes& hidden, etcdserverpb::TxnRequest* txn) {
-  SplitWideCompares(hidden, txn);
-  bool has_split = false;
-  for (auto* const branch : {txn->mutable_success(), txn->mutable_failure()}) {
-    for (etcdserverpb::RequestOp& op : *branch) {
-      if (op.has_request_txn()) has_split |= SplitWideWrites(hidden, op.mutable_request_txn());
-      if (!op.has_request_delete_range() || !IsWide(hidden, op.request_delete_range())) continue;
-      for (auto& part : VisibleParts(hidden, op.request_delete_range()))
-        *op.mutable_request_txn()->add_success()->mutable_request_delete_range() = std::move(part);
-      has_split = true;
-    }
-  }
-  return has_split;
+WideSplit SplitWideWrites(const storage::HiddenPrefixes& hidden, const storage::StateStore& state,
+                          etcdserverpb::TxnRequest* txn) {
+  return WideSplitter(hidden, state).Run(txn);
+}
+
+void RemoveGuard(etcdserverpb::TxnResponse* response) {
+  etcdserverpb::TxnResponse inner = std::move(*response->mutable_responses(0)->mutable_response_txn());
+  *inner.mutable_header() = response->header();
+  *response = std::move(inner);
 }
 
 void JoinSplitDeletes(const etcdserverpb::TxnRequest& asked, etcdserverpb::TxnResponse* response) {

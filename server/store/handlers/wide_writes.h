@@ -5,12 +5,24 @@
 
 #include "proto/etcdserver_kv.pb.h"
 #include "storage/state/hidden_prefixes.h"
+#include "storage/state/state_store.h"
 
 namespace keel::server {
 
+struct WideSplit {
+  bool has_deletes = false;
+  // The transaction has become the only operation of another. That one fails, without an effect, if a part of a
+  // compared range is no longer empty, or has become so. The request must then be split again.
+  bool is_guarded = false;
+};
+
 // Replaces each delete that spans a hidden prefix by a nested transaction that deletes the visible parts, and splits
-// such compares. Returns whether a delete was replaced.
-bool SplitWideWrites(const storage::HiddenPrefixes& hidden, etcdserverpb::TxnRequest* txn);
+// such compares. `state` may be behind.
+WideSplit SplitWideWrites(const storage::HiddenPrefixes& hidden, const storage::StateStore& state,
+                          etcdserverpb::TxnRequest* txn);
+
+// Replaces the response to a guard that has held by the response within it.
+void RemoveGuard(etcdserverpb::TxnResponse* response);
 
 // Turns the response to a split transaction into the response to `asked`.
 void JoinSplitDeletes(const etcdserverpb::TxnRequest& asked, etcdserverpb::TxnResponse* response);

@@ -1,6 +1,7 @@
 """The use of one protocol changes nothing for the clients of another."""
 
 import base64
+import concurrent.futures
 import itertools
 import json
 import random
@@ -31,6 +32,16 @@ class NeighboursTest(LayersCase):
             member.must("kv/put", key=b64(key), value=b64(str(number * 3 % 8)))
         return member
 
+    def test_only_one_of_many_wide_compares_finds_the_last_key(self):
+        member = self.member()
+        member.session().create("/node")
+        take = {"compare": [{**span("/", "0"), "target": "VERSION", "result": "GREATER"}], "success": [{"request_delete_range": span("/", "0")}]}
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            for key in ["/a", "/z"] * 5:
+                member.must("kv/put", key=b64(key))
+                answers = pool.map(lambda _: member.must("kv/txn", **take, failure=[{"request_range": {"key": b64("x")}}]), range(8))
+                self.assertEqual(sorted(kind for answer in answers for kind in answer["responses"][0]), ["response_delete_range"] + ["response_range"] * 7)
+
     def test_wide_requests_get_the_answers_of_a_store_without_layers(self):
         plain, shared = self.filled(), self.filled()
         revision = plain.revision()
@@ -48,6 +59,12 @@ class NeighboursTest(LayersCase):
             read, delete = {"request_range": span(*keys)}, {"request_delete_range": {**span(*keys), "prev_kv": True}}
             compare("kv/txn", compare=unchanged, success=[read])
             compare("kv/txn", compare=unchanged, success=[read, {"request_txn": {"success": [delete]}}, read])
+            for _ in "no key", "one key":
+                for test in {"target": "VERSION", "result": "GREATER"}, {"target": "VALUE", "value": b64("v")}:
+                    compare("kv/txn", compare=[{**span(*keys), **test}], success=[{"request_delete_range": {"key": b64("absent")}}])
+                for member in plain, shared:
+                    member.must("kv/put", key=b64("/keel/e"), value=b64("v"))
+            compare("kv/deleterange", key=b64("/keel/e"))
         for key in KEYS:
             compare("kv/put", key=b64(key))
         self.assertEqual(keys_in(shared.must("kv/deleterange", **span("/", "0"), prev_kv=True)["prev_kvs"]), KEYS[:-1])

@@ -245,7 +245,7 @@ TEST_F(ServiceGuardTest, ValuesThatAreNoRecordsCountAgainstWhatItReads) {
   Register(1);
   member_.Put("/keel/services/junk/host:1", std::string(100'000, 'x'), 1);
   const auto records_within = [&](int64_t room_bytes) {
-    return ReadServiceRecords(member_.front(), storage::LeaseId(1), kNotRetainedMark, &room_bytes).size();
+    return ReadServiceRecords(*member_.front(), storage::LeaseId(1), kNotRetainedMark, &room_bytes).size();
   };
   EXPECT_EQ(records_within(50'000), 0u);
   EXPECT_EQ(records_within(200'000), 1u);
