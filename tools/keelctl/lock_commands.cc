@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <csignal>
 #include <future>
 #include <optional>
 
@@ -11,6 +12,7 @@
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/lock_text.h"
 #include "tools/keelctl/printer.h"
+#include "tools/keelctl/watchdog.h"
 
 namespace keel::ctl {
 namespace {
@@ -83,15 +85,30 @@ Outcome RunUnderLock(Context& context, const LockArguments& arguments, const Ses
     return Outcome::BadArguments(absl::StrCat("--grace: '", arguments.grace, "' is not a duration such as 2s"));
   }
   CommandWarden warden(session, mutex, grace);
+  const auto watchdog = Watchdog::Start();
+  if (!watchdog.ok()) return Outcome::Of(watchdog.status());
+  const auto extend = [&] {
+    const absl::Duration now = Watchdog::Now();  // It is read first, so that a pause makes the deadline no later.
+    const absl::Duration left = session.remaining();
+    if (left > absl::ZeroDuration()) (*watchdog)->SetDeadline(now + left);
+  };
+  const auto ask = [&] {
+    extend();
+    return warden.Ask();
+  };
+  extend();
   const auto end = RunChildCommand(
       arguments.command,
       {absl::StrCat("ETCD_LOCK_KEY=", mutex.key()), absl::StrCat("ETCD_LOCK_REV=", mutex.header().revision),
        absl::StrCat("KEEL_FENCING_TOKEN=", mutex.fencing_token())},
-      [&] { return warden.Ask(); }, warden.grace());
+      ask, warden.grace(), {.on_start = [&](pid_t group) { (*watchdog)->Guard(group); }});
   if (!end.ok()) return Outcome::Of(end.status());
   const std::string& command = arguments.command.front();
   if (!end->all_ended) {
     context.err << "not permitted to end all of " << command << "; what is left of it goes on without the lock\n";
+  }
+  if ((*watchdog)->has_fired() && end->by_itself && end->signal == SIGKILL) {
+    return {kExitError, absl::StrCat("the lock could not be kept: ", command, " had to end; its lease has expired")};
   }
   if (warden.lost() && end->by_itself) {
     return {end->exit_code,

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/status_macros.h"
 #include "client/src/retry_policy.h"
+#include "server/recipes/holders/queue_locks.h"
 #include "server/recipes/objects/change_writer.h"
 #include "tools/keelctl/event_line.h"
 #include "tools/keelctl/interrupt.h"
@@ -58,9 +59,11 @@ bool MirrorObjects::IsLeftOut(const Change& change) {
     return true;
   }
   const KeyValue& kv = change.source;
-  if (change.deletes || copies_instances_ ||
-      model_.TieOf({.key = kv.key, .value = kv.value, .lease = kv.lease}) == api::Object::FREE)
-    return false;
+  if (change.deletes) return false;
+  const bool is_instance = model_.TieOf({.key = kv.key, .value = kv.value, .lease = kv.lease}) != api::Object::FREE;
+  if (!is_instance && server::LockNameOf(kv.key, kv.lease).has_value())
+    WarnOnce("the leases of locks, so once it has stopped you must delete their copies", kv.key);
+  if (!is_instance || copies_instances_) return false;
   WarnOnce("the keys of registered instances, whose copies would never expire (see --copy-instances)", kv.key);
   return true;
 }

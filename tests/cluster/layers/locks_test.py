@@ -2,6 +2,8 @@
 
 import concurrent.futures
 import json
+import os
+import signal
 import subprocess
 import time
 
@@ -44,6 +46,20 @@ class LocksTest(LayersCase):
         member.do("namespace", "set", "/r/", "--requests-per-second=1")
         member.do("lock", "/r/job", "true")
         self.assertEqual(member.must("lease/leases").get("leases", []), [])
+
+    def test_the_work_of_a_stopped_or_killed_keelctl_ends_with_its_lease(self):
+        member = self.member()
+        holders = {}
+        for how in signal.SIGKILL, signal.SIGSTOP:
+            work = f"flock {how.name} sh -c 'touch {how.name}.runs; sleep 100'; true"
+            holders[how] = self.spawn(f"{how.name}.log", KEELCTL, f"--endpoints={member.url}", "lock", "--ttl=4", how.name, "--", "sh", "-c", work)
+            eventually(lambda how=how: os.path.exists(f"{how.name}.runs"))
+            holders[how].send_signal(how)
+        for how in holders:
+            member.do("lock", how.name, "--", "flock", "--timeout=1", how.name, "true")
+        holders[signal.SIGSTOP].send_signal(signal.SIGCONT)
+        self.assertEqual(holders[signal.SIGSTOP].wait(), 1)
+        self.assertIn("the lock could not be kept", read("SIGSTOP.log"))
 
     def test_any_member_lists_the_holders_of_all_protocols(self):
         first, second, asked = self.cluster("--zookeeper-list-sessions")

@@ -322,6 +322,7 @@ class TableTest(LayersCase):
                 self.assertIn("registered instances", read("mirror.log"))
 
         self.check_row(copied=copied, named=named)
+        self.assertIn("the leases of locks", read("mirror.log"))
         self.assertIsNone(mirror.poll(), read("mirror.log"))
 
     def test_observer(self):
