@@ -125,6 +125,12 @@ class ConsulImporter {
         return absl::FailedPreconditionError("its node is down");
       }
     }
+    // Without a check, the instance would outlive its host.
+    const std::string id = entry.Object("Service").Text("ID");
+    const auto is_own = [&id](const JsonFields& check) { return check.Text("ServiceID") == id; };
+    if (has_agent && std::ranges::none_of(entry.Objects("Checks"), is_own))
+      body["Checks"].push_back(
+          {{"CheckID", "imported:" + id}, {"Name", "Imported"}, {"ServiceID", id}, {"Status", "passing"}});
     KEEL_ASSIGN_OR_RETURN(consulpb::Request request, server::consul::ParseCatalogRegistration(body));
     // Nothing runs these checks here, so they must not pass for ever.
     for (consulpb::Check& check : *request.mutable_add()->mutable_checks()) {

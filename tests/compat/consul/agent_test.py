@@ -28,8 +28,8 @@ class AgentTest(DiscoveryCase):
         api.put("catalog/deregister", {"Node": "host2"})
         eventually(lambda: member.dig("host2.node.consul") == ["127.0.0.2"])
 
-    def rival(self, member, address):
-        done = run(KEELCTL, "agent", f"--members={member.consul.address}", f"--listen=127.0.0.1:{self.port()}", "--node=host2", f"--address={address}")
+    def rival(self, member, address, node="host2"):
+        done = run(KEELCTL, "agent", f"--members={member.consul.address}", f"--listen=127.0.0.1:{self.port()}", f"--node={node}", f"--address={address}")
         self.assertEqual(done.returncode, 1)
         return done.text
 
@@ -41,6 +41,7 @@ class AgentTest(DiscoveryCase):
         eventually(lambda: agent.checks("web") == {"web": "passing"})
         for address in "127.0.0.2", "127.0.0.3":
             self.assertIn("another agent has the node name host2", self.rival(member, address))
+        self.assertIn("names ignore case", self.rival(member, "127.0.0.3", "HOST2"))
         script = {"Name": "x", "Args": ["true"], "Interval": "1s"}
         for request, body, status in [("PUT agent/check/register", script, 400), ("PUT agent/check/fail/serfHealth", None, 400),
                                       ("GET agent/keel/state", None, 404), ("DELETE kv//?recurse", None, 400)]:

@@ -200,9 +200,10 @@ class ImportTest(DiscoveryCase):
         consul, member = self.real_consul(), self.member()
         for n in 6, 7, 8:
             consul.register("web", ID=f"web-{n}", Address=f"127.0.0.{n}", Check={"TTL": "1h", "Status": "passing"})
-        eventually(lambda: len(consul.checks("web")) == 3)
+        consul.register("unchecked")
+        eventually(lambda: len(consul.checks("web")) == 3 and consul.get("catalog/service/unchecked"))
         member.consul.but("127.0.0.6").register("web", ID="web-6", Address="127.0.0.6")
         member.do("import", "consul", f"--from=http://{consul.address}", "--check-ttl=2s")
         member.consul.but("127.0.0.7").register("web", ID="web-7", Address="127.0.0.7")
-        eventually(lambda: member.consul.checks("web") == {"web-8": "critical"})
+        eventually(lambda: member.consul.checks("web") == {"web-8": "critical"} and member.consul.checks("unchecked") == {"unchecked": "critical"})
         self.assertEqual((len(member.consul.get("catalog/service/web")), member.dig("web.service.consul")), (3, ["127.0.0.6", "127.0.0.7"]))

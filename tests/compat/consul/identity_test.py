@@ -23,6 +23,13 @@ class IdentityTest(DiscoveryCase):
         self.assertEqual([len(self.host(n).get("agent/services")) for n in (1, 2, 3)], [0, 1, 1])
         self.assert_refused(self.host(9, X_Forwarded_For="unknown").ask("GET", "agent/services"), 400, "X-Forwarded-For")
 
+    def test_the_names_of_nodes_ignore_case(self):
+        for node in "db.example", "DB.example":
+            self.api.put("catalog/register", {"Node": node, "Address": "127.0.0.9", "Service": {"Service": "db"}})
+        self.assertEqual(self.nodes("db"), ["db.example"])
+        self.api.put("catalog/deregister", {"Node": "db.EXAMPLE", "ServiceID": "db"})
+        self.assertEqual(self.nodes("db"), [])
+
     def test_no_request_reaches_another_host_by_an_id_that_hosts_share(self):
         for name, id_, declares, hosts in ("a", "a1", False, (2, 3)), ("b", "b-dev", True, (2, 3)), ("c", "c-80", True, (2,)), ("d", "d", True, (2,)):
             for n in hosts:

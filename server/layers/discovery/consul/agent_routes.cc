@@ -5,6 +5,8 @@
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/layers/discovery/consul/api_call.h"
 #include "server/layers/discovery/consul/definitions.h"
+#include "server/layers/discovery/consul/locate.h"
+#include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
 
@@ -51,8 +53,16 @@ absl::Status JoinAgent(ApiCall& call) {
   lease.set_kind(consulpb::Check::TTL);
   lease.set_period_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(fields.Duration("TTL"))));
   lease.set_remove_after_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(kDeadNodeKept)));
-  if (error.ok()) call.Change(request, HttpResponse());
-  return error;
+  KEEL_RETURN_IF_ERROR(error);
+  call.ReadThenChange(request, {}, [](rest::Reading& reading, consulpb::Request* sent) -> absl::Status {
+    const std::string& name = sent->add().node();
+    const std::string stored = StoredNodeName(reading, name);
+    if (stored == name) return absl::OkStatus();
+    KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + name)));
+    return absl::FailedPreconditionError(
+        kNodeTakenText + stored + ", and names ignore case; spell --node so if this is that host, or choose another");
+  });
+  return absl::OkStatus();
 }
 
 absl::Status RenewAgent(ApiCall& call) {

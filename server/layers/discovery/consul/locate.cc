@@ -2,6 +2,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/string_view.h"
 #include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
@@ -81,6 +82,17 @@ std::string NodeOfCheck(const ApiCall& call, rest::Reading& reading, const std::
     });
   }
   return choice.node().empty() ? call.node : choice.node();
+}
+
+std::string StoredNodeName(rest::Reading& reading, const std::string& name) {
+  if (reading.keys().Has(RegistrationKey(name, ""))) return name;
+  std::string found = name;
+  reading.keys().ForEach(kNodePrefix, [&found, wanted = Escape(name)](std::string_view stored) {
+    if (!absl::EqualsIgnoreCase(ToAbsl(stored), wanted)) return true;
+    found = Unescape(stored);
+    return false;
+  });
+  return found;
 }
 
 }  // namespace keel::server::consul

@@ -13,4 +13,7 @@ absl::StatusOr<std::string> NodeOfInstance(const ApiCall& call, rest::Reading& r
 // Returns the node of the check, or else the caller's own.
 std::string NodeOfCheck(const ApiCall& call, rest::Reading& reading, const std::string& check);
 
+// Returns the name as the catalog spells it, since the names of nodes ignore case. An unknown name stays as it is.
+std::string StoredNodeName(rest::Reading& reading, const std::string& name);
+
 }  // namespace keel::server::consul

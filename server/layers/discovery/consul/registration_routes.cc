@@ -135,11 +135,12 @@ absl::Status RegisterInCatalog(ApiCall& call) {
   const bool is_open = call.options.callers.opens_names || request.add().node() == call.address;
   const bool needs_node =
       !is_open && request.add().registrations_size() == 1 && !request.add().registrations(0).id().empty();
-  const auto change = [&call, request] { call.Change(request, rest::JsonResponse("true")); };
-  const auto look = [key = kNodeRightsPrefix + request.add().node()](rest::Reading& reading) {
-    return reading.Authorize(NeedsOfKey(Access::kWrite, key));
-  };
-  needs_node ? call.Read(rest::NeedsToList({}), Consistency::kLinearizable, look, change) : change();
+  call.ReadThenChange(
+      request, rest::JsonResponse("true"), [needs_node](rest::Reading& reading, consulpb::Request* sent) {
+        const std::string node = StoredNodeName(reading, sent->add().node());
+        sent->mutable_add()->set_node(node);
+        return needs_node ? reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + node)) : absl::OkStatus();
+      });
   return absl::OkStatus();
 }
 
@@ -151,7 +152,10 @@ absl::Status DeregisterFromCatalog(ApiCall& call) {
       Removal(fields.Text("Node"), fields.Text("ServiceID"), fields.Has("ServiceID") ? "" : fields.Text("CheckID"));
   KEEL_RETURN_IF_ERROR(error);
   if (request.remove().node().empty()) return absl::FailedPreconditionError("Must provide node");
-  call.Change(request, rest::JsonResponse("true"));
+  call.ReadThenChange(request, rest::JsonResponse("true"), [](rest::Reading& reading, consulpb::Request* sent) {
+    sent->mutable_remove()->set_node(StoredNodeName(reading, sent->remove().node()));
+    return absl::OkStatus();
+  });
   return absl::OkStatus();
 }
 

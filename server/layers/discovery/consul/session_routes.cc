@@ -1,5 +1,6 @@
 // The routes below /v1/session.
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "base/random.h"
@@ -109,7 +110,7 @@ absl::Status GetSession(ApiCall& call) {
 
 absl::Status ListSessions(ApiCall& call) {
   return BlockOnSessions(call, kSessionPrefix, [&call](const auto& session) {
-    return call.subject.empty() || session.node() == call.subject;
+    return call.subject.empty() || absl::EqualsIgnoreCase(session.node(), call.subject);
   });
 }
 
