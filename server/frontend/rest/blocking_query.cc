@@ -9,9 +9,12 @@
 #include "server/store/undone.h"
 #include "server/transport/net/gzip.h"
 #include "storage/state/auth_book.h"
+#include "storage/state/namespace_errors.h"
 
 namespace keel::server::rest {
 namespace {
+
+constexpr int kTriesForRateMax = 100;
 
 class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
  public:
@@ -25,22 +28,30 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
         if (const auto self = weak.lock()) self->Cancel();
       });
     }
+    Admit();
+  }
+
+ private:
+  void Admit() {
     const bool is_stale = query_.consistency == Consistency::kSerializable;
     const auto work = [this](const Caller& checked, Done end) {
       caller_ = &checked;
       end_ = std::move(end);
       Look(query_.consistency);
     };
-    store_.Guard(caller,
-                 {.needs = query_.needs,
-                  .call_class = is_stale ? CallClass::kLearnersToo : CallClass::kOrdinary,
-                  .uses_live_data = true},
-                 work, [this, self = shared_from_this()](const absl::Status& status) {
-                   status.ok() ? call_->Respond(*std::move(response_)) : call_->Fail(status);
-                 });
+    store_.Guard(
+        call_->caller,
+        {.needs = query_.needs,
+         .call_class = is_stale ? CallClass::kLearnersToo : CallClass::kOrdinary,
+         .uses_live_data = true},
+        work, [this, self = shared_from_this()](const absl::Status& status) {
+          // The store has held this refusal back until the next token.
+          if (query_.waits_for_rate && storage::IsOverLimit(status) && !is_gone_ && ++tries_ < kTriesForRateMax)
+            return Admit();
+          status.ok() ? call_->Respond(*std::move(response_)) : call_->Fail(status);
+        });
   }
 
- private:
   void Look(Consistency consistency) {
     store_.View(*caller_, consistency, std::bind_front(&RunningQuery::Evaluate, this),
                 [this, self = shared_from_this()](const absl::Status& status) {
@@ -140,6 +151,7 @@ class RunningQuery : public std::enable_shared_from_this<RunningQuery> {
   const Caller* caller_ = nullptr;  // It is valid until `end_` is called.
   Done end_;
   storage::Revision seen_;
+  int tries_ = 0;
   bool is_time_up_ = false;
   std::optional<HttpResponse> response_;
 

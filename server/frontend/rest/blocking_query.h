@@ -26,6 +26,7 @@ struct BlockingQuery {
   // The answer also changes with these keys. Unlike `needs`, they spend no rate and are not audited.
   std::vector<std::string> further_prefixes = {};
   size_t gzip_from_bytes = SIZE_MAX;  // A body of at least this size is compressed.
+  bool waits_for_rate = false;        // A namespace's rate slows the query down instead of refusing it.
 };
 
 bool AcceptsGzip(const HttpRequest& request);

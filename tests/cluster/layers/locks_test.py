@@ -61,6 +61,15 @@ class LocksTest(LayersCase):
         self.assertEqual(holders[signal.SIGSTOP].wait(), 1)
         self.assertIn("the lock could not be kept", read("SIGSTOP.log"))
 
+    def test_a_rate_only_slows_a_holder_that_watches_its_key(self):
+        member = self.member()
+        session = acquire(member.consul, "app/lock")
+        member.do("namespace", "set", "/consul/app/", "--requests-per-second=4")
+        began = time.monotonic()
+        for query in ["lock?consistent", "?recurse&index=1"] * 4:
+            self.assertEqual(member.consul.get("kv/app/" + query)[0]["Session"], session)
+        self.assertGreater(time.monotonic() - began, 0.9)
+
     def test_any_member_lists_the_holders_of_all_protocols(self):
         first, second, asked = self.cluster("--zookeeper-list-sessions")
         token = enqueue(first, "/job", 9, value='{"keel_holder":1,"host":"web-1","pid":4,"program":"cron","user":"ann","note":"a\\nb"}')

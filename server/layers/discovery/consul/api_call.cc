@@ -31,6 +31,8 @@ ApiCall::ApiCall(const ApiOptions* given, rest::Backend* of, HttpRequest asked, 
 
 absl::Status ApiCall::Block(rest::BlockingQuery blocking) {
   blocking.consistency = consistency();
+  // The holder of a lock or a semaphore watches its key so, and takes any refusal for the loss of the lock.
+  blocking.waits_for_rate = request.path.starts_with("/v1/kv/") && (query.Has("consistent") || query.Has("index"));
   blocking.add_headers = [this](int64_t index, HttpResponse* response) { AddReadHeaders(index, response); };
   if (rest::AcceptsGzip(request)) blocking.gzip_from_bytes = kGzipFromBytes;
   if (const std::string index = query.First("index"); !index.empty() && !absl::SimpleAtoi(index, &blocking.known_index))
