@@ -103,7 +103,12 @@ class KeysAndInstances final : public LayerObjects {
         ToFamilyRequest(MaintenanceRequest(instance->node, instance->id, !resumes, records::kDrainNote));
     command.needs = NeedsOf(Access::kWrite, registered);  // The service pays, and the audit log names it.
     KEEL_RETURN_IF_ERROR(keys.Execute(std::move(command)).status());
-    return resumes ? "Resumed." : "Drained.";
+    if (!resumes) return "Drained.";
+    for (const consulpb::Check& check : registered.checks()) {
+      if (check.health() == consulpb::CRITICAL && !check.id().starts_with("_service_maintenance:"))
+        return "Resumed. It stays out of service until its other checks pass, and Eureka's status is UP.";
+    }
+    return "Resumed.";
   }
 };
 

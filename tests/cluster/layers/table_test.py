@@ -53,7 +53,7 @@ COMMANDS = {
     "scrub": "repair", "upgrade": "downgrade", "downgrade": "downgrade downgrade_to_0_2", "doctor": "monitoring",
 }
 # These only read, touch no stored data, or are the client of one kind.
-OTHER_COMMANDS = """audit auth can cert check cluster completion config context defrag diff elect endpoint get help history import lock man migrate
+OTHER_COMMANDS = """agent audit auth can cert check cluster completion config context defrag diff elect endpoint get help history import lock man migrate
                     move-leader role service token top user version watch"""
 
 

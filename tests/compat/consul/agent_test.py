@@ -90,6 +90,6 @@ class AgentTest(DiscoveryCase):
         eventually(lambda: agent.checks("web") == {"web": "warning"})
         self.assertEqual(sorted(agent.get("agent/services")), ["api", "db", "web"])
         os.remove("d/db.hcl")
-        write("d/web.json", '{"service": {"name": "web"}}')
+        write("d/web.json", '{"datacenter": "dc1", "service": {"name": "web"}}')
         agent.process.send_signal(signal.SIGHUP)
         eventually(lambda: (sorted(agent.get("agent/services")), agent.get("agent/checks")) == (["api", "web"], {}))

@@ -58,6 +58,12 @@ absl::StatusOr<Json> ReadJsonFile(const std::filesystem::path& path) {
   return json;
 }
 
+// Tells a misspelt "service" or "check" from Consul's other settings.
+bool LooksLikeDefinition(const Json& value) {
+  if (value.is_array()) return std::any_of(value.begin(), value.end(), LooksLikeDefinition);
+  return value.contains("name") || value.contains("Name") || value.contains("id") || value.contains("ID");
+}
+
 absl::Status AddFile(const std::filesystem::path& path, const std::string& file, const Options& options,
                      DefinitionFiles* files) {
   KEEL_ASSIGN_OR_RETURN(const Json json, ReadJsonFile(path));
@@ -68,6 +74,7 @@ absl::Status AddFile(const std::filesystem::path& path, const std::string& file,
     const bool is_service = name == "service" || name == "services";
     if (!is_service && name != "check" && name != "checks") {
       ignored.push_back(given);
+      if (LooksLikeDefinition(value)) files->doubtful.insert(file);
       continue;
     }
     for (const Json& each : value.is_array() ? value : Json::array({value})) {
@@ -76,7 +83,6 @@ absl::Status AddFile(const std::filesystem::path& path, const std::string& file,
   }
   files->definitions.insert(files->definitions.end(), found.begin(), found.end());
   if (ignored.empty()) return absl::OkStatus();
-  files->doubtful.insert(file);  // One of them may be a misspelt "service".
   files->remarks.push_back(absl::StrCat(path.string(), ": the agent reads only services and checks, and ignores ",
                                         absl::StrJoin(ignored, ", ")));
   return absl::OkStatus();
