@@ -1,13 +1,17 @@
 """Unmodified programs use a follower while the leader is killed. `run_programs` runs this suite."""
 
 import contextlib
+import glob
 import json
 import os
 import shutil
+import signal
 import subprocess
+import sys
 
 from browser import Browser
-from discovery import Api, DiscoveryCase, Instance, tool
+from discovery import Agent, Api, DiscoveryCase, Instance, dig, tool
+from eureka_test import STATUS_STORY, status_after
 from harness import SOURCE, eventually, must, read, run, write
 
 CLIENTS = SOURCE / "tests/compat/consul/clients"
@@ -17,6 +21,12 @@ OFFLINE = {"CHECKPOINT_DISABLE": "1"}
 def build(client, *command):
     shutil.copytree(CLIENTS / client, client)
     subprocess.run(command, cwd=client, check=True)
+
+
+def install(*packages):
+    """Returns the environment in which Python finds the packages."""
+    must("python3", "-m", "pip", "install", "--quiet", "--no-compile", "--target=packages", *packages)
+    return {"PYTHONPATH": os.path.abspath("packages")}
 
 
 class ProgramsTest(DiscoveryCase):
@@ -132,6 +142,103 @@ class ProgramsTest(DiscoveryCase):
         self.assertEqual(len(must(tofu, "output", "-raw", "large", env=OFFLINE)), 700000)
         must(tofu, "plan", "-detailed-exitcode", env=OFFLINE)
 
+    def patroni(self, api, host, env):
+        """Starts a database, and returns a function that kills it as the loss of its host would."""
+        name, rest, database = f"{api.port}-{host}", f"{host}:{self.port()}", f"{host}:{self.port()}"
+        write(name + ".yml", json.dumps({
+            "scope": "db", "name": host, "consul": {"host": api.address, "register_service": True}, "bootstrap": {"dcs": {}, "initdb": ["no-sync"]},
+            "restapi": {"listen": rest, "connect_address": rest}, "watchdog": {"mode": "off"},
+            "postgresql": {"listen": database, "connect_address": database, "data_dir": os.path.abspath(name), "pgpass": os.path.abspath(name + ".pass"),
+                           "bin_dir": max(glob.glob("/usr/lib/postgresql/*/bin")), "parameters": {"unix_socket_directories": ""},
+                           "pg_hba": [f"host {what} all 127.0.0.0/8 trust" for what in ("all", "replication")],
+                           "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "replicator"}}},
+        }))
+        unprivileged = ["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups"] if os.getuid() == 0 else []
+        process = self.spawn("patroni.log", *unprivileged, sys.executable, "-m", "patroni", name + ".yml", env=env)
+
+        def kill():
+            process.kill()
+            with contextlib.suppress(OSError):
+                os.kill(int(read(name + "/postmaster.pid").split()[0]), signal.SIGQUIT)
+            eventually(lambda: not os.path.exists(name + "/postmaster.pid"))
+
+        self.addCleanup(kill)
+        return kill
+
+    def test_patroni_fails_over_as_with_consul(self):
+        env, consul = install("patroni[consul]==4.1.5", "psycopg2-binary"), self.real_consul()
+        os.chmod(".", 0o777)
+        ports = self.follower.dns, consul.dns
+
+        def await_both(tag, *hosts):
+            self.await_output(lambda: all(dig(port, f"{tag}.db.service.consul") == list(hosts) for port in ports), "patroni.log", 180)
+
+        kills = [self.patroni(api, "127.0.0.2", env) for api in (self.api, consul)]
+        await_both("primary", "127.0.0.2")
+        kills += [self.patroni(api, host, env) for host in ("127.0.0.3", "127.0.0.4") for api in (self.api, consul)]
+        await_both("replica", "127.0.0.3", "127.0.0.4")
+        self.kill_leader()
+        stories = {port: [["127.0.0.2"]] for port in ports}
+        for kill in kills[:4]:
+            kill()
+
+        def has_failed_over():
+            for port, story in stories.items():
+                if (seen := dig(port, "primary.db.service.consul")) != story[-1]:
+                    story.append(seen)
+            return all("127.0.0.4" in story[-1] for story in stories.values())
+
+        self.await_output(has_failed_over, "patroni.log", 180)
+        self.assertEqual(list(stories.values()), [[["127.0.0.2"], [], ["127.0.0.4"]]] * 2)
+
+    def test_vault_fails_over_when_its_host_dies(self):
+        hosts, key = [], None
+        for number in 2, 3:
+            agent, vault = Agent(self, [self.leader, self.follower], number), Api(self.port())
+            write(f"vault{number}.json", json.dumps({
+                "storage": {"consul": {"address": agent.address}}, "disable_mlock": True, "api_addr": f"http://{vault.address}",
+                "cluster_addr": f"https://{(peers := f'127.0.0.1:{self.port()}')}",
+                "listener": {"tcp": {"address": vault.address, "cluster_address": peers, "tls_disable": True}},
+            }))
+            hosts.append((vault, agent.process, self.spawn("vault.log", tool("vault", "vault"), "server", f"-config=vault{number}.json", env=OFFLINE)))
+            self.await_output(lambda vault=vault: vault.poll("sys/seal-status"), "vault.log")
+            key = key or vault.put("sys/init", {"secret_shares": 1, "secret_threshold": 1})["keys"][0]
+            vault.put("sys/unseal", {"key": key})
+            self.await_output(lambda: len(self.follower.dig("vault.service.consul", "SRV")) == len(hosts) and hosts[0][0].poll("sys/health"), "vault.log")
+        self.kill_leader()
+        for process in hosts[0][1:]:
+            process.kill()
+        self.await_output(lambda: hosts[1][0].poll("sys/health"), "vault.log", 120)
+        active = eventually(lambda: self.follower.dig("active.vault.service.consul", "SRV"))
+        self.assertEqual([int(line.split()[2]) for line in active], [hosts[1][0].port])
+
+    def follow_registry(self, *command, env=None):
+        """The program registers, and keeps printing the addresses of "web". It must see one replace another."""
+        self.api.but("127.0.0.2").register("web", Port=80)
+        self.spawn("story.log", *command, f"http://{self.follower.eureka.address}/eureka", env=env)
+        self.await_output(lambda: "[127.0.0.2]" in read("story.log") and self.follower.dig("story.service.consul"), "story.log")
+        self.kill_leader()
+        self.api.but("127.0.0.3").register("web", Port=80)
+        self.api.but("127.0.0.2").put("agent/service/deregister/web")
+        self.await_output(lambda: "[127.0.0.3]" in read("story.log"), "story.log", 90)
+
+    def test_py_eureka_client(self):
+        self.follow_registry("python3", CLIENTS / "python/eureka_story.py", env=install("py-eureka-client==0.13.3"))
+
+    def test_fargo(self):
+        build("fargo", "go", "build", "-o", "story")
+        self.follow_registry("fargo/story")
+
+    def test_eurekas_server_gives_the_same_statuses(self):
+        build("eureka", "mvn", "-q", "-B", "package")
+        eureka = Api(self.port(), "/eureka/", headers={"Accept": "application/json"})
+        self.spawn("eureka.log", "java", "-XX:TieredStopAtLevel=1", "-jar", "eureka/target/registry.jar", "--server.address=127.0.0.1",
+                   f"--server.port={eureka.port}", "--eureka.client.register-with-eureka=false", "--eureka.client.fetch-registry=false",
+                   "--eureka.instance.hostname=127.0.0.1", f"--eureka.client.service-url.defaultZone=http://{eureka.address}/eureka/",
+                   "--spring.cloud.inetutils.ignored-interfaces=.*")
+        self.await_output(lambda: eureka.poll("apps"), "eureka.log", 180)
+        self.assertEqual(*([status_after(api, step) for step, _ in STATUS_STORY] for api in (self.follower.eureka, eureka)))
+
     def spring(self, starter, *settings):
         build("spring", "mvn", "-q", "-B", f"-Dstarter={starter}", "package")
         app = Api(self.port(), "/")
@@ -172,7 +279,7 @@ class ProgramsTest(DiscoveryCase):
         other = Instance(self, "127.0.0.2")
         other.register(self.api, "web")
         self.await_output(lambda: app.poll("find/web") == [other.url], "spring.log")
-        self.assertEqual(self.follower.dig("shop.service.consul", "SRV"), [f"1 100 {app.port} 7f000001.addr.dc1.consul."])
+        self.assertEqual(self.follower.dig("shop.service.consul", "SRV"), [f"1 1 {app.port} 7f000001.addr.dc1.consul."])
         page = self.enterContext(contextlib.closing(Browser()))
         page.open(self.follower.url, "services")
         page.click("shop")

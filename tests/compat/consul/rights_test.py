@@ -167,6 +167,9 @@ class PortTest(DiscoveryCase):
             return [member.get(path, port=api.port, certificate="root")[0] for api, path in ((member.consul, "/v1/kv/?keys"), (member.eureka, "/eureka/apps"))]
 
         self.assertEqual(statuses(), [200, 200])
+        agent = Agent(self, [member], 2, "--cacert=ca.crt", "--cert=root.crt", "--key=root.key")
+        agent.put("kv/a", "x" * 500000)
+        self.assertEqual(agent.get("kv/a?raw"), "x" * 500000)
         member.enable_auth()
         self.assertEqual(statuses(), [403, 403])  # The certificate may be a proxy's, so it names no user.
 
