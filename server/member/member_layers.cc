@@ -1,7 +1,6 @@
 #include "server/member/member_layers.h"
 
 #include <cmath>
-#include <ranges>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/cluster/versions/version_keeper.h"
@@ -113,11 +112,11 @@ void MemberLayers::AdmitClients() {
 }
 
 void MemberLayers::Stop() {
-  for (const auto& [name, layer] : layers_ | std::views::reverse) layer->Stop();
+  for (auto each = layers_.rbegin(); each != layers_.rend(); ++each) each->second->Stop();
 }
 
 void MemberLayers::Join() {
-  for (const auto& [name, layer] : layers_ | std::views::reverse) layer->Join();
+  for (auto each = layers_.rbegin(); each != layers_.rend(); ++each) each->second->Join();
 }
 
 }  // namespace keel::server

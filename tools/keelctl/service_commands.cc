@@ -121,8 +121,9 @@ absl::StatusOr<ServiceList> ReadInstances(Client& connected, const std::string& 
 
 // Keeps the healthiest instance of each address. REQUIRES: FindInstances() has sorted them.
 void MergeAddresses(ServiceList* services) {
+  const auto is_twin = [](const ListedInstance& a, const ListedInstance& b) { return a.address == b.address; };
   for (auto& [name, instances] : *services)
-    instances.erase(std::ranges::unique(instances, {}, &ListedInstance::address).begin(), instances.end());
+    instances.erase(std::unique(instances.begin(), instances.end(), is_twin), instances.end());
 }
 
 // Returns the instances that have all the query's tags. Services with no such instance are left out.

@@ -42,7 +42,7 @@ void AddToPreview(const api::UndoStep& step, size_t* listed_bytes, api::UndoResp
 using ChangesByRank = std::multimap<int, api::ObjectChange>;
 
 absl::Status WriteAll(ChangesByRank changes, ChangeWriter& writer) {
-  for (auto& [rank, change] : changes) KEEL_RETURN_IF_ERROR(writer.Add(std::move(change)));
+  for (auto& ranked : changes) KEEL_RETURN_IF_ERROR(writer.Add(std::move(ranked.second)));
   return writer.Flush();
 }
 

@@ -1,6 +1,5 @@
 // Runs the request of a command family, and stores its net effect.
 
-#include <ranges>
 #include <utility>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
@@ -73,8 +72,10 @@ absl::Status WriteOverlay(const Overlay& keys, int64_t lease, storage::ApplyBatc
 FamilyOutcome OutcomeOf(const Overlay& keys, std::string reply, int64_t written_bytes) {
   FamilyOutcome outcome{
       .reply = std::move(reply), .written_bytes = written_bytes, .is_unfinished = keys.is_unfinished()};
-  for (const auto& [key, stored] : keys.changes() | std::views::take(FamilyOutcome::kKeysMax))
+  for (const auto& [key, stored] : keys.changes()) {
+    if (outcome.keys.size() == FamilyOutcome::kKeysMax) break;
     outcome.keys.push_back(key);
+  }
   return outcome;
 }
 

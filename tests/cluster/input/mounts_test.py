@@ -2,7 +2,17 @@
 
 import os
 
-from harness import AUTHORITY, LOOPBACK, Case, Server, certify, eventually, run, serving, write
+from harness import (
+    AUTHORITY,
+    LOOPBACK,
+    Case,
+    Server,
+    certify,
+    eventually,
+    run,
+    serving,
+    write,
+)
 
 UNSHARE = ["unshare", "--map-root-user", "--mount"]
 

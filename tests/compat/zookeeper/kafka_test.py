@@ -1,7 +1,14 @@
 """A running Kafka with SASL and ACLs moves from ZooKeeper to Keel and back. `run_programs` runs this suite."""
 
 import wire
-from ensemble import CLIENTS, DIGEST_MODULE, SASL_PROVIDER, RealZooKeeper, ZooKeeperCase, java
+from ensemble import (
+    CLIENTS,
+    DIGEST_MODULE,
+    SASL_PROVIDER,
+    RealZooKeeper,
+    ZooKeeperCase,
+    java,
+)
 from harness import eventually, read, write
 
 SECURED = "java.security.auth.login.config=jaas", "zookeeper.fips-mode=false"

@@ -7,7 +7,14 @@ import unittest.mock
 
 import kerberos
 import wire
-from ensemble import CLIENTS, DIGEST_MODULE, SASL_PROVIDER, RealZooKeeper, ZooKeeperCase, java
+from ensemble import (
+    CLIENTS,
+    DIGEST_MODULE,
+    SASL_PROVIDER,
+    RealZooKeeper,
+    ZooKeeperCase,
+    java,
+)
 from harness import eventually, must, run, write
 from kazoo.client import KazooClient
 from kazoo.exceptions import BadArgumentsError

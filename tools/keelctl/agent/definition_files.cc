@@ -109,8 +109,8 @@ DefinitionFiles ReadDefinitionFiles(const Options& options) {
     files.errors.push_back(absl::StrCat(path.string(), " is left out, and what it has registered stays: ",
                                         absl::StripPrefix(added.message(), "Request decode failed: ")));
   }
-  std::ranges::stable_partition(files.definitions,
-                                [](const Definition& each) { return !each.add.registrations().empty(); });
+  std::stable_partition(files.definitions.begin(), files.definitions.end(),
+                        [](const Definition& each) { return !each.add.registrations().empty(); });
   return files;
 }
 

@@ -50,7 +50,7 @@ class XmlReader {
  private:
   static constexpr size_t kDepthMax = 12;
   static constexpr int kValuesMax = 5000;
-  struct Element {
+  struct Element {  // NOLINT(bugprone-exception-escape): only a failed allocation throws.
     rest::Json fields;
     std::string text;
   };
