@@ -85,7 +85,7 @@ Outcome RunUnderLock(Context& context, const LockArguments& arguments, const Ses
     return Outcome::BadArguments(absl::StrCat("--grace: '", arguments.grace, "' is not a duration such as 2s"));
   }
   CommandWarden warden(session, mutex, grace);
-  const auto watchdog = Watchdog::Start();
+  const auto watchdog = Watchdog::Start(warden.grace());
   if (!watchdog.ok()) return Outcome::Of(watchdog.status());
   const auto extend = [&] {
     const absl::Duration now = Watchdog::Now();  // It is read first, so that a pause makes the deadline no later.
