@@ -100,7 +100,7 @@ void ProposeTxn(const StoreParts& parts, const Caller& caller, const etcdserverp
   command::Command command;
   *command.mutable_txn() = request;
   const Member& member = *parts.member;
-  const WideSplit split = SplitWideWrites(member.families->private_prefixes(), *member.state, command.mutable_txn());
+  const WideSplit split = SplitWideWrites(member, command.mutable_txn());
   if (split.has_deletes || split.is_guarded) {
     done = [&parts, caller, &request, response, split, done = std::move(done)](absl::Status status) mutable {
       if (!status.ok()) return done(std::move(status));

@@ -21,8 +21,8 @@ std::vector<Request> VisibleParts(const storage::HiddenPrefixes& hidden, const R
 
 class WideSplitter {
  public:
-  WideSplitter(const storage::HiddenPrefixes& hidden, const storage::StateStore& state)
-      : hidden_(hidden), state_(state) {}
+  explicit WideSplitter(const Member& member)
+      : private_(member.families->private_prefixes()), hidden_(*member.hidden), state_(*member.state) {}
 
   WideSplit Run(etcdserverpb::TxnRequest* txn) {
     Split(txn);
@@ -41,8 +41,8 @@ class WideSplitter {
     for (auto* const branch : {txn->mutable_success(), txn->mutable_failure()}) {
       for (etcdserverpb::RequestOp& op : *branch) {
         if (op.has_request_txn()) Split(op.mutable_request_txn());
-        if (!op.has_request_delete_range() || !IsWide(hidden_, op.request_delete_range())) continue;
-        for (auto& part : VisibleParts(hidden_, op.request_delete_range()))
+        if (!op.has_request_delete_range() || !IsWide(private_, op.request_delete_range())) continue;
+        for (auto& part : VisibleParts(private_, op.request_delete_range()))
           *op.mutable_request_txn()->add_success()->mutable_request_delete_range() = std::move(part);
         has_deletes_ = true;
       }
@@ -77,7 +77,8 @@ class WideSplitter {
     return has_keys;
   }
 
-  const storage::HiddenPrefixes& hidden_;
+  const storage::HiddenPrefixes& private_;
+  const storage::HiddenPrefixes& hidden_;  // It is empty under --open-layer-records.
   const storage::StateStore& state_;
   std::vector<Compare> guards_;
   bool has_deletes_ = false;
@@ -85,10 +86,7 @@ class WideSplitter {
 
 }  // namespace
 
-WideSplit SplitWideWrites(const storage::HiddenPrefixes& hidden, const storage::StateStore& state,
-                          etcdserverpb::TxnRequest* txn) {
-  return WideSplitter(hidden, state).Run(txn);
-}
+WideSplit SplitWideWrites(const Member& member, etcdserverpb::TxnRequest* txn) { return WideSplitter(member).Run(txn); }
 
 void RemoveGuard(etcdserverpb::TxnResponse* response) {
   etcdserverpb::TxnResponse inner = std::move(*response->mutable_responses(0)->mutable_response_txn());

@@ -4,8 +4,7 @@
 // ordinary transactions, which every version applies alike.
 
 #include "proto/etcdserver_kv.pb.h"
-#include "storage/state/hidden_prefixes.h"
-#include "storage/state/state_store.h"
+#include "server/store/member.h"
 
 namespace keel::server {
 
@@ -16,10 +15,9 @@ struct WideSplit {
   bool is_guarded = false;
 };
 
-// Replaces each delete that spans a hidden prefix by a nested transaction that deletes the visible parts, and splits
-// such compares. `state` may be behind.
-WideSplit SplitWideWrites(const storage::HiddenPrefixes& hidden, const storage::StateStore& state,
-                          etcdserverpb::TxnRequest* txn);
+// Replaces each delete that spans a private prefix by a nested transaction that deletes the visible parts, and splits
+// the compares from which the member hides one.
+WideSplit SplitWideWrites(const Member& member, etcdserverpb::TxnRequest* txn);
 
 // Replaces the response to a guard that has held by the response within it.
 void RemoveGuard(etcdserverpb::TxnResponse* response);

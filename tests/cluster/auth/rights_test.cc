@@ -68,9 +68,9 @@ TEST_F(AuthTest, S3_B062_B063_ARefusedWatchLeavesTheOthersRunning) {
 TEST_F(AuthTest, S4_B096_B109_EveryMethodOfTheProtoFilesIsGuarded) {
   Begin();
   const std::set<std::string> open = {"Authenticate", "AuthStatus", "Health/Check", "Health/List", "Health/Watch"};
-  const std::set<std::string> for_any_user = {"LeaseGrant",    "LeaseRevoke",   "LeaseKeepAlive", "LeaseTimeToLive",
-                                              "LeaseLeases",   "MemberList",    "Status",         "Alarm",
-                                              "UpgradeStatus", "NamespaceList", "RevisionAt"};
+  const std::set<std::string> for_any_user = {
+      "LeaseGrant", "LeaseRevoke",   "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases", "MemberList", "Status",
+      "Alarm",      "UpgradeStatus", "NamespaceList",  "RevisionAt",      "LockList",    "LockBreak"};
   std::map<std::string, std::string> requests = {{"Txn", "compare{key:'b'}"}, {"Watch", "create_request{key:'b'}"}};
   for (const char* method : {"Range", "RangeStream", "Put", "DeleteRange", "Drain"}) requests[method] = "key:'b'";
   requests["ObjectList"] = requests["Undo"] = "prefix:'b'";

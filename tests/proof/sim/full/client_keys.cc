@@ -47,8 +47,10 @@ void Client::DoTxn() {
   }
   Call<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
       std::move(txn),
-      [](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
+      [this](Replica& replica, const server::Caller& call, auto& op, server::Done done) {
+        const uint64_t before = oracle_.last_proposed();
         replica.Txn(call, op.request, &op.response, std::move(done));
+        if (oracle_.last_proposed() != before) oracle_.OnTxnAsked(op.request);
       },
       [this](auto& op, const absl::Status& status) { CheckWrite(op.begun, status, op.response); });
 }

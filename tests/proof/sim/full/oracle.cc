@@ -59,6 +59,7 @@ void Oracle::Execute(const raft::Entry& entry) {
     command::Command command;
     state_machine_safety_.Require(server::ParseCommand(entry.payload.view(), &command),
                                   [] { return std::string("an entry does not parse"); });
+    if (auto asked = asked_.extract(command.request_id())) *command.mutable_txn() = std::move(asked.mapped());
     std::set<int64_t> before;
     for (const auto& [id, lease] : model_.leases()) before.insert(id);
     Model::Outcome outcome = model_.Apply(entry.id.index.value(), entry.id.term.value(), command);

@@ -58,6 +58,8 @@ class Oracle {
   const raft::Entry& EntryAt(uint64_t index) const { return log_[index].entry; }
   // The id of the proposal that the next OnPropose sees.
   uint64_t last_proposed() const { return last_proposed_; }
+  // The model executes `txn` in place of the last proposal, in which the member may have split wide ranges.
+  void OnTxnAsked(const etcdserverpb::TxnRequest& txn) { asked_[last_proposed_] = txn; }
 
  private:
   struct Executed {
@@ -74,6 +76,7 @@ class Oracle {
   storage::StoredMembership membership_;
   std::vector<Executed> log_;  // By index; nothing is executed at 0 and 1.
   std::map<uint64_t, Model::Outcome> outcomes_;
+  std::map<uint64_t, etcdserverpb::TxnRequest> asked_;
   uint64_t last_proposed_ = 0;
   double clock_rate_max_ = 1;
   std::map<uint64_t, SimTime> expiry_proposed_;  // By request.
