@@ -141,8 +141,10 @@ void Tenure::End() {
 bool Tenure::is_lost() const { return lookout_ != nullptr && lookout_->is_lost(); }
 
 Compare Tenure::IsOwner(const std::string& key, int64_t token) const {
+  // A restore ends the session, and with it the lookout, but may leave the key as that of a waiter.
+  const bool is_over = token == 0 || is_lost() || session_->state() == SessionState::kLost;
   // A key that does not exist has a create_revision of 0, and no key has a lower one.
-  return CreateRevisionOf(key) == (token == 0 || is_lost() ? -1 : token);
+  return CreateRevisionOf(key) == (is_over ? -1 : token);
 }
 
 Txn Tenure::Release(const std::string& key, int64_t token) const {
