@@ -54,8 +54,8 @@ bool Run(std::string_view input) {
 std::vector<std::string> Seeds() {
   return {
       "j/* a */ Client { a.B optional; }; // b\nServer {\n a.B required user_app=\"p\\101\\\"\" keyTab='/k' x=y; };",
-      R"(dusername="a\pp",realm="zk-sasl-md5",nonce="n",cnonce="c",nc=00000001,qop=auth,)"
-      R"(digest-uri="zookeeper/zk-sasl-md5",response=01f58c6ddf67ee9a39557ade32ec7a6c)",
+      (R"(dusername="a\pp",realm="zk-sasl-md5",nonce="n",cnonce="c",nc=00000001,qop=auth,)"
+       R"(digest-uri="zookeeper/zk-sasl-md5",response=01f58c6ddf67ee9a39557ade32ec7a6c)"),
       "rRULE:[2:$1@$0](.*@R)s/(.*)@.*/$1/g RULE:[1:$1] DEFAULT\napp/host",
       "cclientPort : 2181\n#a\nserver.1=h:1:2;3\ntickTime 2000\nsuperUser.1=a\\\n b\nauthProvider.1=a.B\n",
       "eFLAGS=\"-Djute.maxbuffer=0x400000 -Dzookeeper.skipACL=yes\" # -Da=b\n"};

@@ -93,7 +93,7 @@ class OneMember {
     store_ = std::move(*opened);
     options.others.insert(options.others.begin(), {.id = 1, .name = "m1"});
     KEEL_CHECK_OK(store_->Bootstrap({.cluster_id = 7, .members = options.others}));
-    member_.families = options.applier.families = TestFamilies();
+    options.applier.families = TestFamilies();
     options.applier.incoming_dir = dir_.path() + "/incoming";
     proposer_ = Proposer::Create(options.proposer, 1, &clock_);
     watch_ = WatchHub::Create({}, store_.get(), &clock_);
@@ -135,6 +135,8 @@ class OneMember {
   WatchHub& watch() { return *watch_; }
   Applier& applier() { return *applier_; }
   const Member* member() const { return &member_; }
+  // Lets front() take the commands of the layers.
+  void ServeLayers() { member_.families = TestFamilies(); }
   const std::string& dir() const { return dir_.path(); }
 
   // Proposes and waits.

@@ -29,7 +29,7 @@ TEST(CompletionTest, OffersWhatMayStandThere) {
   EXPECT_THAT(Offered({"lease", "re"}), UnorderedElementsAre("revoke"));
   EXPECT_THAT(Offered({"-w", "table", "member", "l"}), UnorderedElementsAre("list"));
   EXPECT_THAT(Offered({""}), Contains("help"));
-  EXPECT_THAT(Offered({"help", "lo"}), UnorderedElementsAre("lock"));
+  EXPECT_THAT(Offered({"help", "lo"}), UnorderedElementsAre("lock", "locks"));
   EXPECT_THAT(Offered({""}), Not(Contains("__complete")));
 }
 

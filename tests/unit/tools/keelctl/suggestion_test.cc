@@ -17,7 +17,7 @@ TEST(SuggestionTest, CommandsThatWereMeant) {
       {"", "pt", R"( (did you mean "put"?))"},
       {"", "Put", R"( (did you mean "put"?))"},
       {"", "memebr", R"( (did you mean "member"?))"},
-      {"", "l", R"( (did you mean "lease" or "lock"?))"},
+      {"", "l", R"( (did you mean "lease", "lock" or "locks"?))"},
       {"", "set", R"( (did you mean "put"?))"},
       {"", "delete", R"( (did you mean "del"?))"},
       {"", "health", R"( (did you mean "endpoint health"?))"},

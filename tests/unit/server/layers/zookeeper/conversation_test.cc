@@ -16,7 +16,10 @@ class ConversationTest : public ::testing::Test {
   static constexpr int64_t kSession = 5;
   static constexpr int32_t kTimeoutMillis = 30'000;
 
-  void SetUp() override { ASSERT_EQ(Attach(/*connection=*/1, /*resumes=*/false), absl::OkStatus()); }
+  void SetUp() override {
+    member_.ServeLayers();
+    ASSERT_EQ(Attach(/*connection=*/1, /*resumes=*/false), absl::OkStatus());
+  }
   void TearDown() override { service_.AbortAll(); }
 
   absl::Status Apply(const Command& command) {
