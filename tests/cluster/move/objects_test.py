@@ -238,7 +238,9 @@ class OtherServers(LayerCase, MoveCase):
 
     def test_both_versions_publish_the_same_bytes(self):
         published = []
-        for server in self.layered(program=released("keeld", "0.3")), self.layered():
+        new = self.layered()
+        eventually(lambda: new.ctl("downgrade", "enable", "0.3").returncode == 0)  # Version 0.4 adds fields.
+        for server in self.layered(program=released("keeld", "0.3")), new:
             for status in "passing", "warning", "critical":
                 service = {"Service": "Orders", "ID": status, "Port": 80, "Tags": ["a=b", "é"], "Meta": {"a": '"'}, "Weights": {"Passing": 7}}
                 check = {"Name": status, "ServiceID": status, "Status": status, "Output": "x" + "é" * 300}
