@@ -22,7 +22,8 @@ class UpgradeTest(ZooKeeperCase):
         last.program = older
         for member in members:
             member.join(members)
-        eventually(lambda: all(member.probe("/health") == 200 for member in members) and first.mode())
+        eventually(lambda: all(member.probe("/health") == 200 for member in members) and "ready to serve client requests" in first.log())
+        self.assertEqual(first.mode(), "")
         self.assertRaises(ConnectionError, self.client, first)
         eventually(lambda: f"member {last.name} runs an older version" in first.log())
         self.assert_refused(first.ctl("zookeeper", "drop", "--force"), "runs an older version")
