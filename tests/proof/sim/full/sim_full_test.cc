@@ -49,7 +49,7 @@ TEST_F(FullSimTest, EveryBrokenRuleIsCaught) {
     std::vector<std::string> caught_by;
   } cases[] = {
       {BrokenRule::kSyncDoesNothing, {"only-damaged-members-find-damage", "restart-works", "messages-accepted"}},
-      {BrokenRule::kReadWithoutQuorum, {"real-time-order"}},
+      {BrokenRule::kReadWithoutQuorum, {"real-time-order", "watch-from-now-begins-now"}},
       {BrokenRule::kDropApplied, {"only-damaged-members-find-damage"}},
       {BrokenRule::kLoseWatchEvent, {"watch-delivers-exactly", "watch-progress-is-true"}},
       {BrokenRule::kHurryLeases, {"lease-lives-as-promised"}},
