@@ -13,6 +13,8 @@ if(TARGET keel_client)
                                $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
   endif()
 endif()
+# The archive also holds the records, since the link lines of released programs do not name their library.
+target_sources(keel_client PRIVATE $<TARGET_OBJECTS:keel_records>)
 target_compile_features(keel_client PUBLIC cxx_std_20)
 target_include_directories(keel_client SYSTEM PRIVATE ${KEEL_JSON_INCLUDE})
 add_library(keel::client ALIAS keel_client)
