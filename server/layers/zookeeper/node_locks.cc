@@ -13,7 +13,7 @@ namespace {
 
 constexpr size_t kSequenceDigits = 10;
 
-// Who holds among the sequential children of one node.
+// A recipe's rule says which sequential children of a lock's node hold the lock. The others wait.
 enum class Holding { kFirst, kUpToFirstWriter, kAll };
 
 // The recipes are told apart by the text before a node's sequence number.

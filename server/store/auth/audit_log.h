@@ -31,7 +31,8 @@ class AuditLog {
     const char* method = "";
     int64_t revision = 0;
     absl::Status status;
-    std::string identity = {};  // Who the client is in its own protocol, if its port stands for a user.
+    // This field names the client's own logins, such as "sasl:kafka", on a port whose clients share one user.
+    std::string identity = {};
   };
 
   // An error names the file and the cause.
