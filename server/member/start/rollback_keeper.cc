@@ -4,6 +4,7 @@
 #include "absl/time/clock.h"
 #include "base/log.h"
 #include "server/cluster/joining/layout.h"
+#include "server/recipes/holders/queue_locks.h"
 #include "server/store/apply/migration_state.h"
 #include "server/store/apply/rollback.h"
 
@@ -47,7 +48,10 @@ bool IgnoresRollbacks(const storage::MemberRecord& member) {
 }  // namespace
 
 RollbackKeeper::RollbackKeeper(std::optional<absl::Duration> grace, JoinFile* file)
-    : grace_(grace), file_(*file), owes_(file->record().has_owed_rollback()) {
+    : grace_(grace),
+      file_(*file),
+      gate_([](std::string_view key, int64_t lease) { return LockNameOf(key, lease).has_value(); }),
+      owes_(file->record().has_owed_rollback()) {
   gate_.set_is_due(owes_);
 }
 

@@ -103,7 +103,7 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
 
   void AwaitGate() {
     if (member_.rollback == nullptr) return Limit();
-    if (needs_.takes_lock && !member_.HasCaughtUp()) {
+    if (needs_.kind == Needs::Kind::kChange && !member_.HasCaughtUp() && RollbackGate::ConcernsLock(needs_)) {
       return AwaitReadable(member_, caller_, [this, self = shared_from_this()](const absl::Status& readable) {
         if (!readable.ok()) return Refuse(readable);
         parts_.readers->Run([this, self] { AwaitGate(); });

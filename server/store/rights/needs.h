@@ -35,6 +35,7 @@ struct Needs {
     Access access;
     std::string_view key;
     std::string_view range_end = {};
+    bool is_fence = false;  // A condition asks that the key exists, as a lock's holder does for its own.
   };
   // Requires `access` to every key that is attached to the lease.
   struct Lease {

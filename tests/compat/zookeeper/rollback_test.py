@@ -101,6 +101,27 @@ class RollbackTest(ZooKeeperCase):
         self.assertIn("fencing tokens of locks can repeat", self.restore(member, "snapshot", "restore", "backup"))
         self.take_over(member, lost)
 
+    def test_no_fence_from_before_a_restore_holds(self):
+        def fenced(key, operation):
+            connection = member.connect()
+            request = {"compare": [{"key": key, "target": "CREATE", "result": "GREATER", "create_revision": 0}], "success": [operation]}
+            connection.request("POST", "/v3/kv/txn", json.dumps(request))
+            return connection
+
+        (member,) = self.begin(1)
+        leases = [member.call("lease/grant", TTL=600)["ID"] for _ in range(2)]
+        queue = [b64(f"job/{int(lease):x}") for lease in leases]
+        for key, lease in zip([*queue, b64("no-lock")], leases * 2):
+            member.call("kv/put", key=key, lease=lease)
+        member.do("snapshot", "save", "backup")
+        self.restore(member, "snapshot", "restore", "backup", "--advance-revision")
+        self.assertTrue(member.start())
+        writes = [fenced(key, {"request_put": {"key": b64("report")}}) for key in queue]
+        self.assertTrue(json.load(fenced(b64("no-lock"), {"request_put": {"key": b64("other")}}).getresponse())["succeeded"])
+        for key, write in zip(queue, writes):
+            self.assertTrue(json.load(fenced(key, {"request_delete_range": {"key": key}}).getresponse())["succeeded"])
+            self.assertEqual(list(json.load(write.getresponse())), ["header"])
+
     def test_a_forced_recovery(self):
         a, b, c = self.begin(3)
         c.do("get", "/consul/job")
