@@ -20,12 +20,7 @@ namespace {
 absl::Status FormerLeader() { return absl::FailedPreconditionError("proposed by a former leader"); }
 
 // Bars have no effect at apply while a member runs, or is about to run, a version that ignores them.
-bool HonorsBars(const storage::ApplyBatch& batch) {
-  const auto is_older = [](uint32_t version) { return version != 0 && version < kLeaseBars.since; };
-  return std::ranges::none_of(batch.Members(), [&](const storage::MemberRecord& member) {
-    return is_older(member.version.running) || is_older(member.version.downgrade_target);
-  });
-}
+bool HonorsBars(const storage::ApplyBatch& batch) { return CommandExecutor::OldestVersion(batch) >= kLeaseBars.since; }
 
 }  // namespace
 

@@ -68,6 +68,9 @@ class CommandExecutor {
 
   const AlarmBoard& alarms() const { return alarms_; }
 
+  // A member may apply or replay the entry at hand with a version as old as this, whatever its proposer saw.
+  static uint32_t OldestVersion(const storage::ApplyBatch& batch);
+
  private:
   struct Step;
 
@@ -98,8 +101,6 @@ class CommandExecutor {
   // apply_version.cc
   static absl::Status VersionChange(const command::VersionChange& change, Step* step);
   static void SetDowngradeTarget(uint32_t target, Step* step);
-  // A member may apply or replay the entry at hand with a version as old as this, whatever its proposer saw.
-  static uint32_t OldestVersion(const storage::ApplyBatch& batch);
   // Cancels a downgrade to a version before `version`.
   static void CancelDowngradeBelow(uint32_t version, Step* step);
   // Counts `cost` bytes as written; true when that takes this member over its quota.
