@@ -23,20 +23,44 @@ absl::Status TaskIsLost(const std::string& id) {
   return absl::FailedPreconditionError(absl::StrCat("task: '", id, "' is not ours any more"));
 }
 
-// Returns OK if an earlier attempt has deleted the owner's key, which is absent at revision `gone`. Unlike an operator or
-// the end of a lease, that attempt deletes the task in the same revision.
-absl::Status FindOwnEnd(Patience& patience, const TaskKeys& keys, const TaskClaim::Facts& task, int64_t gone, Deadline deadline) {
-  const auto created = [&](const std::string& key, int64_t revision) -> absl::StatusOr<int64_t> {
-    const absl::StatusOr<RangeResponse> read = patience.TryGet(key, {.revision = revision, .keys_only = true}, deadline);
-    if (!read.ok()) return read.status();
-    return read->kvs.empty() ? 0 : read->kvs[0].create_revision;
-  };
+// What the state at one revision says about whether some operations were executed in it. A later value outweighs an
+// earlier one.
+enum class Trace { kFits, kUnclear, kAbsent, kPresent };
+
+absl::StatusOr<Trace> TraceOf(Patience& patience, const std::vector<Op>& ops, int64_t revision, Deadline deadline) {
+  Trace trace = Trace::kFits;
+  for (const Op& op : ops) {
+    RangeOptions at = {.limit = 1, .revision = revision, .keys_only = true};
+    if (const PutOp* const put = op.put()) {
+      KEEL_ASSIGN_OR_RETURN(const RangeResponse read, patience.TryGet(put->key, at, deadline));
+      return !read.kvs.empty() && read.kvs[0].mod_revision == revision ? Trace::kPresent : Trace::kAbsent;
+    }
+    if (const DeleteOp* const del = op.del()) {
+      at.range_end = del->options.range_end;
+      at.prefix = del->options.prefix;
+      at.from_key = del->options.from_key;
+      KEEL_ASSIGN_OR_RETURN(const RangeResponse read, patience.TryGet(del->key, at, deadline));
+      if (!read.kvs.empty()) return Trace::kAbsent;
+    } else if (const Txn* const nested = op.txn()) {
+      for (const std::vector<Op>* const branch : {&nested->then_ops(), &nested->else_ops()}) {
+        KEEL_ASSIGN_OR_RETURN(const Trace inner, TraceOf(patience, *branch, revision, deadline));
+        trace = std::max(trace, inner == Trace::kAbsent ? Trace::kUnclear : inner);  // The other branch may have run.
+      }
+    }
+  }
+  return trace;
+}
+
+// Returns OK if an earlier attempt at `end` has deleted the owner's key, which is absent at revision `gone`. Unlike an
+// operator or the end of a lease, that attempt makes all its other changes in the same revision.
+absl::Status FindOwnEnd(Patience& patience, const TaskKeys& keys, const TaskClaim::Facts& task, const Txn& end, int64_t gone,
+                        Deadline deadline) {
   bool is_compacted = false;  // The search cannot see revision `owned`.
   for (int64_t owned = task.token; owned + 1 < gone;) {
     const int64_t middle = owned + (gone - owned) / 2;
-    const absl::StatusOr<int64_t> owner = created(keys.Owner(task.id), middle);
+    const auto owner = patience.TryGet(keys.Owner(task.id), {.revision = middle, .keys_only = true}, deadline);
     if (!owner.ok() && !absl::IsOutOfRange(owner.status())) return owner.status();
-    if (owner.ok() && *owner != task.token) {
+    if (owner.ok() && (owner->kvs.empty() || owner->kvs[0].create_revision != task.token)) {
       gone = middle;
     } else {
       owned = middle;
@@ -45,8 +69,11 @@ absl::Status FindOwnEnd(Patience& patience, const TaskKeys& keys, const TaskClai
   }
   if (is_compacted)
     return absl::UnknownError(absl::StrCat("task: whether '", task.id, "' was ended is unknown: an answer was lost, then the history"));
-  KEEL_ASSIGN_OR_RETURN(const int64_t doing, created(keys.Doing(task.id), gone));
-  return doing == 0 && gone > task.token ? absl::OkStatus() : TaskIsLost(task.id);
+  if (gone <= task.token) return TaskIsLost(task.id);
+  KEEL_ASSIGN_OR_RETURN(const Trace trace, TraceOf(patience, end.then_ops(), gone, deadline));
+  if (trace == Trace::kUnclear)
+    return absl::UnknownError(absl::StrCat("task: whether '", task.id, "' was ended or deleted is unknown: an answer was lost"));
+  return trace == Trace::kAbsent ? TaskIsLost(task.id) : absl::OkStatus();
 }
 
 }  // namespace
@@ -98,7 +125,7 @@ absl::Status TaskClaim::End(std::vector<Op> ops, Deadline deadline) {
   });
   absl::Status status = answer.status();
   if (answer.ok() && !answer->succeeded && in_doubt && !patience_.session_lost()) {
-    status = FindOwnEnd(patience_, keys_, facts_, answer->header.revision, deadline);
+    status = FindOwnEnd(patience_, keys_, facts_, txn, answer->header.revision, deadline);
   } else if (in_doubt && patience_.session_lost() && !(answer.ok() && answer->succeeded)) {
     status = absl::UnknownError(
         absl::StrCat("task: whether '", facts_.id, "' was ended is unknown: an answer was lost, then the session"));

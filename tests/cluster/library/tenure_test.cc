@@ -59,6 +59,22 @@ TEST_F(LibraryTest, HoldersLearnThatTheirKeysWereDeletedAndCanHoldAgain) {
   }
 }
 
+TEST_F(LibraryTest, ADeletedTaskDoesNotPassForCompletedAfterADoubtfulAttempt) {
+  TaskQueue tasks(*client, *session, "tasks");
+  ASSERT_TRUE(client->kv().Put("input", "").ok());
+  const std::pair<Op, StatusCode> results[] = {{Put("result", ""), StatusCode::kFailedPrecondition},
+                                               {Delete("in", {.prefix = true}), StatusCode::kFailedPrecondition},
+                                               {Txn().Then(Put("result", "")), StatusCode::kUnknown}};
+  for (const auto& [result, code] : results) {
+    ASSERT_TRUE(tasks.Add("task").ok());
+    Task task = tasks.Take().value();
+    // A full store may execute a write and answer with this code, so it leaves the outcome open.
+    ASSERT_EQ(task.Complete({result, Get(std::string(3 << 20, 'k'))}).code(), StatusCode::kResourceExhausted);
+    ASSERT_TRUE(client->kv().Delete("tasks/", {.prefix = true}).ok());
+    EXPECT_EQ(task.Complete({result}).code(), code);
+  }
+}
+
 TEST_F(LibraryTest, HoldersOutlastARestartAndLearnThatTheirLeaseWasRevoked) {
   std::atomic<int> answers = 0;
   const auto observed = Connect({.on_call = [&](const CallReport& call) { answers += call.status.ok(); }});
