@@ -112,7 +112,8 @@ absl::Status FoundData::Look() {
   if (!has_identity && has_vanished) return absl::OkStatus();
   if (const auto point = has_identity ? std::nullopt : PendingMountOf(config_); point.has_value()) {
     found_.own.set_state(Standing::UNREADABLE);
-    AddDamage(absl::StrCat("/etc/fstab names ", *point, ", which is not mounted; mount it, or remove that entry"));
+    AddDamage(absl::StrCat("/etc/fstab or a mount unit names ", *point,
+                           ", which is not mounted; mount it, or remove that entry"));
     return absl::OkStatus();
   }
   if (!has_identity && config_.join.empty()) return CheckIsEmpty(config_);

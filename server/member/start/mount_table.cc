@@ -5,6 +5,10 @@
 #include <climits>
 #include <filesystem>
 #include <set>
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "base/links.h"
 
 namespace keel::server {
@@ -23,6 +27,29 @@ std::set<std::string> ReadMountPoints(const char* table) {
   return points;
 }
 
+// Returns the mount points of the mount units that are enabled in systemd, each with a final slash.
+std::set<std::string> ReadUnitMountPoints() {
+  std::set<std::string> points;
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator unit(
+           "/etc/systemd/system", std::filesystem::directory_options::skip_permission_denied, error);
+       unit != end(unit); unit.increment(error)) {
+    // Enabling a unit links it into a folder such as local-fs.target.wants. The link outlives a unit that is deleted.
+    if (unit.depth() != 1 || unit->path().extension() != ".mount" || !unit->exists(error)) continue;
+    // The unit of /mnt/a-b is named mnt-a\x2db.mount.
+    const std::string escaped = absl::StrReplaceAll(unit->path().stem().string(), {{"-", "/"}});
+    std::string point;
+    for (const absl::string_view part : absl::StrSplit(escaped, "\\x")) {
+      int byte = '/';
+      const size_t digits = !point.empty() && part.size() >= 2 && absl::SimpleHexAtoi(part.substr(0, 2), &byte) ? 2 : 0;
+      point += static_cast<char>(byte);
+      absl::StrAppend(&point, part.substr(digits));
+    }
+    points.insert(point + "/");
+  }
+  return points;
+}
+
 std::string RealDir(const std::string& dir) {
   std::error_code ignored;
   return std::filesystem::weakly_canonical(FollowLinks(dir).path, ignored) / "";
@@ -36,7 +63,9 @@ std::optional<std::string> FindPendingMount(const std::string& dir) {
   std::error_code ignored;
   const std::string named = (std::filesystem::absolute(dir, ignored) / "").lexically_normal();
   const std::string real = RealDir(named);
-  for (const std::string& point : ReadMountPoints("/etc/fstab")) {
+  std::set<std::string> expected = ReadMountPoints("/etc/fstab");
+  expected.merge(ReadUnitMountPoints());
+  for (const std::string& point : expected) {
     // Other mount points are not touched, because a file server may hang.
     if (point.size() <= 1 || !(named.starts_with(point) || real.starts_with(point))) continue;
     if (!mounted.contains(RealDir(point))) return point;

@@ -1,6 +1,7 @@
 """Members in mount namespaces of their own."""
 
 import os
+import re
 
 from harness import (
     AUTHORITY,
@@ -45,6 +46,16 @@ class Mounts(Case):
         self.assertEqual(run(*enter, "mount", "--bind", "volume", "mount point").returncode, 0)
         eventually(lambda: server.ctl("put", "a", "1").returncode == 0)
         self.assertEqual(["MEMBER" in os.listdir(name) for name in ("volume", "mount point")], [True, False])
+
+    def test_an_empty_member_waits_for_an_enabled_mount_unit(self):
+        os.makedirs("etc/systemd/system/local-fs.target.wants")
+        for name, folder in ("a-b", "local-fs.target.wants"), ("disabled", ""):
+            unit = re.sub(r"[^\w/.]", lambda found: f"\\x{ord(found[0]):02x}", os.path.abspath(name))[1:].replace("/", "-")
+            write(f"etc/systemd/system/{folder}/{unit}.mount", "")
+        self.assertTrue(Server(self, "--data-dir=disabled").start(*after_mounting("--bind etc/systemd /etc/systemd")))
+        server = Server(self, "--data-dir=a-b/keel")
+        server.launch(*after_mounting("--bind etc/systemd /etc/systemd"))
+        eventually(lambda: "a-b/, which is not mounted" in server.log())
 
     def test_a_wildcard_peer_whose_address_has_several_names(self):
         write("hosts", "127.0.0.1 localhost\n127.0.0.1 a.clients.test a.members.test\n")
