@@ -72,9 +72,17 @@ absl::StatusOr<UndoView> OpenUndoView(ClusterObjects& cluster, const std::string
   absl::Status status = view.list(probe).status();
   if (status.ok()) return view;
   if (!absl::IsUnimplemented(status) || !view.model.PrivatePrefixOf(prefix).empty()) return status;
-  return UndoView{{}, objects::Selection::OfPrefix(prefix), [&cluster](const api::ObjectListRequest& page) {
-                    return objects::Model().List(cluster, page);
-                  }};
+  view.list = [&cluster, model = view.model](const api::ObjectListRequest& page) { return model.List(cluster, page); };
+  view.writes_only_keys = true;
+  return view;
+}
+
+absl::Status CheckIsPlain(const api::ObjectChange& change) {
+  if (!change.is_whole()) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat(Shown(objects::NameOf(change.object())),
+                   " has more than a value, such as Consul's flags, which only a member of Keel 0.4 or newer can undo; "
+                   "nothing was changed. Use the endpoint of such a member, or a prefix without that key"));
 }
 
 absl::Status WritePlan(UndoPlan& plan, objects::ChangeWriter& writer, std::ostream& terminal) {
@@ -94,7 +102,8 @@ absl::Status WritePlan(UndoPlan& plan, objects::ChangeWriter& writer, std::ostre
 Outcome WriteUndo(Context& context, ClusterObjects& cluster, const UndoView& view, UndoPlan& plan, int64_t revision) {
   const auto on_conflict = [&context](const api::Object& object, bool has_lease_ended) {
     const char* why = has_lease_ended ? "its lease ended after the preview" : "it changed after the preview";
-    if (object.depth() > 0) why = "it changed after the preview, lacks its parent, or has children that stay";
+    if (object.depth() > 0)
+      why = "it changed after the preview, is of another kind, lacks its parent, or has children that stay";
     context.err << "left alone " << Shown(objects::NameOf(object)) << ": " << why << "\n";
   };
   objects::ChangeWriter writer(&cluster, view.list, cluster.writer(), on_conflict);
@@ -133,6 +142,9 @@ Outcome RunUndo(Context& context, const UndoFlags& flags) {
   absl::StatusOr<UndoPlan> plan = PreviewUndo(cluster, view->selection, std::move(past->cursor), *std::move(present),
                                               flags.preview, context.out, context.err.raw());
   if (!plan.ok()) return UndoFailure(plan.status());
+  if (view->writes_only_keys) {
+    if (const absl::Status plain = plan->ForEach(CheckIsPlain); !plain.ok()) return UndoFailure(plain);
+  }
   if (plan->size() == 0 || flags.dry_run) {
     context.out << "nothing was changed\n";
     return Outcome::Ok();

@@ -27,6 +27,7 @@ namespace {
 
 struct LastChange {
   int64_t revision = 0;          // 0 if the history has no such change.
+  int64_t deleted_at = 0;        // The last revision that deleted a key.
   int64_t compact_revision = 0;  // Set if the search had to begin here.
   objects::Deletions deletions = {};
 };
@@ -48,6 +49,7 @@ absl::StatusOr<LastChange> FindLastChange(Client& client, const objects::Selecti
     } else if (absl::IsOutOfRange(response.status())) {
       found = {.compact_revision = watcher->compact_revision()};
       finder = objects::DeletionFinder(selection);
+      finder.NoteCompaction(found.compact_revision);
       options.start_revision = found.compact_revision;
       watcher = client.Watch(prefix, options);
     } else {
@@ -55,6 +57,7 @@ absl::StatusOr<LastChange> FindLastChange(Client& client, const objects::Selecti
       for (const Event& event : response->events) {
         if (event.kv.mod_revision > last || !selection.Contains(event.kv.key)) continue;
         found.revision = event.kv.mod_revision;
+        if (event.type == Event::Type::kDelete) found.deleted_at = found.revision;
         finder.Note(found.revision, event.kv.key, event.type == Event::Type::kDelete);
       }
     }
@@ -154,10 +157,16 @@ class PastFinder {
     const WatchOptions deletes{.prefix = true, .start_revision = 1, .without_puts = !view_.selection.is_tree()};
     KEEL_ASSIGN_OR_RETURN(const LastChange last, FindLastChange(client_, view_.selection, deletes, now_.revision));
     if (const objects::Deletions& found = last.deletions; found.last.keys > 0) {
+      const std::string cut = found.CompactionWarning();
+      if (!cut.empty() && !target_.archive.empty()) {
+        searched_from_ = last.deleted_at;
+        return absl::OutOfRangeError(cut);
+      }
       target_.revision = found.last.revision - 1;
-      if (found.largest.keys == found.last.keys) return "";
-      return absl::StrCat("the earlier revision ", found.largest.revision, " deleted ", found.largest.keys,
-                          " keys with this prefix; to get those back, use --to-revision ", found.largest.revision - 1);
+      if (found.largest.keys == found.last.keys) return cut;
+      return absl::StrCat(cut, cut.empty() ? "" : "; ", "the earlier revision ", found.largest.revision, " deleted ",
+                          found.largest.keys, " keys with this prefix; to get those back, use --to-revision ",
+                          found.largest.revision - 1);
     }
     const std::string none = absl::StrCat("no key under ", Shown(target_.prefix), " has been deleted");
     if (last.compact_revision == 0) return absl::NotFoundError(none);
@@ -221,7 +230,7 @@ class PastFinder {
   const ResponseHeader now_;
   UndoTarget target_;  // Its revision is set once it is known.
   std::ostream& terminal_;
-  int64_t searched_from_ = 0;  // The history has no deletion under the prefix from this revision on.
+  int64_t searched_from_ = 0;  // The history has no deletion under the prefix after this revision.
 };
 
 }  // namespace

@@ -27,11 +27,12 @@ struct UndoTarget {
   std::vector<std::string> identity_files;  // They decrypt the archive.
 };
 
-// Says how an undo sees the cluster. Without a member that knows objects, it sees plain keys.
+// Says how an undo sees the cluster.
 struct UndoView {
   objects::Model model;
   objects::Selection selection;
   objects::Lister list;
+  bool writes_only_keys = false;  // The server is etcd or an older member, which knows no objects.
 };
 
 struct UndoPast {

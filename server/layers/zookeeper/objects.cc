@@ -65,8 +65,12 @@ class TreeObjects final : public LayerObjects {
     }
     object->set_name(path);
     object->set_depth(static_cast<int32_t>(std::ranges::count(path, '/')));
-    object->set_details(Encode(data.has_value(), node.acl));
-    if (!node.acl.empty()) object->set_remark("with an ACL");
+    // The kind is among the details only to be compared. Write() takes it from the context.
+    object->set_details(Encode(data.has_value(), node.acl, node.kind));
+    if (node.kind == Kind::kContainer) object->set_remark("as a container");
+    if (node.kind == Kind::kTtl) object->set_remark("with a TTL");
+    if (!node.acl.empty())
+      object->set_remark(object->remark() + (object->remark().empty() ? "with an ACL" : " and with an ACL"));
     if (node.kind == Kind::kEphemeral) {
       object->set_tie(api::Object::CLIENT);
       object->set_remark("and ephemeral");

@@ -1,6 +1,7 @@
 #include "server/member/restore/archive_restore.h"
 
 #include <algorithm>
+#include <deque>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -30,19 +31,56 @@ archive::ToRevision BeforePrefixDelete(const objects::Deletion& last, const obje
   return {last.revision - 1};
 }
 
+using DeletionKind = objects::Deletion objects::Deletions::*;
+
+struct Sighting {
+  objects::Deletion deletion;
+  archive::Plan stretch;
+};
+
 // Collects the deletions of one selection from stretches of the archive, of which the newest comes first.
 struct DeleteSearch {
-  void EndStretch() {
-    const objects::Deletions stretch = std::exchange(finder, objects::DeletionFinder(selection)).Finish();
-    if (found.last.keys == 0) found.last = stretch.last;
-    if (found.of_root.keys == 0) found.of_root = stretch.of_root;
-    if (stretch.largest.keys > found.largest.keys) found.largest = stretch.largest;
+  void EndStretch(const archive::Plan& stretch) {
+    const objects::Deletions found = std::exchange(finder, objects::DeletionFinder(selection)).Finish();
+    if (last.deletion.keys == 0) last = {found.last, stretch};
+    if (of_root.deletion.keys == 0) of_root = {found.of_root, stretch};
+    if (found.largest.keys > largest.keys) largest = found.largest;
   }
 
   objects::Selection selection;
   objects::DeletionFinder finder{selection};
-  objects::Deletions found = {};
+  Sighting last = {};
+  Sighting of_root = {};
+  objects::Deletion largest = {};
 };
+
+// A subtree is deleted node by node, so its deletion may begin in an earlier stretch than the one in which it ends.
+// Replays more and more stretches together, until that adds no node.
+absl::StatusOr<objects::Deletion> ExtendBackwards(const objects::Selection& selection, DeletionKind kind,
+                                                  const Sighting& end, ReplayOptions replay,
+                                                  archive::Planner* planner) {
+  objects::Deletion whole = end.deletion;
+  for (std::deque<archive::Plan> stretches = {end.stretch}; selection.is_tree();) {
+    auto earlier = planner->PlanFor(archive::ToEarlierStretch{stretches.front().base.first.position.index});
+    if (absl::IsOutOfRange(earlier.status())) break;
+    KEEL_ASSIGN_OR_RETURN(stretches.emplace_front(), std::move(earlier));
+    objects::DeletionFinder finder(selection);
+    bool adds_changes = false;
+    replay.on_change = [&](int64_t revision, std::string_view key, bool is_delete) {
+      adds_changes = true;
+      finder.Note(revision, key, is_delete);
+    };
+    for (const archive::Plan& stretch : stretches) {
+      if (!stretch.pieces.empty()) KEEL_RETURN_IF_ERROR(ReplayArchive(stretch, replay).status());
+      if (!adds_changes) break;
+    }
+    if (!adds_changes) continue;
+    const objects::Deletion longer = finder.Finish().*kind;
+    if (longer.keys <= whole.keys) break;
+    whole = longer;
+  }
+  return whole;
+}
 
 // Finds the revision before the last deletion of `target`. Whether a request deletes a key depends on the state, so the
 // archive is replayed: from the newest base to the end, then from each earlier base to the one after it. The search
@@ -57,22 +95,28 @@ absl::StatusOr<archive::ToRevision> FindDelete(const ToBeforeDelete& target, arc
   replay.on_change = [&](int64_t revision, std::string_view key, bool is_delete) {
     for (DeleteSearch* const search : {&keys, &named}) search->finder.Note(revision, key, is_delete);
   };
-  const objects::Deletion& last = keys.found.last;
-  const objects::Deletion& largest = keys.found.largest;
+  const objects::Deletion& last = keys.last.deletion;
+  const auto before = [&](const DeleteSearch& search, DeletionKind kind) -> absl::StatusOr<archive::ToRevision> {
+    const bool is_root = kind == &objects::Deletions::of_root;
+    KEEL_ASSIGN_OR_RETURN(
+        const objects::Deletion whole,
+        ExtendBackwards(search.selection, kind, is_root ? search.of_root : search.last, replay, planner));
+    return BeforePrefixDelete(whole, is_root ? whole : search.largest, restored);
+  };
   while (true) {
     if (!plan.pieces.empty()) {
       KEEL_RETURN_IF_ERROR(ReplayArchive(plan, replay).status());
-      for (DeleteSearch* const search : {&keys, &named}) search->EndStretch();
-      if (target.is_prefix && last.keys > 0) return BeforePrefixDelete(last, largest, restored);
-      if (keys.found.of_root.keys > 0) return archive::ToRevision{keys.found.of_root.revision - 1};
+      for (DeleteSearch* const search : {&keys, &named}) search->EndStretch(plan);
+      if (target.is_prefix && last.keys > 0) return before(keys, &objects::Deletions::last);
+      if (keys.of_root.deletion.keys > 0) return archive::ToRevision{keys.of_root.deletion.revision - 1};
     }
     absl::StatusOr<archive::Plan> earlier = planner->PlanFor(archive::ToEarlierStretch{plan.base.first.position.index});
     if (absl::IsOutOfRange(earlier.status())) break;
     KEEL_ASSIGN_OR_RETURN(plan, std::move(earlier));
   }
-  if (last.keys > 0 && target.key.ends_with('/')) return BeforePrefixDelete(last, largest, restored);
-  if (const objects::Deletion& found = target.is_prefix ? named.found.last : named.found.of_root; found.keys > 0)
-    return BeforePrefixDelete(found, target.is_prefix ? named.found.largest : found, restored);
+  if (last.keys > 0 && target.key.ends_with('/')) return before(keys, &objects::Deletions::last);
+  if (target.is_prefix && named.last.deletion.keys > 0) return before(named, &objects::Deletions::last);
+  if (named.of_root.deletion.keys > 0) return before(named, &objects::Deletions::of_root);
   return absl::NotFoundError(absl::StrCat(
       "the archive has no delete of ", target.is_prefix ? "a key with the prefix" : "the key", " \"",
       absl::CHexEscape(target.key), "\" in its newest window, which begins with ", archive::MomentText(plan.base.first),

@@ -2,6 +2,8 @@
 
 #include <functional>
 
+#include "absl/strings/str_cat.h"
+
 namespace keel::server::objects {
 namespace {
 
@@ -12,6 +14,12 @@ Deletion Joined(const Deletion& a, const Deletion& b) {
 }
 
 }  // namespace
+
+std::string Deletions::CompactionWarning() const {
+  if (compact_revision == 0) return "";
+  return absl::StrCat("the history begins at revision ", compact_revision,
+                      ", so this leaves out any node that was deleted before; keelctl's --archive looks further back");
+}
 
 void DeletionFinder::Note(int64_t revision, std::string_view key, bool is_delete) {
   if (!selection_.Contains(key)) return;

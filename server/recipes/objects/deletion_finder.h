@@ -18,8 +18,12 @@ struct Deletion {
 
 struct Deletions {
   Deletion last;
-  Deletion largest;  // The last deletion may be routine, such as the end of a lease, and hide this one.
-  Deletion of_root;  // The last one that took the selection's root.
+  Deletion largest;              // The last deletion may be routine, such as the end of a lease, and hide this one.
+  Deletion of_root;              // The last one that took the selection's root.
+  int64_t compact_revision = 0;  // If it is not zero, the deletion of a subtree may have begun before the history does.
+
+  // Returns what the user must know about that, or an empty string.
+  std::string CompactionWarning() const;
 };
 
 // Finds deletions in a history. A deletion is one revision. But clients delete a subtree node by node, so the deletion
@@ -30,6 +34,8 @@ class DeletionFinder {
 
   // Takes the changes of any keys, in the order of their revisions. Only a tree needs the puts.
   void Note(int64_t revision, std::string_view key, bool is_delete);
+  // Says that the changes before `revision` are unknown.
+  void NoteCompaction(int64_t revision) { found_.compact_revision = selection_.is_tree() ? revision : 0; }
   Deletions Finish();
 
  private:

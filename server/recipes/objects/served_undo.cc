@@ -19,6 +19,7 @@ absl::Status TooLargeToServe() {
 absl::Status LocateDeletion(StoreKeyspace& keys, const Selection& selection, api::UndoResponse* response) {
   KEEL_ASSIGN_OR_RETURN(const Deletions found, keys.FindDeletions(selection, response->present()));
   if (found.last.keys > 0) response->set_revision(found.last.revision - 1);
+  if (found.compact_revision != 0) response->set_warning(found.CompactionWarning());
   if (found.largest.keys > found.last.keys) {
     response->set_larger_revision(found.largest.revision);
     response->set_larger_keys(found.largest.keys);

@@ -68,7 +68,11 @@ absl::StatusOr<Deletions> StoreKeyspace::FindDeletions(const Selection& selectio
           [](const Caller&, Done end) { end(absl::OkStatus()); }, std::move(done));
     }));
     KEEL_ASSIGN_OR_RETURN(const storage::StateStore* const state, store_.Read(caller_, needs));
-    for (const Span& span : selection.spans) next = std::max(next, state->compact_revisions().Of(span.interval()));
+    for (const Span& span : selection.spans) {
+      const storage::Revision compacted = state->compact_revisions().Of(span.interval());
+      if (compacted > next) finder.NoteCompaction(compacted.value());
+      next = std::max(next, compacted);
+    }
     KEEL_ASSIGN_OR_RETURN(const auto revisions, state->History(next, storage::Revision(last), kHistoryStepBytes));
     if (revisions.empty()) break;
     for (const storage::RevisionEventsPtr& each : revisions) {

@@ -1,6 +1,7 @@
 """Undo, mirrors, drains and exports treat the objects of Consul's and ZooKeeper's clients as wholes."""
 
 import base64
+import glob
 import json
 import struct
 import threading
@@ -145,6 +146,34 @@ class Objects(LayerCase):
         self.assertIn("from the archive", server.do("zookeeper", "undo", "/", f"--to-revision={moment}", "--archive=archive", "-y"))
         self.assertEqual(subtree(self.kazoo(server), "/a/shop"), wanted)
 
+    def test_a_recursive_delete_comes_back_across_a_compaction_and_a_base_snapshot(self):
+        def is_archived_in_base():
+            server.do("put", "noise", "1")
+            return len(bases() - before) > 0
+
+        def bases():
+            return set(glob.glob("archive/**/*base*", recursive=True))
+
+        server = self.layered("--archive-dir=archive", "--archive-interval=100ms", "--archive-base-interval=2s")
+        client = self.kazoo(server)
+        for name in "abc":
+            client.create(f"/shop/{name}", makepath=True)
+        wanted = subtree(client, "/shop")
+        before = eventually(bases)
+        client.delete("/shop/a")
+        eventually(is_archived_in_base)
+        server.do("compaction", str(revision(server)))
+        client.delete("/shop", recursive=True)
+        undo = "zookeeper", "undo", "/shop", "--before-delete"
+        self.assertIn("leaves out any node", server.ctl(*undo, "--dry-run").text)
+        self.assertIn("leaves out any node", server.call("keel/undo", prefix=b64("/keel/zookeeper/nodes/shop"))["warning"])
+        eventually(lambda: server.ctl(*undo, "--archive=archive", "-y").returncode == 0)
+        self.assertEqual(subtree(client, "/shop"), wanted)
+
+        client.delete("/shop/a")
+        client.create("/shop/a", ephemeral=True)
+        self.assertRegex(server.do(*undo, "--overwrite", "-y"), 'skip +"/shop/a": .*ephemeral')
+
     def test_only_root_writes_nodes_and_only_sound_ones(self):
         def write(token="", key="/keel/zookeeper/nodes//n", details=b"\0" * 5, kind=0):
             node = {"key": b64(key), "details": b64(details), "context": b64(struct.pack(">iqii", kind, 0, 0, 0))}
@@ -235,6 +264,11 @@ class OtherServers(LayerCase, MoveCase):
         catch_up()
         self.assertEqual((entries(new), keys(new, "p/")), ({"a": (b"v", 1, None)}, ["p/a"]))
         self.assertIn("0.4 or newer", old.ctl("zookeeper", "undo", "/", "--to-revision=1").text)
+        consul(old, "kv/b", b"v")
+        consul(old, "kv/?recurse", method="DELETE")
+        self.assertRegex(old.ctl("undo", "/", "--before-delete", "-y").text, '"/consul/a" has more than a value')
+        old.do("undo", "/consul/b", "--before-delete", "-y")
+        self.assertEqual(list(entries(old)), ["b"])
 
     def test_both_versions_publish_the_same_bytes(self):
         published = []

@@ -35,7 +35,7 @@ bool RestoreNode(const RestoredNode& wanted, Overlay& keys, TreeEdit& edit) {
   if (facts == nullptr) return wanted.seen_revision == 0 && CreateRestored(wanted, edit);
   const int64_t revision =
       IsBlank(path, facts->node, facts->data_bytes > 0) ? 0 : keys.Get(NodeKey(path)).value_or(Overlay::Stored()).mod;
-  if (revision != wanted.seen_revision || facts->node.kind == Kind::kEphemeral) return false;
+  if (revision != wanted.seen_revision || facts->node.kind != wanted.setting.kind) return false;
   if (wanted.deletes && !IsBuiltInPath(path)) {
     if (facts->children.count > 0) return false;
     edit.Delete(path);
