@@ -85,14 +85,14 @@ function(keel_test name)
 endfunction()
 
 # keel_python_tests(PREFIX SUBJECTS... [EXTENDED subjects...] [TIMEOUT seconds]): runs each SUBJECT_test.py of this
-# folder as the test PREFIX.SUBJECT, with keeld, keelctl and the harness of tests/cluster/input.
+# folder as the test PREFIX.SUBJECT, with keeld, keelctl and the harness of tests/support.
 function(keel_python_tests prefix)
   cmake_parse_arguments(ARG "" "TIMEOUT" "EXTENDED" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 900)
   endif()
   keel_tests_need(keeld keelctl)
-  set(environment PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${PROJECT_SOURCE_DIR}/tests/cluster/input
+  set(environment PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${PROJECT_SOURCE_DIR}/tests/support
                   KEELD=$<TARGET_FILE:keeld> KEELCTL=$<TARGET_FILE:keelctl>)
   foreach(subject IN LISTS ARG_UNPARSED_ARGUMENTS ARG_EXTENDED)
     set(name ${prefix}.${subject})

@@ -3,8 +3,7 @@
 import os
 
 from config_case import ConfigCase
-from harness import read, run
-from mounts_test import UNSHARE, after_mounting
+from harness import UNSHARE, after_mounting, read, run
 
 
 class FullDisk(ConfigCase):

@@ -5,7 +5,8 @@ import shutil
 import sys
 import urllib.parse
 
-from members import as_bytes, free_port, until
+from harness import Workspace
+from members import as_bytes, until
 
 SKIPPED = 77
 
@@ -64,7 +65,8 @@ class Browser:
         options.accept_insecure_certs = True
         options.ignore_local_proxy_environment_variables()
         self.loads = 0
-        self.driver = webdriver.Chrome(service=Service(shutil.which("chromedriver"), port=free_port()), options=options)
+        with Workspace() as ports:
+            self.driver = webdriver.Chrome(service=Service(shutil.which("chromedriver"), port=ports.port()), options=options)
 
     def close(self):
         self.driver.quit()

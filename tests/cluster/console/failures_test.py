@@ -36,8 +36,8 @@ class FailuresTest(unittest.TestCase):
         page.see("before", within=".value")
 
         second.flags.append("--console=false")  # This member still reports to the others' consoles.
-        second.start()
-        third.start()
+        second.launch()
+        third.launch()
         page.see_no("No leader.")
         page.click("Overview")
         page.see("3 of 3 answer")
@@ -49,9 +49,9 @@ class FailuresTest(unittest.TestCase):
         self.assertEqual(page.control("n3").get_attribute("href"), f"{third.url}/ui/#/live")
         page.screenshot("member-gone")
         self.cluster.url = third.url
-        third.await_health()
+        third.await_ready()
         self.cluster.put("/a/meanwhile")
-        first.start()
+        first.launch()
         page.row("/a/meanwhile")
         page.see_no("does not answer")
         self.assertEqual(len(page.rows()), 1)

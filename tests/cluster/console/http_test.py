@@ -7,7 +7,7 @@ import socket
 import unittest
 import urllib.parse
 
-from members import PATIENCE_SECONDS, Cluster, fetch, free_port, until
+from members import PATIENCE_SECONDS, Cluster, fetch, until
 
 
 class ConsoleTest(unittest.TestCase):
@@ -21,9 +21,8 @@ class ConsoleTest(unittest.TestCase):
         return status, json.loads(body)
 
     def test_files_have_their_types_a_strict_policy_and_validators(self):
-        metrics = f"http://127.0.0.1:{free_port()}"
-        self.start(flags=[f"--listen-metrics-urls={metrics}"])
-        url = self.cluster.url
+        self.start(flags=["--listen-metrics-urls={spare}"])
+        url, metrics = self.cluster.url, self.cluster.spare
         for path, kind in (("", "text/html"), ("/", "text/html"), ("/views/keys.js", "text/javascript"),
                            ("/console.css", "text/css"), ("/icon.svg", "image/svg+xml")):
             status, headers, _ = fetch(f"{url}/ui{path}")
@@ -51,9 +50,9 @@ class ConsoleTest(unittest.TestCase):
         for flags, environment in ((["--console=false"], {}), ([], {"ETCD_CONSOLE": "false"}), ([f"--config-file={settings}"], {})):
             member.process.terminate()
             self.assertIn(member.process.wait(PATIENCE_SECONDS), (0, -15))
-            member.flags, member.environment = flags, environment
-            member.start()
-            member.await_health()
+            member.flags = flags
+            member.launch(env=environment)
+            member.await_ready()
             for path in ("/ui", "/ui/", "/ui/api/overview"):
                 self.assertEqual(fetch(member.url + path)[0], 404, (flags, environment))
 
@@ -94,8 +93,8 @@ class ConsoleTest(unittest.TestCase):
         old = self.cluster.put("a")
         member = self.cluster.members[0]
         member.kill()
-        member.start()
-        member.await_health()
+        member.launch()
+        member.await_ready()
         ages = until(lambda: self.api("ages", revision=old)[1], lambda: "no sample of the revision")
         self.assertEqual(list(ages[str(old)]), ["min"])
         new = self.cluster.put("a")

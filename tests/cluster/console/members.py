@@ -1,60 +1,24 @@
-"""Real members on loopback, and a client of their JSON gateway. $KEELD and $KEELCTL name the programs."""
+"""A cluster for the console's tests and benchmarks, and a client of its JSON gateway."""
 
 import base64
 import json
-import os
-import random
-import shutil
-import socket
 import subprocess
-import tempfile
-import time
 import urllib.error
 import urllib.request
 
-PATIENCE_SECONDS = 90
-END_WITH_PARENT = ["setpriv", "--pdeathsig=KILL"]
+from harness import END_WITH_PARENT, Server, Workspace, b64, eventually, start_cluster
 
-_claims = []
+PATIENCE_SECONDS = 90
+
 _opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-def free_port():
-    """Claims the port as tools/local_cluster/free_port.cc does, so that tests that run at once get different ones."""
-    while True:
-        port = random.randint(10000, 32767)
-        claim = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        try:
-            claim.bind(f"\0keel-free-port-{port}")
-            with socket.socket() as probe:
-                probe.bind(("127.0.0.1", port))
-        except OSError:
-            claim.close()
-            continue
-        _claims.append(claim)
-        return port
-
-
 def until(condition, describe, ignoring=()):
-    """Returns the first true result of condition(). describe() gives the message for a timeout."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while True:
-        try:
-            if result := condition():
-                return result
-        except ignoring:
-            pass
-        if time.monotonic() > deadline:
-            raise AssertionError(describe())
-        time.sleep(0.03)
+    return eventually(condition, PATIENCE_SECONDS, describe, [ignoring])
 
 
 def as_bytes(data):
     return data.encode() if isinstance(data, str) else data
-
-
-def b64(data):
-    return base64.b64encode(as_bytes(data)).decode()
 
 
 def fetch(url, data=None, headers=None, method=None):
@@ -67,54 +31,32 @@ def fetch(url, data=None, headers=None, method=None):
         return response.status, response.headers, response.read()
 
 
-class Member:
-    def __init__(self, name, folder):
-        self.name = name
-        self.url = f"http://127.0.0.1:{free_port()}"
-        self.peer_url = f"http://127.0.0.1:{free_port()}"
-        self.folder = folder
+class Member(Server):
+    """Uses the default data directory. `flags` follow its settings on the command line."""
+
+    def __init__(self, cluster, name):
+        super().__init__(cluster, name=name, stock=True)
+        del self.settings["data-dir"], self.settings["initial-cluster"]
         self.flags = []
-        self.environment = {}
-        self.process = None
 
-    def start(self):
-        flags = [f"--name={self.name}", f"--listen-client-urls={self.url}", f"--advertise-client-urls={self.url}",
-                 f"--listen-peer-urls={self.peer_url}", f"--initial-advertise-peer-urls={self.peer_url}", *self.flags]
-        with open(os.path.join(self.folder, f"{self.name}.log"), "a") as log:
-            self.process = subprocess.Popen([*END_WITH_PARENT, os.environ["KEELD"], *flags], cwd=self.folder,
-                                            stdout=log, stderr=log, env={**os.environ, **self.environment})
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-    def await_health(self):
-        until(lambda: fetch(f"{self.url}/health")[0] == 200, lambda: f"{self.name} does not serve", OSError)
+    def argv(self):
+        return [*super().argv(), *self.flags]
 
 
-class Cluster:
-    """Calls go to the first member, with `token` if there is one."""
+class Cluster(Workspace):
+    """Calls go to the first member, with `token` if there is one. In `flags`, {spare} stands for the URL `spare`."""
 
-    def __init__(self, size=3, flags=()):
-        self.folder = tempfile.mkdtemp(prefix="keel-console-")
-        self.members = [Member(f"n{i + 1}", self.folder) for i in range(size)]
-        self.url = self.members[0].url
-        self.token = None
-        self.zookeeper_port = free_port()
-        peers = ",".join(f"{member.name}={member.peer_url}" for member in self.members)
-        for member in self.members:
-            # The long election timeout keeps a busy machine from changing the leader in the middle of a test.
-            member.flags = [f"--initial-cluster={peers}", "--election-timeout=3000", "--bcrypt-cost=4", *flags]
-            if member is self.members[0]:
-                member.flags += [f"--listen-zookeeper-addresses=127.0.0.1:{self.zookeeper_port}", "--zookeeper-max-session-timeout=10m"]
-            member.start()
-        for member in self.members:
-            member.await_health()
+    def __init__(self, size=3, flags=(), **options):
+        super().__init__(**options)
+        self.folder, self.token = self.home, None
+        self.members = [Member(self, f"n{i + 1}") for i in range(size)]
+        self.url, self.spare, self.zookeeper_port = self.members[0].url, f"http://127.0.0.1:{self.port()}", self.port()
+        self.members[0].set(f"--listen-zookeeper-addresses=127.0.0.1:{self.zookeeper_port}", "--zookeeper-max-session-timeout=10m")
+        # The long election timeout keeps a busy machine from changing the leader in the middle of a test.
+        start_cluster(self.members, "--election-timeout=3000", "--bcrypt-cost=4", *(flag.replace("{spare}", self.spare) for flag in flags))
 
-    def close(self):
-        for member in self.members:
-            member.kill()
-        shutil.rmtree(self.folder)
+    def spawn(self, *arguments, **options):
+        return super().spawn(*arguments, cwd=self.folder, **options)
 
     def call(self, path, **request):
         headers = {"Authorization": self.token} if self.token else {}
@@ -162,5 +104,5 @@ class Cluster:
 
     def keelctl(self, *arguments, stderr=None):
         """Starts the command, and returns its process."""
-        return subprocess.Popen([*END_WITH_PARENT, os.environ["KEELCTL"], f"--endpoints={self.url}", *arguments],
+        return subprocess.Popen([*END_WITH_PARENT, self.keelctl_path, f"--endpoints={self.url}", *arguments],
                                 stdout=subprocess.DEVNULL, stderr=stderr)

@@ -11,7 +11,7 @@ import time
 import unittest
 
 from browser import Browser
-from members import PATIENCE_SECONDS, Cluster, Member, b64, fetch, free_port, until
+from members import PATIENCE_SECONDS, Cluster, Member, b64, fetch, until
 from selenium.webdriver.common.keys import Keys
 from zookeeper_nodes import CHILDREN, DATA, plant_tree
 
@@ -76,8 +76,8 @@ class PageTest(unittest.TestCase):
 class OneMemberTest(PageTest):
     @classmethod
     def setUpClass(cls):
-        cls.consul = f"http://127.0.0.1:{free_port()}"
-        cls.cluster = Cluster(1, [f"--listen-consul-urls={cls.consul}"])
+        cls.cluster = Cluster(1, ["--listen-consul-urls={spare}"])
+        cls.consul = cls.cluster.spare
         cls.addClassCleanup(cls.cluster.close)
 
     def edit(self, key, text):
@@ -422,12 +422,8 @@ class OwnClusterTest(PageTest):
         self.cluster.put("/open")
 
     def test_the_leader_is_moved_and_a_member_is_repaired_and_replaced(self):
-        def leads(member):
-            status = json.loads(fetch(f"{member.url}/v3/maintenance/status", b"{}")[2])
-            return status.get("leader") == status["header"]["member_id"]
-
         self.start(3)
-        broken, heir, leader = sorted(self.cluster.members, key=leads)
+        broken, heir, leader = sorted(self.cluster.members, key=Member.leads)
         self.cluster.url = heir.url
         self.open("members")
         page.click(f"Make leader {heir.name}")
@@ -436,17 +432,17 @@ class OwnClusterTest(PageTest):
         page.click("Allow edits")
         page.click(f"Make leader {heir.name}")
         self.finish("Move")
-        until(lambda: leads(heir), lambda: "the leadership did not move")
+        until(heir.leads, lambda: "the leadership did not move")
 
         broken.kill()
         for segment in pathlib.Path(self.cluster.folder).glob(f"{broken.name}.keel/log/0*.log"):
             segment.write_bytes(b"damage" * 1000)
-        broken.start()
+        broken.launch()
         page.row(broken.name, "\trepaired", "set aside")
         self.look("members")
 
         broken.kill()
-        fresh = Member("n4", self.cluster.folder)
+        fresh = Member(self.cluster, "n4")
         page.click(f"Replace {broken.name}")
         self.fill(name="n4", urls="nonsense", confirmation=broken.name)
         page.click("Replace")
@@ -456,8 +452,7 @@ class OwnClusterTest(PageTest):
         page.see("Start n4")
         self.look("replaced")
         fresh.flags = [*shlex.split(page.text("pre").replace("\\\n", ""))[1:], "--election-timeout=3000"]
-        fresh.start()
-        self.cluster.members.append(fresh)
+        fresh.launch()
         page.row("n4", "\tup\t")
         self.assertEqual(len(page.rows()), 3)
 

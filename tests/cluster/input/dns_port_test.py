@@ -19,6 +19,7 @@ from harness import (
     read,
     run,
     serving,
+    start_cluster,
 )
 
 QUERY = b"id\1\0\0\1\0\0\0\0\0\0\3web\7service\6consul\0\0\1\0\1"
@@ -144,11 +145,7 @@ class AnswerTest(DnsCase):
         self.assertEqual(records(server, "0a000001.addr.consul", at="127.0.0.7"), ["10.0.0.1"])
 
     def test_a_member_answers_without_a_quorum_but_not_from_an_unchecked_past(self):
-        a, b, c = members = [self.member() for _ in range(3)]
-        for member in members:
-            member.set("--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
-            member.launch()
-        eventually(lambda: all(member.probe("/health") == 200 for member in members))
+        a, b, c = start_cluster([self.member() for _ in range(3)])
         register(a, "web", "10.0.0.1:80")
         b.stop()
         c.stop()

@@ -9,7 +9,18 @@ import re
 import shutil
 import subprocess
 
-from harness import KEELCTL, Case, Server, b64, eventually, must, read, run, write
+from harness import (
+    KEELCTL,
+    Case,
+    Server,
+    b64,
+    eventually,
+    must,
+    read,
+    run,
+    start_cluster,
+    write,
+)
 
 SECRET = "hush-hush"
 
@@ -67,12 +78,7 @@ class Encryption(Case):
             self.assertNotIn(read("b.key").strip(), done.text)
 
     def cluster(self, *flags):
-        servers = [Server(self, *each) for each in flags]
-        for server in servers:
-            server.set("--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in servers))
-            server.launch()
-        eventually(lambda: all(server.probe("/health") == 200 for server in servers))
-        return servers
+        return start_cluster([Server(self, *each) for each in flags])
 
     def restored(self, *command):
         server = Server(self, "--encryption-key-file=b.key")

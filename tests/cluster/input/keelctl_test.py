@@ -1,10 +1,7 @@
 """keelctl with the keys, values, passwords and certificates that people have."""
 
-import contextlib
 import json
 import os
-import pty
-import subprocess
 
 from harness import (
     AUTHORITY,
@@ -16,24 +13,13 @@ from harness import (
     certify,
     eventually,
     must,
+    on_terminal,
     read,
     serving,
     write,
 )
 
 HOSTILE = "\x1b]0;title\x07\u009b2J\x08"
-
-
-def on_terminal(server, *words):
-    ours, theirs = pty.openpty()
-    with subprocess.Popen([KEELCTL, f"--endpoints={server.url}", *words], stdin=theirs, stdout=theirs, stderr=theirs):
-        os.close(theirs)
-        shown = b""
-        with contextlib.suppress(OSError):  # Linux reports the end of a terminal as an error.
-            while part := os.read(ours, 65536):
-                shown += part
-    os.close(ours)
-    return shown.decode()
 
 
 class Keelctl(Case):

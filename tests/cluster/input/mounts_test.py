@@ -6,20 +6,17 @@ import re
 from harness import (
     AUTHORITY,
     LOOPBACK,
+    UNSHARE,
     Case,
     Server,
+    after_mounting,
     certify,
     eventually,
+    introduce,
     run,
     serving,
     write,
 )
-
-UNSHARE = ["unshare", "--map-root-user", "--mount"]
-
-
-def after_mounting(what):
-    return [*UNSHARE, "sh", "-c", f'mount {what} && exec "$0" "$@"']
 
 
 class Mounts(Case):
@@ -63,9 +60,6 @@ class Mounts(Case):
         certify("port", LOOPBACK)
         certify("caller", "subjectAltName=DNS:*.members.test")
         flags = [*serving("port", "peer-"), "--peer-client-cert-file=caller.crt", "--peer-client-key-file=caller.key"]
-        servers = [Server(self, *flags, peer_scheme="https") for _ in range(2)]
-        cluster = ",".join(each.settings["initial-cluster"] for each in servers)
-        for each in servers:
-            each.set("--initial-cluster=" + cluster)
+        servers = introduce([Server(self, *flags, peer_scheme="https") for _ in range(2)])
         servers[0].launch(*after_mounting("--bind hosts /etc/hosts"))
         self.assertTrue(servers[1].start(*after_mounting("--bind hosts /etc/hosts")))

@@ -9,9 +9,8 @@ import pathlib
 import re
 import ssl
 import threading
-import unittest
 
-from harness import SOURCE, eventually, run, write
+from harness import eventually, run, tool, write
 
 SECRET = "secret/of+the=test"
 
@@ -20,17 +19,13 @@ class Seaweed:
     """SeaweedFS with the bucket "backups". It checks signatures, and knows the access keys "member" and "reader"."""
 
     def __init__(self, case):
-        found = run(SOURCE / "scripts/conda-tool", "seaweedfs=4.18")
-        if found.returncode == 3:
-            raise unittest.SkipTest("Skipped: SeaweedFS is not available: " + found.text)
-        assert found.returncode == 0, found.text
         self.case, self.dir = case, os.getcwd()
         rights = {"admin": ["Admin"], "member": ["Read", "List", "Write"], "reader": ["Read", "List"]}
         users = [{"name": name, "credentials": [{"accessKey": name, "secretKey": SECRET}], "actions": may} for name, may in rights.items()]
         write("s3.json", json.dumps({"identities": users}))
         ports = {f"{part}.port{kind}": case.port() for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")}
         self.port = ports["s3.port"]
-        self.argv = [found.stdout.decode().strip() + "/weed", "-logtostderr", "server", "-s3", f"-dir={self.dir}"]
+        self.argv = [tool("seaweedfs=4.18", "weed"), "-logtostderr", "server", "-s3", f"-dir={self.dir}"]
         self.argv += ["-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none", "-s3.port.iceberg=0"]
         self.argv += ["-volume.max=100", "-volume.minFreeSpace=0", f"-s3.config={self.dir}/s3.json"]
         self.argv += [f"-{part}.localSocket={self.dir}/{part}.sock" for part in ("filer", "s3")]

@@ -18,6 +18,7 @@ from harness import (
     Case,
     Server,
     eventually,
+    introduce,
     must,
     run,
     write,
@@ -39,11 +40,7 @@ class RealServer(S3Case):
         cls.weed = Seaweed(owner)
 
     def cluster(self, *flags):
-        servers = [Server(self, *flags) for _ in range(3)]
-        members = ",".join(each.settings["initial-cluster"] for each in servers)
-        for each in servers:
-            each.set("--initial-cluster=" + members)
-        return servers
+        return introduce([Server(self, *flags) for _ in range(3)])
 
     def start_all(self, servers):
         for each in servers:

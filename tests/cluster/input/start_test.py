@@ -17,6 +17,7 @@ from harness import (
     b64,
     certify,
     eventually,
+    introduce,
     must,
     read,
     run,
@@ -27,11 +28,9 @@ from harness import (
 
 class Start(Case):
     def test_an_idle_member_on_two_processors_has_at_most_twenty_threads(self):
-        servers = [Server(self) for _ in range(3)]
-        cluster = ",".join(f"{server.name}={server.peer_url}" for server in servers)
+        servers = introduce([Server(self) for _ in range(3)])
         processors = ",".join(map(str, sorted(os.sched_getaffinity(0))[:2]))
         for server in servers:
-            server.set(f"--initial-cluster={cluster}")
             server.launch("taskset", "-c", processors)
         for server in servers:
             eventually(lambda server=server: "ready to serve" in server.log())

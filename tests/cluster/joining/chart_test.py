@@ -10,10 +10,9 @@ import ssl
 import subprocess
 import threading
 import time
-import unittest
 
 import yaml
-from harness import KEELCTL, SOURCE, b64, must, read, run, write
+from harness import KEELCTL, SOURCE, b64, must, read, run, tool, write
 from hosts import Network
 from kubelet import CORE, ControlPlane, Kubelet
 from members import SECRET, JoinCase
@@ -21,14 +20,6 @@ from members import SECRET, JoinCase
 CHART = str(SOURCE / "packaging/helm")
 APIS = {"v1": CORE, "apps/v1": "/apis/apps/v1/namespaces/default/", "policy/v1": "/apis/policy/v1/namespaces/default/"}
 FAILURES = (OSError, KeyError, ValueError, http.client.HTTPException)
-
-
-def programs(package):
-    done = subprocess.run([SOURCE / "scripts/conda-tool", package], capture_output=True, text=True, check=False)
-    if done.returncode == 3:
-        raise unittest.SkipTest(f"conda-forge's {package} is not available")
-    done.check_returncode()
-    return done.stdout.strip()
 
 
 class Writer:
@@ -82,7 +73,7 @@ class Writer:
 class ChartTest(JoinCase):
     @classmethod
     def setUpClass(cls):
-        cls.helm_program, cls.servers = programs("kubernetes-helm") + "/helm", programs("kubernetes-server")
+        cls.helm_program, cls.servers = tool("kubernetes-helm", "helm"), tool("kubernetes-server", "").rstrip("/")
         cls.network = Network()
 
     def helm(self, *words, fails=False):

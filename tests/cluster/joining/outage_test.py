@@ -8,7 +8,7 @@ import shutil
 import signal
 import time
 
-from harness import KEELCTL, Server, b64, run, write
+from harness import KEELCTL, Server, b64, introduce, run, write
 from members import JoinCase, listed, lose
 
 QUICK = "--election-timeout=500", "--heartbeat-interval=50"
@@ -36,10 +36,7 @@ def set_aside():
 
 class OutageCase(JoinCase):
     def static(self, count, *flags):
-        members = [Server(self, *QUICK, *flags) for _ in range(count)]
-        for member in members:
-            member.set("--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
-        return members
+        return introduce([Server(self, *QUICK, *flags) for _ in range(count)])
 
     def put(self, member, key="kept"):
         self.wait(lambda: "header" in member.call("kv/put", key=b64(key)))

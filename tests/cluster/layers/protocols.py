@@ -3,7 +3,7 @@
 import importlib
 import sys
 
-from harness import SOURCE, Case, eventually
+from harness import SOURCE, Case, leader_first, start_cluster
 
 # The clients of the protocols are those of their own tests.
 sys.path += [str(SOURCE / "tests/compat" / name) for name in ("consul", "zookeeper")]
@@ -13,30 +13,8 @@ discovery, wire = importlib.import_module("discovery"), importlib.import_module(
 class Member(discovery.Member):
     def __init__(self, case, *flags):
         super().__init__(case, *flags)
-        self.zookeeper, self.starts = case.port(), 0
+        self.zookeeper = case.port()
         self.set(f"--listen-zookeeper-addresses=127.0.0.1:{self.zookeeper}", "--zookeeper-max-session-timeout=10m", "--zookeeper-min-session-timeout=1s")
-
-    def launch(self, *wrapper, env=None):
-        self.starts += 1
-        super().launch(*wrapper, env=env)
-
-    def await_ready(self):
-        eventually(lambda: self.process.poll() is not None or (self.log().count("ready to serve client requests") >= self.starts and self.probe("/health") == 200))
-        assert self.process.poll() is None, self.log()
-        return self
-
-    def up(self, *flags):
-        self.set(*flags)
-        self.launch()
-        return self.await_ready()
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-    def leads(self):
-        status = self.call("maintenance/status")
-        return status.get("leader") == status["header"]["member_id"]
 
     def must(self, method, token="", **body):
         answer = self.call(method, token, **body)
@@ -61,11 +39,7 @@ class LayersCase(Case):
 
     def cluster(self, *flags, size=3):
         """Returns the members, the leader first."""
-        members = [Member(self, *flags) for _ in range(size)]
-        for member in members:
-            member.set("--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
-            member.launch()
-        return sorted([member.await_ready() for member in members], key=lambda member: not member.leads())
+        return leader_first(start_cluster([Member(self, *flags) for _ in range(size)]))
 
     def assert_refused(self, done, pattern):
         self.assertNotEqual(done.returncode, 0, done.text)

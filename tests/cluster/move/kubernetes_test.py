@@ -5,7 +5,7 @@ import http.client
 import json
 import ssl
 
-from harness import AUTHORITY, LOOPBACK, certify, eventually, read, write
+from harness import AUTHORITY, LOOPBACK, certify, eventually, read, tool, write
 from moving import Balancer, MoveCase, repeating
 
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -46,7 +46,7 @@ class ApiServer:
 
 class Kubernetes(MoveCase, ApiServer):
     def test_an_open_watch_sees_every_write_once_and_in_order(self):
-        program = self.tool("kubernetes-server", "kube-apiserver")
+        program = tool("kubernetes-server", "kube-apiserver")
         etcd, keel = self.begin(keels=3)
         print("moving from etcd", etcd.call("maintenance/status")["version"])
         balancer = Balancer(self, etcd)

@@ -10,11 +10,11 @@ from harness import (
     b64,
     certify,
     eventually,
+    on_terminal,
     read,
     serving,
     showing,
 )
-from keelctl_test import on_terminal
 from moving import ETCD, Balancer, MoveCase, fill, leader, repeating, revision
 
 CLOSED = "serves clients after `keelctl migrate cutover`"

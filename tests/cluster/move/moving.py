@@ -7,11 +7,21 @@ import json
 import os
 import shutil
 import socket
-import subprocess
 import threading
 import unittest
 
-from harness import KEELCTL, KEELD, SOURCE, Case, Server, b64, eventually, read, run
+from harness import (
+    KEELCTL,
+    KEELD,
+    SOURCE,
+    Case,
+    Server,
+    b64,
+    eventually,
+    read,
+    run,
+    start_cluster,
+)
 
 # scripts/bench builds the newest etcd. That takes minutes, so the tests use the installed one where it is missing.
 ETCD = os.environ.get("ETCD") or shutil.which(SOURCE / "build/newest-etcd/etcd") or shutil.which("etcd")
@@ -32,8 +42,7 @@ def urls(servers):
 
 
 def leader(servers):
-    statuses = {server: server.call("maintenance/status") for server in servers}
-    return next(server for server, status in statuses.items() if status["leader"] == status["header"]["member_id"])
+    return next(server for server in servers if server.leads())
 
 
 @contextlib.contextmanager
@@ -105,20 +114,8 @@ class Balancer:
 
 @unittest.skipUnless(ETCD, "no etcd is installed")
 class MoveCase(Case):
-    def tool(self, package, program):
-        done = subprocess.run([SOURCE / "scripts/conda-tool", package], capture_output=True, text=True, check=False)
-        if done.returncode == 3:
-            self.skipTest(f"{package} cannot be installed: {done.stderr}")
-        self.assertEqual(done.returncode, 0, done.stderr)
-        return f"{done.stdout.strip()}/{program}"
-
     def cluster(self, size, *flags, program=KEELD):
-        servers = [(Etcd if program == ETCD else Server)(self, *flags, program=program) for _ in range(size)]
-        for server in servers:
-            server.set("--initial-cluster=" + ",".join(f"{other.name}={other.peer_url}" for other in servers))
-            server.launch()
-        eventually(lambda: all(server.probe("/health") == 200 for server in servers))
-        return servers
+        return start_cluster([(Etcd if program == ETCD else Server)(self, *flags, program=program) for _ in range(size)])
 
     def begin(self, etcds=1, keels=1, keel_flags=()):
         """Starts both clusters, and returns a member of each."""

@@ -6,8 +6,7 @@ import signal
 import subprocess
 
 from backups import new_identity
-from harness import KEELCTL, Case, b64, eventually
-from keelctl_test import on_terminal
+from harness import KEELCTL, Case, b64, eventually, on_terminal
 from moving import fill, revision
 
 

@@ -8,17 +8,18 @@ import json
 import socket
 import struct
 import threading
-import unittest
 
-from harness import KEELCTL, SOURCE, Case, Server, eventually, must, read, run
-
-
-def tool(package, program):
-    found = run(SOURCE / "scripts/conda-tool", package)
-    if found.returncode == 3:
-        raise unittest.SkipTest(f"Skipped: {package} is not available: {found.text}")
-    assert found.returncode == 0, found.text
-    return f"{found.stdout.decode().strip()}/{program}"
+from harness import (
+    KEELCTL,
+    Case,
+    Server,
+    eventually,
+    leader_first,
+    must,
+    read,
+    start_cluster,
+    tool,
+)
 
 
 def dig(port, name, kind="A", style="+short"):
@@ -182,20 +183,11 @@ class DiscoveryCase(Case):
     maxDiff = None
 
     def member(self, *flags):
-        member = Member(self, *flags)
-        self.assertTrue(member.start(), member.log())
-        eventually(lambda: "ready to serve client requests" in member.log())
-        return member
+        return Member(self, *flags).up()
 
     def cluster(self, *flags):
         """Returns three members, the leader first."""
-        members = [Member(self, "--election-timeout=2500", *flags) for _ in range(3)]
-        for member in members:
-            member.set("--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
-            member.launch()
-        eventually(lambda: all("ready to serve client requests" in member.log() for member in members))
-        leader = eventually(lambda: members[0].consul.get("status/leader"))
-        return sorted(members, key=lambda member: not member.peer_url.endswith(leader))
+        return leader_first(start_cluster([Member(self, "--election-timeout=2500", *flags) for _ in range(3)]))
 
     def real_consul(self, server=None, number=1):
         """Starts Consul's server or, for the host 127.0.0.NUMBER, an agent of `server`."""

@@ -10,9 +10,9 @@ import subprocess
 import sys
 
 from browser import Browser
-from discovery import Agent, Api, DiscoveryCase, Instance, dig, tool
+from discovery import Agent, Api, DiscoveryCase, Instance, dig
 from eureka_test import STATUS_STORY, status_after
-from harness import SOURCE, eventually, must, read, run, write
+from harness import SOURCE, eventually, must, read, run, tool, write
 
 CLIENTS = SOURCE / "tests/compat/consul/clients"
 OFFLINE = {"CHECKPOINT_DISABLE": "1"}

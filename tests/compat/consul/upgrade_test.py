@@ -4,7 +4,7 @@ import random
 
 from discovery import DiscoveryCase, Member
 from eureka_test import document
-from harness import b64, eventually, released
+from harness import b64, eventually, released, start_cluster
 
 
 class UpgradeTest(DiscoveryCase):
@@ -15,12 +15,7 @@ class UpgradeTest(DiscoveryCase):
         return members
 
     def mixed_cluster(self):
-        members = self.older_and_newer()
-        for member in members:
-            member.set("--election-timeout=2500", "--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
-            member.launch()
-        eventually(lambda: all("ready to serve client requests" in member.log() for member in members))
-        return members
+        return start_cluster(self.older_and_newer(), "--election-timeout=2500")
 
     def test_transactions_that_delete_trees_answer_and_store_the_same(self):
         def story(member):

@@ -38,7 +38,7 @@ foreach(pair "etcdctl;go" "gateway;go" "python;node" "go;java" "go;rust" "rust;j
 endforeach()
 
 # The guarded writes of docs/safe-locks.md.
-set(environment "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/pages:${PROJECT_SOURCE_DIR}/tests/cluster/input"
+set(environment "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/pages:${PROJECT_SOURCE_DIR}/tests/support"
     "KEEL_CLIENTS=${CMAKE_CURRENT_BINARY_DIR}/clients" "KEELD=$<TARGET_FILE:keeld>" "KEELCTL=$<TARGET_FILE:keelctl>")
 foreach(client go python java)
   add_test(NAME Interop.${client}.guarded_write

@@ -7,7 +7,7 @@ import hashlib
 import subprocess
 import unittest
 
-from harness import SOURCE, Case, Server, eventually, read, write
+from harness import SOURCE, Case, Server, eventually, read, start_cluster, write
 from wire import Client, word
 
 CLIENTS = SOURCE / "tests/compat/zookeeper/clients"
@@ -32,10 +32,6 @@ class Member(Server):
         self.set(f"--listen-zookeeper-addresses=127.0.0.1:{self.zookeeper}", f"--zookeeper-super-digest={SUPER}",
                  "--zookeeper-max-session-timeout=10m", *flags)
 
-    def join(self, members):
-        self.set("--election-timeout=2500", "--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
-        self.launch()
-
     def mode(self):
         return word(self.zookeeper, "srvr").partition("Mode: ")[2].partition("\n")[0]
 
@@ -59,17 +55,11 @@ class ZooKeeperCase(Case):
     maxDiff = None
 
     def member(self, *flags):
-        member = Member(self, *flags)
-        self.assertTrue(member.start(), member.log())
-        eventually(lambda: "ready to serve client requests" in member.log())
-        return member
+        return Member(self, *flags).up()
 
     def cluster(self, members=None):
         """Returns three members, the leader first."""
-        members = members or [Member(self) for _ in range(3)]
-        for member in members:
-            member.join(members)
-        eventually(lambda: all("ready to serve client requests" in member.log() for member in members))
+        members = start_cluster(members or [Member(self) for _ in range(3)], "--election-timeout=2500")
         return sorted(members, key=lambda member: eventually(member.mode) != "leader")
 
     def client(self, server, **options):

@@ -8,7 +8,7 @@ import time
 
 import wire
 from ensemble import Member, ZooKeeperCase
-from harness import b64, eventually
+from harness import b64, eventually, start_cluster
 
 GRACE = 2
 
@@ -56,10 +56,8 @@ class RollbackTest(ZooKeeperCase):
         members = [Member(self, f"--lock-grace={GRACE}s", "--election-timeout=500", "--heartbeat-interval=50", *flags) for _ in range(count)]
         for member in members:
             member.consul = self.port()
-            member.set(f"--listen-consul-urls=http://127.0.0.1:{member.consul}",
-                       "--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members))
-            member.launch()
-        eventually(lambda: all("ready to serve client requests" in member.log() for member in members))
+            member.set(f"--listen-consul-urls=http://127.0.0.1:{member.consul}")
+        start_cluster(members)
         self.former = Holder(self, members[0])
         members[0].do("put", "/consul/job", "free")
         return members

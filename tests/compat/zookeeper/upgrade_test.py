@@ -2,7 +2,7 @@
 
 import wire
 from ensemble import Member, ZooKeeperCase
-from harness import KEELD, eventually, released
+from harness import KEELD, eventually, released, start_cluster
 
 
 class ChangingMember(Member):
@@ -20,9 +20,7 @@ class UpgradeTest(ZooKeeperCase):
         older = released("keeld")
         members = first, _, last = [ChangingMember(self) for _ in range(3)]
         last.program = older
-        for member in members:
-            member.join(members)
-        eventually(lambda: all(member.probe("/health") == 200 for member in members) and "ready to serve client requests" in first.log())
+        start_cluster(members, "--election-timeout=2500")
         self.assertEqual(first.mode(), "")
         self.assertRaises(ConnectionError, self.client, first)
         eventually(lambda: f"member {last.name} runs an older version" in first.log())

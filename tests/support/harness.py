@@ -1,11 +1,13 @@
-"""Servers, command lines and certificates for the tests of this folder. Everything listens on loopback."""
+"""Members, command lines and certificates for all Python tests, benchmarks and scripts. Everything listens on loopback."""
 
 import base64
+import contextlib
 import http.client
 import itertools
 import json
 import os
 import pathlib
+import pty
 import socket
 import ssl
 import subprocess
@@ -13,18 +15,20 @@ import tempfile
 import time
 import unittest
 
-KEELD = os.environ["KEELD"]
-KEELCTL = os.environ["KEELCTL"]
-SOURCE = pathlib.Path(__file__).resolve().parents[3]
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+KEELD = os.environ.get("KEELD", f"{SOURCE}/build/dev/tools/keeld/keeld")
+KEELCTL = os.environ.get("KEELCTL", f"{SOURCE}/build/dev/tools/keelctl/keelctl")
 RELEASES = {"0.2": "a74aae2", "0.3": "d9ba6ca"}
 AUTHORITY = "basicConstraints=critical,CA:true"
 LOOPBACK = "subjectAltName=IP:127.0.0.1"
+END_WITH_PARENT = "setpriv", "--pdeathsig=KILL"
+UNSHARE = ["unshare", "--map-root-user", "--mount"]
 _numbers = itertools.count(1)
 
 
-def run(*argv, env=None, stdin=b""):
+def run(*argv, env=None, stdin=b"", inherited=os.environ):
     """Returns the finished process. Its `text` is stdout followed by stderr."""
-    env = {**os.environ, **(env or {})}
+    env = {**inherited, **(env or {})}
     done = subprocess.run(argv, env=env, input=stdin, capture_output=True, timeout=120, check=False)
     done.text = (done.stdout + done.stderr).decode(errors="replace")
     return done
@@ -36,12 +40,15 @@ def must(*argv, **options):
     return done.stdout
 
 
-def eventually(holds, seconds=60):
+def eventually(holds, seconds=60, describe=None, ignoring=()):
+    """Returns the first true result of holds(), which may raise `ignoring`. describe() gives the message for a timeout."""
     deadline = time.monotonic() + seconds
-    while not (result := holds()):
-        assert time.monotonic() < deadline, f"the condition did not hold within {seconds} seconds"
+    while True:
+        with contextlib.suppress(*ignoring):
+            if result := holds():
+                return result
+        assert time.monotonic() < deadline, describe() if describe else f"the condition did not hold within {seconds} seconds"
         time.sleep(0.02)
-    return result
 
 
 def read(name):
@@ -72,6 +79,15 @@ def released(name, version="0.2"):
     return program
 
 
+def tool(package, program):
+    """Returns the path of a program from conda-forge, or skips the test if that cannot be reached."""
+    found = subprocess.run([SOURCE / "scripts/conda-tool", package], capture_output=True, text=True, check=False)
+    if found.returncode == 3:
+        raise unittest.SkipTest(f"Skipped: {package} is not available: {found.stderr}")
+    assert found.returncode == 0, found.stderr
+    return f"{found.stdout.strip()}/{program}"
+
+
 def certify(name, *extensions, by="ca", subject=None, key="P-256", days=2, strings="utf8only", digest="sha256"):
     """Writes NAME.crt and NAME.key with openssl. A certificate that is `by` itself is self-signed."""
     kind = ["ec", "-pkeyopt", f"ec_paramgen_curve:{key}"] if key.startswith("P-") else [key]
@@ -92,12 +108,47 @@ def showing(name):
     return ["--cacert=ca.crt", f"--cert={name}.crt", f"--key={name}.key"]
 
 
-class Case(unittest.TestCase):
-    """Runs each test in an empty directory, and ends what the test has started."""
+def after_mounting(what):
+    return [*UNSHARE, "sh", "-c", f'mount {what} && exec "$0" "$@"']
 
-    def setUp(self):
-        self.addCleanup(os.chdir, os.getcwd())
-        os.chdir(self.enterContext(tempfile.TemporaryDirectory(prefix="keel-test-")))
+
+def on_terminal(server, *words):
+    ours, theirs = pty.openpty()
+    with subprocess.Popen([KEELCTL, f"--endpoints={server.url}", *words], stdin=theirs, stdout=theirs, stderr=theirs):
+        os.close(theirs)
+        shown = b""
+        with contextlib.suppress(OSError):  # Linux reports the end of a terminal as an error.
+            while part := os.read(ours, 65536):
+                shown += part
+    os.close(ours)
+    return shown.decode()
+
+
+def introduce(members):
+    """Makes the members one initial cluster, and returns them."""
+    for member in members:
+        member.set("--initial-cluster=" + ",".join(f"{each.settings['name']}={each.peer_url}" for each in members))
+    return members
+
+
+def start_cluster(members, *flags):
+    """Starts the members as a new cluster, and returns them once all serve."""
+    for member in introduce(members):
+        member.set(*flags)
+        member.launch()
+    return [member.await_ready() for member in members]
+
+
+def leader_first(members):
+    leader = eventually(lambda: next((member for member in members if member.leads()), None))
+    return sorted(members, key=lambda member: member is not leader)
+
+
+class Owner:
+    """Owns ports and processes. A subclass provides enterContext() and addCleanup(), as unittest.TestCase does."""
+
+    keeld_path, keelctl_path, inherited = KEELD, KEELCTL, os.environ
+    home = ""  # This directory holds the logs and the members' data.
 
     def port(self):
         """Reserves a port. A server can still bind it, because the reservation does not listen."""
@@ -106,12 +157,38 @@ class Case(unittest.TestCase):
         held.bind(("127.0.0.1", 0))
         return held.getsockname()[1]
 
-    def spawn(self, output, *argv, env=None):
-        with open(output, "ab") as file:
-            process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=file, stderr=file, env={**os.environ, **(env or {})})
+    def spawn(self, output, *argv, env=None, cwd=None):
+        with open(os.path.join(self.home, output), "ab") as file:
+            process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=file, stderr=file, cwd=cwd, env={**self.inherited, **(env or {})})
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
+
+
+class Workspace(Owner, contextlib.ExitStack):
+    """An owner with a temporary directory, for use outside a test case. Its programs see none of the user's settings."""
+
+    enterContext, addCleanup = contextlib.ExitStack.enter_context, contextlib.ExitStack.callback
+
+    def __init__(self, build=None, parent=None):
+        super().__init__()
+        self.home = os.path.abspath(self.enter_context(tempfile.TemporaryDirectory(prefix="keel-", dir=parent)))
+        kept = [name for name in os.environ if name in ("PATH", "LD_LIBRARY_PATH") or name.endswith("SAN_OPTIONS")]
+        self.inherited = {"HOME": self.home, **{name: os.environ[name] for name in kept}}
+        if build:
+            self.keeld_path, self.keelctl_path = (os.path.abspath(f"{build}/tools/{name}/{name}") for name in ("keeld", "keelctl"))
+
+    def spawn(self, output, *argv, **options):
+        """The kernel kills the process when the calling thread ends."""
+        return super().spawn(output, *END_WITH_PARENT, *argv, **options)
+
+
+class Case(Owner, unittest.TestCase):
+    """Runs each test in an empty directory, and ends what the test has started."""
+
+    def setUp(self):
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(self.enterContext(tempfile.TemporaryDirectory(prefix="keel-test-")))
 
     def started(self, *flags, **options):
         server = Server(self, *flags, **options)
@@ -122,21 +199,23 @@ class Case(unittest.TestCase):
 class Server:
     """One member. In its flags, {client} and {peer} stand for its ports and {name} for its name."""
 
-    def __init__(self, case, *flags, scheme="http", peer_scheme="http", program=KEELD):
-        self.case, self.program, self.name = case, program, f"m{next(_numbers)}"
-        self.client, self.peer, self.metrics = case.port(), case.port(), case.port()
+    def __init__(self, case, *flags, scheme="http", peer_scheme="http", program=None, name=None, stock=False):
+        """`case` is an Owner. A `stock` member keeps the program's defaults: it has no metrics port, and hashes at full cost."""
+        self.case, self.program, self.name = case, program or case.keeld_path, name or f"m{next(_numbers)}"
+        self.client, self.peer = case.port(), case.port()
+        self.metrics = self.client if stock else case.port()
         self.url, self.peer_url = f"{scheme}://127.0.0.1:{self.client}", f"{peer_scheme}://127.0.0.1:{self.peer}"
         self.settings = {
             "name": self.name,
-            "data-dir": self.name,
+            "data-dir": os.path.join(case.home, self.name),
             "listen-client-urls": self.url,
             "advertise-client-urls": self.url,
             "listen-peer-urls": self.peer_url,
             "initial-advertise-peer-urls": self.peer_url,
             "initial-cluster": f"{self.name}={self.peer_url}",
-            "listen-metrics-urls": f"http://127.0.0.1:{self.metrics}",
-            "bcrypt-cost": 4,
         }
+        if not stock:
+            self.set(f"--listen-metrics-urls=http://127.0.0.1:{self.metrics}", "--bcrypt-cost=4")
         self.set(*flags)
 
     def fill(self, text):
@@ -153,6 +232,7 @@ class Server:
         return [self.program, *(f"--{name}={value}" for name, value in self.settings.items())]
 
     def launch(self, *wrapper, env=None):
+        self.log_start = len(self.log())
         self.process = self.case.spawn(self.name + ".log", *wrapper, *self.argv(), env=env)
 
     def start(self, *wrapper, env=None):
@@ -161,12 +241,31 @@ class Server:
         eventually(lambda: self.process.poll() is not None or self.probe("/health") == 200)
         return self.process.poll() is None
 
+    def await_ready(self):
+        """Waits until the last launch is healthy and has opened the ports of all protocols."""
+        def is_ready():
+            assert self.process.poll() is None, self.log()
+            return "ready to serve client requests" in self.log()[self.log_start:] and self.probe("/health") == 200
+
+        eventually(is_ready, 120, lambda: f"{self.name} does not serve: {self.log()[-3000:]}")
+        return self
+
+    def up(self, *flags):
+        self.set(*flags)
+        self.launch()
+        return self.await_ready()
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
     def stop(self):
         self.process.terminate()
         self.process.wait()
 
     def log(self):
-        return read(self.name + ".log")
+        path = os.path.join(self.case.home, self.name + ".log")
+        return read(path) if os.path.exists(path) else ""
 
     def connect(self, certificate=None, port=None, source="127.0.0.1"):
         options = {"host": "127.0.0.1", "port": port or self.client, "timeout": 60, "source_address": (source, 0)}
@@ -213,8 +312,12 @@ class Server:
         connection.close()
         return answer
 
+    def leads(self):
+        status = self.call("maintenance/status")
+        return status.get("leader") == status["header"]["member_id"]
+
     def ctl(self, *words, **options):
-        return run(KEELCTL, f"--endpoints={self.url}", "--command-timeout=30s", *words, **options)
+        return run(self.case.keelctl_path, f"--endpoints={self.url}", "--command-timeout=30s", *words, inherited=self.case.inherited, **options)
 
     def do(self, *words, **options):
         done = self.ctl(*words, **options)
