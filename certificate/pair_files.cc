@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "base/log.h"
+#include "base/small_file.h"
 #include "base/status_macros.h"
 
 namespace keel {
@@ -80,23 +81,10 @@ absl::Status WritePair(const KeyPair& pair, const PairFiles& files, ExistingFile
 }
 
 absl::StatusOr<std::string> ReadPemFile(const std::string& path) {
-  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  std::string bytes;
-  ssize_t count = fd < 0 ? -1 : 0;
-  if (fd >= 0) {
-    char chunk[16384];
-    while ((count = read(fd, chunk, sizeof chunk)) > 0 && bytes.size() <= kFileBytesMax) {
-      bytes.append(chunk, static_cast<size_t>(count));
-    }
-  }
-  const int error = errno;
-  if (fd >= 0) close(fd);
-  if (bytes.size() > kFileBytesMax) {
-    return absl::InvalidArgumentError(absl::StrCat(path, " is too large for a file of certificates"));
-  }
-  if (count == 0) return bytes;
-  const std::string text = absl::StrCat("cannot read ", path, ": ", std::strerror(error));
-  return error == ENOENT ? absl::NotFoundError(text) : absl::UnavailableError(text);
+  absl::StatusOr<std::string> bytes = ReadSmallFile(path, kFileBytesMax);
+  if (bytes.ok() || absl::IsInvalidArgument(bytes.status())) return bytes;
+  const std::string text = absl::StrCat("cannot read ", path, ": ", WhyUnreadable(bytes.status()));
+  return absl::IsNotFound(bytes.status()) ? absl::NotFoundError(text) : absl::UnavailableError(text);
 }
 
 void WarnIfWorldReadable(const std::string& path, const std::string& secret) {

@@ -7,12 +7,11 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
-#include <fstream>
-#include <sstream>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/small_file.h"
 #include "base/status_macros.h"
 #include "client/src/server_verifier.h"
 
@@ -26,10 +25,9 @@ struct ErrorsStayHere {
 };
 
 absl::StatusOr<std::string> ReadFile(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  std::ostringstream text;
-  if (!in || !(text << in.rdbuf())) return absl::NotFoundError(absl::StrCat("cannot read file ", path));
-  return text.str();
+  absl::StatusOr<std::string> text = ReadSmallFile(path, /*bytes_max=*/16u << 20);
+  if (absl::IsInvalidArgument(text.status()) || (text.ok() && !text->empty())) return text;
+  return absl::NotFoundError(absl::StrCat("cannot read file ", path));
 }
 
 // The first one in a file.

@@ -7,6 +7,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "base/small_file.h"
 #include "base/status_macros.h"
 #include "certificate/pair_files.h"
 #include "server/upkeep/archive/shell_command.h"
@@ -19,21 +20,12 @@ constexpr size_t kKeyTextBytesMax = 1024;
 constexpr absl::Duration kKeyCommandTimeout = absl::Seconds(30);
 
 // `source` is the subject of an error's sentence.
-absl::StatusOr<storage::MasterKey> ReadKeyFrom(int fd, const std::string& source) {
-  char text[kKeyTextBytesMax];
-  size_t size = 0;
-  while (true) {
-    const ssize_t got = read(fd, text + size, sizeof text - size);
-    if (got < 0 && errno == EINTR) continue;
-    if (got < 0 && errno != EAGAIN) return storage::ErrnoStatus(errno, absl::StrCat("cannot read ", source));
-    if (got <= 0) break;
-    size += got;
-    if (size == sizeof text) {
-      return absl::InvalidArgumentError(
-          absl::StrCat(source, " is too long; a key is 32 random bytes, raw or in base64"));
-    }
-  }
-  absl::StatusOr<storage::MasterKey> key = storage::MasterKey::Parse({text, size});
+absl::StatusOr<storage::MasterKey> KeyFromText(const absl::StatusOr<std::string>& text, const std::string& source) {
+  if (absl::IsInvalidArgument(text.status()))
+    return absl::InvalidArgumentError(absl::StrCat(source, " is too long; a key is 32 random bytes, raw or in base64"));
+  if (!text.ok())
+    return absl::Status(text.status().code(), absl::StrCat("cannot read ", source, ": ", WhyUnreadable(text.status())));
+  absl::StatusOr<storage::MasterKey> key = storage::MasterKey::Parse(*text);
   if (!key.ok()) return absl::InvalidArgumentError(absl::StrCat(source, " ", key.status().message()));
   return key;
 }
@@ -42,11 +34,8 @@ absl::StatusOr<storage::MasterKey> KeyFromFile(const char* flag, const std::stri
   if (storage::MasterKey::Parse(path).ok() && path.ends_with('=') && access(path.c_str(), F_OK) != 0) {
     return absl::InvalidArgumentError(absl::StrCat(flag, " takes the name of a file, not the key itself"));
   }
-  const std::string source = absl::StrCat(flag, " ", path);
-  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return storage::ErrnoStatus(errno, absl::StrCat("cannot open ", source));
-  const absl::Cleanup close_file = [fd] { close(fd); };
-  absl::StatusOr<storage::MasterKey> key = ReadKeyFrom(fd, source);
+  absl::StatusOr<storage::MasterKey> key =
+      KeyFromText(ReadSmallFile(path, kKeyTextBytesMax), absl::StrCat(flag, " ", path));
   if (key.ok()) WarnIfWorldReadable(path, "the encryption key");
   return key;
 }
@@ -62,7 +51,7 @@ absl::StatusOr<storage::MasterKey> KeyFromCommand(const char* flag, const std::s
   KEEL_RETURN_IF_ERROR(archive::RunShellCommand(
       {.text = command, .working_dir = ".", .timeout = kKeyCommandTimeout, .name = flag, .stdout_fd = ends[1]},
       /*cancelled=*/false));
-  return ReadKeyFrom(ends[0], absl::StrCat("the output of ", flag));
+  return KeyFromText(ReadRest(ends[0], flag, kKeyTextBytesMax), absl::StrCat("the output of ", flag));
 }
 
 }  // namespace

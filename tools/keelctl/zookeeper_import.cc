@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "base/random.h"
+#include "base/small_file.h"
 #include "base/status_macros.h"
 #include "keel/maintenance.h"
 #include "keel/namespaces.h"
@@ -14,7 +15,6 @@
 #include "server/layers/zookeeper/model/tree.h"
 #include "server/store/apply/command_family.h"
 #include "storage/mapped_file.h"
-#include "storage/small_file.h"
 #include "tools/keelctl/keel_calls.h"
 #include "tools/keelctl/zookeeper_config.h"
 
@@ -253,18 +253,17 @@ absl::Status CheckStoreTakesTree(const ZooKeeperImage& image, Client& client) {
 
 absl::StatusOr<std::vector<std::string>> ReadZooKeeperConfig(const std::string& file, ZooKeeperSource* source,
                                                              std::vector<std::string>* warnings) {
-  KEEL_ASSIGN_OR_RETURN(const std::string text, storage::ReadSmallFile(file));
+  KEEL_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(file));
   ZooKeeperSettings settings;
   for (const char* name : {"environment", "zookeeper-env.sh", "java.env"}) {
-    const absl::StatusOr<std::string> options =
-        storage::ReadSmallFile(std::filesystem::path(file).replace_filename(name));
+    const absl::StatusOr<std::string> options = ReadSmallFile(std::filesystem::path(file).replace_filename(name));
     if (absl::IsNotFound(options.status())) continue;
     KEEL_RETURN_IF_ERROR(options.status());
     ParseJavaOptions(*options, &settings, warnings);
   }
   ParseZooCfg(text, &settings, warnings);
   if (settings.contains("dynamicConfigFile"))
-    ParseZooCfg(storage::ReadSmallFile(settings["dynamicConfigFile"]).value_or(""), &settings, warnings);
+    ParseZooCfg(ReadSmallFile(settings["dynamicConfigFile"]).value_or(""), &settings, warnings);
   // A dataDir that is given is a copy, to which the server's logs may not belong.
   if (source->data_dir.empty()) {
     source->data_dir = settings["dataDir"];

@@ -1,7 +1,6 @@
 #include "tools/keeld/config_file.h"
 
 #include <algorithm>
-#include <fstream>
 #include <iterator>
 #include <utility>
 
@@ -10,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "base/did_you_mean.h"
+#include "base/small_file.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "document/yaml.h"
@@ -157,10 +157,9 @@ absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text) {
 }
 
 absl::StatusOr<ConfigFile> ReadConfigFile(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  const std::string text((std::istreambuf_iterator<char>(file)), std::istreambuf_iterator<char>());
-  if (!file.is_open() || file.bad()) return absl::NotFoundError("cannot be read");
-  return ParseConfigFile(text);
+  const absl::StatusOr<std::string> text = ReadSmallFile(path, /*bytes_max=*/16u << 20);
+  if (!text.ok()) return absl::NotFoundError("cannot be read: " + WhyUnreadable(text.status()));
+  return ParseConfigFile(*text);
 }
 
 }  // namespace keel::keeld

@@ -6,11 +6,8 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <cstring>
-#include <fstream>
 #include <functional>
-#include <sstream>
 #include <string_view>
 
 #include "absl/strings/match.h"
@@ -18,6 +15,7 @@
 #include "absl/strings/str_join.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "base/small_file.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "certificate/openssl.h"
@@ -153,12 +151,12 @@ absl::Status TlsContext::Load() {
 }
 
 absl::StatusOr<std::string> TlsContext::ReadFile(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return Refused(path, absl::StrCat("cannot be read: ", std::strerror(errno)));
-  std::ostringstream text;  // A stream iterator would throw if `path` is a directory.
-  if (!(text << file.rdbuf())) return Refused(path, "is empty, or cannot be read");
-  std::string bytes = text.str();
-  fingerprint_ = std::hash<std::string>()(absl::StrCat(fingerprint_, "/", bytes));
+  constexpr size_t kBytesMax = 256u << 20;  // A revocation list can have many megabytes.
+  absl::StatusOr<std::string> bytes = ReadSmallFile(path, kBytesMax);
+  if (bytes.ok() ? bytes->empty() : absl::IsFailedPrecondition(bytes.status()))
+    return Refused(path, "is empty, or cannot be read");
+  if (!bytes.ok()) return Refused(path, "cannot be read: " + WhyUnreadable(bytes.status()));
+  fingerprint_ = std::hash<std::string>()(absl::StrCat(fingerprint_, "/", *bytes));
   return bytes;
 }
 

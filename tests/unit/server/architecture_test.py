@@ -20,7 +20,7 @@ ON_STORE = ["base", "proto", "storage/revision.h", "storage/state"]
 ON_STORE += [f"server/store/{name}.h" for name in STORE_HEADERS.split()]
 FRONT_END = [*ON_STORE, "server/transport", "server/recipes/locks.h"]
 LAYER = [*FRONT_END, "records", "raft/mutant.h", "server/recipes", "server/frontend/etcd", "server/frontend/rest"]
-LAYER += ["server/layers/layer.h", "server/layers/member_report.h", "server/layers/settings.h", "storage/small_file.h"]
+LAYER += ["server/layers/layer.h", "server/layers/member_report.h", "server/layers/settings.h"]
 # Maps a folder to what its files may include from outside it. The longest matching folder applies.
 ARROWS = {
     "base": [],

@@ -1,10 +1,10 @@
 #include "tools/keelctl/agent/definition_files.h"
 
 #include <filesystem>
-#include <fstream>
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "base/small_file.h"
 #include "base/status_macros.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/layers/discovery/consul/definitions.h"
@@ -17,8 +17,6 @@ namespace {
 namespace consul = server::consul;
 using server::rest::Json;
 using server::rest::JsonFields;
-
-constexpr uintmax_t kFileBytesMax = 1 << 20;
 
 absl::StatusOr<Definition> ReadDefinition(const Json& json, bool is_service, const std::string& file,
                                           const Options& options) {
@@ -46,14 +44,9 @@ absl::StatusOr<Definition> ReadDefinition(const Json& json, bool is_service, con
 absl::StatusOr<Json> ReadJsonFile(const std::filesystem::path& path) {
   if (path.extension() == ".hcl")
     return absl::InvalidArgumentError("the agent does not read HCL; write its services and checks as JSON");
-  std::error_code error;
-  const uintmax_t size = std::filesystem::file_size(path, error);
-  if (error) return absl::InvalidArgumentError(error.message());
-  if (size > kFileBytesMax) return absl::InvalidArgumentError("it is larger than 1 MiB");
-  std::string text(size, ' ');
-  if (!std::ifstream(path).read(text.data(), std::ssize(text)))
-    return absl::InvalidArgumentError("it cannot be read; check its permissions");
-  KEEL_ASSIGN_OR_RETURN(Json json, server::rest::ParseJson(text));
+  const absl::StatusOr<std::string> text = ReadSmallFile(path);
+  if (!text.ok()) return absl::InvalidArgumentError(WhyUnreadable(text.status()));
+  KEEL_ASSIGN_OR_RETURN(Json json, server::rest::ParseJson(*text));
   if (!json.is_object()) return absl::InvalidArgumentError("it is not a JSON object");
   return json;
 }

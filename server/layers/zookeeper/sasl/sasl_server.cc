@@ -1,10 +1,10 @@
 #include "server/layers/zookeeper/sasl/sasl_server.h"
 
 #include "absl/strings/str_cat.h"
+#include "base/small_file.h"
 #include "base/status_macros.h"
 #include "server/layers/zookeeper/sasl/digest_md5.h"
 #include "server/layers/zookeeper/sasl/kerberos.h"
-#include "storage/small_file.h"
 
 namespace keel::server::zookeeper {
 namespace {
@@ -13,7 +13,7 @@ constexpr char kGssTokenTag = 0x60;
 
 absl::StatusOr<JaasSection> ReadJaasFile(const SaslServer::Options& options) {
   if (options.jaas_file.empty()) return JaasSection();
-  KEEL_ASSIGN_OR_RETURN(const std::string text, storage::ReadSmallFile(options.jaas_file));
+  KEEL_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(options.jaas_file));
   KEEL_ASSIGN_OR_RETURN(JaasSection section, ParseJaas(text, options.jaas_section));
   if (!section.passwords.empty() || !section.keytab.empty() || !options.keytab.empty()) return section;
   return absl::InvalidArgumentError(

@@ -7,10 +7,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "base/small_file.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
 #include "server/upkeep/archive/age/primitives.h"
-#include "storage/small_file.h"
 
 namespace keel::server::archive::age {
 namespace {
@@ -112,7 +112,7 @@ absl::StatusOr<std::vector<Identity>> ReadIdentities(const std::vector<std::stri
     if (absl::StrContains(path, "AGE-SECRET-KEY-1")) {
       return absl::InvalidArgumentError("an identity is named by its file, not by the secret key itself");
     }
-    const absl::StatusOr<std::string> text = storage::ReadSmallFile(path);
+    const absl::StatusOr<std::string> text = ReadSmallFile(path);
     const absl::StatusOr<std::vector<Identity>> parsed = text.ok() ? ParseIdentities(*text) : text.status();
     if (!parsed.ok()) {
       return absl::InvalidArgumentError(absl::StrCat("the identity file '", path, "': ", parsed.status().message()));

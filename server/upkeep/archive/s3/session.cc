@@ -8,10 +8,10 @@
 #include "absl/time/clock.h"
 #include "base/clock.h"
 #include "base/random.h"
+#include "base/small_file.h"
 #include "base/status_macros.h"
 #include "server/upkeep/archive/s3/errors.h"
 #include "server/upkeep/archive/s3/xml.h"
-#include "storage/small_file.h"
 
 namespace keel::server::archive::s3 {
 namespace {
@@ -82,7 +82,7 @@ absl::StatusOr<absl::Duration> Session::AssumeRole(Settings* settings) {
                         absl::StrCat("cannot assume the role ", web.role, ": ", why.message()));
   };
   // Kubernetes replaces the token, so it is read for each exchange.
-  const absl::StatusOr<std::string> token = storage::ReadSmallFile(web.token_file);
+  const absl::StatusOr<std::string> token = ReadSmallFile(web.token_file);
   if (!token.ok()) return failed(token.status());
   const std::string form = EncodeQuery({{"Action", "AssumeRoleWithWebIdentity"},
                                         {"Version", "2011-06-15"},

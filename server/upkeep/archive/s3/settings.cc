@@ -9,9 +9,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "base/small_file.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
-#include "storage/small_file.h"
 
 namespace keel::server::archive::s3 {
 namespace {
@@ -30,7 +30,7 @@ absl::StatusOr<std::string> ReadSharedFile(const Variables& variable, const char
   const std::string home = variable("HOME");
   if (named.empty() && home.empty()) return std::string();
   const std::string path = named.empty() ? in_home : named;
-  absl::StatusOr<std::string> text = storage::ReadSmallFile(path.starts_with("~/") ? home + path.substr(1) : path);
+  absl::StatusOr<std::string> text = ReadSmallFile(path.starts_with("~/") ? home + path.substr(1) : path);
   if (text.ok()) return text;
   // A service often may not enter its home directory.
   if (absl::IsNotFound(text.status()) || (named.empty() && absl::IsPermissionDenied(text.status()))) {

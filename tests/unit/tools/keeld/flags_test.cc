@@ -100,6 +100,8 @@ TEST(FlagsTest, WhatCannotBeDoneIsRefusedRatherThanIgnored) {
   const Case kCases[] = {
       {{"--discovery-token=example.com"}, "discovery"},
       {{"--config-file=/no/such/file"}, "configuration file /no/such/file: cannot be read"},
+      {{"--config-file=/"}, "cannot be read: Is a directory"},
+      {{"--config-file=/dev/zero"}, "cannot be read: it is too large"},
       {{"serve"}, "'serve' is not a valid flag"},
       {{"gateway", "start"}, "'gateway' is not available"},
       {{"--listen-client-urls=127.0.0.1:1"}, "127.0.0.1:1"},
