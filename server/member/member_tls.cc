@@ -27,15 +27,6 @@ bool ShareAnAuthority(const TrustStore& a, const TrustStore& b) {
          }) != a.authorities().end();
 }
 
-Metrics::Tls FactsOf(const std::string& endpoint, const TlsSource& source, uint64_t refused) {
-  const TlsSource::Facts facts = source.facts();
-  return {.endpoint = endpoint,
-          .expires = facts.expires,
-          .files_broken = !facts.file_error.empty(),
-          .reloads = facts.reloads,
-          .refused = refused};
-}
-
 }  // namespace
 
 absl::Status MemberTls::ReadFiles() {
@@ -126,15 +117,22 @@ absl::Status MemberTls::CheckPeerCertificates() const {
   return allowed.ok() ? allowed : refused(file, allowed.message());
 }
 
-std::vector<Metrics::Tls> MemberTls::Facts(const Refused& refused) const {
-  std::vector<Metrics::Tls> facts;
-  if (client_port_ != nullptr) facts.push_back(FactsOf("client", *client_port_, refused.client));
-  if (peers_.server != nullptr) {
-    facts.push_back(FactsOf("peer", *peers_.server, refused.peer));
-  } else if (peers_.client != nullptr) {
-    facts.push_back(FactsOf("peer", *peers_.client, refused.peer));
-  }
-  return facts;
+void MemberTls::Report(const Refused& refused, Metrics::Scrape& scrape) const {
+  const auto report = [&](const char* endpoint, const TlsSource* source, uint64_t failed) {
+    if (source == nullptr) return;
+    const TlsSource::Facts facts = source->facts();
+    const Metrics::Labels labels = {{"endpoint", endpoint}};
+    scrape.Gauge("keel_tls_certificate_expiry_timestamp_seconds",
+                 "When the certificate ends that is in force, as Unix time.", absl::ToUnixSeconds(facts.expires),
+                 labels);
+    scrape.Gauge("keel_tls_files_broken", "1 while changed TLS files cannot be used, so that older ones are in force.",
+                 !facts.file_error.empty(), labels);
+    scrape.Counter("keel_tls_reloads_total", "Changes of TLS files that came into force.", facts.reloads, labels);
+    scrape.Counter("keel_tls_handshakes_failed_total", "TLS connections refused, or given up by their clients.", failed,
+                   labels);
+  };
+  report("client", client_port_.get(), refused.client);
+  report("peer", peers_.server != nullptr ? peers_.server.get() : peers_.client.get(), refused.peer);
 }
 
 }  // namespace keel::server

@@ -14,7 +14,7 @@
 
 namespace keel::server {
 
-// The TLS settings of a member's ports and of its calls to peers. Only Facts() is thread-safe.
+// The TLS settings of a member's ports and of its calls to peers. Only Report() is thread-safe.
 class MemberTls {
  public:
   explicit MemberTls(const Config* config) : config_(*config) {}
@@ -38,7 +38,7 @@ class MemberTls {
     uint64_t client = 0;
     uint64_t peer = 0;
   };
-  std::vector<Metrics::Tls> Facts(const Refused& refused) const;
+  void Report(const Refused& refused, Metrics::Scrape& scrape) const;
 
  private:
   absl::Status OpenClientPort();

@@ -49,6 +49,7 @@
 #include "server/member/member_auth.h"
 #include "server/member/member_encryption.h"
 #include "server/member/member_layers.h"
+#include "server/member/member_metrics.h"
 #include "server/member/member_ports.h"
 #include "server/member/member_tls.h"
 #include "server/member/member_versions.h"
@@ -331,11 +332,6 @@ class ServerImpl final : public Server {
     metrics_->AddSeries({.name = "keel_peer_port_open",
                          .help = "1 if the peer port has TLS, but may admit callers that are no members.",
                          .value = [this] { return tls_.WhyPeerPortIsOpen().empty() ? 0.0 : 1.0; }});
-  }
-
-  std::vector<Metrics::Tls> TlsFacts() const {
-    return tls_.Facts({.client = listener_->refused_handshakes() + metrics_listener_->refused_handshakes(),
-                       .peer = peers_->refused_handshakes()});
   }
 
   ReplicatedParts Parts() const { return {node_.get(), proposer_.get(), watch_.get(), leases_.get()}; }
@@ -648,8 +644,10 @@ class ServerImpl final : public Server {
       return std::ranges::any_of(peers_->counters(),
                                  [id](const PeerCounters& each) { return each.peer.value() == id && !each.connected; });
     });
-    metrics_->SetReplies([this] { return store_->reply_stats(); });
-    metrics_->SetNamespaces([this] { return store_->namespaces(); });
+    metrics_->AddSource([this](Metrics::Scrape& scrape) {
+      ScrapeReplies(store_->reply_stats(), scrape);
+      for (const api::NamespaceStatus& status : store_->namespaces()) ScrapeNamespace(status, scrape);
+    });
   }
 
   void CreateFrontends() {
@@ -689,19 +687,6 @@ class ServerImpl final : public Server {
     metrics_http_ = CreateHttpRouter(&member_, HttpScope::kMetrics);
   }
 
-  // The gates that --feature-gates takes; most stand for what is always done here, or for what there is no need of.
-  std::vector<Metrics::Feature> Features() const {
-    return {{"StopGRPCServiceOnDefrag", "ALPHA", false},
-            {"InitialCorruptCheck", "ALPHA", config_.initial_corrupt_check},
-            {"CompactHashCheck", "ALPHA", config_.compact_hash_check_time > absl::ZeroDuration()},
-            {"TxnModeWriteWithSharedBuffer", "BETA", false},
-            {"LeaseCheckpoint", "ALPHA", true},
-            {"LeaseCheckpointPersist", "ALPHA", true},
-            {"SetMemberLocalAddr", "ALPHA", false},
-            {"FastLeaseKeepAlive", "BETA", true},
-            {"PriorityRequest", "ALPHA", false}};
-  }
-
   absl::Duration RequestTimeout() const { return absl::Seconds(5) + 2 * ElectionTimeout(); }
 
   // Starts the parts that look for damage and repair it.
@@ -714,14 +699,7 @@ class ServerImpl final : public Server {
                                           .observer_differs = observer_differs},
                                          &Clock::Real(), data_.store.get(), node_.get(), proposer_.get(),
                                          NewIntegrityPeers());
-    metrics_->AddSeries({.name = "keel_state_hash_differs",
-                         .help = "1 if this member's last comparison of the members' states found a difference.",
-                         .value = [this] { return integrity_->counts().differs ? 1.0 : 0.0; }});
-    metrics_->SetIntegrity([this] {
-      const IntegrityChecker::Counts counts = integrity_->counts();
-      return Metrics::Integrity{
-          .checks = counts.checks, .comparisons = counts.comparisons, .mismatches = counts.mismatches};
-    });
+    metrics_->AddSource([this](Metrics::Scrape& scrape) { ScrapeIntegrity(integrity_->counts(), scrape); });
     StopLater(integrity_);
     AtStop([this] { data_.store->EndLongReads(); });
     scrubber_.emplace(Scrubber::Options{config_.scrub_interval, config_.scrub_bytes_per_second},
@@ -734,7 +712,10 @@ class ServerImpl final : public Server {
   void AdmitClients() {
     client_front_->Listen(tls_.client_port());
     metrics_front_->Listen(tls_.client_port());
-    metrics_->SetTls([this] { return TlsFacts(); });
+    metrics_->AddSource([this](Metrics::Scrape& scrape) {
+      const uint64_t of_clients = listener_->refused_handshakes() + metrics_listener_->refused_handshakes();
+      tls_.Report({.client = of_clients, .peer = peers_->refused_handshakes()}, scrape);
+    });
     AtStop([this] { listener_->StopAccepting(); });
     opening_.emplace(root_hash_, data_.join_file.get(), &member_, &*store_, [this] { OpenToClients(); });
     StopLater(opening_);
@@ -769,14 +750,14 @@ class ServerImpl final : public Server {
         &Clock::Real(), data_.store.get(), proposer_.get());
     StopLater(versions_);
     member_.versions = versions_.get();
-    metrics_->SetPeers([this] { return peers_->counters(); });
-    metrics_->SetLateHeartbeats([this] { return peers_->late_heartbeats(); });
-    metrics_->SetFeatures(Features());
-    metrics_->SetPlainTextUrls("client", PlainTextForOthers(config_.DataUrls()).size());
-    metrics_->SetPlainTextUrls("peer", PlainTextForOthers(config_.listen_peer_urls).size());
-    metrics_->SetRefusals([this] {
-      return Metrics::Refusals{.connections = peers_->refused_callers(),
-                               .messages = peers_->refused_messages() + node_->status().refused_messages};
+    metrics_->AddSource([this](Metrics::Scrape& scrape) {
+      ScrapeSettings(config_, scrape);
+      scrape.Counter("etcd_server_heartbeat_send_failures_total", "Heartbeats that this leader sent late.",
+                     peers_->late_heartbeats());
+      const char* const help = "Connections and messages that were refused at the peer port.";
+      scrape.Counter("keel_peer_refused_total", help, peers_->refused_callers(), {{"what", "connection"}});
+      scrape.Counter("keel_peer_refused_total", help, peers_->refused_messages() + node_->status().refused_messages,
+                     {{"what", "message"}});
     });
 
     Maintenance::Options maintenance;
@@ -906,7 +887,8 @@ class ServerImpl final : public Server {
   // In the order of their making; each may use those above it.
   Config config_;
   FatalOnce fatal_;
-  const std::unique_ptr<Metrics> metrics_ = CreateMetrics(config_.metrics, config_.warning_apply_duration);
+  const std::unique_ptr<Metrics> metrics_ =
+      CreateMetrics(config_.metrics, config_.warning_apply_duration, [this] { return peers_->counters(); });
   SyncTimes sync_times_{metrics_.get()};
   ApplyTimes apply_times_{metrics_.get()};
   raft::MemberId leader_ = raft::kNobody;  // The raft thread's.

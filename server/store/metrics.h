@@ -15,18 +15,12 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "server/cluster/peer/snapshot_observer.h"
-#include "server/store/read/reply_budget.h"
-
-namespace keel::api {
-class NamespaceStatus;
-}
 
 namespace keel::server {
 
 struct Member;
 struct MemberActivity;
 struct OperationCounts;
-struct PeerCounters;
 
 enum class RpcKind { kUnary, kServerStream, kBidiStream };
 // What one turn of sending to a watch stream took along: all that was there.
@@ -84,50 +78,19 @@ class Metrics {
   // One check of a probe, e.g. "readyz", "linearizable_read".
   virtual void ProbeChecked(std::string_view /*probe*/, std::string_view /*check*/, bool /*ok*/) {}
 
-  // A feature gate, by the name that --feature-gates knows it by, and whether what it stands for is done.
-  struct Feature {
-    std::string name;
-    std::string stage;  // "ALPHA", "BETA"
-    bool enabled = false;
+  // The values that sources report for one Render(). A series that is not reported is absent from that page.
+  using Labels = std::map<std::string, std::string>;
+  class Scrape {
+   public:
+    virtual ~Scrape() = default;
+    virtual void Gauge(const std::string& name, const std::string& help, double value, const Labels& labels = {}) = 0;
+    virtual void Counter(const std::string& name, const std::string& help, double value, const Labels& labels = {}) = 0;
   };
-  virtual void SetFeatures(const std::vector<Feature>& /*features*/) {}
-  // At how many URLs of a port ("client", "peer") other machines reach this one without TLS.
-  virtual void SetPlainTextUrls(const std::string& /*endpoint*/, size_t /*urls*/) {}
+  // Every Render() calls `source`, so what it borrows must outlive the last scrape. The three functions below are short
+  // forms of this one.
+  virtual void AddSource(const std::function<void(Scrape&)>& /*source*/) {}
 
-  // Where Render() finds the peers' counters. Before the first Render(); what it borrows outlives the metrics.
-  virtual void SetPeers(std::function<std::vector<PeerCounters>()> /*peers*/) {}
-  virtual void SetLateHeartbeats(std::function<uint64_t()> /*late*/) {}
-  // What peers, and those who took themselves for peers, have been refused so far.
-  struct Refusals {
-    uint64_t connections = 0;  // Of strangers, removed members, other clusters, forgetful directories.
-    uint64_t messages = 0;     // Malformed, or not theirs to send.
-  };
-  virtual void SetRefusals(std::function<Refusals()> /*refusals*/) {}
-
-  // Where Render() finds how often the members' states were compared. As above.
-  struct Integrity {
-    uint64_t checks = 0;
-    uint64_t comparisons = 0;
-    uint64_t mismatches = 0;
-  };
-  virtual void SetIntegrity(std::function<Integrity()> /*integrity*/) {}
-
-  // Where Render() finds what replies to reads take of their memory. As above.
-  virtual void SetReplies(std::function<ReplyBudget::Stats()> /*replies*/) {}
-  // Likewise the namespaces.
-  virtual void SetNamespaces(std::function<std::vector<api::NamespaceStatus>()> /*namespaces*/) {}
-
-  // Where Render() finds how TLS stands at each endpoint that speaks it. As above.
-  struct Tls {
-    std::string endpoint;       // "client"
-    absl::Time expires;         // Of the certificate in force.
-    bool files_broken = false;  // Those that are there now: older ones are in force.
-    uint64_t reloads = 0;
-    uint64_t refused = 0;  // Handshakes that came to nothing.
-  };
-  virtual void SetTls(std::function<std::vector<Tls>()> /*tls*/) {}
-
-  // A series without labels whose value Render() reads from its owner. As above.
+  // A series without labels whose value Render() reads from its owner.
   struct Series {
     enum class Kind { kGauge, kCounter };
 
@@ -136,14 +99,22 @@ class Metrics {
     Kind kind = Kind::kGauge;
     std::function<double()> value;
   };
-  virtual void AddSeries(const Series& /*series*/) {}
-  // `count` must outlive the last scrape.
+  void AddSeries(const Series& series) {
+    AddSource([series](Scrape& scrape) {
+      if (series.kind == Series::Kind::kGauge) return scrape.Gauge(series.name, series.help, series.value());
+      scrape.Counter(series.name, series.help, series.value());
+    });
+  }
   void AddCounter(const std::string& name, const std::string& help, const std::atomic<uint64_t>* count) {
-    AddSeries({name, help, Series::Kind::kCounter, [count] { return static_cast<double>(*count); }});
+    AddSource([=](Scrape& scrape) { scrape.Counter(name, help, static_cast<double>(*count)); });
   }
   // Adds a gauge that tells its facts in labels. It is 1 while there are labels, and otherwise 0.
-  using Labels = std::map<std::string, std::string>;
-  virtual void AddInfo(const std::string& /*name*/, const std::string& /*help*/, const std::function<Labels()>& /*labels*/) {}
+  void AddInfo(const std::string& name, const std::string& help, const std::function<Labels()>& labels) {
+    AddSource([=](Scrape& scrape) {
+      const Labels now = labels();
+      scrape.Gauge(name, help, now.empty() ? 0 : 1, now);
+    });
+  }
 
   // Prometheus text format 0.0.4. Gauges are read off `member` now.
   virtual std::string Render(const Member& member) = 0;

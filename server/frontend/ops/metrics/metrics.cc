@@ -19,7 +19,6 @@
 #include "base/version.h"
 #include "server/cluster/peer/peer_network.h"
 #include "server/frontend/ops/metrics/client_requests.h"
-#include "server/frontend/ops/metrics/namespace_metrics.h"
 #include "server/frontend/ops/metrics/peer_metrics.h"
 #include "server/frontend/ops/metrics/process_facts.h"
 #include "server/frontend/ops/metrics/registry.h"
@@ -48,11 +47,22 @@ TimeInterval JustEnded(absl::Duration took) {
   return {.began = now - took, .ended = now};
 }
 
+struct CollectedScrape final : Metrics::Scrape {
+  void Gauge(const std::string& name, const std::string& help, double value, const Metrics::Labels& labels) override {
+    registry.Gauges(name, help).Add(labels).Set(value);
+  }
+  void Counter(const std::string& name, const std::string& help, double value, const Metrics::Labels& labels) override {
+    Follow(registry.Counters(name, help).Add(labels), value);
+  }
+
+  MetricRegistry registry;
+};
+
 // Lock order: mu_ only; recording takes no lock.
 class MetricsImpl final : public Metrics {
  public:
-  MetricsImpl(MetricsDetail detail, absl::Duration slow_apply)
-      : slow_apply_(slow_apply), rpcs_(&registry_, detail, &ranges_) {
+  MetricsImpl(MetricsDetail detail, absl::Duration slow_apply, PeerCountersSource peers)
+      : slow_apply_(slow_apply), peers_(std::move(peers)), rpcs_(&registry_, detail, &ranges_) {
     log_sync_ = &registry_.AddHistogram("etcd_disk_wal_fsync_duration_seconds", "Seconds that a sync of the log took.",
                                         Exponential(0.001, 14));
     log_write_ = &registry_.AddHistogram("etcd_disk_wal_write_duration_seconds",
@@ -79,14 +89,6 @@ class MetricsImpl final : public Metrics {
     health_ok_ = &registry_.AddCounter("etcd_server_health_success", "Successful health checks.");
     health_failed_ = &registry_.AddCounter("etcd_server_health_failures", "Failed health checks.");
     audit_dropped_ = &registry_.AddCounter("keel_audit_dropped_total", "Audit records that could not be written.");
-    hash_checks_ =
-        &registry_.AddCounter("keel_state_hash_checks_total", "Comparisons of states that this leader made.");
-    hash_comparisons_ =
-        &registry_.AddCounter("keel_state_hash_comparisons_total", "Members compared with this leader.");
-    hash_mismatches_ =
-        &registry_.AddCounter("keel_state_hash_mismatches_total", "Comparisons that found a difference.");
-    heartbeats_late_ =
-        &registry_.AddCounter("etcd_server_heartbeat_send_failures_total", "Heartbeats that this leader sent late.");
     AddReadAndLeaseMetrics();
     AddWatchTurns();
     AddMemberGauges();
@@ -204,16 +206,6 @@ class MetricsImpl final : public Metrics {
     }
   }
 
-  void SetFeatures(const std::vector<Feature>& features) override {
-    for (const Feature& feature : features) {
-      features_.Add({{"name", feature.name}, {"stage", feature.stage}}).Set(feature.enabled);
-    }
-  }
-
-  void SetPlainTextUrls(const std::string& endpoint, size_t urls) override {
-    plain_text_urls_.Add({{"endpoint", endpoint}}).Set(static_cast<double>(urls));
-  }
-
   void LogSynced(absl::Duration wrote, absl::Duration synced, size_t bytes) override {
     activity_.log_syncs.Add(JustEnded(synced));  // `synced` includes `wrote`.
     log_write_->Observe(absl::ToDoubleSeconds(wrote));
@@ -237,74 +229,21 @@ class MetricsImpl final : public Metrics {
     probe_total_.Add(with_status).Increment();
   }
 
-  void SetIntegrity(std::function<Integrity()> integrity) override {
+  void AddSource(const std::function<void(Scrape&)>& source) override {
     absl::MutexLock lock(&mu_);
-    integrity_ = std::move(integrity);
-  }
-
-  void SetReplies(std::function<ReplyBudget::Stats()> replies) override {
-    absl::MutexLock lock(&mu_);
-    replies_ = std::move(replies);
-  }
-
-  void AddSeries(const Series& series) override {
-    absl::MutexLock lock(&mu_);
-    if (series.kind == Series::Kind::kGauge) {
-      added_.emplace_back([&gauge = registry_.AddGauge(series.name, series.help), value = series.value] {
-        gauge.Set(value());
-      });
-    } else {
-      added_.emplace_back([&counter = registry_.AddCounter(series.name, series.help), value = series.value] {
-        Follow(counter, value());
-      });
-    }
-  }
-
-  void AddInfo(const std::string& name, const std::string& help, const std::function<Labels()>& labels) override {
-    absl::MutexLock lock(&mu_);
-    prometheus::Family<Gauge>& family = registry_.Gauges(name, help);
-    added_.emplace_back([&family, labels, shown = &family.Add({})]() mutable {
-      const Labels now = labels();
-      Gauge* const gauge = &family.Add(now);
-      gauge->Set(now.empty() ? 0 : 1);
-      if (gauge != shown) family.Remove(std::exchange(shown, gauge));
-    });
-  }
-
-  void SetTls(std::function<std::vector<Tls>()> tls) override {
-    absl::MutexLock lock(&mu_);
-    tls_ = std::move(tls);
-  }
-
-  void SetPeers(std::function<std::vector<PeerCounters>()> peers) override {
-    absl::MutexLock lock(&mu_);
-    peers_ = std::move(peers);
-  }
-
-  void SetLateHeartbeats(std::function<uint64_t()> late) override {
-    absl::MutexLock lock(&mu_);
-    late_heartbeats_ = std::move(late);
-  }
-
-  void SetRefusals(std::function<Refusals()> refusals) override {
-    absl::MutexLock lock(&mu_);
-    refusals_ = std::move(refusals);
-  }
-
-  void SetNamespaces(std::function<std::vector<api::NamespaceStatus>()> namespaces) override {
-    absl::MutexLock lock(&mu_);
-    namespaces_ = std::move(namespaces);
+    sources_.push_back(source);
   }
 
   std::string Render(const Member& member) override {
     absl::MutexLock lock(&mu_);
     ReadMember(member);
-    ReadPeers(member);
-    ReadTls();
+    if (peers_ != nullptr) peer_metrics_.Read(member.member_id, peers_());
+    CollectedScrape scrape;
+    for (const auto& source : sources_) source(scrape);
     ReadProcess();
     std::ostringstream out;
     prometheus::TextSerializer().Serialize(out, registry_.Collect());
-    if (namespaces_) prometheus::TextSerializer().Serialize(out, NamespaceMetrics(namespaces_()));
+    prometheus::TextSerializer().Serialize(out, scrape.registry.Collect());
     scrapes_->Increment();  // From the next one on it has been handled.
     return out.str();
   }
@@ -387,11 +326,6 @@ class MetricsImpl final : public Metrics {
     add("keel_state_allocated_bytes", "Bytes of the state on disk and in write buffers.");
     add("keel_disk_low", "1: the disk is nearly full, and this member avoids leadership.");
     add("keel_member_spared", "1: the disk is full, and the cluster goes on without this member until space is freed.");
-    add("keel_reply_memory_bytes", "Memory of the replies to reads that are being made and sent.");
-    add("keel_reply_memory_bytes_max", "The peak of keel_reply_memory_bytes.");
-    add("keel_reply_waiting", "Reads that wait for reply memory.");
-    reply_waits_ = &registry_.AddCounter("keel_reply_waits_total",
-                                         "Reads, and parts of streamed ones, that waited for reply memory.");
     watch_events_ = &registry_.AddCounter("etcd_debugging_mvcc_events_total", "Events sent to watchers.");
   }
 
@@ -458,23 +392,6 @@ class MetricsImpl final : public Metrics {
     Set("etcd_debugging_mvcc_slow_watcher_total", static_cast<double>(watch.lagging_watchers));
     Set("etcd_debugging_mvcc_pending_events_total", static_cast<double>(watch.pending_events));
     Follow(*watch_events_, static_cast<double>(watch.events_total));
-    if (integrity_) {
-      const Integrity integrity = integrity_();
-      Follow(*hash_checks_, static_cast<double>(integrity.checks));
-      Follow(*hash_comparisons_, static_cast<double>(integrity.comparisons));
-      Follow(*hash_mismatches_, static_cast<double>(integrity.mismatches));
-    }
-
-    for (const std::function<void()>& update : added_) update();
-    if (replies_) {
-      const ReplyBudget::Stats replies = replies_();
-      Set("keel_reply_memory_bytes", static_cast<double>(replies.in_use_bytes));
-      Set("keel_reply_memory_bytes_max", static_cast<double>(replies.in_use_bytes_max));
-      Set("keel_reply_waiting", static_cast<double>(replies.waiting));
-      Follow(*reply_waits_, static_cast<double>(replies.waits));
-      Follow(reply_refused_.Add({{"why", "overload"}}), static_cast<double>(replies.overloads));
-      Follow(reply_refused_.Add({{"why", "too large"}}), static_cast<double>(replies.too_large));
-    }
 
     server_id_.Add({{"server_id", absl::StrCat(absl::Hex(member.member_id))}}).Set(1);
     server_version_.Add({{"server_version", kProtocolVersion}}).Set(1);
@@ -501,27 +418,6 @@ class MetricsImpl final : public Metrics {
     }
   }
 
-  void ReadPeers(const Member& member) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
-    if (refusals_ != nullptr) {
-      const Refusals refusals = refusals_();
-      Follow(peer_refused_.Add({{"what", "connection"}}), static_cast<double>(refusals.connections));
-      Follow(peer_refused_.Add({{"what", "message"}}), static_cast<double>(refusals.messages));
-    }
-    if (late_heartbeats_ != nullptr) Follow(*heartbeats_late_, static_cast<double>(late_heartbeats_()));
-    if (peers_ != nullptr) peer_metrics_.Read(member.member_id, peers_());
-  }
-
-  void ReadTls() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
-    if (!tls_) return;
-    for (const Tls& tls : tls_()) {
-      const std::map<std::string, std::string> labels = {{"endpoint", tls.endpoint}};
-      tls_expires_.Add(labels).Set(static_cast<double>(absl::ToUnixSeconds(tls.expires)));
-      tls_files_broken_.Add(labels).Set(tls.files_broken ? 1 : 0);
-      Follow(tls_reloads_.Add(labels), static_cast<double>(tls.reloads));
-      Follow(tls_refused_.Add(labels), static_cast<double>(tls.refused));
-    }
-  }
-
   void ReadProcess() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
     const ProcessFacts facts = ReadProcessFacts();
     Set("process_resident_memory_bytes", facts.resident_bytes);
@@ -537,6 +433,7 @@ class MetricsImpl final : public Metrics {
   }
 
   const absl::Duration slow_apply_;
+  const PeerCountersSource peers_;
   MemberActivity activity_;
   MetricRegistry registry_;
   ClientRequests client_requests_{&registry_};
@@ -560,28 +457,12 @@ class MetricsImpl final : public Metrics {
       registry_.Gauges("etcd_server_healthcheck", "Last result of each check of a probe.");
   prometheus::Family<Counter>& probe_total_ =
       registry_.Counters("etcd_server_healthchecks_total", "Results of the checks of probes.");
-  prometheus::Family<Counter>& peer_refused_ =
-      registry_.Counters("keel_peer_refused_total", "Connections and messages that were refused at the peer port.");
   prometheus::Family<Histogram>& apply_seconds_ =
       registry_.Histograms("etcd_server_apply_duration_seconds", "Seconds that executing a command took.");
-  prometheus::Family<Gauge>& plain_text_urls_ =
-      registry_.Gauges("keel_plain_text_urls", "URLs at which other machines reach this member without TLS.");
-  prometheus::Family<Gauge>& tls_expires_ = registry_.Gauges(
-      "keel_tls_certificate_expiry_timestamp_seconds", "When the certificate ends that is in force, as Unix time.");
-  prometheus::Family<Gauge>& tls_files_broken_ = registry_.Gauges(
-      "keel_tls_files_broken", "1 while changed TLS files cannot be used, so that older ones are in force.");
-  prometheus::Family<Counter>& tls_reloads_ =
-      registry_.Counters("keel_tls_reloads_total", "Changes of TLS files that came into force.");
-  prometheus::Family<Counter>& tls_refused_ =
-      registry_.Counters("keel_tls_handshakes_failed_total", "TLS connections refused, or given up by their clients.");
-  prometheus::Family<Counter>& reply_refused_ = registry_.Counters(
-      "keel_reply_refused_total", "Reads refused because their replies found no memory, or are too large.");
   prometheus::Family<Counter>& stream_failures_ = registry_.Counters(
       "etcd_network_server_stream_failures_total", "Streams of clients that ended because of what they sent.");
   prometheus::Family<Counter>& promotions_failed_ =
       registry_.Counters("etcd_server_learner_promote_failures", "Promotions of learners that this leader refused.");
-  prometheus::Family<Gauge>& features_ =
-      registry_.Gauges("etcd_server_feature_enabled", "1 for a feature gate whose feature is on.");
 
   // Fixed after construction.
   Histogram* commit_seconds_ = nullptr;
@@ -600,7 +481,6 @@ class MetricsImpl final : public Metrics {
   Histogram* log_write_ = nullptr;
   Histogram* commit_write_ = nullptr;
   Histogram* snap_sync_ = nullptr;
-  Counter* heartbeats_late_ = nullptr;
   Counter* slow_reads_ = nullptr;
   Counter* reads_failed_ = nullptr;
   Counter* leases_renewed_ = nullptr;
@@ -621,31 +501,20 @@ class MetricsImpl final : public Metrics {
   Gauge* has_leader_ = nullptr;
   Gauge* is_leader_ = nullptr;
   Counter* watch_events_ = nullptr;
-  Counter* reply_waits_ = nullptr;
   Counter* audit_dropped_ = nullptr;
-  Counter* hash_checks_ = nullptr;
-  Counter* hash_comparisons_ = nullptr;
-  Counter* hash_mismatches_ = nullptr;
   Counter* cpu_seconds_ = nullptr;
   std::map<std::string, Gauge*, std::less<>> gauges_;
 
   absl::Mutex mu_;  // One scrape at a time.
-  std::function<std::vector<PeerCounters>()> peers_ ABSL_GUARDED_BY(mu_);
-  std::function<uint64_t()> late_heartbeats_ ABSL_GUARDED_BY(mu_);
-  std::function<Integrity()> integrity_ ABSL_GUARDED_BY(mu_);
-  std::function<std::vector<api::NamespaceStatus>()> namespaces_ ABSL_GUARDED_BY(mu_);
-  std::function<Refusals()> refusals_ ABSL_GUARDED_BY(mu_);
-  std::function<std::vector<Tls>()> tls_ ABSL_GUARDED_BY(mu_);
-  std::function<ReplyBudget::Stats()> replies_ ABSL_GUARDED_BY(mu_);
-  std::vector<std::function<void()>> added_ ABSL_GUARDED_BY(mu_);  // Each brings one of AddSeries() up to date.
+  std::vector<std::function<void(Scrape&)>> sources_ ABSL_GUARDED_BY(mu_);
   std::map<prometheus::Labels, Gauge*> alarms_seen_ ABSL_GUARDED_BY(mu_);
   std::map<std::string, Gauge*> votes_seen_ ABSL_GUARDED_BY(mu_);  // By member id.
 };
 
 }  // namespace
 
-std::unique_ptr<Metrics> CreateMetrics(MetricsDetail detail, absl::Duration slow_apply) {
-  return std::make_unique<MetricsImpl>(detail, slow_apply);
+std::unique_ptr<Metrics> CreateMetrics(MetricsDetail detail, absl::Duration slow_apply, PeerCountersSource peers) {
+  return std::make_unique<MetricsImpl>(detail, slow_apply, std::move(peers));
 }
 
 }  // namespace keel::server
