@@ -16,7 +16,7 @@
 #include "base/timed_wait.h"
 #include "keel/testing.h"
 #include "tools/local_cluster/child_process.h"
-#include "tools/testing/socket_relay.h"
+#include "tools/local_cluster/socket_relay.h"
 
 namespace keel::testing {
 namespace {
@@ -127,7 +127,7 @@ struct LocalMember::Parts {
 
   LocalMemberOptions options;
   std::string directory;
-  std::unique_ptr<SocketRelay> relay;
+  std::unique_ptr<tools::SocketRelay> relay;
   std::unique_ptr<AnchoredProcess> process;
 };
 
@@ -140,7 +140,7 @@ absl::StatusOr<std::unique_ptr<LocalMember>> LocalMember::Start(const LocalMembe
   parts.options = options;
   if (options.keeld.empty()) parts.options.keeld = FindKeeld(installed_keeld);
   KEEL_ASSIGN_OR_RETURN(parts.directory, MakeDirectory());
-  KEEL_ASSIGN_OR_RETURN(parts.relay, SocketRelay::Start(parts.client_socket()));
+  KEEL_ASSIGN_OR_RETURN(parts.relay, tools::SocketRelay::Start(parts.client_socket()));
   KEEL_RETURN_IF_ERROR(member->Restart());
   return member;
 }

@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tests/compat/contract/cluster_fixture.h"
-#include "tests/compat/contract/tcp_proxy.h"
+#include "tools/local_cluster/socket_relay.h"
 
 namespace keel::contract {
 namespace {
@@ -131,8 +131,8 @@ TEST_F(ClusterContract, B028_RevisionsDoNotGoBackAcrossDeathsAndPausesOfLeaders)
 }
 
 TEST_F(ClusterContract, B029_APutIsAppliedAtMostOnceThoughItsConnectionDies) {
-  TcpProxy proxy(members().processes().endpoint(0));
-  auto client = Client::Create({.endpoints = {proxy.address()}});
+  const auto proxy = tools::SocketRelay::Start(members().processes().endpoint(0)).value();
+  auto client = Client::Create({.endpoints = {proxy->address()}});
   ASSERT_TRUE(client.ok()) << client.status();
   constexpr int kPuts = 60;
   std::atomic<int> acknowledged = 0;
@@ -145,7 +145,7 @@ TEST_F(ClusterContract, B029_APutIsAppliedAtMostOnceThoughItsConnectionDies) {
       do {
         absl::SleepFor(absl::Milliseconds(3 + i % 7));
       } while (i % 8 == 7 && acknowledged == before && !stop);
-      proxy.Drop();
+      proxy->Drop();
     }
   });
   int puts = 0;

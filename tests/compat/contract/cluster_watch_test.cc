@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tests/compat/contract/cluster_fixture.h"
-#include "tests/compat/contract/tcp_proxy.h"
+#include "tools/local_cluster/socket_relay.h"
 
 namespace keel::contract {
 namespace {
@@ -83,8 +83,8 @@ TEST_F(ClusterContract, B051_TheIntervalOfSuchNewsGoesDownToATenthOfASecond) {
 }
 
 TEST_F(ClusterContract, B058_AWatchSurvivesItsConnectionWithoutLossOrRepetition) {
-  TcpProxy proxy(members().processes().endpoint(0));
-  auto client = Client::Create({.endpoints = {proxy.address()}});
+  const auto proxy = tools::SocketRelay::Start(members().processes().endpoint(0)).value();
+  auto client = Client::Create({.endpoints = {proxy->address()}});
   ASSERT_TRUE(client.ok()) << client.status();
   const auto watcher = (*client)->Watch(Key(), {.prev_kv = true, .created_notify = true});
   ASSERT_TRUE(watcher->Next(absl::Now() + kPatience)->created);
@@ -92,7 +92,7 @@ TEST_F(ClusterContract, B058_AWatchSurvivesItsConnectionWithoutLossOrRepetition)
   std::vector<int64_t> seen;
   for (int i = 0; i < 60; ++i) {
     written.push_back(at(1).Put(Key(), absl::StrCat(i)));
-    if (i % 10 == 5) proxy.Drop();
+    if (i % 10 == 5) proxy->Drop();
   }
   while (seen.size() < written.size()) {
     const auto next = watcher->Next(absl::Now() + kPatience);

@@ -2,14 +2,17 @@
 
 // Stands between a client and a server of this machine, and does to their connections what networks do.
 
-#include <atomic>
-#include <list>
+#include <functional>
+#include <map>
+#include <memory>
 #include <string>
-#include <thread>
+
+#include "absl/synchronization/mutex.h"
+#include "tools/local_cluster/socket_relay.h"
 
 namespace keel::testing {
 
-// Thread-safe. The destructor ends every connection and joins its thread.
+// Thread-safe. The destructor ends every connection.
 class FaultyProxy {
  public:
   enum class Mode {
@@ -23,24 +26,25 @@ class FaultyProxy {
   FaultyProxy(const FaultyProxy&) = delete;
   FaultyProxy& operator=(const FaultyProxy&) = delete;
 
-  const std::string& address() const { return address_; }
-  void Set(Mode mode) { mode_ = mode; }
+  const std::string& address() const { return relay_->address(); }
+  void Set(Mode mode);
   // kCut as soon as the next request has been answered. REQUIRES: connections are idle now.
-  void CutAfterNextAnswer() { cut_after_answer_ = true; }
+  void CutAfterNextAnswer();
   // Ends every connection; what was sent while the mode was kCut then never arrives. Returns when that is done.
   void Break();
 
   // Whatever the mode, the next request on a connection that is idle now does not arrive, and the connection breaks for
   // the client.
-  void KeepBackNextRequest() { keep_back_ = true; }
+  void KeepBackNextRequest();
   // It arrives after all; returns when the server has answered it. REQUIRES: one has been kept back.
   void DeliverLate();
 
  private:
+  using Chunk = tools::SocketRelay::Chunk;
   struct Link {
-    int client = -1;
-    int server = -1;
+    bool is_broken = false;
     bool has_lost = false;  // An answer, so that the rest makes no sense.
+    bool is_late = false;   // Its request was kept back, and its client has gone.
     std::string late;       // What was kept back,
     std::string answer;     // and what the server has sent since, or since CutAfterNextAnswer().
   };
@@ -48,26 +52,22 @@ class FaultyProxy {
   // What has become of the request that was kept back.
   enum class Late { kNone, kKept, kDelivering, kAnswered };
 
-  void Run();
-  // Keeps what comes from the client until it is a whole request. False when the connection has ended.
-  bool KeepBack(Link& link);
-  // The link of a request that was kept back: it has no client any more.
-  bool ServeLate(Link& link, bool is_readable);
-  void Accept();
-  // False when the connection has ended. Appends what it has read to `seen`, which may be null.
-  bool Copy(int from, int to, bool drop, std::string* seen);
+  void BreakIf(const std::function<bool(const Link&)>& selects);
+  bool Forward(const Chunk& chunk);
+  // Waits while the network is cut. Returns whether the chunk is to be sent.
+  bool Admit(const Chunk& chunk);
+  // Collects a whole request, and then blocks until it has been delivered and answered.
+  void KeepBack(Link& link, Chunk chunk) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  void Await(const std::function<bool()>& holds) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
-  int target_port_ = 0;
-  int listener_ = -1;
-  std::string address_;
-  std::atomic<Mode> mode_ = Mode::kPass;
-  std::atomic<bool> cut_after_answer_ = false;
-  std::atomic<bool> break_ = false;
-  std::atomic<bool> keep_back_ = false;
-  std::atomic<Late> late_ = Late::kNone;
-  std::atomic<bool> stop_ = false;
-  std::list<Link> links_;  // Owned by the thread.
-  std::thread thread_;
+  absl::Mutex mu_;  // It guards all but the relay.
+  Mode mode_ = Mode::kPass;
+  bool cut_after_answer_ = false;
+  bool keep_back_ = false;
+  bool stop_ = false;
+  Late late_ = Late::kNone;
+  std::map<size_t, Link> links_;
+  const std::unique_ptr<tools::SocketRelay> relay_;
 };
 
 }  // namespace keel::testing

@@ -1,4 +1,4 @@
-#include "tools/testing/socket_relay.h"
+#include "tools/local_cluster/socket_relay.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -9,27 +9,43 @@
 
 #include <cerrno>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 
-namespace keel::testing {
+namespace keel::tools {
 namespace {
 
-bool SendAll(int fd, const char* bytes, ssize_t size) {
-  for (ssize_t done = 0; done < size;) {
-    const ssize_t sent = TEMP_FAILURE_RETRY(send(fd, bytes + done, size - done, MSG_NOSIGNAL));
-    if (sent < 0) return false;
-    done += sent;
-  }
-  return true;
+template <typename Address>
+int ConnectedSocket(int family, const Address& address) {
+  const int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (fd < 0 || connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) return fd;
+  close(fd);
+  return -1;
+}
+
+sockaddr_in LoopbackPort(uint16_t port) {
+  return {.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
 }
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<SocketRelay>> SocketRelay::Start(const std::string& socket_path) {
+bool SocketRelay::Chunk::Send() const {
+  for (std::string_view rest = bytes; !rest.empty();) {
+    const ssize_t sent = TEMP_FAILURE_RETRY(send(to, rest.data(), rest.size(), MSG_NOSIGNAL));
+    if (sent < 0) return false;
+    rest.remove_prefix(sent);
+  }
+  return true;
+}
+
+absl::StatusOr<std::unique_ptr<SocketRelay>> SocketRelay::Start(const std::string& target, Forwarder forward,
+                                                                uint16_t port) {
   std::unique_ptr<SocketRelay> relay(new SocketRelay);
-  relay->socket_path_ = socket_path;
+  relay->target_ = target;
+  relay->forward_ = std::move(forward);
   const int fd = relay->listener_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  sockaddr_in address = {.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+  sockaddr_in address = LoopbackPort(port);
   socklen_t size = sizeof address;
   auto* const generic = reinterpret_cast<sockaddr*>(&address);
   if (fd < 0 || bind(fd, generic, size) != 0 || listen(fd, SOMAXCONN) != 0 || getsockname(fd, generic, &size) != 0) {
@@ -69,21 +85,30 @@ void SocketRelay::SetPaused(bool paused) {
   paused_ = paused;
 }
 
-void SocketRelay::Drop() {
+size_t SocketRelay::CountConnections() {
+  absl::MutexLock lock(&mu_);
+  AcceptPending();
+  return accepted_;
+}
+
+void SocketRelay::Drop(const std::function<bool(size_t)>& selects) {
   std::list<Link> dropped;  // It is destroyed after the mutex is released, which the links' threads need.
   absl::MutexLock lock(&mu_);
   AcceptPending();
-  for (Link& link : links_) link.dropped = true;
-  dropped.swap(links_);
+  for (auto next = links_.begin(); next != links_.end();) {
+    const auto link = next++;
+    link->dropped = selects == nullptr || selects(link->number);
+    if (link->dropped) dropped.splice(dropped.end(), links_, link);
+  }
 }
 
 int SocketRelay::DialTarget() const {
+  absl::string_view rest = target_;
+  if (int port = 0; absl::ConsumePrefix(&rest, "127.0.0.1:") && absl::SimpleAtoi(rest, &port))
+    return ConnectedSocket(AF_INET, LoopbackPort(port));
   sockaddr_un address = {.sun_family = AF_UNIX};
-  socket_path_.copy(address.sun_path, sizeof address.sun_path - 1);
-  const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd < 0 || connect(fd, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0) return fd;
-  close(fd);
-  return -1;
+  target_.copy(address.sun_path, sizeof address.sun_path - 1);
+  return ConnectedSocket(AF_UNIX, address);
 }
 
 void SocketRelay::Listen() {
@@ -106,8 +131,9 @@ void SocketRelay::AcceptPending() {
       continue;
     }
     const int on = 1;
-    setsockopt(client, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    for (const int fd : {client, server}) setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     Link& link = links_.emplace_back();
+    link.number = accepted_++;
     link.client = client;
     link.server = server;
     link.requests = std::thread([this, &link] { Copy(link, link.client, link.server); });
@@ -118,9 +144,12 @@ void SocketRelay::AcceptPending() {
 void SocketRelay::Copy(Link& link, int from, int to) {
   char buffer[65536];
   ssize_t size = 0;
-  do {
+  for (Chunk chunk = {.connection = link.number, .is_request = from == link.client, .from = from, .to = to};;
+       chunk.is_first = false) {
     size = TEMP_FAILURE_RETRY(read(from, buffer, sizeof buffer));
-  } while (AwaitPassage(link) && size > 0 && SendAll(to, buffer, size));
+    chunk.bytes = std::string_view(buffer, size > 0 ? size : 0);
+    if (!AwaitPassage(link) || !forward_(chunk) || size <= 0) break;
+  }
   // After a half-close, the other direction may still have bytes to deliver.
   shutdown(to, size == 0 ? SHUT_WR : SHUT_RDWR);
   --link.open_directions;
@@ -132,4 +161,4 @@ bool SocketRelay::AwaitPassage(const Link& link) {
   return !link.dropped;
 }
 
-}  // namespace keel::testing
+}  // namespace keel::tools
