@@ -1,6 +1,5 @@
 #pragma once
 
-#include <curl/curl.h>
 #include <functional>
 #include <memory>
 #include <string>
@@ -8,6 +7,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "base/ip_address.h"
+#include "server/transport/http/curl_transfer.h"
 
 namespace keel::server {
 
@@ -46,25 +46,17 @@ class Probe {
   Probe(const Probe&) = delete;
   Probe& operator=(const Probe&) = delete;
 
-  CURL* handle() const { return handle_.get(); }
+  CURL* handle() const { return curl_.handle(); }
   Outcome Finish(CURLcode code);
 
  private:
-  using List = std::unique_ptr<curl_slist, void (*)(curl_slist*)>;
-
-  static size_t OnBody(char* data, size_t, size_t size, void* self);
-  static size_t OnHeader(char* data, size_t, size_t size, void* self);
   static curl_socket_t OnSocket(void* self, curlsocktype, curl_sockaddr* address);
   void SetRequest();
   std::string GrpcFailure() const;
 
   Options options_;
-  List headers_{nullptr, curl_slist_free_all};
-  List connect_to_{nullptr, curl_slist_free_all};
-  std::unique_ptr<CURL, void (*)(CURL*)> handle_{nullptr, curl_easy_cleanup};
-  size_t header_bytes_ = 0;
+  CurlTransfer curl_;
   std::string body_;
-  std::string grpc_status_;
   absl::Status refusal_;  // The verdict of `may_connect` on the last address.
 };
 

@@ -13,8 +13,6 @@ constexpr int kStartsAtOnce = 16;
 }  // namespace
 
 Prober::Prober() {
-  static const CURLcode initialised = curl_global_init(CURL_GLOBAL_DEFAULT);
-  if (initialised == CURLE_OK) multi_.reset(curl_multi_init());
   // No probe may share another's connection, not even after a redirect.
   curl_multi_setopt(multi_.get(), CURLMOPT_PIPELINING, CURLPIPE_NOTHING);
 }

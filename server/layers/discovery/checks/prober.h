@@ -46,7 +46,7 @@ class Prober {
   void StartNext(Group* group);
   void Finish(CURL* handle, CURLcode code);
 
-  std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi_{nullptr, curl_multi_cleanup};
+  CurlMulti multi_ = NewCurlMulti();
   std::map<std::pair<std::string, History>, Group> groups_;
   std::list<Group*> turns_;  // The groups with waiting tasks. The first has waited longest.
   std::map<CURL*, Running> running_;
