@@ -9,6 +9,7 @@ if(KEEL_LIBFUZZER)
   set(parsers
     server/upkeep/auto_compactor.cc server/member/config.cc server/member/layer_facts.cc server/member/member_archive.cc server/member/reconcile.cc server/member/tls_config.cc
     server/upkeep/archive/shell_command.cc server/member/joining/join_flags.cc server/member/joining/shorthands.cc
+    server/upkeep/archive/format.cc server/frontend/etcd/trace/trace_context.cc
     server/frontend/etcd/gateway/call_headers.cc server/frontend/etcd/gateway/json_codec.cc
     server/layers/discovery/dns/message.cc server/layers/discovery/dns/names.cc server/layers/discovery/dns/resolve.cc
     server/layers/discovery/consul/definitions.cc server/layers/discovery/consul/filter.cc server/layers/discovery/consul/shapes.cc
@@ -46,7 +47,7 @@ if(KEEL_LIBFUZZER)
 else()
   set(driver keel-fuzz)
   add_executable(keel-fuzz main/seeded_main.cc)
-  target_link_libraries(keel-fuzz PRIVATE keel_ctl keel_server_member keeld_flags)
+  target_link_libraries(keel-fuzz PRIVATE keel_ctl keel_server_member keeld_flags PkgConfig::RE2)
   keel_test_code(keel-fuzz)
   keel_tests_need(keel-fuzz)
   list(TRANSFORM target_sources REPLACE "^.*/(.*)\\.cc$" "\\1" OUTPUT_VARIABLE targets)

@@ -17,18 +17,33 @@ Target PrepareTarget(std::string_view name) {
   // Keep temporary files in memory if possible, because the snapshot writer syncs every file.
   if (access("/dev/shm", W_OK) == 0) setenv("TMPDIR", "/dev/shm", 1);
 
-  const Target targets[] = {CommandTarget(),         DnsTarget(),
-                            EtcdDatabaseTarget(),    GrpcFramingTarget(),
-                            IndexFileTarget(),       JsonTarget(),
-                            LogRecoveryTarget(),     RaftMessageTarget(),
-                            RpcSessionTarget(),      SnapshotStreamTarget(),
-                            TxnScriptTarget(),       UrlTarget(),
-                            WebSocketTarget(),       YamlTarget(),
-                            AgeFileTarget(),         S3TextTarget(),
-                            EnvelopeTarget(),        ConsulFilterTarget(),
-                            ConsulRequestTarget(),   SchemaTarget(),
-                            ZooKeeperFilesTarget(),  ZooKeeperLoginsTarget(),
-                            ZooKeeperRequestTarget()};
+  const Target targets[] = {CommandTarget(),
+                            DnsTarget(),
+                            EtcdDatabaseTarget(),
+                            GrpcFramingTarget(),
+                            IndexFileTarget(),
+                            JsonTarget(),
+                            LogRecoveryTarget(),
+                            RaftMessageTarget(),
+                            RpcSessionTarget(),
+                            SnapshotStreamTarget(),
+                            TxnScriptTarget(),
+                            UrlTarget(),
+                            WebSocketTarget(),
+                            YamlTarget(),
+                            AgeFileTarget(),
+                            S3TextTarget(),
+                            EnvelopeTarget(),
+                            ConsulFilterTarget(),
+                            ConsulRequestTarget(),
+                            SchemaTarget(),
+                            ZooKeeperFilesTarget(),
+                            ZooKeeperLoginsTarget(),
+                            ZooKeeperRequestTarget(),
+                            ArchiveFileTarget(),
+                            JwtTarget(),
+                            TokenTarget(),
+                            TraceparentTarget()};
   for (const Target& target : targets) {
     if (target.name == name) return target;
   }

@@ -21,6 +21,7 @@ struct Target {
 };
 
 Target AgeFileTarget();
+Target ArchiveFileTarget();
 Target CommandTarget();
 Target ConsulFilterTarget();
 Target ConsulRequestTarget();
@@ -30,12 +31,15 @@ Target EtcdDatabaseTarget();
 Target GrpcFramingTarget();
 Target IndexFileTarget();
 Target JsonTarget();
+Target JwtTarget();
 Target LogRecoveryTarget();
 Target RaftMessageTarget();
 Target RpcSessionTarget();
 Target S3TextTarget();
 Target SchemaTarget();
 Target SnapshotStreamTarget();
+Target TokenTarget();
+Target TraceparentTarget();
 Target TxnScriptTarget();
 Target UrlTarget();
 Target WebSocketTarget();
