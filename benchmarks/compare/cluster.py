@@ -1,16 +1,15 @@
 """Clusters of three members on loopback."""
 
-import os
-import random
 import re
-import shutil
-import socket
-import subprocess
+import sys
 import urllib.request
 from collections import Counter
 from dataclasses import dataclass
+from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/support"))
 import processes
+from harness import Server, Workspace, introduce
 
 MEMBERS = 3
 # Both refuse writes beyond it; what is measured is not how they refuse.
@@ -31,20 +30,6 @@ class System:
         return re.sub(r"[^a-z0-9.]+", "-", self.name.lower())
 
 
-def _free_ports(count):
-    """Below the ports of outgoing connections, so that none of those takes one while its server is being restarted."""
-    ports = set()
-    while len(ports) < count:
-        port = random.randint(10000, 32767)
-        with socket.socket() as s:
-            try:
-                s.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        ports.add(port)
-    return sorted(ports)
-
-
 class Cluster:
     """Started by its construction, with a data folder for each member; stop() leaves nothing behind."""
 
@@ -52,47 +37,26 @@ class Cluster:
         """With `relayed`, the members reach each other only once the caller serves `relays`. `wrapper` is a command
         that the members run under."""
         self.system = system
-        self.dir = os.path.join(parent, system.folder)
-        os.makedirs(self.dir)
-        ports = _free_ports(3 * MEMBERS)
-        self.endpoints = [f"127.0.0.1:{port}" for port in ports[:MEMBERS]]
-        listening = [f"127.0.0.1:{port}" for port in ports[MEMBERS:2 * MEMBERS]]
-        self.relays = {f"127.0.0.1:{port}": to for port, to in zip(ports[2 * MEMBERS:], listening) if relayed}
-        peers = [f"{scheme}://{address}" for address in self.relays or listening]
-        self.members = []
-        for i in range(MEMBERS):
-            client = f"{scheme}://{self.endpoints[i]}"
-            flags = {
-                "name": f"m{i}",
-                "data-dir": os.path.join(self.dir, f"m{i}"),
-                "listen-client-urls": client,
-                "advertise-client-urls": client,
-                "listen-peer-urls": f"{scheme}://{listening[i]}",
-                "initial-advertise-peer-urls": peers[i],
-                "initial-cluster": ",".join(f"m{k}={peer}" for k, peer in enumerate(peers)),
-                "initial-cluster-token": system.folder,
-                "initial-cluster-state": "new",
-                "quota-backend-bytes": str(QUOTA_BYTES),
-                **(more_flags or {}),
-            }
-            with open(self.log(i), "w") as log:
-                self.members.append(processes.start(
-                    [*wrapper, system.binary] + [f"--{name}={value}" for name, value in flags.items()],
-                    env={"PATH": os.environ["PATH"], "HOME": self.dir}, stdout=log, stderr=subprocess.STDOUT))
+        self._space = Workspace(parent=parent)
+        self.dir = self._space.home
+        self.members = [Server(self._space, f"--initial-cluster-token={system.folder}", f"--quota-backend-bytes={QUOTA_BYTES}",
+                               scheme=scheme, peer_scheme=scheme, program=system.binary, name=f"m{i}", stock=True)
+                        for i in range(MEMBERS)]
+        self.endpoints = [f"127.0.0.1:{member.client}" for member in self.members]
+        self.relays = {f"127.0.0.1:{self._space.port()}": f"127.0.0.1:{member.peer}" for member in self.members if relayed}
+        for member, address in zip(self.members, self.relays):
+            member.peer_url = member.settings["initial-advertise-peer-urls"] = f"{scheme}://{address}"
+        for member in introduce(self.members):
+            member.settings.update(more_flags or {})
+            member.launch(*wrapper)
+            processes.adopt(member.process)
 
     @property
     def pids(self):
-        return [member.pid for member in self.members]
-
-    def log(self, i):
-        return os.path.join(self.dir, f"m{i}.log")
+        return [member.process.pid for member in self.members]
 
     def log_tails(self):
-        tails = []
-        for i in range(MEMBERS):
-            with open(self.log(i), errors="replace") as log:
-                tails.append("".join(log.readlines()[-5:]))
-        return "\n".join(tails)
+        return "\n".join("".join(member.log().splitlines(True)[-5:]) for member in self.members)
 
     def _metrics_page(self, i):
         with urllib.request.urlopen(f"http://{self.endpoints[i]}/metrics", timeout=30) as page:
@@ -123,6 +87,4 @@ class Cluster:
         raise RuntimeError(f"{self.system.name}: nobody leads")
 
     def stop(self):
-        for member in self.members:
-            processes.stop(member)
-        shutil.rmtree(self.dir, ignore_errors=True)
+        self._space.close()

@@ -18,7 +18,11 @@ def _die_with_parent():
 
 def start(command, **options):
     """A child that the kernel kills when this process dies, however that happens."""
-    child = subprocess.Popen(command, preexec_fn=_die_with_parent, **options)
+    return adopt(subprocess.Popen(command, preexec_fn=_die_with_parent, **options))
+
+
+def adopt(child):
+    """Makes stop_all() end this child too."""
     _running.add(child)
     return child
 

@@ -10,15 +10,14 @@ import asyncio
 import contextlib
 import json
 import os
-import resource
-import socket
 import statistics
-import subprocess
-import tempfile
+import sys
 import time
 from pathlib import Path
 
-BUILD = Path(__file__).resolve().parents[2] / "build/release/tools"
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+import rig
+
 PREFIX = "/config/bench/"
 FILES = 5
 FILE_BYTES = 2000
@@ -53,49 +52,23 @@ async def agent_takes(folder: str, number: int) -> float:
     return time.monotonic()
 
 
-def reserve_port(stack: contextlib.ExitStack) -> int:
-    held = stack.enter_context(socket.socket())
-    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    held.bind(("127.0.0.1", 0))
-    return int(held.getsockname()[1])
-
-
-def spawn(stack: contextlib.ExitStack, *argv: str) -> None:
-    stack.callback(stack.enter_context(subprocess.Popen(argv, stderr=subprocess.DEVNULL)).kill)
-
-
-def start_members(stack: contextlib.ExitStack, keeld: str) -> list[int]:
-    ports = [reserve_port(stack) for _ in range(3)]
-    peers = [f"http://127.0.0.1:{reserve_port(stack)}" for _ in ports]
-    cluster = ",".join(f"n{i}={peer}" for i, peer in enumerate(peers))
-    for i, peer in enumerate(peers):
-        url = f"http://127.0.0.1:{ports[i]}"
-        spawn(stack, keeld, f"--name=n{i}", f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
-              f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}", f"--initial-cluster={cluster}")
-    return ports
-
-
-async def measure(stack: contextlib.ExitStack, args: argparse.Namespace) -> None:
-    ports = start_members(stack, args.keeld)
-    keelctl = [args.keelctl, "--endpoints=" + ",".join(f"127.0.0.1:{port}" for port in ports)]
-
-    async def run(*words: str) -> bytes:
-        return await asyncio.to_thread(subprocess.check_output, [*keelctl, *words], stderr=subprocess.STDOUT)
+async def measure(cluster: rig.Cluster, args: argparse.Namespace) -> None:
+    async def run(*words: str) -> str:
+        return await asyncio.to_thread(cluster.keelctl, *words)
 
     async def apply(number: int) -> None:
         for i in range(FILES):
             Path(f"conf/{i}.txt").write_text(f"{number} ".ljust(FILE_BYTES, "x"))
         await run("config", "apply", "conf", PREFIX)
 
-    await run("endpoint", "health", "--wait=30s")
     os.mkdir("conf")
     await apply(1)
     agents = [f"agent-{i}" for i in range(args.agents)]
     for name in agents:
-        spawn(stack, *keelctl, "config", "pull", PREFIX, "--watch", f"--dir={name}", f"--instance={name}")
+        cluster.space.spawn("agents.log", *cluster.command("config", "pull", PREFIX, "--watch", f"--dir={name}", f"--instance={name}"))
     instances = []
     for i in range(args.http):
-        instances.append(HttpInstance(f"http-{i}", await asyncio.open_connection("127.0.0.1", ports[i % 3])))
+        instances.append(HttpInstance(f"http-{i}", await asyncio.open_connection("127.0.0.1", cluster.members[i % 3].client)))
         await instances[-1].request("GET /version")  # A member closes a new connection that stays silent.
 
     def all_take(number: int) -> asyncio.Future[list[float]]:
@@ -109,7 +82,7 @@ async def measure(stack: contextlib.ExitStack, args: argparse.Namespace) -> None
         began = time.monotonic()
         await apply(number)
         reached.append(max(await asyncio.wait_for(arrivals, 60)) - began)
-        while (await run("config", "status", PREFIX)).count(b" accepted ") < args.http + args.agents:
+        while (await run("config", "status", PREFIX)).count(" accepted ") < args.http + args.agents:
             if time.monotonic() > began + 60:
                 raise RuntimeError("some instances have not reported within a minute")
         reported.append(time.monotonic() - began)
@@ -119,17 +92,15 @@ async def measure(stack: contextlib.ExitStack, args: argparse.Namespace) -> None
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--keeld", type=os.path.abspath, default=str(BUILD / "keeld/keeld"))
-    parser.add_argument("--keelctl", type=os.path.abspath, default=str(BUILD / "keelctl/keelctl"))
+    parser = rig.parser(__doc__, rounds=7)
+    parser.add_argument("--keeld", type=os.path.abspath)
+    parser.add_argument("--keelctl", type=os.path.abspath)
     parser.add_argument("--http", type=int, default=980)
     parser.add_argument("--agents", type=int, default=20)
-    parser.add_argument("--rounds", type=int, default=7)
-    args = parser.parse_args()
-    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
-    with tempfile.TemporaryDirectory(prefix="keel-bench-") as folder, contextlib.chdir(folder), contextlib.ExitStack() as stack:
-        asyncio.run(measure(stack, args))
+    args = rig.prepare(parser)
+    with rig.cluster(args, args.keeld) as cluster, contextlib.chdir(cluster.space.home):
+        cluster.space.keelctl_path = args.keelctl or cluster.space.keelctl_path
+        asyncio.run(measure(cluster.start(), args))
 
 
 if __name__ == "__main__":

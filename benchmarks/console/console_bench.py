@@ -1,12 +1,9 @@
-"""The console in Chromium against three members: first view, a million keys, and what an open page costs.
-
-    /usr/bin/python3 benchmarks/console/console_bench.py build/release
-"""
+"""The console in Chromium against three members: first view, a million keys, and what an open page costs."""
 
 import argparse
+import contextlib
 import glob
 import json
-import os
 import statistics
 import sys
 import time
@@ -14,7 +11,8 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/cluster/console"))
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+import rig
 from browser import Browser  # type: ignore[import-not-found]
 from members import Cluster  # type: ignore[import-not-found]
 
@@ -105,22 +103,14 @@ class Bench:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("build", type=Path, help="the build folder")
+    parser = rig.parser(__doc__)
+    parser.add_argument("build", nargs="?", default=argparse.SUPPRESS, help="the same as --build")
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--instances", type=int, default=10_000, help="service instances, each with a lease")
     parser.add_argument("--seconds", type=float, default=30, help="for each CPU figure")
-    options = parser.parse_args()
-    os.environ["KEELD"] = str(options.build.resolve() / "tools" / "keeld" / "keeld")
-    cluster = Cluster()
-    try:
-        page = Browser()
-        try:
-            Bench(cluster, page, options.seconds).run(options.keys, options.instances)
-        finally:
-            page.close()
-    finally:
-        cluster.close()
+    options = rig.prepare(parser)
+    with Cluster(build=options.build, parent=options.data) as cluster, contextlib.closing(Browser()) as page:
+        Bench(cluster, page, options.seconds).run(options.keys, options.instances)
 
 
 if __name__ == "__main__":

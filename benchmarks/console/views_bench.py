@@ -1,20 +1,18 @@
 """How long each view of the console takes to open in Chromium, against three members on loopback.
 
-    /usr/bin/python3 benchmarks/console/views_bench.py build/release
-
 A view is open when its data has been drawn. "click" starts on another view, and "load" in a tab without the console.
 """
 
 import argparse
+import contextlib
 import json
-import os
 import re
 import statistics
 import sys
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/cluster/console"))
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+import rig
 from browser import Browser  # type: ignore[import-not-found]
 from members import Cluster, b64  # type: ignore[import-not-found]
 from zookeeper_nodes import plant_tree  # type: ignore[import-not-found]
@@ -83,7 +81,7 @@ def populate(cluster: Cluster) -> dict[str, str]:
 
 def measure(cluster: Cluster, page: Browser, rounds: int) -> None:
     views = populate(cluster)
-    routes = re.findall(r"([\w-]*)'?: \['\w+', '\w+View'\]", (ROOT / "server/frontend/console/web/app.js").read_text())
+    routes = re.findall(r"([\w-]*)'?: \['\w+', '\w+View'\]", (rig.ROOT / "server/frontend/console/web/app.js").read_text())
     if missing := set(routes) - {address.split("?")[0] for address in views}:
         sys.exit(f"add these views to populate(): {sorted(missing)}")
     page.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": PROBE})
@@ -99,21 +97,11 @@ def measure(cluster: Cluster, page: Browser, rounds: int) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("build", type=Path, help="the build folder")
-    parser.add_argument("--rounds", type=int, default=3)
-    options = parser.parse_args()
-    for program in ("keeld", "keelctl"):
-        os.environ[program.upper()] = str(options.build.resolve() / "tools" / program / program)
-    cluster = Cluster()
-    try:
-        page = Browser()
-        try:
-            measure(cluster, page, options.rounds)
-        finally:
-            page.close()
-    finally:
-        cluster.close()
+    parser = rig.parser(__doc__, rounds=3)
+    parser.add_argument("build", nargs="?", default=argparse.SUPPRESS, help="the same as --build")
+    options = rig.prepare(parser)
+    with Cluster(build=options.build, parent=options.data) as cluster, contextlib.closing(Browser()) as page:
+        measure(cluster, page, options.rounds)
 
 
 if __name__ == "__main__":

@@ -7,116 +7,63 @@ reads     serializable reads per second of an observer and of a follower
 """
 
 import argparse
-import json
 import os
 import statistics
-import subprocess
 import sys
-import tempfile
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "compare"))
-import processes  # type: ignore[import-not-found]
-from cluster import Cluster, System, _free_ports  # type: ignore[import-not-found]
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+import rig
 
 Report = dict[str, Any]
-PATIENCE_SECONDS = 120
-
-
-def wait_until(what: str, holds: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not holds():
-        if time.monotonic() > deadline:
-            sys.exit(f"gave up waiting for {what}")
-        time.sleep(0.1)
 
 
 class Lab:
     """Three voters, and observers that the first follower feeds."""
 
-    def __init__(self, options: argparse.Namespace, voters: Cluster) -> None:
-        self.options = options
-        self.voters = voters
-        for endpoint in voters.endpoints:
-            self.await_health(endpoint)
-        self.leader = voters.leader()
-        self.feeder, self.follower = (i for i in range(3) if i != self.leader)
-
-    def program(self, path: str) -> str:
-        return os.path.join(self.options.build, path)
-
-    def keelctl(self, endpoint: str, *arguments: str) -> tuple[int, str, str]:
-        result: tuple[int, str, str] = processes.output_of(
-            [self.program("tools/keelctl/keelctl"), "--endpoints", endpoint, *arguments], PATIENCE_SECONDS)
-        return result
-
-    def change_members(self, *arguments: str) -> str:
-        code, out, err = self.keelctl(self.voters.endpoints[self.leader], "member", *arguments)
-        if code != 0:
-            sys.exit(err)
-        return out
-
-    def await_health(self, endpoint: str) -> None:
-        wait_until(f"{endpoint} to serve", lambda: self.keelctl(endpoint, "get", "health")[0] == 0)
+    def __init__(self, options: argparse.Namespace, voters: rig.Cluster) -> None:
+        self.options, self.voters = options, voters
+        self.leader, self.feeder, self.follower = rig.harness.leader_first(voters.members)
 
     def elsewhere(self) -> list[str]:
         """Returns the command prefix for a process that would have its own machine in production."""
         return ["taskset", "--cpu-list", str(self.options.other_cpu)] if self.options.own_cpu else []
 
     @contextmanager
-    def observer(self, name: str, prefix: list[str]) -> Iterator[str]:
-        client, peer = (f"http://127.0.0.1:{port}" for port in _free_ports(2))
-        added = self.change_members("add", name, "--observer", "--peer-urls", peer)
-        settings = dict(line.replace('"', "").split("=", 1) for line in added.splitlines() if line.startswith("ETCD_"))
-        settings |= {"ETCD_LISTEN_CLIENT_URLS": client, "ETCD_ADVERTISE_CLIENT_URLS": client, "PATH": os.environ["PATH"]}
-        with tempfile.TemporaryDirectory(dir=self.options.observer_dir) as home, open(f"{home}/log", "w") as log:
-            process = processes.start(
-                [*prefix, self.program("tools/keeld/keeld"), f"--data-dir={home}/data", f"--replicate-from=m{self.feeder}"],
-                env=settings, stdout=log, stderr=subprocess.STDOUT)
-            try:
-                self.await_health(client)
-                yield client
-                self.await_health(client)  # Waits until the observer has caught up.
-                self.change_members("remove", name)
-            finally:
-                processes.stop(process)
+    def observer(self, name: str, prefix: list[str]) -> Iterator[Any]:
+        with rig.harness.Workspace(self.options.build, self.options.observer_dir) as space:
+            observer = rig.harness.Server(space, f"--replicate-from={self.feeder.name}", "--initial-cluster-state=existing", name=name, stock=True)
+            added = self.leader.do("member", "add", name, "--observer", "--peer-urls", observer.peer_url)
+            observer.settings["initial-cluster"] = added.partition("ETCD_INITIAL_CLUSTER=")[2].split('"')[1]
+            observer.launch(*prefix)
+            yield observer.await_ready()
+            observer.await_ready()  # This waits until the observer has caught up.
+            self.leader.do("member", "remove", name)
 
-    def bench(self, endpoint: str, *arguments: str) -> Report:
-        code, out, err = processes.output_of(
-            [self.program("benchmarks/keel_bench/keel-bench"), "--json", "--endpoints", endpoint, "--warm-up=1s",
-             f"--duration={self.options.seconds}s", "--key-space=1000", *arguments], PATIENCE_SECONDS)
-        if code != 0:
-            sys.exit(err)
-        report: Report = json.loads(out)
-        if report["errors"] != 0 or self.voters.leader() != self.leader:
-            sys.exit(f"requests have failed, or the leader has changed: {out}")
+    def bench(self, member: Any, *arguments: str) -> Report:
+        report: Report = self.voters.load("--warm-up=1s", f"--duration={self.options.seconds}s", "--key-space=1000", *arguments, at=member)
+        if not self.leader.leads():
+            sys.exit("the leader has changed")
         return report
 
     def puts(self, *arguments: str) -> Report:
-        return self.bench(self.voters.endpoints[self.leader], "--clients=64",
-                          f"--server-pids={self.voters.pids[self.leader]}", *arguments, "put")
+        return self.bench(self.leader, "--clients=64", *arguments, "put")
 
     @contextmanager
-    def watchers(self, endpoint: str, puts_per_second: int) -> Iterator[None]:
+    def watchers(self, observer: Any, puts_per_second: int) -> Iterator[None]:
         """All of them see every one of their own puts, which go through the observer."""
-        process = processes.start(
-            [*self.elsewhere(), self.program("benchmarks/keel_bench/keel-bench"), "--endpoints", endpoint,
-             "--duration=1h", "--clients=1", "--conns=10", f"--rate={puts_per_second}", "watch",
-             f"--watchers={self.options.watchers}"], stdout=subprocess.DEVNULL)
-        try:
-            # Waits for the first put, which is sent only once all watchers exist.
-            first_put = ("get", "--prefix", "--keys-only", "--limit=1", "keel-bench/watch/")
-            wait_until("the watchers", lambda: self.keelctl(endpoint, *first_put)[1] != "")
-            yield
-            if process.poll() is not None:
-                sys.exit("the watchers have ended")
-        finally:
-            processes.stop(process)
-            self.keelctl(self.voters.endpoints[self.leader], "del", "--prefix", "keel-bench/watch/")
+        process = self.voters.start_load("--duration=1h", "--clients=1", "--conns=10", f"--rate={puts_per_second}", "watch",
+                                         f"--watchers={self.options.watchers}", at=observer, wrapper=self.elsewhere())
+        # The first put is sent only once all watchers exist.
+        rig.harness.eventually(lambda: observer.ctl("get", "--prefix", "--keys-only", "--limit=1", "keel-bench/watch/").stdout, 120)
+        yield
+        if process.poll() is not None:
+            sys.exit("the watchers have ended")
+        rig.processes.stop(process)
+        self.leader.do("del", "--prefix", "keel-bench/watch/")
 
 
 def compare(what: str, without: list[Report], with_observers: list[Report], field: str) -> None:
@@ -163,39 +110,31 @@ def reads(lab: Lab) -> None:
     load = ("--clients=64", "range", "--serializable")
     with lab.observer("reader", []) as observer:
         for _ in range(lab.options.rounds):
-            of_follower.append(lab.bench(lab.voters.endpoints[lab.follower], *load))
+            of_follower.append(lab.bench(lab.follower, *load))
             of_observer.append(lab.bench(observer, *load))
     compare("serializable reads per second of a follower and of an observer", of_follower, of_observer, "per_second")
 
 
 def main() -> None:
     figures = {"leader": leader_cpu, "watchers": watchers, "reads": reads}
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = rig.parser(__doc__, rounds=5, seconds=5)
     parser.add_argument("--figure", choices=figures, action="append", help="default: all")
-    parser.add_argument("--build", default="build/release", help="with keeld, keelctl and keel-bench")
-    parser.add_argument("--dir", help="for the voters' data")
     parser.add_argument("--observer-dir", help="for the observers' data; best on another disk, or in memory")
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=int, default=5, help="of one measurement")
     parser.add_argument("--observers", type=int, default=10)
     parser.add_argument("--rate", type=int, default=2000, help="puts per second for the leader's CPU; 0: no limit")
     parser.add_argument("--watchers", type=int, default=10000)
     parser.add_argument("--events", type=int, default=2, help="per second for each watcher")
     parser.add_argument("--own-cpu", action="store_true",
                         help="observers and watchers run on one processor, voters and their load on the others")
-    options = parser.parse_args()
+    options = rig.prepare(parser, "keel-bench")
     if options.own_cpu:
         *voters_cpus, options.other_cpu = sorted(os.sched_getaffinity(0))
         if not voters_cpus:
             parser.error("--own-cpu needs two processors")
         os.sched_setaffinity(0, voters_cpus)
-    with tempfile.TemporaryDirectory(dir=options.dir) as parent:
-        for figure in options.figure or figures:
-            voters = Cluster(System("Keel", os.path.join(options.build, "tools/keeld/keeld")), parent)
-            try:
-                figures[figure](Lab(options, voters))
-            finally:
-                voters.stop()
+    for figure in options.figure or figures:
+        with rig.cluster(options) as voters:
+            figures[figure](Lab(options, voters.start()))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-// Measures ZooKeeper's protocol on Keel and on ZooKeeper. scripts/bench-zookeeper runs it.
+// Runs one load of beside_zookeeper.py, and prints its figure. The arguments are LOAD NUMBER ADDRESSES...
 package main
 
 import (
@@ -7,9 +7,10 @@ import (
 	"io"
 	"log"
 	"os"
-	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -20,6 +21,8 @@ const (
 	nodes     = 1000
 	roundTime = 2 * time.Second
 )
+
+var addresses = os.Args[3:]
 
 func check(err error) {
 	if err != nil {
@@ -66,37 +69,37 @@ func inParallel(count int, work func(i int)) {
 }
 
 // rate spreads the callers evenly over the sessions, and those over the members. Each caller waits for its answer.
-func rate(sessions int, request func(*zk.Conn, int) error) func(*cluster) float64 {
-	return func(c *cluster) float64 {
-		clients := make([]*zk.Conn, sessions)
-		for i := range clients {
-			clients[i] = connect(c.addresses[i%3])
-			defer clients[i].Close()
-		}
-		var count atomic.Int64
-		began := time.Now()
-		inParallel(callers, func(i int) {
-			for time.Since(began) < roundTime {
-				check(request(clients[i%sessions], int(count.Add(1))))
-			}
-		})
-		return float64(count.Load()) / time.Since(began).Seconds()
+func rate(sessions int, request func(*zk.Conn, int) error) float64 {
+	clients := make([]*zk.Conn, sessions)
+	for i := range clients {
+		clients[i] = connect(addresses[i%3])
+		defer clients[i].Close()
 	}
+	var count atomic.Int64
+	began := time.Now()
+	inParallel(callers, func(i int) {
+		for time.Since(began) < roundTime {
+			check(request(clients[i%sessions], int(count.Add(1))))
+		}
+	})
+	return float64(count.Load()) / time.Since(began).Seconds()
 }
 
 // pause kills the leader under twelve sessions that write 50 times a second. It returns the milliseconds until the
 // last of them has written again.
-func pause(c *cluster) float64 {
-	leader := c.leader()
+func pause(leaderPid int) float64 {
 	clients := make([]*zk.Conn, 12)
 	for i := range clients {
-		clients[i] = connect(c.addresses...)
+		clients[i] = connect(addresses...)
 		defer clients[i].Close()
 	}
 	var isDead atomic.Bool
 	killed := time.Now().Add(500 * time.Millisecond)
 	time.AfterFunc(time.Until(killed), func() {
-		c.kill(leader)
+		check(syscall.Kill(leaderPid, syscall.SIGKILL))
+		for syscall.Kill(leaderPid, 0) == nil { // The caller reaps the process.
+			time.Sleep(time.Millisecond)
+		}
 		isDead.Store(true)
 	})
 	inParallel(len(clients), func(i int) {
@@ -111,10 +114,7 @@ func pause(c *cluster) float64 {
 			}
 		}
 	})
-	took := time.Since(killed)
-	c.start(leader)
-	c.leader()
-	return float64(took.Milliseconds())
+	return float64(time.Since(killed).Milliseconds())
 }
 
 func createChildren(client *zk.Conn, parent string) {
@@ -126,43 +126,27 @@ func createChildren(client *zk.Conn, parent string) {
 	check(err)
 }
 
-func fill(c *cluster) float64 {
-	client := connect(c.addresses...)
+// fill creates the children of the root if `parents` is 0, and otherwise those of so many of its children.
+func fill(parents int) float64 {
+	client := connect(addresses...)
 	defer client.Close()
-	for n := 0; n < nodes; n++ {
+	if parents == 0 {
+		createChildren(client, "")
+	}
+	for n := 0; n < parents; n++ {
 		createChildren(client, path(n))
 	}
-	time.Sleep(15 * time.Second)
-	return c.megabytes()
+	return 0
 }
 
 func main() {
-	dir, err := os.MkdirTemp("", "keel-bench-")
+	number, err := strconv.Atoi(os.Args[2])
 	check(err)
-	defer os.RemoveAll(dir)
-	clusters := []*cluster{keelCluster(os.Args[1], dir), zooKeeperCluster(os.Args[2], dir)}
-	for _, c := range clusters {
-		defer c.kill(0, 1, 2)
-		client := connect(c.addresses[c.leader()])
-		createChildren(client, "")
-		client.Close()
+	loads := map[string]func(int) float64{
+		"write": func(sessions int) float64 { return rate(sessions, write) },
+		"read":  func(sessions int) float64 { return rate(sessions, read) },
+		"pause": pause,
+		"fill":  fill,
 	}
-	// The rounds alternate. The first ones let Java compile, and do not count.
-	row := func(name string, warmUps, rounds int, measure func(*cluster) float64) {
-		var figures [2][]float64
-		for round := 0; round < 2*(warmUps+rounds); round++ {
-			figures[round%2] = append(figures[round%2], measure(clusters[round%2]))
-		}
-		fmt.Fprintf(os.Stderr, "%s: %.0f\n", name, figures)
-		slices.Sort(figures[0][warmUps:])
-		slices.Sort(figures[1][warmUps:])
-		keel, zooKeeper := figures[0][warmUps+rounds/2], figures[1][warmUps+rounds/2]
-		fmt.Printf("| %s | %.0f | %.0f | %.2f |\n", name, keel, zooKeeper, keel/zooKeeper)
-	}
-	fmt.Println("| | Keel | ZooKeeper | ratio |\n| --- | ---: | ---: | ---: |")
-	row("writes a second, 60 sessions", 12, 5, rate(callers, write))
-	row("writes a second, 3 sessions that pipeline", 2, 5, rate(3, write))
-	row("reads a second, 60 sessions", 3, 5, rate(callers, read))
-	row("ms from the leader's death until all sessions write again", 0, 5, pause)
-	row("resident MB of a member with a million nodes", 0, 1, fill)
+	fmt.Println(loads[os.Args[1]](number))
 }

@@ -8,15 +8,13 @@ set_tests_properties(Bench.Compare PROPERTIES TIMEOUT 120 ENVIRONMENT PYTHONPATH
 
 keel_tests_need(keeld keelctl)
 add_test(NAME Bench.Loads COMMAND ${KEEL_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/loads_test.py ${PROJECT_BINARY_DIR})
-# Serial, because the members' ports are not claimed against other tests.
-set_tests_properties(Bench.Loads PROPERTIES TIMEOUT 1200 RUN_SERIAL TRUE SKIP_REGULAR_EXPRESSION "OK \\(skipped=")
+set_tests_properties(Bench.Loads PROPERTIES TIMEOUT 1200 COST 60 SKIP_REGULAR_EXPRESSION "OK \\(skipped=")
 
 if(TARGET keel-bench)
   keel_tests_need(keeld keel-bench keel-measure)
   add_test(NAME Bench.KeelBench COMMAND ${KEEL_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/keel_bench_test.py
                                         $<TARGET_FILE:keeld> $<TARGET_FILE:keel-bench>
                                         $<TARGET_FILE:keel-measure>)
-  # Serial, because the load takes every core and the members' ports are not claimed against other tests.
-  set_tests_properties(Bench.KeelBench PROPERTIES TIMEOUT 120 RUN_SERIAL TRUE
+  set_tests_properties(Bench.KeelBench PROPERTIES TIMEOUT 600 COST 60
                                                   ENVIRONMENT PYTHONPATH=${PROJECT_SOURCE_DIR}/benchmarks/compare)
 endif()
