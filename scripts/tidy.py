@@ -22,8 +22,15 @@ TIDY = Path(shutil.which("clang-tidy") or "clang-tidy").resolve()
 # Limits the analyzer's depth. By default it spends seconds on each function, mostly inside libraries.
 ANALYZER = os.environ.get("KEEL_LINT_ANALYZER", "mode=shallow,max-nodes=5000,c++-stdlib-inlining=false")
 EXTRA_FLAGS = ["-Wno-unknown-warning-option", "-Qunused-arguments", "-Xclang", "-analyzer-config", "-Xclang", ANALYZER]
-PLANTED = "int Planted(bool b) { int* p = 0; return b ? *p : 0; }\n"
-PLANTED_FINDINGS = ["modernize-use-nullptr", "clang-analyzer-core.NullDereference"]
+# As errors of the compiler, these findings would also be reported in the files that are exempt.
+EXTRA_FLAGS += ["-Wthread-safety", "-Wno-error=thread-safety"]
+PLANTED = """#include "absl/base/thread_annotations.h"
+int Planted(bool b) { int* p = 0; return b ? *p : 0; }
+struct ABSL_LOCKABLE Mutex {} mutex;
+int guarded ABSL_GUARDED_BY(mutex);
+int ReadUnlocked() { return guarded; }
+"""
+PLANTED_FINDINGS = ["modernize-use-nullptr", "clang-analyzer-core.NullDereference", "clang-diagnostic-thread-safety-analysis"]
 
 
 def digest_of(settings: list[str], inputs: list[str]) -> str:
