@@ -56,7 +56,12 @@ absl::StatusOr<HttpPage> HttpGet(const std::string& endpoint, const std::string&
   page.asked = absl::Now();
   const CURLcode code = curl.Perform();
   page.answered = absl::Now();
-  if (code != CURLE_OK) return absl::UnavailableError(absl::StrCat(endpoint, path, ": ", curl.Describe(code)));
+  if (code != CURLE_OK) {
+    std::string reason = curl.Describe(code);
+    if (curl.http_status() == 400 && !url.is_tls()) reason += " (does the endpoint want https?)";
+    if (reason.find("wrong version number") != std::string::npos) reason = "TLS: the endpoint does not speak TLS";
+    return absl::UnavailableError(absl::StrCat(endpoint, path, ": ", reason));
+  }
   const time_t date = curl_getdate(curl.header("date").c_str(), nullptr);
   if (date >= 0) page.server_time = absl::FromTimeT(date);
   if (url.is_tls()) page.certificates = CertificatesOf(curl.handle());

@@ -16,6 +16,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/time/time.h"
+#include "base/system_authorities.h"
 
 namespace keel {
 
@@ -50,6 +51,9 @@ class CurlTransfer {
     Set(CURLOPT_PROXY, "");
     Set(CURLOPT_NOSIGNAL, true);
     Set(CURLOPT_QUICK_EXIT, true);  // A timeout does not wait for a name lookup that hangs.
+    const SystemAuthorities authorities;
+    if (authorities.file != nullptr) Set(CURLOPT_CAINFO, authorities.file);
+    if (authorities.directory != nullptr) Set(CURLOPT_CAPATH, authorities.directory);
     Set(CURLOPT_ERRORBUFFER, reason_);
     Set(CURLOPT_WRITEFUNCTION, OnBody);
     Set(CURLOPT_WRITEDATA, this);

@@ -42,12 +42,11 @@ server::HttpHeaders AnswerHeaders(CURL* curl) {
 }  // namespace
 
 struct MemberLink::Exchange {
-  static size_t OnBody(char* data, size_t, size_t size, void* self) {
-    Exchange& exchange = *static_cast<Exchange*>(self);
-    if (*exchange.buffered_bytes + size > kBufferedBytesMax) return 0;
-    *exchange.buffered_bytes += size;
-    exchange.body.append(data, size);
-    return size;
+  bool Receive(std::string_view part) {
+    if (*buffered_bytes + part.size() > kBufferedBytesMax) return false;
+    *buffered_bytes += part.size();
+    body += part;
+    return true;
   }
 
   // libcurl sends any request again if a reused connection breaks.
@@ -67,15 +66,14 @@ struct MemberLink::Exchange {
   bool was_sent = false;
   std::string body = {};
   std::shared_ptr<void> trust = nullptr;
-  std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers{nullptr, curl_slist_free_all};
-  std::unique_ptr<CURL, void (*)(CURL*)> curl{nullptr, curl_easy_cleanup};
+  std::vector<std::string> headers = {};
+  std::unique_ptr<CurlTransfer> curl = nullptr;
 };
 
 MemberLink::MemberLink(const Options* options)
     : options_(*options),
       secret_(absl::StrCat(Random::EntropySeed(), "-", Random::EntropySeed())),
       current_(Random::EntropySeed() % options->members.size()) {
-  if (curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK) multi_.reset(curl_multi_init());
   job_.Start();
 }
 
@@ -107,7 +105,7 @@ void MemberLink::Send(server::HttpRequest request, absl::Duration patience, serv
   request.headers.emplace_back("Expect", "");  // libcurl leaves out a header without a value.
   auto exchange = std::make_unique<Exchange>(Exchange{std::move(request), patience, std::move(done), &buffered_bytes_});
   for (const auto& [name, value] : exchange->request.headers)
-    exchange->headers.reset(curl_slist_append(exchange->headers.release(), absl::StrCat(name, ":", value).c_str()));
+    exchange->headers.push_back(absl::StrCat(name, ":", value));
   if (exchange->request.caller != nullptr && exchange->request.method == "GET")
     exchange->request.caller->OnGone([flag = exchange->is_abandoned] { *flag = true; });
   absl::ReleasableMutexLock lock(&mu_);
@@ -132,36 +130,31 @@ void MemberLink::Begin(std::unique_ptr<Exchange> exchange) {
   const Url& member = options_.members[exchange->member = current_];
   ++exchange->attempts;
   exchange->body.clear();
-  exchange->curl.reset(curl_easy_init());
-  CURL* const curl = exchange->curl.get();
+  exchange->curl = std::make_unique<CurlTransfer>();
+  CurlTransfer& curl = *exchange->curl;
   const std::string url = absl::StrCat(member.ToString(), server::consul::EncodePath(request.path), "?", request.query);
-  curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
-  curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, request.method.c_str());
+  curl.Set(CURLOPT_URL, url);
+  curl.Set(CURLOPT_CUSTOMREQUEST, request.method);
   if (request.method == "PUT") {
-    curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE, static_cast<long>(request.body.size()));
-    curl_easy_setopt(curl, CURLOPT_POSTFIELDS, request.body.data());
+    curl.SendBody(request.body);
   }
-  curl_easy_setopt(curl, CURLOPT_HTTPHEADER, exchange->headers.get());
-  curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
-  curl_easy_setopt(curl, CURLOPT_PROXY, "");
-  curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-  curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L);  // A timeout does not wait for a name lookup that hangs.
-  curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
-  curl_easy_setopt(curl, CURLOPT_MAXAGE_CONN, kIdleSecondsMax);
-  curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);
-  curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, static_cast<long>(absl::ToInt64Milliseconds(exchange->patience)));
-  curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, Exchange::OnBody);
-  curl_easy_setopt(curl, CURLOPT_WRITEDATA, exchange.get());
-  curl_easy_setopt(curl, CURLOPT_PREREQFUNCTION, Exchange::OnSending);
-  curl_easy_setopt(curl, CURLOPT_PREREQDATA, exchange.get());
+  curl.Set(CURLOPT_HTTPHEADER, exchange->headers);
+  curl.Set(CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1);
+  curl.Set(CURLOPT_TCP_KEEPALIVE, true);
+  curl.Set(CURLOPT_MAXAGE_CONN, kIdleSecondsMax);
+  curl.Set(CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);
+  curl.SetTimeout(exchange->patience);
+  curl.ReceiveBody(std::bind_front(&Exchange::Receive, exchange.get()));
+  curl.Set(CURLOPT_PREREQFUNCTION, Exchange::OnSending);
+  curl.Set(CURLOPT_PREREQDATA, exchange.get());
   if (member.is_tls()) {
-    const absl::StatusOr<std::shared_ptr<void>> trust = UseTls(curl, options_.tls);
+    const absl::StatusOr<std::shared_ptr<void>> trust = UseTls(curl.handle(), options_.tls);
     if (!trust.ok()) return exchange->done(server::Text(500, std::string(trust.status().message())));
     exchange->trust = *trust;
   }
-  if (curl_multi_add_handle(multi_.get(), curl) != CURLM_OK)
+  if (curl_multi_add_handle(multi_.get(), curl.handle()) != CURLM_OK)
     return exchange->done(server::Text(500, "the agent cannot use libcurl"));
-  running_.emplace(curl, std::move(exchange));
+  running_.emplace(curl.handle(), std::move(exchange));
 }
 
 std::unique_ptr<MemberLink::Exchange> MemberLink::Take(CURL* handle) {
@@ -177,11 +170,10 @@ void MemberLink::Finish(std::unique_ptr<Exchange> exchange, CURLcode code) {
   if (code == CURLE_URL_MALFORMAT) return exchange->done(server::Text(400, "the query is malformed"));
   server::HttpResponse response;
   if (code == CURLE_OK) {
-    long status = 0;
     const char* local = nullptr;
-    curl_easy_getinfo(exchange->curl.get(), CURLINFO_RESPONSE_CODE, &status);
-    curl_easy_getinfo(exchange->curl.get(), CURLINFO_LOCAL_IP, &local);
-    response = {static_cast<int>(status), AnswerHeaders(exchange->curl.get()), std::move(exchange->body)};
+    curl_easy_getinfo(exchange->curl->handle(), CURLINFO_LOCAL_IP, &local);
+    response = {static_cast<int>(exchange->curl->http_status()), AnswerHeaders(exchange->curl->handle()),
+                std::move(exchange->body)};
     absl::MutexLock lock(&mu_);
     if (local != nullptr && *local != '\0') local_address_ = local;
   } else {

@@ -1,11 +1,11 @@
 #pragma once
 
-#include <curl/curl.h>
 #include <atomic>
 #include <map>
 #include <memory>
 #include "absl/synchronization/mutex.h"
 #include "base/job.h"
+#include "server/transport/http/curl_transfer.h"
 #include "server/transport/net/http_message.h"
 #include "tools/keelctl/agent/agent.h"
 
@@ -45,7 +45,7 @@ class MemberLink {
   bool is_stopped_ ABSL_GUARDED_BY(mu_) = false;
 
   // Only the job uses these.
-  std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi_{nullptr, curl_multi_cleanup};
+  CurlMulti multi_ = NewCurlMulti();
   std::map<CURL*, std::unique_ptr<Exchange>> running_;
   size_t current_;
   size_t buffered_bytes_ = 0;

@@ -48,6 +48,10 @@ Probe::Probe(Options options) : options_(std::move(options)) {
   SetRequest();
 }
 
+void Probe::PreferAuthorityFile() {
+  if (!options_.ca_file.empty() || SystemAuthorities().directory == nullptr) curl_.Set(CURLOPT_CAPATH, nullptr);
+}
+
 void Probe::SetRequest() {
   if (options_.kind == Kind::kTcp) curl_.Set(CURLOPT_CONNECT_ONLY, true);
   if (options_.kind == Kind::kGrpc) {

@@ -47,6 +47,9 @@ class Probe {
   Probe& operator=(const Probe&) = delete;
 
   CURL* handle() const { return curl_.handle(); }
+  // libcurl keeps the parsed authorities between probes only if they come from a file alone. This leaves out the
+  // system's directory, unless SSL_CERT_DIR names it and there is no `ca_file`.
+  void PreferAuthorityFile();
   Outcome Finish(CURLcode code);
 
  private:

@@ -51,8 +51,7 @@ void Prober::StartNext(Group* group) {
   if (!options.has_value()) return;
   auto probe = std::make_unique<Probe>(*std::move(options));
   CURL* const handle = probe->handle();
-  // libcurl keeps the parsed authorities between probes only if they come from a file alone.
-  curl_easy_setopt(handle, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  probe->PreferAuthorityFile();
   ++group->running;
   running_.emplace(handle, Running{std::move(probe), group, std::move(task)});
   if (curl_multi_add_handle(multi_.get(), handle) != CURLM_OK) Finish(handle, CURLE_FAILED_INIT);

@@ -1,38 +1,17 @@
 #include "server/upkeep/archive/s3/http.h"
 
-#include <curl/curl.h>
-
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "server/transport/http/curl_transfer.h"
 #include "server/upkeep/archive/s3/signature.h"
 
 namespace keel::server::archive::s3 {
 namespace {
 
 constexpr size_t kResponseBytesMax = 32u << 20;
-constexpr size_t kResponseHeadersMax = 256;
 constexpr long kConnectSeconds = 10;
 constexpr long kSlowestBytesPerSecond = 1024;
-
-size_t OnBody(char* data, size_t, size_t size, void* response) {
-  std::string& body = static_cast<Response*>(response)->body;
-  if (body.size() + size > kResponseBytesMax) return 0;
-  body.append(data, size);
-  return size;
-}
-
-size_t OnHeader(char* data, size_t, size_t size, void* response) {
-  Fields& headers = static_cast<Response*>(response)->headers;
-  const absl::string_view line(data, size);
-  if (const size_t colon = line.find(':'); colon != absl::string_view::npos) {
-    headers[absl::AsciiStrToLower(line.substr(0, colon))] =
-        std::string(absl::StripAsciiWhitespace(line.substr(colon + 1)));
-  }
-  return headers.size() > kResponseHeadersMax ? 0 : size;
-}
 
 int OnProgress(void* http, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
   return static_cast<const Http*>(http)->is_cancelled() ? 1 : 0;
@@ -57,9 +36,8 @@ absl::Status TransferError(CURLcode code, const std::string& text) {
 }  // namespace
 
 Http::Handle Http::TakeHandle() {
-  static const CURLcode initialised = curl_global_init(CURL_GLOBAL_DEFAULT);
   absl::MutexLock lock(&mu_);
-  if (idle_.empty()) return {initialised == CURLE_OK ? curl_easy_init() : nullptr, curl_easy_cleanup};
+  if (idle_.empty()) return std::make_shared<CurlTransfer>();
   Handle handle = std::move(idle_.back());
   idle_.pop_back();
   return handle;
@@ -68,50 +46,39 @@ Http::Handle Http::TakeHandle() {
 absl::StatusOr<Response> Http::Send(const Request& request, const std::string& ca_file) {
   if (is_cancelled()) return TransferError(CURLE_ABORTED_BY_CALLBACK, "");
   Handle handle = TakeHandle();
-  CURL* const curl = handle.get();
-  if (curl == nullptr) return absl::InternalError("libcurl cannot be used");
-  curl_slist* headers = nullptr;
-  const absl::Cleanup free_headers = [&headers] { curl_slist_free_all(headers); };
-  for (const auto& [name, value] : request.headers) {
-    headers = curl_slist_append(headers, absl::StrCat(name, ": ", value).c_str());
-  }
+  CurlTransfer& curl = *handle;
+  std::vector<std::string> headers;
+  headers.reserve(request.headers.size());
+  for (const auto& [name, value] : request.headers) headers.push_back(absl::StrCat(name, ": ", value));
   const std::string url = absl::StrCat(request.origin, EncodePath(request.path), request.query.empty() ? "" : "?",
                                        EncodeQuery(request.query));
-  curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
-  curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, request.method.c_str());
-  curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-  curl_easy_setopt(curl, CURLOPT_USERAGENT, "keel");
-  curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
+  curl.Set(CURLOPT_URL, url);
+  curl.Set(CURLOPT_PROXY, nullptr);  // The environment may name a proxy.
+  curl.Set(CURLOPT_CUSTOMREQUEST, request.method);
+  curl.Set(CURLOPT_HTTPHEADER, headers);
+  curl.Set(CURLOPT_USERAGENT, "keel");
+  curl.Set(CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1);
   if (request.method == "PUT" || request.method == "POST") {
-    curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request.body.size()));
-    curl_easy_setopt(curl, CURLOPT_POSTFIELDS, request.body.empty() ? "" : request.body.data());
+    curl.SendBody(request.body);
   }
   if (!ca_file.empty()) {
-    curl_easy_setopt(curl, CURLOPT_CAINFO, ca_file.c_str());
-    curl_easy_setopt(curl, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+    curl.Set(CURLOPT_CAINFO, ca_file);
+    curl.Set(CURLOPT_CAPATH, nullptr);
   }
-  curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-  curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
-  curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, kSlowestBytesPerSecond);
-  curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, static_cast<long>(absl::ToInt64Seconds(request.patience)));
-  curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
-  curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, OnProgress);
-  curl_easy_setopt(curl, CURLOPT_XFERINFODATA, this);
+  curl.Set(CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
+  curl.Set(CURLOPT_LOW_SPEED_LIMIT, kSlowestBytesPerSecond);
+  curl.Set(CURLOPT_LOW_SPEED_TIME, absl::ToInt64Seconds(request.patience));
+  curl.Set(CURLOPT_NOPROGRESS, false);
+  curl.Set(CURLOPT_XFERINFOFUNCTION, OnProgress);
+  curl.Set(CURLOPT_XFERINFODATA, this);
   Response response;
-  curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, OnBody);
-  curl_easy_setopt(curl, CURLOPT_WRITEDATA, &response);
-  curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, OnHeader);
-  curl_easy_setopt(curl, CURLOPT_HEADERDATA, &response);
-  char reason[CURL_ERROR_SIZE] = "";
-  curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, reason);
+  curl.ReceiveBody(&response.body, kResponseBytesMax);
 
-  const CURLcode code = curl_easy_perform(curl);
-  curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &response.status);
-  curl_easy_reset(curl);  // The handle forgets the pointers above, and keeps its connection.
-  if (code != CURLE_OK) {
-    return TransferError(code,
-                         absl::StrCat(request.origin, ": ", reason[0] != '\0' ? reason : curl_easy_strerror(code)));
-  }
+  const CURLcode code = curl.Perform();
+  if (code != CURLE_OK) return TransferError(code, absl::StrCat(request.origin, ": ", curl.Describe(code)));
+  response.status = curl.http_status();
+  response.headers = curl.headers();
+  curl.Reset();
   absl::MutexLock lock(&mu_);
   idle_.push_back(std::move(handle));
   return response;

@@ -13,6 +13,10 @@
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
 
+namespace keel {
+class CurlTransfer;
+}
+
 namespace keel::server::archive::s3 {
 
 using Fields = std::map<std::string, std::string>;
@@ -49,7 +53,7 @@ class Http {
   bool is_cancelled() const { return cancelled_ != nullptr && *cancelled_; }
 
  private:
-  using Handle = std::unique_ptr<void, void (*)(void*)>;
+  using Handle = std::shared_ptr<CurlTransfer>;
   Handle TakeHandle();
 
   const std::atomic<bool>* const cancelled_;
