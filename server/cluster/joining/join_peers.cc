@@ -111,7 +111,8 @@ std::vector<std::string> JoinPeers::NoteCaller(const joining::Request& request) 
   for (const std::string& url : request.peer_urls()) {
     if (callers_.size() < kMentionedMax) callers_[url] = now;
   }
-  std::erase_if(raft_callers_, [&callers = callers_](const std::string& url) { return !callers.contains(url); });
+  std::erase_if(raft_callers_,
+                [this](const std::string& url) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) { return !callers_.contains(url); });
   std::vector<std::string> urls;
   urls.reserve(callers_.size());
   for (const auto& [url, time] : callers_) urls.push_back(url);

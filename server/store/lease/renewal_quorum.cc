@@ -56,13 +56,15 @@ std::optional<RenewalSurvey> RenewalQuorum::PollSurvey(const std::function<void(
     self = survey_->leader().id;
     missing = AllVoters(survey_->leader().membership);
     if (missing == std::set{self}) missing.clear();  // A sole voter records no renewals, so there is nobody to ask.
-    std::erase_if(missing, [this](raft::MemberId id) { return survey_->HasAnswered(id); });
+    std::erase_if(missing,
+                  [this](raft::MemberId id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return survey_->HasAnswered(id); });
     if (missing.empty() || now - started_ >= (survey_->HasQuorum() ? kSurveyPatience : timeout_)) {
       horizon_ = std::min(survey_->horizon(), now);
       horizon_membership_ = survey_->leader().membership_index;
       return std::exchange(survey_, std::nullopt);
     }
-    std::erase_if(missing, [this](raft::MemberId id) { return !surveying_.insert(id).second; });
+    std::erase_if(missing, [this](raft::MemberId id)
+                               ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return !surveying_.insert(id).second; });
   }
   peer::RecallRenewalsRequest request;
   request.set_cluster_id(parts_.store->cluster_id());

@@ -187,7 +187,7 @@ bool TlsSession::IsStillValid() {
   if (own == nullptr) return false;
   const int64_t now = std::time(nullptr);
   bool is_revoked = false;
-  const auto examine = [&](X509* certificate) {
+  const auto examine = [&](X509* certificate) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
     is_revoked = is_revoked || context_->revocations().Contains(certificate);
     // Ignores issuers that have already expired. The peer sent them, but they cannot be part of the verified chain.
     const int64_t expires = absl::ToUnixSeconds(TimeOf(X509_get0_notAfter(certificate)));

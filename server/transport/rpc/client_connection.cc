@@ -103,6 +103,7 @@ void ClientConnection::CloseWhenIdle() {
 }
 
 void ClientConnection::PostTurn() {
+  mu_.AssertHeld();
   if (std::exchange(turn_posted_, true)) return;
   boost::asio::post(io_.context(), [self = shared_from_this()] { self->Turn(); });
 }

@@ -29,9 +29,10 @@ Uploader::Uploader(ArchiverOptions options)
 
 void Uploader::Add(const File& file) {
   absl::MutexLock lock(&mu_);
-  const auto earlier = std::find_if(files_.rbegin(), files_.rend(), [this, &file](const File& other) {
-    return other.name.sequence < file.name.sequence || other.name.sequence <= paused_after_;
-  });
+  const auto earlier =
+      std::find_if(files_.rbegin(), files_.rend(), [this, &file](const File& other) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
+        return other.name.sequence < file.name.sequence || other.name.sequence <= paused_after_;
+      });
   files_.insert(earlier.base(), file);
   piece_bytes_ += BytesOnDisk(file);
   if (file.name.kind == FileKind::kBase) ++bases_;

@@ -49,19 +49,21 @@ class Heard {
 
   std::vector<std::string> AwaitMessages(size_t count) {
     absl::MutexLock lock(&told_->mu);
-    auto enough = [this, count] { return told_->messages.size() >= count || told_->end.has_value(); };
+    auto enough = [this, count]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(told_->mu) {
+      return told_->messages.size() >= count || told_->end.has_value();
+    };
     told_->mu.AwaitWithTimeout(absl::Condition(&enough), kGenerous);
     return told_->messages;
   }
   std::vector<bool> AwaitWritten(size_t count) {
     absl::MutexLock lock(&told_->mu);
-    auto enough = [this, count] { return told_->written.size() >= count; };
+    auto enough = [this, count]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(told_->mu) { return told_->written.size() >= count; };
     told_->mu.AwaitWithTimeout(absl::Condition(&enough), kGenerous);
     return told_->written;
   }
   absl::Status AwaitEnd() {
     absl::MutexLock lock(&told_->mu);
-    auto ended = [this] { return told_->end.has_value(); };
+    auto ended = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(told_->mu) { return told_->end.has_value(); };
     if (!told_->mu.AwaitWithTimeout(absl::Condition(&ended), kGenerous)) return absl::DeadlineExceededError("no end");
     return *told_->end;
   }
