@@ -3,6 +3,7 @@
 #include <atomic>
 #include <string_view>
 #include "absl/status/status.h"
+#include "proto/joining.pb.h"
 #include "server/store/guard/request_guard.h"
 
 namespace keel::server {
@@ -23,7 +24,7 @@ class RollbackGate {
   absl::Status Check(const RequestTerms& terms, const storage::StateStore& state) const;
 
  private:
-  bool HasEndedFence(const Needs& needs, const storage::StateStore& state, uint64_t rollback_index) const;
+  bool HasEndedFence(const Needs& needs, const storage::StateStore& state, const joining::Rollback& last) const;
 
   const IsLockKey is_lock_key_;
   std::atomic<bool> is_due_ = false;

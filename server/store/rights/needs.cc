@@ -1,5 +1,7 @@
 #include "server/store/rights/needs.h"
 
+#include <algorithm>
+
 namespace keel::server {
 namespace {
 
@@ -21,19 +23,20 @@ void AddNeeds(const etcdserverpb::DeleteRangeRequest& request, Needs* needs) {
   if (request.prev_kv()) needs->keys.push_back({Access::kRead, request.key(), request.range_end()});
 }
 
-bool AsksThatKeyExists(const etcdserverpb::Compare& compare) {
+bool AsksForAbsence(const etcdserverpb::Compare& compare) {
   using etcdserverpb::Compare;
-  if (compare.target() != Compare::CREATE && compare.target() != Compare::VERSION) return false;
-  const int64_t number = compare.target() == Compare::CREATE ? compare.create_revision() : compare.version();
-  return compare.range_end().empty() && (compare.result() != Compare::EQUAL || number > 0);
+  // At most one of these numbers is set.
+  const int64_t number = std::max({compare.create_revision(), compare.mod_revision(), compare.version()});
+  return compare.target() != Compare::VALUE && compare.target() != Compare::LEASE &&
+         compare.result() == Compare::EQUAL && number == 0;
 }
 
 void AddNeeds(const etcdserverpb::TxnRequest& request, Needs* needs) {
   using etcdserverpb::RequestOp;
   for (const etcdserverpb::Compare& compare : request.compare()) {
-    needs->keys.push_back({Access::kRead, compare.key(), compare.range_end(), AsksThatKeyExists(compare)});
-    needs->takes_lock |=
-        compare.target() == etcdserverpb::Compare::CREATE || compare.target() == etcdserverpb::Compare::VERSION;
+    needs->keys.push_back({Access::kRead, compare.key(), compare.range_end(), !AsksForAbsence(compare)});
+    needs->takes_lock |= AsksForAbsence(compare) || compare.target() == etcdserverpb::Compare::CREATE ||
+                         compare.target() == etcdserverpb::Compare::VERSION;
   }
   for (const auto* branch : {&request.success(), &request.failure()}) {
     for (const RequestOp& op : *branch) {

@@ -100,22 +100,28 @@ class RollbackTest(ZooKeeperCase):
         self.take_over(member, lost)
 
     def test_no_fence_from_before_a_restore_holds(self):
-        def fenced(key, operation):
+        def fenced(key, operation, target="CREATE"):
             connection = member.connect()
-            request = {"compare": [{"key": key, "target": "CREATE", "result": "GREATER", "create_revision": 0}], "success": [operation]}
+            request = {"compare": [{"key": key, "target": target, "result": "GREATER"}], "success": [operation]}
             connection.request("POST", "/v3/kv/txn", json.dumps(request))
             return connection
 
         (member,) = self.begin(1)
         leases = [member.call("lease/grant", TTL=600)["ID"] for _ in range(2)]
         queue = [b64(f"job/{int(lease):x}") for lease in leases]
-        for key, lease in zip([*queue, b64("no-lock")], leases * 2):
-            member.call("kv/put", key=key, lease=lease)
+        for key, lease in zip([*queue, b64("single")], leases * 2):
+            member.call("kv/put", key=key, value=b64("mine"), lease=lease)
+        self.former.key()
         member.do("snapshot", "save", "backup")
         self.restore(member, "snapshot", "restore", "backup", "--advance-revision")
+        began = time.monotonic()
         self.assertTrue(member.start())
-        writes = [fenced(key, {"request_put": {"key": b64("report")}}) for key in queue]
-        self.assertTrue(json.load(fenced(b64("no-lock"), {"request_put": {"key": b64("other")}}).getresponse())["succeeded"])
+        writes = [fenced(key, {"request_put": {"key": b64("report")}}, target) for key, target in zip(queue, ["MOD", "CREATE"])]
+        checked = [{"KV": {"Verb": "check-session", "Key": "job", "Session": self.former.session}}, {"KV": {"Verb": "set", "Key": "report"}}]
+        single = [fenced(b64("single"), {"request_put": {"key": b64("other")}}, "VALUE").getresponse,
+                  lambda: self.former.consul("PUT", "txn", json.dumps(checked))]
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            self.assertEqual(list(pool.map(lambda send: (send().status, time.monotonic() > began + GRACE), single)), [(200, True)] * 2)
         for key, write in zip(queue, writes):
             self.assertTrue(json.load(fenced(key, {"request_delete_range": {"key": key}}).getresponse())["succeeded"])
             self.assertEqual(list(json.load(write.getresponse())), ["header"])

@@ -161,13 +161,17 @@ class TxnRun {
 
 Needs NeedsOf(const consulpb::Txn& txn) {
   Needs needs{.who = Needs::Who::kKeyUser, .kind = Needs::Kind::kRead};
+  bool has_fence = false;
   for (const Operation& op : txn.operations()) {
     const Access access = op.verb() >= Operation::DELETE ? Access::kWrite : Access::kRead;
     const bool is_tree = op.verb() == Operation::GET_TREE || op.verb() == Operation::DELETE_TREE;
     needs.Add(is_tree ? NeedsOfPrefix(access, kKvPrefix + op.key()) : NeedsOfKey(access, kKvPrefix + op.key()));
     needs.takes_lock |= op.verb() == Operation::LOCK;
     needs.stores |= op.verb() >= Operation::SET && op.verb() != Operation::UNLOCK;
+    has_fence |= op.verb() == Operation::CHECK_SESSION || op.verb() == Operation::CHECK_INDEX;
   }
+  // A restore can give a lock back to a former holder, so a fenced write waits as an acquisition does.
+  needs.takes_lock |= has_fence && needs.kind == Needs::Kind::kChange;
   return needs;
 }
 
