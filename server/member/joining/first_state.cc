@@ -1,7 +1,7 @@
 #include "server/member/joining/first_state.h"
 
+#include <algorithm>
 #include <filesystem>
-#include <vector>
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
@@ -26,14 +26,27 @@ absl::Status CheckMayBeginEmpty(const Config& config) {
       ", or with --form-empty to begin without data"));
 }
 
-// Returns the revision that the newest cluster in the archive has reached. An archive that cannot be read counts as
+archive::Moment LastMomentOf(const archive::History& history) {
+  archive::Moment last;
+  for (const archive::ArchiveFile& file : history.files) {
+    if (file.is_usable() && file.header.last.time >= last.time) last = file.header.last;
+  }
+  return last;
+}
+
+// Returns the cluster that has written last. One that was founded later may have been given up for it again.
+// REQUIRES: the catalog has a history.
+const archive::History& LastInUse(const archive::Catalog& catalog) {
+  return *std::ranges::max_element(catalog.histories, {}, [](const auto& each) { return LastMomentOf(each).time; });
+}
+
+// Returns the revision that the last cluster in the archive has reached. An archive that cannot be read counts as
 // empty, because its loss may be the reason for restoring a backup.
 int64_t ArchivedRevision(const Config& config) {
   if (config.archive_dir.empty() || config.archive_dir == config.restore_from) return 0;
   const absl::StatusOr<archive::Catalog> catalog = ListArchive(config.archive_dir, archive::Checked::kHeader);
   if (!catalog.ok() || catalog->histories.empty()) return 0;
-  const std::vector<archive::Window> windows = archive::CoverageOf(catalog->histories.back()).windows;
-  return windows.empty() ? 0 : windows.back().to.position.revision;
+  return LastMomentOf(LastInUse(*catalog)).position.revision;
 }
 
 absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
@@ -43,8 +56,14 @@ absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
   KEEL_ASSIGN_OR_RETURN(const archive::Catalog catalog, ListArchive(options.file, archive::Checked::kHeader));
   if (is_bucket && catalog.histories.empty()) return RestoreSnapshot(options);  // The URL may name a backup.
   ArchiveRestoreOptions newest{.archive_dir = options.file, .member = options};
-  if (!catalog.histories.empty()) newest.selection.history = absl::StrCat(absl::Hex(catalog.histories.back().id));
+  if (!catalog.histories.empty()) newest.selection.history = absl::StrCat(absl::Hex(LastInUse(catalog).id));
+  if (catalog.histories.size() > 1) {
+    KEEL_LOG_WARN(
+        "the archive holds several clusters, which `keelctl archive status` lists; taking the one that wrote last",
+        {{"history", newest.selection.history}});
+  }
   KEEL_ASSIGN_OR_RETURN(const RestoredFromArchive restored, RestoreFromArchive(newest));
+  if (!restored.warning.empty()) KEEL_LOG_WARN(restored.warning, {{"restore-from", options.file}});
   return restored.member;
 }
 

@@ -231,6 +231,26 @@ class ConsentTest(OutageCase):
         self.launch(a)
         self.assertTrue(self.has(a))
 
+    def test_a_restore_passes_over_a_later_cluster_that_was_given_up(self):
+        def archive(key):
+            self.launch(a)
+            revision = a.call("kv/put", key=b64(key))["header"]["revision"]
+            self.wait(lambda: f"revision {revision} " in run(KEELCTL, "archive", "status", "archive").text)
+            kill(a)
+
+        (a,) = self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1)
+        archive("early")
+        a.set("--restore-from=archive")
+        os.rename(a.name, "late volume")
+        archive("given up")
+        lose(a)
+        os.rename("late volume", a.name)
+        archive("kept")
+        lose(a)
+        self.launch(a)
+        self.assertTrue(self.has(a))
+        self.says(a, "the archive holds several clusters")
+
     def test_the_archive_is_weighed_and_later_writes_outlive_a_recovery(self):
         a, b, c = self.launch(*self.members(3, *QUICK, "--recover-file=token", "--archive-dir=archive", "--archive-interval=100ms"))
         c.stop()

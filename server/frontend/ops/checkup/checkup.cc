@@ -141,7 +141,8 @@ class Examination {
       } else if (set_aside > 0 || (repaired > absl::UnixEpoch() && facts_.now - repaired < absl::Hours(1))) {
         Say(Severity::kWarning, "damage",
             absl::StrCat(Named(member), " has recovered from damage, and keeps ", HumanSize(set_aside), " set aside"),
-            set_aside > 0 ? "check its disk, then remove what is named damaged-* in its data directory, log/ and state/"
+            set_aside > 0 ? "check its disk, then remove what is named damaged-* in its data directory, log/ and state/; "
+"after an accepted loss, those files may be the last copy of the lost writes"
                           : "check its disk");
       }
     });
