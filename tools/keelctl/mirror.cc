@@ -22,6 +22,10 @@ constexpr absl::Duration kCommitTimeout = absl::Seconds(30);
 // Of a lease that is looked up at once.
 constexpr absl::Duration kProbeTtl = absl::Seconds(10);
 
+constexpr char kCopyAgain[] =
+    "Copy everything again: start without --rev, and delete the key of --resume if there is one. Delete the earlier "
+    "copy first, or it keeps the keys that the source no longer has";
+
 absl::Status At(const char* where, const absl::Status& status) {
   return status.ok() ? status : absl::Status(status.code(), absl::StrCat(where, ": ", ErrorText(status)));
 }
@@ -88,6 +92,12 @@ absl::StatusOr<int64_t> Mirror::StoredPosition() {
                                                    "', not a revision: delete it to copy "
                                                    "everything again"));
   }
+  const auto now = source_.kv().Get(options_.prefix, {.prefix = true, .count_only = true});
+  if (!now.ok()) return At("source", now.status());
+  if (position > now->header.revision) {
+    return absl::FailedPreconditionError(absl::StrCat("the copy has reached revision ", position, ", but the source only ",
+                                                      now->header.revision, ": it was restored, or is another one. ", kCopyAgain));
+  }
   return position;
 }
 
@@ -123,8 +133,7 @@ absl::Status Mirror::Follow(int64_t from_revision, const std::function<bool()>& 
       return absl::Status(response.status().code(),
                           absl::StrCat("source: ", ErrorText(response.status()),
                                        watcher->compact_revision() > 0
-                                           ? ": it has compacted what comes next. Copy everything again: start without "
-                                             "--rev, and delete the key of --resume if there is one"
+                                           ? absl::StrCat(": it has compacted what comes next. ", kCopyAgain)
                                            : ""));
     }
     // All events of a revision come in one response; each revision is one transaction there.

@@ -1,5 +1,7 @@
 #include "server/layers/discovery/objects.h"
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
@@ -40,6 +42,9 @@ class KeysAndInstances final : public LayerObjects {
   absl::Status Describe(objects::KeyReader& keys, const records::Pair& pair, int64_t revision,
                         api::Object* object) const override {
     if (pair.lease != 0) return absl::OkStatus();  // A client of etcd's protocol has taken the key over.
+    // The holders of a semaphore are listed in this key, which no session locks.
+    if (pair.key.ends_with("/.lock") && absl::StrContains(absl::AsciiStrToLower(pair.value), "\"holders\""))
+      object->set_tie(api::Object::CLIENT);
     const std::string side_key = kSidePrefix + pair.key.substr(kKvPrefixBytes);
     absl::StatusOr<consulpb::Entry> found = LoadPart<consulpb::Entry>(keys, side_key, revision);
     // A namespace can keep a key's history for longer than that of its flags. The present flags then stay.

@@ -16,12 +16,18 @@ bool IsPlaceInLock(const api::Object& object) {
   return object.tie() == api::Object::FREE && LockNameOf(object.key(), object.lease()).has_value();
 }
 
+// Any leased key may be a lock of a client's own making, unless it has existed without a lease.
+bool HasNewHolder(const UndoStep& step) {
+  const int64_t lease = step.now().lease();
+  return lease != 0 && lease != step.past().lease() && (!step.has_past() || step.past().lease() != 0);
+}
+
 UndoStep::Verdict Decide(const UndoStep& step, const api::UndoRules& rules) {
   const api::Object& past = step.past();
   const api::Object& now = step.now();
   // An undo must neither take a lock from its holder, nor give it back to one that has released it.
   const bool is_tied = past.tie() == api::Object::CLIENT || now.tie() != api::Object::FREE || IsPlaceInLock(now) ||
-                       (IsPlaceInLock(past) && !step.drops_lease());
+                       IsPlaceInLock(past) || HasNewHolder(step);
   if (!step.has_past()) {
     if (!rules.delete_new()) return UndoStep::KEEP_NEW;
     return is_tied ? UndoStep::SKIP_TIED : UndoStep::DELETE;

@@ -33,6 +33,11 @@ def fill(server, prefix, count, value="v"):
         assert server.call("kv/txn", success=puts).get("succeeded")
 
 
+def do_all(server, commands):
+    for command in commands.split(";"):
+        server.do(*command.split())
+
+
 def revision(server):
     return int(server.call("kv/range", key=b64("x"))["header"]["revision"])
 

@@ -10,7 +10,7 @@ import urllib.request
 from harness import KEELCTL, Case, b64, eventually, read, released
 from kazoo.client import KazooClient
 from kazoo.security import make_acl
-from moving import ETCD, MoveCase, revision
+from moving import ETCD, MoveCase, do_all, revision
 
 
 def consul(server, path, body=None, method=None):
@@ -173,6 +173,22 @@ class Objects(LayerCase):
         client.delete("/shop/a")
         client.create("/shop/a", ephemeral=True)
         self.assertRegex(server.do(*undo, "--overwrite", "-y"), 'skip +"/shop/a": .*ephemeral')
+
+    def test_no_option_takes_or_revives_a_lock_of_any_form(self):
+        server = self.layered()
+        for lease in 1, 2, 3:
+            server.call("lease/grant", ID=lease, TTL=600)
+        do_all(server, "put /single a --lease=1; put /queue/3 a --lease=3; put /plain a")
+        moment = revision(server)
+        do_all(server, "put /single b --lease=2; put /new b --lease=2; lease revoke 3; put /plain b --lease=2")
+        consul(server, "kv/slots/.lock", {"Limit": 2, "Holders": {"session": True}})
+        said = server.do("undo", "/", f"--to-revision={moment}", "--overwrite", "--delete-new", "--drop-ended-leases", "-y")
+        self.assertRegex(said, '(?s)overwrite "/plain".*4 keys skipped as part of a session.*changed 1 of 1')
+
+    def test_a_mirror_does_not_resume_beyond_its_source(self):
+        source, copy = self.started(), self.started()
+        copy.do("put", "position", "9")
+        self.assertIn("has reached revision 9", source.ctl("make-mirror", "--resume=position", copy.url).text)
 
     def test_only_root_writes_nodes_and_only_sound_ones(self):
         def write(token="", key="/keel/zookeeper/nodes//n", details=b"\0" * 5, kind=0):

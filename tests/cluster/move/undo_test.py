@@ -7,17 +7,12 @@ import subprocess
 
 from backups import new_identity
 from harness import KEELCTL, Case, b64, eventually, on_terminal
-from moving import fill, revision
+from moving import do_all, fill, revision
 
 
 def pairs(server, prefix="p/"):
     words = server.do("get", "--prefix", prefix).split()
     return dict(zip(words[::2], words[1::2]))
-
-
-def do_all(server, commands):
-    for command in commands.split(";"):
-        server.do(*command.split())
 
 
 def sampled_time(server):
