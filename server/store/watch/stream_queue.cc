@@ -11,8 +11,12 @@
 namespace keel::server {
 namespace {
 
-// So much of several revisions may travel together.
-constexpr size_t kJoinedBytesMax = 64u << 10;
+// So much of several revisions may always travel together.
+constexpr size_t kJoinedBytes = 64u << 10;
+// A reader grants the window for a whole message at once, so large events flow better in larger messages. Their number
+// is bounded too, because their previous pairs are not weighed.
+constexpr size_t kJoinedBytesMax = 1u << 20;
+constexpr size_t kJoinedEventsMax = 256;
 // A revision is shared unless it weighs more than so many times what is wanted of it. Limits count what is wanted.
 constexpr size_t kSharedPerWantedMax = 4;
 
@@ -81,7 +85,7 @@ void EventBatch::Append(EventBatch&& later) {
   parts.insert(parts.end(), std::make_move_iterator(later.parts.begin()), std::make_move_iterator(later.parts.end()));
 }
 
-bool StreamQueue::Push(EventBatch&& batch, Place* place) {
+bool StreamQueue::Push(EventBatch&& batch, Place* place, size_t share_bytes) {
   absl::MutexLock lock(&mu_);
   if (closed_) return true;  // Nobody will miss it.
   if (bytes_ != 0 && bytes_ + batch.bytes > bytes_max_) {
@@ -91,7 +95,8 @@ bool StreamQueue::Push(EventBatch&& batch, Place* place) {
   const bool waits = *place >= first_ && *place > sealed_;
   if (waits && bytes_ > backlog_bytes_) {
     auto& last = std::get<EventBatch>(messages_[*place - first_]);
-    if (last.bytes + batch.bytes <= kJoinedBytesMax) {
+    const size_t wanted = last.events + batch.events <= kJoinedEventsMax ? share_bytes : 0;
+    if (last.bytes + batch.bytes <= std::clamp(wanted, kJoinedBytes, kJoinedBytesMax)) {
       bytes_ += batch.bytes;
       events_ += batch.events;
       last.Append(std::move(batch));
@@ -183,6 +188,14 @@ size_t StreamQueue::answers() const {
 size_t StreamQueue::events() const {
   absl::MutexLock lock(&mu_);
   return events_;
+}
+
+absl::Time StreamQueue::due() const {
+  absl::MutexLock lock(&mu_);
+  for (const QueuedMessage& message : messages_) {
+    if (const auto* batch = std::get_if<EventBatch>(&message)) return batch->due;
+  }
+  return absl::InfiniteFuture();
 }
 
 bool StreamQueue::closed() const {

@@ -34,6 +34,7 @@ struct EventBatch {
   absl::InlinedVector<Part, 1> parts;  // Not empty; by revision, ascending.
   size_t bytes = 0;
   size_t events = 0;
+  absl::Time due;  // As in Watcher, for the first event.
 
   void Add(const storage::RevisionEventsPtr& revision, EventSelection selection);
   // What follows `this`, of the same watcher.
@@ -63,8 +64,8 @@ class StreamQueue {
       : bytes_max_(bytes_max), backlog_bytes_(backlog_bytes), ready_(std::move(ready)) {}
 
   // False: no room; `batch` is untouched, and the next Pop that makes room says so. A batch always fits an empty queue.
-  // `place` is the watcher's.
-  bool Push(EventBatch&& batch, Place* place);
+  // `place` is the watcher's. `share_bytes` is this stream's share of the memory for messages on their way.
+  bool Push(EventBatch&& batch, Place* place, size_t share_bytes);
   void Push(etcdserverpb::WatchResponse answer);
   // As if a batch had been refused, unless there is room again: then false.
   bool AwaitRoom();
@@ -88,6 +89,8 @@ class StreamQueue {
   // Queued responses without events.
   size_t answers() const;
   size_t events() const;
+  // Returns since when the next events are due, or the infinite future if none wait.
+  absl::Time due() const;
   bool closed() const;
 
  private:

@@ -161,6 +161,7 @@ void WatchHubImpl::CreateWatcher(WatchStreamImpl* stream, const WatchCreateReque
   watcher->spec = spec;
   watcher->ticket = std::move(ticket);
   watcher->stream = stream;
+  watcher->due = clock_.Now();
   watcher->serial = next_serial_++;
   watcher->next = spec->start.value() == 0 ? current + 1 : spec->start;
   state.watchers.emplace(spec->id, watcher);
@@ -264,7 +265,8 @@ void WatchHubImpl::Block(Watcher* watcher) {
 
 bool WatchHubImpl::Deliver(Watcher* watcher, EventBatch&& batch) {
   const auto events = static_cast<int64_t>(batch.events);
-  if (!watcher->stream->queue().Push(std::move(batch), &watcher->place)) {
+  batch.due = watcher->due;
+  if (!watcher->stream->queue().Push(std::move(batch), &watcher->place, options_.history_bytes_max / streams_.size())) {
     Block(watcher);
     return false;
   }
@@ -283,6 +285,7 @@ void WatchHubImpl::Unblock(WatchStreamImpl* stream) {
 
 void WatchHubImpl::Publish(const std::vector<storage::RevisionEventsPtr>& revisions) {
   std::vector<std::function<void()>> direct_senders;
+  const absl::Time now = clock_.Now();
   absl::ReleasableMutexLock lock(&mu_);
   if (stopped_) return;
   for (const storage::RevisionEventsPtr& revision : revisions) {
@@ -312,6 +315,7 @@ void WatchHubImpl::Publish(const std::vector<storage::RevisionEventsPtr>& revisi
       batch.header = revision->revision;
       batch.Add(revision, std::exchange(watcher->publishing, {}));
       watcher->next = revision->revision;
+      watcher->due = now;
       if (Deliver(watcher, std::move(batch))) watcher->next = revision->revision + 1;
     }
   }
@@ -330,6 +334,7 @@ void WatchHubImpl::OnStateReplaced() {
     for (auto& [id, watcher] : stream->state().watchers) {
       if (watcher->state != Watcher::State::kSynced) continue;
       watcher->next = std::max(watcher->next, reached);
+      watcher->due = clock_.Now();
       if (watcher->next <= published_) MakeLagging(watcher);
     }
   }
@@ -389,7 +394,11 @@ void WatchHubImpl::ScheduleTick(WatchStreamImpl* stream) {
 WatchHub::Stats WatchHubImpl::stats() const {
   absl::MutexLock lock(&mu_);
   Stats stats = stats_;
-  for (const auto& [serial, stream] : streams_) stats.pending_events += static_cast<int64_t>(stream->queue().events());
+  const absl::Time now = clock_.Now();
+  for (const auto& [serial, stream] : streams_) {
+    stats.pending_events += static_cast<int64_t>(stream->queue().events());
+    stats.delay = std::max(stats.delay, now - stream->queue().due());
+  }
   return stats;
 }
 

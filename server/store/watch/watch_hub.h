@@ -108,6 +108,7 @@ class WatchHub {
     int64_t lagging_watchers = 0;
     int64_t events_total = 0;    // Queued to be sent, ever.
     int64_t pending_events = 0;  // Of these, not taken by their streams yet.
+    absl::Duration delay;        // How long the next event of the slowest stream has waited.
   };
   virtual Stats stats() const = 0;
 };

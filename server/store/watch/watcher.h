@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "absl/container/inlined_vector.h"
+#include "absl/time/time.h"
 #include "storage/event.h"
 #include "storage/revision.h"
 #include "storage/state/hidden_prefixes.h"
@@ -96,6 +97,7 @@ struct Watcher {
   uint64_t serial = 0;                // Order of creation in the hub.
   State state = State::kGone;
   storage::Revision next;
+  absl::Time due;             // When its last event was published; while it lags, when it fell behind.
   uint64_t place = 0;         // In its stream's queue: StreamQueue::Place.
   bool quiet = true;          // No events since the last progress tick.
   EventSelection publishing;  // Scratch of WatchHub::Publish.

@@ -27,6 +27,10 @@ constexpr size_t kStatusTextMax = 2048;
 constexpr size_t kOutputBytes = 128u << 10;
 // The next part of a tail is produced while the last bytes of the previous one are sent.
 constexpr size_t kPartLowWaterBytes = 512u << 10;
+// Two-way streams, which carry events and renewals, get a connection's window before other answers do. Otherwise the
+// small answers to a client's writes pass the large events of those writes, and it writes faster than it can watch. A
+// stream that is not read runs out of its own window, and holds up nothing. An answer yields for at most these bytes.
+constexpr size_t kYieldedBytesMax = 1u << 20;
 
 // Of small answers, which no budget counts, that a client may leave unread before it gets no others; and so many
 // refusals, or frames that are of no open call, before it is sent away.
@@ -56,6 +60,12 @@ std::string StatusText(const absl::Status& status) {
   return PercentEncode(ToStd(status.message()).substr(0, kStatusTextMax));
 }
 
+// Calls of one urgency take turns: by default the oldest is sent to its end first, however large it is.
+void SetUrgency(nghttp2_session* session, int32_t call, uint32_t urgency) {
+  const nghttp2_extpri takes_turns = {.urgency = urgency, .inc = 1};
+  nghttp2_session_change_extpri_stream_priority(session, call, &takes_turns, 0);
+}
+
 bool IsGrpc(std::string_view content_type) {
   if (!content_type.starts_with(kContentType)) return false;
   content_type.remove_prefix(kContentType.size());
@@ -78,9 +88,7 @@ struct RpcSession::Callbacks {
     auto stream = std::make_unique<Stream>(frame->hd.stream_id, self.options_.message_bytes_max);
     nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, stream.get());
     self.streams_.emplace(frame->hd.stream_id, std::move(stream));
-    // Answers take turns: by default the oldest is sent to its end first, however large it is.
-    const nghttp2_extpri takes_turns = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
-    nghttp2_session_change_extpri_stream_priority(session, frame->hd.stream_id, &takes_turns, 0);
+    SetUrgency(session, frame->hd.stream_id, NGHTTP2_EXTPRI_DEFAULT_URGENCY);
     return 0;
   }
 
@@ -191,6 +199,7 @@ struct RpcSession::Callbacks {
     self.out_->append(Text(header, kFrameHeaderBytes));
     self.ChangeOutgoing(stream, [&](OutgoingBytes* outgoing) { outgoing->MoveTo(self.out_, size); });
     stream->looks = 0;
+    self.bytes_since_promotion_ += size;
     self.RequestPart(stream);
     if (stream->room != nullptr && stream->room->Give(static_cast<int64_t>(size))) {
       self.Tell(Event::Kind::kRoom, *stream);
@@ -345,7 +354,9 @@ void RpcSession::OnRequest(Stream* stream) {
                   absl::UnimplementedError(absl::StrCat("grpc: Decompressor is not installed for grpc-encoding \"",
                                                         stream->encoding, "\"")));
   }
-  if (stream->method->client_streams) TellCall(stream, {});
+  if (!stream->method->client_streams) return;
+  SetUrgency(session_, stream->id, NGHTTP2_EXTPRI_URGENCY_HIGH);
+  TellCall(stream, {});
 }
 
 void RpcSession::OnData(Stream* stream, std::string_view bytes) {
@@ -565,6 +576,12 @@ void RpcSession::SayGoodbye() {
 
 absl::Status RpcSession::TakeOutput(std::string* out) {
   out_ = out;
+  if (bytes_since_promotion_ >= kYieldedBytesMax) {
+    bytes_since_promotion_ = 0;
+    for (const auto& [call, stream] : streams_) {
+      if (!stream->outgoing.empty() || stream->finish.has_value()) SetUrgency(session_, call, NGHTTP2_EXTPRI_URGENCY_HIGH);
+    }
+  }
   while (out->size() < kOutputBytes) {
     const uint8_t* bytes = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &bytes);

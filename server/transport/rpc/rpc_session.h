@@ -184,6 +184,7 @@ class RpcSession {
   int turned_down_ = 0;            // Streams that were refused for them.
   std::vector<std::string> read_;  // Used while data are taken.
   std::vector<Event> events_;
+  size_t bytes_since_promotion_ = 0;  // Sent since the waiting answers last became as urgent as two-way streams.
   std::string* out_ = nullptr;  // While output is taken.
 };
 

@@ -317,6 +317,7 @@ class MetricsImpl final : public Metrics {
     add("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of live state, estimated.");
     add("etcd_mvcc_db_open_read_transactions", "Views of the state that reads hold.");
     add("etcd_debugging_mvcc_pending_events_total", "Events that wait to be sent to watchers.");
+    add("keel_watch_delay_seconds", "Seconds that the next event of the slowest watch stream has waited to be sent.");
     add("etcd_debugging_mvcc_keys_total", "Live keys.");
     add("etcd_debugging_mvcc_current_revision", "The revision of the keyspace.");
     add("etcd_debugging_mvcc_compact_revision", "The revision below which history is gone.");
@@ -391,6 +392,7 @@ class MetricsImpl final : public Metrics {
     Set("etcd_debugging_mvcc_watcher_total", static_cast<double>(watch.watchers));
     Set("etcd_debugging_mvcc_slow_watcher_total", static_cast<double>(watch.lagging_watchers));
     Set("etcd_debugging_mvcc_pending_events_total", static_cast<double>(watch.pending_events));
+    Set("keel_watch_delay_seconds", absl::ToDoubleSeconds(watch.delay));
     Follow(*watch_events_, static_cast<double>(watch.events_total));
 
     server_id_.Add({{"server_id", absl::StrCat(absl::Hex(member.member_id))}}).Set(1);

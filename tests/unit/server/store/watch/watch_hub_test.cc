@@ -685,7 +685,7 @@ std::string Revisions(const std::optional<etcdserverpb::WatchResponse>& response
 }
 
 TEST_F(WatchHubTest, WhatWaitsInAStreamThatHasFallenBehindIsJoinedByLaterEvents) {
-  Open();
+  Open({.history_bytes_max = 64 << 10});
   StreamReader s(hub_.get());
   for (int i = 0; i < 3; ++i) s->Create(WatchArgs{.key = "k"}.Request());
   for (int i = 0; i < 3; ++i) s.TryNext();
@@ -705,6 +705,22 @@ TEST_F(WatchHubTest, WhatWaitsInAStreamThatHasFallenBehindIsJoinedByLaterEvents)
   Put("k", "6");
   Put("k", "7");  // It has caught up: one response for each revision, again.
   EXPECT_EQ(Revisions(s.TryNext()), "id=0 rev=6: 6");
+}
+
+TEST_F(WatchHubTest, LargeEventsThatWaitTravelTogetherAndTheirDelayIsReported) {
+  Open();
+  StreamReader s(hub_.get());
+  s->Create(WatchArgs{.key = "k"}.Request());
+  s.TryNext();
+  for (int i = 0; i < 4; ++i) {
+    Put("k", std::string(300 << 10, 'v'));
+    clock_.Advance(absl::Seconds(1));
+  }
+  EXPECT_EQ(hub_->stats().delay, absl::Seconds(4));
+  EXPECT_EQ(Revisions(s.TryNext()), "id=0 rev=4: 2 3 4");
+  EXPECT_EQ(hub_->stats().delay, absl::Seconds(1));
+  EXPECT_EQ(Revisions(s.TryNext()), "id=0 rev=5: 5");
+  EXPECT_EQ(hub_->stats().delay, absl::ZeroDuration());
 }
 
 TEST_F(WatchHubTest, NothingJoinsWhatStandsBeforeAnAnswer) {

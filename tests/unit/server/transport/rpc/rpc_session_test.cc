@@ -147,6 +147,19 @@ class RpcSessionTest : public ::testing::Test {
 };
 
 // gRPC's C core sends such a reset for a call that is cancelled before its headers have left.
+TEST_F(RpcSessionTest, AnAnswerYieldsToATwoWayStreamButNotForEver) {
+  const nghttp2_settings_entry wide = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 16 << 20};
+  nghttp2_submit_settings(client_, NGHTTP2_FLAG_NONE, &wide, 1);
+  const int32_t stream = Submit("", "/a.B/Both");
+  const int32_t call = Submit("");
+  Exchange();
+  session_->Send(stream, Payload(std::string(4 << 20, 'e')), nullptr);
+  session_->Finish(call, absl::OkStatus(), Payload(std::string("answer")));
+  Exchange();
+  EXPECT_GE(answered_.find("answer"), 1u << 20);
+  EXPECT_LT(answered_.find("answer"), 2u << 20);
+}
+
 TEST_F(RpcSessionTest, AResetOfAStreamThatNeverBeganIsIgnored) {
   Exchange();
   for (size_t piece_bytes = 1; piece_bytes <= 100; ++piece_bytes) {
