@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import unittest
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -33,12 +34,29 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--data", help="a directory on the disk to measure")
     parser.add_argument("--out", type=Path, default=ROOT / "build/bench/loads.jsonl", help="gets every round's figures")
     parser.add_argument("--report", type=Path, help="measure nothing, and print the tables of this file of figures")
+    parser.add_argument("--guard", action="store_true",
+                        help="compare with the last release in five minutes, and fail if a figure is worse beyond noise")
+    if parser.parse_args().guard:
+        parser.set_defaults(only=["crowded", "gateway"], rounds=tables.ROUNDS_TO_JUDGE)
     options = parser.parse_args()
+    if options.guard and options.rounds < tables.ROUNDS_TO_JUDGE:
+        parser.error(f"--guard needs {tables.ROUNDS_TO_JUDGE} rounds to tell a loss from noise")
     if options.rounds < 1 or options.scale <= 0:
         parser.error("--rounds and --scale must be above 0")
     if options.report is None and shutil.which("go") is None:
         parser.error("go is not in PATH; install it")
     return options
+
+
+def _last_release(folder: Path) -> Path:
+    harness = importlib.import_module("harness")
+    version = list(harness.RELEASES)[-1]
+    (folder / f"keeld-{version}").unlink(missing_ok=True)
+    try:
+        with contextlib.chdir(folder):
+            return Path(harness.released("keeld", version))
+    except unittest.SkipTest:
+        sys.exit(f"bench-loads: keeld {version} is not at hand; name it with --peer")
 
 
 def _systems(keeld: Path, peer: Path | None) -> list[Any]:
@@ -66,7 +84,7 @@ def _record(options: argparse.Namespace) -> None:
     if options.bin is None:
         subprocess.run([ROOT / "scripts/build", "release", "keeld", "keelctl"], check=True)
     build = (options.bin or ROOT / "build/release").resolve()
-    systems = _systems(build / "tools/keeld/keeld", options.peer)
+    systems = _systems(build / "tools/keeld/keeld", options.peer or (_last_release(build) if options.guard else None))
     options.out.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="keel-loads-", dir=options.data) as data, options.out.open("w") as out:
         place = Place(build / "keel-loads", build / "tools/keelctl/keelctl", Path(data), options.scale)
@@ -81,9 +99,12 @@ def main() -> None:
     try:
         if options.report is None:
             _record(options)
-        print(tables.render([json.loads(line) for line in (options.report or options.out).read_text().splitlines()]))
+        report = tables.render([json.loads(line) for line in (options.report or options.out).read_text().splitlines()])
     except (OSError, subprocess.CalledProcessError) as error:
         sys.exit(f"bench-loads: {error}")
+    print(report)
+    if options.guard and tables.WORSE in report:
+        sys.exit("bench-loads: the marked figures are worse than the last release's")
 
 
 if __name__ == "__main__":

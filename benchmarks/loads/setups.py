@@ -33,6 +33,11 @@ SETUPS = (
                    Row("10,000 pods, 300/s", 300, 30, counts_bytes=True),
                    Row("10,000 pods, 1,000/s", 1000, 14, counts_bytes=True),
                    Row("10,000 pods, saturated", SATURATION, 14, counts_bytes=True))),
+    # A light load leaves the client's windows small, and then events are most likely to fall behind.
+    Setup("crowded", (Row("200 in flight, 300/s", 300, 5),
+                      Row("200 in flight, 1,000/s", 1000, 5),
+                      Row("200 in flight, saturated", SATURATION, 10, counts_bytes=True)), ("-in-flight=200",)),
+    Setup("narrow", (Row("windows of 200 KB, saturated", SATURATION, 5),), ("-in-flight=200", "-window=200000")),
     Setup("many-pods", (Row("100,000 pods, 300/s", 300, 5),
                         Row("100,000 pods, saturated", SATURATION, 32, counts_bytes=True)), count=100_000),
     Setup("opaque", (Row("incompressible values, saturated", SATURATION, 14, counts_bytes=True),), ("-opaque",)),

@@ -6,11 +6,14 @@ from typing import Any
 from setups import SETUPS
 
 Run = dict[str, Any]
-SPEED = {"per_second": "a second", "p50_ms": "p50, ms", "p99_ms": "p99, ms", "event_p99_ms": "event's p99, ms",
-         "list_p50_ms": "list, ms", "cpu_us": "CPU, µs each"}
+SPEED = {"per_second": "a second", "p50_ms": "p50, ms", "p99_ms": "p99, ms", "event_p50_ms": "event's p50, ms",
+         "event_p99_ms": "event's p99, ms", "list_p50_ms": "list, ms", "cpu_us": "CPU, µs each"}
 SPACE = {"written_kb": "written, KB each", "state_mib": "state, MiB", "directory_mib": "with the log, MiB",
          "resident_mib": "resident, MiB", "anonymous_mib": "anonymous, MiB"}
 COUNTS_BYTES = {row.title for setup in SETUPS for row in setup.rows if row.counts_bytes}
+WORSE = " WORSE"
+NOISE = 1.1
+ROUNDS_TO_JUDGE = 5  # Of two equal systems, one loses so many rounds in a row once in 32 times.
 
 
 def _number(value: float) -> str:
@@ -24,13 +27,20 @@ def _figure(rounds: list[Run], name: str) -> float:
     return statistics.median(values)
 
 
+def _is_worse(own: list[Run], peer: list[Run], name: str) -> bool:
+    """Returns whether the first system has lost every round, and by more than a tenth in all."""
+    high, low = (peer, own) if name == "per_second" else (own, peer)
+    lost = [one[name] > other[name] for one, other in zip(high, low, strict=False)]
+    return len(lost) >= ROUNDS_TO_JUDGE and all(lost) and _figure(high, name) > NOISE * _figure(low, name)
+
+
 def _cell(rounds: list[Run], name: str, systems: list[str]) -> str:
     by_system = [[each for each in rounds if each["system"] == system and name in each] for system in systems]
     if not all(by_system) or (name == "written_kb" and rounds[0]["row"] not in COUNTS_BYTES):
         return ""
     figures = [_figure(each, name) for each in by_system]
     ratio = f" (**{figures[0] / figures[-1]:.2f}**)" if len(figures) > 1 and figures[-1] else ""
-    return " / ".join(map(_number, figures)) + ratio
+    return " / ".join(map(_number, figures)) + ratio + (WORSE if _is_worse(by_system[0], by_system[-1], name) else "")
 
 
 def _table(head: list[str], rows: list[list[str]]) -> str:

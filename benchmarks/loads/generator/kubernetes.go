@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 )
 
 const (
@@ -47,6 +48,9 @@ func newKubernetes(addresses []string) *kubernetes {
 	k := &kubernetes{}
 	for _, address := range addresses {
 		config := clientv3.Config{Endpoints: []string{address}, TLS: clientTLS(), Logger: zap.NewNop()}
+		if *window > 0 {
+			config.DialOptions = []grpc.DialOption{grpc.WithInitialWindowSize(int32(*window)), grpc.WithInitialConnWindowSize(int32(*window))}
+		}
 		k.clients = append(k.clients, must(clientv3.New(config)))
 	}
 	k.eventLease = must(k.client().Grant(context.Background(), 3600)).ID

@@ -25,6 +25,7 @@ var (
 	count     = flag.Int("count", 10000, "pods, or Patroni clients")
 	inFlight  = flag.Int("in-flight", 128, "operations that may be under way at once")
 	watchers  = flag.Int("watchers", 1, "watchers of each prefix at each member")
+	window    = flag.Int("window", 0, "fixed HTTP/2 windows in bytes, instead of those that the client chooses")
 	opaque    = flag.Bool("opaque", false, "store random bytes, as an API server that encrypts its objects does")
 	relays    = flag.String("relay", "", "run no load, and relay connections instead: FROM=TO,...")
 	delay     = flag.Duration("delay", 5*time.Millisecond, "what a relay adds in each direction, or -slow-syncs to each sync")

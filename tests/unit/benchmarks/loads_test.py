@@ -36,6 +36,14 @@ class LoadsTest(unittest.TestCase):
         self.assertIn("| 1.0 / 2.0 (**0.50**) |", speed)
         self.assertIn("| 4.0 / 2.0 (**2.00**) |", space)
 
+    def test_the_guard_fails_only_for_a_loss_beyond_noise(self):
+        for name, values, is_worse in (("p50_ms", [120] * 5, True), ("p50_ms", [105] * 5, False), ("p50_ms", [200] * 4 + [90], False),
+                                       ("per_second", [120] * 5, False), ("per_second", [80] * 5, True)):
+            rounds = [{"row": "r", "system": system, name: value} for own in values for system, value in (("a", own), ("b", 100))]
+            self.figures.write_text("\n".join(map(json.dumps, [{"systems": ["a", "b"]}, *rounds])))
+            judged = subprocess.run([ROOT / "scripts/bench-loads", "--guard", f"--report={self.figures}"], capture_output=True, check=False)
+            self.assertEqual((judged.returncode, b"WORSE" in judged.stdout), (is_worse, is_worse), (name, values))
+
     def test_each_kind_of_load_gets_its_answers_and_events(self):
         if shutil.which("go") is None:
             self.skipTest("no go in PATH")
