@@ -178,4 +178,9 @@ Publisher PublisherOf(std::string_view key, std::string_view value, int64_t leas
   return is_catalog || is_marked ? Publisher::kInstance : Publisher::kNobody;
 }
 
+bool IsMembersEndpoint(std::string_view key, std::string_view value, int64_t lease) {
+  return PublisherOf(key, value, lease) == Publisher::kMembers ||
+         value == EncodeLeavingEndpoint(AddressInSlot(key.substr(key.rfind('/') + 1)));
+}
+
 }  // namespace keel::records

@@ -76,5 +76,7 @@ bool NamesRegistration(std::string_view value, const std::string& node, const st
 // Says who keeps a key up to date, if the key is one of an instance's three.
 enum class Publisher { kNobody, kInstance, kMembers };
 Publisher PublisherOf(std::string_view key, std::string_view value, int64_t lease);
+// Returns whether the members have written an endpoint key, which may say that it is leaving. Apply calls both.
+bool IsMembersEndpoint(std::string_view key, std::string_view value, int64_t lease);
 
 }  // namespace keel::records

@@ -170,8 +170,16 @@ class PoolCore {
         instances_(options.vanish_part_max, options.vanish_window, options.retain_max) {}
 
   absl::Status Start(Client& client) {
-    KEEL_ASSIGN_OR_RETURN(cache_, CachedPrefix::Open(client, service_ + "/",
-                                                     {.on_update = [this](const auto& update) { Take(update); }}));
+    // The members publish an instance of Consul or Eureka in lower case. A user may have the right to one spelling only.
+    if (const std::string lower = records::PublishedName(service_); lower != service_) {
+      const absl::Status followed = Follow(client, lower, Writers::kMembers);
+      if (!absl::IsPermissionDenied(followed)) KEEL_RETURN_IF_ERROR(followed);
+    }
+    const absl::Status followed = Follow(client, service_, caches_.empty() ? Writers::kAll : Writers::kClients);
+    if (caches_.empty() || !absl::IsPermissionDenied(followed)) KEEL_RETURN_IF_ERROR(followed);
+    absl::MutexLock lock(&telling_);
+    is_started_ = true;
+    if (options_.on_change != nullptr) options_.on_change(List());
     return absl::OkStatus();
   }
 
@@ -189,20 +197,41 @@ class PoolCore {
     absl::MutexLock lock(&mu_);
     return instances_.is_protecting(Clock::Real().Now());
   }
-  absl::Status WaitUntil(int64_t revision, absl::Time deadline) { return cache_->WaitUntil(revision, deadline); }
-  Watcher::Connection connection() const { return cache_->connection(); }
+  absl::Status WaitUntil(int64_t revision, absl::Time deadline) {
+    for (const auto& cache : caches_) KEEL_RETURN_IF_ERROR(cache->WaitUntil(revision, deadline));
+    return absl::OkStatus();
+  }
+  Watcher::Connection connection() const {
+    const Watcher::Connection first = caches_.front()->connection();
+    return first.status.ok() ? caches_.back()->connection() : first;
+  }
 
  private:
-  void Take(const PrefixUpdate& update) {
+  // Says whose keys count below a prefix.
+  enum class Writers { kAll, kMembers, kClients };
+
+  absl::Status Follow(Client& client, const std::string& name, Writers writers) {
+    const auto take = [this, writers](const PrefixUpdate& update) { Take(update, writers); };
+    KEEL_ASSIGN_OR_RETURN(auto cache, CachedPrefix::Open(client, records::EndpointPrefix(name), {.on_update = take}));
+    caches_.push_back(std::move(cache));
+    return absl::OkStatus();
+  }
+
+  void Take(const PrefixUpdate& update, Writers writers) {
+    const auto counts = [writers](const KeyValue& kv) {
+      return writers == Writers::kAll ||
+             records::IsMembersEndpoint(kv.key, kv.value, kv.lease) == (writers == Writers::kMembers);
+    };
+    absl::MutexLock telling(&telling_);
     std::vector<ServiceInstance> instances;
     {
       absl::MutexLock lock(&mu_);
       const absl::Time now = Clock::Real().Now();
       for (const PrefixChange& change : update.changes) {
-        const std::string name =
-            (change.after != nullptr ? change.after : change.before)->key.substr(service_.size() + 1);
+        const std::string& name = (change.after != nullptr ? change.after : change.before)->key;
         std::optional<ServiceInstance> instance;
-        if (change.after != nullptr) instance = InstanceFromJson(name, change.after->value);
+        if (change.after != nullptr && counts(*change.after))
+          instance = InstanceFromJson(name.substr(service_.size() + 1), change.after->value);
         if (instance) {
           picker_.Reported(instance->address);
           instances_.Put(name, *std::move(instance), now);
@@ -212,15 +241,17 @@ class PoolCore {
       }
       instances = instances_.List(now);
     }
-    if (options_.on_change != nullptr) options_.on_change(instances);
+    if (is_started_ && options_.on_change != nullptr) options_.on_change(instances);
   }
 
   const std::string service_;
   const DiscoverOptions options_;
+  absl::Mutex telling_;  // It keeps the calls of on_change in order.
+  bool is_started_ ABSL_GUARDED_BY(telling_) = false;
   absl::Mutex mu_;
   InstanceSet instances_ ABSL_GUARDED_BY(mu_);
   InstancePicker picker_ ABSL_GUARDED_BY(mu_);
-  std::unique_ptr<CachedPrefix> cache_;  // Last: its thread uses the others.
+  std::vector<std::unique_ptr<CachedPrefix>> caches_;  // Last: their threads use the others.
 };
 
 }  // namespace client

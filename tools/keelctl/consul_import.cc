@@ -7,7 +7,9 @@
 #include "server/layers/discovery/consul/definitions.h"
 #include "server/layers/discovery/model/family.h"
 #include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/maintenance.h"
 #include "server/layers/discovery/model/public_records.h"
+#include "server/layers/discovery/model/registrations.h"
 #include "server/layers/discovery/model/txn.h"
 #include "tools/keelctl/http_get.h"
 #include "tools/keelctl/keel_calls.h"
@@ -127,26 +129,55 @@ class ConsulImporter {
     }
     // Without a check, the instance would outlive its host.
     const std::string id = entry.Object("Service").Text("ID");
-    const auto is_own = [&id](const JsonFields& check) { return check.Text("ServiceID") == id; };
+    const auto is_own = [&id](const JsonFields& check) {
+      return check.Text("ServiceID") == id && check.Text("CheckID") != server::consul::MaintenanceCheckId(id);
+    };
     if (has_agent && std::ranges::none_of(entry.Objects("Checks"), is_own))
       body["Checks"].push_back(
           {{"CheckID", "imported:" + id}, {"Name", "Imported"}, {"ServiceID", id}, {"Status", "passing"}});
     KEEL_ASSIGN_OR_RETURN(consulpb::Request request, server::consul::ParseCatalogRegistration(body));
-    // Nothing runs these checks here, so they must not pass for ever.
+    if (!has_agent) return request;
+    request.mutable_add()->mutable_registrations(0)->set_imported_name(node.Text("Node"));
     for (consulpb::Check& check : *request.mutable_add()->mutable_checks()) {
-      if (!has_agent || check.service_id().empty() || check.id().starts_with("_service_maintenance:")) continue;
-      check.set_kind(consulpb::Check::TTL);
-      check.set_period_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(options_.check_ttl)));
-      check.set_is_imported(true);
+      const auto takes_heartbeats = [&check](const JsonFields& each) {
+        return each.Text("CheckID") == check.id() && each.Text("Type") == "ttl";
+      };
+      if (server::consul::IsMaintenance(check)) {
+        check.set_kind(consulpb::Check::MAINTENANCE);
+      } else if (!check.service_id().empty() || std::ranges::any_of(entry.Objects("Checks"), takes_heartbeats)) {
+        // Nothing runs these checks here, so they must not pass for ever.
+        check.set_kind(consulpb::Check::TTL);
+        check.set_period_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(options_.check_ttl)));
+        check.set_is_imported(!check.service_id().empty());
+      }
     }
     return request;
+  }
+
+  // Sends the instance to the node of Keel's agent, if one has its host's name already. That node keeps its own checks.
+  absl::Status FollowAgent(consulpb::Add* add) {
+    const std::string& name = add->registrations(0).imported_name();
+    if (name.empty()) return absl::OkStatus();
+    KEEL_ASSIGN_OR_RETURN(const auto found, client_.kv().Get(server::consul::RegistrationKey(name, "")));
+    consulpb::Registration node;
+    if (found.kvs.empty() || !node.ParseFromString(found.kvs[0].value) || node.agent().empty()) return absl::OkStatus();
+    add->set_node(name);
+    auto& checks = *add->mutable_checks();
+    const auto is_known = [&node](const consulpb::Check& check) {
+      return server::consul::FindCheck(node, check.id()) != nullptr;
+    };
+    checks.erase(std::remove_if(checks.begin(), checks.end(), is_known), checks.end());
+    return absl::OkStatus();
   }
 
   // Returns whether Keel has the instance, and keeps it. Its program may have registered it on another node.
   absl::StatusOr<bool> Stays(const consulpb::Add& add, const consulpb::Registration& instance) {
     namespace consul = server::consul;
     KEEL_ASSIGN_OR_RETURN(const auto known, client_.kv().Get(consul::RegistrationKey(add.node(), instance.id())));
-    if (!known.kvs.empty()) return !options_.overwrites;
+    // What has been registered through an agent is newer than anything in Consul.
+    if (!known.kvs.empty())
+      return !options_.overwrites ||
+             (add.node() == add.registrations(0).imported_name() && add.node() != add.registrations(0).address());
     const std::string address = consul::PublicAddress(instance, add.registrations(0));
     const std::string key = consul::PublicPrefixes(instance.service()).catalog + address;
     KEEL_ASSIGN_OR_RETURN(const auto listed, client_.kv().Get(key, {.prefix = true}));
@@ -157,7 +188,8 @@ class ConsulImporter {
     });
   }
 
-  absl::Status WriteInstance(const consulpb::Request& request) {
+  absl::Status WriteInstance(consulpb::Request request) {
+    KEEL_RETURN_IF_ERROR(FollowAgent(request.mutable_add()));
     const consulpb::Add& add = request.add();
     for (const consulpb::Registration& record : add.registrations()) {
       if (record.id().empty()) continue;

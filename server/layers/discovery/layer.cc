@@ -14,6 +14,7 @@
 #include "server/layers/discovery/relister.h"
 #include "server/layers/discovery/services/service_guard.h"
 #include "server/layers/discovery/session_locks.h"
+#include "server/layers/discovery/twin_sweeper.h"
 #include "server/layers/layer.h"
 #include "server/recipes/reaper.h"
 
@@ -99,6 +100,7 @@ class Running final : public RunningLayer {
     dns_.Stop();
     if (jobs_ == nullptr) return;
     jobs_->relister.Stop();
+    jobs_->twins.Stop();
     jobs_->checks.Stop();
     jobs_->nodes.Stop();
     jobs_->sessions.Stop();
@@ -124,12 +126,14 @@ class Running final : public RunningLayer {
         : sessions(host.store, {kSessionPrefix, kPrivatePrefix, EndIfExpired}),
           nodes(host.store, {kUnfinishedPrefix, kPrivatePrefix, ResumeIfUnfinished}),
           checks(std::move(options), host.store, host.metrics),
-          relister(host.store) {}
+          relister(host.store),
+          twins(host.store) {}
 
     Reaper sessions;
     Reaper nodes;
     CheckRunner checks;
     Relister relister;
+    TwinSweeper twins;
   };
 
   const LayerHost& host_;

@@ -110,7 +110,7 @@ class KeysAndInstances final : public LayerObjects {
     KEEL_RETURN_IF_ERROR(keys.Execute(std::move(command)).status());
     if (!resumes) return "Drained.";
     for (const consulpb::Check& check : registered.checks()) {
-      if (check.health() == consulpb::CRITICAL && !check.id().starts_with("_service_maintenance:"))
+      if (check.health() == consulpb::CRITICAL && !IsMaintenance(check))
         return "Resumed. It stays out of service until its other checks pass, and Eureka's status is UP.";
     }
     return "Resumed.";

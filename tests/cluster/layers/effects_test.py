@@ -95,7 +95,7 @@ class StepsTest(LayersCase):
         member.up()
         eventually(lambda: member.do("get", "--prefix", "/keel/services/").count('"failing"') == 40)
         member.consul.put("catalog/deregister", {"Node": "127.0.0.1"})
-        self.assertEqual(member.keys("/keel/consul/") + member.keys("/keel/services/"), [])
+        self.assertEqual([key for key in member.keys("/keel/consul/") if "/departures/" not in key] + member.keys("/keel/services/"), [])
 
     def test_a_session_with_large_nodes_ends_in_steps(self):
         member = self.member()

@@ -2,10 +2,12 @@
 
 import json
 import os
+import re
+import shutil
 import signal
 
-from discovery import Agent, Answer, DiscoveryCase, Instance
-from harness import KEELCTL, eventually, run, write
+from discovery import Agent, Answer, Api, DiscoveryCase, Instance
+from harness import KEELCTL, SOURCE, eventually, must, read, run, write
 
 
 class AgentTest(DiscoveryCase):
@@ -44,6 +46,7 @@ class AgentTest(DiscoveryCase):
         self.assertIn("names ignore case", self.rival(member, "127.0.0.3", "HOST2"))
         script = {"Name": "x", "Args": ["true"], "Interval": "1s"}
         for request, body, status in [("PUT agent/check/register", script, 400), ("PUT agent/check/fail/serfHealth", None, 400),
+                                      ("PUT session/create", {"Node": "misspelt"}, 500),
                                       ("GET agent/keel/state", None, 404), ("DELETE kv//?recurse", None, 400)]:
             self.assertEqual(agent.but(X_Keel_File="a").ask(*request.split(), body).status, status, request)
         self.assertEqual(agent.but(Origin="http://other.example").ask("GET", "agent/self").status, 403)
@@ -93,3 +96,42 @@ class AgentTest(DiscoveryCase):
         write("d/web.json", '{"datacenter": "dc1", "service": {"name": "web"}}')
         agent.process.send_signal(signal.SIGHUP)
         eventually(lambda: (sorted(agent.get("agent/services")), agent.get("agent/checks")) == (["api", "web"], {}))
+
+    def test_an_agent_takes_over_its_imported_node(self):
+        source, member = self.member(), self.member()
+        for number in 2, 3, 4:
+            former = Agent(self, [source], number, "--ttl=1m")
+            former.register("web", Port=80)
+            former.put("agent/check/register", {"Name": "disk", "TTL": "1h"})
+            former.put("agent/maintenance?enable=true")
+        source.consul.put("kv/a")
+        early = Agent(self, [member], 2)
+        member.do("import", "consul", f"--from=http://{source.consul.address}")
+        for agent in early, Agent(self, [member], 3, node="renamed"), Agent(self, [member], 5, node="host4"):
+            before = member.dig("web.service.consul")
+            self.assertEqual(list(agent.get("agent/services")), ["web"])
+            agent.register("web", Port=80)
+            agent.put("agent/check/pass/disk")
+            self.assertEqual(member.dig("web.service.consul"), before)
+            agent.put("agent/maintenance?enable=false")
+            agent.restart()
+            self.assertEqual(list(agent.get("agent/checks")), ["disk"])
+        self.assertEqual(member.dig("web.service.consul"), ["127.0.0.2", "127.0.0.3", "127.0.0.5"])
+        self.assertEqual([each["Node"] for each in member.consul.get("catalog/nodes")], ["127.0.0.1", "host2", "host4", "renamed"])
+
+    def test_the_commands_of_the_systemd_unit_start_and_reload_it(self):
+        write("keel-agent.service", read(SOURCE / "packaging/keel-agent.service").replace("/usr/bin/keelctl", str(KEELCTL)))
+        unit = dict(re.findall(r"(?m)^(\w+)=(.*)", read("keel-agent.service")))
+        self.assertEqual(run("sh", "-c", unit["ExecStart"], env={"KEEL_AGENT_FLAGS": "--ttl=soon"}).returncode, int(unit["RestartPreventExitStatus"]))
+        os.mkdir("d")
+        api = Api(self.port())
+        flags = f"--members={self.member().consul.address} --listen={api.address} --config-dir=d"
+        process = self.spawn("agent.log", "env", "-i", f"KEEL_AGENT_FLAGS={flags}", "/bin/sh", "-c", "exec " + unit["ExecStart"])
+        eventually(lambda: api.poll("agent/self"))
+        write("d/web.json", '{"service": {"name": "web"}}')
+        must("sh", "-c", unit["ExecReload"], env={"MAINPID": str(process.pid)})
+        eventually(lambda: api.get("agent/services"))
+        if not shutil.which("systemd-analyze"):
+            self.skipTest("Skipped: systemd-analyze is not installed")
+        verified = run("systemd-analyze", "verify", "--man=no", "./keel-agent.service")
+        self.assertEqual((verified.returncode, "keel-agent" in verified.text), (0, False), verified.text)

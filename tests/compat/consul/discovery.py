@@ -111,12 +111,12 @@ class Member(Server):
 
 
 class Agent(Api):
-    """`keelctl agent` for the host 127.0.0.NUMBER, whose node is hostNUMBER."""
+    """`keelctl agent` for the host 127.0.0.NUMBER, whose node is hostNUMBER by default."""
 
-    def __init__(self, case, members, number, *flags):
+    def __init__(self, case, members, number, *flags, node=None):
         super().__init__(case.port())
         self.case = case
-        self.command = (KEELCTL, "agent", f"--listen={self.address}", f"--node=host{number}", f"--address=127.0.0.{number}",
+        self.command = (KEELCTL, "agent", f"--listen={self.address}", "--node=" + (node or f"host{number}"), f"--address=127.0.0.{number}",
                         "--members=" + ",".join(member.consul.address for member in members), *flags)
         self.start()
 

@@ -1,6 +1,7 @@
 """Which instance a caller without an agent means."""
 
 from discovery import DiscoveryCase
+from harness import eventually
 
 PASSING = {"TTL": "1h", "Status": "passing"}
 
@@ -8,7 +9,8 @@ PASSING = {"TTL": "1h", "Status": "passing"}
 class IdentityTest(DiscoveryCase):
     def setUp(self):
         super().setUp()
-        self.api = self.member("--consul-trusted-proxies=127.0.0.8/30").consul
+        self.server = self.member("--consul-trusted-proxies=127.0.0.8/30")
+        self.api = self.server.consul
 
     def host(self, number, **headers):
         return self.api.but(f"127.0.0.{number}", **headers)
@@ -54,3 +56,32 @@ class IdentityTest(DiscoveryCase):
         self.assertEqual((len(self.nodes("pay")), self.api.get("agent/service/pay-7")["Port"]), (1, 81))
         self.host(5).put("agent/service/deregister/pay-7")
         self.assertEqual(self.nodes("pay"), [])
+
+    def test_late_requests_of_former_owners_spare_an_id_that_has_moved(self):
+        self.host(2).register("pay", ID="main", Address="127.0.0.3", Check=PASSING)
+        self.host(4).put("agent/service/deregister/main")
+        self.host(5).register("pay", ID="main", Address="127.0.0.6", Check=PASSING)
+        self.host(5).register("pay", ID="main", Address="127.0.0.5", Check=PASSING)
+        for former in 2, 3, 4, 6:
+            for path in "service/deregister/main", "check/fail/service:main", "check/deregister/service:main", "service/maintenance/main?enable=1":
+                self.host(former).ask("PUT", "agent/" + path)
+            self.assertEqual([each["Status"] for each in self.api.get("health/checks/pay")], ["passing"], former)
+        self.assertEqual([self.host(n).ask("PUT", "agent/check/pass/service:main").status for n in (2, 3)], [200, 500])
+        for _ in range(2):
+            self.host(7).put("agent/service/deregister/main")
+            self.assertEqual(self.nodes("pay"), [])
+            self.host(5).register("pay", ID="main", Address="127.0.0.5")
+
+    def test_gos_resolver_finds_the_registered_spelling(self):
+        self.server.do("put", "Orders/127.0.0.3:80", "another client's")
+        for n in 2, 3:
+            self.host(n).register("Orders", Port=80, Check=PASSING)
+        self.assertIn('"health":"passing"', self.server.do("get", "Orders/127.0.0.2:80"))
+        self.assertIn("Orders/127.0.0.2:80", self.server.ctl("downgrade", "validate", "0.3").text)
+        self.host(2).put("agent/check/fail/service:Orders")
+        self.assertNotIn("passing", self.server.do("get", "--prefix", "Orders/"))
+        self.host(2).put("agent/check/pass/service:Orders")
+        self.assertIn("passing", self.server.do("get", "--prefix", "Orders/"))
+        for n in 2, 3:
+            self.host(n).put("agent/service/deregister/Orders")
+        eventually(lambda: self.server.do("get", "--prefix", "Orders/") == "Orders/127.0.0.3:80\nanother client's\n")

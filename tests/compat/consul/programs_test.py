@@ -97,6 +97,22 @@ class ProgramsTest(DiscoveryCase):
         build("python", "python3", "-m", "pip", "install", "--quiet", "--target=.", "py-consul==1.8.0")
         self.follow_story("python3", "python/story.py")
 
+    def test_consul_template(self):
+        subprocess.run(["go", "install", "github.com/hashicorp/consul-template@v0.41.1"], env=os.environ | {"GOBIN": os.getcwd()}, check=True)
+        agent, first, second = Agent(self, [self.leader, self.follower], 2), Instance(self, "127.0.0.2"), Instance(self, "127.0.0.3")
+        first.register(agent, "web", Tags=["blue"])
+        agent.put("kv/app/a", "one")
+        write("in", '{{datacenters}} {{with node}}{{.Node.Node}}{{end}} {{len nodes}} {{range services}}{{.Name}} {{end}}{{key "app/a"}} '
+                    '{{keyOrDefault "app/b" "none"}} {{len (ls "app")}} {{len (tree "absent")}} {{range service "blue.web"}}{{.Address}}{{end}}')
+        write("out", "")
+        self.spawn("template.log", "./consul-template", f"-consul-addr={agent.address}", "-template=in:out")
+        self.await_output(lambda: read("out") == "[dc1] host2 2 consul web one none 1 0 127.0.0.2", "template.log")
+        self.kill_leader()
+        first.status = 503
+        second.register(agent, "web", Tags=["blue"])
+        self.api.put("kv/app/b", "two")
+        self.await_output(lambda: read("out") == "[dc1] host2 2 consul web one two 2 0 127.0.0.3", "template.log")
+
     def follow_proxy(self, proxy, *command):
         """The proxy must move to a new instance when the first one fails under the next leader."""
         first, second = Instance(self, "127.0.0.2"), Instance(self, "127.0.0.3")

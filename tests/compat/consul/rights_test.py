@@ -36,6 +36,11 @@ class RightsTest(DiscoveryCase):
     def token(self, user):
         return json.loads(self.server.do(ROOT, "token", "create", user, "-w", "json"))
 
+    def test_a_name_with_capitals_needs_the_right_to_that_prefix_for_its_second_key(self):
+        for api, keys in (self.ann, []), (self.root, ["Ann/127.0.0.1:80"]):
+            api.register("Ann", Port=80)
+            self.assertEqual(self.server.do(ROOT, "get", "--prefix", "--keys-only", "Ann/").split(), keys)
+
     def test_every_route_needs_a_token(self):
         routes = re.findall(r'\{"(GET|PUT|DELETE)", "([^"]+)"', read(SOURCE / "server/layers/discovery/consul/api.cc"))
         self.assertGreater(len(routes), 35)

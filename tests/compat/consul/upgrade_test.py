@@ -56,3 +56,29 @@ class UpgradeTest(DiscoveryCase):
         newer.consul.put(f"session/destroy/{session}")
         for member in members:
             self.assertEqual({(each.get("Session"), each["ModifyIndex"]) for each in member.consul.get("kv/?recurse")}, {(None, older.revision())})
+
+    def test_the_twins_of_the_older_version_are_merged(self):
+        member, newer = self.older_and_newer()
+        self.assertTrue(member.start(), member.log())
+        eventually(lambda: "ready to serve client requests" in member.log())
+        api = member.consul
+        for n, name, status in (2, "Pay", "passing"), (3, "pay", "critical"):
+            api.but(f"127.0.0.{n}").register(name, ID="p", Address="127.0.0.7", Check={"TTL": "1h", "Status": status})
+            api.but(f"127.0.0.{n}").register("web", Port=80)
+        for name in "pay", "mail":  # An import stores these.
+            api.put("catalog/register", {"Node": "127.0.0.9", "Address": "127.0.0.9", "Service": {"Service": name, "ID": name[0], "Address": "127.0.0.7"},
+                                         "Check": {"Name": name, "ServiceID": name[0], "Status": "passing"}})
+        for port, (node, address) in enumerate([("db", "127.0.0.4"), ("DB", "127.0.0.4"), ("Db", "127.0.0.5")]):
+            api.put("catalog/register", {"Node": node, "Address": address, "Service": {"Service": "db", "Port": port}})
+
+        def listed(name):
+            return [(each["Node"], each["ServicePort"]) for each in api.poll(f"catalog/service/{name}") or []]
+
+        self.assertEqual((len(listed("pay")), len(listed("db"))), (3, 3))
+        member.stop()
+        member.program = newer.program
+        self.assertTrue(member.start(), member.log())
+        eventually(lambda: (listed("pay"), listed("db")) == ([("127.0.0.2", 0)], [("db", 1), ("Db", 2)]))
+        self.assertEqual((len(listed("web")), api.checks("mail")), (2, {"m": "passing"}))
+        api.register("mail", ID="m", Address="127.0.0.7")
+        self.assertEqual((listed("mail"), api.checks("mail")), ([("127.0.0.1", 0)], {}))

@@ -7,6 +7,7 @@
 
 #include "absl/time/clock.h"
 #include "keel/client.h"
+#include "records/service.h"
 #include "tests/unit/client/recipe_test_base.h"
 #include "tests/unit/client/test_cluster.h"
 
@@ -22,6 +23,22 @@ std::vector<std::string> Addresses(const std::vector<ServiceInstance>& instances
   std::vector<std::string> addresses;
   for (const ServiceInstance& i : instances) addresses.push_back(i.address + (i.is_retained ? " (retained)" : ""));
   return addresses;
+}
+
+TEST(ServiceRegistryTest, FindsWhatTheMembersPublishOnceByAnySpelling) {
+  KEEL_START_CLUSTER(cluster, 1);
+  const auto client = Connect(cluster->endpoints());
+  ServiceRegistry registry(*client);
+  for (const char* key : {"orders/consul:1", "Orders/consul:1"})
+    ASSERT_TRUE(client->kv().Put(key, records::EncodeEndpoint({.address = "consul:1", .id = "a"})).ok());
+  const auto own = registry.Register("Orders", {.address = "own:1"}).value();
+  const auto other = registry.Register("orders", {.address = "other:1"}).value();
+  EXPECT_THAT(Addresses(registry.Discover("ORDERS").value()->instances()), ElementsAre("consul:1"));
+  const auto pool = registry.Discover("Orders").value();
+  EXPECT_THAT(Addresses(pool->instances()), UnorderedElementsAre("consul:1", "own:1"));
+  ASSERT_TRUE(client->kv().Put("orders/consul:1", records::EncodeLeavingEndpoint("consul:1")).ok());
+  ASSERT_TRUE(pool->WaitUntil(client->kv().Delete("orders/consul:1").value().header.revision).ok());
+  EXPECT_THAT(Addresses(pool->instances()), ElementsAre("own:1"));
 }
 
 TEST(ServiceRegistryTest, InstancesComeReportAndLeave) {

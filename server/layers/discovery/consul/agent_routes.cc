@@ -14,7 +14,6 @@ namespace keel::server::consul {
 namespace {
 
 constexpr char kAliveOutput[] = "Agent alive and reachable";
-constexpr absl::Duration kDeadNodeKept = absl::Hours(72);
 
 std::string DigestOfSecret(const ApiCall& call) {
   Sha256 hash;
@@ -57,6 +56,7 @@ absl::Status JoinAgent(ApiCall& call) {
   call.ReadThenChange(request, {}, [](rest::Reading& reading, consulpb::Request* sent) -> absl::Status {
     const std::string& name = sent->add().node();
     const std::string stored = StoredNodeName(reading, name);
+    sent->mutable_add()->set_inherits_from(NodeToInherit(reading, sent->add()));
     if (stored == name) return absl::OkStatus();
     KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + name)));
     return absl::FailedPreconditionError(

@@ -3,6 +3,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/string_view.h"
+#include "server/layers/discovery/model/departures.h"
 #include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
@@ -13,13 +14,14 @@ namespace {
 // Chooses among the instances on other nodes than the caller's.
 class InstanceChoice {
  public:
-  InstanceChoice(const ApiCall& call, rest::Reading& reading)
-      : call_(call), reading_(reading), host_(HostOf({}, ReadNode(reading.keys(), call.node))) {}
+  InstanceChoice(const ApiCall& call, rest::Reading& reading, Effect effect)
+      : call_(call), reading_(reading), effect_(effect), host_(HostOf({}, ReadNode(reading.keys(), call.node))) {}
 
   // Returns false once no further instance can matter. `is_named` says that the request's id may name the instance.
   bool Offer(const consulpb::Registration& instance, bool is_named) {
     const consulpb::Registration node = ReadNode(reading_.keys(), instance.node());
-    if (instance.id().empty() || !instance.eureka().empty() || !IsCallersNode(node)) return true;
+    if (instance.id().empty() || !instance.eureka().empty() || !(IsCallersNode(node) || AwaitsItsProgram(instance)))
+      return true;
     // What another team has registered must neither stand in the way nor show.
     const bool may_write = reading_.Authorize(NeedsOf(Access::kWrite, instance)).ok();
     if (!may_write && !reading_.Authorize(NeedsOf(Access::kRead, instance)).ok()) return true;
@@ -29,7 +31,9 @@ class InstanceChoice {
     }
     if (call_.is_agent || instance.address().empty()) return true;
     std::optional<std::string>& found = may_write ? writable_ : readable_;
-    found = !found.has_value() && is_named && HasOwnId(reading_.keys(), instance) ? instance.node() : "";
+    found = !found.has_value() && is_named && HasOwnId(reading_.keys(), instance) && !MayMeanPredecessor(instance)
+                ? instance.node()
+                : "";
     return true;
   }
 
@@ -37,8 +41,15 @@ class InstanceChoice {
   std::string node() const { return at_caller_.value_or(writable_.value_or(readable_.value_or(call_.node))); }
 
  private:
+  // The addresses of a NAT pool take turns, so a former manager's heartbeats still count.
+  bool MayMeanPredecessor(const consulpb::Registration& instance) const {
+    const FormerRole role = FormerRoleOf(reading_.keys(), instance, call_.node);
+    return role == FormerRole::kHost || (role == FormerRole::kManager && effect_ == Effect::kMayWithdraw);
+  }
+
   const ApiCall& call_;
   rest::Reading& reading_;
+  const Effect effect_;
   const std::string host_;
   std::optional<std::string> at_caller_;
   std::optional<std::string> writable_;
@@ -47,9 +58,10 @@ class InstanceChoice {
 
 }  // namespace
 
-absl::StatusOr<std::string> NodeOfInstance(const ApiCall& call, rest::Reading& reading, const std::string& id) {
+absl::StatusOr<std::string> NodeOfInstance(const ApiCall& call, rest::Reading& reading, const std::string& id,
+                                           Effect effect) {
   if (id.empty() || reading.keys().Has(RegistrationKey(call.node, id))) return call.node;
-  InstanceChoice choice(call, reading);
+  InstanceChoice choice(call, reading, effect);
   ForEachWithId(reading.keys(), id, [&choice](const auto& each) { return choice.Offer(each, /*is_named=*/true); });
   if (!choice.node().empty()) return choice.node();
   return absl::NotFoundError(absl::StrCat("Unknown service ID \"", id, "\" on the node ", call.node,
@@ -57,10 +69,10 @@ absl::StatusOr<std::string> NodeOfInstance(const ApiCall& call, rest::Reading& r
                                           "use catalog/deregister or `keelctl service drain`"));
 }
 
-std::string NodeOfCheck(const ApiCall& call, rest::Reading& reading, const std::string& check) {
+std::string NodeOfCheck(const ApiCall& call, rest::Reading& reading, const std::string& check, Effect effect) {
   Overlay& keys = reading.keys();
   if (keys.Has(CheckOwnerKey(call.node, check))) return call.node;
-  InstanceChoice choice(call, reading);
+  InstanceChoice choice(call, reading, effect);
   bool is_found = false;
   const auto offer = [&](const consulpb::Registration& owner) {
     if (FindCheck(owner, check) == nullptr) return true;
@@ -93,6 +105,22 @@ std::string StoredNodeName(rest::Reading& reading, const std::string& name) {
     return false;
   });
   return found;
+}
+
+std::string NodeToInherit(rest::Reading& reading, const consulpb::Add& add) {
+  Overlay& keys = reading.keys();
+  if (!ReadNode(keys, add.node()).agent().empty()) return "";
+  const auto had_name = [&](const std::string& node) {
+    return absl::EqualsIgnoreCase(ReadNode(keys, node).imported_name(), add.node()) &&
+           reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + ReadNode(keys, node).imported_name())).ok();
+  };
+  const std::string& address = add.registrations(0).address();
+  if (had_name(address)) return address;
+  for (const std::string& node : keys.Below(kNodePrefix)) {
+    if (IpAddress::Parse(node).has_value() && had_name(node)) return node;
+  }
+  // An agent may claim any address.
+  return reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + address)).ok() ? address : "";
 }
 
 }  // namespace keel::server::consul

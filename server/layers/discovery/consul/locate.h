@@ -7,13 +7,20 @@
 
 namespace keel::server::consul {
 
+// Says whether a request can take an instance out of service.
+enum class Effect { kMayWithdraw, kHarmless };
+
 // Returns the node of the instance, or the caller's own if there is none for it. Returns kNotFound if the caller may
 // mean an instance of another host, but that would be a guess.
-absl::StatusOr<std::string> NodeOfInstance(const ApiCall& call, rest::Reading& reading, const std::string& id);
+absl::StatusOr<std::string> NodeOfInstance(const ApiCall& call, rest::Reading& reading, const std::string& id,
+                                           Effect effect = Effect::kMayWithdraw);
 // Returns the node of the check, or else the caller's own.
-std::string NodeOfCheck(const ApiCall& call, rest::Reading& reading, const std::string& check);
+std::string NodeOfCheck(const ApiCall& call, rest::Reading& reading, const std::string& check,
+                        Effect effect = Effect::kMayWithdraw);
 
 // Returns the name as the catalog spells it, since the names of nodes ignore case. An unknown name stays as it is.
 std::string StoredNodeName(rest::Reading& reading, const std::string& name);
+// Returns the caller's node from which the agent that joins with `add` may take over, or an empty string.
+std::string NodeToInherit(rest::Reading& reading, const consulpb::Add& add);
 
 }  // namespace keel::server::consul

@@ -42,7 +42,7 @@ Json AgentServiceJson(const Registration& instance) {
 }
 
 absl::StatusOr<std::optional<Registration>> LoadSubject(const ApiCall& call, Reading& reading) {
-  const std::string node = NodeOfInstance(call, reading, call.subject).value_or(call.node);
+  const std::string node = NodeOfInstance(call, reading, call.subject, Effect::kHarmless).value_or(call.node);
   auto instance = reading.keys().Load<Registration>(RegistrationKey(node, call.subject));
   if (instance.has_value()) KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kRead, *instance)));
   return instance;

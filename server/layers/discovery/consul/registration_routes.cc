@@ -66,6 +66,7 @@ absl::Status DeregisterService(ApiCall& call) {
   call.ReadThenChange({}, {}, [&call](rest::Reading& reading, consulpb::Request* request) -> absl::Status {
     KEEL_ASSIGN_OR_RETURN(const std::string node, NodeOfInstance(call, reading, call.subject));
     *request = Removal(node, call.subject, "");
+    request->mutable_remove()->set_caller(call.node);
     return absl::OkStatus();
   });
   return absl::OkStatus();
@@ -98,7 +99,8 @@ absl::Status FeedCheck(ApiCall& call, consulpb::Health health, const std::string
   KEEL_RETURN_IF_ERROR(RefuseBuiltInCheck(call.subject));
   call.Heartbeat([&call, health, output = output.substr(0, kCheckOutputBytesMax)](rest::Reading& reading,
                                                                                   consulpb::Report* report) {
-    report->set_node(NodeOfCheck(call, reading, call.subject));
+    const Effect effect = health == consulpb::CRITICAL ? Effect::kMayWithdraw : Effect::kHarmless;
+    report->set_node(NodeOfCheck(call, reading, call.subject, effect));
     report->set_check(call.subject);
     report->set_health(health);
     report->set_output(output);

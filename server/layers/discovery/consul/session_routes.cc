@@ -56,13 +56,23 @@ absl::Status OpenSession(ApiCall& call) {
   for (const std::string& each : session.node_checks()) {
     if (each != kSerfHealth) check = each;
   }
-  if (check.empty() || call.is_agent || session.node() != call.node) {
+  if (session.node() != call.node) {
+    call.ReadThenChange(request, created, [&call](rest::Reading& reading, consulpb::Request* located) {
+      const std::string node = StoredNodeName(reading, located->create_session().node());
+      located->mutable_create_session()->set_node(node);
+      // Where hosts have agents, a session on a misspelt node would keep its locks after its host's death.
+      const bool exists = reading.keys().Has(RegistrationKey(node, "")) || IpAddress::Parse(node).has_value();
+      return exists || !call.is_agent ? absl::OkStatus() : absl::FailedPreconditionError("Missing node registration");
+    });
+    return absl::OkStatus();
+  }
+  if (check.empty() || call.is_agent) {
     call.Change(request, created);
     return absl::OkStatus();
   }
   // The check's instance may have been registered from another address.
   call.ReadThenChange(request, created, [&call, check](rest::Reading& reading, consulpb::Request* located) {
-    located->mutable_create_session()->set_node(NodeOfCheck(call, reading, check));
+    located->mutable_create_session()->set_node(NodeOfCheck(call, reading, check, Effect::kHarmless));
     return absl::OkStatus();
   });
   return absl::OkStatus();

@@ -6,6 +6,7 @@
 #include "server/layers/discovery/model/catalog_editor.h"
 #include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/merging.h"
 #include "server/layers/discovery/model/registrations.h"
 #include "server/layers/discovery/model/sessions.h"
 
@@ -21,11 +22,20 @@ absl::Status LeaveNode(const std::string& node, const consulpb::Add& add, const 
   for (const consulpb::Registration& given : add.registrations()) {
     std::optional<consulpb::Registration>& record = former.Edit(given.id());
     if (record.has_value() && context.version >= kAgentRulesVersion) {
+      if (add.replaces_twins()) MarkImportedChecks(context.keys, &*record);
       for (const consulpb::Check& check : record->checks()) moved->emplace(check.id(), check);
     }
     record.reset();
   }
   return former.Save();
+}
+
+// The name with capitals may be another team's prefix, so its key needs a right of its own.
+bool PublishesSpelling(const consulpb::Registration& given, const std::optional<consulpb::Registration>& stored,
+                       const CommandContext& context) {
+  if (records::PublishedName(given.service()) == given.service()) return false;
+  if (stored.has_value() && stored->service() == given.service() && stored->publishes_spelling()) return true;
+  return context.authorize(NeedsOfPrefix(Access::kWrite, records::EndpointPrefix(given.service()))).ok();
 }
 
 absl::Status PutRegistration(consulpb::Registration given, const consulpb::Add& add, const CommandContext& context,
@@ -38,6 +48,11 @@ absl::Status PutRegistration(consulpb::Registration given, const consulpb::Add& 
   }
   given.set_node(add.node());
   given.clear_checks();
+  if (has_new_rules) {
+    given.set_has_unique_identity(true);
+    given.set_publishes_spelling(PublishesSpelling(given, record, context));
+    if (record.has_value() && add.replaces_twins()) MarkImportedChecks(context.keys, &*record);
+  }
   if (record.has_value() && !add.drops_other_checks()) {
     for (const consulpb::Check& check : record->checks()) {
       if (!(has_new_rules && check.is_imported())) *given.add_checks() = check;
@@ -117,10 +132,14 @@ absl::Status AddToCatalog(consulpb::Add add, const CommandContext& context) {
   for (const std::string& node : former_nodes) {
     if (!node.empty() && node != add.node()) KEEL_RETURN_IF_ERROR(LeaveNode(node, add, context, &moved));
   }
-  return AddToNode(add, moved, context);
+  const bool inherits = context.version >= kAgentRulesVersion && !add.inherits_from().empty() &&
+                        add.inherits_from() != add.node() && ReadNode(context.keys, add.node()).agent().empty();
+  KEEL_RETURN_IF_ERROR(AddToNode(add, moved, context));
+  return inherits ? InheritNode(add.inherits_from(), add.node(), context) : absl::OkStatus();
 }
 
 absl::Status RemoveFromCatalog(const consulpb::Remove& remove, const CommandContext& context) {
+  if (remove.merges_twin() && context.version >= kAgentRulesVersion) return MergeTwin(remove, context);
   CatalogEditor editor(context, remove.node());
   if (remove.resumes() && context.version >= kBoundedRulesVersion) {
     editor.Resume();
@@ -133,6 +152,9 @@ absl::Status RemoveFromCatalog(const consulpb::Remove& remove, const CommandCont
   if (remove.id().empty()) {
     KEEL_RETURN_IF_ERROR(context.authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + remove.node())));
     if (!editor.RemoveInstances() || !EndSessionsOfNode(context, remove.node())) context.keys.MarkUnfinished();
+  } else if (const auto& instance = editor.Edit(remove.id());
+             instance.has_value() && context.version >= kAgentRulesVersion) {
+    NoteFormerOwners(context.keys, *instance, remove.caller());
   }
   if (!context.keys.is_unfinished()) editor.Edit(remove.id()).reset();
   return editor.Save();

@@ -15,8 +15,6 @@ namespace {
 using consulpb::Check;
 using consulpb::Registration;
 
-constexpr int64_t kWorkPerInstance = 8 << 10;
-constexpr int kChecksMax = 32;
 constexpr size_t kCheckDefinitionBytesMax = 8u << 10;
 constexpr size_t kRegistrationBytesMax = 64u << 10;
 
@@ -33,6 +31,8 @@ void Stamp(const Record& before, int64_t revision, Record* after) {
 absl::Status CheckSize(Registration registration) {
   registration.clear_checks();
   registration.clear_slot();
+  registration.clear_has_unique_identity();
+  registration.clear_publishes_spelling();
   registration.clear_create_index();
   registration.clear_modify_index();
   if (registration.ByteSizeLong() <= kRegistrationBytesMax) return CheckPublishable(registration);
@@ -164,8 +164,13 @@ bool CatalogEditor::SaveRecord(const std::string& id, Change* change) {
   const std::string key = RegistrationKey(node_, id);
   const std::string id_key = NodesOfIdPrefix(id) + Escape(node_);
   const Registration& before = change->before.has_value() ? *change->before : Registration::default_instance();
-  const bool leaves_service = !change->after.has_value() || change->after->service() != before.service();
-  if (!before.id().empty() && leaves_service) Withdraw(keys_, before);
+  const bool leaves_service =
+      !change->after.has_value() || change->after->service() != before.service() ||
+      (context_.version >= kAgentRulesVersion && before.publishes_spelling() && !change->after->publishes_spelling());
+  if (!before.id().empty() && leaves_service) Withdraw(keys_, before, context_.version);
+  if (context_.version >= kAgentRulesVersion && !before.id().empty() &&
+      (!change->after.has_value() || change->after->address() != before.address()))
+    NoteFormerOwners(keys_, before, "");
   if (!change->after.has_value()) {
     keys_.Delete(key);
     keys_.Delete(id_key);

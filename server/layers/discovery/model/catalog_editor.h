@@ -10,6 +10,9 @@
 
 namespace keel::server::consul {
 
+inline constexpr int64_t kWorkPerInstance = 8 << 10;
+inline constexpr int kChecksMax = 32;
+
 // Edits the registrations of one node. Save() checks the caller's right to each, and updates all that follows from
 // them: indexes, leases, public keys, and the sessions that depend on a check.
 class CatalogEditor {

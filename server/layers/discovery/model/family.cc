@@ -4,6 +4,7 @@
 #include "base/status_macros.h"
 #include "server/layers/discovery/model/catalog_commands.h"
 #include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/public_records.h"
 #include "server/layers/discovery/model/registrations.h"
 #include "server/layers/discovery/model/sessions.h"
 #include "server/layers/discovery/model/txn.h"
@@ -91,6 +92,15 @@ std::vector<std::string> DowngradeObstacles(Overlay& keys, uint32_t target) {
     obstacles.push_back(absl::StrCat("version ", FormatVersion(target),
                                      " does not serve agents, such as that of the node ", Unescape(name),
                                      "; stop them, and remove their nodes with /v1/catalog/deregister"));
+    return false;
+  });
+  keys.ForEach(kInstancesPrefix, [&](std::string_view name) {
+    const auto instance = keys.Load<consulpb::Registration>(kInstancesPrefix + std::string(name));
+    if (!instance.has_value() || !HasSpelledEndpoint(keys, *instance)) return true;
+    obstacles.push_back(absl::StrCat("version ", FormatVersion(target),
+                                     " would never update the endpoint keys with capitals, such as ",
+                                     records::EndpointPrefix(instance->service()), instance->slot(),
+                                     "; delete them, and let their readers use the name in lower case"));
     return false;
   });
   return obstacles;

@@ -1,11 +1,14 @@
 #include "server/layers/discovery/model/identity.h"
 
 #include <algorithm>
+#include <set>
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/ip_address.h"
+#include "server/layers/discovery/model/departures.h"
 #include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/maintenance.h"
 #include "server/layers/discovery/model/public_records.h"
 #include "server/layers/discovery/model/registrations.h"
 
@@ -26,6 +29,13 @@ std::string LettersAndDigits(std::string text) {
   return absl::AsciiStrToLower(text);
 }
 
+// The default ids of Consul and of Spring are the same on every host.
+bool HasDefaultId(const consulpb::Registration& instance) {
+  const std::string id = LettersAndDigits(instance.id());
+  const std::string name = LettersAndDigits(instance.service());
+  return id == name || id == absl::StrCat(name, instance.port());
+}
+
 std::string HostOfInstance(Overlay& keys, const consulpb::Registration& instance) {
   return HostOf(instance, ReadNode(keys, instance.node()));
 }
@@ -43,6 +53,25 @@ std::vector<consulpb::Registration> FirstNamesakes(Overlay& keys, const std::str
 
 bool IsCallersNode(const consulpb::Registration& node) {
   return node.agent().empty() && IpAddress::Parse(node.node()).has_value();
+}
+
+bool IsImportedNode(const consulpb::Registration& node) {
+  // Version 0.3 has left no other mark than a name that is the node's address.
+  return IsCallersNode(node) &&
+         (!node.imported_name().empty() || (!node.has_unique_identity() && node.address() == node.node()));
+}
+
+bool AwaitsItsProgram(const consulpb::Registration& instance) {
+  return std::any_of(instance.checks().begin(), instance.checks().end(),
+                     [](const auto& check) { return check.is_imported(); });
+}
+
+void MarkImportedChecks(Overlay& keys, consulpb::Registration* instance) {
+  if (instance->id().empty() || instance->has_unique_identity() || !IsImportedNode(ReadNode(keys, instance->node())))
+    return;
+  for (consulpb::Check& check : *instance->mutable_checks()) {
+    if (check.kind() == consulpb::Check::FIXED && !IsMaintenance(check)) check.set_is_imported(true);
+  }
 }
 
 void ForEachWithId(Overlay& keys, const std::string& id, absl::FunctionRef<bool(const consulpb::Registration&)> visit) {
@@ -68,8 +97,8 @@ std::vector<std::string> NodesOfTwins(Overlay& keys, const consulpb::Registratio
     if (IsLoopbackHost(host) && other.node() != HostOf(node, node) &&
         !(IsLoopbackHost(other.node()) && IsLoopbackHost(HostOf(node, node))))
       continue;
-    if (IsCallersNode(ReadNode(keys, other.node())) && HostOfInstance(keys, other) == host &&
-        std::ranges::count(nodes, other.node()) == 0)
+    if ((IsCallersNode(ReadNode(keys, other.node())) || AwaitsItsProgram(other)) &&
+        HostOfInstance(keys, other) == host && std::ranges::count(nodes, other.node()) == 0)
       nodes.push_back(other.node());
   }
   return nodes;
@@ -83,11 +112,17 @@ void MarkNamesakes(Overlay& keys, const consulpb::Registration& removed) {
   }
 }
 
+void NoteFormerOwners(Overlay& keys, const consulpb::Registration& instance, const std::string& caller) {
+  if (!instance.eureka().empty() || HasDefaultId(instance)) return;
+  const consulpb::Registration node = ReadNode(keys, instance.node());
+  const std::string& host = HostOf(instance, node);
+  for (const std::string& owner : std::set<std::string>{host, HostOf(node, node), caller}) {
+    if (IpAddress::Parse(owner).has_value()) NoteDeparture(keys, instance.id(), host, owner);
+  }
+}
+
 bool HasOwnId(Overlay& keys, const consulpb::Registration& instance) {
-  // These are the default ids of Consul and of Spring, which are the same on every host.
-  const std::string id = LettersAndDigits(instance.id());
-  const std::string name = LettersAndDigits(instance.service());
-  if (instance.address().empty() || id == name || id == absl::StrCat(name, instance.port())) return false;
+  if (instance.address().empty() || HasDefaultId(instance)) return false;
   return keys.Get(NodesOfIdPrefix(instance.id()) + Escape(instance.node())).value_or(Overlay::Stored()).value.empty();
 }
 

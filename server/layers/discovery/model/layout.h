@@ -21,6 +21,7 @@ inline constexpr char kNodePrefix[] = "/keel/consul/catalog/nodes/";
 inline constexpr char kInstancesPrefix[] = "/keel/consul/catalog/instances/";
 inline constexpr char kCheckOwnerPrefix[] = "/keel/consul/checks/";
 inline constexpr char kUnfinishedPrefix[] = "/keel/consul/unfinished/";
+inline constexpr char kDeparturePrefix[] = "/keel/consul/departures/";
 inline constexpr const auto& kPublicPrefix = records::kServiceCatalog;
 // No key is stored below this prefix. The rights to PREFIX + NODE are the rights to the node.
 inline constexpr char kNodeRightsPrefix[] = "/keel/nodes/";

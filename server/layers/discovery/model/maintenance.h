@@ -5,10 +5,16 @@
 
 namespace keel::server::consul {
 
+// Returns the id of the check that stands for the maintenance mode of an instance or, with an empty `id`, of a node.
+inline std::string MaintenanceCheckId(const std::string& id) {
+  return id.empty() ? "_node_maintenance" : "_service_maintenance:" + id;
+}
+inline bool IsMaintenance(const consulpb::Check& check) { return check.id() == MaintenanceCheckId(check.service_id()); }
+
 // Returns the request that begins or ends the maintenance mode of an instance or, with an empty `id`, of the node.
 inline consulpb::Request MaintenanceRequest(const std::string& node, const std::string& id, bool enables,
                                             const std::string& reason) {
-  const std::string check_id = id.empty() ? "_node_maintenance" : "_service_maintenance:" + id;
+  const std::string check_id = MaintenanceCheckId(id);
   consulpb::Request request;
   if (!enables) {
     request.mutable_remove()->set_node(node);

@@ -55,10 +55,24 @@ records::InstanceChecks PublicChecks(const Registration& instance, const Registr
   return checks;
 }
 
+std::string SpelledEndpointKey(const Registration& instance) {
+  return records::EndpointPrefix(instance.service()) + instance.slot();
+}
+
+// Go's resolver reads exactly the prefix that it is given, so a name with capitals gets a second key. A client of
+// etcd's protocol that has registered there keeps its own.
+std::vector<std::string> EndpointKeys(Overlay& keys, const Registration& instance, uint32_t version) {
+  std::vector<std::string> found = {PublicPrefixes(instance.service()).endpoints + instance.slot()};
+  if (version < kAgentRulesVersion || !instance.publishes_spelling()) return found;
+  const std::string key = SpelledEndpointKey(instance);
+  const std::optional<Overlay::Stored> stored = keys.Get(key);
+  if (!stored.has_value() || records::IsMembersEndpoint(key, stored->value, stored->lease)) found.push_back(key);
+  return found;
+}
+
 // The key is marked as leaving for a second. If it just vanished, a ServicePool might keep the instance as it does in a
 // mass expiry.
-void WithdrawEndpoint(Overlay& keys, const PublicPrefixes& prefixes, const Registration& instance) {
-  const std::string key = prefixes.endpoints + instance.slot();
+void WithdrawEndpoint(Overlay& keys, const std::string& key, const Registration& instance) {
   if (const auto stored = keys.Get(key); stored.has_value() && stored->lease == 0) {
     keys.Put(key, records::EncodeLeavingEndpoint(records::AddressInSlot(instance.slot())), /*lease_seconds=*/1);
   }
@@ -133,7 +147,7 @@ void Publish(Overlay& keys, const Registration& node, uint32_t version, Registra
   const std::string address = PublicAddress(*instance, node);
   const bool is_dialable = IsHost(host) || version < kAgentRulesVersion;
   if (records::AddressInSlot(instance->slot()) != address || !IsPublished(keys, *instance)) {
-    Withdraw(keys, *instance);
+    Withdraw(keys, *instance, version);
     instance->set_slot(keys.Has(prefixes.catalog + address) ? address + "#" + Digest(*instance) : address);
   }
   const consulpb::Check& worst = WorstCheck(*instance, node);
@@ -149,10 +163,12 @@ void Publish(Overlay& keys, const Registration& node, uint32_t version, Registra
                                  .is_retained = worst.is_retained(),
                                  .node = instance->node(),
                                  .id = instance->id()};
-  if (is_usable && is_dialable && instance->port() != 0) {
-    keys.Put(prefixes.endpoints + instance->slot(), records::EncodeEndpoint(record));
-  } else {
-    WithdrawEndpoint(keys, prefixes, *instance);
+  for (const std::string& key : EndpointKeys(keys, *instance, version)) {
+    if (is_usable && is_dialable && instance->port() != 0) {
+      keys.Put(key, records::EncodeEndpoint(record));
+    } else {
+      WithdrawEndpoint(keys, key, *instance);
+    }
   }
   if (!prefixes.core_dns.empty()) {
     const std::string key = prefixes.core_dns + Digest(*instance);
@@ -163,13 +179,21 @@ void Publish(Overlay& keys, const Registration& node, uint32_t version, Registra
   keys.Put(prefixes.catalog + instance->slot(), records::WithChecks(records::EncodeCatalogRecord(record), checks));
 }
 
-void Withdraw(Overlay& keys, const Registration& instance) {
+void Withdraw(Overlay& keys, const Registration& instance, uint32_t version) {
   const PublicPrefixes prefixes(instance.service());
   if (!prefixes.core_dns.empty()) keys.Delete(prefixes.core_dns + Digest(instance));
+  if (version >= kAgentRulesVersion && HasSpelledEndpoint(keys, instance))
+    WithdrawEndpoint(keys, SpelledEndpointKey(instance), instance);
   const std::string key = prefixes.catalog + instance.slot();
   if (instance.slot().empty() || (keys.Has(key) && !IsPublished(keys, instance))) return;
   keys.Delete(key);
-  WithdrawEndpoint(keys, prefixes, instance);
+  WithdrawEndpoint(keys, prefixes.endpoints + instance.slot(), instance);
+}
+
+bool HasSpelledEndpoint(Overlay& keys, const Registration& instance) {
+  const std::string key = SpelledEndpointKey(instance);
+  const auto stored = instance.publishes_spelling() ? keys.Get(key) : std::nullopt;
+  return stored.has_value() && records::PublisherOf(key, stored->value, stored->lease) == records::Publisher::kMembers;
 }
 
 std::optional<Listing> ReadListing(Overlay& keys, const std::string& key) {

@@ -27,7 +27,9 @@ bool IsPublished(Overlay& keys, const consulpb::Registration& instance);
 std::string PublicAddress(const consulpb::Registration& instance, const consulpb::Registration& node);
 // Writes the instance's public keys, and sets its slot. Those in its former slot are withdrawn.
 void Publish(Overlay& keys, const consulpb::Registration& node, uint32_t version, consulpb::Registration* instance);
-void Withdraw(Overlay& keys, const consulpb::Registration& instance);
+void Withdraw(Overlay& keys, const consulpb::Registration& instance, uint32_t version);
+// Returns whether the members keep an endpoint key for the instance below its service's name with capitals.
+bool HasSpelledEndpoint(Overlay& keys, const consulpb::Registration& instance);
 
 // An instance of a service, however it was registered.
 struct Listing {

@@ -80,7 +80,7 @@ bool Run(std::string_view input) {
   // Lock delays and the endpoints that are leaving go with their leases.
   const etcdserverpb::RangeResponse left = AllPairs(*store);
   for (const mvccpb::KeyValue& pair : left.kvs()) {
-    if (pair.key() == consul::kSpentKey) continue;
+    if (pair.key() == consul::kSpentKey || pair.key().starts_with(consul::kDeparturePrefix)) continue;
     KEEL_CHECK(pair.lease() != 0 && (pair.key().starts_with(consul::kDelayPrefix) || !pair.key().starts_with('/')))
         << pair.key();
   }
