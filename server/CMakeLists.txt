@@ -44,7 +44,7 @@ target_link_libraries(keel_server_recipes PUBLIC keel_server_store keel_records)
 server_unit(upkeep . archive)
 target_link_libraries(keel_server_upkeep PUBLIC keel_server_store keel_storage_log keel_archive_io)
 # The age format and the S3 client know nothing of a member.
-keel_room(keel_archive_io UNITY DIRS upkeep/archive/age upkeep/archive/s3
+keel_room(keel_archive_io UNITY DIRS upkeep/archive/age upkeep/archive/s3 upkeep/archive/shell
   PUBLIC keel_base
   PRIVATE keel_storage_files CURL::libcurl EXPAT::EXPAT OpenSSL::Crypto)
 

@@ -181,7 +181,7 @@ groups:
           summary: The archive of {{ $labels.instance }} of {{ $labels.job }} is {{ $value | humanizeDuration }} behind.
           description: A restore from this archive would lose the writes of that time. The member's log says what fails.
       - alert: KeelArchiveFailing
-        expr: increase(keel_archive_failures_total{job=~".*keel.*"}[5m]) > 0
+        expr: increase(keel_archive_failures_total{job=~".*keel.*"}[5m]) > 0 or keel_archive_failing{job=~".*keel.*"} > 0
         for: 15m
         labels: {severity: warning}
         annotations:

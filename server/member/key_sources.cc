@@ -10,7 +10,7 @@
 #include "base/small_file.h"
 #include "base/status_macros.h"
 #include "certificate/pair_files.h"
-#include "server/upkeep/archive/shell_command.h"
+#include "server/upkeep/archive/shell/shell_command.h"
 #include "storage/disk.h"
 
 namespace keel::server {

@@ -9,7 +9,7 @@
 #include "base/status_macros.h"
 #include "server/upkeep/archive/location.h"
 #include "server/upkeep/archive/s3/address.h"
-#include "server/upkeep/archive/shell_command.h"
+#include "server/upkeep/archive/shell/shell_command.h"
 #include "storage/member_disk.h"
 
 namespace keel::server {
@@ -67,7 +67,10 @@ absl::Status CheckArchiveBucket(const Config& config) {
   const archive::Location location(config.archive_dir);
   if (!location.is_bucket()) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(AboutFlag("archive-dir", location.List().status()));
-  return AboutFlag("archive-dir", location.ProbeUpload());
+  KEEL_RETURN_IF_ERROR(AboutFlag("archive-dir", location.ProbeUpload()));
+  if (config.archive_retention > absl::ZeroDuration())
+    KEEL_RETURN_IF_ERROR(AboutFlag("archive-dir", location.ProbeRemoval()));
+  return AboutFlag("archive-dir", location.ProbeRead());
 }
 
 archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrapped& data) {
@@ -105,6 +108,10 @@ void AddArchiveSeries(const archive::Archiver* archiver, Metrics* metrics) {
                       .help = "Failed attempts to write, store or remove a file of the archive, and gaps in it.",
                       .kind = Metrics::Series::Kind::kCounter,
                       .value = [archiver] { return static_cast<double>(archiver->stats().failures); }});
+  metrics->AddSeries(
+      {.name = "keel_archive_failing",
+       .help = "1 if the last attempt to write a base snapshot, or to read and prune the archive, has failed.",
+       .value = [archiver] { return archiver->stats().is_failing ? 1.0 : 0.0; }});
   metrics->AddSeries(
       {.name = "keel_archive_last_base_timestamp_seconds",
        .help = "When this member took the newest base snapshot that the archive has; 0: there is none yet.",

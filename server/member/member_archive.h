@@ -15,8 +15,8 @@ bool IsArchiving(const Config& config);
 // Validates the archive flags without touching the disk. kInvalidArgument names the flag, its value and the fix.
 absl::Status CheckArchiveFlags(const Config& config);
 
-// For `keeld --check`: tests that the archive's bucket, if it has one, can be listed and written. A start does not test
-// that, because a member must serve while its archive is down.
+// For `keeld --check`: tests that the archive's bucket, if it has one, allows all that a member does. A start does not
+// test that, because a member must serve while its archive is down.
 absl::Status CheckArchiveBucket(const Config& config);
 
 // Fills all options except `read_index`, which needs the node. `data` must outlive the archiver.

@@ -11,7 +11,9 @@
 #include "server/upkeep/archive/retention.h"
 #include "tools/keelctl/age_flags.h"
 #include "tools/keelctl/archive_status.h"
+#include "tools/keelctl/archive_verify.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/json_line.h"
 #include "tools/keelctl/new_cluster_flags.h"
 #include "tools/keelctl/progress_bar.h"
 #include "tools/keelctl/target_time.h"
@@ -64,6 +66,19 @@ Outcome ResolveTarget(const ArchiveRestoreFlags& flags, server::ArchiveRestoreOp
   return Outcome::Ok();
 }
 
+void ShowRestoreProgress(ProgressBar* bar, server::ArchiveRestoreOptions* options) {
+  options->member.progress = std::bind_front(&ProgressBar::ShowBytes, bar);
+  options->progress = [bar](uint64_t done, uint64_t entries) {
+    bar->SetStep("replaying");
+    bar->Show(static_cast<double>(done), static_cast<double>(entries), absl::StrCat(done, " of ", entries, " entries"));
+  };
+}
+
+void AddSelectionFlags(CLI::App* command, server::archive::Selection* selection) {
+  command->add_option("--history", selection->history, "the id of a history or cluster, as `archive status` shows it");
+  command->add_option("--member", selection->member, "use only the files that this member archived");
+}
+
 Outcome RunArchiveRestore(Context& context, const ArchiveRestoreFlags& flags) {
   server::ArchiveRestoreOptions options{.archive_dir = flags.from, .selection = flags.selection};
   if (Outcome refused = ResolveTarget(flags, &options); refused.code != kExitOk) return refused;
@@ -74,12 +89,7 @@ Outcome RunArchiveRestore(Context& context, const ArchiveRestoreFlags& flags) {
   absl::StatusOr<server::RestoredFromArchive> restored;
   {
     ProgressBar bar(context.err.raw(), "replaying");
-    options.member.progress = std::bind_front(&ProgressBar::ShowBytes, &bar);
-    options.progress = [&bar](uint64_t done, uint64_t entries) {
-      bar.SetStep("replaying");
-      bar.Show(static_cast<double>(done), static_cast<double>(entries),
-               absl::StrCat(done, " of ", entries, " entries"));
-    };
+    ShowRestoreProgress(&bar, &options);
     restored = server::RestoreFromArchive(options);
   }
   if (!restored.ok()) return Outcome::Of(restored.status());
@@ -99,6 +109,9 @@ struct ArchiveFlags {
   std::string from;
   bool quick = false;
   std::string retention;
+  std::string lag_max = "1h";
+  std::string wait = "30s";
+  server::archive::Selection selection;
   std::vector<std::string> identity_files;
 
   // Lets the command take the archive's directory as an argument or, like `restore`, with --from.
@@ -131,6 +144,41 @@ Outcome RunArchiveStatus(Context& context, const ArchiveFlags& flags) {
   return {kExitError, absl::StrCat("the archive in ", flags.archive(), " has ", problems)};
 }
 
+Outcome RunArchiveVerify(Context& context, const ArchiveFlags& flags) {
+  if (Outcome refused = flags.CheckDir(); refused.code != kExitOk) return refused;
+  VerifyOptions options{.restore = {.archive_dir = flags.archive(), .selection = flags.selection}};
+  if (!absl::ParseDuration(flags.lag_max, &options.lag_max) || !absl::ParseDuration(flags.wait, &options.wait))
+    return Outcome::BadArguments("--max-lag and --wait take a duration, which is written like 30s or 1h");
+  if (Outcome refused = NewClusterFlags{.keep_migrating = true}.Resolve(&options.restore.member);
+      refused.code != kExitOk)
+    return refused;
+  options.restore.member.identity_files = flags.identity_files;
+  const auto client = context.client();
+  if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
+  if (!context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
+  absl::StatusOr<Verified> verified;
+  {
+    ProgressBar bar(context.err.raw(), "replaying");
+    ShowRestoreProgress(&bar, &options.restore);
+    verified = VerifyArchive(options, **client);
+  }
+  if (!verified.ok()) return Outcome::Of(verified.status());
+  const server::RestoredFromArchive& restored = verified->restored;
+  if (!restored.warning.empty()) context.err << "Warning: " << restored.warning << "\n";
+  if (context.flags.format == Format::kJson) {
+    context.out << JsonLine({{"revision", restored.member.revision},
+                             {"time", server::archive::TimeText(restored.reached.time)},
+                             {"keys", restored.member.keys},
+                             {"hash", verified->hash},
+                             {"cluster_revision", verified->cluster_revision}});
+  } else {
+    context.out << "verified: the archive restores " << server::archive::MomentText(restored.reached)
+                << " with the cluster's hash " << verified->hash << "; the cluster is at revision "
+                << verified->cluster_revision << "\n";
+  }
+  return Outcome::Ok();
+}
+
 Outcome RunArchivePrune(Context& context, const ArchiveFlags& flags) {
   if (Outcome refused = flags.CheckDir(); refused.code != kExitOk) return refused;
   absl::Duration retention;
@@ -158,9 +206,7 @@ void AddArchiveCommands(CLI::App& app, Context& context, Outcome& outcome) {
       restore->add_option("--to-before-delete", restoring->key, "the state before this key was last deleted");
   restore->add_flag("--prefix", restoring->is_prefix, "take the key of --to-before-delete as a prefix");
   AddIdentityFlag(restore, &restoring->identity_files);
-  restore->add_option("--history", restoring->selection.history,
-                      "the id of a history or cluster, as `archive status` shows it");
-  restore->add_option("--member", restoring->selection.member, "use only the files that this member archived");
+  AddSelectionFlags(restore, &restoring->selection);
   restoring->cluster.AddTo(restore);
 
   CLI::App* archive = AddGroup(app, "archive", "the archive of every change that members keep");
@@ -171,6 +217,14 @@ void AddArchiveCommands(CLI::App& app, Context& context, Outcome& outcome) {
   flags->AddDirTo(status);
   status->add_flag("--quick", flags->quick, "read only the headers of files, not their contents");
   AddIdentityFlag(status, &flags->identity_files);
+  CLI::App* verify = AddCommand(
+      *archive, "verify", "restore the newest state in $TMPDIR, and compare it with the cluster", Formats::kTextOrJson,
+      context, outcome, [&context, flags] { return RunArchiveVerify(context, *flags); });
+  flags->AddDirTo(verify);
+  AddIdentityFlag(verify, &flags->identity_files);
+  AddSelectionFlags(verify, &flags->selection);
+  verify->add_option("--max-lag", flags->lag_max, "fail if the archive is further behind")->capture_default_str();
+  verify->add_option("--wait", flags->wait, "how long such an archive may take to catch up")->capture_default_str();
   CLI::App* prune =
       AddCommand(*archive, "prune", "remove the files that no restore within a period needs", Formats::kIgnored,
                  context, outcome, [&context, flags] { return RunArchivePrune(context, *flags); });

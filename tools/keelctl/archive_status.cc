@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "tools/keelctl/json_line.h"
 #include "tools/keelctl/text.h"
@@ -54,6 +55,12 @@ HistorySummary Summarize(const archive::Catalog& catalog, const archive::History
 
 std::string CountOf(int64_t count, const char* noun) { return absl::StrCat(count, " ", noun, count == 1 ? "" : "s"); }
 
+const char* ProblemName(const archive::ArchiveFile& file) {
+  if (file.is_cold()) return "cold";
+  if (file.is_forbidden()) return "denied";
+  return absl::IsUnimplemented(file.problem) ? "newer" : "damaged";
+}
+
 std::string GapText(const ArchiveGap& gap) {
   if (!gap.after.has_value()) return "no intact base snapshot, so nothing can be restored";
   return absl::StrCat("after ", archive::MomentText(*gap.after),
@@ -91,8 +98,8 @@ std::string ArchiveStatusText(const archive::Catalog& catalog) {
       if (i < summary.gaps.size()) absl::StrAppend(&out, "  gap      ", GapText(summary.gaps[i]), "\n");
     }
     for (const archive::ArchiveFile* file : summary.unusable) {
-      absl::StrAppend(&out, absl::IsUnimplemented(file->problem) ? "  newer    " : "  damaged  ", file->name.ToString(),
-                      ": ", file->problem.message(), "\n");
+      absl::StrAppend(&out, absl::StrFormat("  %-9s", ProblemName(*file)), file->name.ToString(), ": ",
+                      file->problem.message(), "\n");
     }
   }
   if (catalog.other_files > 0) {
@@ -126,7 +133,7 @@ std::string ArchiveStatusJson(const archive::Catalog& catalog) {
       out["gaps"].push_back({{"after", MomentJson(gap.after)}, {"until", MomentJson(gap.until)}});
     }
     for (const archive::ArchiveFile* file : summary.unusable) {
-      out[absl::IsUnimplemented(file->problem) ? "newer" : "damaged"].push_back(
+      out[ProblemName(*file)].push_back(
           {{"file", file->name.ToString()}, {"error", std::string(file->problem.message())}});
     }
   }

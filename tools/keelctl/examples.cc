@@ -191,6 +191,7 @@ keelctl restore --from /backup/keel --to-before-delete /config/leader --name=n1 
   --initial-advertise-peer-urls=http://10.0.0.1:2380 --advance-revision)"},
     {"keelctl archive status", R"(keelctl archive status /backup/keel
 keelctl archive status /backup/keel --quick -w json)"},
+    {"keelctl archive verify", R"(keelctl archive verify /backup/keel)"},
     {"keelctl archive prune", R"(keelctl archive prune /backup/keel --retention 168h)"},
     {"keelctl auth", kFirstUsers},
     {"keelctl auth enable", kFirstUsers},

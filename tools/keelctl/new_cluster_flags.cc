@@ -21,6 +21,7 @@ void NewClusterFlags::AddTo(CLI::App* command) {
                     "at the first start, skip and compact all revisions that may have been used (needs keeld 0.4)");
   command->add_flag("--keep-leases", keep_leases,
                     "let clients go on with their sessions; only for a backup that lacks no write");
+  command->add_flag("--keep-migrating", keep_migrating, "let a state from before a cut-over go on copying etcd");
   const auto not_empty = [](const std::string& value) { return std::string(value.empty() ? "it is empty" : ""); };
   command->add_option("--encryption-key-file", encryption.file, "encrypt the directory with the key in this file")
       ->check(not_empty);
@@ -54,6 +55,7 @@ Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
   options->bump_revision = bump_revision;
   options->advances_revision = advance_revision;
   options->keeps_leases = keep_leases;
+  options->ends_migration = !keep_migrating;
   return Outcome::Ok();
 }
 
@@ -66,6 +68,10 @@ void ReportRestored(Context& context, const server::RestoreOptions& options, con
     context.err
         << "Warning: revisions after the backup will be used again, so the fencing tokens of locks can repeat, and "
            "watchers and waiters can miss changes; --advance-revision prevents that\n";
+  }
+  if (restored.has_ended_migration) {
+    context.err << "Warning: this state is from before the cut-over of a migration, and now serves clients; stop etcd "
+                   "if it still runs, and check the users. Keys with a lease go after a minute\n";
   }
   if (options.keeps_leases)
     context.err << "Warning: sessions go on, so a lock that was granted after the backup can get a second holder\n";

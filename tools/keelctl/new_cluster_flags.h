@@ -20,6 +20,7 @@ struct NewClusterFlags {
   bool mark_compacted = false;
   bool advance_revision = false;
   bool keep_leases = false;
+  bool keep_migrating = false;
   server::KeySources encryption;
 
   // Adds the flags to `command`. This object must stay alive until they are parsed.

@@ -143,6 +143,7 @@ absl::StatusOr<RestoredFromArchive> RestoreFromArchive(const ArchiveRestoreOptio
   const archive::Location from(options.archive_dir, {.identities = identities, .progress = options.member.progress});
   KEEL_ASSIGN_OR_RETURN(archive::Planner planner, archive::Planner::Open(from, options.selection));
   KEEL_ASSIGN_OR_RETURN(archive::Plan plan, planner.PlanFor(FirstTarget(options)));
+  if (options.on_planned) KEEL_RETURN_IF_ERROR(options.on_planned(plan));
   RestoredFromArchive restored{.warning = plan.warning};
   const auto make_state = [&](const std::string& dir) -> absl::Status {
     ReplayOptions replay{.archive_dir = from, .work_dir = absl::StrCat(dir, "-replay"), .progress = options.progress};

@@ -33,6 +33,8 @@ struct ArchiveRestoreOptions {
   // This callback reports the progress of the current replay, and may be null. The search for a delete runs one or more
   // replays before the final one.
   std::function<void(uint64_t entries_done, uint64_t entries)> progress;
+  // This callback learns of the chosen files before the replay, and may be null. Its error ends the restore.
+  std::function<absl::Status(const archive::Plan&)> on_planned;
 };
 
 struct RestoredFromArchive {

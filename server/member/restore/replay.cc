@@ -11,12 +11,14 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/member/layer_list.h"
+#include "server/member/restore/unfinished_migration.h"
 #include "server/store/apply/applier.h"
 #include "server/store/apply/command_executor.h"
 #include "server/store/apply/parse_command.h"
 #include "server/store/apply/rollback.h"
 #include "server/upkeep/archive/archiver.h"
 #include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/piece_reader.h"
 #include "storage/snapshot/snapshot_stream.h"
 
 namespace keel::server {
@@ -53,9 +55,10 @@ class Replayer {
     KEEL_RETURN_IF_ERROR(InArchiveFile(plan_.base, Verify(base)));
     replayed_.reached.time = plan_.base.first.time;
     const uint64_t first = applied();
+    archive::PieceReader reader(&options_.archive_dir, plan_.pieces);
     for (const archive::FileHeader& header : plan_.pieces) {
       if (has_ended_) break;
-      const absl::StatusOr<archive::Piece> piece = archive::ReadPiece(options_.archive_dir, header);
+      const absl::StatusOr<archive::Piece> piece = reader.Next();
       KEEL_RETURN_IF_ERROR(InArchiveFile(header, piece.ok() ? ReplayPiece(*piece) : piece.status()));
       // Finishes pending compactions, or the state would keep all the history that the cluster compacted.
       while (store_.HasToCompact()) KEEL_RETURN_IF_ERROR(store_.CompactStep(kReplayCompactionStep).status());
@@ -94,7 +97,7 @@ class Replayer {
       KEEL_RETURN_IF_ERROR(PassesRevision(*moment) ? ApplyWithinRevision(entries_through(index))
                                                    : ApplyAll(entries_through(index)));
       if (applied() > before) replayed_.reached.time = moment->time;
-      if (applied() == index) KEEL_RETURN_IF_ERROR(Verify(moment->position));
+      if (applied() == index && !has_ended_) KEEL_RETURN_IF_ERROR(Verify(moment->position));
       has_ended_ = has_ended_ || applied() == plan_.last_index;
     }
     return absl::OkStatus();
@@ -117,8 +120,13 @@ class Replayer {
 
   absl::Status ApplyWithinRevision(std::span<const raft::Entry> entries) {
     for (size_t i = 0; i < entries.size(); ++i) {
-      if (store_.current_revision().value() == plan_.last_revision || IsCompaction(entries[i])) {
+      const bool copies = CopiesRevisions(entries[i]);
+      if (store_.current_revision().value() == plan_.last_revision || IsCompaction(entries[i]) || copies) {
         KEEL_ASSIGN_OR_RETURN(has_ended_, WouldGoTooFar(entries[i]));
+        if (has_ended_ && copies) {
+          KEEL_ASSIGN_OR_RETURN(const raft::Entry cut, CutAfterRevision(entries[i], plan_.last_revision.value_or(0)));
+          return applier_->Apply(std::span(&cut, 1));
+        }
         if (has_ended_) break;
       }
       KEEL_RETURN_IF_ERROR(applier_->Apply(entries.subspan(i, 1)));

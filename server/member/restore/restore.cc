@@ -19,6 +19,7 @@
 #include "server/member/bootstrap.h"
 #include "server/member/joining/join_file.h"
 #include "server/member/restore/backup_input.h"
+#include "server/member/restore/unfinished_migration.h"
 #include "storage/data_dir.h"
 #include "storage/disk.h"
 #include "storage/mapped_file.h"
@@ -89,6 +90,9 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
   const std::string unpacked = absl::StrCat(dir.incoming_dir(), "/unpacked");
   KEEL_RETURN_IF_ERROR(unpack(unpacked));
   KEEL_RETURN_IF_ERROR(store->Install(unpacked));
+  if (options.ends_migration) {
+    KEEL_ASSIGN_OR_RETURN(restored->has_ended_migration, EndMigration(store.get()));
+  }
   if (options.bump_revision > 0) {
     constexpr int64_t kBumpedRevisionMax = int64_t{1} << 62;  // Leaves room for every later write.
     if (options.bump_revision > kBumpedRevisionMax - store->current_revision().value()) {

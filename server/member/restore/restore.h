@@ -35,6 +35,7 @@ struct RestoreOptions {
   int64_t archived_revision = 0;   // A restore of a much older state is refused.
   bool advances_revision = false;  // The first start skips all revisions that may have been used.
   bool keeps_leases = false;  // Clients may go on renewing, and new locks do not wait.
+  bool ends_migration = false;  // A state from before the cut-over of a migration serves clients.
 };
 
 struct Restored {
@@ -43,6 +44,7 @@ struct Restored {
   int64_t revision = 0;
   int64_t keys = 0;  // Live.
   int64_t leases = 0;
+  bool has_ended_migration = false;
 };
 
 // Keys with their history, versions and leases are kept; leases begin anew with their whole time to live. Members,

@@ -106,7 +106,8 @@ class ArchiverImpl final : public Archiver {
             .failures = sealer_.failures() + uploader_->failures(),
             .last_base = sealer_.last_base_time(),
             .backlog_bytes = backlog.piece_bytes,
-            .first_base = sealer_.first_base_time()};
+            .first_base = sealer_.first_base_time(),
+            .is_failing = sealer_.is_failing()};
   }
 
  private:

@@ -52,9 +52,18 @@ void BaseWriter::Poll() {
     std::error_code ignored;  // The next start empties the scratch directory.
     std::filesystem::remove_all(job->base->checkpoint_dir, ignored);
   }
-  if (job->retention.has_value() && !cancelled_) outcome.retention = PruneMember(archive_, *job->retention);
+  if (job->retention.has_value() && !cancelled_) outcome.retention = Prune(*job->retention);
   absl::MutexLock lock(&mu_);
   outcome_ = std::move(outcome);
+}
+
+absl::StatusOr<Pruned> BaseWriter::Prune(const RetentionRule& rule) {
+  // A missing right would otherwise show only when the first file expires, days after the start.
+  if (archive_.is_bucket() && options_.retention > absl::ZeroDuration() && !has_pruned_)
+    KEEL_RETURN_IF_ERROR(archive_.ProbeRemoval());
+  absl::StatusOr<Pruned> pruned = PruneMember(archive_, rule);
+  has_pruned_ = pruned.ok();
+  return pruned;
 }
 
 // Checks that a base of `bytes` fits into `dir`. On the member's own disk it may take only half of `disk_room`, to

@@ -47,6 +47,7 @@ class BaseWriter {
   void Cancel() { cancelled_ = true; }
 
  private:
+  absl::StatusOr<Pruned> Prune(const RetentionRule& rule);
   absl::Status CheckRoom(const std::string& dir, uint64_t bytes, uint64_t disk_room) const;
   absl::StatusOr<FileHeader> Write(const Base& base) const;
   absl::StatusOr<FileHeader> Upload(const Base& base) const;
@@ -56,6 +57,7 @@ class BaseWriter {
   const ArchiverOptions options_;
   std::atomic<bool> cancelled_ = false;
   const Location archive_{options_.dir, {.cancelled = &cancelled_}};
+  bool has_pruned_ = false;  // The last attempt has succeeded. Only Poll() uses this.
 
   absl::Mutex mu_;
   std::optional<Job> job_ ABSL_GUARDED_BY(mu_);

@@ -65,8 +65,9 @@ std::vector<History> GroupIntoHistories(std::vector<ArchiveFile> files) {
     history.id = OldestOf(history).name.directory_id;
     histories.push_back(std::move(history));
   }
-  std::stable_sort(histories.begin(), histories.end(),
-                   [](const History& a, const History& b) { return BeginOf(OldestOf(a)) < BeginOf(OldestOf(b)); });
+  std::stable_sort(histories.begin(), histories.end(), [](const History& a, const History& b) {
+    return std::pair(!a.is_cold(), BeginOf(OldestOf(a))) < std::pair(!b.is_cold(), BeginOf(OldestOf(b)));
+  });
   return histories;
 }
 
@@ -84,7 +85,10 @@ bool NeedsCheck(const ArchiveFile& file, Checked depth) { return depth > file.ch
 absl::Status CheckAndNote(const Location& dir, Checked depth, ArchiveFile* file, OnRead on_read) {
   if (!NeedsCheck(*file, depth)) return absl::OkStatus();
   absl::Status read = ReadFurther(dir, depth, file, on_read);
-  if (!read.ok() && !absl::IsDataLoss(read) && !absl::IsUnimplemented(read)) return read;
+  // For a body, kPermissionDenied means a wrong identity.
+  const bool is_withheld =
+      dir.is_bucket() && (absl::IsAborted(read) || (absl::IsPermissionDenied(read) && depth == Checked::kHeader));
+  if (!read.ok() && !is_withheld && !absl::IsDataLoss(read) && !absl::IsUnimplemented(read)) return read;
   file->problem = std::move(read);
   file->checked = depth;
   return absl::OkStatus();
@@ -108,7 +112,23 @@ absl::Status ForEachAtOnce(size_t count, size_t width, absl::FunctionRef<absl::S
   return absl::OkStatus();
 }
 
+// Fails if the newest file of every member is forbidden. The credentials are then at fault, and not single objects.
+// REQUIRES: `files` are sorted by name.
+absl::Status CheckMayRead(const Location& dir, const std::vector<ArchiveFile*>& files) {
+  absl::Status refusal;
+  for (size_t i = 0; i < files.size(); ++i) {
+    if (i + 1 < files.size() && files[i + 1]->name.directory_id == files[i]->name.directory_id) continue;
+    const absl::Status checked = CheckFile(dir, Checked::kHeader, files[i]);
+    if (!absl::IsNotFound(checked)) KEEL_RETURN_IF_ERROR(checked);
+    if (!files[i]->is_forbidden()) return absl::OkStatus();
+    refusal = files[i]->problem;
+  }
+  return refusal;
+}
+
 }  // namespace
+
+bool History::is_cold() const { return std::ranges::all_of(files, &ArchiveFile::is_cold); }
 
 absl::Status CheckFile(const Location& dir, Checked depth, ArchiveFile* file) {
   return CheckAndNote(dir, depth, file, [](size_t) {});
@@ -130,19 +150,29 @@ absl::Status CheckFiles(const Location& dir, Checked depth, const std::vector<Ar
     done += bytes;
     if (dir.options().progress) dir.options().progress(reads_bodies ? "checking" : "scanning", done, total);
   };
-  // A week of pieces is tens of thousands of round trips to a bucket. A few files are not worth a thread.
-  const size_t width = dir.is_bucket() ? std::min<size_t>(1 + files.size() / 16, reads_bodies ? 8 : 32) : 1;
-  return ForEachAtOnce(files.size(), width, [&](size_t i) {
-    if (!NeedsCheck(*files[i], depth)) return absl::OkStatus();
-    uint64_t left = bytes_of(*files[i]);
-    absl::Status checked = CheckAndNote(dir, depth, files[i], [&](uint64_t bytes) {
+  const auto check = [&](ArchiveFile* file) {
+    uint64_t left = bytes_of(*file);
+    absl::Status checked = CheckAndNote(dir, depth, file, [&](uint64_t bytes) {
       advance(std::min(bytes, left));
       left -= std::min(bytes, left);
     });
     advance(left);
-    if (absl::IsNotFound(checked)) std::swap(files[i]->problem, checked);
+    if (absl::IsNotFound(checked)) std::swap(file->problem, checked);
     return checked;
-  });
+  };
+  // Each read of a large file holds megabytes, so fewer of them run at once. A few files are not worth a thread.
+  constexpr uint64_t kSmallBytesMax = 1u << 20;
+  constexpr size_t kLargeReadsMax = 8;
+  for (const bool is_large : {false, true}) {
+    std::vector<ArchiveFile*> due = files;
+    std::erase_if(due, [&](const ArchiveFile* file) {
+      return !NeedsCheck(*file, depth) || (bytes_of(*file) > kSmallBytesMax) != is_large;
+    });
+    const size_t width =
+        dir.is_bucket() ? std::min(1 + due.size() / 8, is_large ? kLargeReadsMax : kBucketReadsMax) : 1;
+    KEEL_RETURN_IF_ERROR(ForEachAtOnce(due.size(), width, [&](size_t i) { return check(due[i]); }));
+  }
+  return absl::OkStatus();
 }
 
 absl::StatusOr<Catalog> ScanArchive(const Location& dir, absl::FunctionRef<Checked(const FileName&)> depth) {
@@ -163,6 +193,7 @@ absl::StatusOr<Catalog> ScanArchive(const Location& dir, absl::FunctionRef<Check
     if (wanted >= Checked::kHeader) headers.push_back(&file);
     if (wanted == Checked::kContents) contents.push_back(&file);
   }
+  if (dir.is_bucket()) KEEL_RETURN_IF_ERROR(CheckMayRead(dir, headers));
   KEEL_RETURN_IF_ERROR(CheckFiles(dir, Checked::kHeader, headers));
   KEEL_RETURN_IF_ERROR(CheckFiles(dir, Checked::kContents, contents));
   // Retention may have removed files since the listing.

@@ -15,17 +15,23 @@
 
 namespace keel::server::archive {
 
+// A day of pieces is thousands of round trips to a bucket, so this many are under way at once.
+inline constexpr size_t kBucketReadsMax = 64;
+
 // How much of a file has been read and checked.
 enum class Checked { kName, kHeader, kContents };
 
 struct ArchiveFile {
   FileName name;
   Checked checked = Checked::kName;
-  // kDataLoss if the file is damaged, and kUnimplemented if a newer version wrote it.
+  // kDataLoss if the file is damaged, and kUnimplemented if a newer version wrote it. An object in a bucket may also
+  // be cold or forbidden.
   absl::Status problem;
   FileHeader header;  // Valid only if is_usable().
 
   bool is_usable() const { return checked != Checked::kName && problem.ok(); }
+  bool is_cold() const { return absl::IsAborted(problem); }
+  bool is_forbidden() const { return absl::IsPermissionDenied(problem); }
   bool is_base() const { return name.kind == FileKind::kBase; }
 };
 
@@ -35,6 +41,9 @@ struct History {
   uint64_t id = 0;  // The directory id of the member that wrote the oldest file.
   uint64_t cluster_id = 0;
   std::vector<ArchiveFile> files;  // Sorted by last index, then by sequence. Never empty.
+
+  // Returns whether all files are in cold storage. Such a history counts as older than the others.
+  bool is_cold() const;
 };
 
 struct Catalog {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "base/random.h"
 #include "base/status_macros.h"
 #include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/s3/objects.h"
@@ -44,6 +46,23 @@ absl::Status Location::Upload(const std::string& file, absl::FunctionRef<absl::S
 absl::Status Location::ProbeUpload() const {
   KEEL_ASSIGN_OR_RETURN(const s3::Address prefix, s3::ParsePrefix(name_));
   return s3::Upload::Probe(*session_, prefix);
+}
+
+absl::Status Location::ProbeRead() const {
+  const std::string file = ".probe-" + IdText(Random::EntropySeed());  // Several members may check at once.
+  KEEL_RETURN_IF_ERROR(Upload(file, [&file](ChunkSink sink) { return sink(file); }));
+  std::string bytes;
+  absl::Status read = Read(file, 0, file.size(), AppendTo(&bytes)).status();
+  Remove(file).IgnoreError();
+  if (read.ok() && bytes != file) return absl::DataLossError(name_ + " returns other bytes than were written");
+  return read;
+}
+
+absl::Status Location::ProbeRemoval() const {
+  absl::Status removed = Remove(".probe");
+  if (absl::IsNotFound(removed)) return absl::OkStatus();
+  if (!absl::IsPermissionDenied(removed)) return removed;
+  return {removed.code(), absl::StrCat(removed.message(), "; without s3:DeleteObject, set --archive-retention=0")};
 }
 
 }  // namespace keel::server::archive

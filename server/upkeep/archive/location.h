@@ -48,6 +48,10 @@ class Location {
   absl::Status Upload(const std::string& file, absl::FunctionRef<absl::Status(ChunkSink)> write) const;
   // Checks that uploads are allowed, without making an object. REQUIRES: is_bucket().
   absl::Status ProbeUpload() const;
+  // Checks that objects can be read, by writing a small one. It is removed if that is allowed. REQUIRES: is_bucket().
+  absl::Status ProbeRead() const;
+  // Checks that objects may be removed, by removing one that does not exist. REQUIRES: is_bucket().
+  absl::Status ProbeRemoval() const;
 
  private:
   std::string name_;

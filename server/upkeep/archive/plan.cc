@@ -22,7 +22,8 @@ std::string HistoryText(const History& history) {
                       ")");
 }
 
-absl::StatusOr<History> SelectHistory(Catalog catalog, const std::string& wanted) {
+absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selection) {
+  const std::string& wanted = selection.history;
   if (catalog.histories.empty()) {
     return absl::FailedPreconditionError(absl::StrCat(
         catalog.dir, " holds no archive: no file in it is named like a base or a piece",
@@ -39,7 +40,10 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const std::string& wanted
         });
     if (wanted.empty() || is_named) fitting.push_back(&history);
   }
-  if (fitting.size() == 1) return std::move(*fitting.front());
+  // The cold files of a former member look like a history of their own.
+  if (!std::ranges::all_of(fitting, &History::is_cold))
+    std::erase_if(fitting, [](const History* each) { return each->is_cold(); });
+  if (fitting.size() == 1 || (selection.takes_newest && !fitting.empty())) return std::move(*fitting.back());
   const std::string all =
       absl::StrJoin(catalog.histories, ", ", [](std::string* out, const History& each) { *out += HistoryText(each); });
   if (fitting.empty()) {
@@ -182,7 +186,9 @@ class Router {
   std::string DamageAfter(uint64_t index) const {
     for (const ArchiveFile& file : history_.files) {
       if (file.problem.ok() || file.name.last_index <= index) continue;
-      return absl::StrCat("; ", file.name.ToString(), " is damaged: ", file.problem.message());
+      return absl::StrCat(
+          "; ", file.name.ToString(),
+          file.is_cold() || file.is_forbidden() ? " cannot be read: " : " is damaged: ", file.problem.message());
     }
     return "";
   }
@@ -251,7 +257,7 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
                                                         "; restore with the newer version that wrote it"));
     }
   }
-  KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), selection.history));
+  KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), selection));
   if (!selection.member.empty()) KEEL_RETURN_IF_ERROR(KeepMember(selection.member, &history));
   return Planner(dir, std::move(history));
 }

@@ -40,8 +40,9 @@ struct Plan {
 
 // Restricts the files that a plan may use.
 struct Selection {
-  std::string history;  // A history or cluster id in hexadecimal. May be empty if the archive has one history.
-  std::string member;   // If empty, the files of all members are used.
+  std::string history;        // A history or cluster id in hexadecimal. May be empty if the archive has one history.
+  std::string member;         // If empty, the files of all members are used.
+  bool takes_newest = false;  // If several histories fit, the newest is used.
 };
 
 // Plans restores from one history. Verifies the checksum of every file in a plan. Where possible, replaces a damaged

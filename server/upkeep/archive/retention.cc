@@ -34,7 +34,9 @@ std::vector<const ArchiveFile*> FilesBefore(const History& history, const FileNa
 
 absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, History* history, Pruned* pruned) {
   for (auto base = history->files.rbegin(); base != history->files.rend(); ++base) {
-    if (!base->is_base() || !base->is_usable() || base->name.directory_id != rule.origin.directory_id) continue;
+    if (!base->is_base() || base->name.directory_id != rule.origin.directory_id) continue;
+    if (base->is_forbidden() && !pruned->has_base) return base->problem;
+    if (!base->is_usable()) continue;
     pruned->has_base = true;
     const absl::Time newer_base = std::exchange(pruned->first_base, base->header.first.time);
     if (base->header.first.time > rule.taken_by || base->header.running > rule.running_by) continue;

@@ -11,7 +11,7 @@ Retry::Retry(std::string step, absl::Duration pause_max) : step_(std::move(step)
 
 void Retry::Record(const absl::Status& result, absl::Time now) {
   if (result.ok()) {
-    if (is_failing()) KEEL_LOG_INFO("archiving works again", {{"step", step_}, {"failed-attempts", in_series_}});
+    if (is_failing()) KEEL_LOG_INFO("archiving works again", {{"step", step_}, {"failed-attempts", in_series_.load()}});
     in_series_ = 0;
     return;
   }
@@ -20,7 +20,7 @@ void Retry::Record(const absl::Status& result, absl::Time now) {
   if (++in_series_ == 1 || now - logged_ >= absl::Minutes(1)) {
     logged_ = now;
     KEEL_LOG_WARN("archiving failed and is tried again",
-                  {{"step", step_}, {"attempt", in_series_}, {"error", std::string(result.message())}});
+                  {{"step", step_}, {"attempt", in_series_.load()}, {"error", std::string(result.message())}});
   }
   ++failures_;
 }

@@ -9,7 +9,7 @@
 
 namespace keel::server::archive {
 
-// Paces, counts and logs the attempts at one step of archiving. Only failures() is thread-safe.
+// Paces, counts and logs the attempts at one step of archiving. Only the accessors are thread-safe.
 class Retry {
  public:
   // The pause doubles with each failure, from `pause_max` / 64 up to `pause_max`.
@@ -28,7 +28,7 @@ class Retry {
   absl::Duration pause_;
   absl::Time next_ = absl::InfinitePast();
   absl::Time logged_ = absl::InfinitePast();
-  uint64_t in_series_ = 0;
+  std::atomic<uint64_t> in_series_ = 0;
   std::atomic<uint64_t> failures_ = 0;
 };
 

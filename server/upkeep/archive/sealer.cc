@@ -28,6 +28,11 @@ constexpr size_t kPendingStampsMax = 1u << 17;
 constexpr absl::Duration kIdlePieceInterval = absl::Hours(1);
 constexpr int kIdleBaseIntervals = 7;
 
+absl::Duration RetentionPeriod(const ArchiverOptions& options) {
+  constexpr absl::Duration kLongest = absl::Minutes(10);
+  return options.retention > absl::ZeroDuration() ? std::min(options.retention / 10, kLongest) : kLongest;
+}
+
 // The recipients count, so that a new one gets a base that it can decrypt.
 uint32_t DestinationOf(const ArchiverOptions& options) {
   uint32_t checksum = Crc32c(absl::StrCat(options.dir, "\n", options.command));
@@ -43,7 +48,7 @@ Sealer::Sealer(ArchiverOptions options, const Parts& parts)
       spool_(options_.disk, options_.spool_dir()),
       seal_retry_("seal a piece", absl::Seconds(5)),
       base_retry_("write a base snapshot", absl::Minutes(1)),
-      retention_retry_("remove expired files", absl::Minutes(1)),
+      retention_retry_("remove expired files", RetentionPeriod(options_)),
       held_bytes_max_(options_.log_hold_bytes),
       without_base_since_(options_.clock->Now()) {}
 
@@ -322,8 +327,8 @@ void Sealer::StartJob() {
   }
   // Schedules retention even if nothing expires, because it also detects a directory that has lost its bases.
   const bool expires = options_.retention > absl::ZeroDuration();
-  const absl::Duration period = expires ? std::min(options_.retention / 10, absl::Minutes(10)) : absl::Minutes(10);
-  if (!options_.dir.empty() && now - pruned_at_ >= period && retention_retry_.IsDue(now)) {
+  const bool is_due = retention_retry_.is_failing() || now - pruned_at_ >= RetentionPeriod(options_);
+  if (!options_.dir.empty() && is_due && retention_retry_.IsDue(now)) {
     pruned_at_ = now;
     job.retention = {.origin = OwnOrigin(),
                      .taken_by = expires ? time_of_day - options_.retention : absl::InfinitePast(),

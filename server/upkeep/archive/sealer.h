@@ -52,6 +52,7 @@ class Sealer {
   absl::Time last_base_time() const;  // The time of the archive's newest base, or the epoch if it has none.
   uint64_t failures() const;          // Counts failed attempts and gaps.
   absl::Time first_base_time() const { return absl::FromUnixMicros(first_base_micros_); }
+  bool is_failing() const { return base_retry_.is_failing() || retention_retry_.is_failing(); }
 
  private:
   absl::Status Open();

@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "server/upkeep/archive/shell_command.h"
+#include "server/upkeep/archive/shell/shell_command.h"
 #include "storage/encryption/data_file.h"
 
 namespace keel::server::archive {

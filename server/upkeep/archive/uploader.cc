@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "server/upkeep/archive/files.h"
-#include "server/upkeep/archive/shell_command.h"
+#include "server/upkeep/archive/shell/shell_command.h"
 #include "server/upkeep/archive/spool_encryption.h"
 #include "storage/encryption/keyring.h"
 

@@ -6,7 +6,7 @@
 #include "absl/strings/escaping.h"
 #include "base/random.h"
 #include "server/upkeep/archive/files.h"
-#include "server/upkeep/archive/shell_command.h"
+#include "server/upkeep/archive/shell/shell_command.h"
 #include "server/upkeep/archive/timeline.h"
 #include "tests/cluster/archive/rig.h"
 #include "tests/support/seed.h"

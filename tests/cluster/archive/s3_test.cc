@@ -48,13 +48,33 @@ TEST(S3Test, TheBucketIsInTheHostNameOnlyWhereThatWorks) {
   EXPECT_EQ(url_of("abc"), "http://127.0.0.1:9000/s3/abc/k");
 }
 
+// The expected names are those that botocore 1.45 gives.
+TEST(S3Test, NamesTheServersOfEachPartition) {
+  const auto hosts = [](const char* region, const char* fips, const char* dual_stack) {
+    const auto settings = SettingsWith({{"AWS_ACCESS_KEY_ID", "a"},
+                                        {"AWS_SECRET_ACCESS_KEY", "s"},
+                                        {"AWS_REGION", region},
+                                        {"AWS_USE_FIPS_ENDPOINT", fips},
+                                        {"AWS_USE_DUALSTACK_ENDPOINT", dual_stack}});
+    return settings.ok() ? settings->s3.origin.substr(8) + " " + settings->sts.origin.substr(8) : ErrorOf(settings);
+  };
+  EXPECT_EQ(hosts("eu-west-1", "true", "True"), "s3-fips.dualstack.eu-west-1.amazonaws.com sts-fips.eu-west-1.api.aws");
+  EXPECT_EQ(hosts("us-gov-west-1", "true", ""), "s3-fips.us-gov-west-1.amazonaws.com sts.us-gov-west-1.amazonaws.com");
+  EXPECT_EQ(hosts("us-iso-east-1", "true", "false"),
+            "s3-fips.us-iso-east-1.c2s.ic.gov sts-fips.us-iso-east-1.c2s.ic.gov");
+  EXPECT_EQ(hosts("eusc-de-east-1", "", "true"),
+            "s3.dualstack.eusc-de-east-1.amazonaws.eu sts.eusc-de-east-1.api.amazonwebservices.eu");
+  EXPECT_THAT(hosts("cn-north-1", "true", ""), HasSubstr("no FIPS endpoint"));
+}
+
 TEST(S3Test, TheEnvironmentOverrulesTheProfile) {
   const TempDir dir;
   std::ofstream(dir / "keys")
       << "[default]\naws_access_key_id=no\n[p]\r\naws_access_key_id = a\r\naws_secret_access_key = s=\r\n";
   std::ofstream(dir / "config")
       << "[profile  p] # A comment.\ns3 =\n  addressing_style = virtual\nregion = r\nservices = own\n"
-         "[services own]\ns3 =\n  endpoint_url = http://localhost:1\n[profile sso]\nsso_session = x\n";
+         "[services own]\ns3 =\n  endpoint_url = http://localhost:1\n[profile sso]\nsso_session = x\nsso_role_name = "
+         "r\n";
   Fields variables = {
       {"AWS_SHARED_CREDENTIALS_FILE", dir / "keys"}, {"AWS_CONFIG_FILE", dir / "config"}, {"AWS_PROFILE", "p"}};
   const Settings settings = *SettingsWith(variables);

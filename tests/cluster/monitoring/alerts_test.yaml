@@ -243,6 +243,15 @@ tests:
       - {expr: *firing, eval_time: 14m, exp_samples: []}
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="KeelArchiveFailing",job="keel-bad"}', value: 1}]}
 
+  - name: KeelArchiveFailing
+    interval: 1m
+    input_series:  # Retention is tried only every ten minutes.
+      - {series: 'keel_archive_failures_total{job="keel-bad",instance="a"}', values: '1x9 2x9 3x9'}
+      - {series: 'keel_archive_failing{job="keel-bad",instance="a"}', values: '1x30'}
+      - {series: 'keel_archive_failing{job="keel-good",instance="a"}', values: '1x9 0x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="KeelArchiveFailing",job="keel-bad"}', value: 1}]}
+
   - name: KeelArchiveBaseOld
     interval: 1m
     input_series:

@@ -2,6 +2,7 @@
 
 import shutil
 
+from backups import restore_flags
 from harness import (
     AUTHORITY,
     KEELCTL,
@@ -93,6 +94,34 @@ class Migrate(MoveCase):
         self.assertNotIn("kvs", keel.call("kv/range", key=lock))
         crash(etcd)
         self.assertEqual(follower.wait(60), 0)
+
+    def test_a_restore_to_before_the_cut_over_serves_clients(self):
+        etcd, keel = self.begin(keel_flags=["--archive-dir=archive", "--archive-interval=100ms"])
+        eventually(lambda: keel.metric("keel_archive_last_base_timestamp_seconds"))
+        etcd.call("lease/grant", ID=7, TTL=600)
+        etcd.do("put", "leased", "v", "--lease=7")
+        for number in range(3, 9):
+            etcd.do("put", "k", str(number))
+            if number == 6:
+                etcd.do("compaction", "--physical", "4")
+                self.follow()
+        eventually(lambda: revision(etcd) == self.status()["copied_revision"])
+        keel.do("snapshot", "save", "backup")
+        self.migrate("cutover")
+        eventually(lambda: keel.metric("keel_archive_lag_seconds") == 0)
+        keel.do("archive", "verify", "archive")
+        self.assertIn("had compacted", keel.ctl("restore", "--from=archive", "--to-revision=3").text)
+        for words, value in [("restore --from=archive --to-revision=5", "5"), ("restore --from=archive --to-revision=7 --advance-revision", "7"),
+                             ("snapshot restore backup", "8"), ("snapshot restore backup --keep-migrating", None)]:
+            restored = Server(self)
+            self.assertEqual("before the cut-over" in keel.do(*words.split(), *restore_flags(restored)), value is not None)
+            self.assertTrue(restored.start(), restored.log())
+            if value is None:
+                self.assertIn(CLOSED, str(restored.call("kv/put", key=b64("k"))))
+                continue
+            self.assertEqual(restored.do("put", "k", "new", "--prev-kv").split(), ["OK", "k", value])
+            restored.do("lease", "revoke", "7")
+            self.assertEqual(restored.do("get", "leased"), "")
 
     def test_users_and_their_later_changes_move(self):
         etcd, keel = self.begin()

@@ -8,7 +8,7 @@ if(KEEL_LIBFUZZER)
   # linker drops the functions that no target reaches.
   set(parsers
     server/upkeep/auto_compactor.cc server/member/config.cc server/member/layer_facts.cc server/member/member_archive.cc server/member/reconcile.cc server/member/tls_config.cc
-    server/upkeep/archive/shell_command.cc server/member/joining/join_flags.cc server/member/joining/shorthands.cc
+    server/member/joining/join_flags.cc server/member/joining/shorthands.cc
     server/upkeep/archive/format.cc server/frontend/etcd/trace/trace_context.cc
     server/frontend/etcd/gateway/call_headers.cc server/frontend/etcd/gateway/json_codec.cc
     server/layers/discovery/dns/message.cc server/layers/discovery/dns/names.cc server/layers/discovery/dns/resolve.cc

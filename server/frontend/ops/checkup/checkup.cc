@@ -476,7 +476,13 @@ class Examination {
       constexpr char kLastBase[] = "keel_archive_last_base_timestamp_seconds";
       const bool has_only_failed =
           page.has(kLastBase) && page.Sum(kLastBase) == 0 && page.Sum("keel_archive_failures_total") > 0;
-      if (lag <= limit && !has_only_failed) return;
+      if (lag <= limit && !has_only_failed) {
+        if (page.Sum("keel_archive_failing") == 0) return;
+        Say(Severity::kWarning, "archive",
+            absl::StrFormat("%s cannot read its archive, remove expired files or write a base snapshot", Named(member)),
+            "the member's log says which; `keeld --check` with its flags tests the rights to a bucket");
+        return;
+      }
       Say(lag < kArchiveLagProblemFactor * limit ? Severity::kWarning : Severity::kProblem, "archive",
           absl::StrFormat("%s has not archived the changes of the last %.0f s (%.0f failed attempts since its start)",
                           Named(member), lag, page.Sum("keel_archive_failures_total")),

@@ -18,6 +18,11 @@ constexpr struct {
     {"NoSuchKey", kNotFound, ""},
     {"NoSuchBucket", kFailedPrecondition, "; create the bucket, or correct its name"},
     {"AccessDenied", kPermissionDenied, "; check the bucket's name and the rights of the credentials"},
+    {"InvalidObjectState", kAborted, "; bring the object back from cold storage with `aws s3api restore-object`"},
+    {"KMS.DisabledException", kPermissionDenied, "; enable the object's key"},
+    {"KMS.KMSInvalidStateException", kPermissionDenied, "; enable the object's key"},
+    {"KMS.NotFoundException", kPermissionDenied, "; check the object's key"},
+    {"KMS.ThrottlingException", kUnavailable, ""},
     {"InvalidAccessKeyId", kPermissionDenied, "; check the access key and the endpoint"},
     {"SignatureDoesNotMatch", kPermissionDenied, "; check the secret key"},
     {"RequestTimeTooSkewed", kFailedPrecondition, "; correct this machine's clock"},
@@ -47,6 +52,10 @@ absl::Status ErrorIn(const Request& request, const Response& response) {
   } else {
     absl::StrAppend(&text, Printable(name), " (", absl::StripSuffix(Printable(xml.First(root + "/Message")), "."), ")");
   }
+  if (name == "AccessDenied" && request.creates_object())
+    return {kPermissionDenied, text +
+                                   "; check the bucket's name, the rights of the credentials, and whether its policy "
+                                   "demands AWS_SERVER_SIDE_ENCRYPTION"};
   for (const auto& known : kKnownErrors) {
     if (name == known.name) return {known.code, text + known.advice};
   }

@@ -9,6 +9,7 @@ namespace keel::server::archive::s3 {
 //   kUnavailable         another attempt may succeed
 //   kUnauthenticated     the credentials have expired
 //   kPermissionDenied    the credentials are wrong or lack a right
+//   kAborted             the object is in a cold storage class
 //   kNotFound            the bucket exists, but the object does not
 //   kOutOfRange          the object ends before the requested range
 //   kFailedPrecondition  anything else, including a missing bucket, which must not pass for an empty archive

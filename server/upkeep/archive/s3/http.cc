@@ -35,6 +35,13 @@ absl::Status TransferError(CURLcode code, const std::string& text) {
 
 }  // namespace
 
+std::string PercentDecoded(const std::string& text) {
+  int size = 0;
+  const std::unique_ptr<char, void (*)(void*)> decoded(
+      curl_easy_unescape(nullptr, text.c_str(), static_cast<int>(text.size()), &size), curl_free);
+  return decoded == nullptr ? text : std::string(decoded.get(), static_cast<size_t>(size));
+}
+
 Http::Handle Http::TakeHandle() {
   absl::MutexLock lock(&mu_);
   if (idle_.empty()) return std::make_shared<CurlTransfer>();

@@ -30,6 +30,8 @@ struct Request {
   std::string_view body;
   // The request fails once it has moved less than 1 KiB a second for this long.
   absl::Duration patience = absl::Seconds(20);
+
+  bool creates_object() const { return (method == "PUT" && query.empty()) || query.contains("uploads"); }
 };
 
 struct Response {
@@ -39,6 +41,8 @@ struct Response {
 
   std::string header(const std::string& name) const { return headers.contains(name) ? headers.at(name) : ""; }
 };
+
+std::string PercentDecoded(const std::string& text);
 
 // Keeps connections open between requests, and follows no redirect. Thread-safe.
 class Http {

@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "base/status_macros.h"
 #include "server/upkeep/archive/s3/xml.h"
 
@@ -52,19 +53,28 @@ absl::StatusOr<std::string_view> RangeIn(const Address& object, const Response& 
   return BadAnswer(object, "the server sent another range than was asked for");
 }
 
+// Amazon writes a space as a plus sign, while some other servers leave a plus sign as it is.
+std::string DecodeListedKey(const std::string& listed, const std::string& prefix) {
+  const std::string key = PercentDecoded(absl::StrReplaceAll(listed, {{"+", " "}}));
+  return key.starts_with(prefix) ? key : PercentDecoded(listed);
+}
+
 }  // namespace
 
 absl::StatusOr<std::vector<std::string>> ListObjects(Session& session, const Address& prefix) {
   constexpr char kIsTruncated[] = "/ListBucketResult/IsTruncated";
   const std::string start = prefix.Child("").key;
-  Request request{.query = {{"list-type", "2"}, {"prefix", start}, {"delimiter", "/"}}};
+  // XML cannot hold the control characters that somebody else's key may have.
+  Request request{.query = {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", start}, {"delimiter", "/"}}};
   std::vector<std::string> names;
   for (int pages = 0; pages < kListedPagesMax && names.size() < kListedNamesMax; ++pages) {
     const absl::StatusOr<Response> response = session.Call(prefix, request, kIsTruncated);
     if (absl::IsNotFound(response.status())) return BadAnswer(prefix, "the server takes the bucket for an object");
     KEEL_RETURN_IF_ERROR(response.status());
     const Xml page(response->body);
-    for (const std::string& key : page.All("/ListBucketResult/Contents/Key")) {
+    const bool is_encoded = page.First("/ListBucketResult/EncodingType") == "url";
+    for (const std::string& listed : page.All("/ListBucketResult/Contents/Key")) {
+      const std::string key = is_encoded ? DecodeListedKey(listed, start) : listed;
       if (!key.starts_with(start)) return BadAnswer(prefix, "the list has an object outside the prefix");
       if (key != start) names.push_back(key.substr(start.size()));
     }
@@ -137,9 +147,22 @@ absl::Status Upload::Finish() {
                         .headers = {{"content-type", "application/xml"}},
                         .body = body,
                         .patience = std::min(absl::Seconds(60 + parts_), absl::Minutes(15))};
-  KEEL_RETURN_IF_ERROR(session_.Call(object_, request, "/CompleteMultipartUploadResult").status());
+  absl::Status completed = session_.Call(object_, request, "/CompleteMultipartUploadResult").status();
+  // If an answer was lost, the next attempt finds no such upload, although the object is there.
+  if (!completed.ok() && !IsStored()) return completed;
   id_.clear();
   return absl::OkStatus();
+}
+
+// Only the contents tell this object from an earlier one of its name, since entity tags depend on the server.
+bool Upload::IsStored() {
+  Sha256 stored;
+  uint64_t size = 0;
+  const absl::Status read = ReadObject(session_, object_, 0, sent_bytes_, &size, [&](std::string_view chunk) {
+    stored.Update(chunk);
+    return size == sent_bytes_ ? absl::OkStatus() : absl::CancelledError("the object is another one");
+  });
+  return read.ok() && stored.Finish() == sent_.Finish();
 }
 
 absl::Status Upload::Begin() {
@@ -153,6 +176,8 @@ absl::Status Upload::Begin() {
 absl::Status Upload::SendPart() {
   if (parts_ == kPartsMax) return absl::ResourceExhaustedError(object_.ToString() + " would be larger than 484 GiB");
   if (id_.empty()) KEEL_RETURN_IF_ERROR(Begin());
+  sent_.Update(pending_);
+  sent_bytes_ += pending_.size();
   const Fields query = {{"partNumber", absl::StrCat(++parts_)}, {"uploadId", id_}};
   KEEL_ASSIGN_OR_RETURN(const std::string tag, PutPending(query));
   absl::StrAppend(&part_list_, "<Part><PartNumber>", parts_, "</PartNumber><ETag>", Xml::Escape(tag), "</ETag></Part>");

@@ -9,6 +9,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "base/sha256.h"
 #include "server/upkeep/archive/chunk_sink.h"
 #include "server/upkeep/archive/s3/session.h"
 
@@ -46,6 +47,7 @@ class Upload {
  private:
   absl::Status Begin();
   absl::Status SendPart();
+  bool IsStored();
   absl::StatusOr<std::string> PutPending(Fields query);
 
   Session& session_;
@@ -53,6 +55,8 @@ class Upload {
   std::string pending_;
   std::string id_;  // Names the multipart upload while one is open.
   int parts_ = 0;
+  Sha256 sent_;
+  uint64_t sent_bytes_ = 0;
   std::string part_list_;  // The XML elements for the parts that were sent.
 };
 

@@ -10,6 +10,7 @@
 #include "base/random.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
+#include "server/upkeep/archive/s3/credential_process.h"
 #include "server/upkeep/archive/s3/errors.h"
 #include "server/upkeep/archive/s3/xml.h"
 
@@ -17,6 +18,17 @@ namespace keel::server::archive::s3 {
 namespace {
 
 constexpr absl::Duration kRereadInterval = absl::Minutes(1);
+constexpr int kRedirectsMax = 3;
+
+// Points the request to `location`. Returns false if that is no URL, or would give up TLS.
+bool Redirect(const std::string& location, Request* request) {
+  const absl::StatusOr<Endpoint> target = ParseServiceUrl(location.substr(0, location.find('?')));
+  if (!target.ok() || (request->origin.starts_with("https:") && !target->origin.starts_with("https:"))) return false;
+  request->origin = target->origin;
+  request->path = target->path.empty() ? "/" : PercentDecoded(target->path);
+  request->headers.erase("authorization");
+  return true;
+}
 
 }  // namespace
 
@@ -28,7 +40,9 @@ absl::StatusOr<Response> Session::Call(const Address& address, const Request& re
     const absl::Status& error = response.status();
     if (absl::IsUnauthenticated(error) || absl::IsPermissionDenied(error)) {
       absl::MutexLock lock(&mu_);
-      refresh_at_ = expires_at_ = absl::InfinitePast();
+      // Thousands of forbidden objects must not each cost an exchange with STS.
+      if (absl::IsUnauthenticated(error) || Clock::Real().Now() - refreshed_at_ >= absl::Seconds(1))
+        refresh_at_ = expires_at_ = absl::InfinitePast();
     }
     if (attempt >= attempts_ || !(absl::IsUnavailable(error) || absl::IsUnauthenticated(error))) {
       return absl::Status(error.code(), absl::StrCat(request.method, " ", address.ToString(), ": ", error.message(),
@@ -41,10 +55,15 @@ absl::StatusOr<Response> Session::Call(const Address& address, const Request& re
 absl::StatusOr<Response> Session::Attempt(const Address& address, Request request, const std::string& element) {
   KEEL_ASSIGN_OR_RETURN(const Settings settings, Current());
   settings.Route(address, &request);
-  Sign(settings.credentials, settings.region, absl::Now(), &request);
-  KEEL_ASSIGN_OR_RETURN(Response response, http_.Send(request, settings.ca_file));
-  if (response.status / 100 == 2 && (element.empty() || Xml(response.body).Has(element))) return response;
-  return ErrorIn(request, response);
+  if (request.creates_object()) request.headers.insert(settings.encryption.begin(), settings.encryption.end());
+  for (int redirects = 0;; ++redirects) {
+    Sign(settings.credentials, settings.region, absl::Now(), &request);
+    KEEL_ASSIGN_OR_RETURN(Response response, http_.Send(request, settings.ca_file));
+    if (response.status / 100 == 2 && (element.empty() || Xml(response.body).Has(element))) return response;
+    // S3 redirects while the name of a new bucket spreads through DNS.
+    if (response.status != 307 || redirects == kRedirectsMax || !Redirect(response.header("location"), &request))
+      return ErrorIn(request, response);
+  }
 }
 
 absl::StatusOr<Settings> Session::Current() {
@@ -61,21 +80,27 @@ absl::StatusOr<Settings> Session::Current() {
 absl::Status Session::Refresh() {
   KEEL_ASSIGN_OR_RETURN(Settings settings, LoadSettings());
   attempts_ = settings.attempts;
-  absl::Duration lifetime = 2 * kRereadInterval;
-  if (settings.credentials.access_key.empty()) {
-    KEEL_ASSIGN_OR_RETURN(lifetime, AssumeRole(&settings));
+  absl::Time expiry = absl::InfiniteFuture();
+  if (!settings.credential_process.empty()) {
+    KEEL_ASSIGN_OR_RETURN(expiry, RunCredentialProcess(settings.credential_process, cancelled_, &settings.credentials));
+  } else if (settings.credentials.access_key.empty()) {
+    KEEL_ASSIGN_OR_RETURN(expiry, AssumeRole(&settings));
   }
+  const absl::Duration lifetime = expiry == absl::InfiniteFuture()
+                                      ? 2 * kRereadInterval
+                                      : std::clamp(expiry - absl::Now(), absl::ZeroDuration(), absl::Hours(12));
   const std::string sent = settings.credentials.access_key + settings.credentials.session_token;
   if (!std::all_of(sent.begin(), sent.end(), absl::ascii_isgraph)) {
     return absl::FailedPreconditionError("the access key or the session token has a space or a control character");
   }
   settings_ = std::move(settings);
-  expires_at_ = Clock::Real().Now() + lifetime;
+  refreshed_at_ = Clock::Real().Now();
+  expires_at_ = refreshed_at_ + lifetime;
   refresh_at_ = expires_at_ - lifetime / 2;
   return absl::OkStatus();
 }
 
-absl::StatusOr<absl::Duration> Session::AssumeRole(Settings* settings) {
+absl::StatusOr<absl::Time> Session::AssumeRole(Settings* settings) {
   const WebIdentity& web = settings->web_identity;
   const auto failed = [&web](const absl::Status& why) {
     return absl::Status(absl::IsUnavailable(why) ? why.code() : absl::StatusCode::kFailedPrecondition,
@@ -107,7 +132,7 @@ absl::StatusOr<absl::Duration> Session::AssumeRole(Settings* settings) {
       !absl::ParseTime(absl::RFC3339_full, field("Expiration"), &expiry, nullptr)) {
     return failed(ErrorIn(request, *response));
   }
-  return std::clamp(expiry - absl::Now(), absl::ZeroDuration(), absl::Hours(12));
+  return expiry;
 }
 
 // Backs off exponentially. The jitter keeps the members from trying again together.

@@ -17,6 +17,8 @@ struct Endpoint {
   std::string path;    // It has no final slash, and is usually empty.
 };
 
+absl::StatusOr<Endpoint> ParseServiceUrl(std::string url);
+
 // A token that STS exchanges for the temporary credentials of a role.
 struct WebIdentity {
   std::string token_file;
@@ -31,8 +33,11 @@ struct Settings {
   bool is_path_style = false;  // The bucket goes into the path instead of the host name.
   std::string ca_file;
   int attempts = 5;
+  Fields encryption;  // These headers ask the server to encrypt a new object.
+  // Exactly one of these three is set.
   Credentials credentials;
-  WebIdentity web_identity;  // It is set if `credentials` is not.
+  WebIdentity web_identity;
+  std::string credential_process;
 
   // Sets the origin and the path of a request for `address`.
   void Route(const Address& address, Request* request) const;
@@ -46,7 +51,7 @@ std::string ProcessVariable(const char* name);
 absl::StatusOr<Settings> LoadSettings(const Variables& variable = ProcessVariable);
 
 // Returns the settings in one section of a config or credentials file. A nested setting is named like
-// "s3.endpoint_url".
+// "s3.endpoint_url". A section that exists has an entry with an empty name. "profile default" also finds "default".
 Fields ParseSection(std::string_view text, const std::string& section);
 
 }  // namespace keel::server::archive::s3

@@ -1,4 +1,4 @@
-#include "server/upkeep/archive/shell_command.h"
+#include "server/upkeep/archive/shell/shell_command.h"
 
 #include <fcntl.h>
 #include <poll.h>
