@@ -13,6 +13,7 @@
 #include "tools/keelctl/archive_status.h"
 #include "tools/keelctl/archive_verify.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/json_line.h"
 #include "tools/keelctl/new_cluster_flags.h"
 #include "tools/keelctl/progress_bar.h"
@@ -146,9 +147,11 @@ Outcome RunArchiveStatus(Context& context, const ArchiveFlags& flags) {
 
 Outcome RunArchiveVerify(Context& context, const ArchiveFlags& flags) {
   if (Outcome refused = flags.CheckDir(); refused.code != kExitOk) return refused;
-  VerifyOptions options{.restore = {.archive_dir = flags.archive(), .selection = flags.selection}};
-  if (!absl::ParseDuration(flags.lag_max, &options.lag_max) || !absl::ParseDuration(flags.wait, &options.wait))
-    return Outcome::BadArguments("--max-lag and --wait take a duration, which is written like 30s or 1h");
+  const auto lag_max = DurationFlag("--max-lag", flags.lag_max, absl::ZeroDuration());
+  const auto wait = DurationFlag("--wait", flags.wait, absl::ZeroDuration());
+  if (!lag_max.ok() || !wait.ok())
+    return Outcome::BadArguments(std::string((wait.ok() ? lag_max : wait).status().message()));
+  VerifyOptions options{{.archive_dir = flags.archive(), .selection = flags.selection}, *lag_max, *wait};
   if (Outcome refused = NewClusterFlags{.keep_migrating = true}.Resolve(&options.restore.member);
       refused.code != kExitOk)
     return refused;

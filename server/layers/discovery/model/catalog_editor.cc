@@ -181,7 +181,10 @@ bool CatalogEditor::SaveRecord(const std::string& id, Change* change) {
   SaveChecks(before, &after);
   after.set_slot(leaves_service ? "" : before.slot());
   Stamp(before, keys_.revision(), &after);
-  const bool has_changed = after.modify_index() != before.modify_index();
+  // The index does not show a second change within one command.
+  const bool has_changed =
+      after.modify_index() != before.modify_index() ||
+      (context_.version >= kAgentRulesVersion && std::cmp_equal(before.modify_index(), keys_.revision()));
   if (!has_changed && !has_node_changed_ && (id.empty() || IsPublished(keys_, after))) return false;
   if (!id.empty()) Publish(keys_, ReadNode(keys_, node_), context_.version, &after);
   if (!id.empty() && !change->before.has_value()) keys_.Put(id_key, "");
