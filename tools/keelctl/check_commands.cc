@@ -70,6 +70,8 @@ Outcome OnEmptyPrefix(Context& context, const CheckFlags& flags, const char* com
                       const std::function<Outcome(Client&, const Workload&)>& body) {
   const Workload* workload = FindWorkload(flags.load);
   if (workload == nullptr) return {kExitBadFeature, absl::StrCat("unknown load option ", flags.load)};
+  if (flags.prefix.empty() || flags.prefix == "/")
+    return Outcome::BadArguments(absl::StrCat("--prefix '", flags.prefix, "' covers other clients' keys, and ", command, " deletes all keys below it; give a prefix of its own"));
   auto client = context.client();
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
   auto before = (*client)->kv().Get(flags.prefix, {.prefix = true, .count_only = true});

@@ -277,7 +277,8 @@ void AddLocksCommands(CLI::App& app, Context& context, Outcome& outcome) {
   command = add("break", "stop the renewals of a holder's session, so that the lock passes on safely",
                 Formats::kIgnored, BreakNamedLock);
   command->add_option("name", flags->subject, "name of the lock")->required();
-  command->add_option("--session", flags->session, "break it only for this session");
+  command->add_option("--session", flags->session, "break it only for this session")
+      ->check([](const std::string& session) { return std::string(session.empty() ? "the session is empty" : ""); });
   command->add_flag("--dry-run", flags->dry_run, "only show what the holder would lose");
   command->add_flag("--yes", flags->yes, "do not ask");
   command->add_flag("--no-wait", flags->no_wait, "do not wait until the holder has lost the lock");
