@@ -7,9 +7,12 @@
 #include <set>
 
 #include "absl/numeric/int128.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "base/status_macros.h"
 #include "document/yaml.h"
 
@@ -35,6 +38,31 @@ std::optional<Json> CoreNumber(const std::string& text) {
   return std::nullopt;
 }
 
+// Reads the spellings that YAML 1.1 allows after a tag, as in "!!bool yes", "!!int 1_000" and "!!int 1:30".
+std::optional<Json> OlderSpelling(const YamlNode& node) {
+  const std::string text = absl::StrReplaceAll(absl::AsciiStrToLower(node.text), {{"_", ""}});
+  if (node.type == "null") return Json();
+  if (node.type == "bool") {
+    if (text == "yes" || text == "on" || text == "true") return Json(true);
+    if (text == "no" || text == "off" || text == "false") return Json(false);
+    return std::nullopt;
+  }
+  if (node.type != "int" && node.type != "float") return std::nullopt;
+  const std::string magnitude = text.substr(text.starts_with('-') || text.starts_with('+') ? 1 : 0);
+  double sum = 0;
+  if (magnitude.starts_with("0b") && magnitude.find_first_not_of("01", 2) == std::string::npos) {
+    for (const char digit : magnitude.substr(2)) sum = sum * 2 + (digit - '0');
+  } else {
+    for (const absl::string_view part : absl::StrSplit(magnitude, ':')) {
+      const std::optional<Json> number = CoreNumber(std::string(part));
+      if (!number.has_value() || (node.type == "int" && part.find('.') != absl::string_view::npos)) return std::nullopt;
+      sum = sum * 60 + number->get<double>();
+    }
+  }
+  if (text.starts_with('-')) sum = -sum;
+  return node.type == "int" && std::fabs(sum) < 0x1p53 ? Json(static_cast<int64_t>(sum)) : Json(sum);
+}
+
 absl::Status ConvertScalar(const YamlNode& node, Json* json) {
   const std::string& text = node.text;
   const bool is_untyped = node.type.empty();
@@ -48,7 +76,9 @@ absl::Status ConvertScalar(const YamlNode& node, Json* json) {
     *json = is_true;
   } else if (number.has_value() && (node.type != "int" || number->is_number_integer())) {
     *json = *number;
-  } else if (wants_number || node.type == "bool" || node.type == "null") {
+  } else if (const std::optional<Json> older = OlderSpelling(node); older.has_value()) {
+    *json = *older;
+  } else if (wants_number || node.type == "bool") {
     return ErrorAtLine(node.line, absl::StrCat(Excerpt(text), " is not of the type !!", node.type));
   } else {
     *json = text;
@@ -151,11 +181,19 @@ absl::StatusOr<Json> ReadJson(const std::string& text) {
   return absl::StatusOr<Json>(absl::in_place, Json::parse(text, nullptr, /*allow_exceptions=*/false));
 }
 
-absl::StatusOr<std::vector<Json>> ReadYaml(const std::string& text) {
-  KEEL_ASSIGN_OR_RETURN(const std::vector<YamlNode::Ptr> nodes, ParseYaml(text));
+absl::StatusOr<std::vector<Json>> ReadYaml(const std::string& text, std::string* warning) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<YamlNode::Ptr> nodes, ParseYaml(text, warning));
   std::vector<Json> documents;
   for (const YamlNode::Ptr& node : nodes) KEEL_RETURN_IF_ERROR(Convert(*node, &documents.emplace_back()));
   return documents;
+}
+
+Json PlainScalar(const std::string& text) {
+  YamlNode node;
+  node.text = text;
+  Json json;
+  ConvertScalar(node, &json).IgnoreError();  // Only a tag can make it fail.
+  return json;
 }
 
 long double NumberOf(const Json& number) { return number.get<long double>(); }

@@ -16,7 +16,9 @@ using Json = nlohmann::json;
 // ReadJson() and ReadYaml() return kInvalidArgument for duplicate keys and for nesting that is too deep.
 absl::StatusOr<Json> ReadJson(const std::string& text);
 // Returns one value for each document. Scalars get the types of YAML 1.2's core schema.
-absl::StatusOr<std::vector<Json>> ReadYaml(const std::string& text);
+absl::StatusOr<std::vector<Json>> ReadYaml(const std::string& text, std::string* warning = nullptr);
+// Returns the value that the text would have as an unquoted scalar.
+Json PlainScalar(const std::string& text);
 
 // Returns a number's value. The type holds every 64-bit integer and every double exactly.
 long double NumberOf(const Json& number);

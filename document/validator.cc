@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "document/dialects.h"
 #include "document/formats.h"
 
 namespace keel::document {
@@ -28,6 +29,7 @@ struct Validation {
   const Schema& schema;
   absl::Duration time_max;
   absl::Time began;
+  bool resolves_placeholders;
   std::vector<const SchemaResource*> dynamic_scope = {};  // The resource of each evaluation in progress.
   absl::Status failure = absl::OkStatus();
 };
@@ -76,9 +78,18 @@ class Evaluation {
     verdict_.evaluated.merge(verdict.evaluated);
   }
 
+  Verdict JudgeChild(const Json& schema, const Json& child) {
+    Verdict literal = Evaluate(&validation_, schema, child);
+    if (literal.is_valid() || !validation_.resolves_placeholders || schema == false) return literal;
+    const std::optional<std::vector<Json>> readings = ReadingsOfPlaceholder(child);
+    if (!readings.has_value()) return literal;
+    const auto is_valid = [&](const Json& reading) { return Evaluate(&validation_, schema, reading).is_valid(); };
+    if (readings->empty() || std::ranges::any_of(*readings, is_valid)) return {};
+    return Evaluate(&validation_, schema, readings->front());
+  }
+
   void CheckChild(const Json& schema, const std::string& key, const Json& child) {
-    for (const std::string& finding : Evaluate(&validation_, schema, child).findings)
-      Report(absl::StrCat("[", key, "]", finding));
+    for (const std::string& finding : JudgeChild(schema, child).findings) Report(absl::StrCat("[", key, "]", finding));
     verdict_.evaluated.insert(&child);
   }
 
@@ -295,8 +306,9 @@ Verdict Evaluate(Validation* validation, const Json& schema, const Json& value) 
 }  // namespace
 
 absl::StatusOr<std::vector<std::string>> Validate(const Schema& schema, const Json& value, absl::Duration time_max,
-                                                  absl::Time began) {
-  Validation validation{.schema = schema, .time_max = time_max, .began = began};
+                                                  absl::Time began, bool resolves_placeholders) {
+  Validation validation{
+      .schema = schema, .time_max = time_max, .began = began, .resolves_placeholders = resolves_placeholders};
   std::vector<std::string> findings = Evaluate(&validation, *schema.root, value).findings;
   if (!validation.failure.ok()) return validation.failure;
   for (std::string& finding : findings) finding.insert(0, "<root>");

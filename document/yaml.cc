@@ -1,11 +1,13 @@
 #include "document/yaml.h"
 
 #include <libfyaml.h>
+#include <yaml.h>
 
 #include <algorithm>
 #include <map>
 #include <set>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
@@ -24,6 +26,8 @@ std::string TextOf(fy_token* token) {
   const char* const text = token == nullptr ? nullptr : fy_token_get_text(token, &size);
   return text == nullptr ? "" : std::string(text, size);
 }
+
+std::string TextOf(const yaml_char_t* text) { return text == nullptr ? "" : reinterpret_cast<const char*>(text); }
 
 // Replaces each "<<" entry by the entries that it names, except for those whose keys the mapping has already.
 absl::Status ResolveMerges(YamlNode* mapping) {
@@ -48,7 +52,7 @@ absl::Status ResolveMerges(YamlNode* mapping) {
   return absl::OkStatus();
 }
 
-// Builds the documents from the parser's events.
+// Builds the documents from the events of either parser.
 class TreeBuilder {
  public:
   absl::Status Take(fy_event* event) {
@@ -58,15 +62,41 @@ class TreeBuilder {
         anchors_.clear();
         return absl::OkStatus();
       case FYET_SCALAR:
-        return TakeScalar(event->scalar);
+        return TakeScalar(TextOf(event->scalar.value), TextOf(event->scalar.anchor), TextOf(event->scalar.tag),
+                          event->scalar.value == nullptr || fy_token_scalar_style(event->scalar.value) == FYSS_PLAIN);
       case FYET_ALIAS:
         return TakeAlias(TextOf(event->alias.anchor));
       case FYET_SEQUENCE_START:
-        return Open(YamlNode::Kind::kSequence, event->sequence_start.anchor);
+        return Open(YamlNode::Kind::kSequence, TextOf(event->sequence_start.anchor));
       case FYET_MAPPING_START:
-        return Open(YamlNode::Kind::kMapping, event->mapping_start.anchor);
+        return Open(YamlNode::Kind::kMapping, TextOf(event->mapping_start.anchor));
       case FYET_SEQUENCE_END:
       case FYET_MAPPING_END:
+        return Close();
+      default:
+        return absl::OkStatus();
+    }
+  }
+
+  absl::Status Take(const yaml_event_t& event) {
+    line_ = static_cast<int>(event.start_mark.line) + 1;
+    switch (event.type) {
+      case YAML_DOCUMENT_START_EVENT:
+        anchors_.clear();
+        return absl::OkStatus();
+      case YAML_SCALAR_EVENT: {
+        const auto& scalar = event.data.scalar;
+        return TakeScalar(std::string(reinterpret_cast<const char*>(scalar.value), scalar.length),
+                          TextOf(scalar.anchor), TextOf(scalar.tag), scalar.style == YAML_PLAIN_SCALAR_STYLE);
+      }
+      case YAML_ALIAS_EVENT:
+        return TakeAlias(TextOf(event.data.alias.anchor));
+      case YAML_SEQUENCE_START_EVENT:
+        return Open(YamlNode::Kind::kSequence, TextOf(event.data.sequence_start.anchor));
+      case YAML_MAPPING_START_EVENT:
+        return Open(YamlNode::Kind::kMapping, TextOf(event.data.mapping_start.anchor));
+      case YAML_SEQUENCE_END_EVENT:
+      case YAML_MAPPING_END_EVENT:
         return Close();
       default:
         return absl::OkStatus();
@@ -85,15 +115,14 @@ class TreeBuilder {
     bool is_closed = false;
   };
 
-  absl::Status TakeScalar(const fy_event_scalar_data& scalar) {
-    KEEL_RETURN_IF_ERROR(Open(YamlNode::Kind::kScalar, scalar.anchor));
+  absl::Status TakeScalar(std::string text, const std::string& anchor, const std::string& tag, bool is_plain) {
+    KEEL_RETURN_IF_ERROR(Open(YamlNode::Kind::kScalar, anchor));
     YamlNode& node = *open_.back()->node;
-    node.text = TextOf(scalar.value);
+    node.text = std::move(text);
     if (!IsUtf8(node.text)) return ErrorAtLine(line_, "an escape sequence stands for no character");
-    const std::string tag = TextOf(scalar.tag);
     if (tag.starts_with(kStandardTag)) {
       node.type = tag.substr(kStandardTag.size());
-    } else if (tag == "!" || (scalar.value != nullptr && fy_token_scalar_style(scalar.value) != FYSS_PLAIN)) {
+    } else if (tag == "!" || !is_plain) {
       node.type = "str";
     }
     open_.back()->bytes += node.text.size();
@@ -115,14 +144,14 @@ class TreeBuilder {
     return absl::OkStatus();
   }
 
-  absl::Status Open(YamlNode::Kind kind, fy_token* anchor) {
+  absl::Status Open(YamlNode::Kind kind, const std::string& anchor) {
     if (open_.size() > kNestingMax)
       return ErrorAtLine(line_, absl::StrCat("nested deeper than ", kNestingMax, " levels"));
     const auto subtree = std::make_shared<Subtree>();
     subtree->node = std::make_shared<YamlNode>();
     subtree->node->kind = kind;
     subtree->node->line = line_;
-    if (anchor != nullptr) anchors_[TextOf(anchor)] = subtree;
+    if (!anchor.empty()) anchors_[anchor] = subtree;
     open_.push_back(subtree);
     return absl::OkStatus();
   }
@@ -206,6 +235,31 @@ absl::StatusOr<std::vector<YamlNode::Ptr>> Parse(std::string_view text, unsigned
   return ErrorAtLine(builder.line(), "the text that follows is not YAML");
 }
 
+absl::StatusOr<std::vector<YamlNode::Ptr>> ParseByStandard(std::string_view text) {
+  absl::StatusOr<std::vector<YamlNode::Ptr>> strict = Parse(text, /*flags=*/0);
+  // Retries with lenient indentation, to accept a closing bracket in the column of its key, as common parsers do.
+  // Errors about quotes are not retried, because an unclosed quote would swallow the settings below it unnoticed.
+  const absl::string_view error = strict.status().message();
+  if (strict.ok() || (absl::StrContains(error, "quoted") && !absl::StrContains(error, "flow"))) return strict;
+  return Parse(text, FYPCF_SLOPPY_FLOW_INDENTATION);
+}
+
+absl::StatusOr<std::vector<YamlNode::Ptr>> ParseLeniently(std::string_view text) {
+  yaml_parser_t parser;
+  KEEL_CHECK(yaml_parser_initialize(&parser) == 1);
+  const absl::Cleanup deleter = [&parser] { yaml_parser_delete(&parser); };
+  yaml_parser_set_input_string(&parser, reinterpret_cast<const unsigned char*>(text.data()), text.size());
+  TreeBuilder builder;
+  for (yaml_event_t event; yaml_parser_parse(&parser, &event) == 1;) {
+    const bool has_ended = event.type == YAML_STREAM_END_EVENT;
+    const absl::Status taken = builder.Take(event);
+    yaml_event_delete(&event);
+    KEEL_RETURN_IF_ERROR(taken);
+    if (has_ended) return builder.documents();
+  }
+  return ErrorAtLine(builder.line(), "the text that follows is not YAML");
+}
+
 }  // namespace
 
 bool YamlNode::is_null() const {
@@ -217,15 +271,16 @@ absl::Status ErrorAtLine(int line, const std::string& problem) {
   return absl::InvalidArgumentError(absl::StrCat("line ", line, ": ", problem));
 }
 
-absl::StatusOr<std::vector<YamlNode::Ptr>> ParseYaml(std::string_view text) {
+absl::StatusOr<std::vector<YamlNode::Ptr>> ParseYaml(std::string_view text, std::string* warning) {
   KEEL_RETURN_IF_ERROR(CheckCharacters(text));
   if (text.empty()) return std::vector<YamlNode::Ptr>();
-  absl::StatusOr<std::vector<YamlNode::Ptr>> strict = Parse(text, /*flags=*/0);
-  // Retries with lenient indentation, to accept a closing bracket in the column of its key, as common parsers do.
-  // Errors about quotes are not retried, because an unclosed quote would swallow the settings below it.
-  const absl::string_view error = strict.status().message();
-  if (strict.ok() || (absl::StrContains(error, "quoted") && !absl::StrContains(error, "flow"))) return strict;
-  return Parse(text, FYPCF_SLOPPY_FLOW_INDENTATION);
+  absl::StatusOr<std::vector<YamlNode::Ptr>> standard = ParseByStandard(text);
+  if (standard.ok()) return standard;
+  absl::StatusOr<std::vector<YamlNode::Ptr>> lenient = ParseLeniently(text);
+  if (!lenient.ok()) return standard;
+  if (warning != nullptr)
+    *warning = absl::StrCat(standard.status().message(), "; common parsers accept this, and YAML 1.2 does not");
+  return lenient;
 }
 
 }  // namespace keel::document

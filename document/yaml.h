@@ -1,6 +1,7 @@
 #pragma once
 
-// Reads YAML 1.2 into a tree, with aliases and merge keys resolved. libfyaml does the parsing.
+// Reads YAML 1.2 into a tree, with aliases and merge keys resolved. libfyaml does the parsing. What it refuses
+// goes to libyaml, which reads it as PyYAML, SnakeYAML and Go do.
 
 #include <cstdint>
 #include <memory>
@@ -32,8 +33,9 @@ struct YamlNode {
 };
 
 // Returns the documents of `text`. Returns kInvalidArgument with a line number if the text is malformed, is nested too
-// deeply, or grows by more than 64 MiB when its aliases are expanded.
-absl::StatusOr<std::vector<YamlNode::Ptr>> ParseYaml(std::string_view text);
+// deeply, or grows by more than 64 MiB when its aliases are expanded. `warning` gets a sentence if the text breaks
+// the standard in a way that common parsers accept.
+absl::StatusOr<std::vector<YamlNode::Ptr>> ParseYaml(std::string_view text, std::string* warning = nullptr);
 
 // Returns kInvalidArgument with the message `problem`, prefixed by the line number.
 absl::Status ErrorAtLine(int line, const std::string& problem);

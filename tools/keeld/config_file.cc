@@ -147,7 +147,7 @@ absl::Status ReadMap(const std::string& block, const YamlNode& map, ConfigFile* 
 absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text) {
   ConfigFile file;
   KEEL_ASSIGN_OR_RETURN(const std::string decoded, DecodeTextFile(std::string(text)));
-  KEEL_ASSIGN_OR_RETURN(std::vector<YamlNode::Ptr> documents, document::ParseYaml(decoded));
+  KEEL_ASSIGN_OR_RETURN(std::vector<YamlNode::Ptr> documents, document::ParseYaml(decoded, &file.warning));
   std::erase_if(documents, [](const YamlNode::Ptr& each) { return each->is_null(); });
   if (documents.size() > 1) {
     return ErrorAtLine(documents[1]->line, "a second document begins, whose settings would be lost; remove the '---'");

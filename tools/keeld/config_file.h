@@ -18,6 +18,7 @@ struct ConfigFile {
   std::vector<std::pair<std::string, std::string>> settings;
   // Keys with a value that stand for no flag; "block.key" in a block.
   std::vector<std::string> unknown_keys;
+  std::string warning;  // It is empty unless the syntax breaks the standard.
 };
 
 // kInvalidArgument names line or key.

@@ -229,6 +229,7 @@ absl::Status ApplyFile(const std::string& path, CommandLine* line) {
   if (file->settings.empty()) {
     line->warnings.push_back(absl::StrCat(path, " holds no setting; the member starts with the defaults"));
   }
+  if (!file->warning.empty()) line->warnings.push_back(absl::StrCat(path, ": ", file->warning));
   for (const std::string& key : file->unknown_keys) {
     line->warnings.push_back(absl::StrCat("unrecognized key in ", path, ": ", key));
   }

@@ -74,6 +74,42 @@ TEST(SchemaCheckTest, NamesTheLineOfMalformedYaml) {
   EXPECT_EQ(FindingsOf("a: [\n  1,\n]\nb: {\n\t\"c\": 1\n}\n"), "");
 }
 
+TEST(SchemaCheckTest, TellsEverydayFilesFromBrokenOnes) {
+  const struct {
+    std::string name, good, broken;
+  } cases[] = {
+      {"a.yaml", "a:\n  b: \"one\n  two\"\nc: [cat, -]\nd: \"db\"# primary", "a: \"one\nb: \"two\"\n"},
+      {"a.yaml", "a: !!bool yes\nb: !!int 1_000", "a: !!int 1.5"},
+      {"a.yaml", "{{- if .A }}\na: {{ .A }}\n{{- else }}\na: 1\n{{- end }}", "a: \"{{ .A }}\"\n b: 1"},
+      {"a.json", "{\"a\": \"//\", /* b */ \"c\": [1,], // d\n}", "{\"a\": 1} /* b"},
+      {"a.json", R"({"a": {{ a }}, "b": ${B}})", R"({"a": {{"b": 1}}})"},
+      {"a.toml", "[a]\n\"é\" = 'ü' # ß\n\"è\" = 1", "a = é"},
+      {"a.toml", "a = {{ port }}", "[\n"},
+      {"a.toml", absl::StrJoin(std::vector<std::string>(100000, "a"), ".") + " = 1", "a = 1\na = 2"},
+      {"a.xml", "<?xml version='1.0' encoding='GBK'?><a/>", "<a>b & c</a>"},
+      {"a.properties", "# C:\\users\na=C:\\\\users\\u00\\\n  e9", "a=C:\\users"},
+      {"a.conf", "Heading\n=======\n", "<<<<<<< HEAD\r\na\r\n=======\r\nb\r\n>>>>>>> main\r\n"},
+  };
+  for (const auto& c : cases) {
+    std::set<std::string> unchecked;
+    EXPECT_EQ(CheckDocument({c.name, c.good}, nullptr, &unchecked), absl::OkStatus());
+    EXPECT_THAT(CheckDocument({c.name, c.broken}, nullptr, &unchecked).ToString(), HasSubstr("line ")) << c.broken;
+  }
+}
+
+TEST(SchemaCheckTest, JudgesPlaceholdersByTheirDefaultsAndProfilesWithTheirBase) {
+  const std::string schema =
+      "{required: [port], additionalProperties: false, properties: {port: {type: integer, minimum: 1}, name: true}}";
+  const std::string profile = "port: 1\n---\nspring:\n  config.activate: {on-profile: prod}\n";
+  for (const std::string& text : std::vector<std::string>{"port: ${PORT:8080}", "port: ${A:${B:-80}}", "port: ${PORT}",
+                                                          "port: {{ port }}", profile + "name: a"})
+    EXPECT_EQ(FindingsOf(text, schema), "") << text;
+  for (const std::string& text :
+       std::vector<std::string>{"port: ${PORT:0}", "port: ${PORT:http}", "port: ${PORT", "port: 1\nprot: ${A}",
+                                "port: 0\nname: {{ a }}", profile + "port: 0", "port: 1\n---\nname: a"})
+    EXPECT_THAT(FindingsOf(text, schema), HasSubstr("does not match")) << text;
+}
+
 TEST(SchemaCheckTest, BoundsItsWork) {
   std::string text = "a0: &a0 " + std::string(10000, 'x') + "\n";
   for (int i = 1; i < 9; ++i) {

@@ -74,6 +74,12 @@ TEST(ConfigFileTest, ASettingThatIsWrittenWronglyIsNotLost) {
               ElementsAre(Pair("peer-trusted-ca-file", "c")));
 }
 
+TEST(ConfigFileTest, WhatCommonParsersReadIsReadWithAWarning) {
+  const ConfigFile file = ParseConfigFile("name: \"n1\"# first\n").value();
+  EXPECT_THAT(file.settings, ElementsAre(Pair("name", "n1")));
+  EXPECT_THAT(file.warning, HasSubstr("line 1"));
+}
+
 TEST(ConfigFileTest, AFileWithoutASettingIsWarnedOf) {
   const std::string path = absl::StrCat(::testing::TempDir(), "keel-no-setting-", getpid(), ".yaml");
   std::ofstream(path) << "# name: n1\n";
