@@ -66,10 +66,15 @@ absl::Status CheckInstanceName(const std::string& name) {
 }
 
 std::string EncodeReport(const ConfigReport& report) {
-  const nlohmann::json json = {
-      {"instance", report.instance}, {"labels", report.labels},
-      {"running", report.running},   {"refused", report.refused},
-      {"healthy", report.healthy},   {"reason", report.reason.substr(0, kReportReasonBytesMax)}};
+  const nlohmann::json json = {{"instance", report.instance},
+                               {"labels", report.labels},
+                               {"running", report.running},
+                               {"refused", report.refused},
+                               {"changing", report.changing},
+                               {"restarts", report.restarts},
+                               {"reads_kept", report.reads_kept},
+                               {"healthy", report.healthy},
+                               {"reason", report.reason.substr(0, kReportReasonBytesMax)}};
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
@@ -83,6 +88,9 @@ std::optional<ConfigReport> DecodeReport(std::string_view stored) {
     json.at("refused").get_to(report.refused);
     json.at("reason").get_to(report.reason);
     json.at("healthy").get_to(report.healthy);
+    report.changing = json.value("changing", false);
+    report.restarts = json.value("restarts", false);
+    report.reads_kept = json.value("reads_kept", false);
     return report;
   } catch (const nlohmann::json::exception&) {
     return std::nullopt;

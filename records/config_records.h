@@ -13,6 +13,9 @@ namespace keel::records {
 
 using ConfigFiles = std::map<std::string, std::string>;  // Maps each path below the prefix to the file's contents.
 
+// This file of a release lists the modes of the others. As a file, it is staged, identified and rolled back with them.
+inline constexpr char kModesFile[] = ".keel-modes";
+
 // REQUIRES: the key of each pair begins with `prefix`.
 template <typename Pairs>
 ConfigFiles FilesBelow(const std::string& prefix, const Pairs& pairs) {
@@ -38,6 +41,9 @@ struct ConfigReport {
   std::string refused = {};  // The id of the files that it should run and has refused, or empty.
   std::string reason = {};   // Why it has refused them, or why it is unhealthy.
   bool healthy = true;
+  bool changing = false;   // It is starting, or loading other files, and may not serve.
+  bool restarts = false;   // New files may interrupt its service.
+  bool reads_kept = true;  // It knows StageSelector::kept_percent.
 };
 
 inline std::string ReportsPrefix(const std::string& prefix) { return "/keel/config/instances/" + prefix; }

@@ -19,9 +19,15 @@ struct ConfigInstance {
 
 // An instance is selected if it has all the labels and the hash of its name falls within the percentage.
 struct StageSelector {
+  bool operator==(const StageSelector&) const = default;
+
   double percent = 100;
   std::map<std::string, std::string> labels = {};
   std::string seed = {};  // Salts the hash, so that different configurations select different instances.
+  // These select further instances by the same rule: a rollout's first audience, once the waves have gone beyond its
+  // labels. Readers before version 0.4 ignore them.
+  double kept_percent = 0;
+  std::map<std::string, std::string> kept_labels = {};
 };
 
 // A change to one key, visible only to the instances that `selector` matches.
@@ -37,6 +43,8 @@ std::string EncodeStagedChange(const StagedChange& change);
 // Returns nullopt if `stored` is not a staged change.
 std::optional<StagedChange> DecodeStagedChange(std::string_view stored);
 
+// Returns the percentage above which a selector with this seed includes the name.
+double PositionOf(const std::string& seed, const std::string& name);
 // Returns whether the staged release applies to `instance`. Raising the percentage never deselects an instance.
 bool Selects(const StageSelector& selector, const ConfigInstance& instance);
 

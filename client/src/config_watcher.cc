@@ -95,7 +95,7 @@ class ConfigCore::State {
     KEEL_ASSIGN_OR_RETURN(RangeResponse then, kv.Get(prefix_, {.prefix = true, .revision = revision}));
     KEEL_ASSIGN_OR_RETURN(const RangeResponse now, kv.Get(prefix_, {.prefix = true}));
     const PrefixView target(std::move(then.kvs), revision);
-    if (const absl::StatusOr<Value> good = parse_(target); !good.ok()) {
+    if (const absl::StatusOr<Value> good = ParseFiles(target); !good.ok()) {
       return absl::InvalidArgumentError(
           absl::StrCat("what was there at revision ", revision, " is refused: ", good.status().message()));
     }
@@ -130,6 +130,17 @@ class ConfigCore::State {
 
  private:
   bool follows_stages() const { return !options_.instance.empty() || !options_.labels.empty(); }
+
+  // The list of modes is no part of the application's settings.
+  absl::StatusOr<Value> ParseFiles(const PrefixView& keys) const {
+    const std::string modes = absl::StrCat(prefix_, prefix_.ends_with('/') ? "" : "/", records::kModesFile);
+    if (keys.Find(modes) == nullptr) return parse_(keys);
+    std::vector<KeyValue> files;
+    for (const KeyValue& kv : keys) {
+      if (kv.key != modes) files.push_back(kv);
+    }
+    return parse_(PrefixView(std::move(files), keys.revision()));
+  }
 
   absl::Status StartReporter() {
     KEEL_RETURN_IF_ERROR(records::CheckInstanceName(options_.instance));
@@ -206,7 +217,7 @@ class ConfigCore::State {
   }
 
   void Take(const PrefixView& keys, bool is_staged) {
-    absl::StatusOr<Value> parsed = parse_(keys);
+    absl::StatusOr<Value> parsed = ParseFiles(keys);
     Value before;
     {
       absl::MutexLock lock(&mu_);

@@ -1,5 +1,7 @@
 #include "records/release/file_rules.h"
 
+#include <fnmatch.h>
+
 #include <algorithm>
 #include <vector>
 
@@ -7,6 +9,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "base/utf8.h"
 
 namespace keel::release {
@@ -61,11 +64,30 @@ std::optional<document::NamedText> SchemaFor(const std::string& path, const File
   return std::nullopt;
 }
 
-absl::Status CheckFile(const document::NamedText& file, const Files& schemas, std::set<std::string>* unchecked,
-                       const document::CheckOptions& options) {
-  if (!document::IsDocumentName(file.name)) return absl::OkStatus();
-  const std::optional<document::NamedText> schema = SchemaFor(file.name, schemas);
+absl::Status CheckFile(const document::NamedText& file, const Contents& contents, std::set<std::string>* unchecked,
+                       document::CheckOptions options) {
+  if (file.name == records::kModesFile) return absl::OkStatus();
+  const std::optional<document::NamedText> schema = SchemaFor(file.name, contents.schemas);
+  document::NamedText base{.name = BaseOfProfile(file.name), .text = {}};
+  if (!base.name.empty() && contents.files.contains(base.name)) {
+    base.text = contents.files.at(base.name);
+    options.base = &base;
+  }
   return document::CheckDocument(file, schema.has_value() ? &*schema : nullptr, unchecked, options);
+}
+
+std::string BaseOfProfile(const std::string& path) {
+  const size_t name_at = path.rfind('/') + 1;
+  if (!document::IsDocumentName(path) || !path.substr(name_at).starts_with("application-")) return "";
+  return absl::StrCat(path.substr(0, name_at), "application", path.substr(path.rfind('.')));
+}
+
+bool MatchesAny(const std::vector<std::string>& patterns, const std::string& path) {
+  return std::ranges::any_of(patterns, [&](const std::string& given) {
+    const std::string pattern(absl::StripSuffix(absl::StripPrefix(given, "./"), "/"));
+    return fnmatch(pattern.c_str(), path.c_str(), FNM_LEADING_DIR) == 0 ||
+           fnmatch(pattern.c_str(), path.substr(path.rfind('/') + 1).c_str(), 0) == 0;
+  });
 }
 
 }  // namespace keel::release

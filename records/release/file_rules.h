@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "document/check.h"
 #include "records/release/stored_config.h"
@@ -23,8 +24,13 @@ absl::Status CheckFileNames(const Files& files);
 bool IsSchemaFile(const std::string& path);
 // The schema of a/app.yaml is a/app.yaml.schema.*, else a/app.schema.*, else a/schema.json.
 std::optional<document::NamedText> SchemaFor(const std::string& path, const Files& schemas);
-// Checks a JSON or YAML file like document::CheckDocument(), against its schema if it has one. Other files pass.
-absl::Status CheckFile(const document::NamedText& file, const Files& schemas, std::set<std::string>* unchecked,
-                       const document::CheckOptions& options = {});
+// Checks a file of `contents` like document::CheckDocument(), against its schema if it has one.
+absl::Status CheckFile(const document::NamedText& file, const Contents& contents, std::set<std::string>* unchecked,
+                       document::CheckOptions options = {});
+// Returns the name of the file over which Spring lays application-PROFILE.yml, or an empty text for other names.
+std::string BaseOfProfile(const std::string& path);
+
+// Returns whether a shell pattern matches the path, one of its folders, or its last part.
+bool MatchesAny(const std::vector<std::string>& patterns, const std::string& path);
 
 }  // namespace keel::release

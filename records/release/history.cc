@@ -64,10 +64,11 @@ std::string SavedPrefix(const std::string& prefix, int64_t number) {
 }
 
 std::string EncodeEntry(const Entry& entry) {
-  const nlohmann::json json = {{"number", entry.number}, {"state", entry.state},           {"author", entry.author},
-                               {"time", entry.time},     {"message", entry.message},       {"note", entry.note},
-                               {"id", entry.id},         {"schemas_id", entry.schemas_id}, {"base", entry.base},
-                               {"bytes", entry.bytes}};
+  nlohmann::json json = {{"number", entry.number}, {"state", entry.state},           {"author", entry.author},
+                         {"time", entry.time},     {"message", entry.message},       {"note", entry.note},
+                         {"id", entry.id},         {"schemas_id", entry.schemas_id}, {"base", entry.base},
+                         {"bytes", entry.bytes}};
+  if (!entry.origin.empty()) json["origin"] = entry.origin;
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
@@ -88,6 +89,7 @@ std::optional<Entry> DecodeEntry(std::string_view stored) {
     json.at("schemas_id").get_to(entry.schemas_id);
     json.at("base").get_to(entry.base);
     json.at("bytes").get_to(entry.bytes);
+    entry.origin = json.value("origin", "");
   } catch (const nlohmann::json::exception&) {
     return std::nullopt;
   }

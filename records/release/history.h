@@ -30,6 +30,7 @@ struct Entry {
   std::string schemas_id = {};  // Identifies the schemas.
   int64_t base = 0;             // The release that was in force before, or 0.
   uint64_t bytes = 0;           // The size of the saved files and schemas.
+  std::string origin = {};      // The release of another configuration of which this one is a copy.
   int64_t revision = 0;         // The record's mod revision, which is not part of its value.
 };
 using History = std::map<int64_t, Entry>;
@@ -46,6 +47,7 @@ inline constexpr std::string_view kPreviousRoot = "/keel/config/previous/";
 inline constexpr char kHistoryFolder[] = ".history/";
 inline std::string PreviousKey(const std::string& prefix) { return std::string(kPreviousRoot) + prefix; }
 inline std::string HeadKey(const std::string& prefix) { return PreviousKey(prefix) + kHistoryFolder + "head"; }
+inline std::string RolloutKey(const std::string& prefix) { return PreviousKey(prefix) + kHistoryFolder + "rollout"; }
 inline std::string EntriesPrefix(const std::string& prefix) { return PreviousKey(prefix) + kHistoryFolder + "log/"; }
 std::string EntryKey(const std::string& prefix, int64_t number);
 // Returns the prefix of a release's saved files and schemas.

@@ -60,7 +60,7 @@ std::vector<Standing> StandingsOf(const StoredConfig& stored, const std::vector<
     } else if (!report.healthy) {
       standing.state = "unhealthy";
       standing.detail = report.reason;
-    } else if (report.running != due) {
+    } else if (report.running != due || report.changing) {
       standing.state = "pending";
       standing.detail = name(due);
     } else {

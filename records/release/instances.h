@@ -23,7 +23,8 @@ Offer OfferFor(const records::ConfigInstance& instance, const std::string& prefi
 std::string ReleaseName(int64_t number, const std::string& id);
 
 struct Instance {
-  bool IsSelectedBy(const records::StageSelector& selector) const {
+  bool IsSelectedBy(records::StageSelector selector) const {
+    if (!report.reads_kept) selector.kept_percent = 0;
     return records::Selects(selector, {.instance = report.instance, .labels = report.labels});
   }
 

@@ -16,13 +16,11 @@ absl::Status NestedConfigError(const StoredConfig& stored, const std::string& ne
                    " would overwrite; nothing was done. Correct the prefix, or use keelctl with --force"));
 }
 
-// Returns the prefixes of the folders in which the proposal replaces or deletes a file.
-std::set<std::string> ChangedFolders(const StoredConfig& stored, const Proposal& proposal) {
+std::set<std::string> FoldersOf(const std::string& prefix, const Changes& files) {
   std::set<std::string> folders;
-  for (const auto& [name, text] : proposal.changes) {
-    if (!stored.files.contains(name)) continue;
+  for (const auto& [name, text] : files) {
     for (size_t slash = name.find('/'); slash != std::string::npos; slash = name.find('/', slash + 1))
-      folders.insert(stored.prefix + name.substr(0, slash + 1));
+      folders.insert(prefix + name.substr(0, slash + 1));
   }
   return folders;
 }
@@ -34,7 +32,21 @@ absl::Status CheckSparesNestedConfigs(const Commit& commit, const StoredConfig& 
     const std::string owner = records::DecodeStagedChange(kv.value).value_or(records::StagedChange()).selector.seed;
     if (owner != stored.prefix && owner.starts_with(stored.prefix)) return NestedConfigError(stored, owner);
   }
-  std::set<std::string> folders = ChangedFolders(stored, proposal);
+  KEEL_ASSIGN_OR_RETURN(const std::string nested, FindNestedConfig(commit, stored.prefix, proposal.changes));
+  if (!nested.empty()) return NestedConfigError(stored, nested);
+  // Keys beside a release's files count as edits of it, which the next release records and replaces.
+  if (!stored.history.empty() || stored.previous.has_value() || !stored.staged.empty()) return absl::OkStatus();
+  for (const auto& change : proposal.changes) {
+    if (change.second.has_value()) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the first release of ", stored.prefix, " would delete keys that no release has written, such as ",
+        stored.prefix, change.first, "; nothing was done. Correct the prefix, or use keelctl with --force"));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::string> FindNestedConfig(const Commit& commit, const std::string& prefix, const Changes& files) {
+  std::set<std::string> folders = FoldersOf(prefix, files);
   while (!folders.empty()) {
     std::vector<std::string> asked;
     records::Txn txn;
@@ -45,10 +57,10 @@ absl::Status CheckSparesNestedConfigs(const Commit& commit, const StoredConfig& 
     }
     KEEL_ASSIGN_OR_RETURN(const records::TxnResult found, commit(txn));
     for (size_t i = 0; i < found.reads.size(); ++i) {
-      if (!found.reads[i].empty()) return NestedConfigError(stored, asked[i / 2]);
+      if (!found.reads[i].empty()) return asked[i / 2];
     }
   }
-  return absl::OkStatus();
+  return std::string();
 }
 
 }  // namespace keel::release

@@ -5,7 +5,10 @@
 namespace keel::release {
 
 // Returns kFailedPrecondition if the proposal would change a file, or end the stage, of another configuration below the
-// prefix. That happens when a prefix is one folder too short.
+// prefix, or if a first release would delete keys. That happens when a prefix is one folder too short.
 absl::Status CheckSparesNestedConfigs(const Commit& commit, const StoredConfig& stored, const Proposal& proposal);
+
+// Returns the prefix of a configuration below `prefix` in which one of the files lies, or an empty text.
+absl::StatusOr<std::string> FindNestedConfig(const Commit& commit, const std::string& prefix, const Changes& files);
 
 }  // namespace keel::release

@@ -40,6 +40,7 @@ absl::Status CheckNothingIsStaged(const StoredConfig& stored) {
 // Gives a rollback the schemas with which `files` were last in force, if the history knows them.
 absl::StatusOr<Proposal> WithSchemasOf(const Commit& commit, const StoredConfig& stored, const Files& files,
                                        Proposal proposal) {
+  proposal.is_rollback = true;
   const std::string id = records::IdOfFiles(files);
   for (auto it = stored.history.rbegin(); it != stored.history.rend(); ++it) {
     if (it->second.id != id || it->second.state != kReleased) continue;
@@ -51,6 +52,10 @@ absl::StatusOr<Proposal> WithSchemasOf(const Commit& commit, const StoredConfig&
 }
 
 }  // namespace
+
+std::optional<records::StageSelector> Proposal::FirstAudience() const {
+  return rollout.has_value() ? records::StageSelector{rollout->first_percent, rollout->first_labels} : selector;
+}
 
 absl::StatusOr<double> ParsePercent(const std::string& text) {
   double percent = 0;
@@ -81,6 +86,7 @@ absl::StatusOr<Proposal> ProposePromotion(const Commit& commit, const StoredConf
     KEEL_ASSIGN_OR_RETURN(Contents contents, ReadRelease(commit, stored, entry->number));
     proposal.schemas = std::move(contents.schemas);
     proposal.message = entry->message;
+    proposal.origin = entry->origin;
   }
   return proposal;
 }
@@ -116,6 +122,7 @@ absl::StatusOr<Proposal> ProposeRollbackTo(const Commit& commit, const StoredCon
   }
   Proposal proposal = ProposeContents(stored, contents, std::nullopt);
   proposal.message = absl::StrCat("roll back to release ", number);
+  proposal.is_rollback = stored.history.at(number).state == kReleased;
   return proposal;
 }
 

@@ -10,14 +10,20 @@
 
 namespace keel::release {
 
-// Every proposal also ends or replaces the stage.
+// Every proposal, unless it begins a return in waves, also ends or replaces the stage.
 struct Proposal {
+  // Returns the instances that the author has chosen to get the files first.
+  std::optional<records::StageSelector> FirstAudience() const;
+
   Changes changes = {};
   std::optional<Files> schemas = std::nullopt;                    // nullopt keeps those in force.
   std::optional<records::StageSelector> selector = std::nullopt;  // nullopt releases to all instances.
   std::string message = {};                                       // It is used if the author gives none.
   // The keys edited since the staging or the last release, whose edits the proposal would overwrite.
   std::vector<std::string> overwritten = {};
+  std::string origin = {};  // See Entry::origin.
+  bool is_rollback = false;
+  std::optional<Rollout> rollout = std::nullopt;  // It moves the stage on from `selector`. See pacing.h.
 };
 
 // Parses the share of a stage, such as "10" or "2.5%".

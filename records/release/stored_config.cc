@@ -1,5 +1,6 @@
 #include "records/release/stored_config.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -88,11 +89,11 @@ absl::StatusOr<std::string> ConfigPrefix(std::string prefix) {
 absl::StatusOr<StoredConfig> ReadStoredConfig(const Commit& commit, const std::string& prefix) {
   const absl::StatusOr<records::TxnResult> read =
       commit({.ops = {Op::GetPrefix(prefix), Op::GetPrefix(records::StagedKey(prefix)), Op::Get(PreviousKey(prefix)),
-                      Op::Get(HeadKey(prefix)), Op::GetPrefix(EntriesPrefix(prefix))}});
+                      Op::Get(HeadKey(prefix)), Op::GetPrefix(EntriesPrefix(prefix)), Op::Get(RolloutKey(prefix))}});
   if (absl::IsPermissionDenied(read.status())) {
     return absl::PermissionDeniedError(absl::StrCat(read.status().message(), "; the user needs access to the prefixes ",
                                                     prefix, ", ", records::StagedKey(prefix), " and ",
-                                                    PreviousKey(prefix)));
+                                                    PreviousKey(prefix), ", which 'keelctl config grant' gives"));
   }
   KEEL_RETURN_IF_ERROR(read.status());
   StoredConfig stored;
@@ -110,6 +111,11 @@ absl::StatusOr<StoredConfig> ReadStoredConfig(const Commit& commit, const std::s
     entry->revision = kv.mod_revision;
     stored.recorded[entry->number] = *entry;
   }
+  for (const records::Pair& kv : read->reads[5]) {
+    stored.rollout_revision = kv.mod_revision;
+    const auto is_newer = [&](const records::Pair& staged) { return staged.mod_revision > kv.mod_revision; };
+    if (StageOf(stored).ok() && std::ranges::none_of(stored.staged, is_newer)) stored.rollout = DecodeRollout(kv.value);
+  }
   stored.history = stored.recorded;
   if (const Entry* const staged = Newest(stored.history, kStaged))
     CorrectStagedEntry(stored, &stored.history[staged->number]);
@@ -121,7 +127,10 @@ absl::StatusOr<StoredConfig> ReadStoredConfig(const Commit& commit, const std::s
 }
 
 std::string Fingerprint(const StoredConfig& stored) {
-  return absl::StrCat(records::IdOfFiles(stored.files), records::IdOfFiles(records::FilesBelow("", stored.staged)),
+  // A rollout's next wave must not keep a person from aborting it.
+  return absl::StrCat(records::IdOfFiles(stored.files),
+                      stored.rollout.has_value() ? stored.rollout->staged_id
+                                                 : records::IdOfFiles(records::FilesBelow("", stored.staged)),
                       stored.history.empty() ? 0 : stored.history.rbegin()->second.revision);
 }
 
@@ -204,6 +213,8 @@ std::string AudienceText(const records::StageSelector& selector) {
   std::string text = selector.percent < 100 ? absl::StrCat(selector.percent, "% of the instances") : "the instances";
   if (!selector.labels.empty())
     absl::StrAppend(&text, " with ", absl::StrJoin(selector.labels, ", ", absl::PairFormatter("=")));
+  if (selector.kept_percent > 0)
+    absl::StrAppend(&text, ", and ", AudienceText({selector.kept_percent, selector.kept_labels}));
   return text;
 }
 

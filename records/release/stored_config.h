@@ -13,6 +13,7 @@
 #include "records/config_stage.h"
 #include "records/kv.h"
 #include "records/release/history.h"
+#include "records/release/rollout_record.h"
 
 namespace keel::release {
 
@@ -35,6 +36,8 @@ struct StoredConfig {
   History recorded;                       // The entries as they are stored.
   History history;                        // The same, corrected for a stage that has ended without a record.
   absl::StatusOr<Files> schemas;          // The schemas of the release in force, or why they cannot be read.
+  std::optional<Rollout> rollout;         // It is set only if it belongs to the present stage.
+  int64_t rollout_revision = 0;           // The mod revision of its key, which an older keelctl may have left behind.
 };
 
 // Returns `prefix` with a final slash, or kInvalidArgument if it is empty or covers Keel's own keys.

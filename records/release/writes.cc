@@ -35,28 +35,6 @@ size_t BytesOf(const Txn& txn) {
   return bytes;
 }
 
-// Returns a transaction that fails if the configuration has changed. Range comparisons miss deleted keys, so it also
-// checks that each key still exists, up to the limit on comparisons. Missing the deletion of a further key is harmless:
-// the result is as if it had happened just before or after the release.
-Txn IfUnchanged(const StoredConfig& stored, Ops ops) {
-  const size_t width = ops.size() > kTxnOpsMax ? kNestedOpsMax : kTxnOpsMax;
-  while (ops.size() > width) {
-    Ops groups((ops.size() + width - 1) / width, {.kind = Op::Kind::kGroup});
-    for (size_t i = 0; i < ops.size(); ++i) groups[i / width].group.push_back(std::move(ops[i]));
-    ops = std::move(groups);
-  }
-  Txn txn{.conditions = {Condition::NonePutAfter(stored.prefix, stored.revision),
-                         Condition::NonePutAfter(records::StagedKey(stored.prefix), stored.revision),
-                         Condition::NotPutAfter(PreviousKey(stored.prefix), stored.revision),
-                         Condition::NotPutAfter(HeadKey(stored.prefix), stored.revision)},
-          .ops = std::move(ops)};
-  if (!stored.staged.empty()) txn.conditions.push_back(Condition::Exists(stored.staged.front().key));
-  for (const records::Pair& kv : stored.released) {
-    if (txn.conditions.size() < width) txn.conditions.push_back(Condition::Exists(kv.key));
-  }
-  return txn;
-}
-
 Ops Joined(Ops first, const Ops& second) {
   first.insert(first.end(), second.begin(), second.end());
   return first;
@@ -95,7 +73,8 @@ class HistoryUpdate {
     }
     if (!options_.message.empty()) entry->message = options_.message;
     entry->state = proposal.selector.has_value() ? kStaged : kReleased;
-    if (proposal.selector.has_value()) entry->note = "for " + AudienceText(*proposal.selector);
+    if (const auto audience = proposal.FirstAudience()) entry->note = "for " + AudienceText(*audience);
+    if (!proposal.origin.empty()) entry->origin = proposal.origin;
     return entry->number;
   }
 
@@ -183,18 +162,58 @@ Ops WithRelease(Ops ops, const StoredConfig& stored, const Changes& changes, con
 }
 
 // Adds the operations that replace the stage.
-Ops WithStage(Ops ops, const StoredConfig& stored, const Stage& stage, int64_t lease) {
+Ops WithStage(Ops ops, const StoredConfig& stored, const Stage& stage) {
   const std::string root = records::StagedKey(stored.prefix);
   for (const records::Pair& kv : stored.staged) {
     if (!stage.changes.contains(kv.key.substr(root.size()))) ops.push_back(Op::Delete(kv.key));
   }
   for (const auto& [name, value] : stage.changes)
-    ops.push_back(
-        Op::Put(root + name, records::EncodeStagedChange({.selector = stage.selector, .value = value}), lease));
+    ops.push_back(Op::Put(root + name, records::EncodeStagedChange({.selector = stage.selector, .value = value})));
   return ops;
 }
 
+Ops RolloutOps(const StoredConfig& stored, const std::optional<Rollout>& rollout) {
+  if (rollout.has_value()) return {Op::Put(RolloutKey(stored.prefix), EncodeRollout(*rollout))};
+  return stored.rollout_revision == 0 ? Ops() : Ops{Op::Delete(RolloutKey(stored.prefix))};
+}
+
+// Each later step of a rollout must fit too, with the longest selector and reason.
+absl::Status CheckRolloutFits(const StoredConfig& stored, Rollout rollout, Stage stage, const WriteOptions& options) {
+  rollout.reason.assign(kRolloutReasonBytesMax, '"');
+  stage.selector.percent = stage.selector.kept_percent = 1.0 / 3000;
+  if (stage.selector.kept_labels.empty()) stage.selector.kept_labels = stage.selector.labels;
+  return CheckFits(stored, WithStage(RolloutOps(stored, rollout), stored, stage), options);
+}
+
 }  // namespace
+
+// Range comparisons miss deleted keys, so it also
+// checks that each key still exists, up to the limit on comparisons. Missing the deletion of a further key is harmless:
+// the result is as if it had happened just before or after the release.
+Txn IfUnchanged(const StoredConfig& stored, Ops ops) {
+  const size_t width = ops.size() > kTxnOpsMax ? kNestedOpsMax : kTxnOpsMax;
+  while (ops.size() > width) {
+    Ops groups((ops.size() + width - 1) / width, {.kind = Op::Kind::kGroup});
+    for (size_t i = 0; i < ops.size(); ++i) groups[i / width].group.push_back(std::move(ops[i]));
+    ops = std::move(groups);
+  }
+  Txn txn{.conditions = {Condition::NonePutAfter(stored.prefix, stored.revision),
+                         Condition::NonePutAfter(records::StagedKey(stored.prefix), stored.revision),
+                         Condition::NotPutAfter(PreviousKey(stored.prefix), stored.revision),
+                         Condition::NotPutAfter(HeadKey(stored.prefix), stored.revision),
+                         Condition::ModifiedAt(RolloutKey(stored.prefix), stored.rollout_revision)},
+          .ops = std::move(ops)};
+  if (!stored.staged.empty()) txn.conditions.push_back(Condition::Exists(stored.staged.front().key));
+  for (const records::Pair& kv : stored.released) {
+    if (txn.conditions.size() < width) txn.conditions.push_back(Condition::Exists(kv.key));
+  }
+  return txn;
+}
+
+Txn PlanRolloutStep(const StoredConfig& stored, const std::optional<Rollout>& rollout, const Stage* stage) {
+  const Ops record = RolloutOps(stored, rollout);
+  return IfUnchanged(stored, stage == nullptr ? record : WithStage(record, stored, *stage));
+}
 
 absl::StatusOr<Writes> PlanWrites(const StoredConfig& stored, const Proposal& proposal, const WriteOptions& options) {
   if (options.message.size() > kMessageBytesMax || options.author.size() > kMessageBytesMax)
@@ -206,15 +225,26 @@ absl::StatusOr<Writes> PlanWrites(const StoredConfig& stored, const Proposal& pr
                                                       " is attached to a lease, as locks and registrations are; "
                                                       "give the configuration a prefix of its own"));
   }
+  std::optional<Rollout> rollout = proposal.rollout;
+  if (rollout.has_value()) {
+    rollout->author = options.author;
+    rollout->request_bytes_max = options.request_bytes_max;
+    if (!proposal.selector.has_value()) {
+      if (!options.message.empty()) rollout->reason = options.message;
+      return Writes{.txns = {PlanRolloutStep(stored, rollout, nullptr)}};
+    }
+    KEEL_RETURN_IF_ERROR(CheckRolloutFits(stored, *rollout, {*proposal.selector, proposal.changes}, options));
+  }
   HistoryUpdate update(stored, options);
   Writes writes{.txns = {}, .number = update.Record(proposal)};
   if (writes.number == 0 && stored.staged.empty()) return writes;
 
   // A stage is checked as a release too, so that its promotion will fit.
-  Ops ops = WithRelease(update.Records(), stored, proposal.changes, options);
+  const Ops bookkeeping = Joined(update.Records(), RolloutOps(stored, rollout));
+  Ops ops = WithRelease(bookkeeping, stored, proposal.changes, options);
   KEEL_RETURN_IF_ERROR(CheckFits(stored, ops, options));
   if (proposal.selector.has_value()) {
-    ops = WithStage(update.Records(), stored, {*proposal.selector, proposal.changes}, options.stage_lease);
+    ops = WithStage(bookkeeping, stored, {*proposal.selector, proposal.changes});
     KEEL_RETURN_IF_ERROR(CheckFits(stored, ops, options));
   }
   if (Ops all = Joined(ops, update.copies()); CheckFits(stored, all, options).ok()) {

@@ -10,14 +10,11 @@
 
 namespace keel::release {
 
-inline constexpr size_t kRequestBytesDefault = 1572864;
-
 struct WriteOptions {
   std::string author = {};
   std::string message = {};
   absl::Time time = absl::UnixEpoch();
   size_t request_bytes_max = kRequestBytesDefault;  // The members' --max-request-bytes.
-  int64_t stage_lease = 0;                          // If it is set, the stage ends with this lease.
 };
 
 struct Writes {
@@ -30,6 +27,10 @@ struct Writes {
 // Returns kResourceExhausted if the changes exceed one request, and kFailedPrecondition if a changed key has a lease.
 // Does no I/O.
 absl::StatusOr<Writes> PlanWrites(const StoredConfig& stored, const Proposal& proposal, const WriteOptions& options);
+// Returns the transaction that stores the rollout's next state, or removes its record. `stage` may be null.
+records::Txn PlanRolloutStep(const StoredConfig& stored, const std::optional<Rollout>& rollout, const Stage* stage);
+// Returns a transaction of `ops` that fails if the configuration has changed since it was read.
+records::Txn IfUnchanged(const StoredConfig& stored, std::vector<records::Op> ops);
 // Returns the revision of the change. Returns kAborted if somebody else was faster, and kUnknown if the outcome is.
 absl::StatusOr<int64_t> Write(const Commit& commit, const StoredConfig& stored, const Writes& writes);
 

@@ -66,7 +66,8 @@ absl::StatusOr<pb::TxnResponse> BlockingStore::Transact(const pb::TxnRequest& re
   TxnReply reply;
   KEEL_RETURN_IF_ERROR(Execute(request, &reply));
   const size_t bytes = reply.response.ByteSizeLong();
-  if (bytes > kBlockingReadBytesMax) return absl::ResourceExhaustedError("the data exceeds 16 MiB; use keelctl for it");
+  if (bytes > kBlockingReadBytesMax && !caller_.is_internal)
+    return absl::ResourceExhaustedError("the data exceeds 16 MiB; use keelctl for it");
   if (bytes > largest_bytes_) {
     largest_bytes_ = bytes;
     largest_share_ = reply.share;

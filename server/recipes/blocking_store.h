@@ -27,7 +27,7 @@ class BlockingStore {
     return Await([&](Done done) { store_.Execute(caller_, request, response, std::move(done)); });
   }
   absl::StatusOr<FamilyReply> Execute(FamilyRequest request);
-  // Returns kResourceExhausted for a response above 16 MiB.
+  // Returns kResourceExhausted for a response above 16 MiB, unless the caller is the member.
   absl::StatusOr<pb::TxnResponse> Transact(const pb::TxnRequest& request);
   absl::StatusOr<records::TxnResult> Commit(const records::Txn& txn);
 

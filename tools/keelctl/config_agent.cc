@@ -20,8 +20,10 @@ constexpr absl::Duration kAgentTick = absl::Milliseconds(250);
 constexpr absl::Duration kTrialTick = absl::Milliseconds(20);
 constexpr absl::Duration kTrialRetryPause = absl::Seconds(2);
 constexpr int kFailedChecksMax = 2;
+constexpr int kSecondTrialSpread = 10;
 
-// Tries one release at a time, and returns to the last good one if the trial fails. Owned by one thread.
+// Tries one release at a time, and returns to the last good one if the trial fails or its stage ends. Nothing refuses
+// that return. Owned by one thread.
 class ConfigAgent {
  public:
   ConfigAgent(Client& client, const ConfigAgentOptions& options, ConfigTree* tree, std::ostream& log)
@@ -36,27 +38,36 @@ class ConfigAgent {
     const absl::Status read = Read();
     if (read.ok()) {
       Consider();
-      return refusal_.ok() ? Outcome::Ok() : Outcome{.code = kExitError};
+      return refusal_.ok() && health_.ok() ? Outcome::Ok() : Outcome{.code = kExitError};
     }
     if (tree_.good().empty() || options_.requires_current || !client::IsWorthAnotherTry(read)) return Outcome::Of(read);
     SayReadResult(read);
-    return Outcome::Ok();
+    if (!tree_.staged().empty() || must_return_) GoBack();
+    return Outcome::Of(health_);
   }
 
   Outcome Follow() {
     reporter_ = std::make_unique<client::ConfigReporter>(
         client_, options_.prefix, [this](const absl::Status& status) { SayReportResult(status); });
-    while (!MustEnd()) {
+    while (!MustEnd() || RefuseFatalStage()) {
       if (feed_.Wait(kAgentTick)) {
         const absl::Status read = Read();
         const bool may_pass = read.ok() || absl::IsNotFound(read) || client::IsWorthAnotherTry(read);
-        if (!may_pass && tree_.good().empty()) return Outcome::Of(read);
+        if (!may_pass && Running().empty()) return Outcome::Of(read);
         SayReadResult(read);
+        // The stage may have been aborted while this agent was away.
+        if (!read.ok() && (offer_.id.empty() || absl::IsNotFound(read)) && !tree_.staged().empty() &&
+            tree_.can_revert())
+          must_return_ = true;
       }
-      if (MustEnd()) break;
+      if (MustEnd()) continue;
       Consider();
-      if (has_program() && !program_.was_started() && !tree_.good().empty() && !is_astray_ && !MustEnd())
+      const bool has_files = !tree_.good().empty() || (!offer_.id.empty() && offer_.id == tree_.staged());
+      if (has_program() && !program_.was_started() && has_files && !must_return_ && !MustEnd()) {
         program_.Restart();
+        is_changing_ = true;
+        changed_at_ = Clock::Real().Now();
+      }
       CheckHealth();
       Report();
     }
@@ -68,9 +79,13 @@ class ConfigAgent {
   }
 
  private:
+  // A refusal proves little if the last good copy fails the checks too. The release then gets one more trial.
+  enum class Doubt : uint8_t { kNone, kAwaitsHealth, kSpent };
+
   bool has_program() const { return !options_.program.empty(); }
   bool IsInterrupted() const { return Interrupt::happened() || program_.is_interrupted(); }
   bool MustEnd() const { return program_.has_ended() || IsInterrupted(); }
+  const std::string& Running() const { return tree_.staged().empty() ? tree_.good() : tree_.staged(); }
   std::string OfferName() const {
     return release::ReleaseName(offer_.number, offer_.id) + (offer_.is_staged ? " (staged)" : "");
   }
@@ -83,66 +98,141 @@ class ConfigAgent {
     if (offer.id != offer_.id || offer.number != offer_.number) {
       try_at_ = absl::InfinitePast();
       refusal_ = absl::OkStatus();
+      doubt_ = Doubt::kNone;
     }
+    if (offer.id == tree_.staged() && !offer.is_staged) try_at_ = absl::InfinitePast();
     offer_ = std::move(offer);
     return absl::OkStatus();
   }
 
-  // Tries the offered release if it is new, or if the disk has failed it a while ago.
   void Consider() {
-    if (Clock::Real().Now() < try_at_) return;
-    try_at_ = absl::InfiniteFuture();
-    if (offer_.id == tree_.good() && !is_astray_) return Say("has " + OfferName());
-    Report();
-    bool was_announced = false;
-    const absl::Status tried = Try(&was_announced);
-    const bool is_repeated = std::exchange(refusal_, tried) == tried;
-    if (tried.ok()) return Say("accepted " + OfferName());
+    if (Clock::Real().Now() >= try_at_) {
+      try_at_ = absl::InfiniteFuture();
+      TakeOffer();
+    }
+    if (must_return_ && Clock::Real().Now() >= return_at_) GoBack();
+  }
+
+  // Tries the offered release if it is new, or if the disk has failed it a while ago.
+  void TakeOffer() {
+    // The next stage may have followed the promotion at once.
+    if (!tree_.staged().empty() && tree_.staged() == feed_.released_id())
+      tree_.MarkGood(feed_.released_id()).IgnoreError();
+    if (offer_.id == tree_.good()) {
+      if (tree_.staged().empty() && !must_return_) return Say("has " + OfferName());
+      tree_.Store(offer_.files).IgnoreError();  // This repairs an edited copy.
+      must_return_ = true;
+      return Say("returns to " + OfferName());
+    }
+    if (offer_.id == tree_.staged() && !must_return_) {
+      if (!Mark().ok()) try_at_ = Clock::Real().Now() + kTrialRetryPause;
+      return Say("has " + OfferName());
+    }
+    const bool was_changing = is_changing_;
+    const absl::Status tried = Try();
     if (absl::IsCancelled(tried) || IsInterrupted()) {
       try_at_ = absl::InfinitePast();
     } else {
-      if (absl::IsUnavailable(tried)) try_at_ = Clock::Real().Now() + kTrialRetryPause;
+      const bool is_repeated = std::exchange(refusal_, tried) == tried;
+      if (tried.ok()) return Say("accepted " + OfferName());
+      // The first files have no way back. They are tried again, because the program may have needed them to start.
+      if (absl::IsUnavailable(tried) || (must_return_ && !tree_.can_revert()))
+        try_at_ = Clock::Real().Now() + kTrialRetryPause;
       if (!is_repeated) Say(absl::StrCat("refused ", OfferName(), ": ", tried.message(), Fallback()));
-      Report();
     }
-    GoBack(was_announced);
+    must_return_ = tree_.can_revert() && (must_return_ || !tree_.staged().empty());
+    if (!must_return_) {
+      tree_.Revert().IgnoreError();  // The files in force stay, and only the links to the refused ones go.
+      is_changing_ = was_changing;
+    } else {
+      GoBack();
+      if (doubt_ == Doubt::kNone && !refusal_.ok() && !health_.ok()) doubt_ = Doubt::kAwaitsHealth;
+    }
   }
 
   // Returns kUnavailable for a failure of the disk, and kCancelled if there is no verdict on the release.
-  absl::Status Try(bool* was_announced) {
+  absl::Status Try() {
+    const std::string id = offer_.id;
+    Report();
     KEEL_RETURN_IF_ERROR(tree_.Store(offer_.files));
-    KEEL_RETURN_IF_ERROR(Hook("--validate", options_.validate, tree_.PathOf(offer_.id)));
+    KEEL_RETURN_IF_ERROR(Hook("--validate", options_.validate, tree_.PathOf(id)));
     // A program that has just started may have no signal handler yet.
-    if (!Survives(program_.started_at() + options_.settle)) return absl::CancelledError();
-    KEEL_RETURN_IF_ERROR(tree_.Activate(offer_.id));
+    if (!Survives(program_.started_at() + options_.settle) || IsWithdrawn(id)) return absl::CancelledError();
+    const bool had_stage = !tree_.staged().empty();
+    if (absl::Status activated = tree_.Activate(id); !activated.ok()) {
+      must_return_ |= had_stage || !tree_.Revert().ok();
+      return activated;
+    }
     const bool is_first_start = has_program() && !program_.was_started();
-    *was_announced = true;
+    BeginChange();
     KEEL_RETURN_IF_ERROR(Announce());
     const absl::Status healthy = AwaitHealth();
     // A short job that has done its work must not run a second time on the old files.
     const bool has_finished =
         is_first_start && program_.has_ended() && !IsInterrupted() && program_.Join().value_or(1) == 0;
-    if (!has_finished) KEEL_RETURN_IF_ERROR(healthy);
-    KEEL_RETURN_IF_ERROR(tree_.MarkGood(offer_.id));
-    is_astray_ = false;
-    failed_checks_ = 0;
-    health_ = absl::OkStatus();
+    // The checks have passed with these files before. What fails them now may be the work of the release that is
+    // undone.
+    const bool is_rollback = id == tree_.earlier() && absl::IsAborted(healthy) && !MustEnd();
+    if (offer_.id != id) return absl::CancelledError();
+    if (!has_finished && !is_rollback) KEEL_RETURN_IF_ERROR(healthy);
+    KEEL_RETURN_IF_ERROR(Mark());
+    EndChange(has_finished ? absl::OkStatus() : healthy);
     return absl::OkStatus();
   }
 
-  void GoBack(bool was_announced) {
+  absl::Status Mark() { return offer_.is_staged ? tree_.MarkStaged(offer_.id) : tree_.MarkGood(offer_.id); }
+
+  bool IsWithdrawn(const std::string& id) {
+    if (options_.follows && feed_.Wait(absl::ZeroDuration())) SayReadResult(Read());
+    return offer_.id != id;
+  }
+
+  // Until EndChange(), every failure leads back to the last good copy, also if this process is killed.
+  void BeginChange() {
+    must_return_ = is_changing_ = true;
+    changed_at_ = Clock::Real().Now();
+    if (!has_program()) tree_.SetUntold(true);
+    Report();
+  }
+
+  void EndChange(const absl::Status& health) {
+    must_return_ = is_changing_ = false;
+    tree_.SetUntold(false);
+    failed_checks_ = 0;
+    SetHealth(health);
+  }
+
+  void GoBack() {
+    BeginChange();
     absl::Status back = tree_.Revert();
-    is_astray_ = !back.ok();
-    // The first files have no way back. They are tried again, because the program may have needed them to start.
-    if (is_astray_ || (was_announced && !tree_.can_revert())) try_at_ = Clock::Real().Now() + kTrialRetryPause;
-    if (back.ok() && was_announced && tree_.can_revert() && !IsInterrupted()) {
+    if (IsInterrupted()) return;
+    if (back.ok()) back = Announce();
+    // The refused files may end the program only now, or --exec may have failed because they did.
+    if (!absl::IsUnavailable(back) && has_program() && !was_restarted_ &&
+        !Survives(Clock::Real().Now() + options_.settle) && !IsInterrupted())
       back = Announce();
-      // The refused files may end the program only now, or --exec may have failed because they did.
-      if (has_program() && !Survives(Clock::Real().Now() + options_.settle) && !IsInterrupted() && !was_restarted_)
-        back = Announce();
+    if (!back.ok()) {
+      is_changing_ = false;
+      return_at_ = Clock::Real().Now() + kTrialRetryPause;
+      return SetHealth(absl::AbortedError(absl::StrCat("cannot return to the last good copy: ", back.message())));
     }
-    if (!back.ok())
-      SetHealth(absl::AbortedError(absl::StrCat("cannot return to the last good copy: ", back.message())));
+    const absl::Status healthy = AwaitHealth();
+    EndChange(absl::IsCancelled(healthy) ? health_ : healthy);
+    is_changing_ = absl::IsCancelled(healthy);
+  }
+
+  // A staged release stays on trial until it is promoted. Returns true if the program runs again without it.
+  bool RefuseFatalStage() {
+    if (IsInterrupted() || tree_.staged().empty() || tree_.good().empty()) return false;
+    const int code = program_.Join().value_or(0);
+    if (code == 0) return false;
+    if (offer_.id == tree_.staged()) {
+      refusal_ = absl::AbortedError(absl::StrCat("the program ended with status ", code));
+      try_at_ = absl::InfiniteFuture();
+      Say(absl::StrCat("refused ", OfferName(), ": ", refusal_.message(), Fallback()));
+    }
+    GoBack();
+    return !MustEnd();
   }
 
   // Has the program use the files that are now in force.
@@ -168,12 +258,15 @@ class ConfigAgent {
     return !MustEnd();
   }
 
+  // Returns kCancelled if other files are to be loaded meanwhile.
   absl::Status AwaitHealth() {
+    const std::string offered = offer_.id;
     if (!has_program() && options_.checks.empty()) return absl::OkStatus();
     const absl::Time settled = Clock::Real().Now() + options_.settle;
     for (absl::Time next = settled; Survives(next); next = Clock::Real().Now() + kAgentTick) {
       absl::Status checked = RunChecks();
       if (!MustEnd() && (checked.ok() || Clock::Real().Now() >= settled + options_.timeout)) return checked;
+      if (IsWithdrawn(offered)) return absl::CancelledError();
     }
     if (IsInterrupted()) return absl::CancelledError();
     KEEL_ASSIGN_OR_RETURN(const int code, program_.Join());
@@ -190,11 +283,19 @@ class ConfigAgent {
 
   void CheckHealth() {
     const absl::Time now = Clock::Real().Now();
-    if (options_.checks.empty() || tree_.good().empty() || is_astray_ || MustEnd() || now < check_at_) return;
+    if (Running().empty() || must_return_ || MustEnd() || (now < check_at_ && !is_changing_)) return;
+    if (is_changing_ && options_.checks.empty() && now < program_.started_at() + options_.settle) return;
     check_at_ = now + options_.interval;
     const absl::Status checked = RunChecks();
+    if (is_changing_ && !checked.ok() && now < changed_at_ + options_.settle + options_.timeout) return;
     failed_checks_ = checked.ok() ? 0 : failed_checks_ + 1;
-    if (checked.ok() || failed_checks_ == kFailedChecksMax) SetHealth(checked);
+    if (std::exchange(is_changing_, false) || checked.ok() || failed_checks_ == kFailedChecksMax) SetHealth(checked);
+    if (checked.ok() && doubt_ == Doubt::kAwaitsHealth) {
+      doubt_ = Doubt::kSpent;
+      // All instances may have recovered together, and must not restart together.
+      try_at_ = now + kSecondTrialSpread * options_.settle *
+                          (records::PositionOf(options_.prefix, options_.instance.instance) / 100);
+    }
   }
 
   void SetHealth(const absl::Status& health) {
@@ -203,13 +304,15 @@ class ConfigAgent {
   }
 
   void Report() {
-    if (reporter_ == nullptr || IsInterrupted() || absl::IsCancelled(refusal_)) return;
+    if (reporter_ == nullptr || IsInterrupted()) return;
     reporter_->Set({.instance = options_.instance.instance,
                     .labels = options_.instance.labels,
-                    .running = tree_.good(),
+                    .running = Running(),
                     .refused = refusal_.ok() ? "" : offer_.id,
                     .reason = std::string((refusal_.ok() ? health_ : refusal_).message()),
-                    .healthy = health_.ok()});
+                    .healthy = health_.ok(),
+                    .changing = is_changing_,
+                    .restarts = !options_.exec.empty() || (has_program() && options_.signal == 0)});
   }
 
   void SayReadResult(const absl::Status& read) {
@@ -241,7 +344,11 @@ class ConfigAgent {
   release::Offer offer_;
   absl::Status refusal_;  // Why `offer_` is not in force.
   absl::Time try_at_ = absl::InfiniteFuture();
-  bool is_astray_ = false;      // The disk has refused the way back, so refused files may be in force.
+  Doubt doubt_ = Doubt::kNone;
+  bool must_return_ = tree_.is_untold() && tree_.can_revert();  // The program may use files that it should not.
+  absl::Time return_at_ = absl::InfinitePast();
+  bool is_changing_ = false;  // The program has not passed its checks since `changed_at_`.
+  absl::Time changed_at_ = absl::InfinitePast();
   bool was_restarted_ = false;  // The last announcement has started the program.
   absl::Status health_;
   int64_t failed_checks_ = 0;

@@ -5,36 +5,45 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
 #include "absl/time/clock.h"
-#include "base/clock.h"
 #include "base/status_macros.h"
-#include "client/src/retry_policy.h"
 #include "keel/client.h"
-#include "keel/session.h"
+#include "records/release/environments.h"
+#include "records/release/file_rules.h"
 #include "records/release/nested_configs.h"
-#include "records/release/stage_judge.h"
+#include "records/release/pacing.h"
 #include "records/release/writes.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/config_directory.h"
+#include "tools/keelctl/config_rights.h"
+#include "tools/keelctl/config_rollout.h"
 #include "tools/keelctl/config_run_command.h"
 #include "tools/keelctl/config_text.h"
 #include "tools/keelctl/duration_flag.h"
+#include "tools/keelctl/interrupt.h"
 #include "tools/keelctl/labels.h"
 #include "tools/keelctl/records_commit.h"
 
 namespace keel::ctl {
 namespace {
 
-constexpr absl::Duration kAutoStageTtl = absl::Seconds(30);
-constexpr absl::Duration kAutoLookInterval = absl::Milliseconds(250);
-constexpr size_t kAbortReasonBytesMax = 1500;
+constexpr int kAttemptsBesideRollout = 5;
 
 struct ConfigFlags {
   // Tells an empty flag from an absent one: `--percent "$UNSET"` must not release to everyone.
-  bool Has(const char* flag) const { return group->get_subcommands().front()->count(flag) > 0; }
+  bool Has(const char* flag) const {
+    const CLI::Option* const option = group->get_subcommands().front()->get_option_no_throw(flag);
+    return option != nullptr && option->count() > 0;
+  }
 
   const CLI::App* group = nullptr;
   std::string dir;
+  ConfigDirectoryOptions directory;
+  std::string source;
+  std::vector<std::string> kept;
+  std::string role;
+  std::string task;
   std::string prefix;
   bool dry_run = false;
   bool force = false;
@@ -43,6 +52,9 @@ struct ConfigFlags {
   std::string percent;
   std::vector<std::string> labels;
   bool is_automatic = false;
+  bool is_immediate = false;
+  bool waits = false;
+  std::string wave = "25";
   std::string healthy_for = "30s";
   std::string timeout = "5m";
   int64_t if_revision = 0;
@@ -60,38 +72,74 @@ class ConfigCommand {
 
   absl::Status Apply() {
     KEEL_ASSIGN_OR_RETURN(const std::optional<records::StageSelector> selector, Selector());
-    KEEL_ASSIGN_OR_RETURN(release::StageJudge::Terms terms, AutoTerms(selector.has_value()));
-    KEEL_ASSIGN_OR_RETURN(const ConfigDirectory directory, ReadConfigDirectory(flags_.dir));
-    for (const std::string& name : directory.skipped) context_.err << "skipped " << name << "\n";
-    for (const std::string& sentence : directory.unchecked) context_.err << "not checked: " << sentence << "\n";
-    context_.out << "read " << CountText(directory.files.size(), "file") << ", " << directory.validated
-                 << " checked against a schema\n";
+    KEEL_ASSIGN_OR_RETURN(const ConfigDirectory directory, ReadConfigDirectory(flags_.dir, flags_.directory));
+    for (const std::string& name : directory.skipped)
+      context_.err << "skipped " << name
+                   << (release::MatchesAny({".env*"}, name) ? ", which may hold secrets; --include releases it\n"
+                                                            : "\n");
+    Say("not checked: ", directory.unchecked);
+    Say("warning: ", directory.warnings);
+    context_.out << "read " << CountText(directory.files.size() - directory.files.count(records::kModesFile), "file")
+                 << ", " << directory.validated << " checked against a schema\n";
     KEEL_RETURN_IF_ERROR(Read());
-    if (flags_.Has("--if-revision")) {
-      if (flags_.if_revision <= 0) return absl::InvalidArgumentError("--if-revision must be positive");
-      KEEL_ASSIGN_OR_RETURN(const release::Files reviewed,
-                            release::ReadConfigAt(commit_, stored_.prefix, flags_.if_revision));
-      if (reviewed != stored_.files) {
-        return absl::AbortedError(
-            absl::StrCat(stored_.prefix, " has changed since revision ", flags_.if_revision, "; nothing was done"));
-      }
+    for (const std::string& name : directory.skipped) {
+      const auto below = stored_.files.lower_bound(name + "/");
+      const bool is_released =
+          stored_.files.contains(name) || (below != stored_.files.end() && below->first.starts_with(name + "/"));
+      if (!is_released || flags_.force || name == records::kModesFile) continue;
+      return absl::FailedPreconditionError(
+          absl::StrCat(name, " is released, and skipping it would delete it; nothing was done. Add --include ", name,
+                       ", or delete it with --force"));
     }
-    const release::Proposal proposal =
-        release::ProposeContents(stored_, {directory.files, directory.schemas}, selector);
-    if (!flags_.is_automatic || !proposal.selector.has_value()) return Carry(proposal);
-    terms.selector = *proposal.selector;
-    terms.id = records::IdOfFiles(directory.files);
-    return StageAndJudge(proposal, terms);
+    return Carry(release::ProposeContents(stored_, {directory.files, directory.schemas}, selector));
+  }
+
+  absl::Status Copy() {
+    KEEL_ASSIGN_OR_RETURN(const std::optional<records::StageSelector> selector, Selector());
+    KEEL_RETURN_IF_ERROR(Read());
+    const release::CopyOrder order{flags_.source, flags_.Has("--release") ? std::optional(flags_.number) : std::nullopt,
+                                   flags_.kept};
+    KEEL_ASSIGN_OR_RETURN(const release::Copy copy, release::ReadCopy(commit_, stored_, order));
+    std::set<std::string> unchecked;
+    std::set<std::string> warnings(copy.warnings.begin(), copy.warnings.end());
+    for (const auto& [name, text] : copy.unverified)
+      KEEL_RETURN_IF_ERROR(release::CheckFile({name, text}, copy.contents, &unchecked, {.warnings = &warnings}));
+    Say("not checked: ", unchecked);
+    Say("warning: ", warnings);
+    context_.out << "read " << copy.origin << "\n";
+    release::Proposal proposal = release::ProposeContents(stored_, copy.contents, selector);
+    proposal.origin = copy.origin;
+    return Carry(proposal);
+  }
+
+  absl::Status Diff() {
+    KEEL_RETURN_IF_ERROR(Read());
+    KEEL_ASSIGN_OR_RETURN(const std::string prefix, release::ConfigPrefix(flags_.source));
+    KEEL_ASSIGN_OR_RETURN(const release::StoredConfig first, release::ReadStoredConfig(commit_, prefix));
+    std::vector<release::Files> sides;
+    for (const release::StoredConfig* side : {&first, &std::as_const(stored_)}) {
+      if (side->files.empty()) return absl::NotFoundError(absl::StrCat("nothing is released below ", side->prefix));
+      KEEL_RETURN_IF_ERROR(side->schemas.status());
+      if (!side->staged.empty()) context_.err << "warning: the staged release of " << side->prefix << " is left out\n";
+      sides.push_back(release::Contents{side->files, *side->schemas}.All());
+    }
+    PrintConfigChanges(context_.out, prefix, sides[0], release::ChangesBetween(sides[0], sides[1]), stored_.prefix);
+    if (sides[0] == sides[1]) context_.err << "both have the same files and schemas\n";
+    return absl::OkStatus();
+  }
+
+  absl::Status Grant() {
+    KEEL_ASSIGN_OR_RETURN(const std::string prefix, release::ConfigPrefix(flags_.prefix));
+    KEEL_ASSIGN_OR_RETURN(client_, context_.client());
+    return GrantConfigRights(client_->auth(), flags_.role, flags_.task, prefix, context_.out);
   }
 
   absl::Status Promote() {
-    KEEL_RETURN_IF_ERROR(Read());
-    return Carry(release::ProposePromotion(commit_, stored_));
+    return ChangeStage([this] { return release::ProposePromotion(commit_, stored_); });
   }
 
   absl::Status Abort() {
-    KEEL_RETURN_IF_ERROR(Read());
-    return Carry(release::ProposeAbort(stored_));
+    return ChangeStage([this] { return release::ProposeAbort(stored_); });
   }
 
   absl::Status Rollback() {
@@ -106,6 +154,11 @@ class ConfigCommand {
 
   absl::Status Status() {
     KEEL_RETURN_IF_ERROR(Read());
+    if (flags_.waits && !stored_.history.empty()) {
+      const int64_t number = stored_.history.rbegin()->first;
+      KEEL_ASSIGN_OR_RETURN(stored_, FollowRollout(commit_, stored_.prefix, number, context_.out));
+      KEEL_RETURN_IF_ERROR(EntryUnlessAborted(number).status());
+    }
     context_.out << stored_.prefix << " has " << CountText(stored_.released.size(), "key") << " at revision "
                  << stored_.revision << "\n";
     if (stored_.previous.has_value()) {
@@ -117,6 +170,7 @@ class ConfigCommand {
       KEEL_ASSIGN_OR_RETURN(const release::Stage stage, release::StageOf(stored_));
       context_.out << "staged for " << release::AudienceText(stage.selector) << ":\n";
       PrintConfigChanges(context_.out, stored_.prefix, stored_.files, stage.changes);
+      if (stored_.rollout.has_value()) context_.out << release::RolloutText(*stored_.rollout) << "\n";
     }
     const auto instances = release::ReadInstances(commit_, stored_.prefix);
     if (instances.ok() && !instances->empty())
@@ -148,8 +202,11 @@ class ConfigCommand {
   }
 
  private:
-  using Decision = release::StageJudge::Decision;
-  using Ruling = release::StageJudge::Ruling;
+  void Say(const char* heading, const std::set<std::string>& sentences) {
+    for (const std::string& sentence : sentences) context_.err << heading << sentence << "\n";
+  }
+
+  std::string Author() const { return flags_.author.empty() ? DefaultAuthor(context_.flags.user) : flags_.author; }
 
   // Returns nullopt if the release is for all instances.
   absl::StatusOr<std::optional<records::StageSelector>> Selector() const {
@@ -162,21 +219,42 @@ class ConfigCommand {
     return std::optional(selector);
   }
 
-  absl::StatusOr<release::StageJudge::Terms> AutoTerms(bool has_selector) const {
-    if (flags_.is_automatic && !has_selector) return absl::InvalidArgumentError("--auto needs --percent or --label");
-    if (!flags_.is_automatic && (flags_.Has("--healthy-for") || flags_.Has("--timeout")))
-      return absl::InvalidArgumentError("--healthy-for and --timeout need --auto");
-    release::StageJudge::Terms terms;
-    KEEL_ASSIGN_OR_RETURN(terms.healthy_for, DurationFlag("--healthy-for", flags_.healthy_for, absl::ZeroDuration()));
-    KEEL_ASSIGN_OR_RETURN(terms.timeout, DurationFlag("--timeout", flags_.timeout, absl::Milliseconds(10)));
-    return terms;
+  absl::StatusOr<release::Proposal> AtChosenPace(const release::Proposal& proposal) {
+    if (flags_.is_immediate) {
+      if (!flags_.is_automatic && !flags_.Has("--wave") && !flags_.Has("--healthy-for") && !flags_.Has("--timeout"))
+        return proposal;
+      return absl::InvalidArgumentError("--now excludes --auto, --wave, --healthy-for and --timeout");
+    }
+    if (!flags_.is_automatic && flags_.Has("--healthy-for"))
+      return absl::InvalidArgumentError("--healthy-for needs --auto");
+    release::Pace pace{flags_.is_automatic, stored_.rollout.value_or(release::Rollout()).terms};
+    KEEL_ASSIGN_OR_RETURN(
+        pace.terms.healthy_for,
+        DurationFlag("--healthy-for", flags_.is_automatic ? flags_.healthy_for : "0s", absl::ZeroDuration()));
+    if (flags_.Has("--timeout")) {
+      KEEL_ASSIGN_OR_RETURN(pace.terms.timeout, DurationFlag("--timeout", flags_.timeout, absl::Milliseconds(10)));
+    }
+    if (flags_.Has("--wave")) {
+      const absl::StatusOr<double> percent = release::ParsePercent(flags_.wave);
+      if (!percent.ok()) return absl::InvalidArgumentError(absl::StrCat("--wave: ", percent.status().message()));
+      pace.terms.wave_percent = *percent;
+    }
+    std::set<std::string> warnings;
+    absl::StatusOr<release::Proposal> paced = release::ReadAndPace(commit_, stored_, proposal, pace, &warnings);
+    Say("warning: ", warnings);
+    return paced;
   }
 
   absl::Status Read() {
     KEEL_ASSIGN_OR_RETURN(const std::string prefix, release::ConfigPrefix(flags_.prefix));
     KEEL_ASSIGN_OR_RETURN(client_, context_.client());
     KEEL_ASSIGN_OR_RETURN(stored_, release::ReadStoredConfig(commit_, prefix));
-    return absl::OkStatus();
+    if (!flags_.Has("--if-revision") || written_at_ != 0) return absl::OkStatus();
+    if (flags_.if_revision <= 0) return absl::InvalidArgumentError("--if-revision must be positive");
+    KEEL_ASSIGN_OR_RETURN(const release::Files reviewed, release::ReadConfigAt(commit_, prefix, flags_.if_revision));
+    if (reviewed == stored_.files) return absl::OkStatus();
+    return absl::AbortedError(
+        absl::StrCat(prefix, " has changed since revision ", flags_.if_revision, "; nothing was done"));
   }
 
   absl::Status PrintDifferenceOf(const release::Entry& entry) {
@@ -189,8 +267,21 @@ class ConfigCommand {
     return absl::OkStatus();
   }
 
+  // Carries out a promotion or an abort. It tries again if only a wave of the same release came in between.
+  absl::Status ChangeStage(const std::function<absl::StatusOr<release::Proposal>()>& propose) {
+    KEEL_RETURN_IF_ERROR(Read());
+    const std::string fingerprint = release::Fingerprint(stored_);
+    for (int attempt = 1;; ++attempt) {
+      const int64_t written_before = written_at_;
+      absl::Status status = Carry(propose());
+      if (!absl::IsAborted(status) || written_at_ != written_before || attempt == kAttemptsBesideRollout) return status;
+      KEEL_RETURN_IF_ERROR(Read());
+      if (release::Fingerprint(stored_) != fingerprint) return status;
+    }
+  }
+
   // Shows the proposal and, unless this is a dry run, carries it out.
-  absl::Status Carry(const absl::StatusOr<release::Proposal>& proposal, LeaseId stage_lease = 0) {
+  absl::Status Carry(absl::StatusOr<release::Proposal> proposal) {
     KEEL_RETURN_IF_ERROR(proposal.status());
     if (!proposal->overwritten.empty() && !flags_.force) {
       return absl::AbortedError(absl::StrCat("somebody has edited ", absl::StrJoin(proposal->overwritten, ", "),
@@ -200,10 +291,10 @@ class ConfigCommand {
                                              "with --force (--force --dry-run shows the difference)"));
     }
     if (!flags_.force) KEEL_RETURN_IF_ERROR(release::CheckSparesNestedConfigs(commit_, stored_, *proposal));
-    release::WriteOptions options{.author = flags_.author.empty() ? DefaultAuthor(context_.flags.user) : flags_.author,
-                                  .message = message_,
-                                  .time = absl::Now(),
-                                  .stage_lease = stage_lease};
+    KEEL_ASSIGN_OR_RETURN(*proposal, AtChosenPace(*proposal));
+    const std::optional<release::Rollout>& rollout = proposal->rollout;
+    if (rollout.has_value() && !std::exchange(catches_signals_, true)) Interrupt::Install();
+    release::WriteOptions options{.author = Author(), .message = message_, .time = absl::Now()};
     if (context_.flags.request_bytes_max > ClientOptions().send_bytes_max)
       options.request_bytes_max = context_.flags.request_bytes_max;
     KEEL_ASSIGN_OR_RETURN(const release::Writes writes, release::PlanWrites(stored_, *proposal, options));
@@ -217,7 +308,8 @@ class ConfigCommand {
                    << (proposal->changes.empty() ? ", which changes only schemas\n" : "\n");
     }
     context_.out << Summary(*proposal) << "\n" << std::flush;
-    return absl::OkStatus();
+    if (flags_.dry_run || !rollout.has_value()) return absl::OkStatus();
+    return Follow(rollout->goal, writes.number != 0 ? writes.number : StagedNumber(stored_), proposal->changes.size());
   }
 
   std::string Summary(const release::Proposal& proposal) const {
@@ -226,71 +318,47 @@ class ConfigCommand {
     const std::string changes = CountText(proposal.changes.size(), "change");
     std::string what =
         proposal.changes.empty() ? "removed the staged release" : "released " + changes + " to all instances";
-    if (proposal.selector.has_value())
-      what = absl::StrCat("staged ", changes, " for ", release::AudienceText(*proposal.selector));
+    if (const std::optional<records::StageSelector> audience = proposal.FirstAudience()) {
+      what = proposal.changes.empty() ? "started to take the staged release back"
+                                      : absl::StrCat("staged ", changes, " for ", release::AudienceText(*audience));
+    }
+    if (flags_.dry_run && proposal.rollout.has_value()) what += ", in waves";
     return flags_.dry_run ? absl::StrCat("dry run at revision ", stored_.revision, ": would have ", what)
                           : absl::StrCat(what, " at revision ", written_at_);
   }
 
-  absl::Status StageAndJudge(const release::Proposal& proposal, const release::StageJudge::Terms& terms) {
-    release::StageJudge judge(terms);
-    KEEL_ASSIGN_OR_RETURN(const auto instances, release::ReadInstances(commit_, stored_.prefix));
-    if (const Ruling first = judge.Judge(instances, absl::ZeroDuration()); first.decision == Decision::kAbort) {
-      return absl::FailedPreconditionError(absl::StrCat(first.reason,
-                                                        "; nothing was done. Choose another --percent or --label; "
-                                                        "'keelctl config status ",
-                                                        stored_.prefix, "' lists the instances"));
+  absl::Status Follow(release::Rollout::Goal goal, int64_t number, size_t changes) {
+    using Goal = release::Rollout::Goal;
+    KEEL_ASSIGN_OR_RETURN(stored_, FollowRollout(commit_, stored_.prefix, number, context_.out));
+    if (stored_.rollout.has_value() && StagedNumber(stored_) == number) {
+      if (stored_.rollout->goal == Goal::kReturn || goal == Goal::kRollBack)
+        return absl::AbortedError("keelctl was interrupted, and " + release::RolloutText(*stored_.rollout));
+      message_ = "keelctl was interrupted";
+      KEEL_RETURN_IF_ERROR(Abort());
+      return absl::AbortedError("the release was aborted: " + message_);
     }
-    if (flags_.dry_run) return Carry(proposal);
-    Interrupt::Install();
-    // The lease takes the stage back if this process dies or loses the cluster.
-    KEEL_ASSIGN_OR_RETURN(const auto session, Session::Open(*client_, {.ttl = kAutoStageTtl}));
-    KEEL_RETURN_IF_ERROR(Carry(proposal, session->lease()));
-    const std::string judged_on = records::IdOfFiles(stored_.files);
-    Ruling ruling = AwaitRuling(&judge, *session);
-
-    if (const absl::Status read = Read(); !read.ok()) {
-      return absl::UnavailableError(
-          absl::StrCat(ErrorText(read), "; the release was not promoted, and its stage expires by itself"));
-    }
-    if (!IsOwnStage(stored_.staged)) {
-      if (records::IdOfFiles(stored_.files) != terms.id)
-        return absl::AbortedError("the stage has expired, or somebody else has aborted or replaced it");
-      context_.out << "somebody else has promoted the release\n";
+    const absl::StatusOr<release::Entry> entry = EntryUnlessAborted(number);
+    if (goal == Goal::kReturn) {
+      if (entry.ok()) return absl::AbortedError("somebody else has promoted or staged the release meanwhile");
+      context_.out << "removed the staged release at revision " << stored_.revision << "\n";
       return absl::OkStatus();
     }
-    if (records::IdOfFiles(stored_.files) != judged_on)
-      ruling = {Decision::kAbort, "somebody has edited the keys meanwhile"};
-    if (ruling.decision == Decision::kPromote) return Carry(release::ProposePromotion(commit_, stored_));
-    message_ = ruling.reason.substr(0, kAbortReasonBytesMax);
-    KEEL_RETURN_IF_ERROR(Carry(release::ProposeAbort(stored_)));
-    return absl::AbortedError("the release was aborted: " + message_);
+    KEEL_RETURN_IF_ERROR(entry.status());
+    if (entry->state == release::kStaged)
+      return goal == Goal::kStage ? absl::OkStatus()
+                                  : absl::AbortedError("somebody else has changed the stage, which stays");
+    context_.out << "released " << CountText(changes, "change") << " to all instances at revision " << entry->revision
+                 << "\n";
+    return absl::OkStatus();
   }
 
-  bool IsOwnStage(const std::vector<records::Pair>& staged) const {
-    return !staged.empty() &&
-           std::ranges::all_of(staged, [this](const records::Pair& kv) { return kv.mod_revision == written_at_; });
-  }
-
-  Ruling AwaitRuling(release::StageJudge* judge, const Session& session) {
-    // Time without an answer from the cluster proves no health, so only the time between two good looks counts.
-    absl::Duration observed;
-    std::string progress;
-    for (absl::Time last = Clock::Real().Now(); !Interrupt::Wait(kAutoLookInterval);) {
-      if (!session.alive()) return {Decision::kAbort, "the stage's lease has ended"};
-      const auto staged =
-          client_->kv().Get(records::StagedKey(stored_.prefix), {.prefix = true, .limit = 1, .keys_only = true});
-      if (staged.ok() && !IsOwnStage(ToPairs(staged->kvs))) return {Decision::kAbort, "the stage has changed"};
-      const auto instances = release::ReadInstances(commit_, stored_.prefix);
-      const absl::Time before = std::exchange(last, Clock::Real().Now());
-      if (client::IsWorthAnotherTry(instances.status()) || client::IsWorthAnotherTry(staged.status())) continue;
-      if (!instances.ok()) return {Decision::kAbort, ErrorText(instances.status())};
-      Ruling ruling = judge->Judge(*instances, observed += last - before);
-      if (ruling.decision != Decision::kAbort && std::exchange(progress, ruling.reason) != ruling.reason)
-        context_.out << progress << "\n" << std::flush;
-      if (ruling.decision != Decision::kWait) return ruling;
-    }
-    return {Decision::kAbort, "keelctl was interrupted"};
+  absl::StatusOr<release::Entry> EntryUnlessAborted(int64_t number) const {
+    const auto found = stored_.history.find(number);
+    if (found == stored_.history.end()) return absl::AbortedError("the release is no longer in the history");
+    if (found->second.state != release::kAborted) return found->second;
+    return absl::AbortedError(
+        absl::StrCat("the release was aborted: ",
+                     absl::StripPrefix(found->second.note, absl::StrCat("aborted by ", Author(), ": "))));
   }
 
   Context& context_;
@@ -299,6 +367,7 @@ class ConfigCommand {
   Client* client_ = nullptr;
   const release::Commit commit_ = [this](const records::Txn& txn) { return CommitRecords(client_->kv(), txn); };
   release::StoredConfig stored_;
+  bool catches_signals_ = false;
   int64_t written_at_ = 0;  // The revision of this command's last change.
 };
 
@@ -310,38 +379,65 @@ void AddConfigCommands(CLI::App& app, Context& context, Outcome& outcome) {
   flags->group = config;
   const auto add = [&](const char* name, const char* help, absl::Status (ConfigCommand::*body)()) {
     const Formats formats = body == &ConfigCommand::Log ? Formats::kTextOrJson : Formats::kIgnored;
-    CLI::App* command = AddCommand(*config, name, help, formats, context, outcome, [&context, flags, body] {
-      return Outcome::Of((ConfigCommand(context, *flags).*body)());
-    });
-    if (body == &ConfigCommand::Apply)
-      command->add_option("dir", flags->dir, "directory of the files and their schemas")->required();
+    return AddCommand(*config, name, help, formats, context, outcome,
+                      [&context, flags, body] { return Outcome::Of((ConfigCommand(context, *flags).*body)()); });
+  };
+  const auto add_prefix = [&](CLI::App* command) {
     command->add_option("prefix", flags->prefix, "prefix of the configuration's keys")->required();
-    if (body == &ConfigCommand::Status || body == &ConfigCommand::Log) return command;
-    command->add_flag("--dry-run", flags->dry_run, "show the difference and change nothing");
-    command->add_option("-m,--message", flags->message, "the reason, for the history");
-    command->add_option("--author", flags->author, "name for the history; default: the user, or LOGIN@HOST");
-    command->add_flag("--force", flags->force, "overwrite later edits, and other configurations below the prefix");
     return command;
   };
   CLI::App* apply =
       add("apply", "check the files and make the keys equal to them, in one transaction", &ConfigCommand::Apply);
-  apply->add_option("--percent", flags->percent, "stage the release for this share of the instances");
-  apply->add_option("--label", flags->labels, "stage it for the instances with this NAME=VALUE; may be repeated");
-  apply->add_option("--if-revision", flags->if_revision, "refuse if the keys have changed since this revision");
-  apply->add_flag("--auto", flags->is_automatic, "promote the stage if its instances accept it, and else abort it");
-  apply->add_option("--healthy-for", flags->healthy_for, "with --auto: how long they must stay healthy")
-      ->capture_default_str();
-  apply->add_option("--timeout", flags->timeout, "with --auto: how long they may take to accept it")
-      ->capture_default_str();
-  add("promote", "release what is staged to all instances", &ConfigCommand::Promote);
-  add("abort", "take back what is staged", &ConfigCommand::Abort);
+  apply->add_option("dir", flags->dir, "directory of the files and their schemas")->required();
+  CLI::App* copy =
+      add("copy", "release the files of another configuration, as from test to production", &ConfigCommand::Copy);
+  copy->add_option("source", flags->source, "prefix of the configuration to copy")->required();
+  CLI::App* promote = add("promote", "release what is staged to all instances", &ConfigCommand::Promote);
+  CLI::App* abort = add("abort", "take back what is staged", &ConfigCommand::Abort);
   CLI::App* rollback = add("rollback", "undo the last release", &ConfigCommand::Rollback);
+  for (CLI::App* command : {apply, copy, promote, abort, rollback}) {
+    add_prefix(command)->add_flag("--dry-run", flags->dry_run, "show the difference and change nothing");
+    command->add_option("-m,--message", flags->message, "the reason, for the history");
+    command->add_option("--author", flags->author, "name for the history; default: the user, or LOGIN@HOST");
+    command->add_flag("--force", flags->force, "overwrite later edits, and others' keys below the prefix");
+    command->add_flag("--now", flags->is_immediate, "change all instances at once, even if they restart");
+    command->add_option("--wave", flags->wave, "percentage of the instances in one wave")->capture_default_str();
+    command->add_option("--timeout", flags->timeout, "how long a wave may take to accept its files")
+        ->capture_default_str();
+    command->add_flag("--auto", flags->is_automatic,
+                      "go through all instances in waves, even if none says that it restarts");
+  }
+  for (CLI::App* command : {apply, copy, promote})
+    command->add_option("--healthy-for", flags->healthy_for, "with --auto: how long each wave must stay healthy")
+        ->capture_default_str();
+  for (CLI::App* command : {apply, copy}) {
+    command->add_option("--percent", flags->percent, "stage the release for this share of the instances");
+    command->add_option("--label", flags->labels, "stage it for the instances with this NAME=VALUE; may be repeated");
+    command->add_option("--if-revision", flags->if_revision, "refuse if the keys have changed since this revision");
+  }
+  apply->add_option("--include", flags->directory.included,
+                    "pattern of hidden files to release, such as .env; may be repeated");
+  apply->add_option("--unchecked", flags->directory.unchecked,
+                    "pattern of files to release as they are; may be repeated");
+  apply->add_flag("--no-modes", flags->directory.ignores_modes, "do not record which files are private or executable");
+  copy->add_option("--release", flags->number, "copy the release with this number instead of the one in force");
+  copy->add_option("--keep", flags->kept, "pattern of files that stay as the target has them; may be repeated");
   rollback->add_option("--to", flags->number, "go back to the release with this number instead");
   rollback->add_option("--to-revision", flags->to_revision, "go back to this revision instead");
-  add("status", "show what is released, what is staged, and what each instance runs", &ConfigCommand::Status);
-  CLI::App* log = add("log", "list the releases, newest first", &ConfigCommand::Log);
+  CLI::App* status = add_prefix(
+      add("status", "show what is released, what is staged, and what each instance runs", &ConfigCommand::Status));
+  status->add_flag("--wait", flags->waits, "follow a rollout to its end first; fail if the newest release is aborted");
+  CLI::App* log = add_prefix(add("log", "list the releases, newest first", &ConfigCommand::Log));
   log->add_option("number", flags->number, "show only this release, with its difference");
   log->add_flag("--diff", flags->shows_differences, "show the difference of each release");
+  CLI::App* diff = add("diff", "show the difference between two configurations", &ConfigCommand::Diff);
+  diff->add_option("first", flags->source, "prefix of the configuration whose lines get a minus")->required();
+  diff->add_option("second", flags->prefix, "prefix of the one whose lines get a plus")->required();
+  CLI::App* grant =
+      add("grant", "give a role the rights to release, pull or view a configuration", &ConfigCommand::Grant);
+  grant->add_option("role", flags->role, "the role; it is created if it is missing")->required();
+  grant->add_option("task", flags->task, "release, pull or view")->required();
+  add_prefix(grant);
   AddConfigRunCommands(*config, context, outcome);
 }
 

@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "base/utf8.h"
+#include "records/release/file_modes.h"
 #include "records/release/file_rules.h"
 
 namespace keel::ctl {
@@ -34,6 +35,8 @@ bool IsLeftover(const std::string& name) {
 // Reads a directory tree, following symbolic links. Owned by one thread.
 class ConfigWalk {
  public:
+  explicit ConfigWalk(const ConfigDirectoryOptions& options) : options_(options) {}
+
   absl::Status Visit(const std::filesystem::path& path, const std::string& name) {
     std::error_code error;
     const std::filesystem::file_status status = std::filesystem::status(path, error);
@@ -49,6 +52,8 @@ class ConfigWalk {
     if (!std::ifstream(path, std::ios::binary).read(text.data(), static_cast<std::streamsize>(size))) {
       return Unreadable(path, strerror(errno));
     }
+    modes[name] = static_cast<unsigned>(status.permissions());
+    if (release::MatchesAny(options_.unchecked, name)) return absl::OkStatus();
     if (text.starts_with("\xef\xbb\xbf") && IsUtf8(text)) text.erase(0, 3);
     if (document::IsDocumentName(name) && (!IsUtf8(text) || text.find('\0') != std::string::npos)) {
       return Unreadable(path, "not UTF-8 text; save the file as UTF-8");
@@ -57,6 +62,7 @@ class ConfigWalk {
   }
 
   ConfigDirectory found;
+  release::Modes modes;
 
  private:
   static absl::Status Unreadable(const std::filesystem::path& path, const std::string& why) {
@@ -71,7 +77,9 @@ class ConfigWalk {
       if (++entries_ > kConfigEntriesMax)
         return Unreadable(path, absl::StrCat("more than ", kConfigEntriesMax, " files"));
       const std::string name = it->path().filename().string();
-      if (IsLeftover(name)) {
+      const bool is_own =
+          name == release::kCopiesFolder || name == release::kCurrentLink || name == records::kModesFile;
+      if (is_own || (IsLeftover(name) && !release::MatchesAny(options_.included, prefix + name))) {
         found.skipped.push_back(prefix + name);
       } else {
         KEEL_RETURN_IF_ERROR(Visit(it->path(), prefix + name));
@@ -81,6 +89,7 @@ class ConfigWalk {
     return error ? Unreadable(path, error.message()) : absl::OkStatus();
   }
 
+  const ConfigDirectoryOptions& options_;
   std::set<std::string> open_;  // The directory being read, and its parents.
   size_t entries_ = 0;
   uintmax_t bytes_ = 0;
@@ -88,8 +97,8 @@ class ConfigWalk {
 
 }  // namespace
 
-absl::StatusOr<ConfigDirectory> ReadConfigDirectory(const std::string& dir) {
-  ConfigWalk walk;
+absl::StatusOr<ConfigDirectory> ReadConfigDirectory(const std::string& dir, const ConfigDirectoryOptions& options) {
+  ConfigWalk walk(options);
   KEEL_RETURN_IF_ERROR(walk.Visit(dir, ""));
   ConfigDirectory found = std::move(walk.found);
   std::ranges::sort(found.skipped);
@@ -102,25 +111,29 @@ absl::StatusOr<ConfigDirectory> ReadConfigDirectory(const std::string& dir) {
 
   std::vector<std::string> findings;
   std::set<std::string> used;
+  const release::Contents contents{found.files, schemas};
   for (const auto& [path, text] : found.files) {
-    if (!document::IsDocumentName(path)) continue;
-    if (std::filesystem::path(path).stem() == "schema") {
+    if (document::IsDocumentName(path) && std::filesystem::path(path).stem() == "schema") {
       found.unchecked.insert(path +
                              " is released as a file; to use it as the schema of NAME.yaml, call it NAME.schema.yaml");
     }
     const std::optional<document::NamedText> schema = release::SchemaFor(path, schemas);
-    if (schema.has_value()) {
-      used.insert(schema->name);
-      ++found.validated;
+    if (schema.has_value()) used.insert(schema->name);
+    if (release::MatchesAny(options.unchecked, path)) {
+      found.unchecked.insert(path + ": --unchecked names it");
+      continue;
     }
-    const absl::Status checked = release::CheckFile({.name = path, .text = text}, schemas, &found.unchecked);
+    const absl::Status checked = release::CheckFile({.name = path, .text = text}, contents, &found.unchecked,
+                                                    {.warnings = &found.warnings, .validated = &found.validated});
     if (!checked.ok()) findings.emplace_back(checked.message());
   }
+  if (!findings.empty()) findings.back() += " (--unchecked NAME releases a file as it is)";
   // Reports unused schemas, because a misspelt file name would otherwise disable validation unnoticed.
   for (const auto& [name, text] : schemas) {
     if (!used.contains(name)) findings.push_back(name + " applies to no JSON or YAML file; rename or remove it");
   }
   if (!findings.empty()) return absl::InvalidArgumentError(absl::StrJoin(findings, "\n"));
+  if (!options.ignores_modes) release::SetModes(walk.modes, &found.files);
   return found;
 }
 

@@ -33,7 +33,8 @@ absl::StatusOr<release::Offer> ConfigFeed::Read() {
   read_again_at_ = Clock::Real().Now() + (read.ok() ? kFeedRefreshInterval : kFeedRetryPause);
   if (absl::IsPermissionDenied(read.status())) {
     return absl::PermissionDeniedError(absl::StrCat(read.status().message(), "; the user needs read on the prefixes ",
-                                                    prefix_, " and ", records::StagedKey(prefix_)));
+                                                    prefix_, " and ", records::StagedKey(prefix_),
+                                                    ", which 'keelctl config grant' gives"));
   }
   KEEL_RETURN_IF_ERROR(read.status());
   const std::vector<OpResponse>& parts = read->responses;
@@ -41,6 +42,7 @@ absl::StatusOr<release::Offer> ConfigFeed::Read() {
   release::Offer offer = release::OfferFor({instance_.instance, instance_.labels}, prefix_,
                                            ToPairs(parts[0].range().kvs), ToPairs(parts[1].range().kvs), head);
   if (offer.files.empty()) return absl::NotFoundError(absl::StrCat("nothing is released below ", prefix_));
+  released_id_ = offer.is_staged ? records::IdOfFiles(records::FilesBelow(prefix_, parts[0].range().kvs)) : offer.id;
   return offer;
 }
 

@@ -20,6 +20,8 @@ class ConfigFeed {
   absl::StatusOr<release::Offer> Read();
   // Returns true as soon as Read() should be called again, and false after `timeout`.
   bool Wait(absl::Duration timeout);
+  // Identifies the files that were released to all at the last read.
+  const std::string& released_id() const { return released_id_; }
 
  private:
   void Watch();
@@ -27,6 +29,7 @@ class ConfigFeed {
   Client& client_;
   const std::string prefix_;
   const ConfigOptions instance_;
+  std::string released_id_;
   bool may_read_head_ = true;
   int64_t revision_ = 0;  // The revision of the last read, or 0 if it failed.
   absl::Time read_again_at_ = absl::InfinitePast();

@@ -5,6 +5,7 @@
 
 #include <climits>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "tools/keelctl/line_diff.h"
@@ -18,7 +19,7 @@ std::string OnOneLine(const std::string& text) { return absl::StrReplaceAll(Prin
 }  // namespace
 
 void PrintConfigChanges(TerminalFilter& out, const std::string& prefix, const release::Files& files,
-                        const release::Changes& changes) {
+                        const release::Changes& changes, const std::string& other_prefix) {
   const auto is_text = [](const std::string& value) {
     return IsUtf8(value) && value.find_first_of(std::string("\0\x1b", 2)) == std::string::npos;
   };
@@ -26,10 +27,13 @@ void PrintConfigChanges(TerminalFilter& out, const std::string& prefix, const re
     const auto known = files.find(name);
     const std::string before = known == files.end() ? "" : known->second;
     const std::string after = value.value_or("");
-    const DiffNames names = {.before = known == files.end() ? "/dev/null" : prefix + name,
-                             .after = value.has_value() ? prefix + name : "/dev/null"};
-    const std::string lines =
-        is_text(before) && is_text(after) ? UnifiedDiff(before, after, names, isatty(STDOUT_FILENO) == 1) : "";
+    const DiffNames names = {
+        .before = known == files.end() ? "/dev/null" : prefix + name,
+        .after = value.has_value() ? (other_prefix.empty() ? prefix : other_prefix) + name : "/dev/null"};
+    const bool is_hidden = absl::StrContains("/" + name, "/.") && name != records::kModesFile;
+    const std::string lines = !is_hidden && is_text(before) && is_text(after)
+                                  ? UnifiedDiff(before, after, names, isatty(STDOUT_FILENO) == 1)
+                                  : "";
     out.raw() << lines;
     if (!lines.empty()) continue;
     out << "--- " << names.before << "\n+++ " << names.after << "\n"
@@ -42,6 +46,7 @@ std::string ReleaseEntryText(const release::Entry& entry, bool is_in_force) {
       OnOneLine(absl::StrCat("release ", entry.number, "  ", is_in_force ? "in force" : entry.state, "  ", entry.time,
                              "  ", entry.author.empty() ? "unknown author" : entry.author));
   if (!entry.message.empty()) absl::StrAppend(&text, "\n    ", absl::StrReplaceAll(entry.message, {{"\n", "\n    "}}));
+  if (!entry.origin.empty()) absl::StrAppend(&text, "\n    (copied from ", OnOneLine(entry.origin), ")");
   if (!entry.note.empty()) absl::StrAppend(&text, "\n    (", OnOneLine(entry.note), ")");
   return text + "\n";
 }

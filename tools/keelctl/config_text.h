@@ -10,8 +10,10 @@
 
 namespace keel::ctl {
 
+// `other_prefix` names the second side if that is another configuration. The contents of hidden files, such as .env,
+// are left out, because the output often goes into a log.
 void PrintConfigChanges(TerminalFilter& out, const std::string& prefix, const release::Files& files,
-                        const release::Changes& changes);
+                        const release::Changes& changes, const std::string& other_prefix = "");
 std::string ReleaseEntryText(const release::Entry& entry, bool is_in_force);
 std::string StandingsText(const std::vector<release::Standing>& standings);
 

@@ -12,6 +12,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "records/release/file_modes.h"
 #include "records/release/file_rules.h"
 
 namespace keel::ctl {
@@ -36,14 +37,21 @@ absl::Status CatchFileErrors(const std::function<absl::Status()>& work) {
   throw fs::filesystem_error("", path, code);
 }
 
-void WriteNewFile(const fs::path& path, std::string_view text) {
-  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+void WriteNewFile(const fs::path& path, std::string_view text, mode_t mode = 0666) {
+  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (fd < 0) ThrowFileError(path);
   const absl::Cleanup closer = [fd] { close(fd); };
   while (!text.empty()) {
     const ssize_t written = write(fd, text.data(), text.size());
     if (written < 0 && errno != EINTR) ThrowFileError(path);
     if (written > 0) text.remove_prefix(static_cast<size_t>(written));
+  }
+}
+
+void ApplyModes(const fs::path& copy, const release::Modes& modes) {
+  for (const auto& [name, mode] : modes) {
+    const auto wanted = static_cast<fs::perms>(mode);
+    if (fs::status(copy / name).permissions() != wanted) fs::permissions(copy / name, wanted);
   }
 }
 
@@ -94,12 +102,16 @@ absl::StatusOr<std::unique_ptr<ConfigTree>> ConfigTree::Open(const std::string& 
           absl::StrCat(dir, " holds the files of the ", owner, "; name another --dir"));
     tree->SetLink(tree->copies_ / "source", "prefix " + prefix);
     if (records::IsIdOfFiles(good) && fs::exists(tree->copies_ / good / kNamesFile)) tree->accepted_ = good;
-    if (tree->IsIntact(good)) tree->good_ = good;
+    if (tree->Reuse(good)) tree->good_ = good;
+    tree->earlier_ = LinkTarget(tree->copies_ / "earlier").string();
+    const std::string staged = LinkTarget(tree->copies_ / "staged").string();
+    if (staged != good && staged == LinkTarget(tree->dir_ / release::kCurrentLink).filename() && tree->Reuse(staged))
+      tree->staged_ = staged;
     return absl::OkStatus();
   };
   KEEL_RETURN_IF_ERROR(CatchFileErrors(open_tree));
   // An earlier process may have ended while it tried a release.
-  KEEL_RETURN_IF_ERROR(tree->Revert());
+  if (tree->staged_.empty()) KEEL_RETURN_IF_ERROR(tree->Revert());
   return tree;
 }
 
@@ -108,16 +120,18 @@ absl::Status ConfigTree::Store(const release::Files& files) {
   const std::string id = records::IdOfFiles(files);
   const fs::path draft = copies_ / "new";
   absl::Status status = CatchFileErrors([&] {
-    if (IsIntact(id)) return absl::OkStatus();
+    if (Reuse(id)) return absl::OkStatus();
     RemoveOldCopies();
     fs::remove_all(draft);
     fs::create_directory(draft);
     std::string names;
+    const release::Modes modes = release::ModesOf(files);
     for (const auto& [name, text] : files) {
       fs::create_directories((draft / name).parent_path());
-      WriteNewFile(draft / name, text);
+      WriteNewFile(draft / name, text, modes.contains(name) ? 0600 : 0666);
       absl::StrAppend(&names, name, "\n");
     }
+    ApplyModes(draft, modes);
     WriteNewFile(draft / kNamesFile, names);
     for (const fs::directory_entry& entry : fs::recursive_directory_iterator(draft)) SyncToDisk(entry.path());
     SyncToDisk(draft);
@@ -138,12 +152,14 @@ absl::Status ConfigTree::Activate(const std::string& id) {
     if (!names.is_open()) ThrowFileError(copies_ / id / kNamesFile);
     for (std::string name; std::getline(names, name);) {
       const fs::path link = dir_ / name.substr(0, name.find('/'));
-      if (IsLinkToCurrent(link)) continue;
+      if (name == records::kModesFile || IsLinkToCurrent(link)) continue;
       if (fs::exists(fs::symlink_status(link)))
         return absl::UnavailableError(
             absl::StrCat(link.string(), " is in the way, and keelctl has not made it; move it away"));
       fs::create_symlink(release::kCurrentLink / link.filename(), link);
     }
+    fs::remove(copies_ / "staged");
+    staged_.clear();
     SetLink(dir_ / release::kCurrentLink, fs::path(release::kCopiesFolder) / id);
     RemoveDanglingLinks();
     return absl::OkStatus();
@@ -155,9 +171,32 @@ absl::Status ConfigTree::MarkGood(const std::string& id) {
     SetLink(copies_ / "good", id);
     if (id != accepted_) earlier_ = std::exchange(accepted_, id);
     good_ = id;
+    staged_.clear();
+    fs::remove(copies_ / "staged");
+    if (!earlier_.empty()) SetLink(copies_ / "earlier", earlier_);
     return absl::OkStatus();
   });
 }
+
+absl::Status ConfigTree::MarkStaged(const std::string& id) {
+  return CatchFileErrors([&] {
+    SetLink(copies_ / "staged", id);
+    staged_ = id;
+    return absl::OkStatus();
+  });
+}
+
+// The mark matters only if the program outlives keelctl, so it need not be durable, and a full disk may do without it.
+void ConfigTree::SetUntold(bool is_untold) {
+  std::error_code ignored;
+  if (is_untold) {
+    fs::create_symlink("yes", copies_ / "untold", ignored);
+  } else {
+    fs::remove(copies_ / "untold", ignored);
+  }
+}
+
+bool ConfigTree::is_untold() const { return !LinkTarget(copies_ / "untold").empty(); }
 
 absl::Status ConfigTree::Revert() {
   if (can_revert()) return Activate(accepted_);
@@ -167,7 +206,7 @@ absl::Status ConfigTree::Revert() {
   });
 }
 
-bool ConfigTree::IsIntact(const std::string& id) const {
+bool ConfigTree::Reuse(const std::string& id) const {
   const fs::path copy = copies_ / id;
   if (!records::IsIdOfFiles(id) || !fs::is_directory(copy)) return false;
   release::Files files;
@@ -180,7 +219,9 @@ bool ConfigTree::IsIntact(const std::string& id) const {
     text << file.rdbuf();
     files[name] = text.str();
   }
-  return records::IdOfFiles(files) == id;
+  if (records::IdOfFiles(files) != id) return false;
+  ApplyModes(copy, release::ModesOf(files));
+  return true;
 }
 
 void ConfigTree::SetLink(const fs::path& link, const fs::path& target) const {

@@ -97,6 +97,10 @@ keelctl config apply conf /config/web/
 keelctl config apply conf /config/web/ --percent 10   # to a tenth of the instances first
 keelctl config apply conf /config/web/ --label zone=a
 keelctl config apply conf /config/web/ --percent 10 --auto -m 'more workers')"},
+    {"keelctl config copy", R"(keelctl config copy /test/web/ /prod/web/ --keep db.yaml --auto)"},
+    {"keelctl config diff", R"(keelctl config diff /prod/web/ /test/web/)"},
+    {"keelctl config grant", R"(keelctl config grant deployers release /config/web/
+keelctl config grant web pull /config/web/)"},
     {"keelctl config promote", R"(keelctl config promote /config/web/)"},
     {"keelctl config abort", R"(keelctl config abort /config/web/)"},
     {"keelctl config rollback", R"(keelctl config rollback /config/web/

@@ -7,9 +7,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
+#include "records/release/environments.h"
+#include "records/release/file_modes.h"
 #include "records/release/file_rules.h"
 #include "records/release/instances.h"
 #include "records/release/nested_configs.h"
+#include "records/release/pacing.h"
 #include "records/release/writes.h"
 #include "server/layers/config/config_finder.h"
 
@@ -20,8 +23,10 @@ using rest::Json;
 
 constexpr size_t kListedConfigsMax = 1000;
 constexpr size_t kListedEntryBytesMax = 16U << 10U;
+constexpr size_t kKeptPatternsMax = 100;
 constexpr size_t kListedInstancesMax = 200;
 constexpr absl::Duration kEditCheckTimeMax = absl::Seconds(3);
+constexpr absl::Duration kAutomaticHealthyFor = absl::Seconds(30);
 // The YAML parser may take several hundred bytes of memory for each byte of text.
 constexpr size_t kCheckedBytesMax = 256U << 10U;
 
@@ -72,23 +77,26 @@ absl::StatusOr<release::Contents> EditedContents(BlockingCall& call, const relea
   return release::Contents{release::WithChanges(stored.files, stage.changes), stage.schemas.value_or(*stored.schemas)};
 }
 
-// Returns a {name, line, message} for each error in the files.
-Json ProblemsOf(const release::Files& files, const release::Files& schemas) {
+// Returns a {name, line, message} for each error in the files, which are to be part of `contents`.
+Json ProblemsOf(const release::Files& files, const release::Contents& contents, std::set<std::string>* warnings) {
   Json problems = Json::array();
   const absl::Time deadline = Clock::Real().Now() + kEditCheckTimeMax;
   for (const auto& [name, text] : files) {
-    if (!document::IsDocumentName(name)) continue;
+    const auto base = contents.files.find(release::BaseOfProfile(name));
+    const size_t largest =
+        std::max({text.size(), base == contents.files.end() ? 0 : base->second.size(),
+                  release::SchemaFor(name, contents.schemas).value_or(document::NamedText()).text.size()});
     std::vector<document::Finding> findings;
     std::set<std::string> unchecked;
     if (Clock::Real().Now() > deadline) {
       findings.push_back({0, "the other files took too long to check; release fewer at once, or use keelctl"});
-    } else if (text.size() > kCheckedBytesMax ||
-               release::SchemaFor(name, schemas).value_or(document::NamedText()).text.size() > kCheckedBytesMax) {
+    } else if (document::HasKnownFormat(name) && largest > kCheckedBytesMax) {
       findings.push_back(
           {0, "not checked, because the file or its schema exceeds 256 KiB; keelctl checks larger ones"});
     } else {
-      release::CheckFile({name, text}, schemas, &unchecked, {kEditCheckTimeMax, &findings}).IgnoreError();
+      release::CheckFile({name, text}, contents, &unchecked, {kEditCheckTimeMax, &findings, warnings}).IgnoreError();
     }
+    for (const std::string& sentence : unchecked) warnings->insert("not checked: " + sentence);
     for (const document::Finding& finding : findings)
       problems.push_back({{"name", absl::Base64Escape(name)}, {"line", finding.line}, {"message", finding.message}});
   }
@@ -147,6 +155,7 @@ absl::Status ShowState(BlockingCall& call, Json& answer) {
     if (stage.ok()) answer["stage"]["audience"] = release::AudienceText(stage->selector);
     if (!stage.ok()) answer["stage"]["problem"] = std::string(stage.status().message());
     answer["stage"]["is_automatic"] = stored.staged.front().lease != 0;
+    if (stored.rollout.has_value()) answer["stage"]["rollout"] = release::RolloutText(*stored.rollout);
   }
   const auto instances = release::ReadInstances(call.commit(), stored.prefix);
   if (instances.ok()) AddStandings(release::StandingsOf(stored, *instances), answer);
@@ -156,7 +165,8 @@ absl::Status ShowState(BlockingCall& call, Json& answer) {
 
 absl::Status ShowFiles(BlockingCall& call, Json& answer) {
   KEEL_ASSIGN_OR_RETURN(const release::StoredConfig stored, ReadNamedConfig(call));
-  KEEL_ASSIGN_OR_RETURN(const release::Contents contents, EditedContents(call, stored));
+  KEEL_ASSIGN_OR_RETURN(release::Contents contents, EditedContents(call, stored));
+  contents.files.erase(records::kModesFile);
   answer["files"] = FilesJson(contents.files);
   answer["schemas"] = FilesJson(contents.schemas);
   answer["fingerprint"] = release::Fingerprint(stored);
@@ -193,20 +203,67 @@ absl::Status CheckKeyChange(BlockingCall& call, Json& answer) {
   for (const std::string& owner : owners) answer["releases"].push_back(absl::Base64Escape(owner));
   if (!value.has_value() || is_prefix) return absl::OkStatus();
   absl::StatusOr<release::Files> schemas = release::Files();
+  release::Files files;
+  std::set<std::string> warnings;
   if (!owners.empty()) {
     const absl::StatusOr<release::StoredConfig> stored = release::ReadStoredConfig(call.commit(), owners.front());
     schemas = stored.ok() ? stored->schemas : stored.status();
+    if (stored.ok()) files = stored->files;
   }
   answer["problems"] = ProblemsOf({{key.substr(owners.empty() ? 0 : owners.front().size()), *value}},
-                                  schemas.value_or(release::Files()));
+                                  {files, schemas.value_or(release::Files())}, &warnings);
   if (!schemas.ok())
     answer["problems"].push_back(
         {{"line", 0}, {"message", absl::StrCat("the schema cannot be read: ", schemas.status().message())}});
   return absl::OkStatus();
 }
 
+// What the user should know of a change before it is made.
+struct Review {
+  Json problems = Json::array();
+  std::set<std::string> warnings;
+  std::string source_id;  // It identifies the files and schemas that are copied.
+};
+
+absl::StatusOr<release::Proposal> ProposeForAudience(const rest::JsonFields& fields,
+                                                     const release::StoredConfig& stored,
+                                                     const release::Contents& wanted) {
+  KEEL_RETURN_IF_ERROR(release::CheckFileNames(wanted.files));
+  if (fields.At("stage").is_null()) return release::ProposeContents(stored, wanted, std::nullopt);
+  KEEL_ASSIGN_OR_RETURN(const double percent, release::ParsePercent(fields.Object("stage").Text("percent")));
+  return release::ProposeContents(stored, wanted,
+                                  records::StageSelector{percent, fields.Object("stage").TextMap("labels")});
+}
+
+absl::StatusOr<release::Copy> ReadNamedCopy(BlockingCall& call, const release::StoredConfig& target) {
+  const release::CopyOrder order{.source = BytesAt(call.fields(), "source"), .kept = call.fields().Texts("keep")};
+  KEEL_RETURN_IF_ERROR(call.fields_status());
+  if (order.kept.size() > kKeptPatternsMax)
+    return absl::InvalidArgumentError(absl::StrCat("give at most ", kKeptPatternsMax, " patterns of files to keep"));
+  return release::ReadCopy(call.commit(), target, order);
+}
+
+absl::Status ShowComparison(BlockingCall& call, Json& answer) {
+  KEEL_ASSIGN_OR_RETURN(const release::StoredConfig stored, ReadNamedConfig(call));
+  KEEL_ASSIGN_OR_RETURN(const release::Copy copy, ReadNamedCopy(call, stored));
+  answer["changes"] = DifferenceJson(release::Contents{stored.files, stored.schemas.value_or(release::Files())}.All(),
+                                     copy.contents.All());
+  answer["origin"] = copy.origin;
+  return absl::OkStatus();
+}
+
+absl::StatusOr<release::Proposal> ProposeCopy(BlockingCall& call, const release::StoredConfig& stored, Review* review) {
+  KEEL_ASSIGN_OR_RETURN(const release::Copy copy, ReadNamedCopy(call, stored));
+  review->problems = ProblemsOf(copy.unverified, copy.contents, &review->warnings);
+  review->warnings.insert(copy.warnings.begin(), copy.warnings.end());
+  review->source_id = records::IdOfFiles(copy.contents.All());
+  KEEL_ASSIGN_OR_RETURN(release::Proposal proposal, ProposeForAudience(call.fields(), stored, copy.contents));
+  proposal.origin = copy.origin;
+  return proposal;
+}
+
 absl::StatusOr<release::Proposal> ProposeEdits(BlockingCall& call, const release::StoredConfig& stored,
-                                               Json* problems) {
+                                               Review* review) {
   const rest::JsonFields& fields = call.fields();
   release::Changes edits;
   for (const rest::JsonFields& edit : fields.Objects("edits")) edits[BytesAt(edit, "name")] = ValueAt(edit);
@@ -218,24 +275,33 @@ absl::StatusOr<release::Proposal> ProposeEdits(BlockingCall& call, const release
   }
   KEEL_ASSIGN_OR_RETURN(release::Contents wanted, EditedContents(call, stored));
   wanted.files = release::WithChanges(std::move(wanted.files), edits);
+  release::SetModes(release::ModesOf(wanted.files), &wanted.files);
   if (wanted.files.empty()) return absl::InvalidArgumentError("a release needs at least one file");
-  KEEL_RETURN_IF_ERROR(release::CheckFileNames(wanted.files));
-  *problems = ProblemsOf(written, wanted.schemas);
-  if (fields.At("stage").is_null()) return release::ProposeContents(stored, wanted, std::nullopt);
-  KEEL_ASSIGN_OR_RETURN(const double percent, release::ParsePercent(fields.Object("stage").Text("percent")));
-  return release::ProposeContents(stored, wanted,
-                                  records::StageSelector{percent, fields.Object("stage").TextMap("labels")});
+  review->problems = ProblemsOf(written, wanted, &review->warnings);
+  return ProposeForAudience(fields, stored, wanted);
 }
 
 absl::StatusOr<release::Proposal> ProposeAction(BlockingCall& call, const release::StoredConfig& stored,
-                                                Json* problems) {
+                                                Review* review) {
   const std::string action = call.fields().Text("action");
-  if (action == "edit") return ProposeEdits(call, stored, problems);
+  if (action == "edit") return ProposeEdits(call, stored, review);
+  if (action == "copy") return ProposeCopy(call, stored, review);
   if (action == "promote") return release::ProposePromotion(call.commit(), stored);
   if (action == "abort") return release::ProposeAbort(stored);
-  if (action != "rollback") return absl::InvalidArgumentError("the action must be edit, promote, abort or rollback");
+  if (action != "rollback")
+    return absl::InvalidArgumentError("the action must be edit, copy, promote, abort or rollback");
   const auto number = static_cast<int64_t>(call.fields().Number("number", INT64_MAX));
   return release::ProposeRollbackTo(call.commit(), stored, number, /*force=*/false);
+}
+
+absl::StatusOr<release::Proposal> AtChosenPace(BlockingCall& call, const release::StoredConfig& stored,
+                                               const release::Proposal& proposal, Review* review) {
+  const std::string chosen = call.fields().Text("pace");
+  if (chosen == "now") return proposal;
+  if (chosen != "auto" && !chosen.empty()) return absl::InvalidArgumentError("the pace must be auto, now or empty");
+  release::Pace pace{.is_automatic = chosen == "auto", .terms = stored.rollout.value_or(release::Rollout()).terms};
+  pace.terms.healthy_for = pace.is_automatic ? kAutomaticHealthyFor : absl::ZeroDuration();
+  return release::ReadAndPace(call.commit(), stored, proposal, pace, &review->warnings);
 }
 
 // A dry run returns the difference and a fingerprint. The real run needs that, so it does only what the user has seen.
@@ -245,13 +311,17 @@ absl::Status MakeChange(BlockingCall& call, Json& answer) {
   const release::WriteOptions options{
       .author = call.Author(), .message = call.fields().Text("message"), .time = absl::Now()};
   KEEL_ASSIGN_OR_RETURN(const release::StoredConfig stored, ReadNamedConfig(call));
-  const std::string fingerprint = release::Fingerprint(stored);
-  if (seen != fingerprint && !(is_dry_run && seen.empty()))
+  std::string fingerprint = release::Fingerprint(stored);
+  if (seen.substr(0, seen.find('+')) != fingerprint && !(is_dry_run && seen.empty()))
     return absl::AbortedError(absl::StrCat("Somebody else has changed ", stored.prefix, " meanwhile"));
-  Json problems = Json::array();
-  const absl::StatusOr<release::Proposal> proposal = ProposeAction(call, stored, &problems);
+  Review review;
+  const Json& problems = review.problems;
+  absl::StatusOr<release::Proposal> proposal = ProposeAction(call, stored, &review);
+  if (proposal.ok()) proposal = AtChosenPace(call, stored, *proposal, &review);
   KEEL_RETURN_IF_ERROR(call.fields_status());
   KEEL_RETURN_IF_ERROR(proposal.status());
+  if (!review.source_id.empty()) absl::StrAppend(&fingerprint, "+", review.source_id);
+  if (!is_dry_run && seen != fingerprint) return absl::AbortedError("Somebody else has changed the source meanwhile");
   KEEL_RETURN_IF_ERROR(release::CheckSparesNestedConfigs(call.commit(), stored, *proposal));
   KEEL_ASSIGN_OR_RETURN(const release::Writes writes, release::PlanWrites(stored, *proposal, options));
   answer["number"] = writes.number;
@@ -263,7 +333,12 @@ absl::Status MakeChange(BlockingCall& call, Json& answer) {
   const release::Contents next{release::WithChanges(now.files, proposal->changes),
                                proposal->schemas.value_or(now.schemas)};
   answer["changes"] = DifferenceJson(now.All(), next.All());
-  answer["audience"] = proposal->selector.has_value() ? release::AudienceText(*proposal->selector) : "all instances";
+  const std::optional<release::Rollout>& rollout = proposal->rollout;
+  const std::optional<records::StageSelector> audience = proposal->FirstAudience();
+  const bool reaches_all = rollout.has_value() && rollout->goal != release::Rollout::Goal::kStage;
+  answer["audience"] = audience.has_value() && !reaches_all ? release::AudienceText(*audience) : "all instances";
+  answer["in_waves"] = rollout.has_value();
+  answer["warnings"] = review.warnings;
   answer["has_effect"] = !writes.txns.empty();
   answer["overwritten"] = proposal->overwritten;
   answer["fingerprint"] = fingerprint;
@@ -275,8 +350,9 @@ absl::Status MakeChange(BlockingCall& call, Json& answer) {
 
 Route FindConsoleRoute(const std::string& name) {
   const std::map<std::string_view, Route> routes = {
-      {"console/list", ListConfigs},          {"console/state", ShowState},      {"console/files", ShowFiles},
-      {"console/difference", ShowDifference}, {"console/check", CheckKeyChange}, {"console/change", MakeChange}};
+      {"console/list", ListConfigs},          {"console/state", ShowState},        {"console/files", ShowFiles},
+      {"console/difference", ShowDifference}, {"console/compare", ShowComparison}, {"console/check", CheckKeyChange},
+      {"console/change", MakeChange}};
   const auto found = routes.find(name);
   return found == routes.end() ? nullptr : found->second;
 }

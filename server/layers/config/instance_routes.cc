@@ -6,9 +6,11 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "base/utf8.h"
+#include "records/release/file_modes.h"
 #include "records/release/file_rules.h"
 #include "records/release/instances.h"
 #include "server/frontend/rest/blocking_query.h"
@@ -82,7 +84,9 @@ absl::StatusOr<HttpResponse> RenderOffer(const std::string& prefix, const record
                      {"staged", offer.is_staged},
                      {"files", rest::Json::object()},
                      {"binary_files", rest::Json::object()}};
+  for (const auto& [name, mode] : release::ModesOf(offer.files)) json["modes"][name] = absl::StrFormat("%03o", mode);
   for (const auto& [name, bytes] : offer.files) {
+    if (name == records::kModesFile) continue;
     const bool is_text = IsUtf8(bytes);
     json[is_text ? "files" : "binary_files"][name] = is_text ? bytes : absl::Base64Escape(bytes);
   }
@@ -125,14 +129,16 @@ absl::StatusOr<rest::BlockingQuery> ReleaseQuery(const Query& given) {
 
 absl::StatusOr<records::ConfigReport> ReportOf(const rest::JsonFields& fields) {
   for (const auto& field : fields.json().items())
-    KEEL_RETURN_IF_ERROR(CheckKnownName(
-        field.key(), {"prefix", "instance", "labels", "running", "refused", "reason", "healthy", "ttl"}));
+    KEEL_RETURN_IF_ERROR(CheckKnownName(field.key(), {"prefix", "instance", "labels", "running", "refused", "reason",
+                                                      "healthy", "changing", "restarts", "ttl"}));
   records::ConfigReport report{.instance = fields.Text("instance"),
                                .labels = fields.TextMap("labels"),
                                .running = fields.Text("running"),
                                .refused = fields.Text("refused"),
                                .reason = fields.Text("reason"),
-                               .healthy = fields.At("healthy").is_null() || fields.Flag("healthy")};
+                               .healthy = fields.At("healthy").is_null() || fields.Flag("healthy"),
+                               .changing = fields.Flag("changing"),
+                               .restarts = fields.Flag("restarts")};
   KEEL_RETURN_IF_ERROR(records::CheckInstanceName(report.instance));
   KEEL_RETURN_IF_ERROR(CheckIdOrEmpty("running", report.running));
   KEEL_RETURN_IF_ERROR(CheckIdOrEmpty("refused", report.refused));

@@ -1,6 +1,7 @@
 #include "server/layers/config/layer.h"
 
 #include "server/layers/config/config_api.h"
+#include "server/layers/config/rollout_keeper.h"
 #include "server/layers/layer.h"
 
 namespace keel::server::configs {
@@ -15,6 +16,15 @@ class Running final : public RunningLayer {
     return api_.get();
   }
 
+  absl::Status Start() override {
+    rollouts_ = std::make_unique<RolloutKeeper>(host_.store);
+    return absl::OkStatus();
+  }
+
+  void Stop() override {
+    if (rollouts_ != nullptr) rollouts_->Stop();
+  }
+
   void Join() override {
     if (api_ != nullptr) api_->Stop();
   }
@@ -22,6 +32,7 @@ class Running final : public RunningLayer {
  private:
   const LayerHost& host_;
   std::unique_ptr<ConfigApi> api_;
+  std::unique_ptr<RolloutKeeper> rollouts_;
 };
 
 class Definition final : public Layer {

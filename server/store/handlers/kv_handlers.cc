@@ -99,6 +99,7 @@ void ProposeTxn(const StoreParts& parts, const Caller& caller, const etcdserverp
                 etcdserverpb::TxnResponse* response, Done done) {
   command::Command command;
   *command.mutable_txn() = request;
+  command.set_internal(caller.is_internal);
   const Member& member = *parts.member;
   const WideSplit split = SplitWideWrites(member, command.mutable_txn());
   if (split.has_deletes || split.is_guarded) {

@@ -6,7 +6,7 @@ import signal
 import sys
 
 from config_case import ConfigCase, workers
-from harness import b64, eventually, read, write
+from harness import eventually, read, write
 
 PROGRAM = str(pathlib.Path(__file__).resolve().with_name("plain_program.py"))
 AUTO = ["--percent=10", "--auto"]
@@ -32,7 +32,7 @@ class Programs(ConfigCase):
         agents = [self.run_program(name, "--signal=HUP") for name in (CANARY, "other")]
         for name in CANARY, "other":
             self.await_status(f"{name} | | release 1 | accepted")
-        self.assertRegex(self.apply(workers(8), *AUTO, "--healthy-for=0.3s"), "1 of 1 selected instances\nreleased 1 change to all")
+        self.assertRegex(self.apply(workers(8), *AUTO, "--healthy-for=0.3s"), "selected instances\nreleased 1 change to all")
         self.await_status("other | | release 2 | accepted")
 
         self.prepare(workers(999))
@@ -85,6 +85,42 @@ class Programs(ConfigCase):
         self.assertEqual((read("d/a"), os.path.lexists("d/b")), ("good", False))
         write("d/a", "damaged")
         self.refused("Error", "pull", "/c/", "--dir=d")
+
+    def test_failing_checks_refuse_no_return_and_no_rollback(self):
+        self.apply({"a": "1"})
+        self.watch("d", "--check-command=! test -e sick", "--timeout=0.1s", "--interval=50ms")
+        self.await_status("release 1 | accepted")
+        for flags, way_back in (["--percent=100"], "abort"), ([], "rollback"):
+            self.apply({"a": "2"}, *flags)
+            eventually(lambda: read("d/a") == "2")
+            self.await_status("| accepted")
+            write("sick", "")
+            self.config(way_back)
+            self.await_status(f"release {1 if flags else 4} | unhealthy")
+            self.assertEqual(read("d/a"), "1")
+            os.remove("sick")
+            self.await_status("| accepted")
+        self.assertNotIn("refused", read("d.log"))
+
+    def test_a_staged_release_is_no_last_good_copy(self):
+        pull = ["pull", "--dir=d", "--exec=cat d/app.json >> told"]
+        self.apply(workers(1))
+        self.config(*pull)
+        agent = self.run_program("a")
+        self.await_status("release 1 | accepted")
+        self.apply(workers(2), "--percent=100")
+        self.await_status("release 2 | accepted")
+        agent.send_signal(signal.SIGUSR1)
+        self.await_status("refused: release 2: the program ended with status 7")
+        self.await_loads("a", 1, 2, 1)
+        self.config(*pull)
+        self.config(*pull)
+        self.config("promote")
+        self.apply(workers(3), "--percent=100")
+        self.config(*pull)
+        self.server.stop()
+        self.config(*pull)
+        self.assertEqual(read("told"), "".join(workers(count)["app.json"] for count in (1, 2, 3, 2)))
 
     def test_the_first_files_stay_for_a_program_that_starts_later(self):
         self.apply({"a": "1"})
@@ -153,19 +189,13 @@ class Programs(ConfigCase):
         self.apply(workers(0))
         self.prepare(workers(1))
         self.refused("no instance that reports", "apply", "conf", "/c/", *AUTO)
-        self.refused("--auto needs", "apply", "conf", "/c/", "--auto")
+        self.refused("--now excludes", "apply", "conf", "/c/", "--auto", "--now")
         agent = self.watch(CANARY, "--check-command=! cmp -s sick " + CANARY + "/app.json", "--interval=50ms")
-
-        def kill_and_expire(judge):
-            judge.kill()
-            staged = self.server.call("kv/range", key=b64("/keel/config/staged//c/app.json"))
-            self.server.call("lease/revoke", ID=staged["kvs"][0]["lease"])
 
         for count, (mishap, note) in enumerate([
             (lambda _: write("sick", read("conf/app.json")), "is unhealthy"),
             (lambda judge: judge.terminate(), "was interrupted"),
             (lambda _: self.config("abort", "-m", "by hand"), "by hand"),
-            (kill_and_expire, "has expired"),
             (lambda _: agent.terminate(), "has ended or stopped reporting"),
         ], 1):
             self.await_status("release 1 | accepted")
@@ -177,4 +207,4 @@ class Programs(ConfigCase):
             self.assertIn(note, self.history("note")[-1][0])
         self.server.call("config/report", prefix="/c/", instance=CANARY, ttl=600)
         self.refused("has not accepted it within 100ms", "apply", "conf", "/c/", *AUTO, "--timeout=0.1s")
-        self.assertEqual(self.history("state"), [("released",)] + 6 * [("aborted",)])
+        self.assertEqual(self.history("state"), [("released",)] + 5 * [("aborted",)])

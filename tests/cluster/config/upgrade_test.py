@@ -1,12 +1,20 @@
-"""The keelctl of version 0.2 and this one take turns on one configuration."""
+"""Released programs and these work on one configuration."""
 
 import json
 
-from config_case import ConfigCase, workers
+from config_case import workers
+from fleet_test import FleetCase
 from harness import must, released
 
 
-class Upgrade(ConfigCase):
+class Upgrade(FleetCase):
+    def test_agents_and_a_member_of_0_3_go_through_waves(self):
+        self.server = self.started(program=released("keeld", "0.3"))
+        self.start_fleet(4, [self.server], released("keelctl", "0.3"))
+        with self.load(down_max=1):
+            self.apply({"app": "two"}, "--label=zone=0", "--auto", "--healthy-for=0")
+        self.assertEqual(self.answers(), ["two"] * 4)
+
     def test_each_version_goes_on_from_what_the_other_has_left(self):
         older = released("keelctl"), f"--endpoints={self.server.url}", "--command-timeout=30s", "config"
 

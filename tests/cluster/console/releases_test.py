@@ -100,6 +100,33 @@ class ReleasesTest(unittest.TestCase):
         page.see("Difference from release 2", "- workers: 8")
         self.look("release-difference")
 
+    def test_create_a_configuration_and_release_another_to_it(self):
+        page, prefix = self.page, "/prod/shop/"
+        self.apply("/test/shop/", 5)
+        self.open("releases")
+        page.type("input[name=prefix]", "/prod/shop\n")
+        page.see("Add a file to begin")
+        page.type("input[name=file]", "motd\n")
+        page.type("textarea", "production")
+        page.click("Release to all")
+        self.confirm("Release", "not checked: motd")
+        page.row("Release 1", "in force")
+        self.cluster.call("config/report", prefix=prefix, instance="i", running=self.offered(prefix)["id"], ttl=600)
+        page.click("Compare")
+        page.element(f"option[value='{b64('/test/shop/')}']").click()
+        page.see("What release 1 of /test/shop/ would change", "- production", "+ workers: 5")
+        page.type("input[name=keep]", "motd\n")
+        page.see_no("- production")
+        page.element("option[value=auto]").click()
+        self.look("release-copy")
+        page.click("Release its files here")
+        self.confirm("Release", "in waves")
+        page.row("Release 2", "staged", "copied from release 1 of /test/shop/")
+        page.row("i", "pending")
+        page.see("goes out in waves of 25%")
+        self.look("release-rollout")
+        self.assertEqual(self.offered(prefix, "&instance=i")["files"], {"app.yaml": settings(5), "motd": "production"})
+
     def test_two_people_edit_at_once(self):
         page, prefix = self.page, "/config/shared/"
         self.apply(prefix, 1)

@@ -151,7 +151,7 @@ TEST_F(ConfigTest, RefusesWhatWouldDeleteTooMuch) {
   for (const char* percent : {"", "0", "101", "nan"})
     EXPECT_THAT(Fails(Apply({"--percent", percent})), HasSubstr("--percent"));
   ASSERT_TRUE(client_->kv().Put("/c/lock", "", {.lease = client_->leases().Grant(absl::Minutes(5)).value().id}).ok());
-  EXPECT_THAT(Fails(Apply()), HasSubstr("attached to a lease"));
+  EXPECT_THAT(Fails(Apply({"--force"})), HasSubstr("attached to a lease"));
   EXPECT_THAT(Keys(), ElementsAre("/c/lock"));
 }
 
@@ -223,6 +223,8 @@ TEST_F(ConfigTest, WatchersFollowAStageToAllOrToNone) {
 
 TEST_F(ConfigTest, AWatcherReportsWhatItsParserAcceptsAndRefuses) {
   WriteFile("conf/a", "1");
+  std::filesystem::permissions(Path("conf/a"),
+                               std::filesystem::perms::owner_all);  // The parser must not see the modes.
   Succeeds(Apply());
   const auto parse = [](const PrefixView& keys) -> absl::StatusOr<std::string> {
     if (keys.begin()->value == "bad") return absl::InvalidArgumentError("not a number");

@@ -4,6 +4,7 @@ import contextlib
 import glob
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -12,7 +13,7 @@ import sys
 from browser import Browser
 from discovery import Agent, Api, DiscoveryCase, Instance, dig
 from eureka_test import STATUS_STORY, status_after
-from harness import SOURCE, eventually, must, read, run, tool, write
+from harness import KEELCTL, SOURCE, eventually, must, read, run, tool, write
 
 CLIENTS = SOURCE / "tests/compat/consul/clients"
 OFFLINE = {"CHECKPOINT_DISABLE": "1"}
@@ -262,6 +263,19 @@ class ProgramsTest(DiscoveryCase):
                              "--server.address=127.0.0.1", f"--server.port={app.port}", "--spring.cloud.inetutils.ignored-interfaces=.*", *settings)
         self.await_output(lambda: app.poll("find/shop") == [f"http://{app.address}"], "spring.log", 180)
         return app, process
+
+    def test_the_spring_page(self):
+        page = read(SOURCE / "docs/spring.md").replace("127.0.0.1:8500", self.api.address)
+        java, settings, *steps = re.findall(r"```\w+\n(.*?)```", page, re.DOTALL)
+        self.assertIn(java, read(CLIENTS / "spring/src/main/java/demo/Banner.java"))
+        write("application.properties", settings)
+        env = {"PATH": f"{os.path.dirname(KEELCTL)}:{os.environ['PATH']}", "KEELCTL_ENDPOINTS": self.follower.url}
+        app = None
+        for step in steps:
+            must("sh", "-ec", step, env=env)
+            app = app or self.spring("consul-discovery", "--spring.cloud.consul.discovery.hostname=127.0.0.1")[0]
+            self.await_output(lambda app=app, step=step: app.poll("banner") == step.split()[-1], "spring.log", 20)
+        self.assertEqual((len(steps), read("spring.log").count("Started Shop")), (3, 1))
 
     def test_spring_cloud_consul(self):
         self.api.put("kv/config/shop/greeting", "hello")

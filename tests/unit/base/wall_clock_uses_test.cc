@@ -53,6 +53,7 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/store/auth/tokens.h",
       "server/store/handlers/history_handlers.cc",
       "server/layers/config/console_routes.cc",
+      "server/layers/config/rollout_keeper.cc",
       "server/frontend/ops/cluster_sampler.cc",
       "server/frontend/ops/sample_service.cc",
       "server/layers/zookeeper/port/port.cc",

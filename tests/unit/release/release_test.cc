@@ -2,44 +2,29 @@
 #include <gtest/gtest.h>
 
 #include "records/release/file_rules.h"
-#include "records/release/stage_judge.h"
+#include "records/release/rollout.h"
 #include "records/release/writes.h"
 
 namespace keel::release {
 namespace {
 
 using ::testing::ElementsAre;
-using Decision = StageJudge::Decision;
 
-class StageJudgeTest : public ::testing::Test {
- protected:
-  static Instance Running(const char* id, int64_t created, int64_t modified) {
-    return {{.instance = "a", .running = id}, created, modified};
-  }
-  Decision At(int seconds, const std::vector<Instance>& instances) {
-    return judge_.Judge(instances, absl::Seconds(seconds)).decision;
-  }
-
- private:
-  StageJudge judge_{{.id = "new", .healthy_for = absl::Seconds(10), .timeout = absl::Seconds(60)}};
-};
-
-TEST_F(StageJudgeTest, CountsHealthFromTheLastReport) {
-  EXPECT_EQ(At(0, {Running("new", 1, 3), Running("old", 2, 2)}), Decision::kWait);
-  EXPECT_EQ(At(50, {Running("new", 1, 3), Running("old", 2, 2)}), Decision::kWait);
-  EXPECT_EQ(At(55, {Running("new", 1, 3), Running("new", 2, 4)}), Decision::kWait);
-  EXPECT_EQ(At(64, {Running("new", 1, 3), Running("new", 2, 4)}), Decision::kWait);
-  EXPECT_EQ(At(65, {Running("new", 1, 3), Running("new", 2, 4)}), Decision::kPromote);
-}
-
-TEST_F(StageJudgeTest, AbortsForARestartBetweenTwoLooks) {
-  EXPECT_EQ(At(0, {Running("new", 1, 1)}), Decision::kWait);
-  EXPECT_EQ(At(1, {Running("new", 2, 2)}), Decision::kAbort);
-}
-
-TEST_F(StageJudgeTest, DoesNotWaitForEverForAFlappingInstance) {
-  for (int second = 0; second <= 60; ++second) EXPECT_EQ(At(second, {Running("new", 1, second)}), Decision::kWait);
-  EXPECT_EQ(At(61, {Running("new", 1, 61)}), Decision::kAbort);
+TEST(RolloutTest, JudgesTheReportsOfItsWave) {
+  const Rollout rollout{.terms = {.healthy_for = absl::Seconds(10), .timeout = absl::Seconds(60)},
+                        .staged_id = "new",
+                        .selected = 1,
+                        .counted_at = 1};
+  const auto step = [&](int64_t created, int waited, int quiet) {
+    const Fleet fleet{
+        .instances = {{{.instance = "a", .running = "new"}, created}}, .selector = {}, .staged_id = "new"};
+    return NextStep(rollout, fleet, {absl::Seconds(waited), absl::Seconds(quiet)});
+  };
+  EXPECT_FALSE(step(1, 64, 9).has_arrived);
+  EXPECT_TRUE(step(1, 65, 10).has_arrived);
+  EXPECT_EQ(step(1, 65, 10).rollout, rollout);
+  EXPECT_EQ(step(2, 1, 0).rollout.reason, "an instance has ended or stopped reporting");
+  EXPECT_EQ(step(1, 61, 0).rollout.reason, "the instances' reports still change after 1m");
 }
 
 TEST(ReleaseHistoryTest, DropsTheOldestButNeverTheReleaseInForce) {
@@ -66,13 +51,14 @@ TEST(ReleaseRecordsTest, EveryCutAndChangedByteIsReadOrRefused) {
   const records::ConfigReport report{.instance = "a", .labels = {{"zone", "b"}}};
   EXPECT_EQ(DecodeEntry(EncodeEntry(entry)), entry);
   EXPECT_EQ(records::EncodeReport(report),
-            R"({"healthy":true,"instance":"a","labels":{"zone":"b"},"reason":"","refused":"","running":""})");
+            R"({"changing":false,"healthy":true,"instance":"a","labels":{"zone":"b"},"reads_kept":true,)"
+            R"("reason":"","refused":"","restarts":false,"running":""})");
   const auto is_read = [](const std::string& text) {
-    return DecodeEntry(text) || records::DecodeReport(text) || records::DecodeFiles(text) ||
+    return DecodeEntry(text) || DecodeRollout(text) || records::DecodeReport(text) || records::DecodeFiles(text) ||
            NumberInHead(text, "") != 0;
   };
-  for (const std::string& whole : {EncodeEntry(entry), records::EncodeReport(report), EncodeHead({{7, entry}}),
-                                   records::EncodeFiles({{"a", "text"}})}) {
+  for (const std::string& whole : {EncodeEntry(entry), EncodeRollout({}), records::EncodeReport(report),
+                                   EncodeHead({{7, entry}}), records::EncodeFiles({{"a", "text"}})}) {
     EXPECT_TRUE(is_read(whole)) << whole;
     for (size_t i = 1; i < whole.size(); ++i) {
       EXPECT_FALSE(is_read(whole.substr(0, i))) << whole.substr(0, i);
@@ -86,7 +72,7 @@ TEST(ReleaseFileRulesTest, FindingsHaveTheirLines) {
     const Files schemas = {{"schema.json", R"({"properties": {"ports": {"items": {"type": "integer"}}}})"}};
     std::vector<document::Finding> findings;
     std::set<std::string> unchecked;
-    EXPECT_FALSE(CheckFile(file, schemas, &unchecked, {time_max, &findings}).ok());
+    EXPECT_FALSE(CheckFile(file, {.schemas = schemas}, &unchecked, {time_max, &findings}).ok());
     std::vector<int> numbers(findings.size());
     std::ranges::transform(findings, numbers.begin(), &document::Finding::line);
     return numbers;

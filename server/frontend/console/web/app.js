@@ -17,7 +17,7 @@ const SECTIONS = [
   ['Overview', {'': ['overview', 'overviewView']}],
   ['Keys', {keys: ['keys', 'keysView'], key: ['key', 'keyView'], 'new-key': ['key', 'newKeyView']}],
   ['Releases', {releases: ['releases', 'releasesView'], release: ['releases', 'releaseView'],
-    'release-edit': ['release_edit', 'releaseEditView']}],
+    'release-copy': ['releases', 'releaseCopyView'], 'release-edit': ['release_edit', 'releaseEditView']}],
   ['Live', {live: ['live', 'liveView']}],
   ['Services', {services: ['services', 'servicesView']}],
   ['Locks', {locks: ['locks', 'locksView']}],

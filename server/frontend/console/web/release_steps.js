@@ -26,6 +26,15 @@ export function changesView(changes) {
   ];
 }
 
+export function paceChoice() {
+  const options = [
+    ['', 'In waves if instances restart'],
+    ['auto', 'In waves to all, with 30 s of health each'],
+    ['now', 'At once'],
+  ].map(([value, text]) => h('option', {value}, text));
+  return h('select', {name: 'pace'}, options);
+}
+
 // Returns what `change` would do. It changes nothing.
 export const planChange = (prefix, change, signal) => askAbout(prefix, 'change', {...change, dry_run: true}, signal);
 
@@ -43,10 +52,13 @@ export async function confirmChange(prefix, change, plan, verb) {
     h('p', effect),
     plan.overwritten.length > 0 && notice('warning', `This overwrites later edits of ${plan.overwritten.join(', ')}.`),
     plan.warning && notice('warning', plan.warning),
+    plan.in_waves && h('p', 'The cluster changes the instances in waves, and goes on if you close this page.'),
+    plan.warnings.map((text) => notice('warning', text)),
     changesView(plan.changes),
   ];
   if (!(await confirmAction(`${verb}?`, content, verb))) return false;
   await askAbout(prefix, 'change', {...change, fingerprint: plan.fingerprint});
-  toast(isAbort ? 'The stage has ended.' : `Release ${plan.number} has gone to ${plan.audience}.`);
+  if (plan.in_waves) toast('The waves have begun.');
+  else toast(isAbort ? 'The stage has ended.' : `Release ${plan.number} has gone to ${plan.audience}.`);
   return true;
 }

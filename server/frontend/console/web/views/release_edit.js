@@ -6,7 +6,7 @@ import {codeEditor} from '../code_editor.js';
 import {fill, h} from '../dom.js';
 import {guardDraft} from '../drafts.js';
 import {persist, sleep} from '../poll.js';
-import {askAbout, confirmChange, isConflict, planChange} from '../release_steps.js';
+import {askAbout, confirmChange, isConflict, paceChoice, planChange} from '../release_steps.js';
 import {restartable} from '../scope.js';
 import {errorArea, heading, keyText, notice, problem, writeProblem} from '../widgets.js';
 
@@ -146,7 +146,7 @@ export async function releaseEditView({root, parameters: {prefix, file}, signal}
     await sleep(TYPING_PAUSE_MS, current);
     try {
       // It leaves the fingerprint out, so that somebody else's release does not interrupt the typing.
-      const change = {...draft.change, fingerprint: ''};
+      const change = {...draft.change, fingerprint: '', pace: 'now'};
       files.showProblems(draft.edits.size === 0 ? [] : (await planChange(prefix, change, current)).problems);
       fill(checkErrors);
     } catch (error) {
@@ -156,6 +156,7 @@ export async function releaseEditView({root, parameters: {prefix, file}, signal}
   const files = filesEditor(draft, file, checkSoon);
 
   const message = h('input', {name: 'message', maxlength: 500});
+  const pace = paceChoice();
   const percent = h('input.short', {name: 'percent', inputmode: 'decimal', value: stage.percent});
   const pairs = Object.entries(stage.labels).map((pair) => pair.join('='));
   const labels = h('input', {name: 'labels', placeholder: 'zone=a, rack=7', value: pairs.join(', ')});
@@ -171,7 +172,7 @@ export async function releaseEditView({root, parameters: {prefix, file}, signal}
     fill(checkErrors);
     form.inert = true; // What is typed after this moment would not be in the release.
     try {
-      const change = {...draft.change, message: message.value};
+      const change = {...draft.change, message: message.value, pace: pace.value};
       if (verb === 'Stage') change.stage = {percent: percent.value.trim(), labels: parseLabels(labels.value)};
       const plan = await planChange(prefix, change, signal);
       files.showProblems(plan.problems);
@@ -194,6 +195,7 @@ export async function releaseEditView({root, parameters: {prefix, file}, signal}
     checkErrors,
     h('p', h('label', 'Message', message)),
     h('div.toolbar', h('label', 'Stage for percent', percent), h('label', 'Stage for labels', labels)),
+    h('p', h('label', 'Pace', pace)),
     errors,
     h(
       'div.toolbar',
