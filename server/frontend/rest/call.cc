@@ -56,8 +56,7 @@ void Call::Respond(HttpResponse response) {
 }
 
 void Call::Fail(const absl::Status& why) {
-  Respond(has_changed_ ? Text(500, "the request has been carried out, but " + std::string(why.message()))
-                       : word_error(why));
+  Respond(has_changed_ ? Text(500, errors::kAnswerLost.text + std::string(why.message())) : word_error(why));
 }
 
 void Call::Read(Needs needs, Consistency consistency, std::function<absl::Status(Reading&)> look,
