@@ -1,6 +1,6 @@
 #pragma once
 
-// Encodes a configuration's files and its instances' reports (docs/configuration.md, "Stored format"). Does no I/O.
+// Encodes a configuration's files and its instances' reports (docs/config-releases.md, "Stored format"). Does no I/O.
 
 #include <map>
 #include <optional>

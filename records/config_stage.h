@@ -1,6 +1,6 @@
 #pragma once
 
-// Encodes staged releases and decides which instances get them (docs/configuration.md, "Stored format"). Does no I/O.
+// Encodes staged releases and decides which instances get them (docs/config-releases.md, "Stored format"). Does no I/O.
 
 #include <algorithm>
 #include <map>

@@ -1,6 +1,6 @@
 #pragma once
 
-// Compares two configurations, and releases the files of one to the other (docs/configuration.md, "Environments").
+// Compares two configurations, and releases the files of one to the other (docs/config-releases.md, "Environments").
 
 #include <optional>
 #include <string>

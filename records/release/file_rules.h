@@ -1,6 +1,6 @@
 #pragma once
 
-// The rules for a release's files: their names, their syntax and their schemas (docs/configuration.md, "Files").
+// The rules for a release's files: their names, their syntax and their schemas (docs/config-releases.md, "Files").
 
 #include <optional>
 #include <set>

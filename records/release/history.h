@@ -1,6 +1,6 @@
 #pragma once
 
-// The records of a configuration's history (docs/configuration.md, "Stored format"). Does no I/O.
+// The records of a configuration's history (docs/config-releases.md, "Stored format"). Does no I/O.
 
 #include <cstdint>
 #include <map>

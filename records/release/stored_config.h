@@ -1,6 +1,6 @@
 #pragma once
 
-// Reads a configuration from the store (docs/configuration.md).
+// Reads a configuration from the store (docs/config-releases.md).
 
 #include <cstdint>
 #include <map>

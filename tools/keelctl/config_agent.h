@@ -1,6 +1,6 @@
 #pragma once
 
-// The work of `keelctl config run` and `config pull` (docs/configuration-instances.md).
+// The work of `keelctl config run` and `config pull` (docs/config-instances.md).
 
 #include <ostream>
 #include <string>

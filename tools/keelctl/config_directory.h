@@ -1,6 +1,6 @@
 #pragma once
 
-// Reads and checks a directory of configuration files (docs/configuration.md, "Files").
+// Reads and checks a directory of configuration files (docs/config-releases.md, "Files").
 
 #include <map>
 #include <set>

@@ -8,7 +8,7 @@
 
 namespace keel::ctl {
 
-// The directory in which an instance keeps its files (docs/configuration-instances.md, "The directory"). Each release
+// The directory in which an instance keeps its files (docs/config-instances.md, "The directory"). Each release
 // is a folder of its own, and the rename of one link puts all its files in force. Owned by one thread.
 class ConfigTree {
  public:

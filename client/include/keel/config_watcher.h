@@ -42,7 +42,7 @@ struct ConfigVersion {
 
 struct ConfigOptions {
   size_t history_max = 32;  // States remembered by history(); older ones can still be rolled back to.
-  // Who this is in a staged release (docs/configuration.md): a name that stays the same across restarts, such as the
+  // Who this is in a staged release (docs/config-releases.md): a name that stays the same across restarts, such as the
   // host's, and labels. With neither, the watcher follows only what is released to all. With either, it runs a second
   // thread and must be permitted to read "/keel/config/staged/" followed by its prefix.
   std::string instance = {};

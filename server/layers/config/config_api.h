@@ -8,7 +8,7 @@ namespace keel::server {
 
 class Store;
 
-// Serves configuration releases below /v3/config/ (docs/configuration-instances.md, "Over HTTP"), with the caller's
+// Serves configuration releases below /v3/config/ (docs/config-instances.md, "Over HTTP"), with the caller's
 // rights. It passes all other requests on to the JSON gateway. Thread-safe.
 class ConfigApi : public HttpHandler {
  public:

@@ -1,6 +1,6 @@
 #pragma once
 
-// The two routes with which any program follows a configuration (docs/configuration-instances.md, "Over HTTP").
+// The two routes with which any program follows a configuration (docs/config-instances.md, "Over HTTP").
 
 #include "server/layers/config/blocking_call.h"
 

@@ -4,7 +4,7 @@ namespace keel::server {
 
 class Layer;
 
-// Serves configuration releases on the client port (docs/configuration.md).
+// Serves configuration releases on the client port (docs/config-releases.md).
 const Layer* ConfigLayer();
 
 }  // namespace keel::server

@@ -44,10 +44,10 @@ TEST(ShellBlocksTest, FindsTheCommandsAndWhyTheyAreLeftOut) {
 }
 
 constexpr const char* kPages[] = {
-    "README.md",         "docs/keelctl.md",  "docs/operations.md", "docs/tls.md",    "docs/auth.md",
-    "docs/archive.md",   "docs/services.md", "docs/dns.md",        "docs/locks.md",  "docs/configuration.md",
-    "docs/observers.md", "docs/joining.md",  "docs/outage.md",     "docs/consul.md", "docs/configuration-instances.md",
-    "docs/rollouts.md"};
+    "README.md",      "docs/keelctl.md",         "docs/operations.md",       "docs/tls.md",
+    "docs/auth.md",   "docs/archive.md",         "docs/services.md",         "docs/dns.md",
+    "docs/locks.md",  "docs/config-releases.md", "docs/observers.md",        "docs/joining.md",
+    "docs/outage.md", "docs/consul.md",          "docs/config-instances.md", "docs/rollouts.md"};
 
 std::string Contents(const std::string& path) {
   std::ifstream file(path);

@@ -1,4 +1,4 @@
-// Runs the public test suites of YAML and JSON Schema. docs/configuration.md states the results.
+// Runs the public test suites of YAML and JSON Schema. docs/config-releases.md states the results.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 #pragma once
 
 // A real member for an application's tests, with any test framework. Link the CMake target keel::testing.
-// docs/testing.md has an example.
+// docs/application-tests.md has an example.
 
 #include <memory>
 #include <string>
