@@ -413,8 +413,8 @@ const Flag kFlags[] = {
     {.name = "stabilization-time",
      .kind = kDuration,
      .default_text = "10s",
-     .help = "How long a member must be healthy before it gets a vote by --join, or the leadership by --leader- "
-             "zones.",
+     .help = "How long a member must be healthy before it gets a vote by --join, or the leadership by "
+             "--leader-zones.",
      .set = SetDuration<&Config::stabilization_time>},
     {.name = "remove-dead-after",
      .kind = kDuration,
