@@ -1,8 +1,14 @@
-# Everything Keel stands on, as Debian packages it (scripts/setup lists the packages).
+# Everything Keel stands on, from Debian 12's versions (scripts/setup) to conda-forge's (environment.yml).
 
 if(NOT PROJECT_IS_TOP_LEVEL)
   # Who links keel::client in the project around this one has to know them, too.
   set(CMAKE_FIND_PACKAGE_TARGETS_GLOBAL ON)
+endif()
+
+# A conda environment's compiler cannot use the system's headers, which CMake would otherwise find first.
+string(FIND "${CMAKE_CXX_COMPILER}" "$ENV{CONDA_PREFIX}/" keel_conda_position)
+if(NOT "$ENV{CONDA_PREFIX}" STREQUAL "" AND keel_conda_position EQUAL 0)
+  list(APPEND CMAKE_PREFIX_PATH "$ENV{CONDA_PREFIX}")
 endif()
 
 # keel_find(NAME DEBIAN_PACKAGES [OPTIONS...]): find_package, but all that is missing is said at once.
@@ -17,7 +23,11 @@ endmacro()
 # The client library.
 find_package(Threads REQUIRED)
 keel_find(absl libabsl-dev CONFIG)
-keel_find(Protobuf "libprotobuf-dev protobuf-compiler")
+# Only protobuf's own package file knows which parts of Abseil it needs. Debian has none, and uses CMake's module.
+find_package(Protobuf QUIET CONFIG)
+if(NOT Protobuf_FOUND)
+  keel_find(Protobuf "libprotobuf-dev protobuf-compiler")
+endif()
 keel_find(gRPC "libgrpc++-dev protobuf-compiler-grpc" CONFIG)
 keel_find(spdlog libspdlog-dev CONFIG)
 keel_find(OpenSSL libssl-dev)
@@ -30,6 +40,10 @@ if(keel_missing)
 endif()
 if(absl_VERSION VERSION_LESS 20220623)
   message(FATAL_ERROR "Keel needs Abseil 20220623 or later, and ${absl_DIR} is ${absl_VERSION}")
+endif()
+if(absl_VERSION VERSION_GREATER_EQUAL 20250814)
+  # Current libraries deprecate names, such as Mutex::Lock(), whose replacements Debian's versions do not have.
+  target_compile_options(keel_warnings INTERFACE -Wno-deprecated-declarations)
 endif()
 if(KEEL_CLIENT_ONLY)
   return()
@@ -45,7 +59,6 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(KRB5 REQUIRED IMPORTED_TARGET krb5-gssapi krb5)
-pkg_check_modules(LDNS REQUIRED IMPORTED_TARGET ldns)
 pkg_check_modules(RE2 REQUIRED IMPORTED_TARGET re2)
 pkg_check_modules(CRYPT REQUIRED IMPORTED_TARGET libcrypt)
 pkg_check_modules(FYAML REQUIRED IMPORTED_TARGET libfyaml)

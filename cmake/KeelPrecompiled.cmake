@@ -10,15 +10,19 @@ set(KEEL_COMMON_HEADERS
   <proto/command.pb.h> <proto/etcdserver_auth.pb.h> <proto/etcdserver_watch.pb.h> <proto/health.pb.h>
   <proto/keel_history.pb.h> <proto/keel_import.pb.h> <proto/keel_token.pb.h> <proto/renewals.pb.h>)
 
-# keel_precompiled_header(NAME [HEADERS headers...] [OPTIONS options...]): precompiles the common headers and HEADERS. A
-# precompiled header is valid only for the options that it was made with, so its users get OPTIONS, too.
+# keel_precompiled_header(NAME [HEADERS headers...] [OPTIONS options...] [LIBS libs...]): precompiles the common headers
+# and HEADERS, which belong to LIBS. A precompiled header is valid only for the options and definitions that it was made
+# with, so its users get those, too.
 function(keel_precompiled_header name)
-  cmake_parse_arguments(ARG "" "" "HEADERS;OPTIONS" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "HEADERS;OPTIONS;LIBS" ${ARGN})
   file(CONFIGURE OUTPUT ${name}.cc CONTENT "")
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/${name}.cc)
   target_precompile_headers(${name} PRIVATE ${KEEL_COMMON_HEADERS} ${ARG_HEADERS})
-  target_include_directories(${name} SYSTEM PUBLIC ${KEEL_GEN_DIR} ${Protobuf_INCLUDE_DIRS}
-                             $<TARGET_PROPERTY:absl::base,INTERFACE_INCLUDE_DIRECTORIES>)
+  target_include_directories(${name} SYSTEM PUBLIC ${KEEL_GEN_DIR})
+  foreach(library protobuf::libprotobuf absl::base ${ARG_LIBS})
+    target_include_directories(${name} SYSTEM PUBLIC $<TARGET_PROPERTY:${library},INTERFACE_INCLUDE_DIRECTORIES>)
+    target_compile_definitions(${name} PUBLIC $<TARGET_PROPERTY:${library},INTERFACE_COMPILE_DEFINITIONS>)
+  endforeach()
   target_compile_options(${name} PUBLIC -fPIC -pthread ${ARG_OPTIONS}
                          PRIVATE "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
@@ -38,6 +42,7 @@ function(keel_use_precompiled target name)
     return()
   endif()
   target_compile_options(${target} PRIVATE $<TARGET_PROPERTY:${name},INTERFACE_COMPILE_OPTIONS>)
+  target_compile_definitions(${target} PRIVATE $<TARGET_PROPERTY:${name},INTERFACE_COMPILE_DEFINITIONS>)
   target_include_directories(${target} SYSTEM PRIVATE ${KEEL_GEN_DIR})
   target_precompile_headers(${target} REUSE_FROM ${name})
 endfunction()

@@ -5,6 +5,14 @@
 # TEST_GRPC, which only tests call through that library.
 set(KEEL_GEN_DIR "${PROJECT_BINARY_DIR}/gen")
 
+# Every generated file defines the same internal names, which must be renamed to compile the files as one unit. The
+# names depend on protobuf's version, so the files of other versions are compiled one by one.
+if(Protobuf_VERSION MATCHES "^3\\.21\\.")
+  set(KEEL_PROTO_INTERNAL_NAMES schemas file_default_instances)
+elseif(Protobuf_VERSION MATCHES "^35\\.")
+  set(KEEL_PROTO_INTERNAL_NAMES schemas file_message_globals _static_init2_)
+endif()
+
 function(keel_proto name)
   cmake_parse_arguments(ARG "" "" "PROTOS;GRPC;TEST_GRPC;CLIENT" ${ARGN})
   set(sources)
@@ -37,9 +45,8 @@ function(keel_proto name)
   # Protobuf's debug assertions would run for every field that is parsed or written. They check protobuf itself, not the
   # input; the debug and sanitizer builds keep them.
   target_compile_definitions(${name} PRIVATE $<$<CONFIG:Release,Dev>:NDEBUG>)
-  if(KEEL_UNITY)
-    # Two units, so that a program that links the client gets none of the servers' messages. Every generated file
-    # defines the same two internal names.
+  if(KEEL_UNITY AND KEEL_PROTO_INTERNAL_NAMES)
+    # Two units, so that a program that links the client gets none of the servers' messages.
     foreach(proto IN LISTS ARG_PROTOS ARG_GRPC ARG_TEST_GRPC)
       set(group servers)
       if(proto IN_LIST ARG_CLIENT)
@@ -47,12 +54,12 @@ function(keel_proto name)
       endif()
       set_source_files_properties("${KEEL_GEN_DIR}/proto/${proto}.pb.cc" PROPERTIES UNITY_GROUP ${group})
     endforeach()
+    set(renaming "#define KEEL_PASTE(a, b) a##b\n#define KEEL_JOIN(a, b) KEEL_PASTE(a, b)")
+    foreach(internal IN LISTS KEEL_PROTO_INTERNAL_NAMES)
+      string(APPEND renaming "\n#define ${internal} KEEL_JOIN(${internal}_, KEEL_UNIT)")
+    endforeach()
     set_target_properties(${name} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP UNITY_BUILD_UNIQUE_ID KEEL_UNIT
-      UNITY_BUILD_CODE_BEFORE_INCLUDE [[
-#define KEEL_PASTE(a, b) a##b
-#define KEEL_JOIN(a, b) KEEL_PASTE(a, b)
-#define schemas KEEL_JOIN(schemas_, KEEL_UNIT)
-#define file_default_instances KEEL_JOIN(file_default_instances_, KEEL_UNIT)]])
+      UNITY_BUILD_CODE_BEFORE_INCLUDE "${renaming}")
   endif()
   if(ARG_TEST_GRPC)
     list(TRANSFORM ARG_TEST_GRPC REPLACE ".+" "${KEEL_GEN_DIR}/proto/\\0.grpc.pb.cc" OUTPUT_VARIABLE test_sources)

@@ -18,12 +18,12 @@ inline std::string FindMethodName(const google::protobuf::Descriptor* request,
       for (int m = 0; m < service.method_count(); ++m) {
         const google::protobuf::MethodDescriptor& method = *service.method(m);
         if (method.input_type() == request && method.output_type() == response) {
-          return service.full_name() + "/" + method.name();
+          return std::string(service.full_name()).append("/").append(method.name());
         }
       }
     }
   }
-  return request->full_name();
+  return std::string(request->full_name());
 }
 
 // Caches the result of FindMethodName().

@@ -25,6 +25,7 @@
 #include "rocksdb/write_batch.h"
 #include "storage/state/encrypted_files.h"
 #include "storage/state/manifest_tail.h"
+#include "storage/state/rocks_open.h"
 #include "storage/state/rocks_scrub.h"
 #include "storage/state/state_files.h"
 
@@ -436,20 +437,21 @@ absl::StatusOr<std::unique_ptr<Engine>> RocksEngine::Open(const std::string& dir
   if (signal != nullptr) engine->signal_ = std::move(signal);
   engine->listener_ = std::make_shared<Listener>(engine->signal_, files, db_options.sst_file_manager);
   db_options.listeners.push_back(engine->listener_);
-  rocksdb::DB* db = nullptr;
+  std::unique_ptr<rocksdb::DB> db;
   KEEL_RETURN_IF_ERROR(CheckManifestExists(dir));
   KEEL_ASSIGN_OR_RETURN(const std::optional<ManifestTail> tail, ManifestTail::Cut(dir));
   rocksdb::ColumnFamilyOptions hist = HistOptions(options);
   hist.table_properties_collector_factories.push_back(engine->dense_removals_);
-  rocksdb::Status status = rocksdb::DB::Open(
-      db_options, dir, {{rocksdb::kDefaultColumnFamilyName, MetaOptions()}, {kHistName, hist}}, &engine->handles_, &db);
+  rocksdb::Status status =
+      OpenRocksDb(RocksAccess::kReadWrite, db_options, dir,
+                  {{rocksdb::kDefaultColumnFamilyName, MetaOptions()}, {kHistName, hist}}, &engine->handles_, &db);
   if (tail.has_value()) {
     if (!status.ok()) KEEL_RETURN_IF_ERROR(tail->Restore());
     KEEL_LOG_INFO("cut an unfinished write off the database's manifest",
                   {{"path", tail->path()}, {"offset", tail->offset()}, {"bytes", tail->bytes()}});
   }
   if (!status.ok()) return FromOwnFiles(status, absl::StrCat("cannot open ", dir));
-  engine->db_.reset(db);
+  engine->db_ = std::move(db);
   engine->meta_ = engine->handles_[0];
   engine->hist_ = engine->handles_[1];
   engine->write_options_.disableWAL = true;
@@ -462,12 +464,13 @@ absl::StatusOr<std::unique_ptr<const Engine>> RocksEngine::OpenForReading(const 
   rocksdb::DBOptions options = DatabaseOptions();
   options.create_if_missing = false;
   options.max_open_files = 32;  // Each open file has its index in memory.
-  rocksdb::DB* db = nullptr;
-  const rocksdb::Status status = rocksdb::DB::OpenForReadOnly(
-      options, dir, {{rocksdb::kDefaultColumnFamilyName, MetaOptions()}, {kHistName, HistOptions(StateOptions())}},
-      &engine->handles_, &db);
+  std::unique_ptr<rocksdb::DB> db;
+  const rocksdb::Status status =
+      OpenRocksDb(RocksAccess::kReadOnly, options, dir,
+                  {{rocksdb::kDefaultColumnFamilyName, MetaOptions()}, {kHistName, HistOptions(StateOptions())}},
+                  &engine->handles_, &db);
   if (!status.ok()) return FromRocks(status, absl::StrCat("cannot read ", dir));
-  engine->db_.reset(db);
+  engine->db_ = std::move(db);
   engine->meta_ = engine->handles_[0];
   engine->hist_ = engine->handles_[1];
   return engine;
@@ -650,11 +653,10 @@ absl::StatusOr<std::optional<std::string>> ReadRocksMeta(const std::string& dir,
   rocksdb::DBOptions options = DatabaseOptions();
   options.create_if_missing = false;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* raw = nullptr;
-  rocksdb::Status status =
-      rocksdb::DB::OpenForReadOnly(options, dir, {{rocksdb::kDefaultColumnFamilyName, MetaOptions()}}, &handles, &raw);
+  std::unique_ptr<rocksdb::DB> db;
+  rocksdb::Status status = OpenRocksDb(RocksAccess::kReadOnly, options, dir,
+                                       {{rocksdb::kDefaultColumnFamilyName, MetaOptions()}}, &handles, &db);
   if (!status.ok()) return FromRocks(status, absl::StrCat("cannot read ", dir));
-  std::unique_ptr<rocksdb::DB> db(raw);
   std::string value;
   status = db->Get(rocksdb::ReadOptions(), handles[0], ToSlice(key), &value);
   db->DestroyColumnFamilyHandle(handles[0]);

@@ -1,5 +1,5 @@
 # Tests get -Og in optimised builds too, because optimising takes longer than running them.
-keel_precompiled_header(keel_test_headers HEADERS <gmock/gmock.h> <gtest/gtest.h> <grpcpp/grpcpp.h>
+keel_precompiled_header(keel_test_headers LIBS GTest::gtest HEADERS <gmock/gmock.h> <gtest/gtest.h> <grpcpp/grpcpp.h>
                         OPTIONS $<$<CONFIG:Release>:-Og> $<$<CONFIG:Release>:-g0>)
 target_link_libraries(keel_test_headers PRIVATE GTest::gmock)
 

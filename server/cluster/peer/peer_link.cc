@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "proto/arena.h"
 #include "raft/wire.h"
 
 namespace keel::server {
@@ -57,7 +58,7 @@ class PeerLink::Stream final {
   // REQUIRES: the writer is this call's.
   ClientCall::Written Write(const std::vector<raft::Message>& messages) {
     arena_.Reset();
-    auto* frame = google::protobuf::Arena::CreateMessage<raftpb::PeerFrame>(&arena_);
+    auto* frame = NewInArena<raftpb::PeerFrame>(&arena_);
     for (const raft::Message& message : messages) raft::EncodeMessage(message, frame->add_messages());
     writing_messages_ = messages.size();
     std::string bytes = frame->SerializeAsString();

@@ -15,6 +15,7 @@
 #include "base/status_macros.h"
 #include "base/utf8.h"
 #include "google/protobuf/arena.h"
+#include "proto/arena.h"
 #include "raft/membership.h"
 #include "server/cluster/membership/stored_membership.h"
 #include "server/store/apply/command_executor.h"
@@ -256,7 +257,7 @@ class ApplierImpl final : public Applier {
     for (const raft::Entry& entry : entries) {
       commands->push_back(nullptr);
       if (entry.type != raft::EntryType::kCommand) continue;
-      auto* command = google::protobuf::Arena::CreateMessage<command::Command>(arena);
+      auto* command = NewInArena<command::Command>(arena);
       if (!ParseCommand(entry.payload.view(), command)) {
         return absl::DataLossError(absl::StrCat("entry ", entry.id.index.value(), " does not hold a command"));
       }

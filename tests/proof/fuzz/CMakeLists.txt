@@ -34,7 +34,7 @@ if(KEEL_LIBFUZZER)
   endforeach()
   target_include_directories(keel_fuzz_parsers PUBLIC ${root}/client/include)
   target_link_libraries(keel_fuzz_parsers PUBLIC keel_certificate keel_records keel_server_store keel_storage_log OpenSSL::SSL CURL::libcurl PkgConfig::RE2
-                        PkgConfig::LDNS PkgConfig::NGHTTP2 ZLIB::ZLIB absl::flat_hash_map absl::flat_hash_set keel_document keel_archive_io snappy)
+                        resolv PkgConfig::NGHTTP2 ZLIB::ZLIB absl::flat_hash_map absl::flat_hash_set keel_document keel_archive_io snappy)
   # Do not instrument generated protobuf code, because the protobuf library is not instrumented either.
   target_compile_options(keel_proto PRIVATE -fno-sanitize=all)
 
@@ -60,6 +60,6 @@ else()
 endif()
 
 target_sources(${driver} PRIVATE ${sources} ${target_sources} ${root}/tests/proof/sim/disk.cc)
-target_link_libraries(${driver} PRIVATE keel_storage_import PkgConfig::LDNS EXPAT::EXPAT GTest::gtest keel_test_support keel_warnings)
+target_link_libraries(${driver} PRIVATE keel_storage_import resolv EXPAT::EXPAT GTest::gtest keel_test_support keel_warnings)
 # Redirect recv() and sendmsg() to memory_connection.cc.
 target_link_options(${driver} PRIVATE -Wl,--wrap=recv,--wrap=sendmsg)

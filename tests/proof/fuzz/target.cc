@@ -1,6 +1,6 @@
 #include "tests/proof/fuzz/target.h"
 
-#include <google/protobuf/stubs/logging.h>
+#include <google/protobuf/stubs/common.h>
 #include <unistd.h>
 
 #include <cstdlib>
@@ -9,11 +9,21 @@
 #include "base/check.h"
 #include "base/log.h"
 
+#if GOOGLE_PROTOBUF_VERSION >= 4022000
+#include "absl/log/globals.h"
+#else
+#include <google/protobuf/stubs/logging.h>
+#endif
+
 namespace keel::fuzz {
 
 Target PrepareTarget(std::string_view name) {
   KEEL_CHECK_OK(ConfigureLog({.level = LogLevel::kFatal}));
+#if GOOGLE_PROTOBUF_VERSION >= 4022000
+  absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
+#else
   google::protobuf::SetLogHandler(nullptr);
+#endif
   // Keep temporary files in memory if possible, because the snapshot writer syncs every file.
   if (access("/dev/shm", W_OK) == 0) setenv("TMPDIR", "/dev/shm", 1);
 

@@ -181,7 +181,7 @@ absl::StatusOr<std::optional<std::string>> JsonCodec::Next(const Descriptor& typ
   options.ignore_unknown_fields = true;
   std::string wire;
   const auto status = google::protobuf::util::JsonToBinaryString(
-      resolver_.get(), TypeUrl(type), google::protobuf::StringPiece(object.data(), object.size()), &wire, options);
+      resolver_.get(), TypeUrl(type), {object.data(), object.size()}, &wire, options);
   if (!status.ok()) return Refused({status.message().data(), status.message().size()});
   text->remove_prefix(length);
   return wire;

@@ -10,6 +10,7 @@
 #include "base/string_view.h"
 #include "base/utf8.h"
 #include "base/version.h"
+#include "proto/arena.h"
 #include "proto/otlp/trace.pb.h"
 
 namespace keel::server {
@@ -131,7 +132,7 @@ class SpanWriter {
 std::string EncodeSpans(const TraceResource& resource, std::span<const SampledRequest> requests,
                         absl::Duration wall_offset, Random* ids) {
   google::protobuf::Arena arena;
-  auto* const message = google::protobuf::Arena::CreateMessage<otlp::ExportRequest>(&arena);
+  auto* const message = NewInArena<otlp::ExportRequest>(&arena);
   otlp::ResourceSpans* const process = message->add_resource_spans();
   OtlpAttributes* const attributes = process->mutable_resource()->mutable_attributes();
   AddTextAttribute("service.name", resource.service_name, attributes);

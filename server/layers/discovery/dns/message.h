@@ -1,6 +1,6 @@
 #pragma once
 
-// DNS messages as values. Only message.cc knows ldns, which reads and writes their wire format.
+// DNS messages as values. Only message.cc knows their wire format, which it parses with the C library's resolver.
 
 #include <cstddef>
 #include <cstdint>

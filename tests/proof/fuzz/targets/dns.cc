@@ -1,8 +1,9 @@
 // Input: a DNS packet, or an instance's address followed by its catalog record.
 
+#include <arpa/nameser.h>
+
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
-#include "server/layers/discovery/dns/ldns.h"
 #include "server/layers/discovery/dns/resolve.h"
 #include "tests/proof/fuzz/target.h"
 
@@ -16,6 +17,20 @@ std::string QueryFor(std::string_view name, char type, bool has_edns) {
   std::string packet = "id\1\0\0\1\0\0\0\0\0"s + static_cast<char>(has_edns);
   for (const std::string& label : dns::HostLabels(name)) packet += static_cast<char>(label.size()) + label;
   return packet + "\0\0"s + type + "\0\1"s + (has_edns ? "\0\0\x29\x04\xd0\0\0\0\0\0\0"s : "");
+}
+
+void CheckNamesInData(const ns_msg& message, const ns_rr& record) {
+  const bool is_soa = record.type == ns_t_soa;
+  const bool is_srv = record.type == ns_t_srv;
+  if (!is_soa && !is_srv && record.type != ns_t_cname && record.type != ns_t_ns && record.type != ns_t_ptr) return;
+  int at = is_srv ? 3 * NS_INT16SZ : 0;
+  for (int names = is_soa ? 2 : 1; names > 0; --names) {
+    uint8_t name[NS_MAXCDNAME];
+    const int bytes = ns_name_unpack(ns_msg_base(message), ns_msg_end(message), record.rdata + at, name, sizeof(name));
+    KEEL_CHECK(bytes > 0);
+    at += bytes;
+  }
+  KEEL_CHECK(at + (is_soa ? 5 * NS_INT32SZ : 0) == record.rdlength);
 }
 
 // Returns whether the packet is a well-formed query.
@@ -39,9 +54,15 @@ bool CheckReply(std::string_view packet, const std::vector<server::CatalogInstan
       dns::EncodeReply(*query, dns::Resolve(*query, {{"keel", "internal"}, "dc1"}, {find, node, service_at}, &random));
   KEEL_CHECK_LE(reply.size(), query->reply_bytes_max);
   KEEL_CHECK(reply.starts_with(packet.substr(0, 2)) && !dns::ParseQuery(reply, dns::Transport::kUdp).has_value());
-  ldns_pkt* parsed = nullptr;
-  KEEL_CHECK(ldns_wire2pkt(&parsed, reinterpret_cast<const uint8_t*>(reply.data()), reply.size()) == LDNS_STATUS_OK);
-  ldns_pkt_free(parsed);
+  ns_msg parsed;
+  KEEL_CHECK(ns_initparse(reinterpret_cast<const uint8_t*>(reply.data()), reply.size(), &parsed) == 0);
+  for (const ns_sect section : {ns_s_qd, ns_s_an, ns_s_ns, ns_s_ar}) {
+    for (int i = 0; i < ns_msg_count(parsed, section); ++i) {
+      ns_rr record;
+      KEEL_CHECK(ns_parserr(&parsed, section, i, &record) == 0);
+      if (section != ns_s_qd) CheckNamesInData(parsed, record);
+    }
+  }
   return query->objection == dns::Rcode::kOk;
 }
 

@@ -14,6 +14,7 @@
 #include "rocksdb/db.h"
 #include "storage/snapshot/snapshot_stream.h"
 #include "storage/state/file_check.h"
+#include "storage/state/rocks_open.h"
 #include "storage/state/state_format.h"
 #include "store_fixture.h"
 #include "tests/support/noise.h"
@@ -39,13 +40,13 @@ class DurabilityTest : public StoreTest {
     ASSERT_TRUE(store_->Close().ok());
     store_.reset();
     std::vector<rocksdb::ColumnFamilyHandle*> handles;
-    rocksdb::DB* db = nullptr;
-    rocksdb::Status status =
-        rocksdb::DB::Open(rocksdb::DBOptions(), StateDir() + "/gen-1", {{"default", {}}, {"hist", {}}}, &handles, &db);
+    std::unique_ptr<rocksdb::DB> db;
+    rocksdb::Status status = OpenRocksDb(RocksAccess::kReadWrite, rocksdb::DBOptions(), StateDir() + "/gen-1",
+                                         {{"default", {}}, {"hist", {}}}, &handles, &db);
     ASSERT_TRUE(status.ok()) << status.ToString();
-    change(db, handles[0], handles[1]);
+    change(db.get(), handles[0], handles[1]);
     for (auto* handle : handles) db->DestroyColumnFamilyHandle(handle);
-    delete db;
+    db.reset();
   }
 };
 
@@ -379,12 +380,14 @@ TEST_F(DurabilityTest, AFailedInstallLeavesEverythingAsItWas) {
   ASSERT_TRUE(store_->Checkpoint(bad).ok());
   {
     std::vector<rocksdb::ColumnFamilyHandle*> handles;
-    rocksdb::DB* db = nullptr;
-    ASSERT_TRUE(rocksdb::DB::Open(rocksdb::DBOptions(), bad, {{"default", {}}, {"hist", {}}}, &handles, &db).ok());
+    std::unique_ptr<rocksdb::DB> db;
+    ASSERT_TRUE(
+        OpenRocksDb(RocksAccess::kReadWrite, rocksdb::DBOptions(), bad, {{"default", {}}, {"hist", {}}}, &handles, &db)
+            .ok());
     std::string last("\0\0\0\0\0\0\0\3\0\0\0\0\xff", 13);
     ASSERT_TRUE(db->Delete(rocksdb::WriteOptions(), handles[1], last).ok());
     for (auto* handle : handles) db->DestroyColumnFamilyHandle(handle);
-    delete db;
+    db.reset();
   }
   EXPECT_TRUE(absl::IsDataLoss(store_->Install(bad)));
   EXPECT_TRUE(std::filesystem::exists(bad));

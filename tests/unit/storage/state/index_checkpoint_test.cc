@@ -9,6 +9,7 @@
 #include "rocksdb/db.h"
 #include "storage/state/index_file.h"
 #include "storage/state/record.h"
+#include "storage/state/rocks_open.h"
 #include "store_fixture.h"
 
 namespace keel::storage {
@@ -247,13 +248,13 @@ TEST_F(IndexCheckpointTest, AStartReadsTheFileAndNotTheHistoryBeforeIt) {
   Close();
   {
     std::vector<rocksdb::ColumnFamilyHandle*> handles;
-    rocksdb::DB* db = nullptr;
-    ASSERT_TRUE(rocksdb::DB::Open(rocksdb::DBOptions(), dir_.path() + "/state/gen-1", {{"default", {}}, {"hist", {}}},
-                                  &handles, &db)
+    std::unique_ptr<rocksdb::DB> db;
+    ASSERT_TRUE(OpenRocksDb(RocksAccess::kReadWrite, rocksdb::DBOptions(), dir_.path() + "/state/gen-1",
+                            {{"default", {}}, {"hist", {}}}, &handles, &db)
                     .ok());
     ASSERT_TRUE(db->Put(rocksdb::WriteOptions(), handles[1], EncodeRecordKey({Revision(4), 0}), "junk").ok());
     for (auto* handle : handles) db->DestroyColumnFamilyHandle(handle);
-    delete db;
+    db.reset();
   }
   Open();
   ASSERT_TRUE(opened_.ok()) << opened_;
@@ -328,9 +329,9 @@ TEST_F(IndexCheckpointTest, AKeyDeletedAndCompactedAfterwardsStaysDead) {
   Checkpoint();
   Close();
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* db = nullptr;
-  ASSERT_TRUE(rocksdb::DB::OpenForReadOnly(rocksdb::DBOptions(), dir_.path() + "/state/gen-1",
-                                           {{"default", {}}, {"hist", {}}}, &handles, &db)
+  std::unique_ptr<rocksdb::DB> db;
+  ASSERT_TRUE(OpenRocksDb(RocksAccess::kReadOnly, rocksdb::DBOptions(), dir_.path() + "/state/gen-1",
+                          {{"default", {}}, {"hist", {}}}, &handles, &db)
                   .ok());
   {
     std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(rocksdb::ReadOptions(), handles[0]));
@@ -338,7 +339,7 @@ TEST_F(IndexCheckpointTest, AKeyDeletedAndCompactedAfterwardsStaysDead) {
     EXPECT_FALSE(it->Valid() && it->key().starts_with("gone/"));
   }
   for (auto* handle : handles) db->DestroyColumnFamilyHandle(handle);
-  delete db;
+  db.reset();
 }
 
 TEST_F(IndexCheckpointTest, ATombstoneThatCompactionPassedIsNotLoaded) {

@@ -11,6 +11,7 @@
 #include "storage/state/memory_medium.h"
 #include "storage/state/meta_codec.h"
 #include "storage/state/record_run.h"
+#include "storage/state/rocks_open.h"
 #include "store_fixture.h"
 #include "tests/support/seed.h"
 
@@ -227,8 +228,10 @@ TEST_P(ModelTest, StoreAnswersAsTheModelDoes) {
 // Makes what a version before runs would have written of the same history.
 void TakeRunsApart(const std::string& dir) {
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* db = nullptr;
-  ASSERT_TRUE(rocksdb::DB::Open(rocksdb::DBOptions(), dir, {{"default", {}}, {"hist", {}}}, &handles, &db).ok());
+  std::unique_ptr<rocksdb::DB> db;
+  ASSERT_TRUE(
+      OpenRocksDb(RocksAccess::kReadWrite, rocksdb::DBOptions(), dir, {{"default", {}}, {"hist", {}}}, &handles, &db)
+          .ok());
   const auto slice = [](const std::string& bytes) { return rocksdb::Slice(bytes.data(), bytes.size()); };
   rocksdb::WriteBatch batch;
   std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(rocksdb::ReadOptions(), handles[1]));
@@ -271,7 +274,7 @@ void TakeRunsApart(const std::string& dir) {
   batch.Delete(handles[0], "marks");
   ASSERT_TRUE(db->Write(rocksdb::WriteOptions(), &batch).ok());
   for (auto* handle : handles) db->DestroyColumnFamilyHandle(handle);
-  delete db;
+  db.reset();
   std::filesystem::remove(dir + "/index");  // It would know the places.
 }
 
