@@ -16,6 +16,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/synchronization/mutex.h"
 #include "base/descriptor_limit.h"
+#include "base/duration.h"
 #include "base/version.h"
 #include "benchmarks/keel_bench/server_usage.h"
 #include "benchmarks/keel_bench/split_workload.h"
@@ -195,16 +196,16 @@ int Main(int argc, char** argv) {
 
   options.name = app.get_subcommands().at(0)->get_name();
   options.endpoints = Endpoints(endpoints, options.tls);
-  if (!duration.empty() && !absl::ParseDuration(duration, &options.duration)) {
+  if (!duration.empty() && !keel::ReadDurationText(duration, &options.duration, "s")) {
     absl::FPrintF(stderr, "keel-bench: --duration %s is not a duration like 10s\n", duration);
     return 2;
   }
-  if (!absl::ParseDuration(timeout, &options.timeout)) {
+  if (!keel::ReadDurationText(timeout, &options.timeout, "s")) {
     absl::FPrintF(stderr, "keel-bench: --timeout %s is not a duration like 10s\n", timeout);
     return 2;
   }
   if (!warm_up.empty()) {
-    if (!absl::ParseDuration(warm_up, &options.warm_up) || options.warm_up < absl::ZeroDuration()) {
+    if (!keel::ReadDurationText(warm_up, &options.warm_up, "s") || options.warm_up < absl::ZeroDuration()) {
       absl::FPrintF(stderr, "keel-bench: --warm-up %s is not a duration like 1s\n", warm_up);
       return 2;
     }

@@ -24,6 +24,7 @@
 #include "absl/synchronization/blocking_counter.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
+#include "base/duration.h"
 #include "base/status_macros.h"
 #include "base/version.h"
 #include "benchmarks/keel_bench/histogram.h"
@@ -474,7 +475,7 @@ int Main(int argc, char** argv) {
     absl::FPrintF(stderr, "keel-measure streams: %s has neither --json nor --members\n", scenario);
     return 2;
   }
-  if (!absl::ParseDuration(duration, &options.phase) || options.phase <= absl::ZeroDuration()) {
+  if (!keel::ReadDurationText(duration, &options.phase, "s") || options.phase <= absl::ZeroDuration()) {
     absl::FPrintF(stderr, "keel-measure streams: --duration %s is not a duration like 10s\n", duration);
     return 2;
   }

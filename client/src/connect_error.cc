@@ -32,6 +32,7 @@ constexpr Known kKnown[] = {
     {"missing selected ALPN property", "TLS: the endpoint does not speak HTTP/2"},
     {"certificate required", "TLS: the server wants a client certificate"},
     {"empty address list", "no address to connect to"},
+    {"first frame, got frame type 7", "the endpoint speaks TLS; use https://"},
     {"Failed parsing HTTP/2", "the endpoint does not speak HTTP/2 (does it want https?)"},
 };
 

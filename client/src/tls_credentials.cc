@@ -13,6 +13,8 @@
 #include "absl/strings/str_cat.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
+#include "base/system_authorities.h"
+#include "certificate/certificate_maker.h"
 #include "client/src/server_verifier.h"
 
 namespace keel::client {
@@ -89,7 +91,10 @@ std::shared_ptr<grpc::ChannelCredentials> MakeCredentials(grpc::SslCredentialsOp
     pem.pem_private_key = PemOf(FindPrivateKey(pem.pem_private_key).get());
     identity.push_back({pem.pem_private_key, pem.pem_cert_chain});
   }
-  if (!skip_verify && pem.pem_root_certs.empty()) return grpc::SslCredentials(pem);  // gRPC finds the system's.
+  const SystemAuthorities named;
+  const bool grpc_finds_authorities = (named.file == nullptr && named.directory == nullptr) ||
+                                      SystemAuthorities::PathIn("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH") != nullptr;
+  if (!skip_verify && pem.pem_root_certs.empty() && grpc_finds_authorities) return grpc::SslCredentials(pem);
 
   grpc::experimental::TlsChannelCredentialsOptions options;
   options.set_verify_server_certs(false);  // The verifier below decides alone.
@@ -98,12 +103,20 @@ std::shared_ptr<grpc::ChannelCredentials> MakeCredentials(grpc::SslCredentialsOp
   if (skip_verify) {
     // Unless it is told otherwise, gRPC looks at the name all the same.
     options.set_certificate_verifier(std::make_shared<grpc::experimental::NoOpCertificateVerifier>());
+  } else if (pem.pem_root_certs.empty()) {
+    options.set_certificate_verifier(NewServerVerifier({}));  // OpenSSL reads the variables.
   } else {
     std::vector<OpenSslPtr<X509>> authorities = FindCertificates(pem.pem_root_certs).value();
-    root = PemOf(authorities.front().get());  // Without any root, gRPC would insist on loading the system's.
-    options.watch_root_certs();
+    root = PemOf(authorities.front().get());
     options.set_certificate_verifier(NewServerVerifier(std::move(authorities)));
   }
+  // Without any root, gRPC would insist on loading the system's, which may be missing. This one's key is thrown away.
+  if (root.empty()) {
+    const CertificateRequest unused = {
+        .common_name = "unused", .is_authority = true, .not_before = kDerivedFrom, .not_after = kDerivedUntil};
+    root = MakeCertificate(unused, nullptr).value_or(KeyPair()).certificate;
+  }
+  if (!root.empty()) options.watch_root_certs();
   if (!identity.empty()) options.watch_identity_key_cert_pairs();
   if (!identity.empty() || !root.empty()) {
     options.set_certificate_provider(

@@ -19,6 +19,7 @@
 #include "server/member/joining/join_flags.h"
 #include "server/member/layer_list.h"
 #include "server/member/member_archive.h"
+#include "server/transport/net/name_lookup.h"
 #include "server/upkeep/auto_compactor.h"
 
 namespace keel::server {
@@ -241,7 +242,7 @@ absl::Status Config::ValidateFirstStart() const {
     return absl::InvalidArgumentError(
         absl::StrCat("couldn't find local name \"", name, "\" in the initial cluster configuration"));
   }
-  if (self->peer_urls != initial_advertise_peer_urls) {
+  if (!AreSamePeers(self->peer_urls, initial_advertise_peer_urls)) {
     return absl::InvalidArgumentError(absl::StrCat(
         "--initial-cluster has ", FormatInitialCluster({*self}), " but missing from --initial-advertise-peer-urls=",
         CommaList(initial_advertise_peer_urls), " (both must name the same URLs for this member)"));

@@ -9,6 +9,7 @@
 #include "base/status_macros.h"
 #include "server/cluster/versions/cluster_version.h"
 #include "server/member/returning_member.h"
+#include "server/transport/net/name_lookup.h"
 #include "storage/member_disk.h"
 
 namespace keel::server {
@@ -67,18 +68,21 @@ absl::StatusOr<Joined> FindInCluster(const Config& config, const joining::Standi
   const auto mismatch = [](const std::string& why) {
     return absl::FailedPreconditionError(absl::StrCat("error validating peerURLs: ", why));
   };
-  const auto find = [&config](const joining::Standing::Member& member) {
-    std::vector<std::string> urls;
-    for (const Url& url : UsableUrls({member.peer_urls().begin(), member.peer_urls().end()})) {
-      urls.push_back(url.ToString());
-    }
-    std::sort(urls.begin(), urls.end());
-    return std::find_if(config.initial_cluster.begin(), config.initial_cluster.end(), [&](const auto& m) {
-      std::vector<std::string> named;
-      for (const Url& url : m.peer_urls) named.push_back(url.ToString());
-      std::sort(named.begin(), named.end());
-      return named == urls;
-    });
+  const auto find = [&config, &list](const joining::Standing::Member& member) {
+    const std::vector<Url> urls = UsableUrls({member.peer_urls().begin(), member.peer_urls().end()});
+    const auto& named = config.initial_cluster;
+    const auto exact =
+        std::ranges::find_if(named, [&](const auto& m) { return std::ranges::is_permutation(m.peer_urls, urls); });
+    if (exact != named.end()) return exact;
+    // Hosts may share an address, as behind a proxy, so another spelling counts only if it fits one entry.
+    const auto is_same = [&](const auto& m) {
+      const bool is_anothers = std::any_of(list.members().begin(), list.members().end(), [&](const auto& other) {
+        return std::ranges::is_permutation(m.peer_urls,
+                                           UsableUrls({other.peer_urls().begin(), other.peer_urls().end()}));
+      });
+      return !is_anothers && AreSamePeers(m.peer_urls, urls);
+    };
+    return std::ranges::count_if(named, is_same) == 1 ? std::ranges::find_if(named, is_same) : named.end();
   };
   // --initial-cluster may omit observers, because there are many and they change often.
   const auto is_left_out = [&](const joining::Standing::Member& member) {
@@ -98,6 +102,7 @@ absl::StatusOr<Joined> FindInCluster(const Config& config, const joining::Standi
                                    ") in --initial-cluster ", FormatInitialCluster(config.initial_cluster)));
     }
     if (found->name == config.name) {
+      if (joined.member_id != 0) return mismatch(absl::StrCat("the URLs of '", config.name, "' fit several members"));
       joined.member_id = member.id();
     } else {
       joined.peers.push_back({.id = raft::MemberId(member.id()), .urls = found->peer_urls});

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
+#include "server/transport/net/name_lookup.h"
 
 namespace keel::server {
 namespace {
@@ -102,13 +103,16 @@ std::vector<PeerAddress> HintsOf(const Config& config, const Bootstrapped& membe
 bool HasMoved(const Config& config, const Bootstrapped& member) {
   const std::vector<Url> listed = ListedUrls(member);
   if (!config.advertise_peer_urls_given || listed.empty()) return false;
+  const std::optional<PeerUrls> settled = ReadSettledUrls(member.data_dir->path());
+  // The list has the spelling of --initial-cluster, which may differ from the flag's.
+  if (!settled.has_value() && AreSamePeers(listed, config.initial_advertise_peer_urls)) return false;
   const auto is_first = [&](const std::vector<Url>& urls) {
     return ComputeMemberId(urls, config.initial_cluster_token) == member.identity.member_id;
   };
   const auto voters = std::ranges::count_if(member.store->members(), [](const auto& record) { return record.votes(); });
   return HasMoved(OwnAddress{.flags = UrlTexts(config.initial_advertise_peer_urls),
                              .listed = UrlTexts(listed),
-                             .settled = ReadSettledUrls(member.data_dir->path()),
+                             .settled = settled,
                              .flags_are_first = is_first(config.initial_advertise_peer_urls),
                              .listed_are_first = is_first(listed),
                              .alone = member.is_forced || voters == 1});

@@ -4,6 +4,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "base/duration.h"
 #include "base/string_view.h"
 
 namespace keel::server {
@@ -32,7 +33,7 @@ absl::StatusOr<AutoCompactionRetention> ParseRetention(AutoCompactionMode mode, 
   }
   if (is_number) {
     retention.period = absl::Hours(number);
-  } else if (!absl::ParseDuration(ToAbsl(text), &retention.period)) {
+  } else if (!ReadDurationText(text, &retention.period)) {
     return absl::InvalidArgumentError(absl::StrCat("--auto-compaction-retention=", ToAbsl(text),
                                                    " is neither a duration like 30m nor a number of hours"));
   }

@@ -185,7 +185,7 @@ Outcome RunArchiveVerify(Context& context, const ArchiveFlags& flags) {
 Outcome RunArchivePrune(Context& context, const ArchiveFlags& flags) {
   if (Outcome refused = flags.CheckDir(); refused.code != kExitOk) return refused;
   absl::Duration retention;
-  if (!absl::ParseDuration(flags.retention, &retention) || retention <= absl::ZeroDuration()) {
+  if (!ReadRetentionFlag(flags.retention, &retention) || retention <= absl::ZeroDuration()) {
     return Outcome::BadArguments(absl::StrCat("--retention: '", flags.retention,
                                               "' is no positive duration, which is written like 168h or 90m"));
   }

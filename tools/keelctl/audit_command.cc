@@ -11,6 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "base/duration.h"
 #include "keel/auth.h"
 #include "storage/state/key_interval.h"
 #include "tools/keelctl/commands.h"
@@ -65,7 +66,7 @@ std::string AuditMethod(const AuditRecord& record) {
 
 // Parses a time, or a duration such as "1h", which means an hour ago. Empty text leaves `time` unchanged.
 bool ReadAuditTime(const std::string& text, absl::Time* time) {
-  if (absl::Duration ago; absl::ParseDuration(text, &ago)) {
+  if (absl::Duration ago; ReadDurationText(text, &ago)) {
     *time = absl::Now() - ago;
     return true;
   }

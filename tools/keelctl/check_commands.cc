@@ -8,6 +8,7 @@
 #include "keel/client.h"
 #include "server/frontend/ops/checkup/metrics_page.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/http_get.h"
 #include "tools/keelctl/load_run.h"
 #include "tools/keelctl/progress_bar.h"
@@ -88,7 +89,7 @@ Outcome OnEmptyPrefix(Context& context, const CheckFlags& flags, const char* com
 
 Outcome RunPerf(Context& context, const CheckFlags& flags) {
   absl::Duration duration;
-  if (!absl::ParseDuration(flags.duration, &duration) || duration < absl::Milliseconds(100)) {
+  if (!ReadDurationFlag(flags.duration, &duration) || duration < absl::Milliseconds(100)) {
     return Outcome::BadArguments(absl::StrCat("--duration: '", flags.duration, "' is not a duration such as 60s"));
   }
   return OnEmptyPrefix(context, flags, "check perf", [&](Client& client, const Workload& workload) {

@@ -5,6 +5,7 @@
 #include "absl/time/clock.h"
 #include "base/clock.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/endpoint_set.h"
 #include "tools/keelctl/http_get.h"
 #include "tools/keelctl/printer.h"
@@ -74,7 +75,7 @@ std::string WhoHasNotStarted(Client& client) {
 
 Outcome RunHealth(Context& context, bool whole_cluster, const std::string& wait, bool over_http) {
   absl::Duration patience;
-  if (!absl::ParseDuration(wait, &patience) || patience < absl::ZeroDuration()) {
+  if (!ReadDurationFlag(wait, &patience) || patience < absl::ZeroDuration()) {
     return Outcome::BadArguments(absl::StrCat("--wait: '", wait, "' is not a duration, such as 30s"));
   }
   auto client = context.client();

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "tools/keelctl/duration_flag.h"
 
 namespace keel::ctl {
 namespace {
@@ -29,7 +30,7 @@ std::string AsTyped(const std::string& flag) {
 }
 
 Outcome ReadDuration(const std::string& flag, const std::string& text, absl::Duration* out) {
-  if (!absl::ParseDuration(text, out) || *out <= absl::ZeroDuration()) {
+  if (!ReadDurationFlag(text, out) || *out <= absl::ZeroDuration()) {
     return {kExitError,
             absl::StrCat("invalid argument \"", text, "\" for --", flag, ": write a duration such as 5s or 300ms")};
   }

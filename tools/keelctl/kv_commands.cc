@@ -61,10 +61,15 @@ Outcome TreeGet(Context& context, Kv& kv, const GetOp& op, const TreeStyle& styl
   if (!streamed.ok()) return Outcome::Of(streamed.status());
   if (top != op.key) {
     RangeOptions alone = op.options;
-    alone.revision = streamed->header.revision;
+    if (alone.revision <= 0) alone.revision = streamed->header.revision;
     auto itself = kv.Get(op.key, alone);
-    if (!itself.ok()) return Outcome::Of(itself.status());
-    kvs.insert(kvs.begin(), itself->kvs.begin(), itself->kvs.end());
+    if (itself.ok()) {
+      kvs.insert(kvs.begin(), itself->kvs.begin(), itself->kvs.end());
+    } else if (absl::IsPermissionDenied(itself.status())) {
+      context.err << "Only the keys below " << top << " are shown, because this user may not read " << op.key << ".\n";
+    } else {
+      return Outcome::Of(itself.status());
+    }
   }
   context.out << KeyTree(kvs, style);
   return Outcome::Ok();

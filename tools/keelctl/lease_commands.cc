@@ -2,6 +2,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/clock.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/printer.h"
 #include "tools/keelctl/text.h"
 
@@ -10,7 +11,7 @@ namespace {
 
 Outcome RunGrant(Context& context, const std::string& ttl_text) {
   int64_t ttl = 0;
-  if (!absl::SimpleAtoi(ttl_text, &ttl)) {
+  if (!absl::SimpleAtoi(AsWholeSeconds(ttl_text), &ttl)) {
     return Outcome::BadArguments(absl::StrCat("bad TTL '", ttl_text, "': a whole number of seconds is wanted"));
   }
   auto client = context.client();
@@ -116,7 +117,7 @@ void AddLeaseCommands(CLI::App& app, Context& context, Outcome& outcome) {
   auto arguments = std::make_shared<LeaseArguments>();
   AddCommand(*lease, "grant", "grant a lease", Formats::kNoTable, context, outcome,
              [&context, arguments] { return RunGrant(context, arguments->ttl); })
-      ->add_option("ttl", arguments->ttl, "seconds")
+      ->add_option("ttl", arguments->ttl, "seconds, or a duration such as 5m")
       ->required();
   AddIdCommand(*lease, "revoke", "revoke a lease; its keys are deleted", context, outcome, arguments,
                [&context](LeaseId id) { return RunRevoke(context, id); });

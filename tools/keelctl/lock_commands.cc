@@ -10,6 +10,7 @@
 #include "keel/session.h"
 #include "tools/keelctl/child_command.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/lock_text.h"
 #include "tools/keelctl/printer.h"
 #include "tools/keelctl/watchdog.h"
@@ -81,7 +82,7 @@ class CommandWarden {
 
 Outcome RunUnderLock(Context& context, const LockArguments& arguments, const Session& session, const Mutex& mutex) {
   absl::Duration grace;
-  if (!absl::ParseDuration(arguments.grace, &grace) || grace < absl::ZeroDuration()) {
+  if (!ReadDurationFlag(arguments.grace, &grace) || grace < absl::ZeroDuration()) {
     return Outcome::BadArguments(absl::StrCat("--grace: '", arguments.grace, "' is not a duration such as 2s"));
   }
   CommandWarden warden(session, mutex, grace);
@@ -173,7 +174,7 @@ Outcome AcquireLock(Context& context, Client& client, Mutex& mutex, const std::s
 Outcome RunLock(Context& context, const LockArguments& arguments) {
   if (arguments.show) return ShowLock(context, arguments.name);
   absl::Duration timeout = arguments.try_once ? absl::ZeroDuration() : absl::InfiniteDuration();
-  if (arguments.timeout && (!absl::ParseDuration(*arguments.timeout, &timeout) || timeout < absl::ZeroDuration())) {
+  if (arguments.timeout && (!ReadDurationFlag(*arguments.timeout, &timeout) || timeout < absl::ZeroDuration())) {
     return Outcome::BadArguments(absl::StrCat("--timeout: '", *arguments.timeout, "' is not a duration such as 30s"));
   }
   if (arguments.note.size() > LockOptions::kNoteBytesMax) {
@@ -274,7 +275,9 @@ void AddLockCommands(CLI::App& app, Context& context, Outcome& outcome) {
   command->add_option("name", lock->name, "name of the lock")->required();
   command->add_option("command", lock->command,
                       "command to run while holding it, with KEEL_FENCING_TOKEN; put -- before its flags");
-  command->add_option("--ttl", lock->ttl, "seconds the lock outlives this process's last sign of life")
+  command->add_option("--ttl", lock->ttl, "how long the lock outlives this process's last sign of life")
+      ->transform(AsWholeSeconds)
+      ->type_name("TEXT")
       ->capture_default_str();
   command->add_option("--grace", lock->grace, "from SIGTERM to SIGKILL, when the command must end")
       ->capture_default_str();
@@ -295,7 +298,9 @@ void AddLockCommands(CLI::App& app, Context& context, Outcome& outcome) {
   command->add_option("name", elect->name, "name of the election")->required();
   elect->proposal_option = command->add_option("proposal", elect->proposal, "what to say when elected");
   command->add_flag("-l,--listen", elect->listen, "only print the leaders");
-  command->add_option("--ttl", elect->ttl, "seconds leadership outlives this process's last sign of life")
+  command->add_option("--ttl", elect->ttl, "how long leadership outlives this process's last sign of life")
+      ->transform(AsWholeSeconds)
+      ->type_name("TEXT")
       ->capture_default_str();
 }
 

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/migrate_cutover.h"
 #include "tools/keelctl/migrate_follower.h"
 #include "tools/keelctl/password_prompt.h"
@@ -115,7 +116,7 @@ Outcome CheckMigrationLoaded(const MigrationTarget& keel) {
 
 Outcome CutMigrationOver(Context& context, const MigrateFlags& flags, MigrationEnds& ends) {
   absl::Duration max_pause;
-  if (!absl::ParseDuration(flags.max_pause, &max_pause) || max_pause <= absl::ZeroDuration()) {
+  if (!ReadDurationFlag(flags.max_pause, &max_pause) || max_pause <= absl::ZeroDuration()) {
     return Outcome::BadArguments(absl::StrCat("--max-pause: '", flags.max_pause, "' is no positive duration like 10s"));
   }
   if (Outcome refused = CheckMigrationLoaded(ends.keel); refused.code != kExitOk) return refused;

@@ -8,6 +8,7 @@
 #include "base/status_macros.h"
 #include "keel/client.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/namespace_text.h"
 
 namespace keel::ctl {
@@ -49,7 +50,7 @@ absl::StatusOr<NamespaceSettings> ParseNamespaceFlags(const NamespaceFlags& flag
   KEEL_ASSIGN_OR_RETURN(settings.watches_per_second, ParseLimitFlag("--watches-per-second", flags.watches_per_second));
   if (flags.history.has_value()) {
     absl::Duration& history = settings.history.emplace();
-    if (!absl::ParseDuration(*flags.history, &history) || history < absl::ZeroDuration()) {
+    if (!ReadRetentionFlag(*flags.history, &history) || history < absl::ZeroDuration()) {
       return BadNamespaceFlag("--history", *flags.history, "a duration such as 10m or 24h");
     }
   }

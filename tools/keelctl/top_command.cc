@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "keel/client.h"
 #include "tools/keelctl/commands.h"
+#include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/endpoint_set.h"
 #include "tools/keelctl/top_view.h"
 
@@ -55,7 +56,7 @@ class RawTerminal {
 
 Outcome RunTop(Context& context, const TopFlags& flags) {
   absl::Duration interval;
-  if (!absl::ParseDuration(flags.interval, &interval) || interval < absl::Milliseconds(100)) {
+  if (!ReadDurationFlag(flags.interval, &interval) || interval < absl::Milliseconds(100)) {
     return Outcome::BadArguments(
         absl::StrCat("--interval: '", flags.interval, "' is not a duration of 100ms or more, such as 2s"));
   }

@@ -10,10 +10,11 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "base/duration.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
-#include "server/cluster/joining/layout.h"
 #include "document/yaml.h"
+#include "server/cluster/joining/layout.h"
 #include "server/member/layer_list.h"
 #include "tools/keeld/setting_text.h"
 
@@ -49,6 +50,13 @@ absl::Status ReadNumberInto(std::string_view text, Number* field) {
 template <auto field>
 absl::Status SetNumber(std::string_view text, Config* config) {
   return ReadNumberInto(text, &(config->*field));
+}
+
+// Sets a field that counts time in units of `unit_ms` milliseconds, from a count or from a duration.
+template <auto field, int unit_ms>
+absl::Status SetTimeCount(std::string_view text, Config* config) {
+  const std::optional<int64_t> count = WholeUnitsOfText(Unwrap(text), absl::Milliseconds(unit_ms));
+  return SetNumber<field>(count.has_value() ? absl::StrCat(*count) : std::string(text), config);
 }
 
 template <uint32_t server::ClientLimits::*field>
@@ -459,11 +467,11 @@ const Flag kFlags[] = {
     {.name = "heartbeat-interval",
      .default_text = "100",
      .help = "Milliseconds between heartbeats.",
-     .set = SetNumber<&Config::heartbeat_ms>},
+     .set = SetTimeCount<&Config::heartbeat_ms, 1>},
     {.name = "election-timeout",
      .default_text = "1000",
      .help = "Milliseconds without a leader before an election; at least 5 heartbeats.",
-     .set = SetNumber<&Config::election_ms>},
+     .set = SetTimeCount<&Config::election_ms, 1>},
     {.name = "snapshot-count",
      .default_text = "10000",
      .help = "Accepted; Keel decides by the bytes of its log when to make its state durable.",
@@ -684,7 +692,7 @@ const Flag kFlags[] = {
     {.name = "auth-token-ttl",
      .default_text = "300",
      .help = "Seconds for which a simple token stays valid without being used.",
-     .set = SetNumber<&Config::auth_token_ttl>},
+     .set = SetTimeCount<&Config::auth_token_ttl, 1000>},
     {.name = "bcrypt-cost",
      .default_text = "10",
      .help = "Cost of hashing a new password, 4 to 31; each step doubles the time.",

@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "base/duration.h"
 #include "base/string_view.h"
 #include "base/utf8.h"
 
@@ -106,14 +107,7 @@ absl::StatusOr<WholeNumber> ReadWholeNumber(std::string_view text) {
   return number;
 }
 
-std::optional<absl::Duration> ReadDuration(std::string_view text) {
-  // Both the micro sign and the Greek letter mu are accepted.
-  const std::string ascii = absl::StrReplaceAll(ToAbsl(Unwrap(text)), {{"\u00b5s", "us"}, {"\u03bcs", "us"}});
-  absl::Duration duration;
-  if (!absl::ParseDuration(ascii, &duration)) return std::nullopt;
-  if (duration == absl::InfiniteDuration() || duration == -absl::InfiniteDuration()) return std::nullopt;
-  return duration;
-}
+std::optional<absl::Duration> ReadDuration(std::string_view text) { return DurationOfText(Unwrap(text)); }
 
 absl::StatusOr<std::string> DecodeTextFile(std::string bytes) {
   const auto byte = [&bytes](size_t i) { return i < bytes.size() ? static_cast<unsigned char>(bytes[i]) : 0x100; };

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "base/bounded_json.h"
+#include "base/duration.h"
 #include "base/string_view.h"
 
 namespace keel::server::rest {
@@ -47,8 +48,7 @@ absl::StatusOr<Json> ParseJson(const std::string& body) {
 
 std::optional<absl::Duration> ParseGoDuration(const std::string& text) {
   absl::Duration duration;
-  if (!absl::ParseDuration(absl::StrReplaceAll(text, {{"µ", "u"}}), &duration) || duration < absl::ZeroDuration() ||
-      duration > absl::Nanoseconds(INT64_MAX))
+  if (!ReadDurationText(text, &duration) || duration < absl::ZeroDuration() || duration > absl::Nanoseconds(INT64_MAX))
     return std::nullopt;
   return duration;
 }

@@ -10,14 +10,6 @@
 namespace keel::server {
 namespace {
 
-bool IsSamePeer(const Url& a, const Url& b) {
-  if (a == b) return true;
-  if (a.scheme != b.scheme || a.port != b.port) return false;
-  const auto of_a = AddressesOfHost(a.host);
-  const auto of_b = AddressesOfHost(b.host);
-  return of_a.ok() && of_b.ok() && std::ranges::find_first_of(*of_a, *of_b) != of_a->end();
-}
-
 absl::Status TryDiscovery(Config* config) {
   KEEL_ASSIGN_OR_RETURN(const std::vector<Url> urls,
                         LookUpServiceUrls("etcd-server", config->discovery_srv_name, config->discovery_srv));

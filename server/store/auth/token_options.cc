@@ -8,6 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "base/duration.h"
 #include "base/status_macros.h"
 #include "certificate/pair_files.h"
 
@@ -36,7 +37,7 @@ absl::StatusOr<TokenOptions> ReadJwtOptions(const std::string& flag) {
     settings[setting.first] = setting.second;
   }
   TokenOptions options;
-  if (!absl::ParseDuration(settings["ttl"], &options.ttl) || options.ttl <= absl::ZeroDuration()) {
+  if (!ReadDurationText(settings["ttl"], &options.ttl) || options.ttl <= absl::ZeroDuration()) {
     return absl::InvalidArgumentError(absl::StrCat("ttl '", settings["ttl"], "' is no positive duration such as 10m"));
   }
   if (!absl::SimpleAtob(settings["accept-foreign"], &options.accepts_foreign)) {

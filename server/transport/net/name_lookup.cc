@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <array>
 #include <set>
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/ip_address.h"
 #include "base/status_macros.h"
 
 namespace keel::server {
@@ -51,6 +53,27 @@ absl::StatusOr<std::vector<std::string>> AddressesOfHost(const std::string& host
   }
   freeaddrinfo(found);
   return std::vector(addresses.begin(), addresses.end());
+}
+
+bool IsSamePeer(const Url& a, const Url& b) {
+  if (a.scheme != b.scheme || a.port != b.port || a.path != b.path) return false;
+  if (absl::EqualsIgnoreCase(a.host, b.host)) return true;
+  const auto of_a = AddressesOfHost(a.host);
+  const auto of_b = AddressesOfHost(b.host);
+  const auto is_same = [](const std::string& one, const std::string& other) {
+    const std::optional<IpAddress> address = IpAddress::Parse(one);
+    return one == other || (address.has_value() && address == IpAddress::Parse(other));
+  };
+  return of_a.ok() && of_b.ok() && std::ranges::find_first_of(*of_a, *of_b, is_same) != of_a->end();
+}
+
+bool AreSamePeers(const std::vector<Url>& a, const std::vector<Url>& b) {
+  const auto is_within = [](const std::vector<Url>& some, const std::vector<Url>& others) {
+    return std::ranges::all_of(some, [&](const Url& url) {
+      return std::ranges::any_of(others, [&](const Url& other) { return IsSamePeer(url, other); });
+    });
+  };
+  return a == b || (a.size() == b.size() && is_within(a, b) && is_within(b, a));
 }
 
 absl::StatusOr<std::vector<Url>> LookUpServiceUrls(const std::string& service, const std::string& suffix,

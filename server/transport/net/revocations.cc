@@ -32,11 +32,15 @@ absl::StatusOr<std::shared_ptr<const Revocations>> Revocations::Parse(const std:
 }
 
 bool Revocations::Contains(X509* certificate) const {
+  // etcd ignores who issued a list. A list of an unknown issuer keeps that effect for serial numbers that are too long
+  // to coincide, while short ones are counted by each authority for itself.
+  constexpr int kUniqueSerialBytes = 8;
+  const ASN1_INTEGER* const serial = X509_get0_serialNumber(certificate);
   return std::ranges::any_of(lists_, [&](const List& each) {
     X509_REVOKED* entry = nullptr;
-    return (each.is_issuer_trusted
-                ? X509_CRL_get0_by_cert(each.list.get(), &entry, certificate)
-                : X509_CRL_get0_by_serial(each.list.get(), &entry, X509_get0_serialNumber(certificate))) == 1;
+    return X509_CRL_get0_by_cert(each.list.get(), &entry, certificate) == 1 ||
+           (!each.is_issuer_trusted && ASN1_STRING_length(serial) >= kUniqueSerialBytes &&
+            X509_CRL_get0_by_serial(each.list.get(), &entry, serial) == 1);
   });
 }
 

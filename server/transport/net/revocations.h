@@ -20,7 +20,7 @@ class Revocations {
  private:
   struct List {
     OpenSslPtr<X509_CRL> list;
-    bool is_issuer_trusted = false;  // If false, certificates are matched by serial number alone.
+    bool is_issuer_trusted = false;
   };
   std::vector<List> lists_;
 };

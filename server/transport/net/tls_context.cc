@@ -82,6 +82,14 @@ int ProtocolOf(TlsVersion version) {
   return 0;
 }
 
+// etcd accepts these suites, which are broken and which most builds of OpenSSL lack. Keel never offers them.
+bool IsRetiredSuite(std::string_view name) {
+  constexpr std::string_view kRetired[] = {"TLS_RSA_WITH_RC4_128_SHA", "TLS_RSA_WITH_3DES_EDE_CBC_SHA",
+                                           "TLS_ECDHE_ECDSA_WITH_RC4_128_SHA", "TLS_ECDHE_RSA_WITH_RC4_128_SHA",
+                                           "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA"};
+  return std::ranges::count(kRetired, name) > 0;
+}
+
 // Returns OpenSSL's cipher for an IANA name, or null if there is none.
 const SSL_CIPHER* FindCipher(const std::string& name) {
   static SSL_CTX* const all = [] {
@@ -215,9 +223,16 @@ absl::Status TlsContext::LoadRevocations() {
 absl::Status TlsContext::LimitVersionsAndCiphers() {
   SSL_CTX_set_min_proto_version(context_, ProtocolOf(options_.min_version));
   SSL_CTX_set_max_proto_version(context_, ProtocolOf(options_.max_version));
+  if (!options_.cipher_suites.empty() && std::ranges::all_of(options_.cipher_suites, IsRetiredSuite)) {
+    return absl::InvalidArgumentError("--cipher-suites names only retired suites; add one with AES-GCM or ChaCha20");
+  }
   std::vector<std::string> ciphers;
   for (const std::string& name : options_.cipher_suites) {
     KEEL_RETURN_IF_ERROR(CheckCipherSuite(name));
+    if (IsRetiredSuite(name)) {
+      KEEL_LOG_WARN("a retired suite of --cipher-suites is not offered", {{"suite", name}});
+      continue;
+    }
     const SSL_CIPHER* const cipher = FindCipher(name);
     // Skips TLS 1.3 suites, which are all safe and always enabled.
     if (absl::string_view(SSL_CIPHER_get_version(cipher)) != "TLSv1.3")
@@ -271,7 +286,7 @@ absl::StatusOr<TlsVersion> ParseTlsVersion(std::string_view text) {
 }
 
 absl::Status CheckCipherSuite(const std::string& name) {
-  if (FindCipher(name) != nullptr) return absl::OkStatus();
+  if (IsRetiredSuite(name) || FindCipher(name) != nullptr) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat("unexpected TLS cipher suite \"", name, "\""));
 }
 

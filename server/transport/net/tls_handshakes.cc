@@ -33,13 +33,15 @@ constexpr auto kBetweenLooks = std::chrono::seconds(1);
 constexpr absl::string_view kPlainText = "this port speaks TLS; use https:// and the certificate of its authority";
 
 // Returns the answer to a client that speaks plain HTTP to a TLS port, in the client's HTTP version.
-std::string PlainAnswer(std::string_view first_bytes) {
+std::string PlainAnswer(std::string_view first_bytes, bool is_peer) {
   if (!first_bytes.starts_with("PRI ")) {
     return absl::StrCat("HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\r\n", kPlainText,
                         "\n");
   }
   // HTTP/2: empty settings, then GOAWAY with INADEQUATE_SECURITY (RFC 9113, sections 6.5 and 6.8).
-  std::string answer(std::string_view("\0\0\0\x04\0\0\0\0\0", 9));
+  // Only members get the settings. gRPC's libraries would take them for a success, and reconnect without a pause or an
+  // error until their deadline.
+  std::string answer(std::string_view("\0\0\0\x04\0\0\0\0\0", is_peer ? 9 : 0));
   answer.append(std::string_view("\0\0", 2));
   answer.push_back(static_cast<char>(8 + kPlainText.size()));
   answer.append(std::string_view("\x07\0\0\0\0\0\0\0\0\0\0\0\0\x0c", 14));
@@ -184,7 +186,8 @@ class TlsHandshakes::Thread::Handshake : public std::enable_shared_from_this<Han
       const bool plain = !tls_->speaks_tls();
       thread_.Refused(socket_.native_handle(), plain ? "the client speaks plain text to a TLS port" : tls_->error());
       if (plain) {
-        const std::string answer = PlainAnswer(tls_->first_bytes());
+        const std::string answer =
+            PlainAnswer(tls_->first_bytes(), std::string_view(thread_.options_.endpoint) == "peer");
         send(socket_.native_handle(), answer.data(), answer.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
       }
     }

@@ -70,7 +70,7 @@ class LockCommandTest(Case):
         self.assertIn("no lease", line)
 
     def test_errors_are_not_reported_as_a_busy_lock(self):
-        for words in "--timeout=5", "--timeout=-1s", "--try --timeout=1s", "--show", "--note=" + "x" * 1025:
+        for words in "--timeout=soon", "--timeout=-1s", "--try --timeout=1s", "--show", "--note=" + "x" * 1025:
             done = self.server.ctl("lock", *words.split(), "l", "true")
             self.assertNotIn(done.returncode, (0, 75), words)
             self.assertIn(words[:5], done.text)

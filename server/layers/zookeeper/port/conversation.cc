@@ -135,6 +135,8 @@ bool Conversation::TakeStep(const TreeView& tree) {
     if (const auto text = phase_ == Phase::kGreeting ? AnswerWord(word, tree) : std::nullopt; text.has_value()) {
       output_.tail()->append(*text);
       Drain();
+    } else if (word.starts_with("\x16\x03")) {  // A TLS handshake begins so.
+      Refuse(absl::InvalidArgumentError("the client speaks TLS to a port without it; listen with tls://"));
     } else {
       Refuse(absl::InvalidArgumentError(absl::StrCat(
           "a request has the length ", ReadBigEndian32(word.data()),

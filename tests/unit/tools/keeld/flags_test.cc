@@ -74,7 +74,7 @@ TEST(FlagsTest, WhatIsNotTheSyntaxOfFlagsIsTold) {
        "flag provided but not defined: -listen-client-url (did you mean \"--listen-client-urls\"?)"},
       {{"--name"}, "flag needs an argument: -name"},
       {{"---name=x"}, "bad flag syntax: ---name"},
-      {{"--heartbeat-interval=100ms"}, "invalid value \"100ms\" for -heartbeat-interval: parse error"},
+      {{"--heartbeat-interval=100us"}, "invalid value \"100us\" for -heartbeat-interval: parse error"},
       {{"--grpc-keepalive-timeout=20"}, "invalid value \"20\" for -grpc-keepalive-timeout: parse error"},
       {{"--initial-cluster-state=old"}, "invalid value \"old\" for -initial-cluster-state"},
       {{"--max-concurrent-streams=4294967296"}, "value out of range"},
