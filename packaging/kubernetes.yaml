@@ -39,7 +39,14 @@ spec:
     metadata:
       labels: {app: keel}
     spec:
-      securityContext: {runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001}
+      automountServiceAccountToken: false
+      enableServiceLinks: false  # A Service named etcd would set ETCD_ variables.
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001  # On OpenShift, delete these three ids.
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile: {type: RuntimeDefault}
       containers:
         - name: keeld
           image: keel
@@ -56,8 +63,17 @@ spec:
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          startupProbe:
+            httpGet: {path: /livez, port: client}
+            periodSeconds: 1
+            failureThreshold: 600
           livenessProbe:
             httpGet: {path: /livez, port: client}
+            timeoutSeconds: 5
+            failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: client}
             periodSeconds: 2

@@ -4,6 +4,14 @@
 size: 3
 # A change of `size` that stops a majority is refused, unless this says that `keelctl cluster resize` has been run for it.
 resizedTo: 0
+# The API server refuses it too, which covers Argo CD, `helm rollback` and `kubectl scale`. That needs Kubernetes 1.30
+# and the right to create a ValidatingAdmissionPolicy.
+shrinkGuard: true
+
+# With false the chart uses the Secrets that it generated earlier, and every rendering is the same.
+generateSecrets: true
+# With true the platform chooses the user and group ids. That is always so where OpenShift's API is seen.
+assignedUserIds: false
 
 # Keel publishes no image. Build one from the Containerfile, and push it to your registry.
 image:
@@ -29,6 +37,20 @@ tls:
 auth:
   enabled: true
   existingSecret: ""  # Its key `password` is root's first password. Empty makes a random one.
+
+# `tls` uses the client port's certificates and demands a client's, except in the mode peers-only.
+# `user` names the user whose rights the clients have while authentication is on.
+# `from` replaces networkPolicy.clients for this protocol.
+zookeeper: {enabled: false, tls: true, user: "", from: []}
+consul: {enabled: false, tls: true, from: []}
+eureka: {enabled: false, tls: true, from: []}
+dns: {enabled: false, user: "", from: [], clusterIP: ""}
+
+# Only members reach the peer port. The lists hold a NetworkPolicy's peers; an empty one admits this namespace.
+networkPolicy:
+  enabled: false
+  clients: []
+  metrics: []
 
 archive:
   url: ""  # Such as s3://bucket/prefix. Credentials go into `envFrom` or the service account.

@@ -1,4 +1,4 @@
-{{- if eq .Values.tls.mode "own-ca" }}
+{{- if and (eq .Values.tls.mode "own-ca") (ne (toString .Values.generateSecrets) "false") }}
 {{- $name := include "keel.name" . }}
 {{- $ca := "" }}
 {{- with (lookup "v1" "Secret" .Release.Namespace (print $name "-ca")).data }}
@@ -13,7 +13,7 @@ apiVersion: v1
 kind: Secret
 {{ include "keel.metadata" (list $ "-ca") }}
   annotations:
-    helm.sh/resource-policy: keep
+    {{- include "keel.generatedSecret" $ }}
 type: kubernetes.io/tls
 data:
   tls.crt: {{ $ca.Cert | b64enc }}
@@ -29,6 +29,7 @@ kind: Secret
 {{ include "keel.metadata" (list $ (printf "-%s-tls" $owner)) }}
   annotations:
     checksum/inputs: {{ $inputs | quote }}  # The pair is made anew when the hosts or the authority change.
+    {{- include "keel.generatedSecret" $ }}
 type: kubernetes.io/tls
 data:
   {{- if eq $inputs (dig "metadata" "annotations" "checksum/inputs" "" $kept) }}

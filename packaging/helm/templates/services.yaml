@@ -1,3 +1,4 @@
+{{- $protocols := include "keel.protocols" . | fromYaml }}
 apiVersion: v1
 kind: Service
 {{ include "keel.metadata" (list $ "-peers") }}
@@ -10,6 +11,9 @@ spec:
     - {name: client, port: 2379}
     - {name: peer, port: 2380}
     - {name: metrics, port: 2381}
+    {{- range $name, $each := omit $protocols "dns" }}
+    - {name: {{ $name }}, port: {{ $each.port }}}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -18,3 +22,20 @@ spec:
   selector: {{- include "keel.selector" . | nindent 4 }}
   ports:
     - {name: client, port: 2379}
+    {{- range $name, $each := omit $protocols "dns" }}
+    - {name: {{ $name }}, port: {{ $each.port }}}
+    {{- end }}
+{{- if $protocols.dns }}
+---
+apiVersion: v1
+kind: Service
+{{ include "keel.metadata" (list $ "-dns") }}
+spec:
+  {{- with .Values.dns.clusterIP }}
+  clusterIP: {{ quote . }}
+  {{- end }}
+  selector: {{- include "keel.selector" . | nindent 4 }}
+  ports:
+    - {name: dns, port: 53, targetPort: {{ $protocols.dns.port }}}
+    - {name: dns-udp, port: 53, targetPort: {{ $protocols.dns.port }}, protocol: UDP}
+{{- end }}

@@ -2,6 +2,7 @@
 {{- $size := int .Values.size }}
 {{- $tls := .Values.tls }}
 {{- $archive := include "keel.archive" . }}
+{{- $protocols := include "keel.protocols" . | fromYaml }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int }}
 {{- if and (le (mul 2 $size) $running) (ne $size (int .Values.resizedTo)) }}
 {{- fail (printf "going from %d to %d pods would stop a majority; run `keelctl cluster resize %d`, wait until `keelctl member list` shows it, and add --set resizedTo=%d" $running $size $size $size) }}
@@ -13,6 +14,8 @@
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "keel.metadata" (list $ "") }}
+  annotations:
+    keel/resized-to: {{ .Values.resizedTo | quote }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ $size }}
@@ -40,9 +43,11 @@ spec:
       {{- end }}
       securityContext:
         runAsNonRoot: true
+        {{- if not (or .Values.assignedUserIds (.Capabilities.APIVersions.Has "security.openshift.io/v1")) }}
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
+        {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
@@ -91,6 +96,7 @@ spec:
             {{- if .Values.restore.formEmpty }}
             - --form-empty
             {{- end }}
+            {{- range $protocols }}{{ toYaml .args | nindent 12 }}{{ end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
@@ -116,6 +122,12 @@ spec:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
             - {name: metrics, containerPort: 2381}
+            {{- range $protocol, $each := $protocols }}
+            - {name: {{ $protocol }}, containerPort: {{ $each.port }}}
+            {{- end }}
+            {{- with $protocols.dns }}
+            - {name: dns-udp, containerPort: {{ .port }}, protocol: UDP}
+            {{- end }}
           startupProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 1

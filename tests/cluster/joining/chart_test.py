@@ -6,6 +6,7 @@ import itertools
 import json
 import os
 import re
+import socket
 import ssl
 import subprocess
 import threading
@@ -19,6 +20,7 @@ from members import SECRET, JoinCase
 
 CHART = str(SOURCE / "packaging/helm")
 APIS = {"v1": CORE, "apps/v1": "/apis/apps/v1/namespaces/default/", "policy/v1": "/apis/policy/v1/namespaces/default/"}
+PROTOCOLS = "zookeeper.enabled=true,zookeeper.user=root,consul.enabled=true,eureka.enabled=true,eureka.tls=false,dns.enabled=true,dns.user=root"
 FAILURES = (OSError, KeyError, ValueError, http.client.HTTPException)
 
 
@@ -124,8 +126,10 @@ class ChartTest(JoinCase):
 
     def test_a_cluster_through_its_life(self):
         self.api = ControlPlane(self, self.servers)
+        self.api.call("PATCH", CORE[:-1], {"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
         self.kubelet = Kubelet(self, self.network, self.api)
         try:
+            self.try_secrets_without_lookup()
             self.try_manifest()
             self.install()
             try:
@@ -135,6 +139,43 @@ class ChartTest(JoinCase):
                 self.writer.stop()
         finally:
             self.kubelet.stop()
+
+    def rendered(self, kind, *words):
+        return [each for each in yaml.safe_load_all(self.helm("template", "plain", CHART, *words)) if each and each["kind"] == kind]
+
+    def try_secrets_without_lookup(self):
+        first, second = self.rendered("Secret"), self.rendered("Secret")
+        self.assertEqual(len(first), 4)
+        for old, new in zip(first, second, strict=True):
+            self.assertTrue(self.api.call("POST", CORE + "secrets", old))
+            self.assertRaisesRegex(AssertionError, "immutable", self.api.call, "PATCH", CORE + "secrets/" + new["metadata"]["name"], new)
+
+    def try_protocols(self):
+        """Asks a pod at the ports to which the Services lead."""
+        served = [port for name in ("keel", "keel-dns") for port in self.api.call("GET", CORE + "services/" + name)["spec"]["ports"]]
+        ports, host = {port["name"]: port["targetPort"] for port in served}, "keel-0.keel-peers.default.svc.cluster.local"
+        for name, question, answer in (
+            ("zookeeper", b"ruok", b"imok"),
+            ("consul", b"GET /v1/status/leader HTTP/1.1\r\nHost: keel\r\n\r\n", b"HTTP/1.1 200"),
+            ("eureka", b"GET /eureka/apps HTTP/1.1\r\nHost: keel\r\n\r\n", b"HTTP/1.1 40[13]"),
+        ):
+            plain = socket.create_connection((host, ports[name]), timeout=60)
+            with plain if name == "eureka" else self.writer.tls.wrap_socket(plain, server_hostname=host) as connection:
+                connection.sendall(question)
+                self.assertRegex(connection.recv(100), answer)
+        for name, transport in ("dns", "+tcp"), ("dns-udp", "+notcp"):
+            self.assertIn(b"NXDOMAIN", must("dig", f"@{self.pod(0).host.address}", "-p", str(ports[name]), transport, "web.service.consul"))
+        rules = self.api.call("GET", "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies/keel")["spec"]["ingress"]
+        admitted = {(port["port"], port["protocol"]) for rule in rules[1:] for port in rule["ports"]}
+        self.assertEqual(admitted, {(2381, "TCP"), *((port["targetPort"], port["protocol"]) for port in served)})
+
+    def try_shrinking_without_lookup(self):
+        path, one = APIS["apps/v1"] + "statefulsets/keel", {"spec": {"replicas": 1}}
+        for way in path, path + "/scale":
+            self.assertRaisesRegex(AssertionError, "would stop a majority", self.api.call, "PATCH", way, one)
+            self.assertTrue(self.api.call("PATCH", way + "?dryRun=All", {"spec": {"replicas": 0}}))
+        (resized,) = self.rendered("StatefulSet", "--set=size=1,resizedTo=1")
+        self.assertTrue(self.api.call("PATCH", path + "?dryRun=All", {**one, "metadata": {"annotations": resized["metadata"]["annotations"]}}))
 
     def try_manifest(self):
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "keel-join"}, "stringData": {"secret": SECRET}}
@@ -151,10 +192,9 @@ class ChartTest(JoinCase):
     def install(self):
         claim = {"metadata": {"name": "archive"}, "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}}
         self.archive = "volumes/" + self.api.call("POST", CORE + "persistentvolumeclaims", claim)["metadata"]["uid"]
-        self.api.call("PATCH", CORE[:-1], {"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
         self.kubelet.cut_off.add("keel-2")
         values = "archive.existingClaim=archive,minReadySeconds=1,monitoring.dashboard=true,extraArgs={--archive-interval=1s,--bcrypt-cost=4}"
-        install = ["install", "keel", CHART, f"--set={values}", "--wait", "--kubeconfig=kubeconfig"]
+        install = ["install", "keel", CHART, f"--set={values},{PROTOCOLS},networkPolicy.enabled=true", "--wait", "--kubeconfig=kubeconfig"]
         self.installing = self.spawn("helm.log", "env", "-i", f"HOME={os.getcwd()}", self.helm_program, *install)
         self.wait(lambda: f"{self.pod(2).host.address}:2380" in self.pod(0).log() and "waiting to form" in self.pod(2).log())
         self.writer = Writer(self.kubelet)
@@ -166,6 +206,9 @@ class ChartTest(JoinCase):
             self.pod(2).host.cut_off(False)
             self.assertEqual(self.installing.wait(), 0, read("helm.log"))
         self.assertIn("survives the loss of any one zone", self.pod(0).ctl("doctor").text)
+        self.try_protocols()
+        self.try_shrinking_without_lookup()
+        self.assertNotIn("immutable", self.api.call("GET", CORE + "secrets/keel-root"))
         members, first = self.pod(0).ctl("member", "list").text, set(self.kubelet.running)
         with self.step("rollout"):
             self.upgrade("podAnnotations.round=two", "--wait")
@@ -212,6 +255,12 @@ class ChartTest(JoinCase):
         self.helm("lint", CHART, "--strict")
         for setting in "size=4", "size=0", "replicas=3", "tls.mode=existing", "restore.from=archive", "archive.url=gs://bucket":
             self.assertIn(setting.split("=")[0].split(".")[-1], self.helm("template", CHART, f"--set={setting}", fails=True))
+        self.assertIn("dns.user", self.helm("template", CHART, "--set=dns.enabled=true", fails=True))
+        self.assertEqual(*(self.helm("template", CHART, "--set=generateSecrets=false") for _ in range(2)))
+        for way in "--set=assignedUserIds=true", "--api-versions=security.openshift.io/v1":
+            self.assertNotIn("10001", str(self.rendered("StatefulSet", way)[0]))
+        as_of_older_chart = ",".join(f"{name}=null" for name in ("zookeeper", "consul", "eureka", "dns", "networkPolicy", "generateSecrets"))
+        self.assertEqual(len(self.rendered("Secret", f"--set={as_of_older_chart}")), 4)
         self.assertIn("--join-secret-file", self.helm("template", CHART, "--set=tls.mode=peers-only,auth.enabled=false"))
         text = self.helm("template", "db", CHART, "--set=tls.mode=cert-manager,monitoring.serviceMonitor=true,monitoring.alerts=true,monitoring.dashboard=true")
         self.assertNotIn("helm.sh/hook", text)
