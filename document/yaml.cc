@@ -1,6 +1,11 @@
 #include "document/yaml.h"
 
+// The whole header of libfyaml 0.9.6 does not compile as C++, and older versions do not have its parts.
+#if __has_include(<libfyaml/libfyaml-core.h>)
+#include <libfyaml/libfyaml-core.h>
+#else
 #include <libfyaml.h>
+#endif
 #include <yaml.h>
 
 #include <algorithm>

@@ -60,6 +60,14 @@ void NeverWait(rocksdb::ColumnFamilyOptions* cf) {
   cf->level0_slowdown_writes_trigger = cf->level0_stop_writes_trigger = std::numeric_limits<int>::max();
 }
 
+// Snapshots and backups hold table files, which members with RocksDB 7.8 must be able to read.
+rocksdb::BlockBasedTableOptions PortableTableOptions() {
+  rocksdb::BlockBasedTableOptions table;
+  table.format_version = 5;
+  table.checksum = rocksdb::kXXH3;
+  return table;
+}
+
 rocksdb::ColumnFamilyOptions HistOptions(const StateOptions& options) {
   rocksdb::ColumnFamilyOptions cf;
   cf.write_buffer_size = options.write_buffer_bytes;
@@ -77,7 +85,7 @@ rocksdb::ColumnFamilyOptions HistOptions(const StateOptions& options) {
   cf.compression_opts.max_dict_bytes = 8u << 10;
   cf.compression_opts.max_dict_buffer_bytes = 1u << 20;
   cf.force_consistency_checks = true;
-  rocksdb::BlockBasedTableOptions table;
+  rocksdb::BlockBasedTableOptions table = PortableTableOptions();
   // A record that is read again comes from the value cache. Its block holds a dozen others, which nobody asked for, and
   // to look for it and to keep it costs nearly as much as to read it from the system's page cache.
   table.no_block_cache = true;
@@ -85,7 +93,6 @@ rocksdb::ColumnFamilyOptions HistOptions(const StateOptions& options) {
   // was because each of its keys but every sixteenth is stored as what it adds to the one before.
   table.block_size = 4u << 10;
   table.index_block_restart_interval = 16;
-  table.format_version = 5;
   table.cache_index_and_filter_blocks = false;
   // A file with removals spans the older files. Its filter keeps the reads of their records out of it.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
@@ -101,9 +108,8 @@ rocksdb::ColumnFamilyOptions MetaOptions() {
   cf.min_write_buffer_number_to_merge = 1;
   cf.compression = rocksdb::kNoCompression;
   cf.force_consistency_checks = true;
-  rocksdb::BlockBasedTableOptions table;
+  rocksdb::BlockBasedTableOptions table = PortableTableOptions();
   table.block_cache = rocksdb::NewLRUCache(1u << 20);
-  table.format_version = 5;
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   cf.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return cf;

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "tests/cluster/auth/wire.h"
 #include "tests/cluster/end_to_end/fixture.h"
+#include "tests/support/message_text.h"
 
 namespace keel::test {
 
@@ -44,7 +45,7 @@ class AuthTest : public ClusterTest {
   std::string Admin(const std::string& method, const std::string& request = "", int member = 0) const {
     const Answer answer = To(member).Call(root_, method, request);
     EXPECT_EQ(OutcomeOf(answer), kAllowed) << method << " " << request;
-    return answer.messages.empty() ? "" : answer.messages.front()->ShortDebugString();
+    return answer.messages.empty() ? "" : MessageLine(*answer.messages.front());
   }
   void Grant(const std::string& permission) const {
     Admin("RoleGrantPermission", "name:'app' perm{" + permission + "}");

@@ -35,7 +35,7 @@ void ClearUnmodelled(google::protobuf::Message* message) {
   std::vector<const google::protobuf::FieldDescriptor*> fields;
   reflection->ListFields(*message, &fields);
   for (const auto* field : fields) {
-    if (unmodelled.contains(field->name())) {
+    if (unmodelled.contains(std::string(field->name()))) {
       reflection->ClearField(message, field);
     } else if (field->message_type() != nullptr && !field->is_repeated()) {
       ClearUnmodelled(reflection->MutableMessage(message, field));

@@ -5,6 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "tests/cluster/auth/auth_fixture.h"
+#include "tests/support/message_text.h"
 
 namespace keel::test {
 namespace {
@@ -14,7 +15,7 @@ using ::testing::Not;
 using ::testing::StartsWith;
 
 std::string MessageAt(differential::Stream& stream, size_t index) {
-  return AwaitMessages(stream, index + 1) ? stream.messages()[index]->ShortDebugString() : "no message";
+  return AwaitMessages(stream, index + 1) ? MessageLine(*stream.messages()[index]) : "no message";
 }
 
 TEST_F(AuthTest, S1_B100_B105_NestedOperationsAreCheckedInBothBranches) {

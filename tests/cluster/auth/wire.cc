@@ -25,7 +25,7 @@ void AddMethods(const google::protobuf::ServiceDescriptor& service,
   google::protobuf::MessageFactory* const factory = google::protobuf::MessageFactory::generated_factory();
   for (int i = 0; i < service.method_count(); ++i) {
     const google::protobuf::MethodDescriptor& method = *service.method(i);
-    const std::string word = (service.name() == "Health" ? "Health/" : "") + method.name();
+    const std::string word = (service.name() == "Health" ? "Health/" : "") + std::string(method.name());
     KEEL_CHECK(!methods->contains(word)) << word;
     (*methods)[word] = {word, absl::StrCat("/", service.full_name(), "/", method.name()),
                         factory->GetPrototype(method.input_type()), factory->GetPrototype(method.output_type()),

@@ -7,6 +7,7 @@
 #include "base/timed_wait.h"
 #include "server/store/guard/delayed_refusals.h"
 #include "server/store/guard/namespace_rates.h"
+#include "tests/support/message_text.h"
 
 namespace keel::server {
 namespace {
@@ -53,7 +54,7 @@ TEST_F(NamespaceRatesTest, ABucketHoldsOneSecondAndRefillsEvenly) {
   clock_.Advance(absl::Milliseconds(250));
   EXPECT_EQ(Send(5, Reading("a/k")), 2);
   const api::NamespaceTraffic traffic = rates_.TrafficOf("a/", clock_.Now());
-  EXPECT_EQ(traffic.ShortDebugString(), "requests: 12 requests_last_second: 40 refused_requests: 28");
+  EXPECT_EQ(MessageLine(traffic), "requests: 12 requests_last_second: 40 refused_requests: 28");
   clock_.Advance(absl::Hours(1));
   EXPECT_EQ(rates_.TrafficOf("a/", clock_.Now()).requests_last_second(), 0);
   EXPECT_EQ(Send(20, Reading("a/k")), 10);

@@ -10,6 +10,7 @@
 #include "storage/state/engine.h"
 #include "storage/state/meta_codec.h"
 #include "tests/cluster/namespaces/replica.h"
+#include "tests/support/message_text.h"
 
 namespace keel::server {
 namespace {
@@ -28,9 +29,9 @@ class NamespaceStateTest : public ::testing::Test {
   std::string Upkeep(bool is_leader = true) {
     const std::optional<command::NamespaceChange> change = upkeep_.Poll(clock_.Now(), is_leader);
     if (!change.has_value()) return "";
-    EXPECT_EQ(replica_.Run("namespace_change{" + change->ShortDebugString() + "}"), "ok");
+    EXPECT_EQ(replica_.Run("namespace_change{" + MessageLine(*change) + "}"), "ok");
     upkeep_.Applied(*change);
-    return change->ShortDebugString();
+    return MessageLine(*change);
   }
   // Returns the format number that version 0.1 would find on disk.
   uint32_t StoredFormat() {

@@ -43,7 +43,7 @@ void AddDifference(const std::string& path, const std::string& etcd, const std::
 }
 
 std::string Join(const std::string& path, const FieldDescriptor* field) {
-  return path.empty() ? field->name() : absl::StrCat(path, ".", field->name());
+  return path.empty() ? std::string(field->name()) : absl::StrCat(path, ".", field->name());
 }
 
 void CompareRepeated(const std::string& path, const FieldDescriptor* field, const Message& etcd, const Message& keel,

@@ -33,9 +33,11 @@ class SetupTest(unittest.TestCase):
         (self.root / path).write_text(f"#!/bin/sh\n{script}\n")
         (self.root / path).chmod(0o755)
 
-    def status_of(self, script, *words):
-        env = os.environ | {"DPKG_ROOT": str(self.root), "PATH": f"{self.root}/bin:{os.environ['PATH']}"}
-        return subprocess.run([SCRIPTS / script, *words], env=env, capture_output=True, check=False).returncode
+    def status_of(self, script, *words, conda=""):
+        env = os.environ | {"CONDA_PREFIX": conda, "DPKG_ROOT": str(self.root), "PATH": f"{self.root}/bin:{os.environ['PATH']}"}
+        done = subprocess.run([SCRIPTS / script, *words], env=env, capture_output=True, text=True, check=False)
+        self.said = done.stderr
+        return done.returncode
 
     def asked(self):
         return set((self.root / "asked").read_text().split())
@@ -59,6 +61,17 @@ class SetupTest(unittest.TestCase):
         self.assertEqual(self.status_of("setup"), 0)
         self.assert_no_new_service()
         self.assertEqual([file.read_text() for file in (self.root / "usr/sbin").iterdir()], ["#!/bin/sh\nexit 0\n"])
+
+    def test_another_system_is_pointed_to_conda_whose_libraries_then_suffice(self):
+        (self.root / "include/rocksdb").mkdir(parents=True)
+        self.program("bin/c++", "")
+        for codename in "noble", "trixie":
+            (self.root / "etc/os-release").write_text(f"VERSION_CODENAME={codename}\n")
+            self.assertEqual(self.status_of("setup", "@test-build", conda=str(self.root)), 0)
+            self.assertFalse((self.root / "asked").exists())
+            self.status_of("setup")
+            self.assertEqual("environment.yml" in self.said, codename == "noble")
+            (self.root / "asked").unlink()
 
     def test_each_command_asks_only_for_its_own_packages(self):
         known = {"cmake", "g++", "libgtest-dev", "etcd-server", "chromium"}

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "server/cluster/proposer.h"
+#include "tests/support/message_text.h"
 
 namespace keel::server {
 
@@ -28,8 +29,8 @@ class RecordingProposer final : public Proposer {
     if (!result.status.ok()) text += result.status.ToString();
     std::visit(
         [&](const auto& response) {
-          if constexpr (requires { response.ShortDebugString(); }) {
-            text += response.ShortDebugString();
+          if constexpr (requires { MessageLine(response); }) {
+            text += MessageLine(response);
           }
         },
         result.response);

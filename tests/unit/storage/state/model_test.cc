@@ -13,12 +13,13 @@
 #include "storage/state/record_run.h"
 #include "storage/state/rocks_open.h"
 #include "store_fixture.h"
+#include "tests/support/message_text.h"
 #include "tests/support/seed.h"
 
 namespace keel::storage {
 namespace {
 
-std::string Text(const google::protobuf::Message& message) { return message.ShortDebugString(); }
+std::string Text(const google::protobuf::Message& message) { return MessageLine(message); }
 
 void ExpectSameRange(const PlainModel& model, const KeyspaceReader& reader, int64_t at,
                      const etcdserverpb::RangeRequest& request) {
