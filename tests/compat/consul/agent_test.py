@@ -49,6 +49,7 @@ class AgentTest(DiscoveryCase):
                                       ("PUT session/create", {"Node": "misspelt"}, 500),
                                       ("GET agent/keel/state", None, 404), ("DELETE kv//?recurse", None, 400)]:
             self.assertEqual(agent.but(X_Keel_File="a").ask(*request.split(), body).status, status, request)
+        self.assertEqual([Api(agent.port, "/").ask("GET", path).status for path in ("", "other")], [200, 404])
         self.assertEqual(agent.but(Origin="http://other.example").ask("GET", "agent/self").status, 403)
         agent.restart()
         agent.put(f"session/renew/{session}")

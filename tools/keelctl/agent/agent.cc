@@ -53,7 +53,8 @@ class Relay final : public server::HttpHandler {
       return server::Text(400, "--members names an agent; give it the members' --listen-consul-urls");
     // libcurl would cut the query at this character, and so drop the conditions behind it.
     if (request.query.find('#') != std::string::npos) return server::Text(400, "write # in the query as %23");
-    if (!request.path.starts_with("/v1/") || request.path.starts_with(server::consul::kAgentRoutes))
+    if ((request.path != "/" && !request.path.starts_with("/v1/")) ||
+        request.path.starts_with(server::consul::kAgentRoutes))
       return server::Text(404, "the agent serves Consul's API below /v1/, and has no such route");
     if (request.method != "GET" && request.method != "PUT" && request.method != "DELETE")
       return server::Text(405, absl::StrCat("method ", request.method, " not allowed"));

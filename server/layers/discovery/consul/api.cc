@@ -126,6 +126,8 @@ absl::Status Dispatch(const Route& route, ApiCall& call) {
 
 void Serve(const ApiOptions& options, rest::Backend* backend, HttpRequest request, HttpDone done) {
   if (std::optional<HttpResponse> answer = AnswerUncleanPath(request)) return done(*std::move(answer));
+  // Load balancers probe this path.
+  if (request.path == "/") return done(Text(200, "Keel serves Consul's API below /v1/"));
   const auto call = std::make_shared<ApiCall>(&options, backend, std::move(request), std::move(done));
   std::string path = call->request.path.starts_with("/v1/") ? call->request.path.substr(4) : "";
   if (path == "kv") path += '/';
