@@ -12,7 +12,7 @@
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/completion.h"
 #include "tools/keelctl/help_page.h"
-#include "tools/keelctl/password_prompt.h"
+#include "tools/keelctl/access/password_prompt.h"
 #include "tools/keelctl/suggestion.h"
 
 namespace keel::ctl {

@@ -10,10 +10,10 @@
 #include "base/human_size.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/endpoint_set.h"
-#include "tools/keelctl/member_environment.h"
-#include "tools/keelctl/named_member.h"
+#include "tools/keelctl/cluster/member_environment.h"
+#include "tools/keelctl/cluster/named_member.h"
 #include "tools/keelctl/printer.h"
-#include "tools/keelctl/scrub_progress.h"
+#include "tools/keelctl/cluster/scrub_progress.h"
 
 namespace keel::ctl {
 namespace {

@@ -1,8 +1,8 @@
 #include "tools/keelctl/cluster_objects.h"
 
 #include "base/status_macros.h"
+#include "tools/keelctl/config/records_commit.h"
 #include "tools/keelctl/keel_calls.h"
-#include "tools/keelctl/records_commit.h"
 
 namespace keel::ctl {
 

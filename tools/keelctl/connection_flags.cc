@@ -6,8 +6,8 @@
 #include "base/status_macros.h"
 #include "certificate/pair_files.h"
 #include "server/transport/net/name_lookup.h"
+#include "tools/keelctl/context/saved_contexts.h"
 #include "tools/keelctl/global_flags.h"
-#include "tools/keelctl/saved_contexts.h"
 
 namespace keel::ctl {
 

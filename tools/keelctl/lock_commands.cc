@@ -11,7 +11,7 @@
 #include "tools/keelctl/child_command.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/duration_flag.h"
-#include "tools/keelctl/lock_text.h"
+#include "tools/keelctl/locks/lock_text.h"
 #include "tools/keelctl/printer.h"
 #include "tools/keelctl/watchdog.h"
 

@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "keel/client.h"
-#include "tools/keelctl/mirror_objects.h"
+#include "tools/keelctl/migrate/mirror_objects.h"
 
 namespace keel::ctl {
 

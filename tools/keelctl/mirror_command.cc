@@ -4,7 +4,7 @@
 #include "absl/time/clock.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/mirror.h"
-#include "tools/keelctl/password_prompt.h"
+#include "tools/keelctl/access/password_prompt.h"
 #include "tools/keelctl/progress_bar.h"
 
 namespace keel::ctl {

@@ -4,7 +4,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "tools/keelctl/permission_text.h"
+#include "tools/keelctl/access/permission_text.h"
 #include "tools/keelctl/printer_fields.h"
 #include "tools/keelctl/printer_json.h"
 #include "tools/keelctl/printer_protobuf.h"

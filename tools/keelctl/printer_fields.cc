@@ -2,7 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "tools/keelctl/permission_text.h"
+#include "tools/keelctl/access/permission_text.h"
 #include "tools/keelctl/text.h"
 
 namespace keel::ctl {

@@ -11,14 +11,14 @@
 #include "keel/client.h"
 #include "server/member/restore/backup_input.h"
 #include "server/member/restore/restore.h"
-#include "tools/keelctl/age_flags.h"
+#include "tools/keelctl/backup/age_flags.h"
 #include "tools/keelctl/commands.h"
-#include "tools/keelctl/etcd_export.h"
+#include "tools/keelctl/backup/etcd_export.h"
 #include "tools/keelctl/growth_watch.h"
 #include "tools/keelctl/keel_calls.h"
-#include "tools/keelctl/new_cluster_flags.h"
+#include "tools/keelctl/backup/new_cluster_flags.h"
 #include "tools/keelctl/progress_bar.h"
-#include "tools/keelctl/snapshot_output.h"
+#include "tools/keelctl/backup/snapshot_output.h"
 #include "tools/keelctl/text.h"
 
 namespace keel::ctl {

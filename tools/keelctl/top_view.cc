@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "tools/keelctl/json_line.h"
-#include "tools/keelctl/namespace_text.h"
+#include "tools/keelctl/namespaces/namespace_text.h"
 #include "tools/keelctl/text.h"
 
 namespace keel::ctl {

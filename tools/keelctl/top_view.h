@@ -8,7 +8,7 @@
 #include "absl/time/time.h"
 #include "tools/keelctl/member_sample.h"
 #include "tools/keelctl/prefix_counter.h"
-#include "tools/keelctl/top_namespaces.h"
+#include "tools/keelctl/namespaces/top_namespaces.h"
 
 namespace keel::ctl {
 

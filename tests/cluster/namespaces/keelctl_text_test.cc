@@ -1,8 +1,8 @@
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_cat.h"
-#include "tools/keelctl/namespace_text.h"
-#include "tools/keelctl/top_namespaces.h"
+#include "tools/keelctl/namespaces/namespace_text.h"
+#include "tools/keelctl/namespaces/top_namespaces.h"
 
 namespace keel::ctl {
 namespace {

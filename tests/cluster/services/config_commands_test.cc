@@ -3,7 +3,7 @@
 #include "records/release/writes.h"
 #include "tests/cluster/services/keelctl_fixture.h"
 #include "tests/support/eventually.h"
-#include "tools/keelctl/records_commit.h"
+#include "tools/keelctl/config/records_commit.h"
 
 namespace keel::test {
 namespace {

@@ -8,7 +8,7 @@
 #include "certificate/authority.h"
 #include "keel/service_registry.h"
 #include "tests/cluster/services/keelctl_fixture.h"
-#include "tools/keelctl/health_check.h"
+#include "tools/keelctl/service/health_check.h"
 
 namespace keel::test {
 namespace {

@@ -17,9 +17,9 @@ if(KEEL_LIBFUZZER)
     server/frontend/rest/json_fields.cc server/frontend/rest/json_text.cc server/layers/discovery/checks/probe.cc
     server/layers/discovery/services/service_records.cc
     tools/keelctl/command_line.cc tools/keelctl/kv_flags.cc tools/keelctl/text.cc tools/keelctl/txn_script.cc
-    tools/keelctl/typed_lines.cc tools/keelctl/zookeeper_files.cc server/layers/zookeeper/port/reads.cc
+    tools/keelctl/typed_lines.cc tools/keelctl/import/zookeeper_files.cc server/layers/zookeeper/port/reads.cc
     server/layers/zookeeper/sasl/digest_md5.cc server/layers/zookeeper/sasl/jaas.cc server/layers/zookeeper/sasl/principal_names.cc
-    tools/keelctl/zookeeper_config.cc tools/keeld/config_file.cc tools/keeld/flag_table.cc tools/keeld/setting_text.cc)
+    tools/keelctl/import/zookeeper_config.cc tools/keeld/config_file.cc tools/keeld/flag_table.cc tools/keeld/setting_text.cc)
   list(TRANSFORM parsers PREPEND ${root}/)
   file(GLOB models CONFIGURE_DEPENDS ${root}/server/layers/*/model/*.cc)
   list(APPEND parsers ${models})

@@ -3,7 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/transport/http/http_text.h"
-#include "tools/keelctl/health_check.h"
+#include "tools/keelctl/service/health_check.h"
 
 namespace keel::ctl::agent {
 namespace {

@@ -1,6 +1,6 @@
 // Input: a ZooKeeper snapshot without its checksum, and then records of transactions, or one whole log.
 
-#include "tools/keelctl/zookeeper_files.h"
+#include "tools/keelctl/import/zookeeper_files.h"
 #include <snappy.h>
 #include <zlib.h>
 #include "base/check.h"

@@ -7,7 +7,7 @@
 #include "server/layers/zookeeper/sasl/principal_names.h"
 #include "tests/proof/fuzz/input.h"
 #include "tests/proof/fuzz/target.h"
-#include "tools/keelctl/zookeeper_config.h"
+#include "tools/keelctl/import/zookeeper_config.h"
 
 namespace keel::fuzz {
 namespace zookeeper_logins_target {

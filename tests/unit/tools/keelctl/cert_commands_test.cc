@@ -15,7 +15,7 @@
 #include "certificate/certificate_maker.h"
 #include "server/frontend/ops/checkup/expiry.h"
 #include "tests/support/temp_dir.h"
-#include "tools/keelctl/certificate_report.h"
+#include "tools/keelctl/access/certificate_report.h"
 #include "tools/keelctl/cli.h"
 
 namespace keel::ctl {

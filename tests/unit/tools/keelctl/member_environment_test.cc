@@ -1,4 +1,4 @@
-#include "tools/keelctl/member_environment.h"
+#include "tools/keelctl/cluster/member_environment.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

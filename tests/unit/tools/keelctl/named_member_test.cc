@@ -1,4 +1,4 @@
-#include "tools/keelctl/named_member.h"
+#include "tools/keelctl/cluster/named_member.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,0 +1,80 @@
+#include "tools/keelctl/backup/new_cluster_flags.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace keel::ctl {
+
+void NewClusterFlags::AddTo(CLI::App* command) {
+  command->add_option("--data-dir", data_dir, "the directory to make (default NAME.keel)");
+  command->add_option("--name", name, "the member's name")->capture_default_str();
+  command->add_option("--initial-cluster", initial_cluster,
+                      "the new cluster's members (default NAME=http://localhost:2380)");
+  command->add_option("--initial-cluster-token", token, "the new cluster's token")->capture_default_str();
+  command->add_option("--initial-advertise-peer-urls", peer_urls, "this member's URLs in --initial-cluster")
+      ->capture_default_str();
+  command->add_option("--bump-revision", bump_revision, "add this to the revision in the backup");
+  command->add_flag("--mark-compacted", mark_compacted,
+                    "compact everything up to the bumped revision, so that watchers and caches start over");
+  command->add_flag("--advance-revision", advance_revision,
+                    "at the first start, skip and compact all revisions that may have been used (needs keeld 0.4)");
+  command->add_flag("--keep-leases", keep_leases,
+                    "let clients go on with their sessions; only for a backup that lacks no write");
+  command->add_flag("--keep-migrating", keep_migrating, "let a state from before a cut-over go on copying etcd");
+  const auto not_empty = [](const std::string& value) { return std::string(value.empty() ? "it is empty" : ""); };
+  command->add_option("--encryption-key-file", encryption.file, "encrypt the directory with the key in this file")
+      ->check(not_empty);
+  command->add_option("--encryption-key-command", encryption.command, "the same, with the key that this command prints")
+      ->check(not_empty);
+}
+
+Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
+  if (bump_revision < 0) return Outcome::BadArguments("--bump-revision must not be negative");
+  if (bump_revision > 0 && !mark_compacted) {
+    return Outcome::BadArguments("--mark-compacted required if --revision-bump > 0");
+  }
+  if (mark_compacted && bump_revision == 0) {
+    return Outcome::BadArguments("--mark-compacted needs --bump-revision: without it the old revisions stay in use");
+  }
+  if (advance_revision && (keep_leases || bump_revision > 0))
+    return Outcome::BadArguments("--advance-revision goes with neither --keep-leases nor --bump-revision");
+  auto members = server::ParseInitialCluster(initial_cluster.empty() ? absl::StrCat(name, "=http://localhost:2380")
+                                                                     : initial_cluster);
+  if (!members.ok()) return Outcome::Of(members.status());
+  auto urls = ParseUrlList(peer_urls);
+  if (!urls.ok()) return Outcome::Of(urls.status());
+  auto keys = server::LoadKeys(encryption);
+  if (!keys.ok()) return Outcome::Of(keys.status());
+  options->keys = *std::move(keys);
+  options->name = name;
+  options->data_dir = data_dir.empty() ? absl::StrCat(name, ".keel") : data_dir;
+  options->initial_cluster = *std::move(members);
+  options->initial_cluster_token = token;
+  options->initial_advertise_peer_urls = *std::move(urls);
+  options->bump_revision = bump_revision;
+  options->advances_revision = advance_revision;
+  options->keeps_leases = keep_leases;
+  options->ends_migration = !keep_migrating;
+  return Outcome::Ok();
+}
+
+void ReportRestored(Context& context, const server::RestoreOptions& options, const server::Restored& restored) {
+  context.err << "restored " << restored.keys << " keys and " << restored.leases << " leases at revision "
+              << restored.revision << " into " << options.data_dir << ": member "
+              << absl::StrCat(absl::Hex(restored.member_id)) << " of cluster "
+              << absl::StrCat(absl::Hex(restored.cluster_id)) << "\n";
+  if (!options.advances_revision && options.bump_revision == 0) {
+    context.err
+        << "Warning: revisions after the backup will be used again, so the fencing tokens of locks can repeat, and "
+           "watchers and waiters can miss changes; --advance-revision prevents that\n";
+  }
+  if (restored.has_ended_migration) {
+    context.err << "Warning: this state is from before the cut-over of a migration, and now serves clients; stop etcd "
+                   "if it still runs, and check the users. Keys with a lease go after a minute\n";
+  }
+  if (options.keeps_leases)
+    context.err << "Warning: sessions go on, so a lock that was granted after the backup can get a second holder\n";
+}
+
+}  // namespace keel::ctl
