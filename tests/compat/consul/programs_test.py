@@ -274,7 +274,7 @@ class ProgramsTest(DiscoveryCase):
         for step in steps:
             must("sh", "-ec", step, env=env)
             app = app or self.spring("consul-discovery", "--spring.cloud.consul.discovery.hostname=127.0.0.1")[0]
-            self.await_output(lambda app=app, step=step: app.poll("banner") == step.split()[-1], "spring.log", 20)
+            self.await_output(lambda app=app, step=step: app.poll("banner") == step.split()[-1], "spring.log")
         self.assertEqual((len(steps), read("spring.log").count("Started Shop")), (3, 1))
 
     def test_spring_cloud_consul(self):

@@ -244,7 +244,7 @@ void TryEachMishapAtEachTick(unsigned seed) {
   for (const Flaw flaw : {Flaw::kNone, Flaw::kSickens}) {
     const int ticks = RolloutWorld(seed, flaw).Run();
     for (const Mishap mishap : {Mishap::kCrash, Mishap::kHang, Mishap::kRestart, Mishap::kAbort}) {
-      for (int tick = 0; tick < ticks && !HasFailure(); ++tick) {
+      for (int tick = 0; tick < ticks && !::testing::Test::HasFailure(); ++tick) {
         SCOPED_TRACE(absl::StrCat("seed ", seed, ", flaw ", static_cast<int>(flaw), ", mishap ",
                                   static_cast<int>(mishap), " at ", tick));
         RolloutWorld world(seed, flaw);
