@@ -1,5 +1,5 @@
 // Follows the README and the operator's pages as a reader would: it runs every shell block in order, in one shell and
-// an empty directory.
+// with nothing in between.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -43,11 +43,27 @@ TEST(ShellBlocksTest, FindsTheCommandsAndWhyTheyAreLeftOut) {
   EXPECT_EQ(blocks[2].left_out, "");
 }
 
-constexpr const char* kPages[] = {
-    "README.md",      "docs/keelctl.md",         "docs/operations.md",       "docs/tls.md",
-    "docs/auth.md",   "docs/archive.md",         "docs/services.md",         "docs/dns.md",
-    "docs/locks.md",  "docs/config-releases.md", "docs/observers.md",        "docs/joining.md",
-    "docs/outage.md", "docs/consul.md",          "docs/config-instances.md", "docs/rollouts.md"};
+constexpr const char* kPages[] = {"README.md",
+                                  "docs/first-cluster.md",
+                                  "docs/operations.md",
+                                  "docs/membership.md",
+                                  "docs/migrate.md",
+                                  "docs/keelctl.md",
+                                  "docs/auth.md",
+                                  "docs/encryption.md",
+                                  "docs/archive.md",
+                                  "docs/services.md",
+                                  "docs/dns.md",
+                                  "docs/locks.md",
+                                  "docs/config-releases.md",
+                                  "docs/config-instances.md",
+                                  "docs/rollouts.md",
+                                  "docs/observers.md",
+                                  "docs/joining.md",
+                                  "docs/outage.md",
+                                  "docs/consul.md",
+                                  "docs/eureka.md",
+                                  "docs/zookeeper.md"};
 
 std::string Contents(const std::string& path) {
   std::ifstream file(path);
@@ -69,12 +85,6 @@ trap 'failed $? "$BASH_COMMAND"' ERR
 sudo() { echo 'what changes the machine is to be marked as not tested'; return 1; }
 )");
   for (const std::string page : kPages) {
-    // Kill the previous page's members and use a new directory, because this page starts a cluster on the same ports.
-    if (page != "README.md" && page != "docs/keelctl.md") {
-      absl::StrAppend(&script,
-                      "{ kill -9 $(jobs -p); wait; } 2>/dev/null || true\nmkdir own && cd own\nunset ${!KEELCTL_*}\n"
-                      "export XDG_CONFIG_HOME=$PWD\n");
-    }
     for (const ShellBlock& block : ShellBlocks(Contents(SourcePath(page)))) {
       const std::string place = absl::StrCat(page, ":", block.line);
       if (block.left_out.empty()) {
@@ -122,8 +132,8 @@ TEST(PagesTest, NoAddressIsInTheEphemeralPortRange) {
 TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   if (!EnterPrivateNetwork()) {
     std::cout << "this machine allows no network of one's own: the ports of the pages have to be free\n";
-    for (const int port : {2379, 2380, 12379, 12380, 21379, 21380, 22379, 22380, 23379, 23380, 32379, 32380, 24379,
-                           24380, 25379, 25380}) {
+    for (const int port : {2181,  8500,  8600,  8761,  2379,  2380,  12379, 12380, 21379, 21380,
+                           22379, 22380, 23379, 23380, 32379, 32380, 24379, 24380, 25379, 25380}) {
       if (!IsFree(port)) GTEST_SKIP() << "port " << port << " is taken";
     }
   }
@@ -131,9 +141,10 @@ TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   const TempDir logs;
   const std::string path =
       absl::StrCat("PATH=", BuildPath("tools/keeld"), ":", BuildPath("tools/keelctl"), ":", getenv("PATH"));
-  auto shell = tools::ChildProcess::Start({.argv = {"bash", "-c", Session(dir.path())},
-                                           .environment = {path, "XDG_CONFIG_HOME=" + dir.path()},
-                                           .output_file = logs / "session"});
+  auto shell =
+      tools::ChildProcess::Start({.argv = {"bash", "-c", Session(dir.path())},
+                                  .environment = {path, "XDG_CONFIG_HOME=" + dir.path(), "TMPDIR=" + dir.path()},
+                                  .output_file = logs / "session"});
   ASSERT_TRUE(shell.ok()) << shell.status();
   const std::optional<int> status = shell->Wait(absl::Seconds(400));
   const std::string said = Contents(logs / "session");
@@ -141,9 +152,10 @@ TEST(PagesTest, TheirCommandsWorkOneAfterTheOther) {
   EXPECT_THAT(said, Not(HasSubstr("Error: "))) << "a command in the background failed";
   EXPECT_THAT(said, HasSubstr("--- README.md:"));
   EXPECT_THAT(said, HasSubstr("--- docs/operations.md:"));
-  EXPECT_THAT(said, HasSubstr("--- docs/tls.md:"));
+  EXPECT_THAT(said, HasSubstr("permission denied\n"));
+  EXPECT_THAT(said, HasSubstr("/reports/monday\ndone\n"));
   EXPECT_THAT(said, HasSubstr("yes: alice may put /billing/rate"));
-  // Expect the value three times: from the guide's restored cluster, from the guide's etcd, and from docs/archive.md.
+  // Expect the value three times: from docs/operations.md, from the etcd of docs/migrate.md, and from docs/archive.md.
   EXPECT_EQ(std::vector<std::string>(absl::StrSplit(said, "/config/rate\n7\n")).size(), 1u + 3) << said;
 }
 
