@@ -51,6 +51,37 @@ LATE_METRICS = [
     "etcd_network_snapshot_send_total_duration_seconds",
     "keel_namespace_refusing",
 ]
+# A flag or metric belongs to the first subject whose pattern occurs in its name. The pages sort the subjects by title.
+FLAG_SUBJECTS = {
+    "ZooKeeper": "zookeeper",
+    "Consul, Eureka and DNS": "consul|eureka|dns|datacenter|^--check-|open-names",
+    "Archive": "archive",
+    "Encryption at rest": "encryption",
+    "TLS": "cert|tls|cipher|key-file|ca-file|crl|san-verification",
+    "Users and the audit log": "auth|audit|bcrypt|password|open-layer",
+    "Addresses and connections": "urls|^--address|grpc|cors|whitelist|console",
+    "Logs, metrics and traces": "log-|metrics|warning|tracing",
+    "Recovery and integrity": "recover|restore|lock-grace|form-empty|force-new|drill|scrub|data-loss|corrupt|hash|feature-gates",
+    "Cluster": "cluster|join|stabilization|dead|zone|discovery|reconfig|learners|replicate|downgrade",
+    "History and watches": "compaction|watch-progress",
+    "Limits": "max-|quota|memory",
+    "Member": "",
+}
+METRIC_SUBJECTS = {
+    "Archive": "archive",
+    "Namespaces": "namespace",
+    "ZooKeeper, Consul, Eureka and DNS": "^keel_(zookeeper|consul|eureka|dns|check|layer)_",
+    "Security": "auth|audit|tls|encryption|plain_text|port_open",
+    "Damage and repair": "abstains|damaged|waiting_info|recovery|repair|scrub|state_hash|former",
+    "Process": "^(process|os|promhttp)_",
+    "Leases": "lease",
+    "Watches": "watch|events",
+    "Disk": "disk|_snap_|db_total_size|quota|allocated|spared",
+    "Keys and history": "mvcc|_store_",
+    "Clients and requests": "grpc|client|request|reply|range|trace",
+    "Network between members": "network|peer",
+    "Member and cluster": "",
+}
 
 
 def output_of(*argv: str | Path) -> str:
@@ -71,10 +102,18 @@ def table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     return "\n" + "".join("| " + " | ".join(cell.replace("|", "\\|") for cell in line) + " |\n" for line in lines)
 
 
+def tables_by_subject(subjects: dict[str, str], titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    groups: dict[str, list[Sequence[str]]] = {}
+    for row in rows:
+        subject = next(subject for subject, pattern in subjects.items() if re.search(pattern, row[0].strip("`")))
+        groups.setdefault(subject, []).append(row)
+    return "".join(f"\n## {subject}\n{table(titles, groups[subject])}" for subject in sorted(groups))
+
+
 def keeld_page(keeld: Path) -> str:
     flags = re.findall(r"^  (--\S+)(?: '(.*)')?\n    (.*)", output_of(keeld, "--help"), re.MULTILINE)
     rows = [(code(name), code(default), prose(text)) for name, default, text in flags]
-    return KEELD_INTRODUCTION + table(["flag", "default", "meaning"], rows)
+    return KEELD_INTRODUCTION + tables_by_subject(FLAG_SUBJECTS, ["flag", "default", "meaning"], rows)
 
 
 def help_sections(page: str) -> dict[str, list[tuple[str, str]]]:
@@ -136,7 +175,7 @@ def metrics_page(scrape: str) -> str:
             labels = sorted(set(re.findall(r'(\w+)="', samples)))
             rows.append((code(name), kind, ", ".join(map(code, labels)), prose(text)))
     failures = "".join(f"- {code(name)}\n" for name in FAILURE_COUNTERS)
-    return f"{METRICS_INTRODUCTION}\n{failures}" + table(["name", "type", "labels", "meaning"], rows)
+    return f"{METRICS_INTRODUCTION}\n{failures}" + tables_by_subject(METRIC_SUBJECTS, ["name", "type", "labels", "meaning"], rows)
 
 
 def main() -> int:
