@@ -86,10 +86,10 @@ class AgentTest(DiscoveryCase):
         eventually(lambda: agent.checks("web") == {"web": "passing"})
         self.assertEqual(agent.checks("web", "Output"), {"web": "ran\n"})
         os.rename("d/db.json", "d/db.hcl")
-        for broken in '{"servise": {"name": "web"}}', '{"service": {"name": "web", "chek": {"ttl": "1s"}}}', "{":
+        for broken in '{"name": "web"}', '{"servise": {"name": "web"}}', '{"service": {"name": "web", "chek": {"ttl": "1s"}}}', "{":
             write("d/web.json", broken)
             self.assert_refused(agent.ask("PUT", "agent/reload"), 500, "does not read HCL")
-        self.assertRegex(agent.log(), r"(?s)ignores servise.*chek.*web.json is left out.*line 1")
+        self.assertRegex(agent.log(), r"(?s)stands at the top.*ignores servise.*chek.*web.json is left out.*line 1")
         agent.restart()
         eventually(lambda: agent.checks("web") == {"web": "warning"})
         self.assertEqual(sorted(agent.get("agent/services")), ["api", "db", "web"])
@@ -119,6 +119,46 @@ class AgentTest(DiscoveryCase):
             self.assertEqual(list(agent.get("agent/checks")), ["disk"])
         self.assertEqual(member.dig("web.service.consul"), ["127.0.0.2", "127.0.0.3", "127.0.0.5"])
         self.assertEqual([each["Node"] for each in member.consul.get("catalog/nodes")], ["127.0.0.1", "host2", "host4", "renamed"])
+
+    def test_an_import_keeps_separate_checks_and_the_names_of_nodes(self):
+        source, member = self.member(), self.member()
+        for number in 2, 3:
+            former = Agent(self, [source], number, "--ttl=1m")
+            former.register("web", Check={"TTL": "1h"})
+            former.put("agent/check/register", {"Name": "ready", "ServiceID": "web", "TTL": "1h"})
+        command = "import", "consul", f"--from=http://{source.consul.address}", "--overwrite"
+        member.do(*command)
+        self.assertEqual(member.dig("host2.node.consul"), ["127.0.0.2"])
+        for api in Agent(self, [member], 2), member.consul.but("127.0.0.3"):
+            api.register("web")
+            self.assertEqual({name: each["Status"] for name, each in api.get("agent/checks").items()}, {"ready": "critical"})
+            api.put("agent/check/pass/ready")
+        self.assertIn("(an agent or their program has them now): 1", member.do(*command))
+
+    def test_the_catalog_catches_up_with_what_the_host_wants(self):
+        os.mkdir("d")
+        write("d/a.json", '{"service": {"name": "file"}}')
+        member = self.member()
+        agent = Agent(self, [member], 2, "--config-dir=d", "--ttl=1m")
+        agent.put("agent/reload")
+        agent.register("dead")
+        member.kill()
+        agent.register("brief")
+        agent.register("api", Checks=[{"CheckID": name, "TTL": "1h", "Status": "passing"} for name in ("kept", "dropped")])
+        agent.put("agent/check/register", {"Name": "ready", "ServiceID": "api", "TTL": "1h"})
+        for path in "service/deregister/dead", "service/deregister/brief", "check/deregister/dropped", "service/maintenance/api?enable=true":
+            agent.put("agent/" + path)
+        self.assertEqual(agent.ask("PUT", "agent/service/register", {"Port": 1}).status, 500)
+        member.up()
+
+        def has_all():
+            return [sorted(agent.poll(f"agent/{kind}") or []) for kind in ("services", "checks")] == [["api", "file"], ["_service_maintenance:api", "kept", "ready"]]
+
+        eventually(has_all)
+        for name in "api", "file":
+            member.consul.put("catalog/deregister", {"Node": "host2", "ServiceID": name})
+        eventually(has_all)
+        self.assertEqual(agent.get("agent/checks")["kept"]["Status"], "critical")
 
     def test_the_commands_of_the_systemd_unit_start_and_reload_it(self):
         write("keel-agent.service", read(SOURCE / "packaging/keel-agent.service").replace("/usr/bin/keelctl", str(KEELCTL)))

@@ -25,6 +25,20 @@ class IdentityTest(DiscoveryCase):
         self.assertEqual([len(self.host(n).get("agent/services")) for n in (1, 2, 3)], [0, 1, 1])
         self.assert_refused(self.host(9, X_Forwarded_For="unknown").ask("GET", "agent/services"), 400, "X-Forwarded-For")
 
+    def test_a_loopback_address_is_another_instance_on_each_host(self):
+        hosts = ["192.0.2.1", "192.0.2.2"]
+        for host in hosts:
+            self.host(9, X_Forwarded_For=host).register("web", Address="127.0.0.1", Port=80)
+        self.assertEqual(self.nodes("web"), hosts)
+
+    def test_dns_gives_the_tagged_address_of_the_other_ip_version(self):
+        for address in "fd00::9", "fd00::1":
+            self.api.register("web", Address="127.0.0.4", TaggedAddresses={"lan_ipv6": {"Address": address}})
+            self.assertEqual(self.server.dig("web.service.consul", "AAAA"), [address])
+        self.api.put("catalog/register", {"Node": "n", "Address": "fd00::1", "TaggedAddresses": {"lan_ipv4": "127.0.0.4"}, "Service": {"Service": "db"}})
+        for name in "web.service.consul", "db.service.consul", "n.node.consul":
+            self.assertEqual([self.server.dig(name, kind) for kind in ("A", "AAAA")], [["127.0.0.4"], ["fd00::1"]], name)
+
     def test_the_names_of_nodes_ignore_case(self):
         for node in "db.example", "DB.example":
             self.api.put("catalog/register", {"Node": node, "Address": "127.0.0.9", "Service": {"Service": "db"}})

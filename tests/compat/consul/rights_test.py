@@ -1,6 +1,7 @@
 """Tokens, rights, TLS and the audit log at the ports for Consul and Eureka."""
 
 import json
+import os
 import re
 
 from discovery import Agent, Answer, DiscoveryCase, Instance, Member
@@ -15,6 +16,7 @@ from harness import (
     read,
     run,
     serving,
+    write,
 )
 
 ROOT = "--user=root:pw"
@@ -117,6 +119,18 @@ class RightsTest(DiscoveryCase):
         eventually(lambda: self.ann.get("health/service/ann?passing"))
         elsewhere = self.ann.but(X_Keel_Node="host2", X_Keel_Agent="other")
         self.assert_refused(elsewhere.ask("PUT", "agent/service/register", {"Name": "ann"}), 500, "not registered as its node")
+
+    def test_an_agent_removes_the_instance_of_a_deleted_file_without_its_token(self):
+        self.server.do(ROOT, "role", "grant-permission", "bob", "readwrite", "/keel/nodes/host2")
+        os.mkdir("d")
+        write("d/a.json", json.dumps({"service": {"name": "ann", "check": {"ttl": "1h"}, "token": self.tokens["ann"]["secret"]}}))
+        agent = Agent(self, [self.server], 2, "--config-dir=d", "--token=" + self.tokens["bob"]["secret"])
+        eventually(lambda: self.ann.get("catalog/service/ann"))
+        for path in "service/deregister/ann", "check/deregister/service:ann":
+            self.assertEqual(agent.ask("PUT", "agent/" + path).status, 403)
+        os.remove("d/a.json")
+        agent.restart()
+        eventually(lambda: not self.ann.get("catalog/service/ann"))
 
     def test_a_session_from_before_authentication_is_guarded_by_its_keys(self):
         self.server.do(ROOT, "auth", "disable")

@@ -25,9 +25,11 @@ std::atomic<bool> g_must_reload = false;
 // Passes the requests of the host's programs on to a member.
 class Relay final : public server::HttpHandler {
  public:
-  Relay(const Options& options, MemberLink* link, FileSync* files)
+  Relay(const Options& options, MemberLink* link, Registrar* registrar, FileSync* files)
       : access_{.hosts = {options.node, options.listen.host}, .admits_local_hosts = true},
+        node_(options.node),
         link_(*link),
+        registrar_(*registrar),
         files_(*files) {}
 
   void Handle(server::HttpRequest request, server::HttpDone done) override {
@@ -38,6 +40,8 @@ class Relay final : public server::HttpHandler {
       if (std::string value = HeaderOf(request, name); !value.empty()) headers.emplace_back(name, std::move(value));
     }
     request.headers = std::move(headers);
+    if (std::optional<HostChange> change = HostChange::Of(request, node_))
+      return registrar_.Submit(*std::move(change), std::move(done));
     const bool renews = request.path.starts_with("/v1/agent/check/") || request.path.starts_with("/v1/session/renew/");
     const absl::Duration patience = request.method == "GET" ? kReadPatience
                                     : renews                ? kRenewalPatience
@@ -62,7 +66,9 @@ class Relay final : public server::HttpHandler {
   }
 
   const server::HttpAccess access_;
+  const std::string node_;
   MemberLink& link_;
+  Registrar& registrar_;
   FileSync& files_;
 };
 
@@ -85,9 +91,10 @@ absl::Status Run(const Options& options, std::ostream& log) {
   };
   MemberLink link(&options);
   HostChecks checks(&options, &link, say);
-  FileSync files(&options, &link, &checks, say);
+  Registrar registrar(&link, say);
+  FileSync files(&options, &link, &registrar, &checks, say);
   NodeLease lease(&options, &link, say, [&files] { files.Reload(); });
-  Relay relay(options, &link, &files);
+  Relay relay(options, &link, &registrar, &files);
   bool is_serving = false;
   while (lease.refusal().ok() && !Interrupt::Wait(absl::Milliseconds(is_serving ? 200 : 10))) {
     if (g_must_reload.exchange(false)) files.Reload();

@@ -64,6 +64,9 @@ absl::Status AddFile(const std::filesystem::path& path, const std::string& file,
   std::vector<std::string> ignored;
   for (const auto& [given, value] : json.items()) {
     const std::string name = absl::AsciiStrToLower(given);
+    if (name == "name" || name == "id")
+      return absl::InvalidArgumentError(absl::StrCat(
+          "'", given, R"(' stands at the top; put the definition into {"service": ...} or {"check": ...})"));
     const bool is_service = name == "service" || name == "services";
     if (!is_service && name != "check" && name != "checks") {
       ignored.push_back(given);

@@ -25,11 +25,11 @@ void FileSync::Load() {
   for (const std::string& line : files_.remarks) say_(line);
   unregistered_ = files_.definitions;
   failures_.clear();
+  if (files_.is_listed) registrar_.ForgetFilesExcept(files_.doubtful);
   std::erase_if(scripts_,
                 [this](const auto& file) { return files_.is_listed && !files_.doubtful.contains(file.first); });
   Scripts all;
   for (const Definition& definition : files_.definitions) {
-    tokens_[definition.file] = definition.token;
     for (const auto& [id, argv] : definition.scripts) all[id] = scripts_[definition.file][id] = argv;
   }
   for (const auto& [file, scripts] : scripts_) all.insert(scripts.begin(), scripts.end());
@@ -42,7 +42,9 @@ absl::Status FileSync::Put(const std::string& route, const Definition& definitio
                               .headers = {{server::consul::kFileHeader, definition.file}},
                               .body = definition.json};
   if (!definition.token.empty()) request.headers.emplace_back("X-Consul-Token", definition.token);
-  const server::HttpResponse answer = link_.Ask(std::move(request), kSyncPatience);
+  std::optional<HostChange> change = HostChange::Of(request, options_.node);
+  const server::HttpResponse answer =
+      change.has_value() ? registrar_.Ask(*std::move(change)) : link_.Ask(std::move(request), kSyncPatience);
   if (answer.status == 200) return absl::OkStatus();
   return absl::UnavailableError(
       absl::StrCat(definition.file, ".json: ", route, " has failed, and will be tried again: ", answer.body));
@@ -65,7 +67,7 @@ absl::Status FileSync::RemoveUndefined() {
   const auto remove = [&](const std::string& file, const std::string& route) {
     const bool awaits_successor = std::ranges::count(unregistered_, file, &Definition::file) > 0;
     if (file.empty() || files_.doubtful.contains(file) || awaits_successor) return false;
-    removed.Update(Put(route, {.file = file, .token = tokens_[file]}));
+    removed.Update(Put(route, {.file = file}));
     return true;
   };
   for (const consulpb::Registration& record : state.records()) {

@@ -1,14 +1,15 @@
 #pragma once
 
 #include "tools/keelctl/agent/host_checks.h"
+#include "tools/keelctl/agent/registrar.h"
 
 namespace keel::ctl::agent {
 
 // Registers what the agent's files define, and removes what they no longer define.
 class FileSync {
  public:
-  FileSync(const Options* options, MemberLink* link, HostChecks* checks, Say say)
-      : options_(*options), link_(*link), checks_(*checks), say_(std::move(say)) {
+  FileSync(const Options* options, MemberLink* link, Registrar* registrar, HostChecks* checks, Say say)
+      : options_(*options), link_(*link), registrar_(*registrar), checks_(*checks), say_(std::move(say)) {
     job_.Start(Job::kUntilWoken);
   }
 
@@ -23,6 +24,7 @@ class FileSync {
 
   const Options& options_;
   MemberLink& link_;
+  Registrar& registrar_;
   HostChecks& checks_;
   const Say say_;
   absl::Mutex mu_;
@@ -30,9 +32,8 @@ class FileSync {
 
   // Only the job uses these.
   DefinitionFiles files_;
-  std::map<std::string, Scripts> scripts_;     // By file. A file that has become doubtful keeps its own.
-  std::map<std::string, std::string> tokens_;  // By file, also of those that are gone, to remove their instances.
-  std::vector<Definition> unregistered_;       // Only these are sent again, because a registration restarts a TTL.
+  std::map<std::string, Scripts> scripts_;  // By file. A file that has become doubtful keeps its own.
+  std::vector<Definition> unregistered_;    // Only these are sent again, because a registration restarts a TTL.
   std::vector<std::string> failures_;
   Job job_{"files", [this] { return Step(); }};
 };

@@ -16,6 +16,7 @@ constexpr long kConnectTimeoutMs = 2000;
 constexpr int kPollMs = 200;
 constexpr long kIdleSecondsMax = 60;
 constexpr size_t kBufferedBytesMax = 512u << 20;
+constexpr char kNoAnswerText[] = "rpc error: the agent has no answer from ";
 
 // A registration or a renewal may be repeated, unlike a conditional write or the creation of a session.
 bool IsRepeatable(const server::HttpRequest& request) {
@@ -40,6 +41,14 @@ server::HttpHeaders AnswerHeaders(CURL* curl) {
 }
 
 }  // namespace
+
+bool IsOutage(const server::HttpResponse& response) {
+  if (IsMembersFault(response) || response.status == 503) return true;
+  const std::string& text = response.body;
+  return response.status == 500 &&
+         (text.starts_with(kNoAnswerText) || text == server::consul::kUnknownAgentText ||
+          text == errors::kLeaderFailed().message() || text == errors::kNotStarted().message());
+}
 
 struct MemberLink::Exchange {
   bool Receive(std::string_view part) {
@@ -177,9 +186,8 @@ void MemberLink::Finish(std::unique_ptr<Exchange> exchange, CURLcode code) {
     absl::MutexLock lock(&mu_);
     if (local != nullptr && *local != '\0') local_address_ = local;
   } else {
-    response =
-        server::Text(500, absl::StrCat("rpc error: the agent has no answer from ",
-                                       options_.members[exchange->member].ToString(), ": ", curl_easy_strerror(code)));
+    response = server::Text(500, absl::StrCat(kNoAnswerText, options_.members[exchange->member].ToString(), ": ",
+                                              curl_easy_strerror(code)));
   }
   // Whatever keeps a member from renewing the node's lease, another may do better.
   const bool is_own = exchange->request.path.starts_with(server::consul::kAgentRoutes);

@@ -11,6 +11,9 @@
 
 namespace keel::ctl::agent {
 
+// Returns whether an answer of MemberLink only says that the cluster cannot serve this agent at present.
+bool IsOutage(const server::HttpResponse& response);
+
 // Sends requests to one member at a time in the node's name, and moves on to the next when that one fails. Thread-safe.
 class MemberLink {
  public:

@@ -32,7 +32,9 @@ Outcome RunConsulImport(Context& context, ConsulImportOptions options, const std
   } else {
     context.out << "Keys copied: " << report.keys << "\nInstances copied: " << report.instances << "\n";
     if (report.existing > 0)
-      context.out << "Kept as they were in Keel (--overwrite replaces them): " << report.existing << "\n";
+      context.out << "Kept as they were in Keel ("
+                  << (options.overwrites ? "an agent or their program has them now" : "--overwrite replaces them")
+                  << "): " << report.existing << "\n";
     if (report.locks > 0) context.out << "Keys that are locked in Consul, but free in Keel: " << report.locks << "\n";
     if (report.checks > 0)
       context.out << "Checks that keep their status and do not run until they are registered again: " << report.checks

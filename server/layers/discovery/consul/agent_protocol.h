@@ -3,7 +3,7 @@
 // What `keelctl agent` and the members agree on. The agent's own routes need the right to write its node:
 //   PUT join    registers the node. The body is that of catalog/register, with a TTL and the flag Restarts.
 //   PUT alive   renews the node's lease.
-//   GET state   is a blocking query for a consulpb::NodeState.
+//   GET state   is a blocking query for a consulpb::NodeState. With ?ids, it has only the ids and the health of all.
 //   PUT report  takes the consulpb::Report of a check that the agent has run.
 
 #include <optional>
@@ -19,6 +19,8 @@ inline constexpr char kNodeHeader[] = "X-Keel-Node";
 inline constexpr char kSecretHeader[] = "X-Keel-Agent";
 // A registration with this header comes from that file of the agent, and may have scripts.
 inline constexpr char kFileHeader[] = "X-Keel-File";
+// A registration with this header restores an earlier one. It lists the missing checks' ids in hex, between commas.
+inline constexpr char kRestoreHeader[] = "X-Keel-Restore";
 // This refusal makes an agent join again.
 inline constexpr char kUnknownAgentText[] = "the agent of this host is not registered as its node; see the agent's log";
 

@@ -21,6 +21,18 @@ std::string DigestOfSecret(const ApiCall& call) {
   return hash.Finish();
 }
 
+consulpb::Registration IdsAndHealthOf(const consulpb::Registration& instance) {
+  consulpb::Registration shown;
+  shown.set_id(instance.id());
+  for (const consulpb::Check& check : instance.checks()) {
+    consulpb::Check& brief = *shown.add_checks();
+    brief.set_id(check.id());
+    brief.set_health(check.health());
+    brief.set_remove_after_ms(check.remove_after_ms());
+  }
+  return shown;
+}
+
 }  // namespace
 
 void VerifyAgent(ApiCall& call, std::function<void()> then) {
@@ -85,7 +97,11 @@ absl::Status GetAgentState(ApiCall& call) {
     reading.ForEachKey(InstancePrefix(call.node), [&](const std::string& key) {
       const auto instance = IsLeaseKey(key) ? std::nullopt : reading.keys().Load<consulpb::Registration>(key);
       if (!instance.has_value()) return;
-      // The agent may have no right to the service, so it learns only of what has passed through it.
+      if (call.query.Has("ids")) {
+        reading.Reserve((*state.add_records() = IdsAndHealthOf(*instance)).ByteSizeLong());
+        return;
+      }
+      // The agent may have no right to the service, so it gets only the definitions that have passed through it.
       consulpb::Registration shown;
       for (const consulpb::Check& check : instance->checks()) {
         if (check.probe().runs_on_agent() || !check.file().empty()) *shown.add_checks() = check;

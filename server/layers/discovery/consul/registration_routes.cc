@@ -1,5 +1,7 @@
 // The routes that register and deregister instances and checks, and that feed TTL checks.
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/layers/discovery/checks/address_rule.h"
@@ -40,6 +42,26 @@ Registrant RegistrantOf(const ApiCall& call) {
   return {call.node, call.is_agent, call.is_agent ? HeaderOf(call.request, kFileHeader).substr(0, kFileBytesMax) : ""};
 }
 
+// A restored registration adds only what is missing. Its checks are critical, because their first status is out of
+// date.
+void NarrowIfRestored(const ApiCall& call, consulpb::Add* add) {
+  const std::string missing = HeaderOf(call.request, kRestoreHeader);
+  if (!call.is_agent || missing.empty()) return;
+  add->set_drops_other_checks(false);
+  add->set_replaces_twins(false);
+  auto& checks = *add->mutable_checks();
+  const auto is_unwanted = [&missing](const consulpb::Check& check) {
+    return !absl::StrContains(missing, absl::StrCat(",", absl::BytesToHexString(check.id()), ","));
+  };
+  checks.erase(std::remove_if(checks.begin(), checks.end(), is_unwanted), checks.end());
+  for (consulpb::Check& check : checks) check.set_health(consulpb::CRITICAL);
+}
+
+// A removal that names a caller needs the right to the service. An agent names none when it clears up after a file.
+void NameCaller(const ApiCall& call, consulpb::Request* request) {
+  if (request->has_remove() && RegistrantOf(call).file.empty()) request->mutable_remove()->set_caller(call.node);
+}
+
 absl::StatusOr<rest::Json> CatalogBody(const ApiCall& call, Body kind) {
   KEEL_ASSIGN_OR_RETURN(rest::Json body, ParseBody(call.request.body, kind));
   absl::Status error;
@@ -57,6 +79,7 @@ absl::Status RegisterService(ApiCall& call) {
   KEEL_ASSIGN_OR_RETURN(consulpb::Request request, ParseAgentService(body, RegistrantOf(call)));
   KEEL_ASSIGN_OR_RETURN(const bool replaces, call.Flag("replace-existing-checks"));
   request.mutable_add()->set_drops_other_checks(replaces);
+  NarrowIfRestored(call, request.mutable_add());
   KEEL_RETURN_IF_ERROR(CheckTargets(call, request.add(), request.add().registrations(0).address()));
   call.Change(request, HttpResponse());
   return absl::OkStatus();
@@ -66,7 +89,7 @@ absl::Status DeregisterService(ApiCall& call) {
   call.ReadThenChange({}, {}, [&call](rest::Reading& reading, consulpb::Request* request) -> absl::Status {
     KEEL_ASSIGN_OR_RETURN(const std::string node, NodeOfInstance(call, reading, call.subject));
     *request = Removal(node, call.subject, "");
-    request->mutable_remove()->set_caller(call.node);
+    NameCaller(call, request);
     return absl::OkStatus();
   });
   return absl::OkStatus();
@@ -81,6 +104,7 @@ absl::Status RegisterCheck(ApiCall& call) {
     request->mutable_add()->set_node(node);
     const auto owner = reading.keys().Load<consulpb::Registration>(RegistrationKey(node, id));
     if (owner.has_value()) KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kWrite, *owner)));
+    NarrowIfRestored(call, request->mutable_add());
     return CheckTargets(call, request->add(), owner.has_value() ? owner->address() : "");
   });
   return absl::OkStatus();
@@ -90,6 +114,7 @@ absl::Status DeregisterCheck(ApiCall& call) {
   KEEL_RETURN_IF_ERROR(RefuseBuiltInCheck(call.subject));
   call.ReadThenChange({}, {}, [&call](rest::Reading& reading, consulpb::Request* request) {
     *request = Removal(NodeOfCheck(call, reading, call.subject), "", call.subject);
+    NameCaller(call, request);
     return absl::OkStatus();
   });
   return absl::OkStatus();
@@ -124,6 +149,7 @@ absl::Status SetMaintenance(ApiCall& call) {
   call.ReadThenChange({}, {}, [&call, enables](rest::Reading& reading, consulpb::Request* request) -> absl::Status {
     const std::string node = NodeOfInstance(call, reading, call.subject).value_or(call.node);
     *request = MaintenanceRequest(node, call.subject, enables, call.query.First("reason"));
+    NameCaller(call, request);
     if (call.subject.empty() || reading.keys().Has(RegistrationKey(node, call.subject))) return absl::OkStatus();
     return absl::NotFoundError("No service registered with ID \"" + call.subject + "\"");
   });

@@ -27,6 +27,13 @@ std::string AddressBytes(const std::string& host) {
 
 Type TypeOfAddress(const std::string& address) { return address.size() == sizeof(in_addr) ? Type::kA : Type::kAaaa; }
 
+// Returns the bytes of `second_host` if the query asks for its IP version, and otherwise `first`.
+std::string AddressFor(Type asked, const std::string& first, const std::string& second_host) {
+  if (second_host.empty() || TypeOfAddress(first) == asked) return first;
+  const std::string second = AddressBytes(second_host);
+  return !second.empty() && TypeOfAddress(second) == asked ? second : first;
+}
+
 bool Asks(Type asked, Type type) { return asked == type || asked == Type::kAny; }
 
 bool IsConsuls(const Subject& subject) { return subject.zone.back() == "consul"; }
@@ -161,8 +168,9 @@ class Resolution {
         if (endpoints.emplace(instances[i]->host, srv.port).second) reply.answers.push_back(std::move(srv));
       } else if (srv.address.empty()) {
         alias = srv.target;
-      } else if (addresses.insert(srv.address).second) {
-        AddAddress(srv.address, type, &reply);
+      } else if (const std::string address = AddressFor(type, srv.address, instances[i]->second_host);
+                 addresses.insert(address).second) {
+        AddAddress(address, type, &reply);
       }
     }
     // A name has either addresses or one alias.
@@ -196,7 +204,7 @@ class Resolution {
       return reply;
     }
     if (const std::string address = AddressBytes(node->host); !address.empty()) {
-      AddAddress(address, type, &reply);
+      AddAddress(AddressFor(type, address, node->second_host), type, &reply);
     } else if (const Labels alias = HostLabels(node->host); !alias.empty() && type != Type::kTxt) {
       reply.answers.push_back({.type = Type::kCname, .target = alias});
       return reply;

@@ -38,6 +38,20 @@ bool PublishesSpelling(const consulpb::Registration& given, const std::optional<
   return context.authorize(NeedsOfPrefix(Access::kWrite, records::EndpointPrefix(given.service()))).ok();
 }
 
+// Returns what remains of a check when its instance registers again. An imported one goes if it stands for a part of
+// the instance's definition, or if it would pass for ever.
+std::optional<consulpb::Check> RemainingCheck(consulpb::Check check, const consulpb::Add& add) {
+  if (!check.is_imported()) return check;
+  const std::string own = "service:" + check.service_id();
+  const bool is_numbered = check.id().starts_with(own + ":") &&
+                           check.id().find_first_not_of("0123456789", own.size() + 1) == std::string::npos;
+  if (!add.replaces_twins() || check.id() == own || is_numbered || check.id() == "imported:" + check.service_id() ||
+      (check.kind() != consulpb::Check::TTL && check.health() != consulpb::CRITICAL))
+    return std::nullopt;
+  check.clear_is_imported();
+  return check;
+}
+
 absl::Status PutRegistration(consulpb::Registration given, const consulpb::Add& add, const CommandContext& context,
                              CatalogEditor* editor) {
   std::optional<consulpb::Registration>& record = editor->Edit(given.id());
@@ -55,7 +69,8 @@ absl::Status PutRegistration(consulpb::Registration given, const consulpb::Add& 
   }
   if (record.has_value() && !add.drops_other_checks()) {
     for (const consulpb::Check& check : record->checks()) {
-      if (!(has_new_rules && check.is_imported())) *given.add_checks() = check;
+      if (const auto kept = has_new_rules ? RemainingCheck(check, add) : std::optional(check))
+        *given.add_checks() = *kept;
     }
   }
   record = std::move(given);
@@ -66,8 +81,9 @@ absl::Status AddToNode(const consulpb::Add& add, const ChecksById& moved, const 
   CatalogEditor editor(context, add.node());
   ChecksById checks;
   for (const auto& [id, check] : moved) {
-    if (!add.drops_other_checks() && !check.is_imported() && !context.keys.Has(CheckOwnerKey(add.node(), id)))
-      checks[id] = check;
+    const std::optional<consulpb::Check> kept = RemainingCheck(check, add);
+    if (!add.drops_other_checks() && kept.has_value() && !context.keys.Has(CheckOwnerKey(add.node(), id)))
+      checks[id] = *kept;
   }
   for (consulpb::Check check : add.checks()) {
     if (check.id() == kSerfHealth && check.kind() != consulpb::Check::TTL &&
@@ -113,6 +129,13 @@ absl::StatusOr<CommandContext> ContextOfAgent(const consulpb::Report& report, Co
   return context;
 }
 
+// The right to an agent's node suffices to take an instance or a check off it, except through the agent's API.
+bool RemovesByNodeRight(const consulpb::Remove& remove, const CommandContext& context) {
+  return context.version >= kAgentRulesVersion && remove.caller().empty() && !remove.resumes() &&
+         !(remove.id().empty() && remove.check().empty()) && !ReadNode(context.keys, remove.node()).agent().empty() &&
+         context.authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + remove.node())).ok();
+}
+
 }  // namespace
 
 absl::Status AddToCatalog(consulpb::Add add, const CommandContext& context) {
@@ -140,7 +163,10 @@ absl::Status AddToCatalog(consulpb::Add add, const CommandContext& context) {
 
 absl::Status RemoveFromCatalog(const consulpb::Remove& remove, const CommandContext& context) {
   if (remove.merges_twin() && context.version >= kAgentRulesVersion) return MergeTwin(remove, context);
-  CatalogEditor editor(context, remove.node());
+  const auto allow = [](const Needs&) { return absl::OkStatus(); };
+  CommandContext trusted = context;
+  trusted.authorize = allow;
+  CatalogEditor editor(RemovesByNodeRight(remove, context) ? trusted : context, remove.node());
   if (remove.resumes() && context.version >= kBoundedRulesVersion) {
     editor.Resume();
     return editor.Save();

@@ -1,5 +1,6 @@
 #include "server/layers/discovery/services/catalog_reader.h"
 
+#include <nlohmann/json.hpp>
 #include <utility>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
@@ -19,6 +20,31 @@ constexpr size_t kRecordOverheadBytes = 256;
 constexpr size_t kTagOverheadBytes = 64;
 constexpr size_t kSpellingsKept = 4096;
 
+// A node's tagged address is a text, and an instance's is an object.
+std::string SecondHostOf(const consulpb::Registration& record, const std::string& host) {
+  const char* const tag = host.find(':') == std::string::npos ? "lan_ipv6" : "lan_ipv4";
+  if (record.tagged_addresses().find(tag) == std::string::npos) return "";
+  const auto tagged = nlohmann::json::parse(record.tagged_addresses(), nullptr, /*allow_exceptions=*/false);
+  if (!tagged.contains(tag)) return "";
+  const nlohmann::json& address = tagged[tag].contains("Address") ? tagged[tag]["Address"] : tagged[tag];
+  return address.is_string() ? address.get<std::string>() : "";
+}
+
+std::vector<std::pair<std::string, CatalogNode>> ReadCatalogNodes(Overlay& keys) {
+  std::vector<std::pair<std::string, CatalogNode>> nodes;
+  std::vector<std::pair<std::string, CatalogNode>> imported;
+  for (const std::string& name : keys.Below(consul::kNodePrefix)) {
+    if (consul::IsLeaseKey(name)) continue;
+    const consulpb::Registration stored = consul::ReadNode(keys, consul::Unescape(name));
+    CatalogNode node{absl::AsciiStrToLower(stored.node()), consul::HostOf(stored, stored)};
+    nodes.emplace_back(stored.node(), node);
+    node.name = absl::AsciiStrToLower(stored.imported_name());
+    if (!node.name.empty()) imported.emplace_back(stored.node(), node);
+  }
+  nodes.insert(nodes.end(), imported.begin(), imported.end());
+  return nodes;
+}
+
 // The catalog record merges tags and meta data, and has no weight of zero, so the registration counts.
 CatalogInstance WithRegistration(CatalogInstance instance, const consul::Listing& listing) {
   const consulpb::Registration& given = listing.instance;
@@ -29,6 +55,9 @@ CatalogInstance WithRegistration(CatalogInstance instance, const consul::Listing
   instance.is_registered = true;
   instance.tags.assign(given.tags().begin(), given.tags().end());
   if (given.address().empty()) instance.node = given.node();
+  instance.second_host = SecondHostOf(given, instance.host);
+  if (given.address().empty() && instance.second_host.empty())
+    instance.second_host = SecondHostOf(listing.node, instance.host);
   return instance;
 }
 
@@ -112,12 +141,7 @@ absl::StatusOr<std::optional<CatalogNode>> CatalogReader::Node(const Caller& cal
     Overlay keys(&view);
     if (const auto changed = view.UnchangedSince(consul::kNodePrefix, PrefixEnd(consul::kNodePrefix));
         changed != nodes_at_) {
-      nodes_.clear();
-      for (const std::string& name : keys.Below(consul::kNodePrefix)) {
-        if (consul::IsLeaseKey(name)) continue;
-        const consulpb::Registration stored = consul::ReadNode(keys, consul::Unescape(name));
-        nodes_[stored.node()] = {absl::AsciiStrToLower(stored.node()), consul::HostOf(stored, stored)};
-      }
+      nodes_ = ReadCatalogNodes(keys);
       KEEL_RETURN_IF_ERROR(keys.status());
       nodes_at_ = changed;
     }
@@ -126,6 +150,7 @@ absl::StatusOr<std::optional<CatalogNode>> CatalogReader::Node(const Caller& cal
       found = node;
       const consulpb::Registration stored = consul::ReadNode(keys, name);
       for (const consulpb::Pair& pair : stored.meta()) found->metadata.emplace_back(pair.name(), pair.value());
+      found->second_host = SecondHostOf(stored, node.host);
       break;
     }
     return keys.status();
@@ -193,7 +218,8 @@ absl::StatusOr<CatalogReader::Service> CatalogReader::Refreshed(Service old, Che
         const std::optional<consul::Listing> listing = consul::ReadListing(keys, std::string(key));
         if (listing.has_value() && !listing->instance.slot().empty()) instance = WithRegistration(*instance, *listing);
         read = keys.status();
-        record.bytes += kTagOverheadBytes * (instance->metadata.size() + instance->tags.size());
+        record.bytes +=
+            kTagOverheadBytes * (instance->metadata.size() + instance->tags.size()) + instance->second_host.size();
         record.instance = std::make_unique<CatalogInstance>(*std::move(instance));
       }
       fresh.bytes += record.bytes;

@@ -55,7 +55,8 @@ class CatalogReader {
   std::vector<CatalogInstance> servers_;
   std::map<std::string, std::vector<std::string>> spellings_;  // By service, at the revision `spelled_at_`.
   storage::Revision spelled_at_;
-  std::map<std::string, CatalogNode> nodes_;  // By stored name, since the revision `nodes_at_`.
+  // The nodes with their stored names, since the revision `nodes_at_`. Imported ones follow again as Consul named them.
+  std::vector<std::pair<std::string, CatalogNode>> nodes_;
   storage::Revision nodes_at_;
 };
 

@@ -26,13 +26,15 @@ struct CatalogInstance {
   std::vector<std::pair<std::string, std::string>> metadata;
   bool is_registered = false;  // It came through Consul's or Eureka's API, and has the following.
   std::vector<std::string> tags = {};
-  std::string node = {};  // It is empty if the instance has an address of its own.
+  std::string node = {};         // It is empty if the instance has an address of its own.
+  std::string second_host = {};  // The tagged address of the other IP version than that of `host`, if any.
 };
 
 struct CatalogNode {
   std::string name;  // In lower case.
   std::string host;
   std::vector<std::pair<std::string, std::string>> metadata = {};
+  std::string second_host = {};  // The tagged address of the other IP version than that of `host`, if any.
 };
 
 // Returns nullopt if the instance is failing or leaving, or if its address or its catalog value is malformed.
