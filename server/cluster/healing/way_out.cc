@@ -16,6 +16,9 @@ constexpr char kRestoreSection[] = "(docs/outage.md, step 4)";
 std::vector<std::string> Remedies(const Fellows& fellows, const std::vector<std::string>& absent) {
   std::vector<std::string> remedies;
   if (!absent.empty()) remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", ")));
+  // A member that has just joined has no list of the others yet.
+  if (std::ranges::all_of(fellows.all(), [](const joining::Standing* member) { return member->members().empty(); }))
+    remedies.emplace_back("bring back any other members");
   for (const joining::Standing* const member : fellows.all()) {
     if (member->state() == joining::Standing::MISSING) remedies.push_back("mount the state of " + member->name());
     if (member->log() == joining::Standing::MISSING) remedies.push_back("mount the log of " + member->name());

@@ -118,6 +118,13 @@ TEST_F(DecisionTest, AVoterThatTakesItselfForAnObserverMakesNoMajority) {
   EXPECT_EQ(Next(), kRecover);
 }
 
+TEST_F(DecisionTest, ANewMemberThatHearsNobodyAsksForTheOthersBeforeARestore) {
+  now_.own.clear_members();
+  now_.own.clear_membership_index();
+  now_.own.clear_recovery_token();
+  EXPECT_THAT(FindWayOut(now_.own, survey_, "").value_or(WayOut()).advice, ::testing::StartsWith("bring back any"));
+}
+
 TEST_F(DecisionTest, AnOldVolumeBesideARestoredClusterAdvisesNoRecovery) {
   for (const uint64_t id : {2, 3}) Answers(id).set_cluster_id(70);
   EXPECT_TRUE(FindWayOut(now_.own, survey_, "").has_value());
