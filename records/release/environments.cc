@@ -76,6 +76,17 @@ absl::Status KeepTargetFiles(const StoredConfig& target, const std::vector<std::
   return files.empty() ? absl::InvalidArgumentError("a release needs at least one file") : absl::OkStatus();
 }
 
+// Production may have schemas that the source lacks, and a copy must not take them away.
+void KeepTargetSchemas(const Files& schemas, Copy* copy) {
+  for (const auto& [name, text] : schemas) {
+    const auto [kept, is_added] = copy->contents.schemas.emplace(name, text);
+    if (kept->second != text) copy->warnings.push_back(absl::StrCat("the source's ", name, " replaces the target's"));
+    for (const auto& file : copy->contents.files) {
+      if (is_added && SchemaFor(file.first, copy->contents.schemas).has_value()) copy->unverified.insert(file);
+    }
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<Copy> ReadCopy(const Commit& commit, const StoredConfig& target, const CopyOrder& order) {
@@ -87,6 +98,7 @@ absl::StatusOr<Copy> ReadCopy(const Commit& commit, const StoredConfig& target, 
   KEEL_ASSIGN_OR_RETURN(
       Copy copy, order.number.has_value() ? CopyOfRelease(commit, source, *order.number) : CopyInForce(commit, source));
   KEEL_RETURN_IF_ERROR(KeepTargetFiles(target, order.kept, &copy));
+  KeepTargetSchemas(target.schemas.value_or(Files()), &copy);
   return copy;
 }
 

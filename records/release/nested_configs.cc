@@ -25,6 +25,21 @@ std::set<std::string> FoldersOf(const std::string& prefix, const Changes& files)
   return folders;
 }
 
+// The files of a configuration inside another would reach all of the outer one's instances at once.
+absl::Status CheckIsNotNested(const Commit& commit, const std::string& prefix) {
+  for (const std::string& outer : FoldersOf("", {{prefix, std::nullopt}})) {
+    if (outer == prefix || outer == "/") continue;
+    const auto found = commit({.ops = {records::Op::Get(HeadKey(outer)), records::Op::Get(PreviousKey(outer))}});
+    if (absl::IsPermissionDenied(found.status())) continue;  // The user's rights were made for the longer prefix.
+    KEEL_RETURN_IF_ERROR(found.status());
+    if (found->reads[0].empty() && found->reads[1].empty()) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat(prefix, " lies inside the configuration ", outer,
+                     "; nothing was done. Correct the prefix, or use keelctl with --force"));
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::Status CheckSparesNestedConfigs(const Commit& commit, const StoredConfig& stored, const Proposal& proposal) {
@@ -42,7 +57,7 @@ absl::Status CheckSparesNestedConfigs(const Commit& commit, const StoredConfig& 
         "the first release of ", stored.prefix, " would delete keys that no release has written, such as ",
         stored.prefix, change.first, "; nothing was done. Correct the prefix, or use keelctl with --force"));
   }
-  return absl::OkStatus();
+  return CheckIsNotNested(commit, stored.prefix);
 }
 
 absl::StatusOr<std::string> FindNestedConfig(const Commit& commit, const std::string& prefix, const Changes& files) {

@@ -68,6 +68,8 @@ absl::StatusOr<Proposal> Paced(const StoredConfig& stored, const Fleet& fleet, P
 
   if (proposal.is_rollback) rollout.goal = Rollout::Goal::kRollBack;
   if (proposal.selector.has_value() && !pace.is_automatic) rollout.goal = Rollout::Goal::kStage;
+  const bool is_untried = rollout.goal == Rollout::Goal::kRelease && !has_same_files && !pace.is_automatic;
+  rollout.terms.first_healthy_for = is_untried ? pace.trial : absl::ZeroDuration();
   records::StageSelector first = after.selector;
   records::StageSelector start{0, first.labels, stored.prefix};
   const bool widens = fleet.selector.labels == first.labels && fleet.selector.kept_percent == 0 &&

@@ -93,11 +93,31 @@ bool HasAccepted(const Fleet& fleet, const Instance& instance) {
   return instance.report.running == fleet.staged_id && !instance.report.changing;
 }
 
+// A rollback usually meets a fleet in trouble. It stops only if it fails a whole wave and serves nowhere, while all
+// other instances serve.
+std::string FaultOfRollback(const Rollout& rollout, const Fleet& fleet) {
+  std::string fault;
+  int64_t failed = 0;
+  for (const Instance& instance : fleet.instances) {
+    const records::ConfigReport& report = instance.report;
+    if (!instance.IsSelectedBy(fleet.selector)) {
+      if (!fleet.IsServing(instance)) return "";
+    } else if (report.refused == fleet.staged_id || (HasAccepted(fleet, instance) && !report.healthy)) {
+      ++failed;
+      fault =
+          absl::StrCat(report.instance, " fails with the earlier files, and --now would ignore that: ", report.reason);
+    } else if (HasAccepted(fleet, instance)) {
+      return "";
+    }
+  }
+  return failed >= fleet.WaveSize(rollout) && fleet.CountNames(fleet.selector) < fleet.CountNames() ? fault : "";
+}
+
 // Returns why the stage must be taken back, or an empty text.
 std::string FaultOf(const Rollout& rollout, const Fleet& fleet, const Observation& seen) {
   if (fleet.released_id != rollout.released_id || fleet.staged_id != rollout.staged_id)
     return "somebody has edited the keys meanwhile";
-  if (rollout.goal == Goal::kRollBack) return "";
+  if (rollout.goal == Goal::kRollBack) return FaultOfRollback(rollout, fleet);
   const std::string timeout = absl::FormatDuration(rollout.terms.timeout);
   for (const Instance& instance : fleet.instances) {
     if (!instance.IsSelectedBy(fleet.selector)) continue;
@@ -119,6 +139,7 @@ std::string FaultOf(const Rollout& rollout, const Fleet& fleet, const Observatio
 void Advance(const Fleet& fleet, const Observation& seen, RolloutStep* step) {
   const RolloutTerms& terms = step->rollout.terms;
   const bool is_late = seen.waited >= terms.timeout;
+  if (fleet.CountNames(fleet.selector) == 1 && seen.quiet < terms.first_healthy_for) return;
   for (const Instance& instance : fleet.instances) {
     if (instance.IsSelectedBy(fleet.selector)) {
       if (!HasAccepted(fleet, instance) || seen.quiet < terms.healthy_for) return;
@@ -131,7 +152,7 @@ void Advance(const Fleet& fleet, const Observation& seen, RolloutStep* step) {
   step->selector = wave.selector();
 }
 
-// A return or a rollback only spares the instances that serve. No report can stop it.
+// A return or a rollback only spares the instances that serve. It waits for no health.
 void Retreat(const Fleet& fleet, const Observation& seen, RolloutStep* step) {
   const bool returns = step->rollout.goal == Goal::kReturn;
   const bool is_late = seen.waited >= std::min(step->rollout.terms.timeout, kReturnPatienceMax);

@@ -20,6 +20,7 @@ std::string EncodeRollout(const Rollout& rollout) {
                                {"goal", kGoalNames.at(static_cast<size_t>(rollout.goal))},
                                {"wave_percent", rollout.terms.wave_percent},
                                {"healthy_for_ms", absl::ToInt64Milliseconds(rollout.terms.healthy_for)},
+                               {"first_healthy_for_ms", absl::ToInt64Milliseconds(rollout.terms.first_healthy_for)},
                                {"timeout_ms", absl::ToInt64Milliseconds(rollout.terms.timeout)},
                                {"first_percent", rollout.first_percent},
                                {"first_labels", rollout.first_labels},
@@ -39,8 +40,8 @@ std::optional<Rollout> DecodeRollout(std::string_view stored) {
   Rollout rollout;
   try {
     const nlohmann::json json = ParseJsonRecord(stored);
-    for (const char* const name :
-         {"healthy_for_ms", "timeout_ms", "request_bytes_max", "instances", "selected", "counted_at"}) {
+    for (const char* const name : {"healthy_for_ms", "first_healthy_for_ms", "timeout_ms", "request_bytes_max",
+                                   "instances", "selected", "counted_at"}) {
       if (!json.at(name).is_number_unsigned()) return std::nullopt;
     }
     const auto goal = std::find(kGoalNames.begin(), kGoalNames.end(), json.at("goal").get<std::string>());
@@ -48,6 +49,7 @@ std::optional<Rollout> DecodeRollout(std::string_view stored) {
     rollout.goal = static_cast<Rollout::Goal>(goal - kGoalNames.begin());
     json.at("wave_percent").get_to(rollout.terms.wave_percent);
     rollout.terms.healthy_for = absl::Milliseconds(json.at("healthy_for_ms").get<int64_t>());
+    rollout.terms.first_healthy_for = absl::Milliseconds(json.at("first_healthy_for_ms").get<int64_t>());
     rollout.terms.timeout = absl::Milliseconds(json.at("timeout_ms").get<int64_t>());
     json.at("first_percent").get_to(rollout.first_percent);
     json.at("first_labels").get_to(rollout.first_labels);

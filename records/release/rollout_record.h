@@ -21,6 +21,8 @@ struct RolloutTerms {
   double wave_percent = 25;                           // This share of the instances may be out of service at once.
   absl::Duration healthy_for = absl::ZeroDuration();  // Each wave must stay healthy for so long.
   absl::Duration timeout = absl::Minutes(5);          // Each wave must accept the files within this time.
+  absl::Duration first_healthy_for =
+      absl::ZeroDuration();  // The first instance must stay healthy for at least so long.
 };
 
 struct Rollout {
@@ -29,7 +31,7 @@ struct Rollout {
   enum class Goal : uint8_t {
     kRelease,
     kStage,     // The rollout ends with its first audience, and leaves the stage.
-    kRollBack,  // The files are released whatever the instances report.
+    kRollBack,  // The files are released unless they fail where the present ones serve.
     kReturn,    // The stage is taken back.
   };
 

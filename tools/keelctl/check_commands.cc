@@ -79,8 +79,8 @@ Outcome OnEmptyPrefix(Context& context, const CheckFlags& flags, const char* com
   if (!before.ok()) return Outcome::Of(before.status());
   if (before->count > 0) {
     return {kExitInvalidInput,
-            absl::StrCat("prefix \"", flags.prefix, "\" has keys. Delete with 'keelctl del --prefix ", flags.prefix,
-                         "' first, or give ", command, " another --prefix")};
+            absl::StrCat("prefix \"", flags.prefix, "\" has keys. Give ", command, " another --prefix. Only if an earlier check has left them all, ",
+                         "delete them with 'keelctl del --prefix ", flags.prefix, "'")};
   }
   Outcome outcome = body(**client, *workload);
   const Outcome cleaned = CleanUp(context, **client, flags);

@@ -42,6 +42,12 @@ class Files(ConfigCase):
         self.refused("keys that no release has written, such as /c/orders/1", "apply", "conf", "/c/")
         self.assertEqual(self.offer()["files"], {"orders/1": "data"})
 
+    def test_a_copy_must_meet_the_targets_schema(self):
+        self.apply({**workers(1), "schema.json": '{"properties": {"workers": {"minimum": 1}}}'})
+        self.prepare(workers(0))
+        self.server.do("config", "apply", "conf", "/test/")
+        self.refused("does not match", "copy", "/test/", "/c/")
+
     def test_production_gets_what_runs_in_test(self):
         self.apply({**workers(1), "db": "production"})
         self.prepare({**workers(2), "db": "test", "schema.json": '{"required": ["workers"]}'})

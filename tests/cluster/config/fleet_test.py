@@ -100,7 +100,7 @@ class FourInstances(FleetCase):
     def test_no_command_restarts_all_together(self):
         self.start_fleet(4, [self.server])
         with self.load(down_max=1):
-            self.assertRegex(self.apply({"app": "two"}), "(?s)in waves.*released 1 change to all instances")
+            self.assertRegex(self.apply({"app": "two"}, "--healthy-for=0"), "(?s)in waves.*released 1 change to all instances")
             self.assertIn("in waves", self.config("rollback"))
             self.await_all("one")
             self.apply({"app": "three"}, "--label=zone=0")
@@ -111,3 +111,16 @@ class FourInstances(FleetCase):
             self.assertRegex(self.config("abort"), "(?s)in waves.*removed the staged release")
             self.await_all("one")
         self.assertNotIn("in waves", self.apply({"app": "four"}, "--now"))
+
+    def test_a_late_fault_and_a_bad_rollback_harm_one_instance(self):
+        self.start_fleet(4, [self.server])
+        self.apply({"app": "two"}, "--now")
+        self.await_all("two")
+        pathlib.Path("bad-one").touch()
+        self.prepare({"app": "late"})
+        with self.load(down_max=1):
+            self.refused("fails with the earlier files", "rollback", "/c/")
+            self.await_all("two")
+            self.refused("the release was aborted", "apply", "conf", "/c/")
+            self.await_all("two")
+        self.assertEqual((self.loads("one"), self.loads("late")), (5, 1))

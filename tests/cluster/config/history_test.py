@@ -26,7 +26,8 @@ class History(ConfigCase):
         self.apply(workers(1))
         self.apply({f"{folder}/a": "" for folder in range(70)})
         self.prepare(workers(2))
-        self.server.do("config", "apply", "conf", "/c/team/web/")
+        self.refused("lies inside the configuration /c/;", "apply", "conf", "/c/team/web/")
+        self.server.do("config", "apply", "conf", "/c/team/web/", "--force")
         for words in ("apply", "conf", "/c/"), ("apply", "conf", "/c/team", "--dry-run"), ("rollback", "/c/", "--to=1"):
             self.refused("/c/team/web/ is a configuration of its own", *words)
         self.server.do("config", "apply", "conf", "/d/new/", "--percent=10")

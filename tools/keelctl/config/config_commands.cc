@@ -225,12 +225,12 @@ class ConfigCommand {
         return proposal;
       return absl::InvalidArgumentError("--now excludes --auto, --wave, --healthy-for and --timeout");
     }
-    if (!flags_.is_automatic && flags_.Has("--healthy-for"))
-      return absl::InvalidArgumentError("--healthy-for needs --auto");
     release::Pace pace{flags_.is_automatic, stored_.rollout.value_or(release::Rollout()).terms};
+    if (flags_.Has("--healthy-for")) pace.trial = absl::ZeroDuration();
+    const bool watches_waves = flags_.is_automatic || flags_.Has("--healthy-for");
     KEEL_ASSIGN_OR_RETURN(
         pace.terms.healthy_for,
-        DurationFlag("--healthy-for", flags_.is_automatic ? flags_.healthy_for : "0s", absl::ZeroDuration()));
+        DurationFlag("--healthy-for", watches_waves ? flags_.healthy_for : "0s", absl::ZeroDuration()));
     if (flags_.Has("--timeout")) {
       KEEL_ASSIGN_OR_RETURN(pace.terms.timeout, DurationFlag("--timeout", flags_.timeout, absl::Milliseconds(10)));
     }
@@ -349,7 +349,21 @@ class ConfigCommand {
                                   : absl::AbortedError("somebody else has changed the stage, which stays");
     context_.out << "released " << CountText(changes, "change") << " to all instances at revision " << entry->revision
                  << "\n";
-    return absl::OkStatus();
+    return goal == Goal::kRollBack ? CheckNoneHasRefused() : absl::OkStatus();
+  }
+
+  // A rollback passes over the instances that fail.
+  absl::Status CheckNoneHasRefused() {
+    KEEL_ASSIGN_OR_RETURN(const auto instances, release::ReadInstances(commit_, stored_.prefix));
+    absl::Status status;
+    for (const release::Standing& each : release::StandingsOf(stored_, instances)) {
+      if (each.state == "unhealthy")
+        context_.err << "warning: " << each.instance << " is unhealthy: " << each.detail << "\n";
+      if (each.state == "refused")
+        status.Update(absl::AbortedError(
+            absl::StrCat("the keys are rolled back, but ", each.instance, " refused ", each.detail)));
+    }
+    return status;
   }
 
   absl::StatusOr<release::Entry> EntryUnlessAborted(int64_t number) const {
@@ -408,13 +422,16 @@ void AddConfigCommands(CLI::App& app, Context& context, Outcome& outcome) {
                       "go through all instances in waves, even if none says that it restarts");
   }
   for (CLI::App* command : {apply, copy, promote})
-    command->add_option("--healthy-for", flags->healthy_for, "with --auto: how long each wave must stay healthy")
+    command
+        ->add_option("--healthy-for", flags->healthy_for,
+                     "how long each wave must stay healthy; the default is for --auto")
         ->capture_default_str();
   for (CLI::App* command : {apply, copy}) {
     command->add_option("--percent", flags->percent, "stage the release for this share of the instances");
     command->add_option("--label", flags->labels, "stage it for the instances with this NAME=VALUE; may be repeated");
-    command->add_option("--if-revision", flags->if_revision, "refuse if the keys have changed since this revision");
   }
+  for (CLI::App* command : {apply, copy, rollback})
+    command->add_option("--if-revision", flags->if_revision, "refuse if the keys have changed since this revision");
   apply->add_option("--include", flags->directory.included,
                     "pattern of hidden files to release, such as .env; may be repeated");
   apply->add_option("--unchecked", flags->directory.unchecked,
