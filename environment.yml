@@ -7,7 +7,6 @@ dependencies:
   - ccache
   - cmake
   - gxx
-  - mold
   - ninja
   - pkg-config
   # The client library needs these.

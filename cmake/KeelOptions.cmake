@@ -45,7 +45,13 @@ if(PROJECT_IS_TOP_LEVEL)
 
   find_program(KEEL_MOLD mold)
   if(KEEL_MOLD)
+    include(CheckLinkerFlag)
+    check_linker_flag(CXX -fuse-ld=mold KEEL_MOLD_WORKS)  # mold 2.40 cannot read a linker script of GCC 16.
+  endif()
+  if(KEEL_MOLD AND KEEL_MOLD_WORKS)
     add_link_options(-fuse-ld=mold)
+  else()
+    set(KEEL_MOLD OFF)
   endif()
 endif()
 

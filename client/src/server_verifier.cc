@@ -1,9 +1,12 @@
 #include "client/src/server_verifier.h"
 
+#include <optional>
 #include <string>
 #include <utility>
 #include "absl/strings/str_cat.h"
+#include "base/system_authorities.h"
 #include "base/url.h"
+#include "certificate/pair_files.h"
 #include "certificate/trust.h"
 
 namespace keel::client {
@@ -25,7 +28,12 @@ bool IsForTarget(X509* certificate, std::string host) {
 
 class ServerVerifier final : public grpc::experimental::ExternalCertificateVerifier {
  public:
-  explicit ServerVerifier(std::vector<OpenSslPtr<X509>> authorities) : trust_(std::move(authorities)) {}
+  explicit ServerVerifier(std::vector<OpenSslPtr<X509>> authorities) : trust_(std::move(authorities)) {
+    const char* const file = SystemAuthorities::PathIn("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH");
+    if (file == nullptr || !trust_.authorities().empty()) return;
+    auto named = ParseCertificates(ReadPemFile(file).value_or(""));
+    if (named.ok()) grpc_trust_.emplace(*std::move(named));
+  }
 
   bool Verify(VerificationRequest* request, std::function<void(grpc::Status)>, grpc::Status* result) override {
     const grpc::string_ref chain = request->peer_cert_full_chain();
@@ -44,7 +52,9 @@ class ServerVerifier final : public grpc::experimental::ExternalCertificateVerif
     std::vector<X509*> presented;
     for (const OpenSslPtr<X509>& each : *chain) presented.push_back(each.get());
     const TrustStore::Verdict verdict = trust_.Verify(presented, TlsSide::kServer);
-    switch (verdict.error) {
+    const bool grpc_trusts =
+        !verdict.ok() && grpc_trust_.has_value() && grpc_trust_->Verify(presented, TlsSide::kServer).ok();
+    switch (grpc_trusts ? X509_V_OK : verdict.error) {
       case X509_V_OK:
         return IsForTarget(presented[0], target) ? "" : "is for another name";
       case X509_V_ERR_CERT_HAS_EXPIRED:
@@ -56,6 +66,7 @@ class ServerVerifier final : public grpc::experimental::ExternalCertificateVerif
   }
 
   const TrustStore trust_;
+  std::optional<TrustStore> grpc_trust_;  // What gRPC's own variable names counts among the system's authorities.
 };
 
 }  // namespace

@@ -92,8 +92,7 @@ std::shared_ptr<grpc::ChannelCredentials> MakeCredentials(grpc::SslCredentialsOp
     identity.push_back({pem.pem_private_key, pem.pem_cert_chain});
   }
   const SystemAuthorities named;
-  const bool grpc_finds_authorities = (named.file == nullptr && named.directory == nullptr) ||
-                                      SystemAuthorities::PathIn("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH") != nullptr;
+  const bool grpc_finds_authorities = named.file == nullptr && named.directory == nullptr;
   if (!skip_verify && pem.pem_root_certs.empty() && grpc_finds_authorities) return grpc::SslCredentials(pem);
 
   grpc::experimental::TlsChannelCredentialsOptions options;

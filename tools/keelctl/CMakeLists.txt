@@ -2,7 +2,7 @@
 file(GLOB_RECURSE parsers CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_command.cc *_commands.cc *_flags.cc)
 list(APPEND parsers cli.cc command_line.cc completion.cc help_page.cc access/permission_text.cc suggestion.cc txn_script.cc)
 set(rooms keel_proto keel_certificate keel_server_member keel_storage_export CURL::libcurl OpenSSL::SSL keel_document
-          ZLIB::ZLIB snappy)
+          Iconv::Iconv ZLIB::ZLIB snappy)
 set(groups access backup cluster config context import locks migrate namespaces service undo)
 keel_room(keel_ctl UNITY DIRS . ${groups} EXCEPT ${parsers} PUBLIC keel_base keel_client keel_checkup keel_release PRIVATE ${rooms})
 add_library(keel_ctl_parsers OBJECT ${parsers})

@@ -102,6 +102,9 @@ absl::StatusOr<Client*> Context::client() {
 }
 
 void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
+  // Newer versions of CLI11 refuse an argument "key" beside a flag --key, unless neither can be in a settings file.
+  app.option_defaults()->configurable(false);
+  for (CLI::Option* option : app.get_options()) option->configurable(false);
   AddKvCommands(app, context, outcome);
   AddTxnCommand(app, context, outcome);
   AddWatchCommand(app, context, outcome);

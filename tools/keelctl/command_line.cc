@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/string_view.h"
+#include "tools/keelctl/own_options.h"
 
 namespace keel::ctl {
 namespace {
@@ -28,7 +29,7 @@ size_t GenerationOf(const CLI::App* command) {
 }
 
 void KeepWordsAsTyped(CLI::App& app) {
-  for (CLI::Option* option : app.get_options()) {
+  for (CLI::Option* option : OwnOptions(app)) {
     if (!option->get_allow_extra_args()) continue;
     option->allow_extra_args(false);
     if (!option->get_positional()) continue;
@@ -74,7 +75,7 @@ const CLI::App* FindCommand(const CLI::App& parent, const std::string& word) {
 const CLI::Option* FindOption(const CLI::App& command, const std::string& word) {
   const std::string name = word.substr(0, word.find('='));
   for (const CLI::App* app = &command; app != nullptr; app = app->get_parent()) {
-    for (const CLI::Option* option : app->get_options()) {
+    for (const CLI::Option* option : OwnOptions(*app)) {
       if (absl::StartsWith(name, "--")) {
         if (option->check_lname(name.substr(2))) return option;
       } else if (name.size() >= 2 && name[0] == '-' && option->check_sname(name.substr(1, 1))) {

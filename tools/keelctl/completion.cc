@@ -7,6 +7,7 @@
 #include "absl/strings/str_replace.h"
 #include "base/string_view.h"
 #include "tools/keelctl/command_line.h"
+#include "tools/keelctl/own_options.h"
 
 namespace keel::ctl {
 namespace {
@@ -39,7 +40,7 @@ std::vector<Candidate> ValuesOf(const CLI::Option& option, const std::string& be
 
 void AppendFlags(const CLI::App& command, std::vector<Candidate>* found) {
   for (const CLI::App* app = &command; app != nullptr; app = app->get_parent()) {
-    for (const CLI::Option* option : app->get_options()) {
+    for (const CLI::Option* option : OwnOptions(*app)) {
       for (const std::string& name : option->get_lnames()) {
         found->push_back({absl::StrCat("--", name), option->get_description()});
       }

@@ -12,6 +12,7 @@
 #include "base/version.h"
 #include "tools/keelctl/command_line.h"
 #include "tools/keelctl/examples.h"
+#include "tools/keelctl/own_options.h"
 
 namespace keel::ctl {
 namespace {
@@ -24,11 +25,15 @@ std::string Upper(const CLI::Option& option) {
 
 // The flags of a command, in the order they were added; its positional arguments are not among them.
 std::vector<const CLI::Option*> FlagsOf(const CLI::App& command) {
-  return command.get_options([](const CLI::Option* option) { return !IsPositional(*option); });
+  std::vector<const CLI::Option*> options = OwnOptions(command);
+  std::erase_if(options, [](const CLI::Option* option) { return IsPositional(*option); });
+  return options;
 }
 
 std::vector<const CLI::Option*> ArgumentsOf(const CLI::App& command) {
-  return command.get_options([](const CLI::Option* option) { return IsPositional(*option); });
+  std::vector<const CLI::Option*> options = OwnOptions(command);
+  std::erase_if(options, [](const CLI::Option* option) { return !IsPositional(*option); });
+  return options;
 }
 
 std::string Default(const CLI::Option& option) {

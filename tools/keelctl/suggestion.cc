@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/did_you_mean.h"
 #include "tools/keelctl/command_line.h"
+#include "tools/keelctl/own_options.h"
 
 namespace keel::ctl {
 namespace {
@@ -47,7 +48,7 @@ std::string SuggestCommand(const CLI::App& parent, const std::string& word) {
 std::string SuggestFlag(const CLI::App& command, const std::string& flag) {
   Words names = {"help"};
   for (const CLI::App* app = &command; app != nullptr; app = app->get_parent()) {
-    for (const CLI::Option* option : app->get_options()) {
+    for (const CLI::Option* option : OwnOptions(*app)) {
       names.insert(names.end(), option->get_lnames().begin(), option->get_lnames().end());
     }
   }

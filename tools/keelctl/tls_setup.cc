@@ -30,6 +30,8 @@ void SetPem(CURL* curl, CURLoption option, std::string pem) {
 void SetUpOpenSsl() {
   // Disables OpenSSL's cleanup at exit, because gRPC's threads may still be connecting then.
   OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
+  // Since 3.2, OpenSSL calls the hook below before the connection is initialised, and using it there crashes.
+  if (OpenSSL_version_num() >= 0x30200000) return;
   // Makes each new connection offer more curves. gRPC offers only P-256 and has no option for others, which under TLS
   // 1.2 rules out every server whose key is on another curve.
   const auto offer_curves = [](void* ssl, void*, CRYPTO_EX_DATA*, int, long, void*) {

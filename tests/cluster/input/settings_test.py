@@ -2,7 +2,20 @@
 
 import os
 
-from harness import AUTHORITY, KEELCTL, LOOPBACK, Case, Server, certify, must, read, run, serving, start_cluster, write
+from harness import (
+    AUTHORITY,
+    KEELCTL,
+    LOOPBACK,
+    Case,
+    Server,
+    certify,
+    must,
+    read,
+    run,
+    serving,
+    start_cluster,
+    write,
+)
 
 RETIRED = "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA,TLS_RSA_WITH_RC4_128_SHA"
 
@@ -19,6 +32,8 @@ class Tls(Case):
         os.mkdir("trusted")
         write("trusted/ca.crt", read("ca.crt"))
         must("openssl", "rehash", "trusted")
+        for own, grpcs in ("ca.crt", "other.crt"), ("other.crt", "ca.crt"):
+            server.do("get", "a", env={"SSL_CERT_FILE": own, "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": grpcs})
         for words in ("get", "a"), ("endpoint", "health", "--http"):
             server.do(*words, env={"SSL_CERT_FILE": "ca.crt"})
             server.do(*words, env={"SSL_CERT_DIR": "trusted"})
@@ -42,7 +57,7 @@ class Tls(Case):
         must("openssl", "ca", "-config", "ca.cnf", "-cert", "mid.crt", "-keyfile", "mid.key", "-gencrl", "-crldays", "1", "-out", "crl")
         server = self.started(*serving("server"), "--client-crl-file=crl", scheme="https")
         for issuer, number, status in ("mid", "7F", 0), ("mid", "7E", 200), ("sibling", "7F", 200), ("ca", "7F", 200), ("ca", long, 0):
-            certify("x", LOOPBACK, by=issuer)
+            certify("x", LOOPBACK, "authorityKeyIdentifier=none", by="x")
             signed = must("openssl", "x509", "-in", "x.crt", "-CA", f"{issuer}.crt", "-CAkey", f"{issuer}.key", "-set_serial", "0x" + number)
             write("x.crt", signed.decode() + read(f"{issuer}.crt"))
             self.assertEqual(server.get("/version", certificate="x")[0], status, (issuer, number))
@@ -72,7 +87,7 @@ class Spellings(Case):
         self.assertIn("TTL(120s)", server.do("lease", "grant", "2m"))
         for text in "20", "20s":
             server.do("lock", "job", *(f"--{flag}={text}" for flag in ("ttl", "timeout", "grace", "dial-timeout")), "--", "true")
-        for words in "lease grant 1500ms", "lock job --timeout=1m5 true", "namespace create team --history=24":
+        for words in "lease grant 1500ms", "lock job --timeout=1m5 true", "namespace set /team/ --history=24":
             self.assertRegex(server.ctl(*words.split()).text, "whole number|duration")
 
     def test_a_tree_in_the_past_and_for_the_user_of_a_prefix(self):

@@ -13,6 +13,7 @@
 #include "tools/keelctl/config/config_text.h"
 #include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/labels.h"
+#include "tools/keelctl/own_options.h"
 
 namespace keel::ctl {
 namespace {
@@ -40,7 +41,7 @@ absl::StatusOr<int> ParseReloadSignal(const std::string& text) {
 
 absl::StatusOr<ConfigAgentOptions> AgentOptionsOf(const ConfigRunFlags& flags) {
   // `--validate "$UNSET"` must not pass for a check.
-  for (const CLI::Option* option : flags.command->get_options()) {
+  for (const CLI::Option* option : OwnOptions(*flags.command)) {
     if (option->nonpositional() && std::ranges::count(option->results(), "") > 0)
       return absl::InvalidArgumentError(option->get_name() + " is empty");
   }

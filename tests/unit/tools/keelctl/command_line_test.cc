@@ -9,6 +9,7 @@
 #include "tests/unit/tools/keelctl/command_tree.h"
 #include "tools/keelctl/examples.h"
 #include "tools/keelctl/help_page.h"
+#include "tools/keelctl/own_options.h"
 #include "tools/keelctl/txn_script.h"
 
 namespace keel::ctl {
@@ -92,13 +93,13 @@ TEST(CommandLineTest, EveryArgumentAndValueOfEveryCommandArrivesAsTyped) {
     Visit(tree.app, [&](const CLI::App& command) {
       if (!CommandsOf(command).empty()) return;
       Words args = absl::StrSplit(CommandPath(command).substr(tree.app.get_name().size() + 1), ' ');
-      for (const CLI::Option* option : command.get_options()) {
+      for (const CLI::Option* option : OwnOptions(command)) {
         if (option->get_items_expected_max() == 0) continue;
         if (!option->get_positional()) args.push_back(absl::StrCat("--", option->get_lnames().front()));
         args.push_back(takes_word(option) ? word : "1");
       }
       Parse(tree, args);
-      for (const CLI::Option* option : command.get_options()) {
+      for (const CLI::Option* option : OwnOptions(command)) {
         if (option->get_items_expected_max() == 0 || !takes_word(option)) continue;
         EXPECT_THAT(option->results(), ElementsAre(word)) << option->get_name() << " of " << CommandPath(command);
       }
@@ -139,7 +140,7 @@ TEST(HelpPageTest, EveryCommandHasAnExampleThatItsParserWouldTake) {
     ++commands;
     EXPECT_THAT(std::string(ExamplesOf(path)), HasSubstr(path + (command.get_parent() == nullptr ? " " : "")));
     EXPECT_FALSE(command.get_group().empty());
-    for (const CLI::Option* option : command.get_options()) {
+    for (const CLI::Option* option : OwnOptions(command)) {
       EXPECT_NE(option->get_description(), "") << option->get_name();
     }
     // Flags in the examples are flags of the command.
