@@ -143,11 +143,11 @@ class AgentTest(DiscoveryCase):
         agent.put("agent/reload")
         agent.register("dead")
         member.kill()
-        agent.register("brief")
-        agent.register("api", Checks=[{"CheckID": name, "TTL": "1h", "Status": "passing"} for name in ("kept", "dropped")])
-        agent.put("agent/check/register", {"Name": "ready", "ServiceID": "api", "TTL": "1h"})
-        for path in "service/deregister/dead", "service/deregister/brief", "check/deregister/dropped", "service/maintenance/api?enable=true":
-            agent.put("agent/" + path)
+        checks = [{"CheckID": name, "TTL": "1h", "Status": "passing"} for name in ("kept", "dropped")]
+        removals = "service/deregister/dead", "service/deregister/brief", "check/deregister/dropped", "service/maintenance/api?enable=true"
+        for path, body in [("service/register", {"Name": "brief"}), ("service/register", {"Name": "api", "Checks": checks}),
+                           ("check/register", {"Name": "ready", "ServiceID": "api", "TTL": "1h"}), *((each, None) for each in removals)]:
+            self.assertEqual(agent.ask("PUT", "agent/" + path, body).status, 500)
         self.assertEqual(agent.ask("PUT", "agent/service/register", {"Port": 1}).status, 500)
         member.up()
 

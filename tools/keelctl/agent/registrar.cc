@@ -54,13 +54,16 @@ void Registrar::ForgetFilesExcept(const std::set<std::string>& kept) {
 
 void Registrar::Defer(const server::HttpResponse& failure) {
   std::vector<std::pair<server::HttpDone, server::HttpResponse>> answers;
+  // The change is only in memory, so it must not be reported as done.
+  const server::HttpResponse deferred =
+      server::Text(500, absl::StrCat("the agent will send this once a member serves it: ", failure.body));
   {
     absl::MutexLock lock(&mu_);
     for (auto next = waiting_.begin(); next != waiting_.end();) {
       const auto each = next++;
       if (each->done == nullptr) continue;
       const HostChange& change = each->change;
-      answers.emplace_back(std::exchange(each->done, nullptr), change.file.empty() ? server::HttpResponse() : failure);
+      answers.emplace_back(std::exchange(each->done, nullptr), change.file.empty() ? deferred : failure);
       // A program that repeats its registration must not fill the queue.
       const auto last = std::find_if(std::make_reverse_iterator(each), waiting_.rend(),
                                      [&change](const Waiting& other) { return Interferes(change, other.change); });
@@ -87,7 +90,7 @@ bool Registrar::SendFirst() {
   server::HttpDone done = std::exchange(first->done, nullptr);
   if (done == nullptr && answer.status != 200) {
     if (answer.status >= 429 && ++first->failures < kChangeFailuresMax) return false;
-    say_(absl::StrCat(what, " was accepted during an outage, but is refused now: ", answer.body.substr(0, 500)));
+    say_(absl::StrCat(what, " has waited through an outage, and is refused now: ", answer.body.substr(0, 500)));
   }
   {
     absl::MutexLock lock(&mu_);

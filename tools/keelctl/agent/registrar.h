@@ -12,7 +12,7 @@ class Registrar {
  public:
   Registrar(MemberLink* link, Say say) : link_(*link), say_(std::move(say)) { job_.Start(); }
 
-  // Calls `done` with a member's answer. If there is none, a change that is not from a file gets 200, and waits.
+  // Calls `done` with a member's answer. If there is none, a change that is not from a file gets 500, but waits.
   void Submit(HostChange change, server::HttpDone done);
   // Does the same, and blocks.
   server::HttpResponse Ask(HostChange change);
@@ -22,7 +22,7 @@ class Registrar {
  private:
   struct Waiting {
     HostChange change;
-    server::HttpDone done;  // It is null once the caller has got 200.
+    server::HttpDone done;  // It is null once the caller has its answer.
     int failures = 0;
   };
 
