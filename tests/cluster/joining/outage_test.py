@@ -249,7 +249,7 @@ class ConsentTest(OutageCase):
         lose(a)
         self.launch(a)
         self.assertTrue(self.has(a))
-        self.says(a, "the archive holds several clusters")
+        self.assertIn("the archive holds several clusters", a.log())
 
     def test_the_archive_is_weighed_and_later_writes_outlive_a_recovery(self):
         a, b, c = self.launch(*self.members(3, *QUICK, "--recover-file=token", "--archive-dir=archive", "--archive-interval=100ms"))

@@ -1,6 +1,7 @@
 #include "server/layers/discovery/dns/message.h"
 
 #include <arpa/nameser.h>
+#undef DELETE  // This macro of that header would break the sources that are compiled together with this one.
 
 #include <algorithm>
 #include <map>
