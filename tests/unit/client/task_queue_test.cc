@@ -175,8 +175,8 @@ TEST(TaskQueueTest, AfterTheWriteThatFillsTheServerATaskMayHaveBeenEnded) {
   }
   EXPECT_EQ(task->GiveBack(Soon()).code(), absl::StatusCode::kResourceExhausted);
   EXPECT_FALSE(task->held());
-  // As if that had been the one.
-  ASSERT_TRUE(client->kv().Commit(Txn().Then(Delete("tasks/owner/" + *id), Delete("tasks/doing/" + *id))).ok());
+  // These are the changes of a Complete() that was executed despite such an answer.
+  ASSERT_TRUE(client->kv().Commit(Txn().Then(Delete("tasks/owner/" + *id), Delete("tasks/doing/" + *id), Delete("tasks/attempts/" + *id))).ok());
   // An operator takes the other task away, and its next worker completes it.
   EXPECT_EQ(deposed->GiveBack(Soon()).code(), absl::StatusCode::kResourceExhausted);
   for (const char* folder : {"tasks/owner/", "tasks/doing/"}) ASSERT_TRUE(client->kv().Delete(folder + deposed->id()).ok());
