@@ -266,7 +266,9 @@ void WatchHubImpl::Block(Watcher* watcher) {
 bool WatchHubImpl::Deliver(Watcher* watcher, EventBatch&& batch) {
   const auto events = static_cast<int64_t>(batch.events);
   batch.due = watcher->due;
-  if (!watcher->stream->queue().Push(std::move(batch), &watcher->place, options_.history_bytes_max / streams_.size())) {
+  // The catch-up job has already cut its batches to the memory that is left.
+  const size_t share = watcher->state == Watcher::State::kSynced ? options_.history_bytes_max / streams_.size() : 0;
+  if (!watcher->stream->queue().Push(std::move(batch), &watcher->place, share)) {
     Block(watcher);
     return false;
   }
