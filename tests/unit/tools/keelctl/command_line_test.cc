@@ -82,13 +82,15 @@ void Parse(CommandTree& tree, const Words& args) {
 
 TEST(CommandLineTest, EveryArgumentAndValueOfEveryCommandArrivesAsTyped) {
   const auto is_text = [](const CLI::Option* option) {
-    return !absl::StrContains(option->get_type_name(), "INT") && !absl::StrContains(option->get_type_name(), "FLOAT");
+    const bool counts_seconds = option->get_name() == "--ttl";
+    return !counts_seconds && !absl::StrContains(option->get_type_name(), "INT") && !absl::StrContains(option->get_type_name(), "FLOAT");
   };
   CommandTree tree;
   for (const std::string word : {"[0-9]", "[]", "[[a]", "{}", "++", "%%", "", "- a", "a=b="}) {
-    // An empty key flag is refused, because an unset variable must not switch encryption off.
+    // An unset variable must neither switch encryption off nor stand for any session, so these flags must not be empty.
     const auto takes_word = [&](const CLI::Option* option) {
-      return is_text(option) && !(word.empty() && option->get_name().starts_with("--encryption-key-"));
+      const std::string name = option->get_name();
+      return is_text(option) && !(word.empty() && (name.starts_with("--encryption-key-") || name == "--session"));
     };
     Visit(tree.app, [&](const CLI::App& command) {
       if (!CommandsOf(command).empty()) return;
