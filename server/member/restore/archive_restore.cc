@@ -55,7 +55,7 @@ struct DeleteSearch {
 };
 
 // A subtree is deleted node by node, so its deletion may begin in an earlier stretch than the one in which it ends.
-// Replays more and more stretches together, until that adds no node.
+// This replays more and more stretches together, until one that changes the selection adds no deleted node.
 absl::StatusOr<objects::Deletion> ExtendBackwards(const objects::Selection& selection, DeletionKind kind,
                                                   const Sighting& end, ReplayOptions replay,
                                                   archive::Planner* planner) {
@@ -67,7 +67,7 @@ absl::StatusOr<objects::Deletion> ExtendBackwards(const objects::Selection& sele
     objects::DeletionFinder finder(selection);
     bool adds_changes = false;
     replay.on_change = [&](int64_t revision, std::string_view key, bool is_delete) {
-      adds_changes = true;
+      adds_changes |= selection.Contains(key);
       finder.Note(revision, key, is_delete);
     };
     for (const archive::Plan& stretch : stretches) {
