@@ -20,7 +20,7 @@ struct MaskedTemplate {
   bool has_directives = false;  // Conditions, loops or inclusions decide which lines the result has.
 };
 // Removes the directives of Go, Jinja and ERB templates, and replaces their expressions and each ${NAME} by a number.
-// Of the branches of a condition it keeps the first.
+// The result keeps only the first branch of each conditional directive.
 MaskedTemplate MaskTemplate(const std::string& text);
 
 // Returns the values that a scalar such as "${PORT:8080}" may have by its default. The list is empty if there is no

@@ -19,7 +19,7 @@ namespace {
 using consulpb::Check;
 using consulpb::Registration;
 
-// Of two twins, the one that a program still looks after ranks higher.
+// Twins are two registrations of one instance. The twin that a program still looks after ranks higher.
 auto RankOfTwin(const Registration& instance) {
   bool is_checked = false;
   bool is_alive = true;

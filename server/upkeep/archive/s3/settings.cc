@@ -232,7 +232,7 @@ Fields ParseSection(std::string_view text, const std::string& section) {
     if (line.front() == '[') {
       const std::string name = SectionName(line);
       is_inside = name == section || (name == "default" && section == "profile default");
-      // Of the two spellings of the default profile, the later one replaces the earlier.
+      // The sections [default] and [profile default] name one profile, and the later one replaces the earlier.
       if (is_inside && fields[""] != name) fields = {{"", name}};
       parent.clear();
       continue;
