@@ -175,22 +175,26 @@ class StartRules {
 
   Verdict Removed() const {
     if (!own_.is_outside() && IsLastResort()) return std::nullopt;
-    const bool is_told = FindAnswer([this](const Standing& other) {
-                           const bool is_own = own_.founding_id() == 0 || other.founding_id() == own_.founding_id();
-                           return other.caller_is_removed() && is_own;
-                         }) != nullptr;
+    const bool is_replaced =
+        !AwaitsAdmission(own_) && FindAnswer([this](const Standing& other) { return Replaces(other); }) != nullptr;
+    const auto tells = [&](const Standing& other) {
+      const bool is_own = other.founding_id() == own_.founding_id() || (own_.founding_id() == 0 && !is_replaced);
+      return other.caller_is_removed() && is_own;
+    };
+    const bool is_told = FindAnswer(tells) != nullptr;
+    // Without a founding id the answer may be that of a forced member, so Superseded() weighs it.
     if (!flags_.joins)
       return now_.is_removed || (is_told && own_.founding_id() != 0) ? Verdict(Decision{kRetire}) : std::nullopt;
     if (now_.is_removed || is_told || now_.record.leaves()) return JoinAnew("the member has been removed");
     if (IsForgotten()) return JoinAnew("the cluster has lost the entry that added this member");
-    if (own_.waits() || own_.founding_id() != 0 || own_.last_index() != 0 || now_.waited < kTimeoutsForAdmission)
+    if (own_.waits() || !AwaitsAdmission(own_) || own_.last_index() != 0 || now_.waited < kTimeoutsForAdmission)
       return std::nullopt;
     Decision decision = JoinAnew("the cluster has not admitted the new data directory");
     return decision.step == kLeave ? Verdict(std::move(decision)) : std::nullopt;
   }
   // Returns true if a later leader would know this member, had an accepted loss not taken its admission.
   bool IsForgotten() const {
-    if (own_.founding_id() == 0 || !HasWaited()) return false;
+    if (AwaitsAdmission(own_) || !HasWaited()) return false;
     return FindAnswer([this](const Standing& other) {
              const bool has_applied = other.applied_index() == other.last_index() ||
                                       (HasState(own_) && other.applied_index() >= own_.last_index());
@@ -202,7 +206,7 @@ class StartRules {
 
   Verdict Superseded() const {
     // The founding decides about a directory that it has not admitted yet.
-    if ((own_.founding_id() == 0 && own_.is_outside()) || IsAmongTheLiving()) return std::nullopt;
+    if (AwaitsAdmission(own_) || IsAmongTheLiving()) return std::nullopt;
     if (!flags_.joins) {
       if (const Standing* const fork =
               FindAnswer([](const Standing& other) { return !other.caller_is_forked().empty(); }))

@@ -42,7 +42,8 @@ void DescribeLog(raft::Index start, raft::EntryId last, const raft::Membership& 
     if (listed.id() == standing->member_id()) listed.set_is_observer(newest.IsObserver(raft::MemberId(listed.id())));
   }
   // A recovery commits the whole log, so a member whose log removes it cannot be recovered from.
-  if (!newest.voters.empty() && !newest.Contains(raft::MemberId(standing->member_id()))) standing->set_is_outside(true);
+  standing->set_is_unlisted(!newest.voters.empty() && !newest.Contains(raft::MemberId(standing->member_id())));
+  if (standing->is_unlisted()) standing->set_is_outside(true);
 }
 
 void DescribeRaft(const raft::CoreStatus& status, Standing* standing) {
@@ -64,6 +65,10 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
   const std::string outage = absl::StrCat(standing->founding_id(), "/", standing->last_term(), "/",
                                           standing->last_index(), "/", record.outages());
   standing->set_recovery_token(absl::StrFormat("%x-%08x", standing->member_id(), Crc32c(outage)));
+}
+
+bool AwaitsAdmission(const Standing& member) {
+  return member.founding_id() == 0 && member.is_outside() && !member.is_unlisted();
 }
 
 bool HasState(const Standing& member) {

@@ -128,7 +128,7 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
     return other.cluster_id() == own.cluster_id() &&
            (other.has_leader() || absl::c_linear_search(other.former_foundings(), own.founding_id()));
   });
-  const bool is_being_founded = own.founding_id() == 0 && own.is_outside() && HasState(own);
+  const bool is_being_founded = AwaitsAdmission(own) && HasState(own);
   if (own.cluster_id() == 0 || own.has_leader() || is_overtaken || is_being_founded) return std::nullopt;
   if (own.waits() && ForeignCluster(own, survey) != 0) return std::nullopt;
 

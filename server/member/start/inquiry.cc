@@ -96,8 +96,7 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
   round.request.set_member_id(own.member_id());
   *round.request.mutable_peer_urls() = own.peer_urls();
   round.request.set_gives_writes_up(AcceptsLostEntries(situation) || situation.record.owed_rollback().id() != 0);
-  const bool is_admitted = own.founding_id() != 0 || !own.is_outside();
-  if (hello != nullptr && is_admitted) round.request.set_hello(hello->SerializeAsString());
+  if (hello != nullptr && !AwaitsAdmission(own)) round.request.set_hello(hello->SerializeAsString());
   // A peer whose host is down must not delay an ordinary restart for long.
   const bool is_ordinary = own.waits() && hello != nullptr && situation.damage.empty() && situation.waited < 1;
   return peers_.Ask(round, urls,

@@ -78,6 +78,36 @@ TEST_F(DecisionTest, AMajorityInAnElectionOutranksAForcedMemberAndACounter) {
   EXPECT_EQ(Next(), kRun);
 }
 
+// A cluster that 0.1 has founded has the founding id zero.
+TEST_F(DecisionTest, AMemberWhoseLogHasItsRemovalButNotTheCommitRetires) {
+  for (const uint64_t founding : {8, 0}) {
+    now_.own = Sound(1);
+    now_.own.set_founding_id(founding);
+    now_.own.clear_voters();
+    DescribeLog(raft::Index(1), {raft::Term(2), raft::Index(11)}, {.voters = {raft::MemberId(2)}}, &now_.own);
+    survey_ = {};
+    joining::Standing& leader = Answers(2);
+    leader.set_founding_id(founding);
+    leader.set_has_leader(true);
+    EXPECT_EQ(Next(), kRun);
+    leader.set_caller_is_removed(true);
+    EXPECT_EQ(Next(), kRetire) << founding;
+  }
+}
+
+TEST_F(DecisionTest, AMemberWithoutAFoundingIdKeepsTheWritesThatARecoveryLacks) {
+  now_.flags.joins = true;
+  now_.own.set_founding_id(0);
+  joining::Standing& heir = Answers(2);
+  heir.set_leads(true);
+  heir.set_caller_is_removed(true);
+  heir.mutable_recovery()->set_last_term(2);
+  heir.mutable_recovery()->set_last_index(9);
+  EXPECT_EQ(Next(), kWait);
+  heir.mutable_recovery()->set_last_index(10);
+  EXPECT_EQ(Next(), kLeave);
+}
+
 TEST_F(DecisionTest, ASoleVoterThatReturnsAfterARecoveryIsNoMajority) {
   now_.flags.joins = true;
   now_.own.mutable_voters()->Truncate(1);
