@@ -745,7 +745,8 @@ const Flag kFlags[] = {
      .set = SetInitialCluster},
     {.name = "initial-cluster-state",
      .default_text = "new",
-     .help = "'new' or 'existing'; with data there, 'new' only has --initial-cluster checked against them.",
+     .help = "'new' or 'existing'; with data there, 'new' only has --initial-cluster checked against them. With "
+             "'existing', an empty member never founds a cluster, also with --join.",
      .set = SetInitialClusterState},
     {.name = "initial-cluster-token",
      .default_text = "etcd-cluster",

@@ -54,7 +54,8 @@ Applicant::Round Applicant::Begin(uint32_t size, absl::Time now) {
 }
 
 joining::Standing Applicant::Answer(const joining::Request& request) {
-  const bool is_free = record_.promised_attempt() == 0 && members_seen_.empty() && !founds_ && !record_.has_left();
+  const bool is_free = record_.promised_attempt() == 0 && members_seen_.empty() && !founds_ && !record_.has_left() &&
+                       !options_.expects_cluster;
   if (request.kind() == joining::Request::PROMISE && is_free && NameLess(request.name(), options_.name)) {
     record_.set_promised_name(request.name());
     record_.set_promised_attempt(request.attempt());
@@ -154,6 +155,10 @@ std::string Applicant::WhyNotForm(const Survey& survey) const {
   if (record_.has_left()) {
     return "this member has left a cluster, and founds no other; start that cluster's members, or give this one an "
            "empty data directory if they are gone for good";
+  }
+  if (options_.expects_cluster) {
+    return "no member with data answers, and --initial-cluster-state=existing forbids a new cluster; mount the "
+           "members' volumes, or remove the flag to begin anew";
   }
   if (!members_seen_.empty()) {
     return absl::StrCat("members with data have stopped answering: ", absl::StrJoin(members_seen_, ", "),

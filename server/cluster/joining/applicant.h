@@ -28,6 +28,7 @@ class Applicant {
     std::vector<std::string> peer_urls;               // Sorted.
     absl::Time observes_from = absl::InfinitePast();  // Until then the process joins only as a voter.
     uint64_t seed = 0;
+    bool expects_cluster = false;  // The process only joins, and lets no cluster form with it.
   };
   struct Round {
     joining::Request request;

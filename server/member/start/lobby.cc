@@ -264,7 +264,8 @@ class Lobby {
             std::make_unique<Applicant>(Applicant::Options{.name = config_.name,
                                                            .peer_urls = UrlTexts(config_.initial_advertise_peer_urls),
                                                            .observes_from = observes_from_,
-                                                           .seed = Random::EntropySeed()},
+                                                           .seed = Random::EntropySeed(),
+                                                           .expects_cluster = expects_cluster_},
                                         record);
       }
       round = applicant_->Begin(size, Clock::Real().Now());
@@ -360,6 +361,7 @@ class Lobby {
   }
 
   Config config_;
+  const bool expects_cluster_ = config_.initial_cluster_state == InitialClusterState::kExisting;
   const LobbyOptions& options_;
   const absl::Time began_ = Clock::Real().Now();
   StateDonor donor_;

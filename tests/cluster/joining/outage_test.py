@@ -285,6 +285,20 @@ class IdentityTest(OutageCase):
         a.launch()
         self.assertTrue(self.has(a))
 
+    def test_members_that_expect_a_cluster_wait_for_their_volumes(self):
+        (a,) = self.launch(*self.members(1, *QUICK, size=1))
+        self.put(a)
+        kill(a)
+        os.rename(a.name, "volume")
+        a.set("--initial-cluster-state=existing")
+        a.launch()
+        self.says(a, "forbids a new cluster")
+        a.process.send_signal(signal.SIGSTOP)
+        os.rename(a.name, "mount-point")
+        os.rename("volume", a.name)
+        a.process.send_signal(signal.SIGCONT)
+        self.assertTrue(self.has(a))
+
     def test_a_joiner_that_cannot_be_called_back_is_not_admitted(self):
         a, b = self.members(2, size=1)
         self.launch(a)
