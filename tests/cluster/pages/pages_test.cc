@@ -58,7 +58,6 @@ constexpr const char* kPages[] = {"README.md",
                                   "docs/config-releases.md",
                                   "docs/config-instances.md",
                                   "docs/rollouts.md",
-                                  "docs/observers.md",
                                   "docs/joining.md",
                                   "docs/outage.md",
                                   "docs/consul.md",
@@ -67,6 +66,7 @@ constexpr const char* kPages[] = {"README.md",
 
 std::string Contents(const std::string& path) {
   std::ifstream file(path);
+  EXPECT_TRUE(file.is_open()) << path;
   return {std::istreambuf_iterator<char>(file), {}};
 }
 

@@ -265,7 +265,7 @@ class ProgramsTest(DiscoveryCase):
         return app, process
 
     def test_the_spring_page(self):
-        page = read(SOURCE / "docs/spring.md").replace("127.0.0.1:8500", self.api.address)
+        page = read(SOURCE / "docs/config-instances.md").split("## In Spring Boot")[1].replace("127.0.0.1:8500", self.api.address)
         java, settings, *steps = re.findall(r"```\w+\n(.*?)```", page, re.DOTALL)
         self.assertIn(java, read(CLIENTS / "spring/src/main/java/demo/Banner.java"))
         write("application.properties", settings)

@@ -2,7 +2,7 @@
 keel_snippet("${CMAKE_SOURCE_DIR}/README.md" "${CMAKE_CURRENT_BINARY_DIR}/readme")
 file(GLOB keel_headers CONFIGURE_DEPENDS "${CMAKE_SOURCE_DIR}/client/include/keel/*.h")
 keel_example_tests("${CMAKE_CURRENT_BINARY_DIR}/examples_test.cc" tests/unit/client/examples_fixture.h ${keel_headers}
-                   "${CMAKE_SOURCE_DIR}/docs/safe-locks.md" "${CMAKE_SOURCE_DIR}/docs/coroutines.md")
+                   "${CMAKE_SOURCE_DIR}/docs/safe-locks.md" "${CMAKE_SOURCE_DIR}/client/README.md")
 keel_test(client_test PROGRAM client
   APART cached_prefix_test.cc config_watcher_test.cc malformed_response_test.cc readme_test.cc service_instances_test.cc
     session_test.cc stream_call_test.cc

@@ -5,7 +5,7 @@ import org.springframework.cloud.context.config.annotation.RefreshScope;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RestController;
 
-/** The class that docs/spring.md shows. */
+/** The class that docs/config-instances.md shows. */
 @RefreshScope
 @RestController
 class Banner {
