@@ -89,8 +89,12 @@ absl::Status CommandExecutor::ExecuteFamily(const command::Command& command, Ste
     return absl::InternalError(
         "the log holds a request that this version does not know; run the version the rest of the cluster runs");
   }
-  // It was proposed just before a downgrade was enabled. An older version could not replay it.
-  CancelDowngradeBelow(kOtherProtocols.since, step);
+  uint32_t oldest = OldestVersion(*step->batch);
+  if (oldest < kOtherProtocols.since) {
+    // The command was proposed just before a downgrade was enabled. An older version could not replay it.
+    CancelDowngradeBelow(kOtherProtocols.since, step);
+    oldest = OldestVersion(*step->batch);
+  }
   const int64_t cost = std::clamp<int64_t>(family.stored_bytes(), 0, INT32_MAX);
   if (step->result->status = alarms_.Gate(cost); !step->result->status.ok()) return absl::OkStatus();
 
@@ -99,7 +103,7 @@ absl::Status CommandExecutor::ExecuteFamily(const command::Command& command, Ste
   const auto authorize = [&](const Needs& needs) {
     return command.internal() ? absl::OkStatus() : Authorize(batch, command.caller(), needs);
   };
-  const uint32_t version = std::min(family.cluster_version(), OldestVersion(batch));
+  const uint32_t version = std::min(family.cluster_version(), oldest);
   absl::StatusOr<std::string> reply = execute({keys, batch.auth().enabled() ? command.caller().user() : "", authorize,
                                                version, version >= kRollbacks.since ? family.rollback_revision() : 0});
   // No failed read may pass for an answer, because the other members have not met it.
