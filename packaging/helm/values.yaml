@@ -32,7 +32,7 @@ tls:
   mode: own-ca
   existingSecret: ""
   issuerRef: {}  # For cert-manager. Empty makes an authority for this release alone.
-  extraHosts: []  # Further DNS names at which clients reach the members.
+  extraHosts: []  # Further DNS names and IP addresses at which clients reach the members.
 
 auth:
   enabled: true

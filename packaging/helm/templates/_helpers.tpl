@@ -14,7 +14,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- $root := first . -}}
 metadata:
   name: {{ include "keel.name" $root }}{{ last . }}
-  namespace: {{ $root.Release.Namespace }}
+  namespace: {{ quote $root.Release.Namespace }}
   labels:
     {{- include "keel.selector" $root | nindent 4 }}
     app.kubernetes.io/version: {{ $root.Chart.AppVersion | quote }}
@@ -29,7 +29,12 @@ metadata:
 {{- $name := include "keel.name" . -}}
 {{- $service := printf "%s.%s" $name .Release.Namespace -}}
 *.{{ include "keel.peers" . }},{{ $name }},{{ $service }},{{ $service }}.svc,{{ $service }}.svc.{{ .Values.clusterDomain }},localhost
-{{- range .Values.tls.extraHosts }},{{ . }}{{ end -}}
+{{- range .Values.tls.extraHosts }}{{ if not (regexMatch "^[0-9.]+$|:" .) }},{{ . }}{{ end }}{{ end -}}
+{{- end -}}
+
+{{/* Each IP address of tls.extraHosts follows a comma. */}}
+{{- define "keel.extraAddresses" -}}
+{{- range .Values.tls.extraHosts }}{{ if regexMatch "^[0-9.]+$|:" . }},{{ . }}{{ end }}{{ end -}}
 {{- end -}}
 
 {{/* An issuer may serve several releases, so each has a common name of its own for its members. */}}

@@ -32,7 +32,7 @@ kind: Certificate
 spec:
   commonName: {{ include "keel.commonName" . }}
   dnsNames: {{ include "keel.hosts" . | splitList "," | toJson }}
-  ipAddresses: [127.0.0.1]
+  ipAddresses: {{ include "keel.extraAddresses" . | print "127.0.0.1" | splitList "," | toJson }}
   usages: [digital signature, server auth, client auth]
   secretName: {{ $name }}-member-tls
   privateKey: {algorithm: ECDSA}

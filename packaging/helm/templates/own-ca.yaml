@@ -21,7 +21,8 @@ data:
 {{- range $owner := list "member" "root" }}
 {{- $isMember := eq $owner "member" }}
 {{- $hosts := ternary (include "keel.hosts" $) "" $isMember }}
-{{- $inputs := print $hosts $ca.Cert | sha256sum }}
+{{- $extra := ternary (include "keel.extraAddresses" $) "" $isMember }}
+{{- $inputs := print $hosts $extra $ca.Cert | sha256sum }}
 {{- $kept := lookup "v1" "Secret" $.Release.Namespace (printf "%s-%s-tls" $name $owner) }}
 ---
 apiVersion: v1
@@ -36,7 +37,7 @@ data:
   {{- toYaml $kept.data | nindent 2 }}
   {{- else }}
   {{- $commonName := ternary (include "keel.commonName" $) "root" $isMember }}
-  {{- $addresses := ternary (list "127.0.0.1") (list) $isMember }}
+  {{- $addresses := ternary (print "127.0.0.1" $extra | splitList "," | compact) (list) $isMember }}
   {{- $pair := genSignedCertWithKey $commonName $addresses (splitList "," $hosts | compact) 3650 $ca (genPrivateKey "ecdsa") }}
   ca.crt: {{ $ca.Cert | b64enc }}
   tls.crt: {{ $pair.Cert | b64enc }}

@@ -267,6 +267,8 @@ class ChartTest(JoinCase):
         objects = {(each["kind"], each["metadata"]["name"]): each for each in yaml.safe_load_all(text) if each}
         certificate, pod = objects["Certificate", "db-keel-member"]["spec"], objects["StatefulSet", "db-keel"]["spec"]["template"]["spec"]
         self.assertIn("--peer-cert-allowed-cn=" + certificate["commonName"], pod["containers"][0]["args"])
+        further = self.rendered("Certificate", "--namespace=2024", "--set=tls.mode=cert-manager,tls.extraHosts={127.0.0.9,db}")[1]
+        self.assertEqual((further["metadata"]["namespace"], further["spec"]["ipAddresses"][-1], further["spec"]["dnsNames"][-1]), ("2024", "127.0.0.9", "db"))
         self.assertIn(certificate["secretName"], str(pod["volumes"]))
         self.assertIn(("Issuer", certificate["issuerRef"]["name"]), objects)
         selected = objects["ServiceMonitor", "db-keel"]["spec"]["selector"]["matchLabels"]
