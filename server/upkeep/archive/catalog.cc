@@ -112,12 +112,12 @@ absl::Status ForEachAtOnce(size_t count, size_t width, absl::FunctionRef<absl::S
   return absl::OkStatus();
 }
 
-// Fails if the newest file of every member is forbidden. The credentials are then at fault, and not single objects.
-// REQUIRES: `files` are sorted by name.
+// Fails if the oldest and the newest file of every member are forbidden. The credentials are then at fault, and not
+// single objects. REQUIRES: `files` are sorted by name.
 absl::Status CheckMayRead(const Location& dir, const std::vector<ArchiveFile*>& files) {
   absl::Status refusal;
   for (size_t i = 0; i < files.size(); ++i) {
-    if (i + 1 < files.size() && files[i + 1]->name.directory_id == files[i]->name.directory_id) continue;
+    if (i > 0 && i + 1 < files.size() && files[i + 1]->name.directory_id == files[i - 1]->name.directory_id) continue;
     const absl::Status checked = CheckFile(dir, Checked::kHeader, files[i]);
     if (!absl::IsNotFound(checked)) KEEL_RETURN_IF_ERROR(checked);
     if (!files[i]->is_forbidden()) return absl::OkStatus();

@@ -40,6 +40,8 @@ class Amazon(S3Case):
             self.assertRegex(keelctl("archive", "status", URL).text, f"  {label} .*base")
             self.withhold(self.names("base"), code)
             self.assert_no_restore(code, "restore", "--from", URL)
+        self.withhold([max(self.names("piece") + self.names("base"))], "AccessDenied")
+        self.assertRegex(keelctl("archive", "status", URL).text, "  denied ")
         self.withhold(self.names(), "InvalidObjectState")
         later = self.started(*ARCHIVING)
         put_and_archive(later)

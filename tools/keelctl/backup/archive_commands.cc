@@ -110,7 +110,7 @@ struct ArchiveFlags {
   std::string from;
   bool quick = false;
   std::string retention;
-  std::string lag_max = "1h";
+  std::string lag_max = "0s";
   std::string wait = "30s";
   server::archive::Selection selection;
   std::vector<std::string> identity_files;
@@ -226,8 +226,8 @@ void AddArchiveCommands(CLI::App& app, Context& context, Outcome& outcome) {
   flags->AddDirTo(verify);
   AddIdentityFlag(verify, &flags->identity_files);
   AddSelectionFlags(verify, &flags->selection);
-  verify->add_option("--max-lag", flags->lag_max, "fail if the archive is further behind")->capture_default_str();
-  verify->add_option("--wait", flags->wait, "how long such an archive may take to catch up")->capture_default_str();
+  verify->add_option("--max-lag", flags->lag_max, "accept an archive that is this far behind")->capture_default_str();
+  verify->add_option("--wait", flags->wait, "how long the archive may take to catch up")->capture_default_str();
   CLI::App* prune =
       AddCommand(*archive, "prune", "remove the files that no restore within a period needs", Formats::kIgnored,
                  context, outcome, [&context, flags] { return RunArchivePrune(context, *flags); });

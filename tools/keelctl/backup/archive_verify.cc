@@ -18,8 +18,9 @@ namespace keel::ctl {
 namespace {
 
 // Returns the cluster's hash at the end of the plan. The error kOutOfRange may pass, when the archive or the member
-// that has answered catches up.
-absl::StatusOr<HashKvResponse> HashAtEnd(const server::archive::Plan& plan, absl::Duration lag_max, Client& client) {
+// that has answered catches up. `start` is the cluster's status when the command began.
+absl::StatusOr<HashKvResponse> HashAtEnd(const server::archive::Plan& plan, const StatusResponse& start,
+                                         absl::Duration lag_max, Client& client) {
   const server::archive::Moment& end = (plan.pieces.empty() ? plan.base : plan.pieces.back()).last;
   const std::string ends = "the archive ends with " + server::archive::MomentText(end);
   absl::StatusOr<HashKvResponse> hash =
@@ -29,10 +30,14 @@ absl::StatusOr<HashKvResponse> HashAtEnd(const server::archive::Plan& plan, absl
                         absl::StrCat(ends, ", for which the cluster gives no hash, so nothing was compared: ",
                                      hash.status().message()));
   }
-  if (hash->header.revision <= end.position.revision || absl::Now() - end.time <= lag_max) return hash;
-  return absl::OutOfRangeError(absl::StrCat(ends, ", longer ago than --max-lag, and the cluster is at revision ",
-                                            hash->header.revision,
-                                            "; `keelctl doctor` shows whether it still archives"));
+  // Users, leases and namespaces change without a new revision.
+  const bool is_complete =
+      end.position.revision >= start.header.revision && end.position.index >= start.raft_applied_index;
+  if (is_complete || absl::AbsDuration(absl::Now() - end.time) < lag_max) return hash;
+  return absl::OutOfRangeError(absl::StrCat(
+      ends, " and entry ", end.position.index, ", longer ago than --max-lag, and the cluster has revision ",
+      start.header.revision, " and entry ", start.raft_applied_index,
+      "; `keelctl doctor` shows whether it still archives, and --wait must exceed its --archive-interval"));
 }
 
 // A hash covers the history since the last compaction, and the archive may not have the cluster's last one yet.
@@ -51,21 +56,21 @@ absl::StatusOr<uint32_t> HashOfRestored(const std::string& data_dir, storage::Re
                                             result.compact_revision.value(), ", so nothing was compared; ask another"));
 }
 
-absl::StatusOr<Verified> RestoreAndCompare(VerifyOptions options, Client& client) {
+absl::StatusOr<Verified> RestoreAndCompare(VerifyOptions options, const StatusResponse& start, Client& client) {
   HashKvResponse theirs;
   // The cluster is asked first, because it may compact that revision during a long replay.
   options.restore.on_planned = [&](const server::archive::Plan& plan) -> absl::Status {
-    KEEL_ASSIGN_OR_RETURN(theirs, HashAtEnd(plan, options.lag_max, client));
+    KEEL_ASSIGN_OR_RETURN(theirs, HashAtEnd(plan, start, options.lag_max, client));
     return absl::OkStatus();
   };
   KEEL_ASSIGN_OR_RETURN(const server::RestoredFromArchive restored, server::RestoreFromArchive(options.restore));
   KEEL_ASSIGN_OR_RETURN(const uint32_t ours,
                         HashOfRestored(options.restore.member.data_dir, storage::Revision(theirs.compact_revision)));
   if (ours == theirs.hash) return Verified{restored, ours, theirs.header.revision};
-  return absl::DataLossError(
-      absl::StrCat("the archive differs from the cluster at revision ", restored.member.revision, ": its hash is ",
-                   ours, ", and the cluster's is ", theirs.hash,
-                   "; save a snapshot now, and check `archive status` and `endpoint hashkv --cluster`"));
+  return absl::DataLossError(absl::StrCat("the archive differs from the cluster at revision ", restored.member.revision,
+                                          ": its hash is ", ours, ", and the cluster's is ", theirs.hash,
+                                          "; it may be that of an earlier cluster with this id. Save a snapshot now, "
+                                          "and check `archive status` and `endpoint hashkv --cluster`"));
 }
 
 }  // namespace
@@ -96,7 +101,7 @@ absl::StatusOr<Verified> VerifyArchive(VerifyOptions options, Client& client) {
   const absl::Time deadline = Clock::Real().Now() + options.wait;
   for (absl::Duration pause = absl::Milliseconds(500);; pause *= 2) {
     const bool is_last = Clock::Real().Now() >= deadline;
-    absl::StatusOr<Verified> verified = RestoreAndCompare(options, client);
+    absl::StatusOr<Verified> verified = RestoreAndCompare(options, status, client);
     if (is_last || !absl::IsOutOfRange(verified.status())) return verified;
     remove(options.restore.member.data_dir);
     absl::SleepFor(std::min(pause, deadline - Clock::Real().Now()));

@@ -12,7 +12,7 @@ namespace keel::ctl {
 
 struct VerifyOptions {
   server::ArchiveRestoreOptions restore;  // Without a history, the cluster's newest is used.
-  absl::Duration lag_max;                 // An archive that lacks revisions must not have ended longer ago.
+  absl::Duration lag_max;                 // An archive that lacks changes must not have ended longer ago.
   absl::Duration wait;                    // An archive that is too far behind gets this time to catch up.
 };
 

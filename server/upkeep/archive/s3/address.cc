@@ -29,7 +29,9 @@ absl::StatusOr<Address> ParsePrefix(const std::string& url) {
   Address address{.bucket = rest.substr(0, rest.find('/'))};
   const auto fits = [](char c) { return absl::ascii_isalnum(c) || c == '.' || c == '-' || c == '_'; };
   if (address.bucket.size() < 3 || !std::all_of(address.bucket.begin(), address.bucket.end(), fits)) {
-    return refuse("names no bucket; write s3://BUCKET/PATH, and put the server's address into AWS_ENDPOINT_URL");
+    return refuse(
+        "names no bucket of 3 or more characters; write s3://BUCKET/PATH, and put the server's address into "
+        "AWS_ENDPOINT_URL");
   }
   if (address.bucket.size() == rest.size()) return address;
   address.key = rest.substr(address.bucket.size() + 1);
