@@ -64,7 +64,8 @@ std::string ConnectCause(std::string_view endpoint, std::string_view text) {
   const size_t preamble = text.find(kPreamble);
   if (preamble != std::string_view::npos) text.remove_prefix(preamble + kPreamble.size());
   constexpr absl::string_view kResolution = "DNS resolution failed";
-  if (absl::StartsWith(ToAbsl(text), kResolution)) {
+  if (absl::StartsWith(ToAbsl(text), kResolution) || text.starts_with("errors resolving")) {
+    if (text.ends_with(']')) text.remove_suffix(1);
     const size_t reason = text.rfind(": ");
     return absl::StrCat("its host name cannot be resolved", reason == std::string_view::npos ? "" : ": ",
                         reason == std::string_view::npos ? "" : ToAbsl(text.substr(reason + 2)));

@@ -52,7 +52,7 @@ std::string AbsoluteSocketPath(const std::string& path) {
 
 // How the status of a call begins that found no connection (client_channel and pick_first of gRPC).
 constexpr absl::string_view kNoConnectionTexts[] = {"failed to connect to all addresses", "DNS resolution failed",
-                                                    "empty address list"};
+                                                    "errors resolving", "empty address list"};
 
 }  // namespace
 
@@ -61,7 +61,8 @@ bool Connection::FailedToConnect(const grpc::ClientContext& context, const grpc:
   const std::string text = status.error_message();
   const bool is_local = std::any_of(std::begin(kNoConnectionTexts), std::end(kNoConnectionTexts),
                                     [&](absl::string_view known) { return absl::StartsWith(text, known); });
-  return is_local && context.peer() == target;
+  // Newer versions of gRPC show the target with its resolver.
+  return is_local && (context.peer() == target || context.peer() == "dns:///" + target);
 }
 
 std::shared_ptr<Connection> MakeConnection(const std::string& endpoint, const Url& url, const ClientOptions& options,

@@ -39,6 +39,8 @@ TEST(ConnectErrorTest, SaysWhyInAPersonsWords) {
       ConnectCause("a:1", "DNS resolution failed for a:1: C-ares status is not ARES_SUCCESS: Misformatted domain name"),
       "its host name cannot be resolved: Misformatted domain name");
   EXPECT_EQ(ConnectCause("a:1", "empty address list: "), "no address to connect to");
+  EXPECT_EQ(ConnectCause("a:1", "errors resolving a:1: [field:hostname lookup error:lookup failed for a:1: Timeout]"),
+            "its host name cannot be resolved: Timeout");
   EXPECT_EQ(ConnectCause("a:1", "DNS resolution failed"), "its host name cannot be resolved");
   EXPECT_EQ(ConnectCause("a:1", "no connection in time"), "no connection in time");
 }
