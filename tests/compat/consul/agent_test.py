@@ -1,5 +1,6 @@
 """`keelctl agent` stands for its host, runs its checks, and loads its files."""
 
+import base64
 import json
 import os
 import re
@@ -7,7 +8,7 @@ import shutil
 import signal
 
 from discovery import Agent, Answer, Api, DiscoveryCase, Instance
-from harness import KEELCTL, SOURCE, eventually, must, read, run, write
+from harness import KEELCTL, SOURCE, b64, eventually, must, read, run, write
 
 
 class AgentTest(DiscoveryCase):
@@ -139,7 +140,7 @@ class AgentTest(DiscoveryCase):
         os.mkdir("d")
         write("d/a.json", '{"service": {"name": "file"}}')
         member = self.member()
-        agent = Agent(self, [member], 2, "--config-dir=d", "--ttl=1m")
+        agent = Agent(self, [member], 2, "--config-dir=d", "--ttl=1m", "--data-dir=state")
         agent.put("agent/reload")
         agent.register("dead")
         member.kill()
@@ -147,18 +148,72 @@ class AgentTest(DiscoveryCase):
         removals = "service/deregister/dead", "service/deregister/brief", "check/deregister/dropped", "service/maintenance/api?enable=true"
         for path, body in [("service/register", {"Name": "brief"}), ("service/register", {"Name": "api", "Checks": checks}),
                            ("check/register", {"Name": "ready", "ServiceID": "api", "TTL": "1h"}), *((each, None) for each in removals)]:
-            self.assertEqual(agent.ask("PUT", "agent/" + path, body).status, 500)
-        self.assertEqual(agent.ask("PUT", "agent/service/register", {"Port": 1}).status, 500)
+            agent.put("agent/" + path, body)
+        agent.register("silent", Check={"CheckID": "short", "TTL": "1ms", "Status": "passing"})
+        for path in "fail/ready", "warn/ready", "pass/ready", "pass/short":
+            agent.put("agent/check/" + path)
+        for path, body, status in [("service/register", {"Port": 1}, 400), ("check/pass/dropped", None, 500), ("check/update/kept", {"Status": "x"}, 400),
+                                   ("service/maintenance/dead?enable=true", None, 404), ("check/register", {"Name": "x", "ServiceID": "dead", "TTL": "1h"}, 500)]:
+            self.assertEqual(agent.ask("PUT", "agent/" + path, body).status, status, path)
+        agent.process.kill()
+        agent.process.wait()
+        agent.start(ready="agent/services")
+        self.assertEqual(os.stat("state/registrations").st_mode & 0o77, 0)
+        wanted = {"_service_maintenance:api": "critical", "kept": "passing", "ready": "passing", "short": "critical"}
+        self.assertEqual({name: each["Status"] for name, each in agent.get("agent/checks").items()}, wanted)
+        self.assertEqual(list(agent.get("agent/services?filter=ID!=silent")), ["api", "file"])
+        own = agent.get("agent/service/api")
         member.up()
 
         def has_all():
-            return [sorted(agent.poll(f"agent/{kind}") or []) for kind in ("services", "checks")] == [["api", "file"], ["_service_maintenance:api", "kept", "ready"]]
+            found = {each["CheckID"]: each["Status"] for each in member.consul.get("health/node/host2")}
+            return found == wanted | {"serfHealth": "passing"} and sorted(member.consul.get("catalog/node/host2")["Services"]) == ["api", "file", "silent"]
 
         eventually(has_all)
+        self.assertEqual(agent.get("agent/service/api"), own)
         for name in "api", "file":
             member.consul.put("catalog/deregister", {"Node": "host2", "ServiceID": name})
+        wanted.update(kept="critical", ready="critical")
         eventually(has_all)
-        self.assertEqual(agent.get("agent/checks")["kept"]["Status"], "critical")
+        self.assertEqual(self.ever_healthy(member), {"dead", "file"})
+
+    def ever_healthy(self, member, since=0):
+        """Returns the services that were in DNS at any revision after `since`."""
+        prefix = "/skydns/internal/keel/"
+        pages = (member.call("kv/range", key=b64(prefix), range_end=b64(prefix + "~"), revision=at + 1) for at in range(since, member.revision()))
+        return {base64.b64decode(each["key"]).decode().split("/")[4] for page in pages for each in page.get("kvs", [])}
+
+    def test_a_restored_instance_is_not_healthy_before_its_checks_are_back(self):
+        os.mkdir("d")
+        write("d/a.json", json.dumps({"services": [{"name": "db"}, {"name": "drained"}], "check": {"id": "disk", "service_id": "db", "ttl": "1h"}}))
+        member = self.member()
+        agent = Agent(self, [member], 2, "--config-dir=d", "--ttl=4s")
+        agent.put("agent/reload")
+        for name in "api", "sound":
+            agent.register(name)
+        agent.put("agent/check/register", {"Name": "ready", "ServiceID": "api", "TTL": "1h"})
+        agent.put("agent/service/maintenance/drained?enable=true")
+        checks, since = sorted(agent.get("agent/checks")), member.revision()
+        member.consul.put("catalog/deregister", {"Node": "host2"})
+        eventually(lambda: member.dig("sound.service.consul") and member.consul.checks("api"))
+        self.assertEqual(self.ever_healthy(member, since), {"sound"})
+        eventually(lambda: sorted(agent.get("agent/checks")) == checks)
+
+    def test_a_cut_off_agent_keeps_tokens_apart_and_reports_trouble_with_its_folder(self):
+        member = self.member()
+        agent = Agent(self, [member], 2, "--data-dir=state")
+        member.kill()
+        owner = agent.but(X_Consul_Token="a")
+        owner.register("web")
+        self.assertEqual([list(each.get("agent/services")) for each in (owner, agent)], [["web"], []])
+        os.makedirs("state/registrations.tmp/obstacle")
+        self.assert_refused(agent.ask("PUT", "agent/service/register", {"Name": "db"}), 500, "cannot store")
+        second = KEELCTL, "agent", f"--members={member.consul.address}", f"--listen=127.0.0.1:{self.port()}", "--data-dir=state"
+        self.assertIn("another process uses", run(*second).text)
+        agent.process.terminate()
+        self.assertEqual(agent.process.wait(), 0)
+        write("state/registrations", read("state/registrations").replace("web", "wet"))
+        self.assertIn("is damaged", run(*second).text)
 
     def test_the_commands_of_the_systemd_unit_start_and_reload_it(self):
         write("keel-agent.service", read(SOURCE / "packaging/keel-agent.service").replace("/usr/bin/keelctl", str(KEELCTL)))
@@ -167,11 +222,12 @@ class AgentTest(DiscoveryCase):
         os.mkdir("d")
         api = Api(self.port())
         flags = f"--members={self.member().consul.address} --listen={api.address} --config-dir=d"
-        process = self.spawn("agent.log", "env", "-i", f"KEEL_AGENT_FLAGS={flags}", "/bin/sh", "-c", "exec " + unit["ExecStart"])
+        process = self.spawn("agent.log", "env", "-i", "STATE_DIRECTORY=state", f"KEEL_AGENT_FLAGS={flags}", "/bin/sh", "-c", "exec " + unit["ExecStart"])
         eventually(lambda: api.poll("agent/self"))
         write("d/web.json", '{"service": {"name": "web"}}')
         must("sh", "-c", unit["ExecReload"], env={"MAINPID": str(process.pid)})
         eventually(lambda: api.get("agent/services"))
+        eventually(lambda: "web" in read("state/registrations"), ignoring=(OSError,))
         if not shutil.which("systemd-analyze"):
             self.skipTest("Skipped: systemd-analyze is not installed")
         verified = run("systemd-analyze", "verify", "--man=no", "./keel-agent.service")

@@ -120,9 +120,9 @@ class Agent(Api):
                         "--members=" + ",".join(member.consul.address for member in members), *flags)
         self.start()
 
-    def start(self):
+    def start(self, ready="agent/self"):
         self.process = self.case.spawn(f"agent-{self.port}.log", *self.command)
-        eventually(lambda: self.process.poll() is not None or self.poll("agent/self"))
+        eventually(lambda: self.process.poll() is not None or self.poll(ready))
         assert self.process.poll() is None, self.log()
 
     def restart(self):

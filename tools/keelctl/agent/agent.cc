@@ -2,6 +2,7 @@
 
 #include <csignal>
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "server/frontend/ops/http_access.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
@@ -17,8 +18,6 @@ namespace {
 // A blocking query lasts for ten minutes and a sixteenth at most.
 constexpr absl::Duration kReadPatience = absl::Minutes(11);
 constexpr absl::Duration kWritePatience = absl::Minutes(1);
-// A heartbeat must reach the next member well before its TTL is over.
-constexpr absl::Duration kRenewalPatience = absl::Seconds(3);
 
 std::atomic<bool> g_must_reload = false;
 
@@ -40,9 +39,15 @@ class Relay final : public server::HttpHandler {
       if (std::string value = HeaderOf(request, name); !value.empty()) headers.emplace_back(name, std::move(value));
     }
     request.headers = std::move(headers);
-    if (std::optional<HostChange> change = HostChange::Of(request, node_))
-      return registrar_.Submit(*std::move(change), std::move(done));
-    const bool renews = request.path.starts_with("/v1/agent/check/") || request.path.starts_with("/v1/session/renew/");
+    if (HostView::Serves(request)) return registrar_.Read(request, std::move(done));
+    absl::StatusOr<HostChange> change = HostChange::Of(request, node_, absl::Now());
+    if (change.ok()) return registrar_.Submit(*std::move(change), std::move(done));
+    if (!absl::IsNotFound(change.status())) {
+      done = [flaw = change.status(), reply = std::move(done)](server::HttpResponse answer) mutable {
+        reply(IsOutage(answer) ? server::Text(400, std::string(flaw.message())) : std::move(answer));
+      };
+    }
+    const bool renews = request.path.starts_with("/v1/session/renew/");
     const absl::Duration patience = request.method == "GET" ? kReadPatience
                                     : renews                ? kRenewalPatience
                                                             : kWritePatience;
@@ -89,9 +94,11 @@ absl::Status Run(const Options& options, std::ostream& log) {
     absl::MutexLock lock(&log_mutex);
     log << "keelctl agent: " << line << "\n" << std::flush;
   };
+  StateFile state_file;
+  KEEL_ASSIGN_OR_RETURN(const StoredChanges stored, state_file.Open(options.data_dir, options.node));
   MemberLink link(&options);
   HostChecks checks(&options, &link, say);
-  Registrar registrar(&link, say);
+  Registrar registrar(options.node, stored, &state_file, &link, say);
   FileSync files(&options, &link, &registrar, &checks, say);
   NodeLease lease(&options, &link, say, [&files] { files.Reload(); });
   Relay relay(options, &link, &registrar, &files);

@@ -22,6 +22,7 @@ struct Options {
   std::map<std::string, std::string> meta;
   absl::Duration ttl;
   std::string config_dir;
+  std::string data_dir;  // If it is empty, the agent stores nothing.
   bool runs_scripts = false;
   std::string check_ca_file;
 };

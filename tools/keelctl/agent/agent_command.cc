@@ -69,6 +69,7 @@ void AddAgentCommand(CLI::App& app, Context& context, Outcome& outcome) {
   command->add_option("--node-meta", flags->meta, "NAME=VALUE; may be repeated");
   command->add_option("--ttl", flags->ttl, "the node fails after this time without the agent")->capture_default_str();
   command->add_option("--config-dir", options.config_dir, "folder of JSON files that define services and checks");
+  command->add_option("--data-dir", options.data_dir, "folder that keeps the registrations through a restart");
   command->add_flag("--enable-local-script-checks", options.runs_scripts, "run the script checks of those files");
   command->add_option("--check-cacert", options.check_ca_file, "authority for checks that use TLS");
 }

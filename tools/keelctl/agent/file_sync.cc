@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/time/clock.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/transport/http/http_text.h"
 
@@ -42,9 +43,9 @@ absl::Status FileSync::Put(const std::string& route, const Definition& definitio
                               .headers = {{server::consul::kFileHeader, definition.file}},
                               .body = definition.json};
   if (!definition.token.empty()) request.headers.emplace_back("X-Consul-Token", definition.token);
-  std::optional<HostChange> change = HostChange::Of(request, options_.node);
+  absl::StatusOr<HostChange> change = HostChange::Of(request, options_.node, absl::Now());
   const server::HttpResponse answer =
-      change.has_value() ? registrar_.Ask(*std::move(change)) : link_.Ask(std::move(request), kSyncPatience);
+      change.ok() ? registrar_.Ask(*std::move(change)) : link_.Ask(std::move(request), kSyncPatience);
   if (answer.status == 200) return absl::OkStatus();
   return absl::UnavailableError(
       absl::StrCat(definition.file, ".json: ", route, " has failed, and will be tried again: ", answer.body));
@@ -85,6 +86,7 @@ absl::Duration FileSync::Step() {
     absl::MutexLock lock(&mu_);
     reloads.swap(reloads_);
   }
+  registrar_.BeginFiles();
   if (!reloads.empty()) Load();
   const std::vector<std::string> known = std::exchange(failures_, {});
   const auto has_passed = [&](const absl::Status& status) {
@@ -96,6 +98,12 @@ absl::Duration FileSync::Step() {
     return has_passed(Put(each.add.registrations().empty() ? "check/register" : "service/register", each));
   });
   if (files_.is_listed) has_passed(RemoveUndefined());
+  std::set<std::string> incomplete;
+  for (const Definition& each : unregistered_) {
+    for (const consulpb::Check& check : each.add.checks()) incomplete.insert(check.service_id());
+    for (const consulpb::Registration& instance : each.add.registrations()) incomplete.insert(instance.id());
+  }
+  registrar_.EndFiles(std::move(incomplete));
   std::vector<std::string> errors = files_.errors;
   errors.insert(errors.end(), failures_.begin(), failures_.end());
   for (server::HttpDone& done : reloads) {

@@ -16,6 +16,7 @@ constexpr long kConnectTimeoutMs = 2000;
 constexpr int kPollMs = 200;
 constexpr long kIdleSecondsMax = 60;
 constexpr size_t kBufferedBytesMax = 512u << 20;
+constexpr char kStoppingText[] = "the agent is stopping";
 constexpr char kNoAnswerText[] = "rpc error: the agent has no answer from ";
 
 // A registration or a renewal may be repeated, unlike a conditional write or the creation of a session.
@@ -46,7 +47,7 @@ bool IsOutage(const server::HttpResponse& response) {
   if (IsMembersFault(response) || response.status == 503) return true;
   const std::string& text = response.body;
   return response.status == 500 &&
-         (text.starts_with(kNoAnswerText) || text == server::consul::kUnknownAgentText ||
+         (text.starts_with(kNoAnswerText) || text == kStoppingText || text == server::consul::kUnknownAgentText ||
           text == errors::kLeaderFailed().message() || text == errors::kNotStarted().message());
 }
 
@@ -97,7 +98,7 @@ void MemberLink::Stop() {
     left.swap(queued_);
   }
   while (!running_.empty()) left.push_back(Take(running_.begin()->first));
-  for (const auto& exchange : left) exchange->done(server::Text(500, "the agent is stopping"));
+  for (const auto& exchange : left) exchange->done(server::Text(500, kStoppingText));
 }
 
 std::string MemberLink::local_address() const {
@@ -120,7 +121,7 @@ void MemberLink::Send(server::HttpRequest request, absl::Duration patience, serv
   absl::ReleasableMutexLock lock(&mu_);
   if (is_stopped_) {
     lock.Release();
-    return exchange->done(server::Text(500, "the agent is stopping"));
+    return exchange->done(server::Text(500, kStoppingText));
   }
   queued_.push_back(std::move(exchange));
   curl_multi_wakeup(multi_.get());

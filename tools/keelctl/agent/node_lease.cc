@@ -13,7 +13,7 @@
 namespace keel::ctl::agent {
 namespace {
 
-// The agent stores nothing, so its id comes from its place. Only one process on a host can listen there.
+// The agent may store nothing, so its id comes from its place. Only one process on a host can listen there.
 std::string NodeId(const Options& options) {
   std::string machine;
   std::ifstream("/etc/machine-id") >> machine;

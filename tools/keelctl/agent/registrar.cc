@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <future>
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "base/clock.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/transport/http/http_text.h"
@@ -15,6 +16,8 @@ constexpr absl::Duration kChangeRetry = absl::Seconds(1);
 constexpr absl::Duration kRepairPeriod = absl::Seconds(5);
 // A refusal may pass, as that of a rate does, but it must not hold up the later changes for long.
 constexpr int kChangeFailuresMax = 5;
+// No repair makes up for a lost removal.
+constexpr int kRemovalFailuresMax = 60;
 
 bool IsSameRequest(const server::HttpRequest& a, const server::HttpRequest& b) {
   return a.path == b.path && a.query == b.query && a.headers == b.headers && a.body == b.body;
@@ -25,9 +28,99 @@ bool Interferes(const HostChange& a, const HostChange& b) {
          std::ranges::any_of(a.checks, [&b](const std::string& check) { return b.checks.contains(check); });
 }
 
+bool FeedsSameCheck(const HostChange& a, const HostChange& b) {
+  return a.is_heartbeat() && b.is_heartbeat() && a.checks == b.checks &&
+         CredentialOf(a.request) == CredentialOf(b.request);
+}
+
+bool MayPassLater(const HostChange& change, int status) {
+  if (change.is_heartbeat()) return status == 429;
+  // The catalog may have lost an instance, which must then come back with its maintenance mode.
+  return status >= 429 || (status == 404 && !change.removes);
+}
+
+server::HttpResponse UnlessUnsaved(server::HttpResponse answer, const absl::Status& saved) {
+  if (answer.status != 200 || saved.ok()) return answer;
+  return server::Text(
+      500, absl::StrCat("the agent will send this once a member serves it, but cannot store it: ", saved.message()));
+}
+
 }  // namespace
 
+Registrar::Registrar(const std::string& node, const StoredChanges& stored, StateFile* file, MemberLink* link, Say say)
+    : link_(*link), say_(std::move(say)), file_(*file), confirmed_(node) {
+  for (const HostChange& change : stored.wanted) {
+    wanted_.Note(change);
+    confirmed_.Apply(change);
+  }
+  for (const HostChange& change : stored.waiting) waiting_.push_back({change, nullptr});
+  job_.Start();
+}
+
+bool Registrar::HasBacklog() const {
+  return std::ranges::any_of(waiting_, [](const Waiting& each) { return each.done == nullptr; });
+}
+
+HostView& Registrar::Expected() {
+  if (expected_.has_value()) return *expected_;
+  HostView& view = expected_.emplace(confirmed_);
+  for (const Waiting& each : waiting_) {
+    if (each.done == nullptr) view.Apply(each.change);
+  }
+  return view;
+}
+
+absl::Status Registrar::Save() {
+  if (!file_.is_open()) return absl::OkStatus();
+  absl::MutexLock file_lock(&file_mu_);
+  std::string lines;
+  {
+    absl::MutexLock lock(&mu_);
+    for (const HostChange& change : wanted_.changes()) lines += StateFile::Line(change, /*is_waiting=*/false);
+    for (const Waiting& each : waiting_) {
+      if (each.done == nullptr) lines += StateFile::Line(each.change, /*is_waiting=*/true);
+    }
+  }
+  if (std::exchange(last_save_, file_.Write(lines)).ok() && !last_save_.ok())
+    say_(absl::StrCat("cannot store the registrations, and will try again: ", last_save_.message()));
+  return last_save_;
+}
+
+void Registrar::Read(const server::HttpRequest& request, server::HttpDone done) {
+  std::optional<server::HttpResponse> own;
+  if (absl::MutexLock lock(&mu_); HasBacklog()) own = Expected().Read(request, absl::Now());
+  if (own.has_value()) return done(*std::move(own));
+  link_.Send(request, kChangePatience, [this, request, done = std::move(done)](server::HttpResponse answer) mutable {
+    if (absl::MutexLock lock(&mu_); IsOutage(answer)) answer = Expected().Read(request, absl::Now()).value_or(answer);
+    done(std::move(answer));
+  });
+}
+
 void Registrar::Submit(HostChange change, server::HttpDone done) {
+  absl::ReleasableMutexLock lock(&mu_);
+  const bool is_direct = change.is_heartbeat() && !HasBacklog();
+  lock.Release();
+  if (is_direct) return SendHeartbeat(change, std::move(done));
+  Enqueue(std::move(change), std::move(done));
+}
+
+void Registrar::SendHeartbeat(const HostChange& change, server::HttpDone done) {
+  link_.Send(change.request, kRenewalPatience,
+             [this, change, done = std::move(done)](server::HttpResponse answer) mutable {
+               absl::ReleasableMutexLock lock(&mu_);
+               if (answer.status == 200) {
+                 confirmed_.Apply(change);
+                 expected_.reset();
+               }
+               const bool is_overtaken = IsOutage(answer) && Expected().IsOvertaken(change);
+               lock.Release();
+               if (is_overtaken) return done({});
+               if (IsOutage(answer)) return Enqueue(change, std::move(done));
+               done(std::move(answer));
+             });
+}
+
+void Registrar::Enqueue(HostChange change, server::HttpDone done) {
   absl::ReleasableMutexLock lock(&mu_);
   size_t bytes = 0;
   for (const Waiting& each : waiting_) bytes += each.change.Bytes();
@@ -35,8 +128,34 @@ void Registrar::Submit(HostChange change, server::HttpDone done) {
     lock.Release();
     return done(server::Text(429, "too many changes wait in the agent for a member; try again later"));
   }
+  if (is_cut_off_ && change.file.empty()) {
+    server::HttpResponse answer = Accept(std::move(change));
+    lock.Release();
+    return done(UnlessUnsaved(std::move(answer), Save()));
+  }
   waiting_.push_back({std::move(change), std::move(done)});
   job_.Wake();
+}
+
+server::HttpResponse Registrar::Accept(HostChange change) {
+  if (std::optional<server::HttpResponse> refusal = Expected().Refusal(change)) return *std::move(refusal);
+  Expected().Apply(change);
+  // A program that repeats its heartbeat or its registration must not fill the queue.
+  const auto last = std::find_if(waiting_.rbegin(), waiting_.rend(), [&change](const Waiting& each) {
+    const HostChange& other = each.change;
+    if (each.done != nullptr || other.is_heartbeat() != change.is_heartbeat()) return false;
+    return change.is_heartbeat() ? FeedsSameCheck(change, other) : Interferes(change, other);
+  });
+  if (last != waiting_.rend() && &*last != &waiting_.front() &&
+      (change.is_heartbeat() || IsSameRequest(last->change.request, change.request))) {
+    if (!change.is_heartbeat()) {
+      last->change.at = change.at;
+      return {};
+    }
+    waiting_.erase(std::next(last).base());
+  }
+  waiting_.push_back({std::move(change), nullptr});
+  return {};
 }
 
 server::HttpResponse Registrar::Ask(HostChange change) {
@@ -52,76 +171,148 @@ void Registrar::ForgetFilesExcept(const std::set<std::string>& kept) {
   wanted_.ForgetFilesExcept(kept);
 }
 
-void Registrar::Defer(const server::HttpResponse& failure) {
-  std::vector<std::pair<server::HttpDone, server::HttpResponse>> answers;
-  // The change is only in memory, so it must not be reported as done.
-  const server::HttpResponse deferred =
-      server::Text(500, absl::StrCat("the agent will send this once a member serves it: ", failure.body));
+void Registrar::BeginFiles() {
+  absl::MutexLock lock(&mu_);
+  awaits_files_ = true;
+}
+
+void Registrar::EndFiles(std::set<std::string> incomplete) {
   {
     absl::MutexLock lock(&mu_);
-    for (auto next = waiting_.begin(); next != waiting_.end();) {
-      const auto each = next++;
-      if (each->done == nullptr) continue;
-      const HostChange& change = each->change;
-      answers.emplace_back(std::exchange(each->done, nullptr), change.file.empty() ? deferred : failure);
-      // A program that repeats its registration must not fill the queue.
-      const auto last = std::find_if(std::make_reverse_iterator(each), waiting_.rend(),
-                                     [&change](const Waiting& other) { return Interferes(change, other.change); });
-      const bool repeats = last != waiting_.rend() && IsSameRequest(last->change.request, change.request);
-      if (repeats || !change.file.empty()) waiting_.erase(each);
-    }
+    awaits_files_ = false;
+    incomplete_ = std::move(incomplete);
   }
-  for (auto& [done, answer] : answers) done(std::move(answer));
+  Ask({.file = "all"});
+}
+
+void Registrar::Defer(const server::HttpResponse& failure) {
+  std::vector<std::pair<server::HttpDone, server::HttpResponse>> answers;
+  {
+    absl::MutexLock lock(&mu_);
+    const bool had_backlog = HasBacklog();
+    std::list<Waiting> unanswered;
+    for (Waiting& each : std::exchange(waiting_, {}))
+      (each.done == nullptr ? waiting_ : unanswered).push_back(std::move(each));
+    for (Waiting& each : unanswered)
+      answers.emplace_back(std::move(each.done), each.change.file.empty() ? Accept(std::move(each.change)) : failure);
+    is_cut_off_ = !waiting_.empty();
+    if (is_cut_off_ && !had_backlog)
+      say_(absl::StrCat("changes wait for a member",
+                        file_.is_open() ? "" : "; without --data-dir a restart loses them"));
+  }
+  const absl::Status saved = Save();
+  for (auto& [done, answer] : answers) done(UnlessUnsaved(std::move(answer), saved));
+}
+
+server::HttpRequest Registrar::RequestFor(const Waiting& waiting) {
+  const HostChange& change = waiting.change;
+  server::HttpRequest request = change.request;
+  const bool is_late = waiting.done == nullptr;
+  const absl::Time now = absl::Now();
+  if (is_late && change.is_heartbeat() && confirmed_.HasExpired(change, now)) {
+    request.path = "/v1/agent/check/update/" + change.parsed.report().check();
+    request.body = R"({"Status": "critical", "Output": "TTL expired"})";
+  }
+  if (change.is_instance && !change.removes && (is_late || !change.file.empty() || wanted_.HasOtherChecks(change))) {
+    request.headers.emplace_back(server::consul::kHoldHeader,
+                                 absl::StrCat(absl::ToInt64Milliseconds(absl::AbsDuration(now - change.at))));
+    repair_at_ = absl::InfinitePast();
+  }
+  return request;
 }
 
 bool Registrar::SendFirst() {
   Waiting* first = nullptr;
+  server::HttpRequest request;
   {
     absl::MutexLock lock(&mu_);
     if (waiting_.empty()) return true;
+    // Accept() cannot replace the first entry, which may be under way.
+    if (waiting_.front().done == nullptr &&
+        std::any_of(std::next(waiting_.begin()), waiting_.end(), [&old = waiting_.front().change](const Waiting& each) {
+          return each.done == nullptr && FeedsSameCheck(old, each.change);
+        })) {
+      waiting_.pop_front();
+      return true;
+    }
     first = &waiting_.front();
+    request = RequestFor(*first);
   }
-  server::HttpResponse answer = link_.Ask(first->change.request, kChangePatience);
-  if (IsOutage(answer)) {
+  if (request.path.empty()) {
+    absl::ReleasableMutexLock lock(&mu_);
+    server::HttpDone done = std::move(first->done);
+    waiting_.pop_front();
+    lock.Release();
+    Repair();
+    done({});
+    return true;
+  }
+  const HostChange& change = first->change;
+  server::HttpResponse answer =
+      link_.Ask(std::move(request), change.is_heartbeat() ? kRenewalPatience : kChangePatience);
+  const bool is_late = first->done == nullptr;
+  const bool may_pass = is_late && MayPassLater(change, answer.status);
+  if (IsOutage(answer) ||
+      (may_pass && ++first->failures < (change.removes ? kRemovalFailuresMax : kChangeFailuresMax))) {
     Defer(answer);
     return false;
   }
-  const std::string what = absl::StrCat(first->change.request.path, " (", first->change.instance, ")");
-  server::HttpDone done = std::exchange(first->done, nullptr);
-  if (done == nullptr && answer.status != 200) {
-    if (answer.status >= 429 && ++first->failures < kChangeFailuresMax) return false;
+  const std::string what = absl::StrCat(change.request.path, " (", change.instance, ")");
+  if (is_late && answer.status != 200)
     say_(absl::StrCat(what, " has waited through an outage, and is refused now: ", answer.body.substr(0, 500)));
-  }
+  const bool is_from_file = !change.file.empty();
+  server::HttpDone done;
   {
     absl::MutexLock lock(&mu_);
-    if (answer.status == 200 && !wanted_.Note(first->change))
-      say_(what + " is done, but the agent has no room to remember it, and will not restore it");
+    // The repairs go on trying a registration that the agent has accepted.
+    if (answer.status == 200 || may_pass) {
+      confirmed_.Apply(change);
+      if (!wanted_.Note(change))
+        say_(what + " is done, but the agent has no room to remember it, and will not restore it");
+    }
+    done = std::move(first->done);
     waiting_.pop_front();
+    expected_.reset();
+    is_cut_off_ = false;
   }
+  if (!is_from_file) Save().IgnoreError();  // The cluster has the change, and the next repair saves again.
   if (done != nullptr) done(std::move(answer));
   return true;
 }
 
-void Registrar::Repair() {
-  if (absl::MutexLock lock(&mu_); wanted_.empty()) return;
+bool Registrar::RepairOnce() {
+  if (absl::MutexLock lock(&mu_); awaits_files_ || HasBacklog()) return false;
   const server::HttpResponse listed =
       link_.Ask({.method = "GET", .path = absl::StrCat(server::consul::kAgentRoutes, "state"), .query = "ids=1"},
                 kChangePatience);
   consulpb::NodeState state;
-  if (IsOutage(listed)) return Defer(listed);
-  if (listed.status != 200 || !state.ParseFromString(listed.body) || state.records().empty()) return;
+  if (IsOutage(listed)) Defer(listed);
+  if (listed.status != 200 || !state.ParseFromString(listed.body) || state.records().empty()) return false;
   std::vector<server::HttpRequest> repairs;
   {
     absl::MutexLock lock(&mu_);
-    repairs = wanted_.Repairs(state, Clock::Real().Now());
+    if (awaits_files_) return false;
+    repairs = wanted_.Repairs(state, incomplete_, Clock::Real().Now());
+    if (repairs.empty()) confirmed_.Follow(state);
+    expected_.reset();
   }
-  std::string line = repairs.empty() ? "" : "restored what the catalog had lost of this node";
-  for (server::HttpRequest& request : repairs) {
-    const server::HttpResponse answer = link_.Ask(std::move(request), kChangePatience);
+  std::string line;
+  bool has_changed = false;
+  for (const server::HttpRequest& request : repairs) {
+    if (line.empty() && !HeaderOf(request, server::consul::kRestoreHeader).empty())
+      line = "restored what the catalog had lost of this node";
+    const server::HttpResponse answer = link_.Ask(request, kChangePatience);
     if (answer.status != 200) line = "cannot restore a registration, and will try again: " + answer.body.substr(0, 500);
     if (IsOutage(answer)) break;
+    has_changed = has_changed || answer.status == 200;
   }
   if (std::exchange(last_repair_, line) != line && !line.empty()) say_(line);
+  return has_changed;
+}
+
+void Registrar::Repair() {
+  if (RepairOnce()) RepairOnce();  // The second round ends the holds of what the first has restored.
+  Save().IgnoreError();
 }
 
 absl::Duration Registrar::Step() {

@@ -1,42 +1,72 @@
 #pragma once
 
 #include <list>
+#include "tools/keelctl/agent/host_view.h"
 #include "tools/keelctl/agent/member_link.h"
+#include "tools/keelctl/agent/state_file.h"
 #include "tools/keelctl/agent/wanted_state.h"
 
 namespace keel::ctl::agent {
 
-// Sends this host's changes to the cluster, keeps them through an outage, and restores what others remove. It sends
-// one request at a time, so that no repair undoes a later change. Thread-safe.
+// Sends this host's changes to the cluster, keeps them through an outage, and restores what others remove. Apart from
+// heartbeats it sends one request at a time, so that no repair undoes a later change. Thread-safe.
 class Registrar {
  public:
-  Registrar(MemberLink* link, Say say) : link_(*link), say_(std::move(say)) { job_.Start(); }
+  Registrar(const std::string& node, const StoredChanges& stored, StateFile* file, MemberLink* link, Say say);
 
-  // Calls `done` with a member's answer. If there is none, a change that is not from a file gets 500, but waits.
+  // Calls `done` with a member's answer. If there is none, the agent itself accepts or refuses a change that is not
+  // from a file, and sends it later.
   void Submit(HostChange change, server::HttpDone done);
   // Does the same, and blocks.
   server::HttpResponse Ask(HostChange change);
+  // Answers a request that HostView serves. The answer includes the changes that the agent has accepted.
+  void Read(const server::HttpRequest& request, server::HttpDone done);
+
+  // The files' changes come between these two calls, and their new instances are held meanwhile. EndFiles() blocks, and
+  // ends the holds, except for the instances of which a definition has failed.
+  void BeginFiles();
+  void EndFiles(std::set<std::string> incomplete);
   // Stops restoring what the other files have defined so far.
   void ForgetFilesExcept(const std::set<std::string>& kept);
 
  private:
   struct Waiting {
-    HostChange change;
-    server::HttpDone done;  // It is null once the caller has its answer.
+    HostChange change;      // One without a request asks for a repair.
+    server::HttpDone done;  // It is null once the agent has accepted the change.
     int failures = 0;
   };
+
+  void SendHeartbeat(const HostChange& change, server::HttpDone done);
+  void Enqueue(HostChange change, server::HttpDone done);
+  // Returns the agent's own answer, and queues the change if that is 200.
+  server::HttpResponse Accept(HostChange change) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  bool HasBacklog() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  HostView& Expected() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  absl::Status Save() ABSL_LOCKS_EXCLUDED(mu_);
 
   absl::Duration Step();
   // Returns false if the next attempt needs a pause.
   bool SendFirst();
+  server::HttpRequest RequestFor(const Waiting& waiting) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void Defer(const server::HttpResponse& failure);
   void Repair();
+  // Returns whether it has changed the catalog.
+  bool RepairOnce();
 
   MemberLink& link_;
   const Say say_;
+  absl::Mutex file_mu_;  // It is taken before `mu_`, so that heartbeats do not wait for the disk.
+  StateFile& file_;
+  absl::Status last_save_ ABSL_GUARDED_BY(file_mu_);
+
   absl::Mutex mu_;
-  std::list<Waiting> waiting_ ABSL_GUARDED_BY(mu_);  // Only the job changes or removes an entry.
+  std::list<Waiting> waiting_ ABSL_GUARDED_BY(mu_);  // Only the job removes the first entry.
   WantedState wanted_ ABSL_GUARDED_BY(mu_);
+  HostView confirmed_ ABSL_GUARDED_BY(mu_);
+  std::optional<HostView> expected_ ABSL_GUARDED_BY(mu_);  // It caches `confirmed_` with the accepted changes.
+  bool is_cut_off_ ABSL_GUARDED_BY(mu_) = false;
+  bool awaits_files_ ABSL_GUARDED_BY(mu_) = true;
+  std::set<std::string> incomplete_ ABSL_GUARDED_BY(mu_);
 
   // Only the job uses these.
   absl::Time repair_at_ = absl::InfinitePast();

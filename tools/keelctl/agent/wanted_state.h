@@ -1,34 +1,16 @@
 #pragma once
 
 #include <map>
-#include <optional>
 #include <set>
 #include <string>
 #include <vector>
-#include "absl/time/time.h"
-#include "proto/consul.pb.h"
-#include "server/transport/net/http_message.h"
+#include "tools/keelctl/agent/host_change.h"
 
 namespace keel::ctl::agent {
 
 // These bound both the changes that the agent remembers and those that wait for a member.
 inline constexpr size_t kHostChangesMax = 4096;
 inline constexpr size_t kHostChangeBytesMax = 4u << 20;
-
-// A request that adds or removes an instance or a check of this host. A maintenance mode is a check.
-struct HostChange {
-  // Returns nullopt for any other request, and for a malformed one.
-  static std::optional<HostChange> Of(const server::HttpRequest& request, const std::string& node);
-  size_t Bytes() const;
-
-  server::HttpRequest request;  // It has the caller's token.
-  std::string file;
-  std::string instance;  // It is empty for a node's check, and for check/deregister.
-  std::set<std::string> checks;
-  bool is_instance = false;
-  bool removes = false;
-  bool drops_other_checks = false;
-};
 
 // Remembers what this host has registered, and finds out what the catalog lacks of it. Not thread-safe.
 class WantedState {
@@ -37,8 +19,12 @@ class WantedState {
   bool Note(const HostChange& change);
   void ForgetFilesExcept(const std::set<std::string>& kept);
   // Returns the requests that restore what `state` lacks, in their order. It forgets what has ended by right.
-  std::vector<server::HttpRequest> Repairs(const consulpb::NodeState& state, absl::Time now);
-  bool empty() const { return wanted_.empty(); }
+  // It also ends the hold of each instance that lacks nothing, unless the files have left it `incomplete`.
+  std::vector<server::HttpRequest> Repairs(const consulpb::NodeState& state, const std::set<std::string>& incomplete,
+                                           absl::Time now);
+  // Returns whether the instance has checks that this registration of it does not bring along.
+  bool HasOtherChecks(const HostChange& registration) const;
+  const std::vector<HostChange>& changes() const { return wanted_; }
 
  private:
   void ForgetReaped(const consulpb::NodeState& state, absl::Time now);

@@ -1,11 +1,19 @@
 #include "server/layers/discovery/consul/agent_protocol.h"
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "base/sha256.h"
 #include "server/transport/http/http_text.h"
 #include "server/transport/net/request_target.h"
 
 namespace keel::server::consul {
+
+std::string HoldCheckId(const std::string& instance) {
+  Sha256 hash;  // The instance's id may already be as long as an id can be.
+  hash.Update(instance);
+  return "_agent_hold:" + absl::BytesToHexString(hash.Finish().substr(0, 8));
+}
 
 std::string EncodePath(const std::string& path) {
   std::string encoded;

@@ -3,8 +3,8 @@
 // What `keelctl agent` and the members agree on. The agent's own routes need the right to write its node:
 //   PUT join    registers the node. The body is that of catalog/register, with a TTL and the flag Restarts.
 //   PUT alive   renews the node's lease.
-//   GET state   is a blocking query for a consulpb::NodeState. With ?ids, it has only the ids and the health of all.
-//   PUT report  takes the consulpb::Report of a check that the agent has run.
+//   GET state   is a blocking query for a consulpb::NodeState. With ?ids, it has only the ids, periods and health of
+//   all. PUT report  takes the consulpb::Report of a check that the agent has run.
 
 #include <optional>
 #include <string>
@@ -21,9 +21,13 @@ inline constexpr char kSecretHeader[] = "X-Keel-Agent";
 inline constexpr char kFileHeader[] = "X-Keel-File";
 // A registration with this header restores an earlier one. It lists the missing checks' ids in hex, between commas.
 inline constexpr char kRestoreHeader[] = "X-Keel-Restore";
+// A registration with this header gives a new instance a critical check, the hold, which the agent removes once the
+// instance's other checks have followed. The value is the registration's age in milliseconds.
+inline constexpr char kHoldHeader[] = "X-Keel-Hold";
 // This refusal makes an agent join again.
 inline constexpr char kUnknownAgentText[] = "the agent of this host is not registered as its node; see the agent's log";
 
+std::string HoldCheckId(const std::string& instance);
 // Percent-encodes a decoded path.
 std::string EncodePath(const std::string& path);
 // Returns the answer to a request whose path has an empty part, as an unset variable in a script leaves it.

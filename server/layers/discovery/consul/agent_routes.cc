@@ -27,6 +27,8 @@ consulpb::Registration IdsAndHealthOf(const consulpb::Registration& instance) {
   for (const consulpb::Check& check : instance.checks()) {
     consulpb::Check& brief = *shown.add_checks();
     brief.set_id(check.id());
+    brief.set_kind(check.kind());
+    brief.set_period_ms(check.period_ms());
     brief.set_health(check.health());
     brief.set_remove_after_ms(check.remove_after_ms());
   }

@@ -1,8 +1,6 @@
 // The routes below /v1/agent/ that read the instances and checks of the caller's node.
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
-#include "base/sha256.h"
 #include "base/status_macros.h"
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/consul/api_call.h"
@@ -18,7 +16,6 @@ using consulpb::Registration;
 using rest::Json;
 using rest::Reading;
 
-constexpr char kHashHeader[] = "X-Consul-ContentHash";
 constexpr int kHttpStatusOfHealth[] = {200, 429, 503};
 
 // Visits the caller's node and its instances. Those of other protocols are left out, because programs such as
@@ -31,14 +28,6 @@ void WalkOwnNode(const ApiCall& call, Reading& reading, absl::FunctionRef<void(c
   };
   visit_key(RegistrationKey(call.node, ""));
   reading.ForEachKey(InstancePrefix(call.node), visit_key);
-}
-
-// An agent shows no indexes, so its answer changes only with the definition.
-Json AgentServiceJson(const Registration& instance) {
-  Json json = ServiceJson(instance);
-  for (const char* name : {"CreateIndex", "ModifyIndex", "Kind", "Proxy", "Connect"}) json.erase(name);
-  if (instance.tagged_addresses().empty()) json.erase("TaggedAddresses");
-  return json;
 }
 
 absl::StatusOr<std::optional<Registration>> LoadSubject(const ApiCall& call, Reading& reading) {
@@ -125,13 +114,9 @@ absl::Status GetOwnService(ApiCall& call) {
   rest::BlockingQuery query = QueryAboutSubject(call, [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
     KEEL_ASSIGN_OR_RETURN(const auto instance, LoadSubject(call, reading));
     if (!instance.has_value()) return Text(404, "unknown service ID: " + call.subject);
-    Json json = AgentServiceJson(*instance);
-    Sha256 hash;
-    hash.Update(JsonText(json));
-    const std::string digest = absl::BytesToHexString(hash.Finish().substr(0, 8));
-    json["ContentHash"] = digest;
+    const Json json = HashedServiceJson(*instance);
     HttpResponse response = rest::JsonResponse(JsonText(json));
-    response.headers.emplace_back(kHashHeader, digest);
+    response.headers.emplace_back(kHashHeader, json["ContentHash"].get<std::string>());
     return response;
   });
   if (const HttpHeaders::value_type known(kHashHeader, call.query.First("hash")); !known.second.empty()) {

@@ -2,6 +2,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/layers/discovery/checks/address_rule.h"
@@ -57,6 +58,20 @@ void NarrowIfRestored(const ApiCall& call, consulpb::Add* add) {
   for (consulpb::Check& check : checks) check.set_health(consulpb::CRITICAL);
 }
 
+void HoldIfNew(Overlay& keys, uint64_t age_ms, consulpb::Add* add) {
+  for (consulpb::Check& check : *add->mutable_checks()) {
+    if (check.kind() == consulpb::Check::TTL && check.period_ms() <= age_ms) check.set_health(consulpb::CRITICAL);
+  }
+  const std::string& id = add->registrations(0).id();
+  if (keys.Has(RegistrationKey(add->node(), id)) && !keys.Has(CheckOwnerKey(add->node(), HoldCheckId(id)))) return;
+  consulpb::Check& hold = *add->add_checks();
+  hold.set_id(HoldCheckId(id));
+  hold.set_name("Registration in progress");
+  hold.set_output("The agent has not registered all checks of this instance yet; if this lasts, see its log");
+  hold.set_service_id(id);
+  hold.set_health(consulpb::CRITICAL);
+}
+
 // A removal that names a caller needs the right to the service. An agent names none when it clears up after a file.
 void NameCaller(const ApiCall& call, consulpb::Request* request) {
   if (request->has_remove() && RegistrantOf(call).file.empty()) request->mutable_remove()->set_caller(call.node);
@@ -81,7 +96,14 @@ absl::Status RegisterService(ApiCall& call) {
   request.mutable_add()->set_drops_other_checks(replaces);
   NarrowIfRestored(call, request.mutable_add());
   KEEL_RETURN_IF_ERROR(CheckTargets(call, request.add(), request.add().registrations(0).address()));
-  call.Change(request, HttpResponse());
+  if (uint64_t age_ms = 0; call.is_agent && absl::SimpleAtoi(HeaderOf(call.request, kHoldHeader), &age_ms)) {
+    call.ReadThenChange(request, {}, [age_ms](rest::Reading& reading, consulpb::Request* sent) {
+      HoldIfNew(reading.keys(), age_ms, sent->mutable_add());
+      return absl::OkStatus();
+    });
+  } else {
+    call.Change(request, HttpResponse());
+  }
   return absl::OkStatus();
 }
 

@@ -2,6 +2,8 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
+#include "base/sha256.h"
+#include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
@@ -11,6 +13,14 @@ namespace {
 
 using consulpb::Registration;
 using rest::Json;
+
+// Moves the values into an object. An initializer list would copy them.
+template <size_t kCount>
+Json JsonObjectOf(std::pair<const char*, Json> (&&fields)[kCount]) {
+  Json::object_t object;
+  for (auto& [name, value] : fields) object.emplace(name, std::move(value));
+  return object;
+}
 
 Json TextsJson(const google::protobuf::RepeatedPtrField<std::string>& texts) {
   return Json::array_t(texts.begin(), texts.end());
@@ -23,30 +33,30 @@ Json MetaJson(const Registration& owner) {
 }
 
 Json StoredObject(const std::string& text) {
-  const absl::StatusOr<Json> parsed = rest::ParseJson(text);
-  return parsed.ok() && parsed->is_object() ? *parsed : Json::object();
+  absl::StatusOr<Json> parsed = rest::ParseJson(text);
+  return parsed.ok() && parsed->is_object() ? *std::move(parsed) : Json::object();
 }
 
 Json CheckJson(const Registration& owner, const consulpb::Check& check) {
-  const Json definition = StoredObject(check.definition());
+  Json definition = StoredObject(check.definition());
   const bool has_type = check.kind() != consulpb::Check::FIXED && check.id() != kSerfHealth;
   std::string type = has_type ? consulpb::Check::Kind_Name(check.kind()) : "";
   for (const char* name : {"GRPC", "TCP", "HTTP"}) {
     if (definition.contains(name) && definition.contains("Interval")) type = name;
   }
-  return Json::object_t{{"Node", owner.node()},
-                        {"CheckID", check.id()},
-                        {"Name", check.name()},
-                        {"Status", HealthName(check.health())},
-                        {"Notes", check.notes()},
-                        {"Output", check.output()},
-                        {"ServiceID", owner.id()},
-                        {"ServiceName", owner.service()},
-                        {"ServiceTags", TextsJson(owner.tags())},
-                        {"Type", absl::AsciiStrToLower(type)},
-                        {"Definition", definition},
-                        {"CreateIndex", check.create_index()},
-                        {"ModifyIndex", check.modify_index()}};
+  return JsonObjectOf({{"Node", owner.node()},
+                       {"CheckID", check.id()},
+                       {"Name", check.name()},
+                       {"Status", HealthName(check.health())},
+                       {"Notes", check.notes()},
+                       {"Output", check.output()},
+                       {"ServiceID", owner.id()},
+                       {"ServiceName", owner.service()},
+                       {"ServiceTags", TextsJson(owner.tags())},
+                       {"Type", absl::AsciiStrToLower(type)},
+                       {"Definition", std::move(definition)},
+                       {"CreateIndex", check.create_index()},
+                       {"ModifyIndex", check.modify_index()}});
 }
 
 }  // namespace
@@ -80,32 +90,47 @@ Json SessionJson(const consulpb::Session& session) {
 }
 
 Json NodeJson(const Registration& node, const std::string& datacenter) {
-  return Json::object_t{{"ID", node.node_uuid()},
-                        {"Node", node.node()},
-                        {"Address", HostOf(node, node)},
-                        {"Datacenter", datacenter},
-                        {"TaggedAddresses", StoredObject(node.tagged_addresses())},
-                        {"Meta", MetaJson(node)},
-                        {"CreateIndex", node.create_index()},
-                        {"ModifyIndex", node.modify_index()}};
+  return JsonObjectOf({{"ID", node.node_uuid()},
+                       {"Node", node.node()},
+                       {"Address", HostOf(node, node)},
+                       {"Datacenter", datacenter},
+                       {"TaggedAddresses", StoredObject(node.tagged_addresses())},
+                       {"Meta", MetaJson(node)},
+                       {"CreateIndex", node.create_index()},
+                       {"ModifyIndex", node.modify_index()}});
 }
 
 Json ServiceJson(const Registration& instance) {
-  return Json::object_t{
-      {"Kind", ""},
-      {"ID", instance.id()},
-      {"Service", instance.service()},
-      {"Tags", TextsJson(instance.tags())},
-      {"Address", instance.address()},
-      {"TaggedAddresses", StoredObject(instance.tagged_addresses())},
-      {"Meta", MetaJson(instance)},
-      {"Port", instance.port()},
-      {"Weights", Json::object_t{{"Passing", instance.passing_weight()}, {"Warning", instance.warning_weight()}}},
-      {"EnableTagOverride", instance.tag_override()},
-      {"Proxy", Json::object()},
-      {"Connect", Json::object()},
-      {"CreateIndex", instance.create_index()},
-      {"ModifyIndex", instance.modify_index()}};
+  return JsonObjectOf(
+      {{"Kind", ""},
+       {"ID", instance.id()},
+       {"Service", instance.service()},
+       {"Tags", TextsJson(instance.tags())},
+       {"Address", instance.address()},
+       {"TaggedAddresses", StoredObject(instance.tagged_addresses())},
+       {"Meta", MetaJson(instance)},
+       {"Port", instance.port()},
+       {"Weights", Json::object_t{{"Passing", instance.passing_weight()}, {"Warning", instance.warning_weight()}}},
+       {"EnableTagOverride", instance.tag_override()},
+       {"Proxy", Json::object()},
+       {"Connect", Json::object()},
+       {"CreateIndex", instance.create_index()},
+       {"ModifyIndex", instance.modify_index()}});
+}
+
+Json AgentServiceJson(const Registration& instance) {
+  Json json = ServiceJson(instance);
+  for (const char* name : {"CreateIndex", "ModifyIndex", "Kind", "Proxy", "Connect"}) json.erase(name);
+  if (instance.tagged_addresses().empty()) json.erase("TaggedAddresses");
+  return json;
+}
+
+Json HashedServiceJson(const Registration& instance) {
+  Json json = AgentServiceJson(instance);
+  Sha256 hash;
+  hash.Update(JsonText(json));
+  json["ContentHash"] = absl::BytesToHexString(hash.Finish().substr(0, 8));
+  return json;
 }
 
 Json ChecksJson(const Registration& owner) {

@@ -12,6 +12,11 @@ rest::Json EntryJson(const consulpb::Entry& entry);
 rest::Json SessionJson(const consulpb::Session& session);
 rest::Json NodeJson(const consulpb::Registration& node, const std::string& datacenter);
 rest::Json ServiceJson(const consulpb::Registration& instance);
+// An agent shows no indexes, so its answer changes only with the definition.
+rest::Json AgentServiceJson(const consulpb::Registration& instance);
+// Returns the same with a ContentHash, which an answer repeats in kHashHeader.
+rest::Json HashedServiceJson(const consulpb::Registration& instance);
+inline constexpr char kHashHeader[] = "X-Consul-ContentHash";
 // Returns the checks of an instance, or those of a node. A caller's node has a serfHealth that always passes.
 rest::Json ChecksJson(const consulpb::Registration& owner);
 // These two return an entry of health/service, and one of catalog/service.

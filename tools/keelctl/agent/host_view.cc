@@ -1,0 +1,161 @@
+#include "tools/keelctl/agent/host_view.h"
+
+#include <algorithm>
+#include "server/frontend/rest/json_text.h"
+#include "server/layers/discovery/consul/agent_protocol.h"
+#include "server/layers/discovery/consul/filter.h"
+#include "server/layers/discovery/consul/shapes.h"
+#include "server/layers/discovery/model/catalog_commands.h"
+#include "server/layers/discovery/model/layout.h"
+#include "server/transport/http/http_text.h"
+#include "server/transport/http/query.h"
+
+namespace keel::ctl::agent {
+namespace {
+
+namespace consul = server::consul;
+using server::rest::Json;
+
+constexpr std::string_view kServicesPath = "/v1/agent/services";
+constexpr std::string_view kChecksPath = "/v1/agent/checks";
+constexpr std::string_view kServicePath = "/v1/agent/service/";
+
+bool IsPastTtl(const consulpb::Check& check, absl::Duration age) {
+  return absl::AbsDuration(age) >= absl::Milliseconds(check.period_ms());
+}
+
+consulpb::Check WithPresentHealth(consulpb::Check check, absl::Duration age) {
+  if (check.kind() == consulpb::Check::TTL && IsPastTtl(check, age)) {
+    check.set_health(consulpb::CRITICAL);
+    check.set_output("TTL expired");
+  } else if (check.probe().runs_on_agent()) {
+    check.set_health(std::max(check.health(), consulpb::WARNING));
+    check.set_output("the status is not known while no member serves the agent");
+  }
+  return check;
+}
+
+server::HttpResponse JsonAnswer(const Json& json) {
+  return {.headers = {{"Content-Type", "application/json"}}, .body = server::JsonText(json)};
+}
+
+server::HttpResponse FilteredAnswer(const Json& entries, const server::HttpRequest& request, const Json& sample) {
+  const auto filter = consul::CompileFilter(server::ParseQuery(request.query).First("filter"), sample);
+  if (!filter.ok()) return server::Text(400, std::string(filter.status().message()));
+  Json passed = Json::object();
+  for (const auto& entry : entries.items()) {
+    if ((*filter)(entry.value())) passed[entry.key()] = entry.value();
+  }
+  return JsonAnswer(passed);
+}
+
+}  // namespace
+
+bool HostView::Serves(const server::HttpRequest& request) {
+  const std::string& path = request.path;
+  if (request.method != "GET" || (path != kServicesPath && path != kChecksPath && !path.starts_with(kServicePath)))
+    return false;
+  // A blocking query that is answered at once would make its caller spin.
+  const server::Query query = server::ParseQuery(request.query);
+  return query.First("hash").empty() && query.First("index").empty();
+}
+
+std::optional<server::HttpResponse> HostView::Read(const server::HttpRequest& request, absl::Time now) const {
+  const auto is_shown = [own = CredentialOf(request)](const auto& known) {
+    return known.credential == "" || known.credential == own;
+  };
+  if (request.path.starts_with(kServicePath)) {
+    const std::string id = request.path.substr(kServicePath.size());
+    if (!instances_.contains(id)) return server::Text(404, "unknown service ID: " + id);
+    if (!is_shown(instances_.at(id))) return std::nullopt;
+    const Json json = consul::HashedServiceJson(instances_.at(id).record);
+    server::HttpResponse answer = JsonAnswer(json);
+    answer.headers.emplace_back(consul::kHashHeader, json["ContentHash"].get<std::string>());
+    return answer;
+  }
+  Json services = Json::object();
+  for (const auto& [id, instance] : instances_) {
+    if (!instance.credential.has_value()) return std::nullopt;
+    if (is_shown(instance)) services[id] = consul::ServiceJson(instance.record);
+  }
+  const consul::Listing sample = consul::SampleListing();
+  if (request.path == kServicesPath) return FilteredAnswer(services, request, consul::ServiceJson(sample.instance));
+  Json checks = Json::object();
+  for (const auto& [id, check] : checks_) {
+    if (!check.credential.has_value()) return std::nullopt;
+    const std::string& instance = check.record.service_id();
+    if (instance.empty() ? !is_shown(check) : !services.contains(instance)) continue;
+    consulpb::Registration owner = instance.empty() ? consulpb::Registration() : instances_.at(instance).record;
+    owner.set_node(node_);
+    *owner.add_checks() = WithPresentHealth(check.record, now - check.fed_at);
+    checks[id] = consul::ChecksJson(owner).front();
+  }
+  return FilteredAnswer(checks, request, consul::ChecksJson(sample.node).front());
+}
+
+std::optional<server::HttpResponse> HostView::Refusal(const HostChange& change) const {
+  if (change.is_heartbeat()) {
+    const std::string& id = change.parsed.report().check();
+    if (checks_.contains(id) && checks_.at(id).record.kind() == consulpb::Check::TTL) return std::nullopt;
+    return server::Text(500, std::string(consul::NoTtlCheckError(id).message()));
+  }
+  if (change.is_instance || change.instance.empty() || instances_.contains(change.instance)) return std::nullopt;
+  if (change.request.path.starts_with(kServicePath))
+    return server::Text(404, "No service registered with ID \"" + change.instance + "\"");
+  return server::Text(500, "ServiceID \"" + change.instance + "\" does not exist");
+}
+
+bool HostView::IsOvertaken(const HostChange& heartbeat) const {
+  const auto check = checks_.find(heartbeat.parsed.report().check());
+  return check != checks_.end() && check->second.fed_at > heartbeat.at;
+}
+
+bool HostView::HasExpired(const HostChange& heartbeat, absl::Time now) const {
+  const auto check = checks_.find(heartbeat.parsed.report().check());
+  return check == checks_.end() || IsPastTtl(check->second.record, now - heartbeat.at);
+}
+
+void HostView::Apply(const HostChange& change) {
+  if (change.is_heartbeat()) {
+    const consulpb::Report& report = change.parsed.report();
+    if (const auto check = checks_.find(report.check()); check != checks_.end()) {
+      check->second.record.set_health(report.health());
+      check->second.record.set_output(report.output());
+      check->second.fed_at = change.at;
+    }
+    return;
+  }
+  std::erase_if(checks_, [&change](const auto& each) {
+    if (change.checks.contains(each.first)) return change.removes;
+    return change.is_instance && (change.removes || change.drops_other_checks) &&
+           each.second.record.service_id() == change.instance;
+  });
+  if (change.is_instance) instances_.erase(change.instance);
+  const std::string credential = CredentialOf(change.request);
+  for (const consulpb::Registration& instance : change.parsed.add().registrations())
+    instances_[instance.id()] = {instance, credential};
+  for (consulpb::Check check : change.parsed.add().checks()) {
+    if (!change.checks.contains(check.id())) continue;
+    if (const auto old = checks_.find(check.id()); old != checks_.end())
+      check.set_health(WithPresentHealth(old->second.record, change.at - old->second.fed_at).health());
+    checks_[check.id()] = {check, credential, change.at};
+  }
+}
+
+void HostView::Follow(const consulpb::NodeState& state) {
+  auto instances = std::exchange(instances_, {});
+  auto checks = std::exchange(checks_, {});
+  for (const consulpb::Registration& record : state.records()) {
+    if (!record.id().empty()) instances_[record.id()] = std::move(instances[record.id()]);
+    for (const consulpb::Check& check : record.checks()) {
+      if (check.id() == consul::kSerfHealth || check.id() == consul::HoldCheckId(record.id())) continue;
+      Known<consulpb::Check>& known = checks_[check.id()] = std::move(checks[check.id()]);
+      if (!known.credential.has_value()) known.record = check;
+      known.record.set_service_id(record.id());
+      // A heartbeat may be newer than the state.
+      if (check.kind() != consulpb::Check::TTL) known.record.set_health(check.health());
+    }
+  }
+}
+
+}  // namespace keel::ctl::agent

@@ -1,0 +1,96 @@
+#include "tools/keelctl/agent/state_file.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <unistd.h>
+#include "absl/strings/escaping.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "base/sha256.h"
+#include "base/small_file.h"
+#include "base/status_macros.h"
+#include "storage/disk.h"
+
+namespace keel::ctl::agent {
+namespace {
+
+constexpr size_t kStateFileBytesMax = 64u << 20;
+constexpr size_t kFixedFields = 5;
+
+std::string HeadOf(const std::string& lines) {
+  Sha256 hash;
+  hash.Update(lines);
+  return absl::StrCat("keel-agent 1 ", absl::BytesToHexString(hash.Finish()), "\n");
+}
+
+bool ReadStoredLine(absl::string_view line, const std::string& node, StoredChanges* stored) {
+  std::vector<std::string> fields;
+  for (const absl::string_view field : absl::StrSplit(line, '\t')) {
+    if (!absl::CUnescape(field, &fields.emplace_back())) return false;
+  }
+  int64_t millis = 0;
+  if (fields.size() < kFixedFields || !absl::SimpleAtoi(fields[1], &millis)) return false;
+  server::HttpRequest request{.method = "PUT", .path = fields[2], .query = fields[3], .body = fields[4]};
+  std::set<std::string> checks;
+  for (size_t i = kFixedFields; i + 1 < fields.size(); i += 2) {
+    if (fields[i].empty()) {
+      checks.insert(fields[i + 1]);
+    } else {
+      request.headers.emplace_back(fields[i], fields[i + 1]);
+    }
+  }
+  absl::StatusOr<HostChange> change = HostChange::Of(request, node, absl::FromUnixMillis(millis));
+  if (!change.ok()) return false;
+  change->checks = std::move(checks);
+  (fields[0] == "waiting" ? stored->waiting : stored->wanted).push_back(*std::move(change));
+  return true;
+}
+
+}  // namespace
+
+StateFile::~StateFile() {
+  if (is_open()) close(lock_);
+}
+
+absl::StatusOr<StoredChanges> StateFile::Open(const std::string& dir, const std::string& node) {
+  StoredChanges stored;
+  if (dir.empty()) return stored;
+  KEEL_RETURN_IF_ERROR(storage::CreateDirs(dir));
+  lock_ = open((dir + "/LOCK").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  if (!is_open()) return absl::ErrnoToStatus(errno, "--data-dir: cannot write in " + dir);
+  if (flock(lock_, LOCK_EX | LOCK_NB) != 0)
+    return absl::FailedPreconditionError("--data-dir: another process uses " + dir + "; give each agent its own");
+  path_ = dir + "/registrations";
+  const absl::StatusOr<std::string> text = ReadSmallFile(path_, kStateFileBytesMax);
+  if (absl::IsNotFound(text.status())) return stored;
+  KEEL_RETURN_IF_ERROR(text.status());
+  const std::string lines = text->substr(text->find('\n') + 1);
+  bool is_sound = text->starts_with(HeadOf(lines));
+  for (const absl::string_view line : absl::StrSplit(lines, '\n', absl::SkipEmpty()))
+    is_sound = is_sound && ReadStoredLine(line, node, &stored);
+  if (is_sound) return stored;
+  return absl::DataLossError(
+      path_ + " is damaged, or from a newer version; remove it, and let the host's programs register again");
+}
+
+std::string StateFile::Line(const HostChange& change, bool is_waiting) {
+  const server::HttpRequest& request = change.request;
+  // A wanted change has no time, because the status that it gives a TTL check is out of date after a restart.
+  std::string line = is_waiting ? absl::StrCat("waiting\t", absl::ToUnixMillis(change.at)) : "wanted\t0";
+  for (const std::string* field : {&request.path, &request.query, &request.body})
+    absl::StrAppend(&line, "\t", absl::CEscape(*field));
+  for (const auto& [name, value] : request.headers) absl::StrAppend(&line, "\t", name, "\t", absl::CEscape(value));
+  for (const std::string& check : change.checks) absl::StrAppend(&line, "\t\t", absl::CEscape(check));
+  return line + "\n";
+}
+
+absl::Status StateFile::Write(const std::string& lines) {
+  const std::string head = HeadOf(lines);
+  if (head == written_head_) return absl::OkStatus();
+  absl::Status written = storage::ReplaceFile(storage::Disk::Real(), path_, head + lines);
+  written_head_ = written.ok() ? head : "";
+  return written;
+}
+
+}  // namespace keel::ctl::agent
