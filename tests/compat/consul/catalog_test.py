@@ -91,6 +91,10 @@ class CatalogTest(DiscoveryCase):
             "consul NS": ["127.0.0.1.node.dc1.consul."],
         }.items():
             self.assertEqual(member.dig(*question.split()), expected, question)
+        for port in 1, 2:
+            api.register("front", ID=f"front{port}", Address="web.service.consul", Port=port)
+        lines = dig(member.dns, "front.service.consul", "SRV", "+additional")
+        self.assertEqual([line.split()[-1] for line in lines if line.startswith("web.")], ["127.0.0.2", "127.0.0.3"])
         for name, status in {"2.web.service": "NOERROR", "rack.node": "NOERROR", "db.node": "NXDOMAIN"}.items():
             self.assertIn(status, "".join(dig(member.dns, name + ".consul", style="+comments")), name)
         self.assertEqual((api.get("catalog/service/url")[0]["ServiceAddress"], member.keys("url/")), ("https://shop.example/a#b", []))

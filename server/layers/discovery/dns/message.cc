@@ -98,10 +98,10 @@ struct Sections {
 
 void AddSections(const Query& query, const Reply& reply, Sections* sections) {
   const size_t space = query.reply_bytes_max - NS_HFIXEDSZ - (query.has_edns ? kOptRecordBytes : 0);
-  const auto add_if_it_fits = [&](ns_sect section, const std::string& record) {
+  const auto add_if_it_fits = [&](ns_sect section, const std::string& record, size_t count = 1) {
     if (sections->bytes.size() + record.size() > space) return false;
     sections->bytes += record;
-    ++sections->counts[section];
+    sections->counts[section] += static_cast<uint16_t>(count);
     return true;
   };
   add_if_it_fits(ns_s_qd,
@@ -122,6 +122,12 @@ void AddSections(const Query& query, const Reply& reply, Sections* sections) {
   for (const Record& record : reply.answers) {
     if (record.target.empty() || record.address.empty() || !added.insert(record.target).second) continue;
     if (!add_if_it_fits(ns_s_ar, WireAddress(WireName(record.target), record.address))) return;
+  }
+  for (const auto& [target, records] : reply.additional) {
+    // A resolver would take a part of a name's addresses for all of them (RFC 2181, section 9).
+    std::string all;
+    for (const Record& record : records) all += WireAddress(WireName(target), record.address);
+    if (!added.contains(target)) add_if_it_fits(ns_s_ar, all, records.size());
   }
 }
 

@@ -65,10 +65,12 @@ class Resolution {
   // Also follows a CNAME, and finds the addresses of SRV targets, within the zones (RFC 1034, section 4.3.2).
   absl::StatusOr<Reply> Answer(const Labels& name, Type type) {
     KEEL_ASSIGN_OR_RETURN(Reply reply, Lookup(SubjectOf(name, zones_), type));
-    for (Record& record : reply.answers) {
+    for (const Record& record : reply.answers) {
       if (record.type != Type::kSrv || !record.address.empty()) continue;
-      const std::vector<Record> addresses = Follow(record.target, Type::kA);
-      if (!addresses.empty()) record.address = addresses.front().address;
+      if (std::vector<Record> found = Follow(record.target, Type::kAny); !found.empty()) {
+        std::erase_if(found, [](const Record& each) { return each.address.empty(); });
+        reply.additional[record.target] = std::move(found);
+      }
     }
     if (reply.answers.empty() || reply.answers[0].type != Type::kCname || Asks(type, Type::kCname)) return reply;
     followed_.insert(name);
