@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -24,6 +25,8 @@ struct MirrorOptions {
   std::string position_key;
   bool copies_instances = false;
   MirrorObjects::Warn warn = nullptr;
+  // Returns whether a watch of the source has lost its stream since the last call.
+  std::function<bool()> has_reconnected = [] { return false; };
 };
 
 // Single-use; owned by one thread but for Cancel(). Both clients must outlive it.
@@ -45,14 +48,23 @@ class Mirror {
   absl::StatusOr<int64_t> StoredPosition();
   // All pairs as of one revision, which is returned.
   absl::StatusOr<int64_t> CopyAll();
-  absl::Status Follow(int64_t from_revision, const std::function<bool()>& interrupted);
+  // Returns OK when the watch has reconnected, because the source may have been restored meanwhile.
+  absl::Status Follow(const std::function<bool()>& interrupted);
+  absl::Status CopyEvents(const std::vector<Event>& events);
+  // Returns kFailedPrecondition if the source at `position_` is not what was copied, and false if that revision cannot
+  // be read. Without a digest, it takes the source's.
+  absl::StatusOr<bool> CheckSource();
+  absl::Status LoadDigest();
+  // The stored digest begins with what it is about, because version 0.3 moves the position without it.
+  std::string DigestLabel(int64_t position) const;
+  std::string digest_key() const { return options_.position_key + ".digest"; }
   // `ops` in as few transactions as they fit in, of `bytes_max` each unless one pair is larger; the last one also notes
   // that everything up to `position` is there.
   absl::Status Commit(std::vector<Op> ops, int64_t position, size_t bytes_max = SIZE_MAX);
   std::string DestinationKey(std::string_view key) const;
   // The source has such a key, too, when it is a copy itself: it speaks of another cluster's revisions.
   bool IsOurs(std::string_view destination_key) const {
-    return !options_.position_key.empty() && destination_key == options_.position_key;
+    return !options_.position_key.empty() && (destination_key == options_.position_key || destination_key == digest_key());
   }
 
   Client& source_;
@@ -60,6 +72,9 @@ class Mirror {
   const MirrorOptions options_;
   const Progress copied_;
   MirrorObjects objects_;
+  int64_t position_ = 0;
+  std::optional<uint64_t> digest_;  // It is the sum of the digests of the source's pairs at `position_`.
+  bool stores_digest_ = false;
 };
 
 }  // namespace keel::ctl

@@ -1,3 +1,4 @@
+#include <atomic>
 #include <memory>
 
 #include "absl/strings/str_cat.h"
@@ -34,7 +35,16 @@ Outcome RunMirror(Context& context, const MirrorFlags& flags) {
   }
   if (flags.revision < 0) return Outcome::BadArguments("--rev must not be negative");
   if (flags.txn_ops_max < 2) return Outcome::BadArguments("--max-txn-ops must be 2 or more");
-  auto source = context.client();
+  // This completes the login in the flags.
+  if (const auto client = context.client(); !client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
+  std::atomic<bool> has_reconnected = false;
+  ClientOptions observed = context.flags.client_options();
+  // Only this hook tells of every broken stream, also of one that breaks while the mirror is busy.
+  observed.hooks.log = [&has_reconnected, log = observed.hooks.log](absl::LogSeverity severity, std::string_view text) {
+    if (text.starts_with("a watch reconnects")) has_reconnected = true;
+    if (log) log(severity, text);
+  };
+  auto source = Client::Create(observed);
   if (!source.ok()) return Outcome::Of(source.status(), kExitBadConnection);
   ClientOptions options = context.flags.client_options();
   options.endpoints = flags.tls.Endpoints(flags.destinations[0]);
@@ -74,7 +84,8 @@ Outcome RunMirror(Context& context, const MirrorFlags& flags) {
                  .txn_ops_max = flags.txn_ops_max,
                  .position_key = flags.position_key,
 .copies_instances = flags.copies_instances,
-.warn = [&context](const std::string& text) { context.err << "Warning: " << text << std::endl; }},
+.warn = [&context](const std::string& text) { context.err << "Warning: " << text << std::endl; },
+                 .has_reconnected = [&has_reconnected] { return has_reconnected.exchange(false); }},
                 report);
   const absl::Status ended = mirror.Run([] { return Interrupt::happened(); });
   context.out << keys << "\n" << std::flush;

@@ -3,6 +3,7 @@
 import base64
 import glob
 import json
+import signal
 import struct
 import threading
 import urllib.request
@@ -189,6 +190,40 @@ class Objects(LayerCase):
         source, copy = self.started(), self.started()
         copy.do("put", "position", "9")
         self.assertIn("has reached revision 9", source.ctl("make-mirror", "--resume=position", copy.url).text)
+
+    def test_a_mirror_outlasts_a_restart_of_its_source_but_stops_after_a_restore(self):
+        source, copy = self.started(), self.started()
+        for key in "a", "b":
+            source.do("put", key, "old")
+        command = "make-mirror", "--resume=position", copy.url
+        mirror = self.spawn("mirror.log", KEELCTL, f"--endpoints={source.url}", *command)
+
+        def change(*lines):
+            for line in lines:
+                source.do(*line.split())
+            eventually(lambda: copy.do("get", "position", "--print-value-only").strip() == str(revision(source)), describe=lambda: read("mirror.log"))
+
+        change()
+        change("put a new", "del b")
+        source.do("snapshot", "save", "backup")
+        source.kill()
+        source.up()
+        change("put lost v", "put last v")
+        mirror.send_signal(signal.SIGSTOP)
+        source.kill()
+        source.set("--data-dir=restored")
+        source.do("snapshot", "restore", "backup", *(f"--{name}={source.settings[name]}" for name in ("name", "data-dir", "initial-cluster", "initial-advertise-peer-urls")))
+        source.up()
+        for key in "other", "last", "later":
+            source.do("put", key, "v")
+        mirror.send_signal(signal.SIGCONT)
+        eventually(lambda: mirror.poll() is not None or copy.do("get", "later"))
+        self.assertEqual(copy.do("get", "later"), "")
+        for text in read("mirror.log"), source.ctl(*command).text:
+            self.assertRegex(text, "is not what was copied.*Copy everything again")
+        # Version 0.3 moves the position, and leaves the digest behind.
+        copy.do("put", "position", str(revision(source)))
+        self.mirror(source, copy, "--resume=position", "--max-txn-ops=2")
 
     def test_only_root_writes_nodes_and_only_sound_ones(self):
         def write(token="", key="/keel/zookeeper/nodes//n", details=b"\0" * 5, kind=0):
