@@ -13,6 +13,7 @@
 #include "tools/keelctl/completion.h"
 #include "tools/keelctl/help_page.h"
 #include "tools/keelctl/access/password_prompt.h"
+#include "tools/keelctl/http_get.h"
 #include "tools/keelctl/suggestion.h"
 
 namespace keel::ctl {
@@ -217,6 +218,8 @@ int Run(const Invocation& invocation, std::istream& in, std::ostream& out, std::
   out.flush();
   if (!out.good() && outcome.code == kExitOk) outcome = {kExitIo, "the output cannot be written"};
   if (!outcome.message.empty()) {
+    for (const std::string& endpoint : context.flags.endpoints)
+      outcome.message = WithReasonToWait(outcome.message, endpoint, context.flags.tls);
     context.err << "Error: " << outcome.message << EndpointsAdvice(context.flags, outcome.message) << "\n";
     if (outcome.message.ends_with("user name is empty") && context.flags.user.empty()) {
       err << "Where authentication is enabled, log in with --user NAME.\n";

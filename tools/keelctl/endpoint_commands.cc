@@ -97,6 +97,7 @@ Outcome RunHealth(Context& context, bool whole_cluster, const std::string& wait,
       continue;
     }
     if (!endpoints.ok()) return Outcome::Of(endpoints.status());
+    for (EndpointHealth& row : rows) row.error = WithReasonToWait(row.error, row.endpoint, context.flags.tls);
     PrinterFor(context)->Health(rows);
     if (!healthy) return {kExitError, "unhealthy cluster"};
     return missing.empty() ? Outcome::Ok() : Outcome{kExitError, missing};
@@ -116,7 +117,7 @@ Outcome ForEachEndpoint(Context& context, bool whole_cluster, const char* what, 
       rows->push_back({endpoint, *std::move(answer)});
     } else {
       context.err << "Failed to get the " << what << " of endpoint " << endpoint << " ("
-                  << Outcome::Of(answer.status()).message << ")\n";
+                  << WithReasonToWait(Outcome::Of(answer.status()).message, endpoint, context.flags.tls) << ")\n";
       outcome.code = kExitError;
     }
   }

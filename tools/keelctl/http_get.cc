@@ -3,10 +3,13 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "base/url.h"
+#include "client/src/connect_error.h"
+#include "server/frontend/ops/checkup/layout_checkup.h"
 #include "server/transport/http/curl_transfer.h"
 #include "tools/keelctl/tls_setup.h"
 
@@ -43,6 +46,7 @@ absl::StatusOr<HttpPage> HttpGet(const std::string& endpoint, const std::string&
   HttpPage page;
   curl.Set(CURLOPT_URL, address);
   if (url.is_unix()) curl.Set(CURLOPT_UNIX_SOCKET_PATH, url.path);
+  curl.Set(CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1);  // A member that waits before its start serves no HTTP/2.
   curl.Set(CURLOPT_FAILONERROR, true);
   curl.SetTimeout(timeout);
   curl.ReceiveBody(&page.body, options.bytes_max);
@@ -66,6 +70,16 @@ absl::StatusOr<HttpPage> HttpGet(const std::string& endpoint, const std::string&
   if (date >= 0) page.server_time = absl::FromTimeT(date);
   if (url.is_tls()) page.certificates = CertificatesOf(curl.handle());
   return page;
+}
+
+std::string WithReasonToWait(const std::string& error, const std::string& endpoint,
+                             const std::optional<TlsOptions>& tls) {
+  const std::string guess = absl::StrCat(endpoint, ": ", client::ConnectCause(endpoint, "Socket closed"));
+  if (error.find(guess) == std::string::npos) return error;
+  const absl::StatusOr<HttpPage> page = HttpGet(endpoint, "/metrics", tls, absl::Seconds(2));
+  const std::string reason = page.ok() ? WhyWaiting({.metrics = MetricsPage::Parse(page->body)}) : "";
+  if (reason.empty()) return error;
+  return absl::StrReplaceAll(error, {{guess, absl::StrCat(endpoint, ": it is up, but serves nobody: ", reason)}});
 }
 
 }  // namespace keel::ctl

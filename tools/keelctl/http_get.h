@@ -32,4 +32,9 @@ absl::StatusOr<HttpPage> HttpGet(const std::string& endpoint, const std::string&
                                  const std::optional<TlsOptions>& tls, absl::Duration timeout,
                                  const HttpGetOptions& options = {});
 
+// A member that waits before its start hangs up on gRPC, which a client cannot tell from a fault of TLS. If `error` says
+// so of `endpoint`, this asks the member, and returns `error` with the member's reason in the place of that guess.
+std::string WithReasonToWait(const std::string& error, const std::string& endpoint,
+                             const std::optional<TlsOptions>& tls);
+
 }  // namespace keel::ctl

@@ -15,6 +15,18 @@ class SecureTest(JoinCase):
         super().setUp()
         self.contexts = os.path.abspath("config/contexts.json")
 
+    def test_keelctl_does_not_blame_tls_for_a_member_that_waits(self):
+        self.ctl("cert", "init", "--certs-dir=.")
+        for scheme, flags in ("http", []), ("https", ["--certs-dir=."]):
+            url = scheme + "://127.0.0.1:{client}"
+            member = self.members(3, "--join-secret-file=", "--certs-dir=.", f"--listen-client-urls={url}", f"--advertise-client-urls={url}")[0]
+            member.launch()
+            self.says(member, "waiting to form")
+            for words in ["get a"] if flags else ["endpoint health", "endpoint status"]:
+                text = self.ctl(f"--endpoints={member.fill(url)}", "--dial-timeout=500ms", *flags, *words.split()).text
+                self.assertIn("is waiting to form or join a cluster", text)
+                self.assertNotRegex(text, "TLS|want https")
+
     def test_three_commands_make_a_secure_cluster_that_takes_new_members(self):
         password = re.search(r"with the password (\w+)", self.ctl("cert", "init", "--certs-dir=.").text)[1]
         self.assertIn(read("root.crt").encode(), must("openssl", "pkcs12", "-in", "root.p12", "-nodes", "-passin", f"pass:{password}"))
