@@ -56,6 +56,9 @@ void MemberJoining::AddMetrics() {
   metrics.AddSeries({.name = "keel_cluster_size",
                      .help = "The wanted number of voters; 0 without --join.",
                      .value = [this] { return config_.join.empty() ? 0 : LayoutOf(*member_->state).size(); }});
+  metrics.AddSeries({.name = "keel_lock_grace_running",
+                     .help = "1 while new locks wait after a restore or a recovery.",
+                     .value = [this] { return LayoutOf(*member_->state).rollback().grace_millis() > 0 ? 1 : 0; }});
   metrics.AddSeries(
       {.name = "keel_former_data_directories",
        .help = "Directories named former-* that wait in the data directory for an operator to remove them.",

@@ -99,6 +99,13 @@ class RollbackTest(ZooKeeperCase):
         self.assertIn("fencing tokens of locks can repeat", self.restore(member, "snapshot", "restore", "backup"))
         self.take_over(member, lost)
 
+    def test_doctor_shows_the_grace(self):
+        (member,) = self.begin(1, "--lock-grace=1m")
+        self.assertNotIn("--lock-grace", member.ctl("doctor").text)
+        member.do("snapshot", "save", "backup")
+        self.restore(member, "snapshot", "restore", "backup")
+        self.assertIn("--lock-grace", member.up().ctl("doctor").text)
+
     def test_no_fence_from_before_a_restore_holds(self):
         def fenced(key, operation, target="CREATE"):
             connection = member.connect()

@@ -98,6 +98,13 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
   std::vector<Finding> findings;
   ExamineSize(facts, voters.size(), &findings);
   ExamineZones(voters, &findings);
+  if (std::ranges::any_of(facts.members, [](const MemberFacts& member) {
+        return member.metrics.ok() && member.metrics->Sum("keel_lock_grace_running") > 0;
+      })) {
+    // The grace ends by itself, so it must not fail a script that checks a restore.
+    findings.push_back(
+        {Severity::kOk, "locks", "new locks wait until the --lock-grace after a restore or a recovery is over"});
+  }
   for (const MemberFacts& member : facts.members) {
     if (!member.metrics.ok() || member.metrics->Sum("keel_former_data_directories") == 0) continue;
     findings.push_back(
