@@ -105,7 +105,8 @@ absl::Status BlockOnCatalog(ApiCall& call, const std::string& service, rest::Blo
 // Lists the instances of one service.
 absl::Status BlockOnService(ApiCall& call, Json (*shape)(const Listing&, const std::string&), bool only_passing) {
   const auto render = [&call, shape, only_passing](Reading& reading) -> absl::StatusOr<HttpResponse> {
-    KEEL_ASSIGN_OR_RETURN(JsonList list, call.NewList(reading, shape(SampleListing(), "")));
+    const Json sample = call.query.Has("filter") ? shape(SampleListing(), "") : Json();
+    KEEL_ASSIGN_OR_RETURN(JsonList list, call.NewList(reading, sample));
     ForEachEntry(call, reading, call.subject, [&](const Listing& listing) {
       if (only_passing && WorstCheck(listing.instance, listing.node).health() != consulpb::PASSING) return;
       if (HasTags(call, listing.instance) && HasNodeMeta(call, listing.node))
