@@ -401,8 +401,8 @@ class MetricsImpl final : public Metrics {
     cluster_version_.Add({{"cluster_version", absl::StrCat(parts[0], ".", parts[1])}}).Set(1);
     for (auto& [id, gauge] : votes_seen_) gauge->Set(0);
     for (const storage::MemberRecord& each : member.state->members()) {
-      // The state records no directory before it holds the founding's identity.
-      if (each.directory.id != 0 && member.state->beginning() != 0) {
+      // The state records no directory before it holds the founding's identity, which is zero if 0.1 has founded it.
+      if (each.directory.id != 0) {
         founding_.Add({{"id", absl::StrCat(absl::Hex(member.state->beginning(), absl::kZeroPad16))}}).Set(1);
       }
       const std::string id(absl::StrCat(absl::Hex(each.id)));
