@@ -223,7 +223,7 @@ absl::Status Mirror::CopyEvents(const std::vector<Event>& events) {
 
 absl::Status Mirror::Follow(const std::function<bool()>& interrupted) {
   auto watcher = source_.Watch(
-      options_.prefix, {.prefix = true, .start_revision = position_ + 1, .prev_kv = true, .created_notify = true});
+      options_.prefix, {.prefix = true, .start_revision = position_ + 1, .prev_kv = true, .progress_notify = true, .created_notify = true});
   bool has_begun = false;
   bool is_checked = false;
   while (!interrupted()) {
@@ -240,6 +240,11 @@ absl::Status Mirror::Follow(const std::function<bool()>& interrupted) {
                                            : ""));
     }
     KEEL_RETURN_IF_ERROR(CopyEvents(response->events));
+    // Otherwise a compaction would pass the position of a quiet prefix.
+    if (response->is_progress() && response->header.revision > position_) {
+      position_ = response->header.revision;
+      KEEL_RETURN_IF_ERROR(Commit({}, position_));
+    }
     if (is_checked && digest_.has_value()) continue;
     const absl::StatusOr<bool> checked = CheckSource();
     if (!checked.ok() && client::IsWorthAnotherTry(checked.status())) {

@@ -225,6 +225,13 @@ class Objects(LayerCase):
         copy.do("put", "position", str(revision(source)))
         self.mirror(source, copy, "--resume=position", "--max-txn-ops=2")
 
+    def test_the_position_of_a_quiet_prefix_follows_the_source(self):
+        source, copy = self.started("--watch-progress-notify-interval=200ms"), self.started()
+        self.spawn("mirror.log", KEELCTL, f"--endpoints={source.url}", "make-mirror", "--prefix=/quiet/", "--resume=position", copy.url)
+        for _ in range(2):
+            source.do("put", "outside", "v")
+            eventually(lambda: copy.do("get", "position", "--print-value-only").strip() == str(revision(source)))
+
     def test_only_root_writes_nodes_and_only_sound_ones(self):
         def write(token="", key="/keel/zookeeper/nodes//n", details=b"\0" * 5, kind=0):
             node = {"key": b64(key), "details": b64(details), "context": b64(struct.pack(">iqii", kind, 0, 0, 0))}
