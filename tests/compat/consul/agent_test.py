@@ -206,6 +206,8 @@ class AgentTest(DiscoveryCase):
         owner = agent.but(X_Consul_Token="a")
         owner.register("web")
         self.assertEqual([list(each.get("agent/services")) for each in (owner, agent)], [["web"], []])
+        agent.but(X_Consul_Token="wrong").put("agent/service/deregister/web")
+        owner.put("agent/service/maintenance/web?enable=true")
         os.makedirs("state/registrations.tmp/obstacle")
         self.assert_refused(agent.ask("PUT", "agent/service/register", {"Name": "db"}), 500, "cannot store")
         second = KEELCTL, "agent", f"--members={member.consul.address}", f"--listen=127.0.0.1:{self.port()}", "--data-dir=state"
@@ -214,6 +216,29 @@ class AgentTest(DiscoveryCase):
         self.assertEqual(agent.process.wait(), 0)
         write("state/registrations", read("state/registrations").replace("web", "wet"))
         self.assertIn("is damaged", run(*second).text)
+
+    def test_a_cut_off_agent_runs_its_checks_and_reports_a_ttl_that_has_ended(self):
+        member, instance = self.member(), Instance(self)
+        agent, forgetful = Agent(self, [member], 2, "--data-dir=state", "--ttl=1m"), Agent(self, [member], 3, "--ttl=1m")
+        forgetful.register("drained")
+        agent.register("gone")
+        os.makedirs("state/registrations.tmp/obstacle")
+        self.assert_refused(agent.ask("PUT", "agent/service/deregister/gone"), 500, "cannot store")
+        shutil.rmtree("state/registrations.tmp")
+        agent.register("silent", Check={"TTL": "2s", "Status": "passing"})
+        member.kill()
+        agent.register("web", Check={"HTTP": instance.url, "Interval": "1s"})
+        for instance.status in 200, 503:
+            eventually(lambda: agent.ask("GET", "agent/health/service/name/web").status == instance.status)
+        eventually(lambda: "check/fail/service:silent" in read("state/registrations"))
+        forgetful.process.kill()
+        forgetful.process.wait()
+        self.spawn("forgetful.log", *forgetful.command)
+        eventually(lambda: "serving Consul's API" in read("forgetful.log"))
+        self.assertEqual(forgetful.ask("GET", "agent/services").status, 500)
+        forgetful.put("agent/service/maintenance/drained?enable=true")
+        member.up()
+        eventually(lambda: list(member.consul.checks("drained").values()) == ["critical"])
 
     def test_the_commands_of_the_systemd_unit_start_and_reload_it(self):
         write("keel-agent.service", read(SOURCE / "packaging/keel-agent.service").replace("/usr/bin/keelctl", str(KEELCTL)))

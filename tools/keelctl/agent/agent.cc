@@ -97,8 +97,8 @@ absl::Status Run(const Options& options, std::ostream& log) {
   StateFile state_file;
   KEEL_ASSIGN_OR_RETURN(const StoredChanges stored, state_file.Open(options.data_dir, options.node));
   MemberLink link(&options);
-  HostChecks checks(&options, &link, say);
   Registrar registrar(options.node, stored, &state_file, &link, say);
+  HostChecks checks(&options, &link, &registrar, say);
   FileSync files(&options, &link, &registrar, &checks, say);
   NodeLease lease(&options, &link, say, [&files] { files.Reload(); });
   Relay relay(options, &link, &registrar, &files);

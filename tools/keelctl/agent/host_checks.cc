@@ -25,8 +25,13 @@ consul::CheckResult RunScript(const std::vector<std::string>& argv, absl::Durati
 
 }  // namespace
 
-HostChecks::HostChecks(const Options* options, MemberLink* link, Say say)
-    : link_(*link), say_(std::move(say)), rules_{*IpNetworks::Parse({"0.0.0.0/0", "::/0"}), options->check_ca_file} {}
+HostChecks::HostChecks(const Options* options, MemberLink* link, Registrar* registrar, Say say)
+    : link_(*link),
+      registrar_(*registrar),
+      say_(std::move(say)),
+      rules_{*IpNetworks::Parse({"0.0.0.0/0", "::/0"}), options->check_ca_file} {
+  job_.Start();
+}
 
 HostChecks::~HostChecks() {
   job_.Stop();
@@ -35,7 +40,7 @@ HostChecks::~HostChecks() {
 
 void HostChecks::SetScripts(Scripts scripts) {
   absl::MutexLock lock(&mu_);
-  if (!std::exchange(scripts_, std::move(scripts)).has_value()) job_.Start();
+  scripts_ = std::move(scripts);
 }
 
 void HostChecks::FollowState(absl::Time now) {
@@ -55,8 +60,10 @@ void HostChecks::FollowState(absl::Time now) {
   const bool is_sound = answer->status == 200 && state.ParseFromString(answer->body);
   index_ = server::HeaderOf({.headers = answer->headers}, "X-Consul-Index");
   ask_at_ = is_sound ? now : now + absl::Seconds(1);
-  if (!is_sound) return;
-  std::set<std::string> gone = std::exchange(tracked_, {});
+  // Without a member, the checks go on as the agent itself knows them.
+  if (!is_sound) state = registrar_.ProbedChecks();
+  std::set<std::string> gone = is_sound ? std::exchange(tracked_, {}) : std::set<std::string>();
+  is_served_ = is_sound;
   for (const consulpb::Registration& record : state.records()) {
     std::vector<consul::MonitoredCheck> checks;
     for (const consulpb::Check& check : record.checks()) {
@@ -69,6 +76,14 @@ void HostChecks::FollowState(absl::Time now) {
   for (const std::string& id : gone) monitor_.Track(id, {}, now);
 }
 
+void HostChecks::ShareResults() {
+  std::erase_if(probed_, [](const auto& each) { return each.second.expired(); });
+  for (const auto& [id, probed] : probed_) {
+    const std::optional<consul::CheckResult> verdict = probed.lock()->verdict;
+    if (verdict.has_value()) registrar_.NoteProbe(id, verdict->health, verdict->output);
+  }
+}
+
 void HostChecks::RunScripts(absl::Time now) {
   std::erase_if(runs_, [now](ScriptRun& run) {
     if (run.result.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return false;
@@ -76,10 +91,10 @@ void HostChecks::RunScripts(absl::Time now) {
     return true;
   });
   absl::MutexLock lock(&mu_);
-  for (; !due_scripts_.empty() && runs_.size() < kRunningScriptsMax; due_scripts_.pop_front()) {
+  for (; scripts_.has_value() && !due_scripts_.empty() && runs_.size() < kRunningScriptsMax; due_scripts_.pop_front()) {
     const auto due = due_scripts_.front().lock();
     if (due == nullptr) continue;
-    if (scripts_.has_value() && scripts_->contains(due->check.id())) {
+    if (scripts_->contains(due->check.id())) {
       runs_.push_back({due, std::async(std::launch::async, RunScript, scripts_->at(due->check.id()),
                                        absl::Milliseconds(due->check.probe().timeout_ms()), stop_.get_token())});
     } else {
@@ -107,6 +122,7 @@ absl::Duration HostChecks::Step() {
   const absl::Time now = Clock::Real().Now();
   FollowState(now);
   for (const auto& due : monitor_.TakeDue(now)) {
+    probed_[due->check.id()] = due;
     if (due->check.kind() == consulpb::Check::SCRIPT) {
       due_scripts_.push_back(due);
     } else {
@@ -115,7 +131,9 @@ absl::Duration HostChecks::Step() {
   }
   RunScripts(now);
   prober_.Run(kTick);
-  for (const consulpb::Report& report : monitor_.Review(Clock::Real().Now(), reports_left_)) Report(report);
+  ShareResults();
+  for (const consulpb::Report& report : monitor_.Review(Clock::Real().Now(), is_served_ ? reports_left_.load() : 0))
+    Report(report);
   return std::max(absl::ZeroDuration(), now + kTick - Clock::Real().Now());
 }
 

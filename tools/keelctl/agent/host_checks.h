@@ -6,7 +6,7 @@
 #include <stop_token>
 #include "server/layers/discovery/checks/check_probes.h"
 #include "tools/keelctl/agent/definition_files.h"
-#include "tools/keelctl/agent/member_link.h"
+#include "tools/keelctl/agent/registrar.h"
 
 namespace keel::ctl::agent {
 
@@ -15,10 +15,10 @@ namespace keel::ctl::agent {
 class HostChecks {
  public:
   // The link must be stopped before this object is destroyed.
-  HostChecks(const Options* options, MemberLink* link, Say say);
+  HostChecks(const Options* options, MemberLink* link, Registrar* registrar, Say say);
   ~HostChecks();
 
-  // The checks begin with the first call. Thread-safe.
+  // The scripts begin with the first call. Thread-safe.
   void SetScripts(Scripts scripts);
 
  private:
@@ -29,10 +29,12 @@ class HostChecks {
 
   absl::Duration Step();
   void FollowState(absl::Time now);
+  void ShareResults();
   void RunScripts(absl::Time now);
   void Report(const consulpb::Report& report);
 
   MemberLink& link_;
+  Registrar& registrar_;
   const Say say_;
   const server::consul::ProbeRules rules_;
   std::stop_source stop_;
@@ -44,8 +46,10 @@ class HostChecks {
 
   // Only the job uses these.
   std::string index_;
+  bool is_served_ = false;
   absl::Time ask_at_ = absl::InfinitePast();
   std::set<std::string> tracked_;
+  std::map<std::string, std::weak_ptr<server::consul::MonitoredCheck>> probed_;  // By id.
   server::consul::CheckMonitor monitor_{{.is_agent = true, .repeat_after = absl::Seconds(2)}};
   server::Prober prober_;
   std::deque<std::weak_ptr<server::consul::MonitoredCheck>> due_scripts_;

@@ -1,6 +1,7 @@
 #include "tools/keelctl/agent/host_view.h"
 
 #include <algorithm>
+#include "absl/strings/match.h"
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/layers/discovery/consul/filter.h"
@@ -28,11 +29,17 @@ consulpb::Check WithPresentHealth(consulpb::Check check, absl::Duration age) {
   if (check.kind() == consulpb::Check::TTL && IsPastTtl(check, age)) {
     check.set_health(consulpb::CRITICAL);
     check.set_output("TTL expired");
-  } else if (check.probe().runs_on_agent()) {
-    check.set_health(std::max(check.health(), consulpb::WARNING));
-    check.set_output("the status is not known while no member serves the agent");
   }
   return check;
+}
+
+bool IsHealthPath(const std::string& path) {
+  return path.starts_with(consul::kHealthByIdPath) || path.starts_with(consul::kHealthByNamePath);
+}
+
+// Every user of the host has the rights of the agent's own token.
+bool IsOpenTo(const std::optional<std::string>& owner, const server::HttpRequest& request) {
+  return owner == "" || owner == CredentialOf(request);
 }
 
 server::HttpResponse JsonAnswer(const Json& json) {
@@ -53,7 +60,8 @@ server::HttpResponse FilteredAnswer(const Json& entries, const server::HttpReque
 
 bool HostView::Serves(const server::HttpRequest& request) {
   const std::string& path = request.path;
-  if (request.method != "GET" || (path != kServicesPath && path != kChecksPath && !path.starts_with(kServicePath)))
+  if (request.method != "GET" ||
+      (path != kServicesPath && path != kChecksPath && !path.starts_with(kServicePath) && !IsHealthPath(path)))
     return false;
   // A blocking query that is answered at once would make its caller spin.
   const server::Query query = server::ParseQuery(request.query);
@@ -61,9 +69,9 @@ bool HostView::Serves(const server::HttpRequest& request) {
 }
 
 std::optional<server::HttpResponse> HostView::Read(const server::HttpRequest& request, absl::Time now) const {
-  const auto is_shown = [own = CredentialOf(request)](const auto& known) {
-    return known.credential == "" || known.credential == own;
-  };
+  if (!is_complete_) return std::nullopt;
+  if (IsHealthPath(request.path)) return ReadHealth(request, now);
+  const auto is_shown = [&request](const auto& known) { return IsOpenTo(known.credential, request); };
   if (request.path.starts_with(kServicePath)) {
     const std::string id = request.path.substr(kServicePath.size());
     if (!instances_.contains(id)) return server::Text(404, "unknown service ID: " + id);
@@ -93,7 +101,32 @@ std::optional<server::HttpResponse> HostView::Read(const server::HttpRequest& re
   return FilteredAnswer(checks, request, consul::ChecksJson(sample.node).front());
 }
 
+consulpb::Registration HostView::WithChecks(const std::string& id, absl::Time now) const {
+  consulpb::Registration owner = id.empty() ? consulpb::Registration() : instances_.at(id).record;
+  owner.set_node(node_);
+  for (const auto& [name, check] : checks_) {
+    if (check.record.service_id() == id) *owner.add_checks() = WithPresentHealth(check.record, now - check.fed_at);
+  }
+  return owner;
+}
+
+std::optional<server::HttpResponse> HostView::ReadHealth(const server::HttpRequest& request, absl::Time now) const {
+  const bool is_by_id = request.path.starts_with(consul::kHealthByIdPath);
+  const std::string subject =
+      request.path.substr((is_by_id ? consul::kHealthByIdPath : consul::kHealthByNamePath).size());
+  std::vector<consul::Listing> listings;
+  for (const auto& [id, instance] : instances_) {
+    const bool may_have_name =
+        !instance.credential.has_value() || absl::EqualsIgnoreCase(instance.record.service(), subject);
+    if (is_by_id ? id != subject : !may_have_name) continue;
+    if (!IsOpenTo(instance.credential, request)) return std::nullopt;
+    listings.push_back({WithChecks(id, now), WithChecks("", now)});
+  }
+  return consul::OwnHealthAnswer(request, subject, listings);
+}
+
 std::optional<server::HttpResponse> HostView::Refusal(const HostChange& change) const {
+  if (!is_complete_) return std::nullopt;
   if (change.is_heartbeat()) {
     const std::string& id = change.parsed.report().check();
     if (checks_.contains(id) && checks_.at(id).record.kind() == consulpb::Check::TTL) return std::nullopt;
@@ -112,7 +145,54 @@ bool HostView::IsOvertaken(const HostChange& heartbeat) const {
 
 bool HostView::HasExpired(const HostChange& heartbeat, absl::Time now) const {
   const auto check = checks_.find(heartbeat.parsed.report().check());
-  return check == checks_.end() || IsPastTtl(check->second.record, now - heartbeat.at);
+  return check != checks_.end() && IsPastTtl(check->second.record, now - heartbeat.at);
+}
+
+std::vector<HostChange> HostView::Expiries(absl::Time fed_before, absl::Time now) const {
+  std::vector<HostChange> expiries;
+  for (const auto& [id, check] : checks_) {
+    // After a restart the time of the last heartbeat is unknown.
+    if (check.fed_at <= absl::UnixEpoch() || check.fed_at > fed_before ||
+        WithPresentHealth(check.record, now - check.fed_at).health() == check.record.health())
+      continue;
+    server::HttpRequest request{.method = "PUT", .path = "/v1/agent/check/fail/" + id, .query = "note=TTL%20expired"};
+    if (!check.feeder.empty())
+      request.headers.emplace_back(check.feeder.starts_with("Basic ") ? "Authorization" : "X-Consul-Token",
+                                   check.feeder);
+    if (auto expiry = HostChange::Of(request, node_, now); expiry.ok()) expiries.push_back(*std::move(expiry));
+  }
+  return expiries;
+}
+
+consulpb::NodeState HostView::ProbedChecks() const {
+  consulpb::NodeState state;
+  std::map<std::string, consulpb::Registration*> owners;
+  for (const auto& [id, check] : checks_) {
+    if (!check.record.probe().runs_on_agent()) continue;
+    consulpb::Registration*& owner = owners[check.record.service_id()];
+    if (owner == nullptr) owner = state.add_records();
+    owner->set_id(check.record.service_id());
+    *owner->add_checks() = check.record;
+  }
+  return state;
+}
+
+void HostView::NoteProbe(const std::string& id, consulpb::Health health, const std::string& output) {
+  const auto check = checks_.find(id);
+  if (check == checks_.end() || check->second.record.kind() == consulpb::Check::TTL) return;
+  check->second.record.set_health(health);
+  check->second.record.set_output(output);
+}
+
+void HostView::Anticipate(const HostChange& change) {
+  const auto is_open = [&change](const auto& table, const std::string& id) {
+    const auto known = table.find(id);
+    return known == table.end() || IsOpenTo(known->second.credential, change.request) ||
+           (change.is_heartbeat() && IsOpenTo(known->second.feeder, change.request));
+  };
+  if (is_open(instances_, change.instance) &&
+      std::ranges::all_of(change.checks, [&](const std::string& id) { return is_open(checks_, id); }))
+    Apply(change);
 }
 
 void HostView::Apply(const HostChange& change) {
@@ -122,6 +202,7 @@ void HostView::Apply(const HostChange& change) {
       check->second.record.set_health(report.health());
       check->second.record.set_output(report.output());
       check->second.fed_at = change.at;
+      check->second.feeder = CredentialOf(change.request);
     }
     return;
   }
@@ -138,11 +219,12 @@ void HostView::Apply(const HostChange& change) {
     if (!change.checks.contains(check.id())) continue;
     if (const auto old = checks_.find(check.id()); old != checks_.end())
       check.set_health(WithPresentHealth(old->second.record, change.at - old->second.fed_at).health());
-    checks_[check.id()] = {check, credential, change.at};
+    checks_[check.id()] = {check, credential, change.at, credential};
   }
 }
 
 void HostView::Follow(const consulpb::NodeState& state) {
+  is_complete_ = true;
   auto instances = std::exchange(instances_, {});
   auto checks = std::exchange(checks_, {});
   for (const consulpb::Registration& record : state.records()) {

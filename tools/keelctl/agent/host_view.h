@@ -2,6 +2,7 @@
 
 #include <map>
 #include <optional>
+#include <vector>
 #include "tools/keelctl/agent/host_change.h"
 
 namespace keel::ctl::agent {
@@ -9,7 +10,8 @@ namespace keel::ctl::agent {
 // Has the node's instances and checks as far as the agent knows them, to answer while no member can. Not thread-safe.
 class HostView {
  public:
-  explicit HostView(std::string node) : node_(std::move(node)) {}
+  // Unless `is_complete`, the node may have further instances and checks until Follow() is called.
+  HostView(std::string node, bool is_complete) : node_(std::move(node)), is_complete_(is_complete) {}
 
   // Returns whether the request is one for Read().
   static bool Serves(const server::HttpRequest& request);
@@ -21,8 +23,15 @@ class HostView {
   // Returns whether the check has had a later heartbeat.
   bool IsOvertaken(const HostChange& heartbeat) const;
   bool HasExpired(const HostChange& heartbeat, absl::Time now) const;
+  // Returns a failing heartbeat for each check whose TTL has run out, and that was last fed before `fed_before`.
+  std::vector<HostChange> Expiries(absl::Time fed_before, absl::Time now) const;
+  // Returns the checks that the agent has to run, in the form in which a member tells them.
+  consulpb::NodeState ProbedChecks() const;
 
   void Apply(const HostChange& change);
+  // Applies a change that the cluster has not seen, unless it touches what another token has registered.
+  void Anticipate(const HostChange& change);
+  void NoteProbe(const std::string& id, consulpb::Health health, const std::string& output);
   // Takes over which instances and checks the catalog has.
   void Follow(const consulpb::NodeState& state);
 
@@ -32,9 +41,15 @@ class HostView {
     Record record;
     std::optional<std::string> credential = std::nullopt;  // It is missing if the agent has not seen the definition.
     absl::Time fed_at = absl::InfinitePast();
+    std::string feeder = {};  // The credential of the last heartbeat or registration.
   };
 
+  // Returns the instance, or the node for an empty id, with its checks as they are now.
+  consulpb::Registration WithChecks(const std::string& id, absl::Time now) const;
+  std::optional<server::HttpResponse> ReadHealth(const server::HttpRequest& request, absl::Time now) const;
+
   std::string node_;
+  bool is_complete_;
   std::map<std::string, Known<consulpb::Registration>> instances_;
   std::map<std::string, Known<consulpb::Check>> checks_;
 };

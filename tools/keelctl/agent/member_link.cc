@@ -1,6 +1,5 @@
 #include "tools/keelctl/agent/member_link.h"
 
-#include <future>
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/errors.h"
@@ -127,12 +126,12 @@ void MemberLink::Send(server::HttpRequest request, absl::Duration patience, serv
   curl_multi_wakeup(multi_.get());
 }
 
-server::HttpResponse MemberLink::Ask(server::HttpRequest request, absl::Duration patience) {
+std::future<server::HttpResponse> MemberLink::Start(server::HttpRequest request, absl::Duration patience) {
   std::promise<server::HttpResponse> promise;
   std::future<server::HttpResponse> answer = promise.get_future();
   Send(std::move(request), patience,
        [own = std::move(promise)](server::HttpResponse response) mutable { own.set_value(std::move(response)); });
-  return answer.get();
+  return answer;
 }
 
 void MemberLink::Begin(std::unique_ptr<Exchange> exchange) {

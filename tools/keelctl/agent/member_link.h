@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <future>
 #include <map>
 #include <memory>
 #include "absl/synchronization/mutex.h"
@@ -27,8 +28,11 @@ class MemberLink {
   // Calls `done` once, and with the status 500 if no member has answered. A request goes to a further member only if
   // it cannot take effect twice. `patience` is the time for each member.
   void Send(server::HttpRequest request, absl::Duration patience, server::HttpDone done);
+  std::future<server::HttpResponse> Start(server::HttpRequest request, absl::Duration patience);
   // Does the same, and blocks.
-  server::HttpResponse Ask(server::HttpRequest request, absl::Duration patience);
+  server::HttpResponse Ask(server::HttpRequest request, absl::Duration patience) {
+    return Start(std::move(request), patience).get();
+  }
   // Fails all requests, also the later ones.
   void Stop();
 

@@ -12,6 +12,9 @@ namespace keel::ctl::agent {
 namespace {
 
 constexpr absl::Duration kChangePatience = absl::Seconds(10);
+// Consul's agent answers at once, so programs have short timeouts.
+constexpr std::chrono::seconds kCallerPatience(3);
+constexpr std::chrono::milliseconds kDeferPeriod(200);
 constexpr absl::Duration kChangeRetry = absl::Seconds(1);
 constexpr absl::Duration kRepairPeriod = absl::Seconds(5);
 // A refusal may pass, as that of a rate does, but it must not hold up the later changes for long.
@@ -41,14 +44,15 @@ bool MayPassLater(const HostChange& change, int status) {
 
 server::HttpResponse UnlessUnsaved(server::HttpResponse answer, const absl::Status& saved) {
   if (answer.status != 200 || saved.ok()) return answer;
-  return server::Text(
-      500, absl::StrCat("the agent will send this once a member serves it, but cannot store it: ", saved.message()));
+  return server::Text(500,
+                      absl::StrCat("the agent has taken this change, but cannot store it, so a restart may undo it: ",
+                                   saved.message()));
 }
 
 }  // namespace
 
 Registrar::Registrar(const std::string& node, const StoredChanges& stored, StateFile* file, MemberLink* link, Say say)
-    : link_(*link), say_(std::move(say)), file_(*file), confirmed_(node) {
+    : link_(*link), say_(std::move(say)), file_(*file), confirmed_(node, /*is_complete=*/file->is_open()) {
   for (const HostChange& change : stored.wanted) {
     wanted_.Note(change);
     confirmed_.Apply(change);
@@ -65,7 +69,7 @@ HostView& Registrar::Expected() {
   if (expected_.has_value()) return *expected_;
   HostView& view = expected_.emplace(confirmed_);
   for (const Waiting& each : waiting_) {
-    if (each.done == nullptr) view.Apply(each.change);
+    if (each.done == nullptr) view.Anticipate(each.change);
   }
   return view;
 }
@@ -88,12 +92,23 @@ absl::Status Registrar::Save() {
 
 void Registrar::Read(const server::HttpRequest& request, server::HttpDone done) {
   std::optional<server::HttpResponse> own;
-  if (absl::MutexLock lock(&mu_); HasBacklog()) own = Expected().Read(request, absl::Now());
+  if (absl::MutexLock lock(&mu_); HasBacklog() || is_unserved_) own = Expected().Read(request, absl::Now());
   if (own.has_value()) return done(*std::move(own));
   link_.Send(request, kChangePatience, [this, request, done = std::move(done)](server::HttpResponse answer) mutable {
     if (absl::MutexLock lock(&mu_); IsOutage(answer)) answer = Expected().Read(request, absl::Now()).value_or(answer);
     done(std::move(answer));
   });
+}
+
+consulpb::NodeState Registrar::ProbedChecks() {
+  absl::MutexLock lock(&mu_);
+  return Expected().ProbedChecks();
+}
+
+void Registrar::NoteProbe(const std::string& id, consulpb::Health health, const std::string& output) {
+  absl::MutexLock lock(&mu_);
+  confirmed_.NoteProbe(id, health, output);
+  if (expected_.has_value()) expected_->NoteProbe(id, health, output);
 }
 
 void Registrar::Submit(HostChange change, server::HttpDone done) {
@@ -139,7 +154,7 @@ void Registrar::Enqueue(HostChange change, server::HttpDone done) {
 
 server::HttpResponse Registrar::Accept(HostChange change) {
   if (std::optional<server::HttpResponse> refusal = Expected().Refusal(change)) return *std::move(refusal);
-  Expected().Apply(change);
+  Expected().Anticipate(change);
   // A program that repeats its heartbeat or its registration must not fill the queue.
   const auto last = std::find_if(waiting_.rbegin(), waiting_.rend(), [&change](const Waiting& each) {
     const HostChange& other = each.change;
@@ -185,11 +200,32 @@ void Registrar::EndFiles(std::set<std::string> incomplete) {
   Ask({.file = "all"});
 }
 
+bool Registrar::AwaitOrDefer(const std::future<server::HttpResponse>& answer) {
+  if (answer.wait_for(kCallerPatience) == std::future_status::ready) return true;
+  do {
+    Defer(server::Text(500, "no member has answered in time"));
+  } while (answer.wait_for(kDeferPeriod) != std::future_status::ready);
+  return false;
+}
+
+// After an outage the cluster starts every TTL again, so only the agent knows when one ends.
+void Registrar::QueueExpiries() {
+  if (Clock::Real().Now() < expiries_at_) return;
+  expiries_at_ = Clock::Real().Now() + kChangeRetry;
+  absl::MutexLock lock(&mu_);
+  for (HostChange& expiry : Expected().Expiries(last_outage_, absl::Now())) {
+    confirmed_.Apply(expiry);  // An expiry that the cluster refuses must not be repeated for ever.
+    Accept(std::move(expiry));
+  }
+}
+
 void Registrar::Defer(const server::HttpResponse& failure) {
+  last_outage_ = absl::Now();
   std::vector<std::pair<server::HttpDone, server::HttpResponse>> answers;
   {
     absl::MutexLock lock(&mu_);
     const bool had_backlog = HasBacklog();
+    is_unserved_ = true;
     std::list<Waiting> unanswered;
     for (Waiting& each : std::exchange(waiting_, {}))
       (each.done == nullptr ? waiting_ : unanswered).push_back(std::move(each));
@@ -248,9 +284,10 @@ bool Registrar::SendFirst() {
     return true;
   }
   const HostChange& change = first->change;
-  server::HttpResponse answer =
-      link_.Ask(std::move(request), change.is_heartbeat() ? kRenewalPatience : kChangePatience);
   const bool is_late = first->done == nullptr;
+  auto pending = link_.Start(std::move(request), change.is_heartbeat() ? kRenewalPatience : kChangePatience);
+  if (!is_late && change.file.empty() && !AwaitOrDefer(pending)) return true;  // The change is now a late one.
+  server::HttpResponse answer = pending.get();
   const bool may_pass = is_late && MayPassLater(change, answer.status);
   if (IsOutage(answer) ||
       (may_pass && ++first->failures < (change.removes ? kRemovalFailuresMax : kChangeFailuresMax))) {
@@ -261,6 +298,7 @@ bool Registrar::SendFirst() {
   if (is_late && answer.status != 200)
     say_(absl::StrCat(what, " has waited through an outage, and is refused now: ", answer.body.substr(0, 500)));
   const bool is_from_file = !change.file.empty();
+  const bool removes = change.removes;
   server::HttpDone done;
   {
     absl::MutexLock lock(&mu_);
@@ -273,25 +311,30 @@ bool Registrar::SendFirst() {
     done = std::move(first->done);
     waiting_.pop_front();
     expected_.reset();
-    is_cut_off_ = false;
+    is_cut_off_ = is_unserved_ = false;
   }
-  if (!is_from_file) Save().IgnoreError();  // The cluster has the change, and the next repair saves again.
+  // The next repair saves again. Until then, a restart would restore what has been removed.
+  if (const absl::Status saved = is_from_file ? absl::OkStatus() : Save(); removes)
+    answer = UnlessUnsaved(std::move(answer), saved);
   if (done != nullptr) done(std::move(answer));
   return true;
 }
 
 bool Registrar::RepairOnce() {
   if (absl::MutexLock lock(&mu_); awaits_files_ || HasBacklog()) return false;
-  const server::HttpResponse listed =
-      link_.Ask({.method = "GET", .path = absl::StrCat(server::consul::kAgentRoutes, "state"), .query = "ids=1"},
-                kChangePatience);
+  auto pending =
+      link_.Start({.method = "GET", .path = absl::StrCat(server::consul::kAgentRoutes, "state"), .query = "ids=1"},
+                  kChangePatience);
+  AwaitOrDefer(pending);
+  const server::HttpResponse listed = pending.get();
   consulpb::NodeState state;
   if (IsOutage(listed)) Defer(listed);
   if (listed.status != 200 || !state.ParseFromString(listed.body) || state.records().empty()) return false;
   std::vector<server::HttpRequest> repairs;
   {
     absl::MutexLock lock(&mu_);
-    if (awaits_files_) return false;
+    is_unserved_ = false;
+    if (awaits_files_ || HasBacklog()) return false;
     repairs = wanted_.Repairs(state, incomplete_, Clock::Real().Now());
     if (repairs.empty()) confirmed_.Follow(state);
     expected_.reset();
@@ -316,6 +359,7 @@ void Registrar::Repair() {
 }
 
 absl::Duration Registrar::Step() {
+  QueueExpiries();
   if (!SendFirst()) return kChangeRetry;
   if (absl::MutexLock lock(&mu_); !waiting_.empty()) return absl::ZeroDuration();
   if (const absl::Duration left = repair_at_ - Clock::Real().Now(); left > absl::ZeroDuration()) return left;

@@ -21,6 +21,9 @@ class Registrar {
   server::HttpResponse Ask(HostChange change);
   // Answers a request that HostView serves. The answer includes the changes that the agent has accepted.
   void Read(const server::HttpRequest& request, server::HttpDone done);
+  // These two let the agent run and show its checks while no member serves it.
+  consulpb::NodeState ProbedChecks();
+  void NoteProbe(const std::string& id, consulpb::Health health, const std::string& output);
 
   // The files' changes come between these two calls, and their new instances are held meanwhile. EndFiles() blocks, and
   // ends the holds, except for the instances of which a definition has failed.
@@ -49,6 +52,9 @@ class Registrar {
   bool SendFirst();
   server::HttpRequest RequestFor(const Waiting& waiting) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void Defer(const server::HttpResponse& failure);
+  // Waits for the answer. If it is slow to come, the agent answers its callers meanwhile, and returns false.
+  bool AwaitOrDefer(const std::future<server::HttpResponse>& answer);
+  void QueueExpiries();
   void Repair();
   // Returns whether it has changed the catalog.
   bool RepairOnce();
@@ -64,12 +70,15 @@ class Registrar {
   WantedState wanted_ ABSL_GUARDED_BY(mu_);
   HostView confirmed_ ABSL_GUARDED_BY(mu_);
   std::optional<HostView> expected_ ABSL_GUARDED_BY(mu_);  // It caches `confirmed_` with the accepted changes.
-  bool is_cut_off_ ABSL_GUARDED_BY(mu_) = false;
+  bool is_unserved_ ABSL_GUARDED_BY(mu_) = false;          // The job's last request has failed.
+  bool is_cut_off_ ABSL_GUARDED_BY(mu_) = false;           // Changes wait because of that.
   bool awaits_files_ ABSL_GUARDED_BY(mu_) = true;
   std::set<std::string> incomplete_ ABSL_GUARDED_BY(mu_);
 
   // Only the job uses these.
   absl::Time repair_at_ = absl::InfinitePast();
+  absl::Time last_outage_ = absl::InfinitePast();
+  absl::Time expiries_at_ = absl::InfinitePast();
   std::string last_repair_;
   Job job_{"registrar", [this] { return Step(); }};
 };

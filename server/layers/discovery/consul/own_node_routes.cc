@@ -16,8 +16,6 @@ using consulpb::Registration;
 using rest::Json;
 using rest::Reading;
 
-constexpr int kHttpStatusOfHealth[] = {200, 429, 503};
-
 // Visits the caller's node and its instances. Those of other protocols are left out, because programs such as
 // registrator remove from this list what they do not know.
 void WalkOwnNode(const ApiCall& call, Reading& reading, absl::FunctionRef<void(const Registration&)> visit) {
@@ -43,28 +41,13 @@ rest::BlockingQuery QueryAboutSubject(const ApiCall& call, rest::BlockingQuery::
           .render = std::move(render)};
 }
 
-absl::StatusOr<HttpResponse> RenderOwnHealth(const ApiCall& call, bool is_text, Reading& reading) {
-  Json entries = Json::array();
-  consulpb::Health health = consulpb::PASSING;
-  std::string status = "passing";
+absl::StatusOr<HttpResponse> RenderOwnHealth(const ApiCall& call, Reading& reading) {
+  std::vector<Listing> listings;
   const auto add = [&](const Registration& instance) {
-    const Registration node = ReadNode(reading.keys(), instance.node());
-    const consulpb::Health own = WorstCheck(instance, node).health();
-    Json entry = Json::object_t{
-        {"AggregatedStatus", HealthName(own)}, {"Service", AgentServiceJson(instance)}, {"Checks", Json::array()}};
-    for (const Registration* owner : {&instance, &node}) {
-      for (const Json& check : ChecksJson(*owner)) {
-        if (check["CheckID"] != kSerfHealth) entry["Checks"].push_back(check);
-        if (check["Type"] == "maintenance") entry["AggregatedStatus"] = "maintenance";
-      }
-    }
-    if (own > health) status = entry["AggregatedStatus"].get<std::string>();
-    health = std::max(health, own);
-    reading.Reserve(JsonText(entry).size());
-    entries.push_back(std::move(entry));
+    listings.push_back({instance, ReadNode(reading.keys(), instance.node())});
+    reading.Reserve(JsonText(HealthEntryJson(listings.back(), "")).size());
   };
-  const bool is_by_id = call.request.path.starts_with("/v1/agent/health/service/id/");
-  if (is_by_id) {
+  if (call.request.path.starts_with(kHealthByIdPath)) {
     KEEL_ASSIGN_OR_RETURN(const auto instance, LoadSubject(call, reading));
     if (instance.has_value()) add(*instance);
   } else {
@@ -72,12 +55,7 @@ absl::StatusOr<HttpResponse> RenderOwnHealth(const ApiCall& call, bool is_text, 
       if (absl::EqualsIgnoreCase(record.service(), call.subject)) add(record);
     });
   }
-  if (entries.empty()) {
-    if (is_text) return Text(404, (is_by_id ? "ServiceId " : "ServiceName ") + call.subject + " not found");
-    return rest::JsonResponse(is_by_id ? R"({"AggregatedStatus":"critical","Service":null,"Checks":null})" : "[]", 404);
-  }
-  const int code = kHttpStatusOfHealth[std::min(health, consulpb::CRITICAL)];
-  return is_text ? Text(code, status) : rest::JsonResponse(JsonText(is_by_id ? entries.front() : entries), code);
+  return OwnHealthAnswer(call.request, call.subject, listings);
 }
 
 }  // namespace
@@ -127,9 +105,8 @@ absl::Status GetOwnService(ApiCall& call) {
 }
 
 absl::Status GetOwnHealth(ApiCall& call) {
-  const bool is_text =
-      call.query.First("format") == "text" || HeaderOf(call.request, "Accept").starts_with("text/plain");
-  rest::BlockingQuery query = QueryAboutSubject(call, std::bind_front(RenderOwnHealth, std::cref(call), is_text));
+  const bool is_text = WantsHealthAsText(call.request);
+  rest::BlockingQuery query = QueryAboutSubject(call, std::bind_front(RenderOwnHealth, std::cref(call)));
   query.variant = [is_text](Reading&) { return is_text ? " text" : ""; };
   return call.Block(std::move(query));
 }

@@ -7,6 +7,8 @@
 #include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
+#include "server/transport/http/http_text.h"
+#include "server/transport/http/query.h"
 
 namespace keel::server::consul {
 namespace {
@@ -57,6 +59,19 @@ Json CheckJson(const Registration& owner, const consulpb::Check& check) {
                        {"Definition", std::move(definition)},
                        {"CreateIndex", check.create_index()},
                        {"ModifyIndex", check.modify_index()}});
+}
+
+Json OwnHealthJson(const Listing& listing) {
+  Json entry = JsonObjectOf({{"AggregatedStatus", HealthName(WorstCheck(listing.instance, listing.node).health())},
+                             {"Service", AgentServiceJson(listing.instance)},
+                             {"Checks", Json::array()}});
+  for (const Registration* owner : {&listing.instance, &listing.node}) {
+    for (const Json& check : ChecksJson(*owner)) {
+      if (check["CheckID"] != kSerfHealth) entry["Checks"].push_back(check);
+      if (check["Type"] == "maintenance") entry["AggregatedStatus"] = "maintenance";
+    }
+  }
+  return entry;
 }
 
 }  // namespace
@@ -165,6 +180,35 @@ Json CatalogEntryJson(const Listing& listing, const std::string& datacenter) {
     entry[name.ends_with("Index") ? name : "Service" + (name == "Service" ? "Name" : name)] = std::move(value);
   }
   return entry;
+}
+
+bool WantsHealthAsText(const HttpRequest& request) {
+  return ParseQuery(request.query).First("format") == "text" || HeaderOf(request, "Accept").starts_with("text/plain");
+}
+
+HttpResponse OwnHealthAnswer(const HttpRequest& request, const std::string& subject,
+                             const std::vector<Listing>& listings) {
+  const bool is_by_id = request.path.starts_with(kHealthByIdPath);
+  Json entries = Json::array();
+  consulpb::Health health = consulpb::PASSING;
+  std::string status = "passing";
+  for (const Listing& listing : listings) {
+    Json& entry = entries.emplace_back(OwnHealthJson(listing));
+    const consulpb::Health own = WorstCheck(listing.instance, listing.node).health();
+    if (own > health) status = entry["AggregatedStatus"].get<std::string>();
+    health = std::max(health, own);
+  }
+  if (listings.empty()) {
+    status = (is_by_id ? "ServiceId " : "ServiceName ") + subject + " not found";
+    if (is_by_id)
+      entries.push_back(Json::object_t{{"AggregatedStatus", "critical"}, {"Service", nullptr}, {"Checks", nullptr}});
+  }
+  constexpr int kHttpStatusOfHealth[] = {200, 429, 503};
+  const int code = listings.empty() ? 404 : kHttpStatusOfHealth[std::min(health, consulpb::CRITICAL)];
+  if (WantsHealthAsText(request)) return Text(code, status);
+  return {.status = code,
+          .headers = {{"Content-Type", "application/json"}},
+          .body = JsonText(is_by_id ? entries.front() : entries)};
 }
 
 Listing SampleListing() {
