@@ -18,7 +18,7 @@ namespace {
 
 // A turn that finds more than this says that much is going on; so many turns in a row that find no more, that it is
 // over. Slow to call it quiet: under load every turn of the raft thread that gathers more is worth two small ones.
-constexpr size_t kQuietItemsMax = 2;
+constexpr size_t kQuietItemsMax = 8;
 constexpr int kQuietTurns = 32;
 
 // Says, for as long as it lives, that the calling thread is in a turn of `node`. A thread may be in turns of several:
