@@ -4,6 +4,7 @@
 #include <mutex>
 #include <utility>
 #include "absl/cleanup/cleanup.h"
+#include "base/steady_wait.h"
 
 namespace keel {
 
@@ -83,7 +84,7 @@ void Job::Wake() {
 
 bool Job::Sleep(absl::Duration time) {
   std::unique_lock<std::mutex> lock(state_->mu);
-  return !state_->changed.wait_for(lock, ToWaitTime(time), [this] { return state_->is_stopped; });
+  return !SteadyWaitFor(state_->changed, lock, ToWaitTime(time), [this] { return state_->is_stopped; });
 }
 
 bool Job::Stop(absl::Duration patience) {
@@ -91,7 +92,7 @@ bool Job::Stop(absl::Duration patience) {
   state_->is_stopped = true;
   state_->scheduler->Cancel(std::exchange(state_->timer, {}));
   state_->changed.notify_all();
-  return state_->changed.wait_for(lock, ToWaitTime(patience), [this] { return !state_->is_running; });
+  return SteadyWaitFor(state_->changed, lock, ToWaitTime(patience), [this] { return !state_->is_running; });
 }
 
 }  // namespace keel

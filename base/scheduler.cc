@@ -8,6 +8,7 @@
 #include <memory>
 #include <system_error>
 #include <thread>
+#include "base/steady_wait.h"
 #include "base/thread_name.h"
 
 namespace keel {
@@ -68,7 +69,7 @@ class RealScheduler final : public Scheduler {
   bool Sleep(const std::shared_ptr<Sleeper>& self, std::unique_lock<std::mutex>* lock) {
     self->is_called = false;
     idle_.push_back(self);
-    if (self->called.wait_for(*lock, kIdleThreadLifetime, [&] { return self->is_called; })) return true;
+    if (SteadyWaitFor(self->called, *lock, kIdleThreadLifetime, [&] { return self->is_called; })) return true;
     std::erase(idle_, self);
     return threads_ == 1;
   }
@@ -83,7 +84,7 @@ class RealScheduler final : public Scheduler {
     std::unique_lock<std::mutex> lock(timers_mu_);
     while (true) {
       wakes_at_ = FireTimers(&lock);
-      sooner_.wait_for(lock, ToWaitTime(wakes_at_ - clock_.Now()));
+      SteadyWaitFor(sooner_, lock, ToWaitTime(wakes_at_ - clock_.Now()));
       wakes_at_ = absl::InfinitePast();
     }
   }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/steady_wait.h"
+
 namespace keel::raft {
 
 void Mailbox::Announce(ProducerThread producer) {
@@ -109,7 +111,7 @@ bool Mailbox::Wait(std::chrono::nanoseconds timeout) {
     sleeping_ = true;
     // Woken by Wake() only: what arrives may be on its way to another consumer.
     while (sleeping_ && !closed_) {
-      if (changed_.wait_until(lock, deadline) == std::cv_status::timeout) break;
+      if (!SteadyWaitUntil(changed_, lock, deadline)) break;
     }
     sleeping_ = false;
   }

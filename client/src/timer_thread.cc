@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/steady_wait.h"
+
 namespace keel::client {
 namespace {
 
@@ -64,7 +66,7 @@ void TimerThread::Run() {
     const absl::Duration left = first->first.first - clock_.Now();
     if (!stopping_ && left > absl::ZeroDuration()) {
       wakes_at_ = first->first.first;
-      wake_.wait_for(lock, absl::ToChronoNanoseconds(std::min(left, kNap)));
+      SteadyWaitFor(wake_, lock, absl::ToChronoNanoseconds(std::min(left, kNap)));
       continue;
     }
     Function fn = std::move(first->second);
