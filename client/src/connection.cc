@@ -26,8 +26,9 @@ grpc::ChannelArguments ArgumentsFor(const Url& url, const ClientOptions& options
                    static_cast<int>(absl::ToInt64Milliseconds(options.dial_timeout)));
   if (options.keepalive_time < absl::InfiniteDuration()) {
     arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, static_cast<int>(absl::ToInt64Milliseconds(options.keepalive_time)));
-    arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS,
-                     static_cast<int>(absl::ToInt64Milliseconds(options.keepalive_timeout)));
+    // Newer versions of gRPC wait for the answer to a ping as long as the second setting says.
+    for (const char* setting : {GRPC_ARG_KEEPALIVE_TIMEOUT_MS, "grpc.http2.ping_timeout_ms"})
+      arguments.SetInt(setting, static_cast<int>(absl::ToInt64Milliseconds(options.keepalive_timeout)));
     arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   }
   // Both take CPU from every call: no request is ever compressed, and nothing here reads gRPC's channel statistics.

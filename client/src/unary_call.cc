@@ -167,6 +167,11 @@ void CallBase::Done(bool ok) {
   }
   if (!Advance(ok)) return;
   if (std::exchange(is_response_malformed_, false)) status_ = MalformedResponse(*route_.connection);
+  if (status_.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
+    // Newer versions of gRPC also fail a stream that is complete, and wrap the text.
+    if (traits_.is_stream && !MayBeTruncated()) status_ = grpc::Status::OK;
+    if (status_.error_message().ends_with("(Deadline Exceeded)")) status_ = {status_.error_code(), "Deadline Exceeded"};
+  }
   // On a cancellation or a deadline gRPC discards the unread messages, but keeps an OK that the server has sent.
   if (status_.ok() && MayBeTruncated()) status_ = TruncationStatus();
   if (status_.ok()) return Answered();
