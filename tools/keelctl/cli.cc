@@ -106,6 +106,7 @@ void AddAllCommands(CLI::App& app, Context& context, Outcome& outcome) {
   // Newer versions of CLI11 refuse an argument "key" beside a flag --key, unless neither can be in a settings file.
   app.option_defaults()->configurable(false);
   for (CLI::Option* option : app.get_options()) option->configurable(false);
+  app.group("Subcommands");  // Commands inherit this heading, which newer versions of CLI11 write in capitals.
   AddKvCommands(app, context, outcome);
   AddTxnCommand(app, context, outcome);
   AddWatchCommand(app, context, outcome);

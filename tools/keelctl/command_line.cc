@@ -21,6 +21,14 @@ constexpr const char* kGenerations[] = {
 
 }  // namespace
 
+std::string EscapedForParser(const std::string& word) {
+  if (!word.starts_with('[') || !word.ends_with(']')) return word;
+  static const bool unescapes = CLI::App().add_option("--probe")->add_result("[[]]")->results().front() == "[]";
+  std::string escaped;
+  for (const char c : word) escaped.append(unescapes ? 2 : 1, c);
+  return escaped;
+}
+
 size_t GenerationOf(const CLI::App* command) {
   const std::string word = absl::StrCat(" ", command->get_name(), " ");
   size_t generation = 0;
@@ -118,13 +126,13 @@ CommandLine ReadCommandLine(const CLI::App& root, const std::vector<std::string>
       if (option != nullptr && option->get_items_expected_max() > 0 && equals != std::string::npos &&
           (word[1] == '-' || equals == 2)) {
         // Two words are clear: the parser would take an empty value for a missing one, and "-w=json" for "=json".
-        line.words.insert(line.words.end(), {word.substr(0, equals), word.substr(equals + 1)});
+        line.words.insert(line.words.end(), {word.substr(0, equals), EscapedForParser(word.substr(equals + 1))});
         continue;
       }
       line.words.push_back(word);
       if (!TakesNextWord(*line.command, word)) continue;
       if (++i == args.size()) return line;  // Without what the parser would take for the value that is missing.
-      line.words.push_back(args[i]);
+      line.words.push_back(EscapedForParser(args[i]));
       continue;
     }
     if (naming && word == "help" && line.command == &root) {
@@ -147,7 +155,7 @@ CommandLine ReadCommandLine(const CLI::App& root, const std::vector<std::string>
   if (!arguments.empty()) {
     // Before the dashes "++" would end the command.
     line.words.push_back("--");
-    line.words.insert(line.words.end(), arguments.begin(), arguments.end());
+    for (const std::string& argument : arguments) line.words.push_back(EscapedForParser(argument));
   }
   return line;
 }

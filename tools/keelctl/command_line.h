@@ -24,6 +24,8 @@ CommandLine ReadCommandLine(const CLI::App& root, const std::vector<std::string>
 // What is typed arrives byte for byte, and a flag takes one value: for CLI11, "[a,b]" is two words where there may be
 // several, "[]" none, and a flag that holds several takes all that follows it. To be called once all options are there.
 void KeepWordsAsTyped(CLI::App& app);
+// Newer versions of CLI11 take a word in brackets for a list all the same, unless each of its characters is doubled.
+std::string EscapedForParser(const std::string& word);
 
 // Whether `word` is written as a flag, known or not. "-", "-5" and "- item" are arguments.
 bool IsFlag(const std::string& word);

@@ -193,6 +193,7 @@ class InteractiveSession {
     flags.AddTo(parser);
     KeepWordsAsTyped(parser);
     try {  // CLI11 reports by exceptions; they stop here.
+      std::ranges::transform(*words, words->begin(), EscapedForParser);
       parser.parse(std::vector<std::string>(words->rbegin(), words->rend() - 1));
     } catch (const CLI::Error& e) {
       return Complain(absl::StrCat(line, " (", e.what(), ")"));

@@ -86,7 +86,7 @@ TEST(CommandLineTest, EveryArgumentAndValueOfEveryCommandArrivesAsTyped) {
     return !counts_seconds && !absl::StrContains(option->get_type_name(), "INT") && !absl::StrContains(option->get_type_name(), "FLOAT");
   };
   CommandTree tree;
-  for (const std::string word : {"[0-9]", "[]", "[[a]", "{}", "++", "%%", "", "- a", "a=b="}) {
+  for (const std::string word : {"[0-9]", "[]", "[[a]", "[[11]]", "{}", "++", "%%", "", "- a", "a=b="}) {
     // An unset variable must neither switch encryption off nor stand for any session, so these flags must not be empty.
     const auto takes_word = [&](const CLI::Option* option) {
       const std::string name = option->get_name();
