@@ -103,13 +103,17 @@ Probe::Outcome Probe::Finish(CURLcode code) {
   if (code == CURLE_OPERATION_TIMEDOUT)
     return {.failure = "no answer within " + absl::FormatDuration(options_.timeout), .is_silent = true};
   const bool is_cut = code == CURLE_WRITE_ERROR && body_.size() == options_.body_bytes_max;
-  if (code != CURLE_OK && !is_cut && (options_.kind != Kind::kGrpc || curl_.header("grpc-status").empty())) {
-    // libcurl's detailed text includes the elapsed time, so it would differ from run to run.
-    long error = 0;
-    curl_easy_getinfo(handle(), CURLINFO_OS_ERRNO, &error);
+  long error = 0;
+  curl_easy_getinfo(handle(), CURLINFO_OS_ERRNO, &error);
+  // Many servers end a body by closing without TLS's close_notify, which newer versions of libcurl report.
+  const bool ends_abruptly = code == CURLE_RECV_ERROR && error != ECONNRESET && options_.kind == Kind::kHttp &&
+                             curl_.http_status() >= 200 && curl_.http_status() / 100 != 3;
+  if (code != CURLE_OK && !is_cut && !ends_abruptly &&
+      (options_.kind != Kind::kGrpc || curl_.header("grpc-status").empty())) {
     // A refusal, a reset or a bad certificate is an answer of the host.
     const bool is_silent =
         code == CURLE_COULDNT_RESOLVE_HOST || error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT;
+    // libcurl's detailed text includes the elapsed time, so it would differ from run to run.
     return {.failure = error != 0 ? strerror(static_cast<int>(error)) : curl_easy_strerror(code),
             .is_silent = is_silent};
   }
