@@ -97,6 +97,8 @@ def certify(name, *extensions, by="ca", subject=None, key="P-256", days=2, strin
     request = must("openssl", "req", *new_key, "-utf8", "-config", "request.cnf", "-subj", subject or f"/CN={name}")
     signer = ["-key", f"{name}.key"] if by == name else ["-CA", f"{by}.crt", "-CAkey", f"{by}.key"]
     terms = ["-days", str(days), "-set_serial", str(next(_numbers)), f"-{digest}", "-extfile", "extensions.cnf"]
+    if days < 0 and "-not_before" in run("openssl", "x509", "-help").text:  # Newer versions refuse an end before the start.
+        terms[:2] = ["-not_before", "20200101000000Z", "-not_after", time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + days * 86400))]
     must("openssl", "x509", "-req", *signer, *terms, "-out", f"{name}.crt", stdin=request)
 
 

@@ -7,6 +7,7 @@ members=()
 finish() {
   local status=$?
   kill -9 "${members[@]}"
+  wait 2>/dev/null
   [ "$status" = 0 ] || tail ./*.log
   rm -r "$PWD"
 }

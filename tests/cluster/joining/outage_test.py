@@ -110,7 +110,8 @@ class PassingFaultTest(OutageCase):
         self.ready(a)
         manifest = max(glob.glob(f"{a.name}/state/gen-*/MANIFEST-*"))
         os.rename(manifest, "manifest")
-        self.says(a, f"the state of {a.name} is missing")
+        # RocksDB 11 writes a lost manifest anew when it is closed.
+        self.wait(lambda: f"the state of {a.name} is missing" in a.log() or glob.glob(f"{a.name}/state/gen-*/MANIFEST-*"))
         os.rename("manifest", manifest)
         self.assertTrue(self.has(a))
 

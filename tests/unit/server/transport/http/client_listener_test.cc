@@ -299,7 +299,8 @@ TEST_F(ClientListenerTest, ReadsChunkedBodiesWithinTheLimits) {
   EXPECT_THAT(long_body.ReadUntil(""), StartsWith("HTTP/1.1 413 "));
   Client long_trailer(address());
   long_trailer.Send(absl::StrCat(head, "0\r\nX: ", std::string(200 << 10, 'z')));
-  EXPECT_THAT(long_trailer.ReadUntil(""), StartsWith("HTTP/1.1 400 "));
+  // Newer versions of Beast hold a trailer to the limit for headers.
+  EXPECT_THAT(long_trailer.ReadUntil(""), testing::AnyOf(StartsWith("HTTP/1.1 400 "), StartsWith("HTTP/1.1 431 ")));
 }
 
 TEST_F(ClientListenerTest, ClosesSilentAndHalfSpokenConnections) {
