@@ -23,7 +23,7 @@ class SecureTest(JoinCase):
             member.launch()
             self.says(member, "waiting to form")
             for words in ["get a"] if flags else ["endpoint health", "endpoint status"]:
-                text = self.ctl(f"--endpoints={member.fill(url)}", "--dial-timeout=500ms", *flags, *words.split()).text
+                text = self.ctl(f"--endpoints={member.fill(url)}", *flags, *words.split()).text
                 self.assertIn("is waiting to form or join a cluster", text)
                 self.assertNotRegex(text, "TLS|want https")
 

@@ -237,7 +237,8 @@ class LocksTest(LayersCase):
         # These writes compare 600 million keys. The test does not wait for their end.
         for _ in range(3):
             slow_write(10_000)
-        eventually(lambda: unapplied() >= 3)
+        # The pings keep the short sessions alive while the writes reach the log.
+        eventually(lambda: all(client.ask(wire.PING) for client in clients) and unapplied() >= 3)
         with concurrent.futures.ThreadPoolExecutor(10) as pool:
             calls = [pool.submit(ping, client) for client in clients]
             for member in members:

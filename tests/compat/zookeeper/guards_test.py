@@ -124,7 +124,11 @@ class LimitsTest(ZooKeeperCase):
     def test_a_rate_ends_no_session(self):
         member = self.member()
         member.do("namespace", "set", PREFIX, "--requests-per-second=1")
-        clients = [self.client(member, timeout=8000) for _ in range(30)]
+        clients = []
+        for _ in range(30):
+            clients.append(self.client(member, timeout=8000))
+            for client in clients:  # On a slow disk, opening all sessions takes longer than their timeout.
+                client.must(wire.PING)
         for client in clients:
             client.socket.settimeout(8)
             client.send((wire.EXISTS, "/", False), (wire.PING,))
