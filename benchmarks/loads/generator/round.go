@@ -75,7 +75,8 @@ func arrivals(rate float64, begin, end time.Time) <-chan time.Time {
 	times := make(chan time.Time)
 	go func() {
 		defer close(times)
-		for due := begin; time.Now().Before(end); {
+		// Even a round that starts late has one operation.
+		for due, more := begin, true; more; more = time.Now().Before(end) {
 			if rate == 0 {
 				times <- time.Time{}
 				continue

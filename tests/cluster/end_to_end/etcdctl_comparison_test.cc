@@ -326,8 +326,8 @@ TEST_F(EtcdctlComparisonTest, CommandByCommand) {
       {{"put", "c", "--", "-v"}, "", {"simple"}},
       {{"get", "c"}, "", {"simple", "protobuf"}, kRange},
       {{"lease", "grant", "600"}, "", kEach},
-      {{"lease", "grant", "0"}, "", {"simple"}},
       {{"lease", "list"}, "", kEach},
+      {{"lease", "grant", "0"}, "", {"simple"}},  // These leases expire soon, so no list may follow.
       {{"lock", "l", "true"}, "", kOnce},
       {{"lock", "l", "nosuchcommand"}, "", kFailures},
       {{"lock", "l", "--", "sh", "-c", "exit 7"}, "", {"simple"}},

@@ -47,6 +47,8 @@ class ChargesTest(LayersCase):
         statuses = {key: call.getresponse().status for key, call in calls.items()}
         for call in calls.values():
             call.close()
+        # During one slow sync, all of these puts are admitted before the first counts.
+        statuses["last"] = member.consul.ask("PUT", "kv/last", noise.randbytes(50_000)).status
         self.assertEqual(set(statuses.values()), {200, 429})
         self.assertEqual(member.consul.get("kv/?keys"), [key for key, status in statuses.items() if status == 200])
 

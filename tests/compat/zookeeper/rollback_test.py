@@ -53,7 +53,7 @@ class Holder:
 
 class RollbackTest(ZooKeeperCase):
     def begin(self, count, *flags):
-        members = [Member(self, f"--lock-grace={GRACE}s", "--election-timeout=500", "--heartbeat-interval=50", *flags) for _ in range(count)]
+        members = [Member(self, f"--lock-grace={GRACE}s", *flags) for _ in range(count)]
         for member in members:
             member.consul = self.port()
             member.set(f"--listen-consul-urls=http://127.0.0.1:{member.consul}")
@@ -137,6 +137,7 @@ class RollbackTest(ZooKeeperCase):
         a, b, c = self.begin(3)
         c.do("get", "/consul/job")
         c.stop()
+        eventually(lambda: a.ctl("put", "settled", "").returncode == 0)
         lost, _ = self.former.lock()
         a.stop()
         b.stop()
@@ -148,6 +149,7 @@ class RollbackTest(ZooKeeperCase):
         a, b, c = self.begin(3)
         c.do("get", "/consul/job")
         c.stop()
+        eventually(lambda: a.ctl("put", "settled", "").returncode == 0)
         lost, _ = self.former.lock()
         for member in b, a:
             member.process.kill()
