@@ -53,8 +53,9 @@ absl::Status CheckDrillHasNoLinks(const Config& config) {
 
 // Apart from this, a volume that is not mounted yet looks like a first start.
 std::optional<std::string> PendingMountOf(const Config& config) {
-  for (const std::string& dir : {config.data_dir + "/state", config.data_dir + "/log", config.wal_dir}) {
-    if (std::optional<std::string> point = FindPendingMount(dir); point.has_value()) return point;
+  for (const std::string& dir :
+       {config.data_dir, config.data_dir + "/state", config.data_dir + "/log", config.wal_dir}) {
+    if (std::optional<std::string> advice = FindPendingMount(dir); advice.has_value()) return advice;
   }
   return std::nullopt;
 }
@@ -110,12 +111,12 @@ absl::Status FoundData::Look() {
   KEEL_RETURN_IF_ERROR(join_file_->Read());
   const bool has_vanished = found_.has_had_data && !join_file_->record().has_left() && !join_file_->record().leaves();
   if (!has_identity && has_vanished) return absl::OkStatus();
-  if (const auto point = has_identity ? std::nullopt : PendingMountOf(config_); point.has_value()) {
+  if (const auto advice = has_identity ? std::nullopt : PendingMountOf(config_); advice.has_value()) {
     found_.own.set_state(Standing::UNREADABLE);
-    AddDamage(absl::StrCat("/etc/fstab or a mount unit names ", *point,
-                           ", which is not mounted; mount it, or remove that entry"));
+    AddDamage(*advice);
     return absl::OkStatus();
   }
+  NoteVolume(config_.data_dir);
   if (!has_identity && config_.join.empty()) return CheckIsEmpty(config_);
   KEEL_RETURN_IF_ERROR(OpenDir());
   if (!join_file_->record().aside_name().empty() && !config_.join.empty()) {

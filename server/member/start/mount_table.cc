@@ -1,8 +1,10 @@
 #include "server/member/start/mount_table.h"
 
 #include <mntent.h>
+#include <sys/stat.h>
 #include <array>
 #include <climits>
+#include <cstdlib>
 #include <filesystem>
 #include <set>
 #include "absl/strings/numbers.h"
@@ -10,6 +12,8 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "base/links.h"
+#include "base/log.h"
+#include "storage/disk.h"
 
 namespace keel::server {
 namespace {
@@ -55,20 +59,63 @@ std::string RealDir(const std::string& dir) {
   return std::filesystem::weakly_canonical(FollowLinks(dir).path, ignored) / "";
 }
 
+std::string AbsoluteDir(const std::string& dir) {
+  std::error_code ignored;
+  return (std::filesystem::absolute(dir, ignored) / "").lexically_normal();
+}
+
+// Returns the device on which the absolute `path` lies, or on which it would be created.
+dev_t DeviceOf(std::filesystem::path path) {
+  struct stat file {};
+  while (::stat(path.c_str(), &file) != 0 && path.has_relative_path()) path = path.parent_path();
+  return file.st_dev;
+}
+
+struct VolumeNote {
+  std::string path;
+  bool exists = false;
+  bool is_true = false;  // The directory is on a volume of its own at present.
+};
+
+std::optional<VolumeNote> VolumeNoteOf(const std::string& dir) {
+  const char* const cache = std::getenv("CACHE_DIRECTORY");
+  if (cache == nullptr || *cache != '/' || dir.empty()) return std::nullopt;
+  const std::string named = AbsoluteDir(dir);
+  const std::string path = absl::StrCat(cache, "/", absl::StrReplaceAll(named.substr(1), {{"/", "-"}}), "volume");
+  const dev_t device = DeviceOf(named);
+  std::error_code ignored;
+  return VolumeNote{.path = path,
+                    .exists = std::filesystem::exists(path, ignored),
+                    .is_true = device != DeviceOf(cache) && device != DeviceOf("/")};
+}
+
 }  // namespace
 
+void NoteVolume(const std::string& dir) {
+  const std::optional<VolumeNote> note = VolumeNoteOf(dir);
+  if (!note.has_value() || note->exists == note->is_true) return;
+  storage::Disk& disk = storage::Disk::Real();
+  const absl::Status status =
+      note->is_true ? storage::ReplaceFile(disk, note->path, dir + "\n") : storage::RemoveFile(disk, note->path);
+  if (!status.ok()) KEEL_LOG_WARN("cannot note the volume in CACHE_DIRECTORY", {{"error", status.ToString()}});
+}
+
 std::optional<std::string> FindPendingMount(const std::string& dir) {
+  if (const auto note = VolumeNoteOf(dir); note.has_value() && note->exists && !note->is_true) {
+    return absl::StrCat(dir, " was on a volume of its own, which is not mounted; mount it, or remove ", note->path);
+  }
   const std::set<std::string> mounted = ReadMountPoints("/proc/self/mounts");
   if (dir.empty() || mounted.empty()) return std::nullopt;
-  std::error_code ignored;
-  const std::string named = (std::filesystem::absolute(dir, ignored) / "").lexically_normal();
+  const std::string named = AbsoluteDir(dir);
   const std::string real = RealDir(named);
   std::set<std::string> expected = ReadMountPoints("/etc/fstab");
   expected.merge(ReadUnitMountPoints());
   for (const std::string& point : expected) {
     // Other mount points are not touched, because a file server may hang.
     if (point.size() <= 1 || !(named.starts_with(point) || real.starts_with(point))) continue;
-    if (!mounted.contains(RealDir(point))) return point;
+    if (mounted.contains(RealDir(point))) continue;
+    return absl::StrCat("/etc/fstab or a mount unit names ", point,
+                        ", which is not mounted; mount it, or remove that entry");
   }
   return std::nullopt;
 }

@@ -44,6 +44,19 @@ class Mounts(Case):
         eventually(lambda: server.ctl("put", "a", "1").returncode == 0)
         self.assertEqual(["MEMBER" in os.listdir(name) for name in ("volume", "mount point")], [True, False])
 
+    def test_an_empty_member_waits_for_the_volume_of_its_last_start(self):
+        server, env = Server(self, "--data-dir=volume/keel"), {"CACHE_DIRECTORY": os.path.abspath("cache")}
+        for name in "volume", "cache":
+            os.mkdir(name)
+        for _ in range(2):  # The second start finds a new, empty volume, and does not wait.
+            self.assertTrue(server.start(*after_mounting("-t ramfs none volume"), env=env), server.log())
+            server.stop()
+        server.launch(env=env)
+        eventually(lambda: "was on a volume of its own" in server.log())
+        self.assertEqual(os.listdir("volume"), [])
+        os.remove(re.search(r"or remove (\S+-volume)", server.log())[1])
+        server.await_ready()
+
     def test_an_empty_member_waits_for_an_enabled_mount_unit(self):
         os.makedirs("etc/systemd/system/local-fs.target.wants")
         for name, folder in ("a-b", "local-fs.target.wants"), ("disabled", ""):
