@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <optional>
 
@@ -89,6 +90,21 @@ absl::Status CheckPorts(const Config& config) {
   return absl::OkStatus();
 }
 
+// Config::Validate() compares only the texts of the URLs.
+absl::Status CheckFoundersDiffer(const Config& config) {
+  std::vector<Url> earlier;
+  for (const InitialMember& member : config.initial_cluster) {
+    for (const Url& url : member.peer_urls) {
+      const auto same = std::ranges::find_if(earlier, [&url](const Url& other) { return Collide(url, other); });
+      if (same == earlier.end()) continue;
+      return absl::InvalidArgumentError(absl::StrCat("--initial-cluster has two members at one address, ",
+                                                     same->ToString(), " and ", url.ToString(), "; give each its own"));
+    }
+    earlier.insert(earlier.end(), member.peer_urls.begin(), member.peer_urls.end());
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::Status CheckFreeDescriptors() {
@@ -124,7 +140,10 @@ absl::Status CheckStart(Config config) {
   KEEL_RETURN_IF_ERROR(CheckPorts(config));
   KEEL_ASSIGN_OR_RETURN(const storage::Keyring keys, LoadKeys(config.encryption));
   KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<storage::KeyScope> key_scope, UnlockDataDir(config, keys));
-  if (!identity.has_value()) return CheckFirstStart(config);
+  if (!identity.has_value()) {
+    KEEL_RETURN_IF_ERROR(CheckFoundersDiffer(config));
+    return CheckFirstStart(config);
+  }
   KEEL_RETURN_IF_ERROR(storage::CheckLogFormat(config.data_dir + "/log"));
   return storage::CheckStateFormat(config.data_dir + "/state");
 }

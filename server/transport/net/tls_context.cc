@@ -110,6 +110,12 @@ const SSL_CIPHER* FindCipher(const std::string& name) {
   return nullptr;
 }
 
+// Returns true if a server with `key` can use `cipher` under TLS 1.2, where the suite names the kind of key.
+bool FitsKey(const SSL_CIPHER* cipher, const EVP_PKEY* key) {
+  const bool is_rsa = EVP_PKEY_is_a(key, "RSA") == 1 || EVP_PKEY_is_a(key, "RSA-PSS") == 1;
+  return SSL_CIPHER_get_auth_nid(cipher) == (is_rsa ? NID_auth_rsa : NID_auth_ecdsa);
+}
+
 }  // namespace
 
 absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Create(const TlsOptions& options,
@@ -226,6 +232,8 @@ absl::Status TlsContext::LimitVersionsAndCiphers() {
   if (!options_.cipher_suites.empty() && std::ranges::all_of(options_.cipher_suites, IsRetiredSuite)) {
     return absl::InvalidArgumentError("--cipher-suites names only retired suites; add one with AES-GCM or ChaCha20");
   }
+  const EVP_PKEY* const key = options_.role == TlsRole::kServer ? SSL_CTX_get0_privatekey(context_) : nullptr;
+  bool fits_key = key == nullptr;
   std::vector<std::string> ciphers;
   for (const std::string& name : options_.cipher_suites) {
     KEEL_RETURN_IF_ERROR(CheckCipherSuite(name));
@@ -234,6 +242,7 @@ absl::Status TlsContext::LimitVersionsAndCiphers() {
       continue;
     }
     const SSL_CIPHER* const cipher = FindCipher(name);
+    fits_key = fits_key || FitsKey(cipher, key);
     // Skips TLS 1.3 suites, which are all safe and always enabled.
     if (absl::string_view(SSL_CIPHER_get_version(cipher)) != "TLSv1.3")
       ciphers.emplace_back(SSL_CIPHER_get_name(cipher));
@@ -244,6 +253,12 @@ absl::Status TlsContext::LimitVersionsAndCiphers() {
           "--cipher-suites names only suites of TLS 1.3, which --tls-max-version rules out");
     }
     SSL_CTX_set_min_proto_version(context_, TLS1_3_VERSION);
+  }
+  if (!ciphers.empty() && !fits_key) {
+    constexpr char kUnfit[] =
+        "no suite of --cipher-suites fits the key, so TLS 1.2 fails; add one for RSA and one for ECDSA";
+    if (options_.max_version == TlsVersion::k12) return Refused(options_.key_file, kUnfit);
+    KEEL_LOG_WARN(kUnfit, {{"key-file", options_.key_file}});
   }
   const std::string list = ciphers.empty() ? kCiphers : absl::StrJoin(ciphers, ":");
   if (SSL_CTX_set_cipher_list(context_, list.c_str()) != 1) {

@@ -38,7 +38,7 @@ class Tls(Case):
             server.do(*words, env={"SSL_CERT_FILE": "ca.crt"})
             server.do(*words, env={"SSL_CERT_DIR": "trusted"})
             for flags, file in ([], "other.crt"), (["--cacert=other.crt"], "ca.crt"):
-                self.assertIn("certificate", server.ctl("--dial-timeout=1s", *flags, *words, env={"SSL_CERT_FILE": file}).text)
+                self.assertIn("certificate", server.ctl(*flags, *words, env={"SSL_CERT_FILE": file}).text)
 
     def test_retired_suites_are_left_out(self):
         suites = f"--cipher-suites={RETIRED},TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
@@ -47,6 +47,10 @@ class Tls(Case):
         self.assertIn("is not offered", server.log())
         for suites, reason in (RETIRED, "only retired"), ("TLS_RSA_WITH_RC5", "unexpected"):
             self.assertIn(reason, run(*Server(self, *serving("server"), f"--cipher-suites={suites}", scheme="https").argv()).text)
+        unfit = Server(self, *serving("server"), "--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", scheme="https")
+        for version, status in ("TLS1.2", 1), ("TLS1.3", 0):
+            checked = run(*unfit.argv(), f"--tls-max-version={version}", "--check")
+            self.assertEqual((checked.returncode, "fits the key" in checked.text), (status, True), checked.text)
 
     def test_a_list_revokes_short_numbers_of_its_own_issuer_only(self):
         long = "1122334455667788"
@@ -71,6 +75,10 @@ class Tls(Case):
 
 
 class Spellings(Case):
+    def test_two_founders_at_one_address(self):
+        server = Server(self, "--initial-cluster={name}=http://127.0.0.1:{peer},other=http://localhost:{peer}")
+        self.assertIn("two members at one address", run(*server.argv(), "--check").text)
+
     def test_a_peer_address_at_founding_and_at_joining(self):
         other = "--initial-advertise-peer-urls=http://[::ffff:7f00:1]:{peer}"
         (first,) = start_cluster([Server(self, other)])
