@@ -53,8 +53,8 @@ absl::StatusOr<Trace> TraceOf(Patience& patience, const std::vector<Op>& ops, in
 
 // Returns OK if an earlier attempt at `end` has deleted the owner's key, which is absent at revision `gone`. Unlike an
 // operator or the end of a lease, that attempt makes all its other changes in the same revision.
-absl::Status FindOwnEnd(Patience& patience, const TaskKeys& keys, const TaskClaim::Facts& task, const Txn& end, int64_t gone,
-                        Deadline deadline) {
+absl::Status FindOwnEnd(Patience& patience, const TaskKeys& keys, const TaskClaim::Facts& task, const Txn& end,
+                        int64_t gone, Deadline deadline) {
   bool is_compacted = false;  // The search cannot see revision `owned`.
   for (int64_t owned = task.token; owned + 1 < gone;) {
     const int64_t middle = owned + (gone - owned) / 2;
@@ -72,7 +72,8 @@ absl::Status FindOwnEnd(Patience& patience, const TaskKeys& keys, const TaskClai
   if (gone <= task.token) return TaskIsLost(task.id);
   KEEL_ASSIGN_OR_RETURN(const Trace trace, TraceOf(patience, end.then_ops(), gone, deadline));
   if (trace == Trace::kUnclear)
-    return absl::UnknownError(absl::StrCat("task: whether '", task.id, "' was ended or deleted is unknown: an answer was lost"));
+    return absl::UnknownError(
+        absl::StrCat("task: whether '", task.id, "' was ended or deleted is unknown: an answer was lost"));
   return trace == Trace::kAbsent ? TaskIsLost(task.id) : absl::OkStatus();
 }
 

@@ -72,15 +72,16 @@ Outcome OnEmptyPrefix(Context& context, const CheckFlags& flags, const char* com
   const Workload* workload = FindWorkload(flags.load);
   if (workload == nullptr) return {kExitBadFeature, absl::StrCat("unknown load option ", flags.load)};
   if (flags.prefix.empty() || flags.prefix == "/")
-    return Outcome::BadArguments(absl::StrCat("--prefix '", flags.prefix, "' covers other clients' keys, and ", command, " deletes all keys below it; give a prefix of its own"));
+    return Outcome::BadArguments(absl::StrCat("--prefix '", flags.prefix, "' covers other clients' keys, and ", command,
+                                              " deletes all keys below it; give a prefix of its own"));
   auto client = context.client();
   if (!client.ok()) return Outcome::Of(client.status(), kExitBadConnection);
   auto before = (*client)->kv().Get(flags.prefix, {.prefix = true, .count_only = true});
   if (!before.ok()) return Outcome::Of(before.status());
   if (before->count > 0) {
-    return {kExitInvalidInput,
-            absl::StrCat("prefix \"", flags.prefix, "\" has keys. Give ", command, " another --prefix. Only if an earlier check has left them all, ",
-                         "delete them with 'keelctl del --prefix ", flags.prefix, "'")};
+    return {kExitInvalidInput, absl::StrCat("prefix \"", flags.prefix, "\" has keys. Give ", command,
+                                            " another --prefix. Only if an earlier check has left them all, ",
+                                            "delete them with 'keelctl del --prefix ", flags.prefix, "'")};
   }
   Outcome outcome = body(**client, *workload);
   const Outcome cleaned = CleanUp(context, **client, flags);

@@ -222,8 +222,11 @@ absl::Status Mirror::CopyEvents(const std::vector<Event>& events) {
 }
 
 absl::Status Mirror::Follow(const std::function<bool()>& interrupted) {
-  auto watcher = source_.Watch(
-      options_.prefix, {.prefix = true, .start_revision = position_ + 1, .prev_kv = true, .progress_notify = true, .created_notify = true});
+  auto watcher = source_.Watch(options_.prefix, {.prefix = true,
+                                                 .start_revision = position_ + 1,
+                                                 .prev_kv = true,
+                                                 .progress_notify = true,
+                                                 .created_notify = true});
   bool has_begun = false;
   bool is_checked = false;
   while (!interrupted()) {

@@ -83,8 +83,8 @@ Outcome RunMirror(Context& context, const MirrorFlags& flags) {
                  .start_revision = flags.revision,
                  .txn_ops_max = flags.txn_ops_max,
                  .position_key = flags.position_key,
-.copies_instances = flags.copies_instances,
-.warn = [&context](const std::string& text) { context.err << "Warning: " << text << std::endl; },
+                 .copies_instances = flags.copies_instances,
+                 .warn = [&context](const std::string& text) { context.err << "Warning: " << text << std::endl; },
                  .has_reconnected = [&has_reconnected] { return has_reconnected.exchange(false); }},
                 report);
   const absl::Status ended = mirror.Run([] { return Interrupt::happened(); });

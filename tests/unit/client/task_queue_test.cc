@@ -176,7 +176,10 @@ TEST(TaskQueueTest, AfterTheWriteThatFillsTheServerATaskMayHaveBeenEnded) {
   EXPECT_EQ(task->GiveBack(Soon()).code(), absl::StatusCode::kResourceExhausted);
   EXPECT_FALSE(task->held());
   // These are the changes of a Complete() that was executed despite such an answer.
-  ASSERT_TRUE(client->kv().Commit(Txn().Then(Delete("tasks/owner/" + *id), Delete("tasks/doing/" + *id), Delete("tasks/attempts/" + *id))).ok());
+  ASSERT_TRUE(client->kv()
+                  .Commit(Txn().Then(Delete("tasks/owner/" + *id), Delete("tasks/doing/" + *id),
+                                     Delete("tasks/attempts/" + *id)))
+                  .ok());
   // An operator takes the other task away, and its next worker completes it.
   EXPECT_EQ(deposed->GiveBack(Soon()).code(), absl::StatusCode::kResourceExhausted);
   for (const char* folder : {"tasks/owner/", "tasks/doing/"}) ASSERT_TRUE(client->kv().Delete(folder + deposed->id()).ok());

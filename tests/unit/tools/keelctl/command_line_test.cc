@@ -83,7 +83,8 @@ void Parse(CommandTree& tree, const Words& args) {
 TEST(CommandLineTest, EveryArgumentAndValueOfEveryCommandArrivesAsTyped) {
   const auto is_text = [](const CLI::Option* option) {
     const bool counts_seconds = option->get_name() == "--ttl";
-    return !counts_seconds && !absl::StrContains(option->get_type_name(), "INT") && !absl::StrContains(option->get_type_name(), "FLOAT");
+    return !counts_seconds && !absl::StrContains(option->get_type_name(), "INT") &&
+           !absl::StrContains(option->get_type_name(), "FLOAT");
   };
   CommandTree tree;
   for (const std::string word : {"[0-9]", "[]", "[[a]", "[[11]]", "{}", "++", "%%", "", "- a", "a=b="}) {
