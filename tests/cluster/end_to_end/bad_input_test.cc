@@ -188,6 +188,12 @@ TEST_F(BadInputTest, DiskFullAtStart) {
 }
 
 TEST_F(BadInputTest, SigtermEndsWithinASecond) {
+  // The data is in memory, because a few slow fsyncs would exceed the bound on a stop.
+  const TempDir memory(TempDir::Medium::kMemory);
+  for (const char* name : {"n1", "n2", "n3"}) {
+    fs::create_directory(memory / name);
+    fs::create_directory_symlink(memory / name, dir_ / name);
+  }
   StartCluster(3);
   for (int i = 0; i < 3; ++i) {
     const absl::Time start = absl::Now();

@@ -40,6 +40,7 @@ TEST_F(EtcdctlTest, PutGetDel) {
   EXPECT_EQ(EtcdctlOk({"get", "--from-key", "a", "--print-value-only"}), "3\n2\n");
   EXPECT_EQ(EtcdctlOk({"get", "a", "c", "--limit=1", "--order=DESCEND", "--sort-by=KEY"}), "b\n2\n");
   EXPECT_EQ(EtcdctlOk({"get", "a", "--rev=2"}), "a\n1\n");
+  WaitHealthy();  // Any member may answer the next read from its own state.
   EXPECT_EQ(EtcdctlOk({"get", "a", "--consistency=s", "--print-value-only"}), "3\n");
   EXPECT_EQ(EtcdctlOk({"put", "--ignore-value", "a"}), "OK\n");
   EXPECT_THAT(Etcdctl({"put", "--ignore-value", "nothing"}).err, HasSubstr("etcdserver: key not found"));
@@ -73,6 +74,7 @@ TEST_F(EtcdctlTest, WatchPastAndFuture) {
   EtcdctlOk({"del", "w/b"});
   WaitFor("future", "DELETE\nw/b\n\n");
   EtcdctlOk({"compaction", "3"});
+  WaitHealthy();  // A member that has not applied the compaction would accept the watch.
   const auto compacted = Etcdctl({"watch", "w/a", "--rev=1"});
   EXPECT_NE(compacted.exit_code, 0);
   EXPECT_THAT(compacted.err, HasSubstr("required revision has been compacted"));
@@ -90,13 +92,18 @@ TEST_F(EtcdctlTest, Compaction) {
 }
 
 TEST_F(EtcdctlTest, Leases) {
+  const absl::Time begin = absl::Now();
   const std::string granted = EtcdctlOk({"lease", "grant", "60"});
   ASSERT_THAT(granted, MatchesRegex("lease [0-9a-f]+ granted with TTL\\(60s\\)\n"));
   const std::string id = std::vector<std::string>(absl::StrSplit(granted, ' '))[1];
   EtcdctlOk({"put", "--lease=" + id, "leased", "v"});
-  EXPECT_THAT(EtcdctlOk({"lease", "timetolive", id, "--keys"}),
-              MatchesRegex("lease " + id +
-                           " granted with TTL\\(60s\\), remaining\\((59|60)s\\), attached keys\\(\\[leased\\]\\)\n"));
+  const std::string left = EtcdctlOk({"lease", "timetolive", id, "--keys"});
+  const int64_t elapsed = absl::ToInt64Seconds(absl::Now() - begin);
+  std::string possible = "60";
+  for (int64_t seconds = 59 - elapsed; seconds < 60; ++seconds) absl::StrAppend(&possible, "|", seconds);
+  EXPECT_THAT(left, MatchesRegex("lease " + id + " granted with TTL\\(60s\\), remaining\\((" + possible +
+                                 ")s\\), attached keys\\(\\[leased\\]\\)\n"));
+  WaitHealthy();  // Any member may answer the next read from its own state.
   EXPECT_EQ(EtcdctlOk({"lease", "list"}), "found 1 leases\n" + id + "\n");
   EXPECT_EQ(EtcdctlOk({"lease", "keep-alive", "--once", id}), "lease " + id + " keepalived with TTL(60)\n");
   EXPECT_EQ(EtcdctlOk({"lease", "revoke", id}), "lease " + id + " revoked\n");
@@ -146,6 +153,7 @@ TEST_F(EtcdctlTest, ElectionChangesHands) {
 }
 
 TEST_F(EtcdctlTest, MembersAndEndpoints) {
+  WaitHealthy();  // Any member may answer the next read from its own state.
   const std::string members = EtcdctlOk({"member", "list"});
   for (int i = 0; i < 3; ++i) {
     EXPECT_THAT(members, HasSubstr(absl::StrCat(", started, ", cluster_->name(i), ", http://127.0.0.1:")));
@@ -201,6 +209,7 @@ TEST_F(EtcdctlTest, MembersComeMoveAndGo) {
   const std::string id = std::vector<std::string>(absl::StrSplit(added.out, ' ', absl::SkipEmpty()))[1];
   EXPECT_THAT(Etcdctl({"member", "add", "n5", "--peer-urls=http://127.0.0.1:1", "--learner"}).err,
               HasSubstr("etcdserver: too many learner members in cluster"));
+  WaitHealthy();  // Any member may answer the next read from its own state.
   EXPECT_THAT(line_with(EtcdctlOk({"member", "list"}), id), HasSubstr(", unstarted, , " + url + ", , true"));
 
   const size_t quote = cluster.find('"');

@@ -327,6 +327,7 @@ TEST_F(KeelctlOwnTest, AMirrorOntoItselfIsRefusedAndOneBetweenTwinsIsNot) {
   const absl::Time deadline = absl::Now() + absl::Seconds(60);
   while (run({"--endpoints=" + endpoints[0], "put", "new", "v"}) != "OK\n" && absl::Now() < deadline) {
   }
+  ASSERT_TRUE(Eventually([&] { return run({"--endpoints=" + endpoints[1], "get", "src/a"}) == "src/a\nv\n"; }));
   auto copying =
       tools::ChildProcess::Start({.argv = {KEELCTL_PATH, "--endpoints=" + endpoints[0], "make-mirror", endpoints[1]},
                                   .output_file = dir_.path() + "/twin_mirror"});
@@ -421,6 +422,9 @@ TEST_F(KeelctlOwnTest, AWatchSaysThatItWaitsForALeaderAndGoesOnWhereItWas) {
   auto watch = Background({"watch", "--prefix", "w/"}, "watch");
   const absl::Time deadline = absl::Now() + absl::Seconds(30);
   while (Read("watch").empty() && absl::Now() < deadline) Ok({"put", "w/before", "v"});
+  // No event may still be on its way when the quorum is lost.
+  Ok({"put", "w/last", "v"});
+  WaitFor("watch", "w/last\nv\n");
   cluster_->Kill(1);
   cluster_->Kill(2);
   WaitFor("watch", "the watch waits for a member that has a leader (");

@@ -305,6 +305,12 @@ TEST_F(MembershipTest, ARestoredDirectoryIsNotTheMember) {
 }
 
 TEST_F(MembershipTest, ARollingRestartLosesAlmostNoTime) {
+  // The data is in memory, because a few slow fsyncs would exceed the bound on the gap.
+  const TempDir memory(TempDir::Medium::kMemory);
+  for (const char* name : {"n1", "n2", "n3"}) {
+    fs::create_directory(memory / name);
+    fs::create_directory_symlink(memory / name, dir_ / name);
+  }
   StartCluster(3);
   auto client = Connect();
   Writers writers(*client, 2);
@@ -328,6 +334,7 @@ TEST_F(MembershipTest, ARollingRestartLosesAlmostNoTime) {
   // Without handing over it would be an election timeout and more.
   EXPECT_LT(gap, absl::Seconds(1));
   ExpectAllPresent(*client, writers.acknowledged());
+  for (int i = 0; i < 3; ++i) cluster_->Kill(i);  // The members must end before their data is removed.
 }
 
 TEST_F(MembershipTest, AKilledLeaderIsReplacedWithoutWaitingForATimeout) {

@@ -59,10 +59,10 @@ TEST_F(LeaseContract, B069_WhatRemainsIsLessThanTheGrant) {
 
 TEST_F(LeaseContract, B070_ExpiryDeletesTheKeysAndWatchersSeeIt) {
   WatchStream watch = Watch();
+  const absl::Time start = absl::Now();
   Ok<LeaseGrantResponse>("grant ID: 1 TTL: 2");
   Put("a", "v", 1);
   watch.Create("key: 'a' prev_kv: true");
-  const absl::Time start = absl::Now();
   const etcdserverpb::WatchResponse expired = watch.NextMessage();
   EXPECT_GE(absl::Now() - start, absl::Milliseconds(1500));
   ASSERT_EQ(expired.events_size(), 1);

@@ -112,13 +112,16 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
   }
 
   // Waits until the leader has compared the members' state hashes, and expects no mismatch.
-  void ExpectComparisons(int leader) {
+  void ExpectComparisons(Client& client, int leader) {
     const auto count = [&](const char* what) {
       return tools::ReadMetric(cluster_->endpoint(leader), absl::StrCat("keel_state_hash_", what, "_total"))
           .value_or(0);
     };
     const double before = count("comparisons");
-    EXPECT_TRUE(Eventually([&] { return count("comparisons") >= before + 4; })) << "members are not compared";
+    EXPECT_TRUE(Eventually([&] {
+      MakeLeader(client, leader);  // A leader with a slow disk hands over by itself.
+      return count("comparisons") >= before + 4;
+    })) << "members are not compared";
     EXPECT_EQ(count("mismatches"), 0);
   }
 
@@ -143,7 +146,7 @@ class RollingUpgradeTest : public MemberChangeTest, public ::testing::WithParamI
     if (runs_[follower] == runs_[leader]) follower = (leader + 2) % kMembers;
     const CallOptions asked{.endpoint = cluster_->endpoint(follower)};
     ExpectLeasesEverywhere(client, asked);
-    ExpectComparisons(leader);
+    ExpectComparisons(client, leader);
     if (with_newcomer) ExpectNewcomer(client, runs_[follower], asked);
   }
 

@@ -173,17 +173,20 @@ TEST(MutexTest, AReleaseWakesOnlyTheNextWaiter) {
 
 TEST(MutexTest, AGuardedTransactionOfADeposedHolderChangesNothing) {
   KEEL_START_CLUSTER(cluster, 1);
-  const auto client = Connect(cluster->endpoints());
+  testing::FaultyProxy network(cluster->endpoint(0));
+  const auto client = Connect(cluster->endpoints()), holder = Connect({network.address()});
   const auto session = Open(*client);
-  Mutex mutex(*client, *session, "lock");
+  Mutex mutex(*holder, *session, "lock");
   ASSERT_TRUE(mutex.Lock(Soon()).ok());
   const auto written = client->kv().Commit(mutex.Guard(Txn().Then(Put("data", "mine"))));
   ASSERT_TRUE(written.ok());
   EXPECT_TRUE(written->succeeded);
   // Somebody takes the lock away behind our back; we still believe.
+  network.Set(testing::FaultyProxy::Mode::kCut);  // The holder's watch would report the deletion.
   ASSERT_TRUE(client->kv().Delete(mutex.key()).ok());
   EXPECT_TRUE(mutex.held());
   const auto refused = client->kv().Commit(mutex.Guard(Txn().Then(Put("data", "stale"))));
+  network.Set(testing::FaultyProxy::Mode::kPass);
   ASSERT_TRUE(refused.ok());
   EXPECT_FALSE(refused->succeeded);
   EXPECT_EQ(client->kv().Get("data")->kvs.at(0).value, "mine");

@@ -188,16 +188,19 @@ TEST(RwMutexTest, ALockWaitsForAnUnlockThatIsUnderWay) {
 
 TEST(RwMutexTest, AGuardedTransactionOfADeposedHolderChangesNothing) {
   KEEL_START_CLUSTER(cluster, 1);
-  const auto client = Connect(cluster->endpoints());
+  testing::FaultyProxy network(cluster->endpoint(0));
+  const auto client = Connect(cluster->endpoints()), holder = Connect({network.address()});
   const auto session = Open(*client);
-  RwMutex mutex(*client, *session, "rw");
+  RwMutex mutex(*holder, *session, "rw");
   EXPECT_FALSE(client->kv().Commit(mutex.Guard(Txn().Then(Put("data", "early"))))->succeeded);  // Never locked.
   ASSERT_TRUE(mutex.Lock(Soon()).ok());
   EXPECT_TRUE(client->kv().Commit(mutex.Guard(Txn().Then(Put("data", "mine"))))->succeeded);
   // Somebody takes the lock away behind our back; we still believe.
+  network.Set(testing::FaultyProxy::Mode::kCut);  // The holder's watch would report the deletion.
   ASSERT_TRUE(client->kv().Delete(mutex.key()).ok());
   EXPECT_TRUE(mutex.held());
   EXPECT_FALSE(client->kv().Commit(mutex.Guard(Txn().Then(Put("data", "stale"))))->succeeded);
+  network.Set(testing::FaultyProxy::Mode::kPass);
   EXPECT_EQ(testing::ValueAt(*client, "data"), "mine");
   EXPECT_TRUE(session->Close().ok());
   EXPECT_FALSE(mutex.held());

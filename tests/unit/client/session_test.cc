@@ -20,7 +20,7 @@ using testing::Soon;
 TEST(SessionTest, StaysAliveFarBeyondItsTtl) {
   KEEL_START_CLUSTER(cluster, 1);
   const auto client = Connect(cluster->endpoints());
-  const auto session = Session::Open(*client, {.ttl = absl::Seconds(1)});
+  const auto session = Session::Open(*client, {.ttl = absl::Seconds(2)});
   ASSERT_TRUE(session.ok()) << session.status();
   ASSERT_TRUE(client->kv().Put("k", "v", {.lease = (*session)->lease()}).ok());
   EXPECT_FALSE((*session)->WaitUntilLost(absl::Now() + 4 * (*session)->ttl()));

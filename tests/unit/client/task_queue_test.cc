@@ -80,13 +80,16 @@ TEST(TaskQueueTest, ADeadWorkersTaskIsTakenAgainAndTheDeadWorkerCannotCompleteIt
 
 TEST(TaskQueueTest, ADeposedWorkerThatStillBelievesCannotComplete) {
   KEEL_START_CLUSTER(cluster, 1);
-  const auto client = Connect(cluster->endpoints());
+  testing::FaultyProxy network(cluster->endpoint(0));
+  const auto client = Connect(cluster->endpoints()), holder = Connect({network.address()});
   const auto session = Open(*client);
-  TaskQueue tasks(*client, *session, "tasks");
+  TaskQueue tasks(*holder, *session, "tasks");
   const std::string id = *tasks.Add("work", Soon());
   auto first = tasks.Take(Soon());
+  network.Set(testing::FaultyProxy::Mode::kCut);  // The holder's watch would report the deletion.
   ASSERT_TRUE(client->kv().Delete(absl::StrCat("tasks/owner/", id)).ok());  // Behind our back.
   EXPECT_TRUE(first->held());
+  network.Set(testing::FaultyProxy::Mode::kPass);
   auto second = tasks.Take(Soon());
   ASSERT_TRUE(second.ok()) << second.status();
   EXPECT_EQ(first->Complete({Put("result", "stale")}, Soon()).code(), absl::StatusCode::kFailedPrecondition);

@@ -155,8 +155,8 @@ grant() { etcdctl lease grant 2 | cut -d' ' -f2; }
 # A new lease that nobody keeps alive takes its two keys along.
 expire() {
   local lease begin
-  lease=$(grant)
   begin=$(field Revision get lease/none)
+  lease=$(grant)
   etcdctl put --lease="$lease" "lease/$1/1" x >/dev/null
   etcdctl put --lease="$lease" "lease/$1/2" x >/dev/null
   background "$1" watch "lease/$1/" --prefix --rev=$((begin + 1))
