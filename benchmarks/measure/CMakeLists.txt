@@ -1,5 +1,5 @@
 # The subcommands are compiled as one translation unit, because CLI11 and the client's headers dominate compile time.
-set(patterns measure rounds archive auth client_bench export failover list_bench locks services streams testing tls)
+set(patterns measure rounds archive auth client_bench failover list_bench locks services streams testing tls)
 list(TRANSFORM patterns REPLACE ".+" "${PROJECT_SOURCE_DIR}/benchmarks/\\0/*.cc")
 file(GLOB sources CONFIGURE_DEPENDS ${patterns})
 add_executable(keel-measure ${sources} ../../tools/keelctl/http_get.cc ../../tools/keelctl/tls_setup.cc)

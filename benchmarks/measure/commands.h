@@ -8,7 +8,6 @@ namespace keel::bench {
 namespace archive_command { int Main(int argc, char** argv); }
 namespace auth_command { int Main(int argc, char** argv); }
 namespace client_command { int Main(int argc, char** argv); }
-namespace export_command { int Main(int argc, char** argv); }
 namespace failover_command { int Main(int argc, char** argv); }
 namespace list_command { int Main(int argc, char** argv); }
 namespace locks_command { int Main(int argc, char** argv); }

@@ -18,7 +18,6 @@ constexpr Subcommand kSubcommands[] = {
     {"archive", archive_command::Main, "what archiving costs puts, and how long a restore takes"},
     {"auth", auth_command::Main, "what authentication costs"},
     {"client", client_command::Main, "what the client library costs by itself"},
-    {"export", export_command::Main, "how long a snapshot takes in Keel's format and in etcd's"},
     {"failover", failover_command::Main, "how long writes pause when the leader fails"},
     {"list", list_command::Main, "how much memory a member needs to list all keys"},
     {"locks", locks_command::Main, "what waiting for a lock costs"},
