@@ -42,7 +42,7 @@ class ServerCluster {
   absl::Status EnableAuth();
   absl::StatusOr<int> Leader();
 
-  TempDir dir_;
+  TempDir dir_{TempDir::Medium::kMemory};  // A slow fsync must not end the short leases of these tests.
   const std::string tls_dir_;  // Empty: plain text.
   tools::LocalCluster cluster_;
   std::unique_ptr<Client> client_;

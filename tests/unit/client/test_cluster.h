@@ -39,7 +39,7 @@ class TestCluster {
  private:
   TestCluster() = default;
 
-  TempDir dir_;
+  TempDir dir_{TempDir::Medium::kMemory};  // A slow fsync must not end the short leases of these tests.
   tools::LocalCluster cluster_;
 };
 
