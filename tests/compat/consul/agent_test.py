@@ -1,22 +1,77 @@
 """`keelctl agent` stands for its host, runs its checks, and loads its files."""
 
 import base64
+import contextlib
+import http.client
+import http.server
 import json
 import os
 import re
 import shutil
 import signal
+import socketserver
+import threading
 
 from discovery import Agent, Answer, Api, DiscoveryCase, Instance
 from harness import KEELCTL, SOURCE, b64, eventually, must, read, run, write
 
 
+class Gate(socketserver.ThreadingTCPServer):
+    """Stands for a member, and passes an agent's requests on to it."""
+
+    daemon_threads, request_queue_size = True, 128
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                if self.server.refuses(self.path):
+                    self.send_error(503)
+                    return
+                with contextlib.closing(Api(self.server.target, "", headers=dict(self.headers)).send(self.command, self.path, body)) as connection:
+                    answer = connection.getresponse()
+                    self.send_response(answer.status)
+                    for header in filter(answer.getheader, ("Content-Type", "X-Consul-Index")):
+                        self.send_header(header, answer.getheader(header))
+                    self.end_headers()
+                    self.wfile.write(answer.read())
+
+        do_PUT = do_GET
+
+        def log_message(self, *_):
+            pass
+
+    def __init__(self, case, member):
+        super().__init__(("127.0.0.1", 0), self.Handler)
+        self.consul, self.target, self.lock = Api(self.server_address[1]), member.consul.port, threading.Lock()
+        self.block("/", renewals=0)
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+        case.addCleanup(self.server_close)
+        case.addCleanup(self.shutdown)
+
+    def block(self, part, renewals=float("inf")):
+        """Refuses the paths that contain `part`, until the agent has sent that many renewals."""
+        with self.lock:
+            self.part, self.renewals = part, renewals
+
+    def refuses(self, path):
+        with self.lock:
+            self.renewals -= "keel/alive" in path
+            return self.renewals > 0 and self.part in path
+
+
+def obstruct_the_state_file():
+    """Puts a folder in the place of the temporary file, which the agent may just be writing."""
+    eventually(lambda: os.makedirs("state/registrations.tmp/obstacle") is None, ignoring=(OSError,))
+
+
 class AgentTest(DiscoveryCase):
     def test_a_silent_host_leaves_dns_and_frees_its_locks_until_it_is_back(self):
         member = self.member()
-        api, agent = member.consul, Agent(self, [member], 2, "--ttl=4s", "--node-meta=rack=a")
+        api, agent = member.consul, Agent(self, [member], 2, "--ttl=6s", "--node-meta=rack=a")
         api.but("127.0.0.2").register("web", Port=80)
         agent.register("web", Port=80)
+        agent.flush()
         self.assertEqual([(each["Node"], each["NodeMeta"]) for each in api.get("catalog/service/web")], [("host2", {"rack": "a"})])
         self.assertTrue(agent.put(f"kv/a%20b%3F?acquire={agent.session(Behavior='delete')}"))
         self.assertEqual((member.dig("web.service.consul"), api.get("kv/?keys")), (["127.0.0.2"], ["a b?"]))
@@ -31,6 +86,51 @@ class AgentTest(DiscoveryCase):
         api.put("catalog/deregister", {"Node": "host2"})
         eventually(lambda: member.dig("host2.node.consul") == ["127.0.0.2"])
 
+    def test_a_failed_node_passes_only_after_its_news_but_does_not_wait_for_ever(self):
+        member, instance = self.member(), Instance(self)
+
+        def count_live():
+            return len(member.consul.get("health/service/live?passing"))
+
+        # Each row has the route that is late, the renewals for which it is, and whether the agent restarts.
+        rows = [("deregister", 12, False), ("deregister", 12, True), ("report", 12, False), ("report", 12, True), ("check/register", float("inf"), False)]
+        gates = [Gate(self, member) for _ in rows]
+        agents = [Agent(self, [gate], n + 2, f"--ttl={ttl}s", f"--data-dir=state{n}") for n, (gate, ttl) in enumerate(zip(gates, (4, 4, 4, 4, 2), strict=True))]
+        for n, agent in enumerate(agents):
+            agent.register("live")
+            agent.register(f"dead{n}", Checks=[{"HTTP": instance.url, "Interval": "1h", "Timeout": "1m"}] if rows[n][0] == "report" else [])
+        eventually(lambda: count_live() == len(rows) and all(member.dig(f"dead{n}.service.consul") for n in range(len(rows))))
+        for gate in gates:
+            gate.block("/")
+        for n, agent in enumerate(agents):
+            if rows[n][0] != "report":
+                agent.put(f"agent/service/deregister/dead{n}")
+        agents[-1].put("agent/check/register", {"Name": "refused", "TTL": "1h"})
+        eventually(lambda: count_live() == 0)
+        instance.status, since = 503, member.revision()
+        for agent, gate, (route, renewals, restarts) in zip(agents, gates, rows, strict=True):
+            if restarts:
+                agent.restart(ready="agent/services")
+            gate.block(route, renewals)
+        eventually(lambda: count_live() == len(rows))
+        self.assertEqual(self.ever_healthy(member, since), {"live"})
+        self.assertEqual(["waits no longer" in agent.log() for agent in agents], [False, False, False, False, True])
+
+    def test_a_cut_off_agent_describes_itself_also_after_a_restart(self):
+        member = self.member()
+        agent = Agent(self, [member], 2, "--data-dir=state", "--node-meta=rack=a", "--ttl=1m")
+        agent.register("web")
+        served = agent.get("agent/self")
+        member.kill()
+        own = agent.get("agent/self")
+        self.assertEqual(own | {"Stats": None}, served | {"Stats": None})
+        self.assertEqual(own["Stats"]["consul"], {"acl": "disabled", "known_servers": "0", "server": "false"})
+        agent.restart(ready="agent/services")
+        self.assertEqual(agent.get("agent/self"), own)
+        agent.command = [str(each).replace("--node=host2", "--node=other") for each in agent.command]
+        agent.restart(ready="agent/services")
+        self.assertEqual(agent.ask("GET", "agent/self").status, 500)
+
     def rival(self, member, address, node="host2"):
         done = run(KEELCTL, "agent", f"--members={member.consul.address}", f"--listen=127.0.0.1:{self.port()}", f"--node={node}", f"--address={address}")
         self.assertEqual(done.returncode, 1)
@@ -39,7 +139,7 @@ class AgentTest(DiscoveryCase):
     def test_a_restart_a_rival_and_bad_requests_change_nothing(self):
         member, instance = self.member(), Instance(self)
         agent = Agent(self, [member], 2, "--ttl=1m")
-        agent.register("web", Check={"HTTP": instance.url, "Interval": "1s"})
+        agent.register("web", Check={"HTTP": instance.url, "Interval": "1s", "Timeout": "1m"})
         session = agent.session()
         eventually(lambda: agent.checks("web") == {"web": "passing"})
         for address in "127.0.0.2", "127.0.0.3":
@@ -64,9 +164,9 @@ class AgentTest(DiscoveryCase):
     def test_a_waiting_query_and_the_lease_leave_a_member_that_hangs(self):
         members = self.cluster()
         agent = Agent(self, members[1:], 2)
+        eventually(lambda: len(agent.get("health/service/consul")) == 3)
         session, waiting = agent.session(), agent.watch("kv/a?raw")
         (used,) = eventually(lambda: [member for member in members if member.metric("keel_client_waiters") == 2])
-        self.assertEqual(len(agent.get("health/service/consul")), 3)
         used.process.send_signal(signal.SIGSTOP)
         members[0].consul.put("kv/a", "new")
         self.assertEqual(Answer(waiting).text, "new")
@@ -106,6 +206,7 @@ class AgentTest(DiscoveryCase):
             former.register("web", Port=80)
             former.put("agent/check/register", {"Name": "disk", "TTL": "1h"})
             former.put("agent/maintenance?enable=true")
+            former.flush()
         source.consul.put("kv/a")
         early = Agent(self, [member], 2)
         member.do("import", "consul", f"--from=http://{source.consul.address}")
@@ -114,8 +215,10 @@ class AgentTest(DiscoveryCase):
             self.assertEqual(list(agent.get("agent/services")), ["web"])
             agent.register("web", Port=80)
             agent.put("agent/check/pass/disk")
+            agent.flush()
             self.assertEqual(member.dig("web.service.consul"), before)
             agent.put("agent/maintenance?enable=false")
+            agent.flush()
             agent.restart()
             self.assertEqual(list(agent.get("agent/checks")), ["disk"])
         self.assertEqual(member.dig("web.service.consul"), ["127.0.0.2", "127.0.0.3", "127.0.0.5"])
@@ -127,6 +230,7 @@ class AgentTest(DiscoveryCase):
             former = Agent(self, [source], number, "--ttl=1m")
             former.register("web", Check={"TTL": "1h"})
             former.put("agent/check/register", {"Name": "ready", "ServiceID": "web", "TTL": "1h"})
+            former.flush()
         command = "import", "consul", f"--from=http://{source.consul.address}", "--overwrite"
         member.do(*command)
         self.assertEqual(member.dig("host2.node.consul"), ["127.0.0.2"])
@@ -143,6 +247,7 @@ class AgentTest(DiscoveryCase):
         agent = Agent(self, [member], 2, "--config-dir=d", "--ttl=1m", "--data-dir=state")
         agent.put("agent/reload")
         agent.register("dead")
+        agent.flush()
         member.kill()
         checks = [{"CheckID": name, "TTL": "1h", "Status": "passing"} for name in ("kept", "dropped")]
         removals = "service/deregister/dead", "service/deregister/brief", "check/deregister/dropped", "service/maintenance/api?enable=true"
@@ -155,9 +260,7 @@ class AgentTest(DiscoveryCase):
         for path, body, status in [("service/register", {"Port": 1}, 400), ("check/pass/dropped", None, 500), ("check/update/kept", {"Status": "x"}, 400),
                                    ("service/maintenance/dead?enable=true", None, 404), ("check/register", {"Name": "x", "ServiceID": "dead", "TTL": "1h"}, 500)]:
             self.assertEqual(agent.ask("PUT", "agent/" + path, body).status, status, path)
-        agent.process.kill()
-        agent.process.wait()
-        agent.start(ready="agent/services")
+        agent.restart(ready="agent/services")
         self.assertEqual(os.stat("state/registrations").st_mode & 0o77, 0)
         wanted = {"_service_maintenance:api": "critical", "kept": "passing", "ready": "passing", "short": "critical"}
         self.assertEqual({name: each["Status"] for name, each in agent.get("agent/checks").items()}, wanted)
@@ -193,6 +296,7 @@ class AgentTest(DiscoveryCase):
             agent.register(name)
         agent.put("agent/check/register", {"Name": "ready", "ServiceID": "api", "TTL": "1h"})
         agent.put("agent/service/maintenance/drained?enable=true")
+        agent.flush()
         checks, since = sorted(agent.get("agent/checks")), member.revision()
         member.consul.put("catalog/deregister", {"Node": "host2"})
         eventually(lambda: member.dig("sound.service.consul") and member.consul.checks("api"))
@@ -208,7 +312,7 @@ class AgentTest(DiscoveryCase):
         self.assertEqual([list(each.get("agent/services")) for each in (owner, agent)], [["web"], []])
         agent.but(X_Consul_Token="wrong").put("agent/service/deregister/web")
         owner.put("agent/service/maintenance/web?enable=true")
-        os.makedirs("state/registrations.tmp/obstacle")
+        obstruct_the_state_file()
         self.assert_refused(agent.ask("PUT", "agent/service/register", {"Name": "db"}), 500, "cannot store")
         second = KEELCTL, "agent", f"--members={member.consul.address}", f"--listen=127.0.0.1:{self.port()}", "--data-dir=state"
         self.assertIn("another process uses", run(*second).text)
@@ -221,8 +325,9 @@ class AgentTest(DiscoveryCase):
         member, instance = self.member(), Instance(self)
         agent, forgetful = Agent(self, [member], 2, "--data-dir=state", "--ttl=1m"), Agent(self, [member], 3, "--ttl=1m")
         forgetful.register("drained")
+        forgetful.flush()
         agent.register("gone")
-        os.makedirs("state/registrations.tmp/obstacle")
+        obstruct_the_state_file()
         self.assert_refused(agent.ask("PUT", "agent/service/deregister/gone"), 500, "cannot store")
         shutil.rmtree("state/registrations.tmp")
         agent.register("silent", Check={"TTL": "2s", "Status": "passing"})

@@ -125,10 +125,14 @@ class Agent(Api):
         eventually(lambda: self.process.poll() is not None or self.poll(ready))
         assert self.process.poll() is None, self.log()
 
-    def restart(self):
+    def restart(self, ready="agent/self"):
         self.process.kill()
         self.process.wait()
-        self.start()
+        self.start(ready)
+
+    def flush(self):
+        """Waits for the earlier changes, which the agent answers itself if a member is slow. A reload queues behind them."""
+        self.put("agent/reload")
 
     def log(self):
         return read(f"agent-{self.port}.log")

@@ -100,7 +100,12 @@ absl::Status Run(const Options& options, std::ostream& log) {
   Registrar registrar(options.node, stored, &state_file, &link, say);
   HostChecks checks(&options, &link, &registrar, say);
   FileSync files(&options, &link, &registrar, &checks, say);
-  NodeLease lease(&options, &link, say, [&files] { files.Reload(); });
+  const auto on_joined = [&](std::string self) {
+    registrar.NoteSelf(std::move(self));
+    files.Reload();
+  };
+  const auto has_caught_up = [&](absl::Time since) { return checks.Confirm(since) && registrar.HasDeliveredAll(); };
+  NodeLease lease(&options, &link, say, {on_joined, has_caught_up});
   Relay relay(options, &link, &registrar, &files);
   bool is_serving = false;
   while (lease.refusal().ok() && !Interrupt::Wait(absl::Milliseconds(is_serving ? 200 : 10))) {

@@ -43,6 +43,24 @@ void HostChecks::SetScripts(Scripts scripts) {
   scripts_ = std::move(scripts);
 }
 
+bool HostChecks::Confirm(absl::Time since) {
+  absl::MutexLock lock(&mu_);
+  if (std::exchange(confirm_since_, since) != since) is_confirmed_ = false;
+  return is_confirmed_;
+}
+
+void HostChecks::ReviewConfirmation() {
+  absl::MutexLock lock(&mu_);
+  is_confirmed_ = is_served_;
+  for (const auto& [id, probed] : probed_) {
+    const auto each = probed.lock();
+    if (each == nullptr || each->check.health() == consulpb::CRITICAL) continue;
+    if (each->probed_at < confirm_since_) each->next_probe = absl::InfinitePast();
+    const bool is_worse = each->verdict.has_value() && each->verdict->health > each->check.health();
+    if (each->heard_at < confirm_since_ || each->streak < 0 || is_worse) is_confirmed_ = false;
+  }
+}
+
 void HostChecks::FollowState(absl::Time now) {
   if (now >= ask_at_) {
     ask_at_ = absl::InfiniteFuture();
@@ -132,6 +150,7 @@ absl::Duration HostChecks::Step() {
   RunScripts(now);
   prober_.Run(kTick);
   ShareResults();
+  ReviewConfirmation();
   for (const consulpb::Report& report : monitor_.Review(Clock::Real().Now(), is_served_ ? reports_left_.load() : 0))
     Report(report);
   return std::max(absl::ZeroDuration(), now + kTick - Clock::Real().Now());

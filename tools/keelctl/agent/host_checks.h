@@ -20,6 +20,9 @@ class HostChecks {
 
   // The scripts begin with the first call. Thread-safe.
   void SetScripts(Scripts scripts);
+  // Returns whether each check is critical in the catalog, or has earned its status there by a probe after `since`.
+  // The first call with a new time starts those probes. Thread-safe.
+  bool Confirm(absl::Time since);
 
  private:
   struct ScriptRun {
@@ -30,6 +33,7 @@ class HostChecks {
   absl::Duration Step();
   void FollowState(absl::Time now);
   void ShareResults();
+  void ReviewConfirmation();
   void RunScripts(absl::Time now);
   void Report(const consulpb::Report& report);
 
@@ -43,6 +47,8 @@ class HostChecks {
   absl::Mutex mu_;
   std::optional<Scripts> scripts_ ABSL_GUARDED_BY(mu_);
   std::optional<server::HttpResponse> state_ ABSL_GUARDED_BY(mu_);
+  absl::Time confirm_since_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
+  bool is_confirmed_ ABSL_GUARDED_BY(mu_) = false;
 
   // Only the job uses these.
   std::string index_;

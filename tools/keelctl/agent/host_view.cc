@@ -17,6 +17,7 @@ namespace {
 namespace consul = server::consul;
 using server::rest::Json;
 
+constexpr std::string_view kSelfPath = "/v1/agent/self";
 constexpr std::string_view kServicesPath = "/v1/agent/services";
 constexpr std::string_view kChecksPath = "/v1/agent/checks";
 constexpr std::string_view kServicePath = "/v1/agent/service/";
@@ -42,8 +43,8 @@ bool IsOpenTo(const std::optional<std::string>& owner, const server::HttpRequest
   return owner == "" || owner == CredentialOf(request);
 }
 
-server::HttpResponse JsonAnswer(const Json& json) {
-  return {.headers = {{"Content-Type", "application/json"}}, .body = server::JsonText(json)};
+server::HttpResponse JsonAnswer(std::string json) {
+  return {.headers = {{"Content-Type", "application/json"}}, .body = std::move(json)};
 }
 
 server::HttpResponse FilteredAnswer(const Json& entries, const server::HttpRequest& request, const Json& sample) {
@@ -53,15 +54,15 @@ server::HttpResponse FilteredAnswer(const Json& entries, const server::HttpReque
   for (const auto& entry : entries.items()) {
     if ((*filter)(entry.value())) passed[entry.key()] = entry.value();
   }
-  return JsonAnswer(passed);
+  return JsonAnswer(server::JsonText(passed));
 }
 
 }  // namespace
 
 bool HostView::Serves(const server::HttpRequest& request) {
   const std::string& path = request.path;
-  if (request.method != "GET" ||
-      (path != kServicesPath && path != kChecksPath && !path.starts_with(kServicePath) && !IsHealthPath(path)))
+  if (request.method != "GET" || (path != kSelfPath && path != kServicesPath && path != kChecksPath &&
+                                  !path.starts_with(kServicePath) && !IsHealthPath(path)))
     return false;
   // A blocking query that is answered at once would make its caller spin.
   const server::Query query = server::ParseQuery(request.query);
@@ -69,6 +70,7 @@ bool HostView::Serves(const server::HttpRequest& request) {
 }
 
 std::optional<server::HttpResponse> HostView::Read(const server::HttpRequest& request, absl::Time now) const {
+  if (request.path == kSelfPath) return self_.empty() ? std::nullopt : std::optional(JsonAnswer(self_));
   if (!is_complete_) return std::nullopt;
   if (IsHealthPath(request.path)) return ReadHealth(request, now);
   const auto is_shown = [&request](const auto& known) { return IsOpenTo(known.credential, request); };
@@ -77,7 +79,7 @@ std::optional<server::HttpResponse> HostView::Read(const server::HttpRequest& re
     if (!instances_.contains(id)) return server::Text(404, "unknown service ID: " + id);
     if (!is_shown(instances_.at(id))) return std::nullopt;
     const Json json = consul::HashedServiceJson(instances_.at(id).record);
-    server::HttpResponse answer = JsonAnswer(json);
+    server::HttpResponse answer = JsonAnswer(server::JsonText(json));
     answer.headers.emplace_back(consul::kHashHeader, json["ContentHash"].get<std::string>());
     return answer;
   }
@@ -93,18 +95,15 @@ std::optional<server::HttpResponse> HostView::Read(const server::HttpRequest& re
     if (!check.credential.has_value()) return std::nullopt;
     const std::string& instance = check.record.service_id();
     if (instance.empty() ? !is_shown(check) : !services.contains(instance)) continue;
-    consulpb::Registration owner = instance.empty() ? consulpb::Registration() : instances_.at(instance).record;
-    owner.set_node(node_);
-    *owner.add_checks() = WithPresentHealth(check.record, now - check.fed_at);
-    checks[id] = consul::ChecksJson(owner).front();
+    checks[id] = consul::ChecksJson(WithChecks(instance, {{id, check}}, now)).front();
   }
   return FilteredAnswer(checks, request, consul::ChecksJson(sample.node).front());
 }
 
-consulpb::Registration HostView::WithChecks(const std::string& id, absl::Time now) const {
+consulpb::Registration HostView::WithChecks(const std::string& id, const Checks& checks, absl::Time now) const {
   consulpb::Registration owner = id.empty() ? consulpb::Registration() : instances_.at(id).record;
   owner.set_node(node_);
-  for (const auto& [name, check] : checks_) {
+  for (const auto& [name, check] : checks) {
     if (check.record.service_id() == id) *owner.add_checks() = WithPresentHealth(check.record, now - check.fed_at);
   }
   return owner;
@@ -120,7 +119,7 @@ std::optional<server::HttpResponse> HostView::ReadHealth(const server::HttpReque
         !instance.credential.has_value() || absl::EqualsIgnoreCase(instance.record.service(), subject);
     if (is_by_id ? id != subject : !may_have_name) continue;
     if (!IsOpenTo(instance.credential, request)) return std::nullopt;
-    listings.push_back({WithChecks(id, now), WithChecks("", now)});
+    listings.push_back({WithChecks(id, checks_, now), WithChecks("", checks_, now)});
   }
   return consul::OwnHealthAnswer(request, subject, listings);
 }

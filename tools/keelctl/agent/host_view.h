@@ -35,6 +35,10 @@ class HostView {
   // Takes over which instances and checks the catalog has.
   void Follow(const consulpb::NodeState& state);
 
+  // This is the answer to agent/self. It is empty until a member has given it, because it names the datacenter.
+  const std::string& self() const { return self_; }
+  void set_self(std::string json) { self_ = std::move(json); }
+
  private:
   template <typename Record>
   struct Known {
@@ -43,15 +47,17 @@ class HostView {
     absl::Time fed_at = absl::InfinitePast();
     std::string feeder = {};  // The credential of the last heartbeat or registration.
   };
+  using Checks = std::map<std::string, Known<consulpb::Check>>;
 
-  // Returns the instance, or the node for an empty id, with its checks as they are now.
-  consulpb::Registration WithChecks(const std::string& id, absl::Time now) const;
+  // Returns the instance, or the node for an empty id, with those of `checks` that belong to it, as they are now.
+  consulpb::Registration WithChecks(const std::string& id, const Checks& checks, absl::Time now) const;
   std::optional<server::HttpResponse> ReadHealth(const server::HttpRequest& request, absl::Time now) const;
 
   std::string node_;
   bool is_complete_;
   std::map<std::string, Known<consulpb::Registration>> instances_;
-  std::map<std::string, Known<consulpb::Check>> checks_;
+  Checks checks_;
+  std::string self_;
 };
 
 }  // namespace keel::ctl::agent

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "base/clock.h"
 #include "base/sha256.h"
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
@@ -12,6 +13,10 @@
 
 namespace keel::ctl::agent {
 namespace {
+
+constexpr absl::Duration kCatchUpPeriod = absl::Milliseconds(200);
+constexpr absl::Duration kCatchUpMax = absl::Seconds(30);
+constexpr absl::Duration kCommitPatience = absl::Seconds(2);
 
 // The agent may store nothing, so its id comes from its place. Only one process on a host can listen there.
 std::string NodeId(const Options& options) {
@@ -47,24 +52,48 @@ server::HttpResponse NodeLease::Join() {
   }
   server::HttpResponse answer = link_.Ask(
       {.method = "PUT", .path = absl::StrCat(server::consul::kAgentRoutes, "join"), .body = server::JsonText(node)},
-      std::max(period_, absl::Seconds(2)));
+      std::max(period_, kCommitPatience));
   if (answer.status != 200) return answer;
   has_joined_ = true;
   trouble_.clear();
   say_(absl::StrCat("registered as the node ", options_.node, " at ", address_));
-  on_joined_();
+  host_.on_joined(answer.body);
+  return answer;
+}
+
+// A failed node stays so until the catalog has caught up, because instances that have died meanwhile would pass with
+// it.
+server::HttpResponse NodeLease::Renew() {
+  server::HttpRequest request{.method = "PUT", .path = absl::StrCat(server::consul::kAgentRoutes, "alive")};
+  server::HttpResponse answer = link_.Ask(request, period_);
+  if (answer.body == server::consul::kFailedNodeText) {
+    back_since_ = std::min(back_since_, Clock::Real().Now());
+    if (!host_.has_caught_up(back_since_)) {
+      held_for_ += kCatchUpPeriod;
+      if (held_for_ < std::min(3 * options_.ttl, kCatchUpMax)) return answer;
+      say_("the node waits no longer, although some of its changes or checks have not arrived");
+    }
+    request.query = "revive=1";
+    answer = link_.Ask(request, std::max(period_, kCommitPatience));
+  }
+  back_since_ = absl::InfiniteFuture();
+  if (answer.status == 200) held_for_ = absl::ZeroDuration();
   return answer;
 }
 
 absl::Duration NodeLease::Step() {
   server::HttpResponse answer;
-  if (has_joined_)
-    answer = link_.Ask({.method = "PUT", .path = absl::StrCat(server::consul::kAgentRoutes, "alive")}, period_);
-  if (!has_joined_ || answer.body == server::consul::kUnknownAgentText) answer = Join();
+  if (has_joined_) answer = Renew();
+  if (answer.body == server::consul::kFailedNodeText) {
+    if (std::exchange(trouble_, answer.body) != answer.body) say_(trouble_);
+    return kCatchUpPeriod;
+  }
+  const bool joins = !has_joined_ || answer.body == server::consul::kUnknownAgentText;
+  if (joins) answer = Join();
   if (answer.status == 200) {
     if (!std::exchange(trouble_, "").empty()) say_("the node's lease is renewed again");
     has_tried_ = true;
-    return period_;
+    return joins ? kCatchUpPeriod : period_;  // Only a renewal finds out whether the node has failed.
   }
   std::string trouble = answer.body.substr(0, 500);
   if (answer.status == 403) trouble += "; --token must be allowed to write the key /keel/nodes/" + options_.node;

@@ -8,9 +8,15 @@ namespace keel::ctl::agent {
 // Registers the node, and renews its lease. It never removes the node, so a restart within the TTL changes nothing.
 class NodeLease {
  public:
-  // `on_joined` runs after each registration.
-  NodeLease(const Options* options, MemberLink* link, Say say, std::function<void()> on_joined)
-      : options_(*options), link_(*link), say_(std::move(say)), on_joined_(std::move(on_joined)) {
+  struct Host {
+    // This runs after each registration, and gets the answer to agent/self.
+    std::function<void(std::string self)> on_joined;
+    // Returns whether the catalog has all that has happened on the host until that time. It must not block.
+    std::function<bool(absl::Time)> has_caught_up;
+  };
+
+  NodeLease(const Options* options, MemberLink* link, Say say, Host host)
+      : options_(*options), link_(*link), say_(std::move(say)), host_(std::move(host)) {
     job_.Start();
   }
 
@@ -22,16 +28,19 @@ class NodeLease {
  private:
   absl::Duration Step();
   server::HttpResponse Join();
+  server::HttpResponse Renew();
 
   const Options& options_;
   MemberLink& link_;
   const Say say_;
-  const std::function<void()> on_joined_;
+  const Host host_;
   // The lease outlasts a pause and three members that hang.
   const absl::Duration period_ = options_.ttl / 5;
   std::string address_ = options_.address;
   bool has_joined_ = false;
-  std::string trouble_;  // It does not change once `is_refused_` is set.
+  absl::Time back_since_ = absl::InfiniteFuture();  // Since then, each renewal has found the node failed.
+  absl::Duration held_for_;  // The failed node has waited so long for the catalog, not counting outages.
+  std::string trouble_;      // It does not change once `is_refused_` is set.
   std::atomic<bool> has_tried_ = false;
   std::atomic<bool> is_refused_ = false;
   Job job_{"node-lease", [this] { return Step(); }};

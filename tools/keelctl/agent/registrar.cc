@@ -58,6 +58,7 @@ Registrar::Registrar(const std::string& node, const StoredChanges& stored, State
     confirmed_.Apply(change);
   }
   for (const HostChange& change : stored.waiting) waiting_.push_back({change, nullptr});
+  confirmed_.set_self(stored.self);
   job_.Start();
 }
 
@@ -80,6 +81,7 @@ absl::Status Registrar::Save() {
   std::string lines;
   {
     absl::MutexLock lock(&mu_);
+    lines = file_.SelfLine(confirmed_.self());
     for (const HostChange& change : wanted_.changes()) lines += StateFile::Line(change, /*is_waiting=*/false);
     for (const Waiting& each : waiting_) {
       if (each.done == nullptr) lines += StateFile::Line(each.change, /*is_waiting=*/true);
@@ -109,6 +111,17 @@ void Registrar::NoteProbe(const std::string& id, consulpb::Health health, const 
   absl::MutexLock lock(&mu_);
   confirmed_.NoteProbe(id, health, output);
   if (expected_.has_value()) expected_->NoteProbe(id, health, output);
+}
+
+void Registrar::NoteSelf(std::string json) {
+  absl::MutexLock lock(&mu_);
+  confirmed_.set_self(std::move(json));
+  expected_.reset();
+}
+
+bool Registrar::HasDeliveredAll() {
+  absl::MutexLock lock(&mu_);
+  return !awaits_files_ && waiting_.empty();
 }
 
 void Registrar::Submit(HostChange change, server::HttpDone done) {

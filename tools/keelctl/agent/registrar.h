@@ -24,6 +24,10 @@ class Registrar {
   // These two let the agent run and show its checks while no member serves it.
   consulpb::NodeState ProbedChecks();
   void NoteProbe(const std::string& id, consulpb::Health health, const std::string& output);
+  // Keeps the answer to agent/self for an outage. The next change or repair stores it.
+  void NoteSelf(std::string json);
+  // Returns whether the files have been read, and no change waits for a member.
+  bool HasDeliveredAll();
 
   // The files' changes come between these two calls, and their new instances are held meanwhile. EndFiles() blocks, and
   // ends the holds, except for the instances of which a definition has failed.

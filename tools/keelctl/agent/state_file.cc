@@ -29,6 +29,10 @@ bool ReadStoredLine(absl::string_view line, const std::string& node, StoredChang
   for (const absl::string_view field : absl::StrSplit(line, '\t')) {
     if (!absl::CUnescape(field, &fields.emplace_back())) return false;
   }
+  if (fields.size() == 3 && fields[0] == "self") {
+    if (fields[1] == node) stored->self = fields[2];
+    return true;
+  }
   int64_t millis = 0;
   if (fields.size() < kFixedFields || !absl::SimpleAtoi(fields[1], &millis)) return false;
   server::HttpRequest request{.method = "PUT", .path = fields[2], .query = fields[3], .body = fields[4]};
@@ -61,6 +65,7 @@ absl::StatusOr<StoredChanges> StateFile::Open(const std::string& dir, const std:
   if (!is_open()) return absl::ErrnoToStatus(errno, "--data-dir: cannot write in " + dir);
   if (flock(lock_, LOCK_EX | LOCK_NB) != 0)
     return absl::FailedPreconditionError("--data-dir: another process uses " + dir + "; give each agent its own");
+  node_ = node;
   path_ = dir + "/registrations";
   const absl::StatusOr<std::string> text = ReadSmallFile(path_, kStateFileBytesMax);
   if (absl::IsNotFound(text.status())) return stored;
@@ -83,6 +88,10 @@ std::string StateFile::Line(const HostChange& change, bool is_waiting) {
   for (const auto& [name, value] : request.headers) absl::StrAppend(&line, "\t", name, "\t", absl::CEscape(value));
   for (const std::string& check : change.checks) absl::StrAppend(&line, "\t\t", absl::CEscape(check));
   return line + "\n";
+}
+
+std::string StateFile::SelfLine(const std::string& self) const {
+  return absl::StrCat("self\t", node_, "\t", absl::CEscape(self), "\n");
 }
 
 absl::Status StateFile::Write(const std::string& lines) {

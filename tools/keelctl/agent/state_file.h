@@ -8,6 +8,7 @@ namespace keel::ctl::agent {
 struct StoredChanges {
   std::vector<HostChange> wanted;
   std::vector<HostChange> waiting;
+  std::string self;  // See HostView::self().
 };
 
 // Keeps the agent's changes in the file `registrations` of --data-dir. The file has tokens, so only its owner can read
@@ -16,6 +17,7 @@ struct StoredChanges {
 // The first line has the format's number and the SHA-256 of the rest. Each further line is a change, whose fields are
 // escaped as in C and separated by tabs: "wanted" or "waiting", the Unix time in milliseconds, the path, the query, the
 // body, and pairs of a header's name and value. A pair without a name is a check that the change still stands for.
+// One line has "self", the node's name and the answer to agent/self instead.
 class StateFile {
  public:
   StateFile() = default;
@@ -28,11 +30,13 @@ class StateFile {
   bool is_open() const { return lock_ >= 0; }
 
   static std::string Line(const HostChange& change, bool is_waiting);
+  std::string SelfLine(const std::string& self) const;
   // Replaces the file durably, unless it has these lines already.
   absl::Status Write(const std::string& lines);
 
  private:
   int lock_ = -1;
+  std::string node_;
   std::string path_;
   std::string written_head_;
 };

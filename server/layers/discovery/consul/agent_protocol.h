@@ -2,9 +2,11 @@
 
 // What `keelctl agent` and the members agree on. The agent's own routes need the right to write its node:
 //   PUT join    registers the node. The body is that of catalog/register, with a TTL and the flag Restarts.
-//   PUT alive   renews the node's lease.
-//   GET state   is a blocking query for a consulpb::NodeState. With ?ids, it has only the ids, periods and health of
-//   all. PUT report  takes the consulpb::Report of a check that the agent has run.
+//               A node that has failed stays so. The answer is that of agent/self for use during an outage.
+//   PUT alive   renews the node's lease. A node that has failed needs ?revive, and then passes again.
+//   GET state   is a blocking query for a consulpb::NodeState.
+//               With ?ids, it has every instance and check, but only their ids, periods and health.
+//   PUT report  takes the consulpb::Report of a check that the agent has run.
 
 #include <optional>
 #include <string>
@@ -26,6 +28,9 @@ inline constexpr char kRestoreHeader[] = "X-Keel-Restore";
 inline constexpr char kHoldHeader[] = "X-Keel-Hold";
 // This refusal makes an agent join again.
 inline constexpr char kUnknownAgentText[] = "the agent of this host is not registered as its node; see the agent's log";
+// This refusal makes an agent bring the catalog up to date, and then revive its node.
+inline constexpr char kFailedNodeText[] =
+    "the node has failed, and passes again once its changes and checks have arrived";
 
 std::string HoldCheckId(const std::string& instance);
 // Percent-encodes a decoded path.

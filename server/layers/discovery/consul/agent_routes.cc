@@ -58,6 +58,7 @@ absl::Status JoinAgent(ApiCall& call) {
   absl::Status error;
   const rest::JsonFields fields(body, &error);
   add.set_restarts_agent(fields.Flag("Restarts"));
+  add.set_keeps_health(true);
   add.mutable_registrations(0)->set_agent(DigestOfSecret(call));
   consulpb::Check& lease = *add.add_checks();
   lease.set_id(kSerfHealth);
@@ -67,7 +68,8 @@ absl::Status JoinAgent(ApiCall& call) {
   lease.set_period_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(fields.Duration("TTL"))));
   lease.set_remove_after_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(kDeadNodeKept)));
   KEEL_RETURN_IF_ERROR(error);
-  call.ReadThenChange(request, {}, [](rest::Reading& reading, consulpb::Request* sent) -> absl::Status {
+  const HttpResponse self = SelfDuringOutage(call, add.registrations(0));
+  call.ReadThenChange(request, self, [](rest::Reading& reading, consulpb::Request* sent) -> absl::Status {
     const std::string& name = sent->add().node();
     const std::string stored = StoredNodeName(reading, name);
     sent->mutable_add()->set_inherits_from(NodeToInherit(reading, sent->add()));
@@ -81,8 +83,14 @@ absl::Status JoinAgent(ApiCall& call) {
 
 absl::Status RenewAgent(ApiCall& call) {
   call.Heartbeat([&call](rest::Reading& reading, consulpb::Report* report) {
-    if (!OwnerOfCheck(reading.keys(), call.node, kSerfHealth).has_value())
-      return absl::FailedPreconditionError(kUnknownAgentText);
+    const std::optional<consulpb::Registration> node = OwnerOfCheck(reading.keys(), call.node, kSerfHealth);
+    if (!node.has_value()) return absl::FailedPreconditionError(kUnknownAgentText);
+    if (!call.query.Has("revive")) {
+      // The status 500 would make the agent move to another member.
+      if (FindCheck(*node, kSerfHealth)->health() != consulpb::PASSING)
+        return absl::InvalidArgumentError(kFailedNodeText);
+      report->set_kind(consulpb::Report::RENEWAL);  // The node may still fail before this report is applied.
+    }
     report->set_node(call.node);
     report->set_check(kSerfHealth);
     report->set_output(kAliveOutput);

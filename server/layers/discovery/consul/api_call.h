@@ -105,6 +105,7 @@ absl::Status GetLeader(ApiCall& call);
 absl::Status ListPeers(ApiCall& call);
 absl::Status ListDatacenters(ApiCall& call);
 absl::Status GetSelf(ApiCall& call);
+HttpResponse SelfDuringOutage(const ApiCall& call, const consulpb::Registration& node);
 absl::Status GetRaftConfiguration(ApiCall& call);
 
 }  // namespace keel::server::consul

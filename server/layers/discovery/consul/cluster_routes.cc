@@ -111,6 +111,14 @@ absl::Status GetSelf(ApiCall& call) {
   return absl::OkStatus();
 }
 
+HttpResponse SelfDuringOutage(const ApiCall& call, const consulpb::Registration& node) {
+  Json self = SelfJson(call, node);
+  self["Stats"].erase("raft");
+  self["Stats"]["consul"].erase("leader_addr");
+  self["Stats"]["consul"]["known_servers"] = "0";
+  return rest::JsonResponse(JsonText(self));
+}
+
 absl::Status GetRaftConfiguration(ApiCall& call) {
   return AnswerTo(Needs::Who::kAnyUser, call, Json::object_t{{"Servers", Servers(call)}, {"Index", 0}});
 }

@@ -68,8 +68,8 @@ struct Reply {
   Rcode rcode = Rcode::kOk;
   Labels zone;  // If set, the reply is authoritative, and has the zone's SOA unless it has answers.
   std::vector<Record> answers;
-  std::map<Labels, std::vector<Record>> additional =
-      {};  // It has the addresses of the SRV targets that are host names.
+  // These are the addresses of the SRV targets that are host names.
+  std::map<Labels, std::vector<Record>> additional = {};
 };
 
 // Returns nullopt for a packet that must get no reply: a reply itself, or one without a whole header.
