@@ -116,6 +116,23 @@ class AgentTest(DiscoveryCase):
         self.assertEqual(self.ever_healthy(member, since), {"live"})
         self.assertEqual(["waits no longer" in agent.log() for agent in agents], [False, False, False, False, True])
 
+    def test_the_checks_of_a_failed_node_must_pass_anew_and_do_not_hold_it_back(self):
+        member, instance = self.member(), Instance(self)
+        os.mkdir("d")
+        write("d/a.json", json.dumps({"service": {"name": "script", "check": {"args": ["true"], "interval": "1h"}}}))
+        agent = Agent(self, [member], 2, "--ttl=4s", "--config-dir=d", "--enable-local-script-checks")
+        agent.register("live", Check={"TCP": member.consul.address, "Interval": "1h"})
+        agent.register("patient", Check={"HTTP": instance.url, "Interval": "1h", "FailuresBeforeCritical": 5})
+        eventually(lambda: all(member.dig(f"{name}.service.consul") for name in ("live", "patient", "script")))
+        agent.process.kill()
+        eventually(lambda: not member.dig("live.service.consul"))
+        instance.status = 503
+        write("d/a.json", "{,}")
+        agent.restart()
+        eventually(lambda: member.dig("live.service.consul"))
+        self.assertEqual([member.dig(f"{name}.service.consul") for name in ("patient", "script")], [[], []])
+        self.assertNotIn("waits no longer", agent.log())
+
     def test_a_cut_off_agent_describes_itself_also_after_a_restart(self):
         member = self.member()
         agent = Agent(self, [member], 2, "--data-dir=state", "--node-meta=rack=a", "--ttl=1m")
@@ -330,7 +347,7 @@ class AgentTest(DiscoveryCase):
         obstruct_the_state_file()
         self.assert_refused(agent.ask("PUT", "agent/service/deregister/gone"), 500, "cannot store")
         shutil.rmtree("state/registrations.tmp")
-        agent.register("silent", Check={"TTL": "2s", "Status": "passing"})
+        agent.register("silent", Check={"TTL": "4s", "Status": "passing"})
         member.kill()
         agent.register("web", Check={"HTTP": instance.url, "Interval": "1s"})
         for instance.status in 200, 503:

@@ -51,13 +51,16 @@ bool HostChecks::Confirm(absl::Time since) {
 
 void HostChecks::ReviewConfirmation() {
   absl::MutexLock lock(&mu_);
+  if (is_confirmed_) return;
   is_confirmed_ = is_served_;
   for (const auto& [id, probed] : probed_) {
     const auto each = probed.lock();
     if (each == nullptr || each->check.health() == consulpb::CRITICAL) continue;
     if (each->probed_at < confirm_since_) each->next_probe = absl::InfinitePast();
-    const bool is_worse = each->verdict.has_value() && each->verdict->health > each->check.health();
-    if (each->heard_at < confirm_since_ || each->streak < 0 || is_worse) is_confirmed_ = false;
+    // The node does not wait for a slow probe, or for a threshold of failures.
+    if (each->heard_at < confirm_since_ || each->streak < 0)
+      each->verdict = {.output = "the check has not passed since its node failed"};
+    if (each->verdict.has_value() && each->verdict->health > each->check.health()) is_confirmed_ = false;
   }
 }
 
@@ -117,8 +120,9 @@ void HostChecks::RunScripts(absl::Time now) {
                                        absl::Milliseconds(due->check.probe().timeout_ms()), stop_.get_token())});
     } else {
       // A broken file must not take a live instance out of DNS, and a check that does not run must not pass.
-      due->OnProbed({std::max(due->check.health(), consulpb::WARNING),
-                     "the agent has no usable file with this script; see its log"},
+      due->OnProbed({.health = std::max(due->check.health(), consulpb::WARNING),
+                     .output = "the agent has no usable file with this script; see its log",
+                     .is_silent = true},
                     now);
     }
   }

@@ -21,7 +21,8 @@ class HostChecks {
   // The scripts begin with the first call. Thread-safe.
   void SetScripts(Scripts scripts);
   // Returns whether each check is critical in the catalog, or has earned its status there by a probe after `since`.
-  // The first call with a new time starts those probes. Thread-safe.
+  // The first call with a new time starts those probes, and reports the checks as critical until they pass.
+  // Thread-safe.
   bool Confirm(absl::Time since);
 
  private:
@@ -48,7 +49,7 @@ class HostChecks {
   std::optional<Scripts> scripts_ ABSL_GUARDED_BY(mu_);
   std::optional<server::HttpResponse> state_ ABSL_GUARDED_BY(mu_);
   absl::Time confirm_since_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
-  bool is_confirmed_ ABSL_GUARDED_BY(mu_) = false;
+  bool is_confirmed_ ABSL_GUARDED_BY(mu_) = true;
 
   // Only the job uses these.
   std::string index_;

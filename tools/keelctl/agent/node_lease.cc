@@ -16,6 +16,8 @@ namespace {
 
 constexpr absl::Duration kCatchUpPeriod = absl::Milliseconds(200);
 constexpr absl::Duration kCatchUpMax = absl::Seconds(30);
+// A failed node gets no sessions, so the first callers wait for it to pass.
+constexpr absl::Duration kCallersWaitMax = absl::Seconds(3);
 constexpr absl::Duration kCommitPatience = absl::Seconds(2);
 
 // The agent may store nothing, so its id comes from its place. Only one process on a host can listen there.
@@ -61,8 +63,7 @@ server::HttpResponse NodeLease::Join() {
   return answer;
 }
 
-// A failed node stays so until the catalog has caught up, because instances that have died meanwhile would pass with
-// it.
+// A failed node stays so until the catalog has caught up. Otherwise instances that have died would pass with it.
 server::HttpResponse NodeLease::Renew() {
   server::HttpRequest request{.method = "PUT", .path = absl::StrCat(server::consul::kAgentRoutes, "alive")};
   server::HttpResponse answer = link_.Ask(request, period_);
@@ -86,14 +87,17 @@ absl::Duration NodeLease::Step() {
   if (has_joined_) answer = Renew();
   if (answer.body == server::consul::kFailedNodeText) {
     if (std::exchange(trouble_, answer.body) != answer.body) say_(trouble_);
+    if (held_for_ >= kCallersWaitMax) has_tried_ = true;
     return kCatchUpPeriod;
   }
-  const bool joins = !has_joined_ || answer.body == server::consul::kUnknownAgentText;
+  const bool is_first = !has_joined_;
+  const bool joins = is_first || answer.body == server::consul::kUnknownAgentText;
   if (joins) answer = Join();
   if (answer.status == 200) {
     if (!std::exchange(trouble_, "").empty()) say_("the node's lease is renewed again");
+    if (is_first) return absl::ZeroDuration();  // Only a renewal finds out whether the node has failed.
     has_tried_ = true;
-    return joins ? kCatchUpPeriod : period_;  // Only a renewal finds out whether the node has failed.
+    return joins ? kCatchUpPeriod : period_;
   }
   std::string trouble = answer.body.substr(0, 500);
   if (answer.status == 403) trouble += "; --token must be allowed to write the key /keel/nodes/" + options_.node;

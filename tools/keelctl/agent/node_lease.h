@@ -20,7 +20,7 @@ class NodeLease {
     job_.Start();
   }
 
-  // Returns whether the first attempt has ended. Thread-safe.
+  // Returns whether the node passes, or the first callers should wait for it no longer. Thread-safe.
   bool has_tried() const { return has_tried_; }
   // Returns an error if the cluster has refused the first registration, and trying again would not help. Thread-safe.
   absl::Status refusal() const { return is_refused_ ? absl::FailedPreconditionError(trouble_) : absl::OkStatus(); }
