@@ -13,6 +13,7 @@
 #include "absl/strings/str_split.h"
 #include "base/links.h"
 #include "base/log.h"
+#include "base/small_file.h"
 #include "storage/disk.h"
 
 namespace keel::server {
@@ -71,37 +72,44 @@ dev_t DeviceOf(std::filesystem::path path) {
   return file.st_dev;
 }
 
+// How far a directory is apart from the system's own files. A mount alone may also be part of systemd's sandbox.
+enum Separation { kNotApart = 0, kOwnMount = 1, kOwnDevice = 2 };
+
+Separation SeparationOf(const std::string& dir, const std::string& cache) {
+  if (const dev_t device = DeviceOf(dir); device != DeviceOf(cache) && device != DeviceOf("/")) return kOwnDevice;
+  for (const std::string& point : ReadMountPoints("/proc/self/mounts")) {
+    if (dir.starts_with(point) && !cache.starts_with(point)) return kOwnMount;
+  }
+  return kNotApart;
+}
+
 struct VolumeNote {
-  std::string path;
-  bool exists = false;
-  bool is_true = false;  // The directory is on a volume of its own at present.
+  std::string path;  // The file holds the number of a Separation.
+  int noted = kNotApart;
+  int present = kNotApart;
 };
 
 std::optional<VolumeNote> VolumeNoteOf(const std::string& dir) {
   const char* const cache = std::getenv("CACHE_DIRECTORY");
   if (cache == nullptr || *cache != '/' || dir.empty()) return std::nullopt;
   const std::string named = AbsoluteDir(dir);
-  const std::string path = absl::StrCat(cache, "/", absl::StrReplaceAll(named.substr(1), {{"/", "-"}}), "volume");
-  const dev_t device = DeviceOf(named);
-  std::error_code ignored;
-  return VolumeNote{.path = path,
-                    .exists = std::filesystem::exists(path, ignored),
-                    .is_true = device != DeviceOf(cache) && device != DeviceOf("/")};
+  VolumeNote note{.path = absl::StrCat(cache, "/", absl::StrReplaceAll(named.substr(1), {{"/", "-"}}), "volume"),
+                  .present = SeparationOf(RealDir(named), RealDir(cache))};
+  if (!absl::SimpleAtoi(ReadSmallFile(note.path).value_or(""), &note.noted)) note.noted = kNotApart;
+  return note;
 }
 
 }  // namespace
 
 void NoteVolume(const std::string& dir) {
   const std::optional<VolumeNote> note = VolumeNoteOf(dir);
-  if (!note.has_value() || note->exists == note->is_true) return;
-  storage::Disk& disk = storage::Disk::Real();
-  const absl::Status status =
-      note->is_true ? storage::ReplaceFile(disk, note->path, dir + "\n") : storage::RemoveFile(disk, note->path);
+  if (!note.has_value() || note->noted == note->present) return;
+  const absl::Status status = storage::ReplaceFile(storage::Disk::Real(), note->path, absl::StrCat(note->present));
   if (!status.ok()) KEEL_LOG_WARN("cannot note the volume in CACHE_DIRECTORY", {{"error", status.ToString()}});
 }
 
 std::optional<std::string> FindPendingMount(const std::string& dir) {
-  if (const auto note = VolumeNoteOf(dir); note.has_value() && note->exists && !note->is_true) {
+  if (const auto note = VolumeNoteOf(dir); note.has_value() && note->present < note->noted) {
     return absl::StrCat(dir, " was on a volume of its own, which is not mounted; mount it, or remove ", note->path);
   }
   const std::set<std::string> mounted = ReadMountPoints("/proc/self/mounts");

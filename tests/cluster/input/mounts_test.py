@@ -46,16 +46,18 @@ class Mounts(Case):
 
     def test_an_empty_member_waits_for_the_volume_of_its_last_start(self):
         server, env = Server(self, "--data-dir=volume/keel"), {"CACHE_DIRECTORY": os.path.abspath("cache")}
-        for name in "volume", "cache":
+        for name in "volume", "cache", "bound":
             os.mkdir(name)
-        for _ in range(2):  # The second start finds a new, empty volume, and does not wait.
-            self.assertTrue(server.start(*after_mounting("-t ramfs none volume"), env=env), server.log())
+        # The last of these starts finds a new, empty volume, and does not wait.
+        for mount in "--bind bound", "-t ramfs none", "-t ramfs none":
+            self.assertTrue(server.start(*after_mounting(mount + " volume"), env=env), server.log())
             server.stop()
-        server.launch(env=env)
-        eventually(lambda: "was on a volume of its own" in server.log())
+            server.launch(env=env)
+            eventually(lambda: "was on a volume of its own" in server.log()[server.log_start:])
+            server.kill()
         self.assertEqual(os.listdir("volume"), [])
         os.remove(re.search(r"or remove (\S+-volume)", server.log())[1])
-        server.await_ready()
+        self.assertTrue(server.start(env=env), server.log())
 
     def test_an_empty_member_waits_for_an_enabled_mount_unit(self):
         os.makedirs("etc/systemd/system/local-fs.target.wants")
