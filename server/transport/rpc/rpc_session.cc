@@ -29,8 +29,10 @@ constexpr size_t kOutputBytes = 128u << 10;
 constexpr size_t kPartLowWaterBytes = 512u << 10;
 // Two-way streams, which carry events and renewals, get a connection's window before other answers do. Otherwise the
 // small answers to a client's writes pass the large events of those writes, and it writes faster than it can watch. A
-// stream that is not read runs out of its own window, and holds up nothing. An answer yields for at most these bytes.
-constexpr size_t kYieldedBytesMax = 1u << 20;
+// stream that is not read runs out of its own window, and holds up nothing. An answer yields for at most this time.
+constexpr absl::Duration kYieldedTimeMax = absl::Milliseconds(500);
+// The session learns the time only from input, of which a client with a wide window sends little.
+constexpr size_t kYieldedBytesMax = 16u << 20;
 
 // Of small answers, which no budget counts, that a client may leave unread before it gets no others; and so many
 // refusals, or frames that are of no open call, before it is sent away.
@@ -576,10 +578,13 @@ void RpcSession::SayGoodbye() {
 
 absl::Status RpcSession::TakeOutput(std::string* out) {
   out_ = out;
-  if (bytes_since_promotion_ >= kYieldedBytesMax) {
+  if (bytes_since_promotion_ >= kYieldedBytesMax || now_ - promoted_at_ >= kYieldedTimeMax) {
+    promoted_at_ = now_;
     bytes_since_promotion_ = 0;
     for (const auto& [call, stream] : streams_) {
-      if (!stream->outgoing.empty() || stream->finish.has_value()) SetUrgency(session_, call, NGHTTP2_EXTPRI_URGENCY_HIGH);
+      if (!stream->outgoing.empty() || stream->finish.has_value()) {
+        SetUrgency(session_, call, NGHTTP2_EXTPRI_URGENCY_HIGH);
+      }
     }
   }
   while (out->size() < kOutputBytes) {

@@ -184,7 +184,8 @@ class RpcSession {
   int turned_down_ = 0;            // Streams that were refused for them.
   std::vector<std::string> read_;  // Used while data are taken.
   std::vector<Event> events_;
-  size_t bytes_since_promotion_ = 0;  // Sent since the waiting answers last became as urgent as two-way streams.
+  absl::Time promoted_at_;  // The waiting answers last became as urgent as two-way streams at this time.
+  size_t bytes_since_promotion_ = 0;
   std::string* out_ = nullptr;  // While output is taken.
 };
 

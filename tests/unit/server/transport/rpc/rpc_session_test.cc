@@ -146,20 +146,26 @@ class RpcSessionTest : public ::testing::Test {
   std::optional<int32_t> served_up_to_;  // As the client was told when it was sent away.
 };
 
-// gRPC's C core sends such a reset for a call that is cancelled before its headers have left.
 TEST_F(RpcSessionTest, AnAnswerYieldsToATwoWayStreamButNotForEver) {
-  const nghttp2_settings_entry wide = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 16 << 20};
+  const nghttp2_settings_entry wide = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 64 << 20};
   nghttp2_submit_settings(client_, NGHTTP2_FLAG_NONE, &wide, 1);
   const int32_t stream = Submit("", "/a.B/Both");
-  const int32_t call = Submit("");
-  Exchange();
-  session_->Send(stream, Payload(std::string(4 << 20, 'e')), nullptr);
-  session_->Finish(call, absl::OkStatus(), Payload(std::string("answer")));
-  Exchange();
-  EXPECT_GE(answered_.find("answer"), 1u << 20);
-  EXPECT_LT(answered_.find("answer"), 2u << 20);
+  // Returns the MiB of events that pass an answer.
+  const auto yielded = [&](absl::Duration waited) {
+    const int32_t call = Submit("");
+    Exchange();
+    answered_.clear();
+    session_->Send(stream, Payload(std::string(18 << 20, 'e')), nullptr);
+    session_->Finish(call, absl::OkStatus(), Payload(std::string("answer")));
+    now_ += waited;
+    Exchange();
+    return answered_.find("answer") >> 20;
+  };
+  EXPECT_EQ(yielded(absl::Milliseconds(100)), 16u);
+  EXPECT_EQ(yielded(absl::Milliseconds(500)), 0u);
 }
 
+// gRPC's C core sends such a reset for a call that is cancelled before its headers have left.
 TEST_F(RpcSessionTest, AResetOfAStreamThatNeverBeganIsIgnored) {
   Exchange();
   for (size_t piece_bytes = 1; piece_bytes <= 100; ++piece_bytes) {
