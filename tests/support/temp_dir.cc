@@ -14,7 +14,8 @@ namespace keel {
 namespace {
 
 constexpr char kSharedMemory[] = "/dev/shm";
-constexpr uintmax_t kSharedMemoryBytesMin = 256u << 20;
+constexpr uintmax_t kSharedMemoryBytesMin = uintmax_t{4}
+                                            << 30;  // Several clusters preallocate their logs there at once.
 
 bool HasSharedMemory() {
   std::error_code error;
