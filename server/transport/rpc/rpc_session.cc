@@ -33,6 +33,8 @@ constexpr size_t kPartLowWaterBytes = 512u << 10;
 constexpr absl::Duration kYieldedTimeMax = absl::Milliseconds(500);
 // The session learns the time only from input, of which a client with a wide window sends little.
 constexpr size_t kYieldedBytesMax = 16u << 20;
+// After either limit, all calls take turns for these bytes.
+constexpr size_t kSharedBytes = 1u << 20;
 
 // Of small answers, which no budget counts, that a client may leave unread before it gets no others; and so many
 // refusals, or frames that are of no open call, before it is sent away.
@@ -201,7 +203,7 @@ struct RpcSession::Callbacks {
     self.out_->append(Text(header, kFrameHeaderBytes));
     self.ChangeOutgoing(stream, [&](OutgoingBytes* outgoing) { outgoing->MoveTo(self.out_, size); });
     stream->looks = 0;
-    self.bytes_since_promotion_ += size;
+    self.phase_bytes_ += size;
     self.RequestPart(stream);
     if (stream->room != nullptr && stream->room->Give(static_cast<int64_t>(size))) {
       self.Tell(Event::Kind::kRoom, *stream);
@@ -357,7 +359,7 @@ void RpcSession::OnRequest(Stream* stream) {
                                                         stream->encoding, "\"")));
   }
   if (!stream->method->client_streams) return;
-  SetUrgency(session_, stream->id, NGHTTP2_EXTPRI_URGENCY_HIGH);
+  if (answers_yield_) SetUrgency(session_, stream->id, NGHTTP2_EXTPRI_URGENCY_HIGH);
   TellCall(stream, {});
 }
 
@@ -576,17 +578,21 @@ void RpcSession::SayGoodbye() {
                         NGHTTP2_NO_ERROR, nullptr, 0);
 }
 
+void RpcSession::ReviewUrgencies() {
+  const bool has_yielded = phase_bytes_ >= kYieldedBytesMax || now_ - phase_begin_ >= kYieldedTimeMax;
+  if (answers_yield_ ? !has_yielded : phase_bytes_ < kSharedBytes) return;
+  answers_yield_ = !answers_yield_;
+  phase_begin_ = now_;
+  phase_bytes_ = 0;
+  for (const auto& [call, stream] : streams_) {
+    if (stream->method == nullptr || !stream->method->client_streams) continue;
+    SetUrgency(session_, call, answers_yield_ ? NGHTTP2_EXTPRI_URGENCY_HIGH : NGHTTP2_EXTPRI_DEFAULT_URGENCY);
+  }
+}
+
 absl::Status RpcSession::TakeOutput(std::string* out) {
   out_ = out;
-  if (bytes_since_promotion_ >= kYieldedBytesMax || now_ - promoted_at_ >= kYieldedTimeMax) {
-    promoted_at_ = now_;
-    bytes_since_promotion_ = 0;
-    for (const auto& [call, stream] : streams_) {
-      if (!stream->outgoing.empty() || stream->finish.has_value()) {
-        SetUrgency(session_, call, NGHTTP2_EXTPRI_URGENCY_HIGH);
-      }
-    }
-  }
+  ReviewUrgencies();
   while (out->size() < kOutputBytes) {
     const uint8_t* bytes = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &bytes);

@@ -139,6 +139,7 @@ class RpcSession {
   void OnHalfClose(Stream* stream);
   void OnReset(const Stream* stream);
   void OnPing();
+  void ReviewUrgencies();
   // For what the client may leave open or unread.
   void Charge(Stream* stream, size_t bytes);
   // Counts `bytes` as what this session's open calls take.
@@ -184,8 +185,10 @@ class RpcSession {
   int turned_down_ = 0;            // Streams that were refused for them.
   std::vector<std::string> read_;  // Used while data are taken.
   std::vector<Event> events_;
-  absl::Time promoted_at_;  // The waiting answers last became as urgent as two-way streams at this time.
-  size_t bytes_since_promotion_ = 0;
+  // Phases in which answers yield to two-way streams alternate with phases in which all calls take turns.
+  bool answers_yield_ = true;
+  absl::Time phase_begin_;
+  size_t phase_bytes_ = 0;
   std::string* out_ = nullptr;  // While output is taken.
 };
 

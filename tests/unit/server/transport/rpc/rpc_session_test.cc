@@ -165,6 +165,22 @@ TEST_F(RpcSessionTest, AnAnswerYieldsToATwoWayStreamButNotForEver) {
   EXPECT_EQ(yielded(absl::Milliseconds(500)), 0u);
 }
 
+TEST_F(RpcSessionTest, AnAnswerDoesNotYieldToALargeOneThatHasWaited) {
+  const nghttp2_settings_entry wide = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 64 << 20};
+  nghttp2_submit_settings(client_, NGHTTP2_FLAG_NONE, &wide, 1);
+  const int32_t list = Submit("");
+  const int32_t call = Submit("");
+  Exchange();
+  session_->Finish(list, absl::OkStatus(), Payload(std::string(4 << 20, 'l')));
+  now_ += absl::Seconds(1);
+  std::string back;
+  ASSERT_TRUE(session_->Receive("", now_).ok() && session_->TakeOutput(&back).ok());
+  ASSERT_GE(nghttp2_session_mem_recv(client_, reinterpret_cast<const uint8_t*>(back.data()), back.size()), 0);
+  session_->Finish(call, absl::OkStatus(), Payload(std::string("answer")));
+  Exchange();
+  EXPECT_LT(answered_.find("answer"), 256u << 10);
+}
+
 // gRPC's C core sends such a reset for a call that is cancelled before its headers have left.
 TEST_F(RpcSessionTest, AResetOfAStreamThatNeverBeganIsIgnored) {
   Exchange();
