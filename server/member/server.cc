@@ -40,6 +40,7 @@
 #include "server/frontend/ops/starting_handler.h"
 #include "server/member/bootstrap.h"
 #include "server/member/first_start.h"
+#include "server/member/joining/first_state.h"
 #include "server/member/joining/member_joining.h"
 #include "server/member/joining/opening.h"
 #include "server/member/joining/shorthands.h"
@@ -115,6 +116,7 @@ void LogStart(const Config& config) {
   if (config.name == "default") {
     KEEL_LOG_WARN("the member has the name 'default'; give each member of a cluster a name of its own (--name)");
   }
+  WarnOfUnusableRestore(config);
   WarnOfUnusedCertificates(config.client_tls, "listen-client-urls", config.DataUrls());
   WarnOfUnusedCertificates(config.peer_tls, "listen-peer-urls", config.listen_peer_urls);
   WarnOfPlainText(config.DataUrls(), config.listen_peer_urls);

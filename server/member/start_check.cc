@@ -13,6 +13,7 @@
 #include "base/processors.h"
 #include "base/status_macros.h"
 #include "server/member/bootstrap.h"
+#include "server/member/joining/first_state.h"
 #include "server/member/joining/join_flags.h"
 #include "server/member/joining/opening.h"
 #include "server/member/joining/shorthands.h"
@@ -135,6 +136,7 @@ absl::Status CheckStart(Config config) {
   KEEL_ASSIGN_OR_RETURN(const std::optional<storage::MemberIdentity> identity,
                         storage::DataDir::ReadIdentity(config.data_dir));
   KEEL_RETURN_IF_ERROR(CheckPaths(config));
+  WarnOfUnusableRestore(config);
   KEEL_RETURN_IF_ERROR(
       storage::CheckLogLink(config.data_dir, config.wal_dir, identity.has_value() && identity->starts > 0));
   KEEL_RETURN_IF_ERROR(CheckPorts(config));

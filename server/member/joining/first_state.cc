@@ -7,6 +7,7 @@
 #include "base/status_macros.h"
 #include "server/member/restore/archive_restore.h"
 #include "server/upkeep/archive/catalog.h"
+#include "storage/data_dir.h"
 
 namespace keel::server {
 namespace {
@@ -68,6 +69,18 @@ absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
 }
 
 }  // namespace
+
+void WarnOfUnusableRestore(const Config& config) {
+  if (config.restore_from.empty()) return;
+  std::error_code ignored;
+  if (storage::DataDir::HasIdentity(config.data_dir).value_or(false)) {
+    KEEL_LOG_WARN("--restore-from has no effect, because this member has data; a restore needs empty members");
+  } else if (!archive::Location(config.restore_from).is_bucket() &&
+             !std::filesystem::exists(config.restore_from, ignored)) {
+    KEEL_LOG_WARN("--restore-from names no file here; the member with the lowest name will wait for it",
+                  {{"restore-from", config.restore_from}});
+  }
+}
 
 absl::Status PrepareFirstState(const Config& config) {
   if (config.restore_from.empty()) return CheckMayBeginEmpty(config);

@@ -10,4 +10,7 @@ namespace keel::server {
 // REQUIRES: nobody holds the directory's lock.
 absl::Status PrepareFirstState(const Config& config);
 
+// Logs a warning if this member will not or cannot load --restore-from.
+void WarnOfUnusableRestore(const Config& config);
+
 }  // namespace keel::server

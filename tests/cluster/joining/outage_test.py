@@ -229,8 +229,12 @@ class ConsentTest(OutageCase):
         self.says(a, "but the archive has reached revision")
         a.stop()
         a.set("--restore-from=archive")
+        self.assertIn("names no file here", run(*a.argv(), "--restore-from=misspelt", "--check").text)
         self.launch(a)
         self.assertTrue(self.has(a))
+        a.stop()
+        self.launch(a)
+        self.says(a, "--restore-from has no effect")
 
     def test_a_restore_passes_over_a_later_cluster_that_was_given_up(self):
         def archive(key):
