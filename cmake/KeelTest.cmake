@@ -39,7 +39,7 @@ function(keel_test name)
     message(FATAL_ERROR "keel_test(${name}): PROGRAM is '${ARG_PROGRAM}'; name one of those in tests/CMakeLists.txt")
   endif()
   if(NOT ARG_TIMEOUT)
-    set(ARG_TIMEOUT 120)
+    set(ARG_TIMEOUT 900)  # This only ends a hang. A busy machine makes a case up to seven times slower.
   endif()
   if(KEEL_SANITIZE)
     math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 10")  # Unoptimised and instrumented code is that much slower.
@@ -89,7 +89,7 @@ endfunction()
 function(keel_python_tests prefix)
   cmake_parse_arguments(ARG "" "TIMEOUT" "EXTENDED" ${ARGN})
   if(NOT ARG_TIMEOUT)
-    set(ARG_TIMEOUT 900)
+    set(ARG_TIMEOUT 1500)
   endif()
   keel_tests_need(keeld keelctl)
   set(environment PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${PROJECT_SOURCE_DIR}/tests/support

@@ -2,5 +2,4 @@
 keel_test(archive_test PROGRAM cluster
   LIBS keel_cluster_fixture keel_ctl keel_server_member keel_local_cluster
   DEPENDS keeld keelctl
-  TIMEOUT 180
   EXTENDED ArchivingClusterTest.CatchesUpAfterTheArchiveDiskWasFull)

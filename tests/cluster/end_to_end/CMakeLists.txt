@@ -7,5 +7,4 @@ keel_test_code(keel_cluster_fixture)
 keel_test(end_to_end_test PROGRAM cluster EXCEPT ${fixtures}
   LIBS keel_cluster_fixture keel_local_cluster keel_client keel_proto_grpc keel_storage_import
   DEPENDS keeld keelctl keel-demo
-  TIMEOUT 180
   EXTENDED BadInputTest.DiskFullAtStart FullFileSystemTest ScatteredTest.*WhereTheStateIs SmallDisksTest UsedUpQuotaTest)

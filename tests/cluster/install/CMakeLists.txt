@@ -4,7 +4,6 @@ if(NOT KEEL_SANITIZE)
   keel_test(install_test PROGRAM cluster
     LIBS keel_local_cluster keel_client
     DEPENDS keeld keeld_man_page keelctl keel_testing
-    TIMEOUT 900
     TOGETHER InstallTest PackageTest)
   target_compile_definitions(install_test_cases PRIVATE
     KEEL_CMAKE="${CMAKE_COMMAND}"

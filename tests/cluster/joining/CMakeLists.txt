@@ -1,2 +1,2 @@
 # Tests --join, zones, --certs-dir and the packaging for containers on real processes.
-keel_python_tests(Joining joining outage secure EXTENDED chart dns TIMEOUT 1500)
+keel_python_tests(Joining joining outage secure EXTENDED chart dns)

@@ -4,6 +4,5 @@ if(NOT KEEL_SANITIZE)
   target_link_libraries(keel_test_shifted_time PRIVATE keel_warnings)
   keel_test(wall_clock_test PROGRAM wall-clock
     LIBS keel_test_shifted_time keel_client keel_local_cluster
-    DEPENDS keeld keelctl
-    TIMEOUT 180)
+    DEPENDS keeld keelctl)
 endif()

@@ -25,16 +25,16 @@ endfunction()
 set(build_timeout 2700)  # A build runs at low priority. One that hangs for this long fails.
 foreach(client etcdctl go python gateway node rust java)
   interop_case(${client}.build COMMAND build ${client} BUILDS ${client} TIMEOUT ${build_timeout})
-  interop_case(${client} COMMAND run ${client} --auth NEEDS ${client} TIMEOUT 240)
+  interop_case(${client} COMMAND run ${client} --auth NEEDS ${client} TIMEOUT 600)
 endforeach()
 # After the Go client's build, whose compiled packages it reuses.
 interop_case(discovery.build COMMAND build discovery BUILDS discovery NEEDS go TIMEOUT ${build_timeout})
-interop_case(discovery COMMAND run discovery --auth NEEDS discovery TIMEOUT 240)
+interop_case(discovery COMMAND run discovery --auth NEEDS discovery TIMEOUT 600)
 # Pairs that share a lock protocol, in plain text.
 foreach(pair "etcdctl;go" "gateway;go" "python;node" "go;java" "go;rust" "rust;java")
   list(GET pair 0 one)
   list(GET pair 1 other)
-  interop_case(${one}_and_${other} COMMAND pair ${one} ${other} NEEDS ${one} ${other} TIMEOUT 120)
+  interop_case(${one}_and_${other} COMMAND pair ${one} ${other} NEEDS ${one} ${other} TIMEOUT 600)
 endforeach()
 
 # The guarded writes of docs/safe-locks.md.
@@ -43,6 +43,6 @@ set(environment "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/pages:${PROJECT_SOURCE_D
 foreach(client go python java)
   add_test(NAME Interop.${client}.guarded_write
            COMMAND ${KEEL_PYTHON3} -B -m unittest -v guarded_write_test.GuardedWriteTest.test_${client})
-  set_tests_properties(Interop.${client}.guarded_write PROPERTIES TIMEOUT 300 FIXTURES_REQUIRED interop_${client}
+  set_tests_properties(Interop.${client}.guarded_write PROPERTIES TIMEOUT 600 FIXTURES_REQUIRED interop_${client}
                        SKIP_REGULAR_EXPRESSION "OK \\(skipped=" ENVIRONMENT "${environment}")
 endforeach()

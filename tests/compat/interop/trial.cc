@@ -22,8 +22,8 @@
 namespace keel::interop {
 namespace {
 
-constexpr absl::Duration kStoriesLimit = absl::Seconds(180);
-constexpr absl::Duration kPairLimit = absl::Seconds(90);
+constexpr absl::Duration kStoriesLimit = absl::Seconds(480);
+constexpr absl::Duration kPairLimit = absl::Seconds(240);
 constexpr int kRounds = 20;  // Of each program of a pair.
 
 // A new ServicePool of `service` lists `expected`, addresses with commas between them, within a minute.

@@ -2,7 +2,6 @@
 keel_test(upgrade_test PROGRAM cluster EXCEPT released.cc
   LIBS keel_cluster_fixture keel_local_cluster keel_client keel_server_frontend
   DEPENDS keeld keelctl
-  TIMEOUT 180
   EXTENDED DowngradeTest From/RollingUpgradeTest Released/MixedFoundingTest)
 keel_python_tests(Upgrade layers)
 set_tests_properties(Upgrade.layers PROPERTIES

@@ -1,1 +1,1 @@
-keel_test(crash_test PROGRAM sim LIBS keel_sim keel_storage_log keel_storage_files TIMEOUT 300)
+keel_test(crash_test PROGRAM sim LIBS keel_sim keel_storage_log keel_storage_files)

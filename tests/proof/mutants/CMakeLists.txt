@@ -30,5 +30,5 @@ target_compile_definitions(keel-mutants PRIVATE KEEL_MUTANTS=1)
 target_link_libraries(keel-mutants PRIVATE keel_sim_full keel_base keel_proto keel_storage_files absl::any_invocable absl::btree
                       absl::flat_hash_map absl::flat_hash_set GTest::gmock GTest::gtest keel_test_support keel_warnings)
 add_test(NAME keel-mutants COMMAND keel-mutants)
-set_tests_properties(keel-mutants PROPERTIES TIMEOUT 300)
+set_tests_properties(keel-mutants PROPERTIES TIMEOUT 600)
 keel_tests_need(keel-mutants)

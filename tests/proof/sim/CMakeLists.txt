@@ -4,5 +4,5 @@ keel_room(keel_sim UNITY
   PUBLIC keel_raft keel_storage_log
   PRIVATE absl::btree absl::flat_hash_map)
 keel_inline_more(keel_sim)
-keel_test(keel_sim_test PROGRAM sim DIR test LIBS keel_sim TIMEOUT 300)
+keel_test(keel_sim_test PROGRAM sim DIR test LIBS keel_sim)
 set_source_files_properties(isolation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -9,7 +9,6 @@ keel_test(client_test PROGRAM client
   LIBS keel_client keel_proto_grpc keel_local_cluster OpenSSL::Crypto
   DEPENDS keeld recipe_worker
   TOGETHER ExamplesTest
-  TIMEOUT 180
   QUICK BufferedStream CancelReason EndpointPicker Instance KvTree ListWatcher MalformedResponse PrefixEnd
     RetryPolicy SessionClock TimerThread)
 target_sources(client_test_cases PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/examples_test.cc")

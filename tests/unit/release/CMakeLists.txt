@@ -1,1 +1,1 @@
-keel_test(release_test PROGRAM client LIBS keel_release TIMEOUT 900 QUICK . EXTENDED LargerRolloutSimulationTest)
+keel_test(release_test PROGRAM client LIBS keel_release QUICK . EXTENDED LargerRolloutSimulationTest)

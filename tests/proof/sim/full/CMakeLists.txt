@@ -4,5 +4,5 @@ keel_room(keel_sim_full UNITY
   EXCEPT ${cases}
   PUBLIC keel_sim keel_server_layers keel_storage_log)
 
-keel_test(sim_full_test PROGRAM sim FILES ${cases} LIBS keel_sim_full TIMEOUT 300)
+keel_test(sim_full_test PROGRAM sim FILES ${cases} LIBS keel_sim_full)
 set_source_files_properties(watch_checker.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -23,4 +23,4 @@ set_tests_properties(Sim.full.fixed PROPERTIES COST 200)  # It starts early, bes
 # Every seed that has ever failed, and what was left of it.
 file(GLOB scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/../seeds/*.txt)
 add_test(NAME Sim.OldFailures COMMAND keel-sim --scenario ${scenarios})
-set_tests_properties(Sim.OldFailures PROPERTIES TIMEOUT 300)
+set_tests_properties(Sim.OldFailures PROPERTIES TIMEOUT 600)

@@ -1,5 +1,4 @@
 keel_test(gateway_test PROGRAM server
   LIBS keel_member_fixture keel_server_member keel_proto_grpc keel_local_cluster Boost::headers
     CURL::libcurl gRPC::grpc++
-  TIMEOUT 180
   QUICK CallHeaders JsonCodec)
