@@ -234,7 +234,7 @@ class ConsentTest(OutageCase):
         self.assertTrue(self.has(a))
         a.stop()
         self.launch(a)
-        self.says(a, "--restore-from has no effect")
+        self.wait(lambda: "--restore-from has no effect" in a.log()[a.log_start:])
 
     def test_a_restore_passes_over_a_later_cluster_that_was_given_up(self):
         def archive(key):
