@@ -2,7 +2,6 @@
 
 import argparse
 import contextlib
-import glob
 import json
 import statistics
 import sys
@@ -26,10 +25,6 @@ PROBE = """
     new MutationObserver(() => {
       if (!awaited.seen && document.body?.textContent.includes(awaited.text)) awaited.seen = performance.now();
     }).observe(document, {childList: true, subtree: true});"""
-
-
-def cpu_seconds(pid: int) -> float:
-    return sum(int(Path(path).read_text().split()[0]) for path in glob.glob(f"/proc/{pid}/task/*/schedstat")) / 1e9
 
 
 class Bench:
@@ -71,9 +66,9 @@ class Bench:
             self.page.driver.get(f"{self.cluster.url}/ui/{address}")
         time.sleep(4)  # The first load of the view is not counted.
         pids = [member.process.pid for member in self.cluster.members]
-        before = [cpu_seconds(pid) for pid in pids]
+        before = [rig.processes.cpu_seconds(pid) for pid in pids]
         time.sleep(self.seconds)
-        shares = [100 * (cpu_seconds(pid) - used) / self.seconds for pid, used in zip(pids, before)]
+        shares = [100 * (rig.processes.cpu_seconds(pid) - used) / self.seconds for pid, used in zip(pids, before)]
         print(f"CPU, {name}: {shares[0]:.2f} % on the page's member, {shares[1]:.2f} % and {shares[2]:.2f} % on the others")
 
     def register(self, i: int) -> None:

@@ -62,6 +62,7 @@ def populate(cluster: Cluster) -> dict[str, str]:
         "releases": "/released/",
         "release?prefix=/released/": "Author",
         "release?prefix=/released/&number=1": "app.yaml",
+        "release-copy?prefix=/released/": "no other configuration",
         "release-edit?prefix=/released/": "app.yaml",
         "live": "watching",
         "services": "1,000 passing",
