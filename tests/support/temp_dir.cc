@@ -14,8 +14,8 @@ namespace keel {
 namespace {
 
 constexpr char kSharedMemory[] = "/dev/shm";
-constexpr uintmax_t kSharedMemoryBytesMin = uintmax_t{4}
-                                            << 30;  // Several clusters preallocate their logs there at once.
+// Several clusters preallocate their logs there at once.
+constexpr uintmax_t kSharedMemoryBytesMin = uintmax_t{4} << 30;
 
 bool HasSharedMemory() {
   std::error_code error;

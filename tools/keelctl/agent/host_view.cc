@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include "absl/strings/match.h"
+#include "server/frontend/rest/call.h"
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/layers/discovery/consul/filter.h"
@@ -16,6 +17,7 @@ namespace {
 
 namespace consul = server::consul;
 using server::rest::Json;
+using server::rest::JsonResponse;
 
 constexpr std::string_view kSelfPath = "/v1/agent/self";
 constexpr std::string_view kServicesPath = "/v1/agent/services";
@@ -43,10 +45,6 @@ bool IsOpenTo(const std::optional<std::string>& owner, const server::HttpRequest
   return owner == "" || owner == CredentialOf(request);
 }
 
-server::HttpResponse JsonAnswer(std::string json) {
-  return {.headers = {{"Content-Type", "application/json"}}, .body = std::move(json)};
-}
-
 server::HttpResponse FilteredAnswer(const Json& entries, const server::HttpRequest& request, const Json& sample) {
   const auto filter = consul::CompileFilter(server::ParseQuery(request.query).First("filter"), sample);
   if (!filter.ok()) return server::Text(400, std::string(filter.status().message()));
@@ -54,7 +52,7 @@ server::HttpResponse FilteredAnswer(const Json& entries, const server::HttpReque
   for (const auto& entry : entries.items()) {
     if ((*filter)(entry.value())) passed[entry.key()] = entry.value();
   }
-  return JsonAnswer(server::JsonText(passed));
+  return JsonResponse(server::JsonText(passed));
 }
 
 }  // namespace
@@ -70,7 +68,7 @@ bool HostView::Serves(const server::HttpRequest& request) {
 }
 
 std::optional<server::HttpResponse> HostView::Read(const server::HttpRequest& request, absl::Time now) const {
-  if (request.path == kSelfPath) return self_.empty() ? std::nullopt : std::optional(JsonAnswer(self_));
+  if (request.path == kSelfPath) return self_.empty() ? std::nullopt : std::optional(JsonResponse(self_));
   if (!is_complete_) return std::nullopt;
   if (IsHealthPath(request.path)) return ReadHealth(request, now);
   const auto is_shown = [&request](const auto& known) { return IsOpenTo(known.credential, request); };
@@ -79,7 +77,7 @@ std::optional<server::HttpResponse> HostView::Read(const server::HttpRequest& re
     if (!instances_.contains(id)) return server::Text(404, "unknown service ID: " + id);
     if (!is_shown(instances_.at(id))) return std::nullopt;
     const Json json = consul::HashedServiceJson(instances_.at(id).record);
-    server::HttpResponse answer = JsonAnswer(server::JsonText(json));
+    server::HttpResponse answer = JsonResponse(server::JsonText(json));
     answer.headers.emplace_back(consul::kHashHeader, json["ContentHash"].get<std::string>());
     return answer;
   }
