@@ -14,6 +14,7 @@
 #include "server/member/member_encryption.h"
 #include "server/member/repair/peers_file.h"
 #include "server/member/start/mount_table.h"
+#include "server/member/start/volume_note.h"
 #include "storage/data_files.h"
 #include "storage/member_disk.h"
 #include "storage/state/medium.h"
@@ -53,11 +54,9 @@ absl::Status CheckDrillHasNoLinks(const Config& config) {
 
 // Apart from this, a volume that is not mounted yet looks like a first start.
 std::optional<std::string> PendingMountOf(const Config& config) {
-  for (const std::string& dir :
-       {config.data_dir, config.data_dir + "/state", config.data_dir + "/log", config.wal_dir}) {
-    if (std::optional<std::string> advice = FindPendingMount(dir); advice.has_value()) return advice;
-  }
-  return std::nullopt;
+  std::optional<std::string> advice =
+      FindPendingMount({config.data_dir, config.data_dir + "/state", config.data_dir + "/log", config.wal_dir});
+  return advice.has_value() ? advice : FindMissingVolume(config.data_dir, std::nullopt);
 }
 
 // Data that has lost its file MEMBER must not count as empty at the other members.
@@ -111,12 +110,14 @@ absl::Status FoundData::Look() {
   KEEL_RETURN_IF_ERROR(join_file_->Read());
   const bool has_vanished = found_.has_had_data && !join_file_->record().has_left() && !join_file_->record().leaves();
   if (!has_identity && has_vanished) return absl::OkStatus();
-  if (const auto advice = has_identity ? std::nullopt : PendingMountOf(config_); advice.has_value()) {
+  if (has_identity) KEEL_RETURN_IF_ERROR(OpenDir());
+  if (const auto advice =
+          has_identity ? FindMissingVolume(config_.data_dir, member_->data_dir->identity()) : PendingMountOf(config_);
+      advice.has_value()) {
     found_.own.set_state(Standing::UNREADABLE);
     AddDamage(*advice);
     return absl::OkStatus();
   }
-  NoteVolume(config_.data_dir);
   if (!has_identity && config_.join.empty()) return CheckIsEmpty(config_);
   KEEL_RETURN_IF_ERROR(OpenDir());
   if (!join_file_->record().aside_name().empty() && !config_.join.empty()) {
@@ -336,6 +337,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   }
   KEEL_RETURN_IF_ERROR(OpenLog(decision));
   KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
+  NoteVolume(config_.data_dir, member_->identity);
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);
 }

@@ -1,20 +1,18 @@
 #include "server/member/start/mount_table.h"
 
 #include <mntent.h>
-#include <sys/stat.h>
 #include <array>
 #include <climits>
-#include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <set>
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "base/links.h"
-#include "base/log.h"
-#include "base/small_file.h"
-#include "storage/disk.h"
 
 namespace keel::server {
 namespace {
@@ -65,65 +63,77 @@ std::string AbsoluteDir(const std::string& dir) {
   return (std::filesystem::absolute(dir, ignored) / "").lexically_normal();
 }
 
-// Returns the device on which the absolute `path` lies, or on which it would be created.
-dev_t DeviceOf(std::filesystem::path path) {
-  struct stat file {};
-  while (::stat(path.c_str(), &file) != 0 && path.has_relative_path()) path = path.parent_path();
-  return file.st_dev;
-}
-
-// How far a directory is apart from the system's own files. A mount alone may also be part of systemd's sandbox.
-enum Separation { kNotApart = 0, kOwnMount = 1, kOwnDevice = 2 };
-
-Separation SeparationOf(const std::string& dir, const std::string& cache) {
-  if (const dev_t device = DeviceOf(dir); device != DeviceOf(cache) && device != DeviceOf("/")) return kOwnDevice;
-  for (const std::string& point : ReadMountPoints("/proc/self/mounts")) {
-    if (dir.starts_with(point) && !cache.starts_with(point)) return kOwnMount;
-  }
-  return kNotApart;
-}
-
-struct VolumeNote {
-  std::string path;  // The file holds the number of a Separation.
-  int noted = kNotApart;
-  int present = kNotApart;
+struct MountEntry {
+  std::string parent;
+  std::string id;
+  std::string device;
+  std::string root;  // This directory of the file system appears at `point`. Both end with a slash.
+  std::string point;
+  bool is_tmpfs = false;
 };
 
-std::optional<VolumeNote> VolumeNoteOf(const std::string& dir) {
-  const char* const cache = std::getenv("CACHE_DIRECTORY");
-  if (cache == nullptr || *cache != '/' || dir.empty()) return std::nullopt;
-  const std::string named = AbsoluteDir(dir);
-  VolumeNote note{.path = absl::StrCat(cache, "/", absl::StrReplaceAll(named.substr(1), {{"/", "-"}}), "volume"),
-                  .present = SeparationOf(RealDir(named), RealDir(cache))};
-  if (!absl::SimpleAtoi(ReadSmallFile(note.path).value_or(""), &note.noted)) note.noted = kNotApart;
-  return note;
+std::vector<MountEntry> ReadMountInfo() {
+  std::vector<MountEntry> entries;
+  std::ifstream table("/proc/self/mountinfo");
+  for (std::string line; std::getline(table, line);) {
+    std::vector<std::string> fields = absl::StrSplit(line, ' ');
+    if (fields.size() < 5 || !absl::CUnescape(fields[3], &fields[3]) || !absl::CUnescape(fields[4], &fields[4]))
+      continue;
+    entries.push_back({fields[1], fields[0], fields[2], AbsoluteDir(fields[3]), AbsoluteDir(fields[4]),
+                       absl::StrContains(line, " - tmpfs ")});
+  }
+  return entries;
+}
+
+// Returns the mount that `dir` leads to, or null. A mount may be covered by another at its own point or above it.
+const MountEntry* MountOf(const std::string& dir, const std::vector<MountEntry>& entries) {
+  const MountEntry* reached = nullptr;
+  for (size_t steps = 0; steps < entries.size(); ++steps) {
+    const MountEntry* next = nullptr;
+    for (const MountEntry& entry : entries) {
+      const bool is_above = reached == nullptr || (&entry != reached && entry.parent == reached->id);
+      if (is_above && dir.starts_with(entry.point) && (next == nullptr || entry.point.size() < next->point.size()))
+        next = &entry;
+    }
+    if (next == nullptr) break;
+    reached = next;
+  }
+  return reached;
 }
 
 }  // namespace
 
-void NoteVolume(const std::string& dir) {
-  const std::optional<VolumeNote> note = VolumeNoteOf(dir);
-  if (!note.has_value() || note->noted == note->present) return;
-  const absl::Status status = storage::ReplaceFile(storage::Disk::Real(), note->path, absl::StrCat(note->present));
-  if (!status.ok()) KEEL_LOG_WARN("cannot note the volume in CACHE_DIRECTORY", {{"error", status.ToString()}});
-}
-
-std::optional<std::string> FindPendingMount(const std::string& dir) {
-  if (const auto note = VolumeNoteOf(dir); note.has_value() && note->present < note->noted) {
-    return absl::StrCat(dir, " was on a volume of its own, which is not mounted; mount it, or remove ", note->path);
-  }
-  const std::set<std::string> mounted = ReadMountPoints("/proc/self/mounts");
-  if (dir.empty() || mounted.empty()) return std::nullopt;
+std::optional<VolumePlace> FindVolumePlace(const std::string& dir) {
+  const std::vector<MountEntry> entries = ReadMountInfo();
+  if (entries.empty()) return std::nullopt;
   const std::string named = AbsoluteDir(dir);
   const std::string real = RealDir(named);
+  const MountEntry* const own = MountOf(real, entries);
+  const MountEntry* const root = MountOf("/", entries);
+  if (own == nullptr) return VolumePlace{named, "root:" + real};  // The top of a chroot need not be a mount.
+  const bool is_on_root = root != nullptr && own->device == root->device;
+  return VolumePlace{.named = named,
+                     .within = absl::StrCat(is_on_root ? "root:" : "", own->root, real.substr(own->point.size())),
+                     .point_size = own->point.size(),
+                     .depends_on_mount = own != root && !own->is_tmpfs};
+}
+
+std::optional<std::string> FindPendingMount(const std::vector<std::string>& dirs) {
+  const std::set<std::string> mounted = ReadMountPoints("/proc/self/mounts");
+  if (mounted.empty()) return std::nullopt;
   std::set<std::string> expected = ReadMountPoints("/etc/fstab");
   expected.merge(ReadUnitMountPoints());
-  for (const std::string& point : expected) {
-    // Other mount points are not touched, because a file server may hang.
-    if (point.size() <= 1 || !(named.starts_with(point) || real.starts_with(point))) continue;
-    if (mounted.contains(RealDir(point))) continue;
-    return absl::StrCat("/etc/fstab or a mount unit names ", point,
-                        ", which is not mounted; mount it, or remove that entry");
+  for (const std::string& dir : dirs) {
+    if (dir.empty()) continue;
+    const std::string named = AbsoluteDir(dir);
+    const std::string real = RealDir(named);
+    for (const std::string& point : expected) {
+      // Other mount points are not touched, because a file server may hang.
+      if (point.size() <= 1 || !(named.starts_with(point) || real.starts_with(point))) continue;
+      if (mounted.contains(RealDir(point))) continue;
+      return absl::StrCat("/etc/fstab or a mount unit names ", point,
+                          ", which is not mounted; mount it, or remove that entry");
+    }
   }
   return std::nullopt;
 }

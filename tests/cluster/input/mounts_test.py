@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 
 from harness import (
     AUTHORITY,
@@ -44,20 +45,48 @@ class Mounts(Case):
         eventually(lambda: server.ctl("put", "a", "1").returncode == 0)
         self.assertEqual(["MEMBER" in os.listdir(name) for name in ("volume", "mount point")], [True, False])
 
+    def await_volume(self, server, *before, env=None):
+        """Checks that the member waits, and returns the note that it names."""
+        server.launch(*before, env=env)
+        note = eventually(lambda: re.search(r"was on a volume of its own.* or remove (\S+)", server.log()[server.log_start:]))[1]
+        server.kill()
+        return note
+
     def test_an_empty_member_waits_for_the_volume_of_its_last_start(self):
-        server, env = Server(self, "--data-dir=volume/keel"), {"CACHE_DIRECTORY": os.path.abspath("cache")}
-        for name in "volume", "cache", "bound":
+        server = Server(self, "--data-dir=volume/keel")
+        for name in "volume", "bound", "other":
             os.mkdir(name)
         # The last of these starts finds a new, empty volume, and does not wait.
         for mount in "--bind bound", "-t ramfs none", "-t ramfs none":
-            self.assertTrue(server.start(*after_mounting(mount + " volume"), env=env), server.log())
+            self.assertTrue(server.start(*after_mounting(mount + " volume")), server.log())
             server.stop()
-            server.launch(env=env)
-            eventually(lambda: "was on a volume of its own" in server.log()[server.log_start:])
-            server.kill()
-        self.assertEqual(os.listdir("volume"), [])
-        os.remove(re.search(r"or remove (\S+-volume)", server.log())[1])
-        self.assertTrue(server.start(env=env), server.log())
+            note = self.await_volume(server)
+        # A container gets its mount also if the host lacks the volume.
+        self.await_volume(server, *after_mounting("--bind other volume"))
+        self.assertEqual(os.listdir("volume") + os.listdir("other"), [])
+        os.remove(note)
+        self.assertTrue(server.start(), server.log())
+
+    def test_data_below_a_mount_point_runs_only_if_it_is_current_or_restored(self):
+        server, env = Server(self, "--data-dir=volume/keel"), {"CACHE_DIRECTORY": os.path.abspath("cache")}
+
+        def serve(*before):
+            self.assertTrue(server.start(*before, env=env), server.log())
+            server.do("snapshot", "save", "backup")
+            server.stop()
+
+        serve()
+        shutil.copytree("volume", "bound")
+        serve(*after_mounting("--bind bound volume"))
+        self.assertEqual(os.path.dirname(self.await_volume(server, env=env)), env["CACHE_DIRECTORY"])
+        shutil.rmtree("volume")
+        shutil.copytree("bound", "volume")
+        serve()
+        serve(*after_mounting("-t ramfs none volume"))
+        self.await_volume(server, env=env)
+        shutil.rmtree("volume/keel")
+        server.do("snapshot", "restore", "backup", "--data-dir=volume/keel")
+        serve()
 
     def test_an_empty_member_waits_for_an_enabled_mount_unit(self):
         os.makedirs("etc/systemd/system/local-fs.target.wants")
