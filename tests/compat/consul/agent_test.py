@@ -297,6 +297,73 @@ class AgentTest(DiscoveryCase):
         eventually(has_all)
         self.assertEqual(self.ever_healthy(member), {"dead", "file"})
 
+    def test_an_empty_folder_removes_only_the_dead_that_a_former_folder_had(self):
+        member, instance = self.member(), Instance(self)
+        agent = Agent(self, [member], 1, "--ttl=4s")
+        agent.register("unstored")
+        agent.flush()
+        agent.command += ("--data-dir=state",)
+        agent.restart()
+        agent.register("dead", Port=self.port())
+        agent.register("listens", Port=instance.server_address[1])
+        agent.register("fed", Check={"TTL": "1h", "Status": "passing"})
+        agent.put("agent/check/register", {"Name": "disk", "TTL": "1h"})
+        agent.put("agent/check/register", {"Name": "ready", "ServiceID": "fed", "TTL": "1h"})
+        agent.flush()
+        member.consul.put("catalog/register", {"Node": "host1", "Address": "127.0.0.1", "Service": {"Service": "foreign"}})
+        agent.process.kill()
+        eventually(lambda: "serfHealth" in [each["CheckID"] for each in member.consul.get("health/state/critical")])
+        shutil.rmtree("state")
+        since = member.revision()
+        agent.restart()
+        eventually(lambda: member.dig("listens.service.consul"))
+        self.assertEqual(self.ever_healthy(member, since), {"unstored", "listens", "foreign"})
+        self.assertEqual(list(agent.get("agent/services")), ["fed", "foreign", "listens", "unstored"])
+        self.assertIn("removed the instance dead", agent.log())
+        agent.register("fed")
+        eventually(lambda: agent.get("agent/checks") == {})
+
+    def test_the_hosts_changes_outlast_a_restore_of_the_cluster(self):
+        def catalog():
+            return ({name: each["Tags"] for name, each in member.consul.get("catalog/node/host2")["Services"].items()},
+                    {each["CheckID"]: each["Name"] for each in member.consul.get("health/node/host2")})
+
+        os.mkdir("d")
+        write("d/a.json", '{"service": {"name": "file"}}')
+        member = self.member()
+        agent = Agent(self, [member], 2, "--config-dir=d", "--ttl=1m")
+        for name in "dead", "db", "drained":
+            agent.register(name, Tags=["primary"])
+        agent.put("agent/check/register", {"ID": "disk", "Name": "old", "TTL": "1h"})
+        agent.put("agent/maintenance?enable=true")
+        agent.flush()
+        member.do("snapshot", "save", "backup")
+        os.remove("d/a.json")
+        agent.register("db", Tags=["replica"])
+        agent.put("agent/check/register", {"ID": "disk", "Name": "new", "TTL": "1h"})
+        for path in "service/deregister/dead", "maintenance?enable=false", "service/maintenance/drained?enable=true", "reload":
+            agent.put("agent/" + path)
+        wanted = catalog()
+        member.stop()
+        shutil.rmtree(member.name)
+        member.do("snapshot", "restore", "backup", f"--data-dir={member.name}", "--advance-revision")
+        member.up()
+        eventually(lambda: catalog() == wanted)
+
+    def test_an_agent_refuses_what_it_cannot_remember(self):
+        agent = Agent(self, [self.member()], 2)
+
+        def register(number):
+            return agent.ask("PUT", "agent/service/register", json.dumps({"Name": f"s{number}"}).ljust(450_000).encode()).status
+
+        for number in range(10):
+            self.assertEqual(register(number), 200)
+        agent.flush()
+        self.assertEqual([register(10), register(0)], [429, 200])
+        agent.put("agent/service/deregister/s0")
+        agent.flush()
+        self.assertEqual(register(10), 200)
+
     def ever_healthy(self, member, since=0):
         """Returns the services that were in DNS at any revision after `since`."""
         prefix = "/skydns/internal/keel/"

@@ -103,7 +103,7 @@ absl::Duration FileSync::Step() {
     for (const consulpb::Check& check : each.add.checks()) incomplete.insert(check.service_id());
     for (const consulpb::Registration& instance : each.add.registrations()) incomplete.insert(instance.id());
   }
-  registrar_.EndFiles(std::move(incomplete));
+  registrar_.EndFiles(std::move(incomplete), files_.is_listed && files_.doubtful.empty() && failures_.empty());
   std::vector<std::string> errors = files_.errors;
   errors.insert(errors.end(), failures_.begin(), failures_.end());
   for (server::HttpDone& done : reloads) {

@@ -7,6 +7,8 @@
 #include "base/clock.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/transport/http/http_text.h"
+#include "tools/keelctl/agent/origin.h"
+#include "tools/keelctl/service/health_check.h"
 
 namespace keel::ctl::agent {
 namespace {
@@ -17,9 +19,10 @@ constexpr std::chrono::seconds kCallerPatience(3);
 constexpr std::chrono::milliseconds kDeferPeriod(200);
 constexpr absl::Duration kChangeRetry = absl::Seconds(1);
 constexpr absl::Duration kRepairPeriod = absl::Seconds(5);
+constexpr absl::Duration kStraysTimeMax = absl::Seconds(1);
 // A refusal may pass, as that of a rate does, but it must not hold up the later changes for long.
 constexpr int kChangeFailuresMax = 5;
-// No repair makes up for a lost removal.
+// No repair makes up for a lost removal of what the agent has not registered itself.
 constexpr int kRemovalFailuresMax = 60;
 
 bool IsSameRequest(const server::HttpRequest& a, const server::HttpRequest& b) {
@@ -49,10 +52,19 @@ server::HttpResponse UnlessUnsaved(server::HttpResponse answer, const absl::Stat
                                    saved.message()));
 }
 
+bool AcceptsConnections(const std::string& endpoint) {
+  const absl::StatusOr<HealthCheck> check = ParseCheckUrl("tcp://" + endpoint);
+  return check.ok() && RunHealthCheck(*check, {.timeout = kStraysTimeMax}).ok();
+}
+
 }  // namespace
 
 Registrar::Registrar(const std::string& node, const StoredChanges& stored, StateFile* file, MemberLink* link, Say say)
-    : link_(*link), say_(std::move(say)), file_(*file), confirmed_(node, /*is_complete=*/file->is_open()) {
+    : link_(*link),
+      say_(std::move(say)),
+      file_(*file),
+      wanted_(stored.memory),
+      confirmed_(node, /*is_complete=*/file->is_open()) {
   for (const HostChange& change : stored.wanted) {
     wanted_.Note(change);
     confirmed_.Apply(change);
@@ -81,7 +93,7 @@ absl::Status Registrar::Save() {
   std::string lines;
   {
     absl::MutexLock lock(&mu_);
-    lines = file_.SelfLine(confirmed_.self());
+    lines = file_.FirstLines(confirmed_.self(), wanted_.memory());
     for (const HostChange& change : wanted_.changes()) lines += StateFile::Line(change, /*is_waiting=*/false);
     for (const Waiting& each : waiting_) {
       if (each.done == nullptr) lines += StateFile::Line(each.change, /*is_waiting=*/true);
@@ -121,7 +133,7 @@ void Registrar::NoteSelf(std::string json) {
 
 bool Registrar::HasDeliveredAll() {
   absl::MutexLock lock(&mu_);
-  return !awaits_files_ && waiting_.empty();
+  return !awaits_files_ && !owes_repair_ && waiting_.empty();
 }
 
 void Registrar::Submit(HostChange change, server::HttpDone done) {
@@ -155,6 +167,11 @@ void Registrar::Enqueue(HostChange change, server::HttpDone done) {
   if (waiting_.size() >= kHostChangesMax || bytes >= kHostChangeBytesMax) {
     lock.Release();
     return done(server::Text(429, "too many changes wait in the agent for a member; try again later"));
+  }
+  if (!wanted_.HasRoomFor(change)) {
+    lock.Release();
+    return done(server::Text(429, absl::StrCat("the agent holds ", kHostChangesMax, " registrations or ",
+                                               kHostChangeBytesMax, " bytes of them; deregister some")));
   }
   if (is_cut_off_ && change.file.empty()) {
     server::HttpResponse answer = Accept(std::move(change));
@@ -204,10 +221,11 @@ void Registrar::BeginFiles() {
   awaits_files_ = true;
 }
 
-void Registrar::EndFiles(std::set<std::string> incomplete) {
+void Registrar::EndFiles(std::set<std::string> incomplete, bool knows_files) {
   {
     absl::MutexLock lock(&mu_);
     awaits_files_ = false;
+    knows_files_ = knows_files;
     incomplete_ = std::move(incomplete);
   }
   Ask({.file = "all"});
@@ -238,7 +256,7 @@ void Registrar::Defer(const server::HttpResponse& failure) {
   {
     absl::MutexLock lock(&mu_);
     const bool had_backlog = HasBacklog();
-    is_unserved_ = true;
+    is_unserved_ = owes_repair_ = true;
     std::list<Waiting> unanswered;
     for (Waiting& each : std::exchange(waiting_, {}))
       (each.done == nullptr ? waiting_ : unanswered).push_back(std::move(each));
@@ -262,6 +280,8 @@ server::HttpRequest Registrar::RequestFor(const Waiting& waiting) {
     request.path = "/v1/agent/check/update/" + change.parsed.report().check();
     request.body = R"({"Status": "critical", "Output": "TTL expired"})";
   }
+  if (change.parsed.has_add())
+    request.headers.emplace_back(server::consul::kOriginHeader, OriginOf(wanted_.memory(), change));
   if (change.is_instance && !change.removes && (is_late || !change.file.empty() || wanted_.HasOtherChecks(change))) {
     request.headers.emplace_back(server::consul::kHoldHeader,
                                  absl::StrCat(absl::ToInt64Milliseconds(absl::AbsDuration(now - change.at))));
@@ -307,29 +327,48 @@ bool Registrar::SendFirst() {
     Defer(answer);
     return false;
   }
-  const std::string what = absl::StrCat(change.request.path, " (", change.instance, ")");
   if (is_late && answer.status != 200)
-    say_(absl::StrCat(what, " has waited through an outage, and is refused now: ", answer.body.substr(0, 500)));
+    say_(absl::StrCat(change.request.path, " (", change.instance,
+                      ") has waited through an outage, and is refused now: ", answer.body.substr(0, 500)));
   const bool is_from_file = !change.file.empty();
-  const bool removes = change.removes;
+  const bool is_heartbeat = change.is_heartbeat();
   server::HttpDone done;
   {
     absl::MutexLock lock(&mu_);
     // The repairs go on trying a registration that the agent has accepted.
     if (answer.status == 200 || may_pass) {
       confirmed_.Apply(change);
-      if (!wanted_.Note(change))
-        say_(what + " is done, but the agent has no room to remember it, and will not restore it");
+      wanted_.Note(change);
     }
     done = std::move(first->done);
     waiting_.pop_front();
     expected_.reset();
     is_cut_off_ = is_unserved_ = false;
   }
-  // The next repair saves again. Until then, a restart would restore what has been removed.
-  if (const absl::Status saved = is_from_file ? absl::OkStatus() : Save(); removes)
+  // The next repair saves again. Until then, a restart would undo the change.
+  if (const absl::Status saved = is_from_file ? absl::OkStatus() : Save(); !is_heartbeat)
     answer = UnlessUnsaved(std::move(answer), saved);
   if (done != nullptr) done(std::move(answer));
+  return true;
+}
+
+bool Registrar::RemoveStrays(const std::vector<Stray>& strays) {
+  const absl::Time end = Clock::Real().Now() + kStraysTimeMax;
+  for (const Stray& stray : strays) {
+    if (Clock::Real().Now() >= end) return false;
+    if (AcceptsConnections(stray.endpoint)) {
+      strays_.Spare(stray.id, Clock::Real().Now());
+      continue;
+    }
+    const server::HttpResponse answer = link_.Ask(OwnRemoval(stray.id, stray.is_instance), kChangePatience);
+    const std::string what =
+        absl::StrCat(stray.is_instance ? "the instance " : "the check ", stray.id, ", which ",
+                     stray.is_lost ? "only an earlier --data-dir knew" : "this host no longer has");
+    if (answer.status == 200) say_("removed " + what);
+    if (!std::exchange(is_removal_refused_, answer.status != 200) && is_removal_refused_)
+      say_(absl::StrCat("cannot remove ", what, ", and will try again: ", answer.body.substr(0, 500)));
+    if (is_removal_refused_) return false;
+  }
   return true;
 }
 
@@ -344,12 +383,14 @@ bool Registrar::RepairOnce() {
   if (IsOutage(listed)) Defer(listed);
   if (listed.status != 200 || !state.ParseFromString(listed.body) || state.records().empty()) return false;
   std::vector<server::HttpRequest> repairs;
+  std::vector<Stray> strays;
   {
     absl::MutexLock lock(&mu_);
     is_unserved_ = false;
     if (awaits_files_ || HasBacklog()) return false;
     repairs = wanted_.Repairs(state, incomplete_, Clock::Real().Now());
-    if (repairs.empty()) confirmed_.Follow(state);
+    strays = strays_.Find(state, wanted_, knows_files_, Clock::Real().Now());
+    if (repairs.empty() && strays.empty()) confirmed_.Follow(state);
     expected_.reset();
   }
   std::string line;
@@ -359,11 +400,14 @@ bool Registrar::RepairOnce() {
       line = "restored what the catalog had lost of this node";
     const server::HttpResponse answer = link_.Ask(request, kChangePatience);
     if (answer.status != 200) line = "cannot restore a registration, and will try again: " + answer.body.substr(0, 500);
-    if (IsOutage(answer)) break;
+    if (IsOutage(answer)) return false;
     has_changed = has_changed || answer.status == 200;
   }
   if (std::exchange(last_repair_, line) != line && !line.empty()) say_(line);
-  return has_changed;
+  if (!RemoveStrays(strays)) return has_changed;
+  absl::MutexLock lock(&mu_);
+  owes_repair_ = false;
+  return has_changed || !strays.empty();
 }
 
 void Registrar::Repair() {
@@ -377,7 +421,8 @@ absl::Duration Registrar::Step() {
   if (absl::MutexLock lock(&mu_); !waiting_.empty()) return absl::ZeroDuration();
   if (const absl::Duration left = repair_at_ - Clock::Real().Now(); left > absl::ZeroDuration()) return left;
   Repair();
-  repair_at_ = Clock::Real().Now() + kRepairPeriod;
+  absl::MutexLock lock(&mu_);
+  repair_at_ = Clock::Real().Now() + (owes_repair_ ? kChangeRetry : kRepairPeriod);
   return absl::ZeroDuration();
 }
 

@@ -4,11 +4,12 @@
 #include "tools/keelctl/agent/host_view.h"
 #include "tools/keelctl/agent/member_link.h"
 #include "tools/keelctl/agent/state_file.h"
+#include "tools/keelctl/agent/strays.h"
 #include "tools/keelctl/agent/wanted_state.h"
 
 namespace keel::ctl::agent {
 
-// Sends this host's changes to the cluster, keeps them through an outage, and restores what others remove. Apart from
+// Sends this host's changes to the cluster, keeps them through an outage, and undoes what others change. Apart from
 // heartbeats it sends one request at a time, so that no repair undoes a later change. Thread-safe.
 class Registrar {
  public:
@@ -26,13 +27,15 @@ class Registrar {
   void NoteProbe(const std::string& id, consulpb::Health health, const std::string& output);
   // Keeps the answer to agent/self for an outage. The next change or repair stores it.
   void NoteSelf(std::string json);
-  // Returns whether the files have been read, and no change waits for a member.
+  // Returns whether the files have been read, no change waits for a member, and the catalog has been repaired since the
+  // last outage.
   bool HasDeliveredAll();
 
   // The files' changes come between these two calls, and their new instances are held meanwhile. EndFiles() blocks, and
-  // ends the holds, except for the instances of which a definition has failed.
+  // ends the holds, except for the instances of which a definition has failed. `knows_files` says that no file is
+  // broken or refused.
   void BeginFiles();
-  void EndFiles(std::set<std::string> incomplete);
+  void EndFiles(std::set<std::string> incomplete, bool knows_files);
   // Stops restoring what the other files have defined so far.
   void ForgetFilesExcept(const std::set<std::string>& kept);
 
@@ -62,6 +65,8 @@ class Registrar {
   void Repair();
   // Returns whether it has changed the catalog.
   bool RepairOnce();
+  // Returns false if it has left some for later, so as not to hold up the callers' changes.
+  bool RemoveStrays(const std::vector<Stray>& strays);
 
   MemberLink& link_;
   const Say say_;
@@ -77,6 +82,8 @@ class Registrar {
   bool is_unserved_ ABSL_GUARDED_BY(mu_) = false;          // The job's last request has failed.
   bool is_cut_off_ ABSL_GUARDED_BY(mu_) = false;           // Changes wait because of that.
   bool awaits_files_ ABSL_GUARDED_BY(mu_) = true;
+  bool knows_files_ ABSL_GUARDED_BY(mu_) = false;
+  bool owes_repair_ ABSL_GUARDED_BY(mu_) = true;
   std::set<std::string> incomplete_ ABSL_GUARDED_BY(mu_);
 
   // Only the job uses these.
@@ -84,6 +91,8 @@ class Registrar {
   absl::Time last_outage_ = absl::InfinitePast();
   absl::Time expiries_at_ = absl::InfinitePast();
   std::string last_repair_;
+  bool is_removal_refused_ = false;
+  StrayFinder strays_;
   Job job_{"registrar", [this] { return Step(); }};
 };
 

@@ -11,6 +11,7 @@
 #include "base/small_file.h"
 #include "base/status_macros.h"
 #include "storage/disk.h"
+#include "tools/keelctl/agent/origin.h"
 
 namespace keel::ctl::agent {
 namespace {
@@ -32,6 +33,10 @@ bool ReadStoredLine(absl::string_view line, const std::string& node, StoredChang
   if (fields.size() == 3 && fields[0] == "self") {
     if (fields[1] == node) stored->self = fields[2];
     return true;
+  }
+  if (fields.size() == 2 && fields[0] == "memory") {
+    stored->memory = fields[1];
+    return stored->memory.starts_with(kFolderMemory);
   }
   int64_t millis = 0;
   if (fields.size() < kFixedFields || !absl::SimpleAtoi(fields[1], &millis)) return false;
@@ -59,6 +64,7 @@ StateFile::~StateFile() {
 
 absl::StatusOr<StoredChanges> StateFile::Open(const std::string& dir, const std::string& node) {
   StoredChanges stored;
+  stored.memory = NewMemoryId(/*is_folder=*/!dir.empty());
   if (dir.empty()) return stored;
   KEEL_RETURN_IF_ERROR(storage::CreateDirs(dir));
   lock_ = open((dir + "/LOCK").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -90,8 +96,8 @@ std::string StateFile::Line(const HostChange& change, bool is_waiting) {
   return line + "\n";
 }
 
-std::string StateFile::SelfLine(const std::string& self) const {
-  return absl::StrCat("self\t", node_, "\t", absl::CEscape(self), "\n");
+std::string StateFile::FirstLines(const std::string& self, const std::string& memory) const {
+  return absl::StrCat("self\t", node_, "\t", absl::CEscape(self), "\nmemory\t", memory, "\n");
 }
 
 absl::Status StateFile::Write(const std::string& lines) {

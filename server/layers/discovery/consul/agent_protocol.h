@@ -5,7 +5,8 @@
 //               A node that has failed stays so. The answer is that of agent/self for use during an outage.
 //   PUT alive   renews the node's lease. A node that has failed needs ?revive, and then passes again.
 //   GET state   is a blocking query for a consulpb::NodeState.
-//               With ?ids, it has every instance and check, but only their ids, periods and health.
+//               With ?ids, it has every instance and check, but only their ids, origins, periods and health, and
+//               the addresses that an agent has registered.
 //   PUT report  takes the consulpb::Report of a check that the agent has run.
 
 #include <optional>
@@ -26,6 +27,8 @@ inline constexpr char kRestoreHeader[] = "X-Keel-Restore";
 // A registration with this header gives a new instance a critical check, the hold, which the agent removes once the
 // instance's other checks have followed. The value is the registration's age in milliseconds.
 inline constexpr char kHoldHeader[] = "X-Keel-Hold";
+// The instance and the checks of a registration store the value of this header as their origin.
+inline constexpr char kOriginHeader[] = "X-Keel-Origin";
 // This refusal makes an agent join again.
 inline constexpr char kUnknownAgentText[] = "the agent of this host is not registered as its node; see the agent's log";
 // This refusal makes an agent bring the catalog up to date, and then revive its node.

@@ -9,6 +9,7 @@
 #include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
+#include "server/store/undone.h"
 
 namespace keel::server::consul {
 namespace {
@@ -24,9 +25,17 @@ std::string DigestOfSecret(const ApiCall& call) {
 consulpb::Registration IdsAndHealthOf(const consulpb::Registration& instance) {
   consulpb::Registration shown;
   shown.set_id(instance.id());
+  shown.set_file(instance.file());
+  shown.set_origin(instance.origin());
+  if (!instance.origin().empty()) {
+    shown.set_address(instance.address());
+    shown.set_port(instance.port());
+  }
   for (const consulpb::Check& check : instance.checks()) {
     consulpb::Check& brief = *shown.add_checks();
     brief.set_id(check.id());
+    brief.set_file(check.file());
+    brief.set_origin(check.origin());
     brief.set_kind(check.kind());
     brief.set_period_ms(check.period_ms());
     brief.set_health(check.health());
@@ -104,6 +113,7 @@ absl::Status GetAgentState(ApiCall& call) {
     consulpb::NodeState state;
     *state.add_records() = ReadNode(reading.keys(), call.node);
     KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kWrite, state.records(0))));
+    if (call.query.Has("ids")) state.set_rollback_revision(UndoneAt(call.backend.store, 0));
     reading.ForEachKey(InstancePrefix(call.node), [&](const std::string& key) {
       const auto instance = IsLeaseKey(key) ? std::nullopt : reading.keys().Load<consulpb::Registration>(key);
       if (!instance.has_value()) return;

@@ -43,6 +43,14 @@ Registrant RegistrantOf(const ApiCall& call) {
   return {call.node, call.is_agent, call.is_agent ? HeaderOf(call.request, kFileHeader).substr(0, kFileBytesMax) : ""};
 }
 
+void SetOrigin(const ApiCall& call, consulpb::Request* request) {
+  constexpr size_t kOriginBytesMax = 64;
+  if (!call.is_agent || !request->has_add()) return;
+  const std::string origin = HeaderOf(call.request, kOriginHeader).substr(0, kOriginBytesMax);
+  for (consulpb::Registration& instance : *request->mutable_add()->mutable_registrations()) instance.set_origin(origin);
+  for (consulpb::Check& check : *request->mutable_add()->mutable_checks()) check.set_origin(origin);
+}
+
 // A restored registration adds only what is missing. Its checks are critical, because their first status is out of
 // date.
 void NarrowIfRestored(const ApiCall& call, consulpb::Add* add) {
@@ -94,6 +102,7 @@ absl::Status RegisterService(ApiCall& call) {
   KEEL_ASSIGN_OR_RETURN(consulpb::Request request, ParseAgentService(body, RegistrantOf(call)));
   KEEL_ASSIGN_OR_RETURN(const bool replaces, call.Flag("replace-existing-checks"));
   request.mutable_add()->set_drops_other_checks(replaces);
+  SetOrigin(call, &request);
   NarrowIfRestored(call, request.mutable_add());
   KEEL_RETURN_IF_ERROR(CheckTargets(call, request.add(), request.add().registrations(0).address()));
   if (uint64_t age_ms = 0; call.is_agent && absl::SimpleAtoi(HeaderOf(call.request, kHoldHeader), &age_ms)) {
@@ -126,6 +135,7 @@ absl::Status RegisterCheck(ApiCall& call) {
     request->mutable_add()->set_node(node);
     const auto owner = reading.keys().Load<consulpb::Registration>(RegistrationKey(node, id));
     if (owner.has_value()) KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kWrite, *owner)));
+    SetOrigin(call, request);
     NarrowIfRestored(call, request->mutable_add());
     return CheckTargets(call, request->add(), owner.has_value() ? owner->address() : "");
   });
@@ -171,6 +181,7 @@ absl::Status SetMaintenance(ApiCall& call) {
   call.ReadThenChange({}, {}, [&call, enables](rest::Reading& reading, consulpb::Request* request) -> absl::Status {
     const std::string node = NodeOfInstance(call, reading, call.subject).value_or(call.node);
     *request = MaintenanceRequest(node, call.subject, enables, call.query.First("reason"));
+    SetOrigin(call, request);
     NameCaller(call, request);
     if (call.subject.empty() || reading.keys().Has(RegistrationKey(node, call.subject))) return absl::OkStatus();
     return absl::NotFoundError("No service registered with ID \"" + call.subject + "\"");

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+#include "tools/keelctl/agent/wanted_state.h"
+
+namespace keel::ctl::agent {
+
+// An instance or a check that has come through this node's agent, and that the agent no longer knows.
+struct Stray {
+  std::string id;
+  bool is_instance = false;
+  bool is_lost = false;       // A lost folder had it. Otherwise the agent has removed it, and it is back.
+  std::string endpoint = {};  // The instance must stay if it accepts connections at this HOST:PORT.
+};
+
+// Finds what the catalog has too much of this node (docs/agent.md, "Registrations"). Not thread-safe.
+class StrayFinder {
+ public:
+  // What a file has defined counts only if `knows_files`.
+  std::vector<Stray> Find(const consulpb::NodeState& state, const WantedState& wanted, bool knows_files,
+                          absl::Time now);
+  // Leaves out for a while an instance that has shown a sign of life.
+  void Spare(const std::string& id, absl::Time now);
+
+ private:
+  std::map<std::string, absl::Time> spared_until_;  // It has only the instances of the last Find().
+};
+
+}  // namespace keel::ctl::agent
