@@ -783,7 +783,7 @@ class ServerImpl final : public Server {
     if (archiver_ != nullptr) archiver_->Start();
     joining_.emplace(&config_, data_.join_file->record(), &member_, peers_.get());
     StopLater(joining_);
-    rollback_->Start(&member_, &*store_, data_.identity.starts);
+    rollback_->Start(&member_, &*store_, LocksOfLayers(), data_.identity.starts);
     StopLater(rollback_);
     lookout_->Start({&member_, peers_.get(), &*joining_, &*repairer_, &*rollback_, [this] { Removed(); }});
     StopLater(lookout_);

@@ -445,7 +445,7 @@ const Flag kFlags[] = {
      .set = SetNames<&Config::restore_identity>},
     {.name = "lock-grace",
      .help = "How long new locks wait after a restore or recovery; set it to the longest TTL of a holder. By default "
-             "it follows the leases that are left, between 20s and 60s.",
+             "it follows the locks that are left, between 1m and 10m.",
      .set = SetLockGrace},
     {.name = "form-empty",
      .kind = kBool,

@@ -14,9 +14,10 @@ namespace {
 constexpr absl::Duration kRollbackPoll = absl::Milliseconds(20);
 constexpr absl::Duration kGracePoll = absl::Milliseconds(500);
 constexpr int kTimeoutsToExpectRollback = 10;
-// These are the default TTL of a session in etcd's client and in the library, and the interval of its renewals.
-constexpr absl::Duration kDefaultGraceMax = absl::Seconds(60);
-constexpr absl::Duration kDefaultGraceMin = absl::Seconds(20);
+// This is the default TTL of a session in etcd's client and in the library. The other protocols have shorter ones.
+constexpr absl::Duration kDefaultGraceMin = absl::Seconds(60);
+// One lock with a TTL of days must not stop all the others for so long.
+constexpr absl::Duration kDefaultGraceMax = absl::Minutes(10);
 // At this rate revisions stay below 10^14 until 2056. Clients in Lua print larger numbers inexactly.
 constexpr absl::Time kRevisionEpoch = absl::FromUnixSeconds(1'735'689'600);
 constexpr absl::Duration kTimePerRevision = absl::Microseconds(10);
@@ -28,14 +29,19 @@ int64_t UnusedRevision(int64_t current) {
   return by_clock > current ? by_clock : current + kSkipWithoutClock;
 }
 
-// The leases that are left are the only evidence of how long the lost ones were.
-absl::Duration DefaultGrace(const storage::StateStore& state) {
-  absl::Duration grace = kDefaultGraceMin;
-  for (const storage::LeaseRecord& lease : state.Leases()) {
-    if (const absl::Duration ttl = absl::Seconds(lease.granted_ttl); ttl <= kDefaultGraceMax)
-      grace = std::max(grace, ttl);
+// The locks that are left are the only evidence that lost ones had longer TTLs than the default.
+absl::Duration DefaultGrace(const absl::StatusOr<std::set<absl::Duration>>& ttls) {
+  if (!ttls.ok()) {
+    KEEL_LOG_WARN("cannot read the TTLs of the locks, so the longest grace applies",
+                  {{"error", ttls.status().ToString()}});
+    return kDefaultGraceMax;
   }
-  return grace;
+  const absl::Duration longest = ttls->empty() ? kDefaultGraceMin : *ttls->rbegin();
+  if (longest > kDefaultGraceMax) {
+    KEEL_LOG_WARN("a lock has a longer TTL than the grace; stop its clients that cannot reach this cluster",
+                  {{"ttl", absl::FormatDuration(longest)}, {"lock-grace", absl::FormatDuration(kDefaultGraceMax)}});
+  }
+  return std::clamp(longest, kDefaultGraceMin, kDefaultGraceMax);
 }
 
 // A member that has never started does not count, because a restored majority must serve without it.
@@ -55,9 +61,10 @@ RollbackKeeper::RollbackKeeper(std::optional<absl::Duration> grace, JoinFile* fi
   gate_.set_is_due(owes_);
 }
 
-void RollbackKeeper::Start(const Member* member, Store* store, uint64_t starts) {
+void RollbackKeeper::Start(const Member* member, Store* store, LockSources layers, uint64_t starts) {
   member_ = member;
   store_ = store;
+  layers_ = std::move(layers);
   starts_ = starts;
   job_.Start();
 }
@@ -105,7 +112,8 @@ bool RollbackKeeper::Settle(const joining::OwedRollback& owed) {
   joining::Rollback& rollback = *change.mutable_rollback();
   rollback.set_id(owed.id());
   rollback.set_index(applied);
-  rollback.set_grace_millis(absl::ToInt64Milliseconds(grace_.has_value() ? *grace_ : DefaultGrace(state)));
+  if (!proposed_grace_.has_value()) proposed_grace_ = DefaultGrace(ReadLockTtls(*store_, layers_));
+  rollback.set_grace_millis(absl::ToInt64Milliseconds(*proposed_grace_));
   if (owed.advances_revision()) rollback.set_revision(UnusedRevision(state.current_revision().value()));
   Propose(change);
   return false;

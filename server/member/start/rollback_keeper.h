@@ -4,6 +4,7 @@
 #include <optional>
 #include "base/job.h"
 #include "server/member/joining/join_file.h"
+#include "server/recipes/holders/lock_directory.h"
 #include "server/store/guard/rollback_gate.h"
 #include "server/store/store.h"
 
@@ -15,7 +16,7 @@ class RollbackKeeper {
  public:
   // `grace` is --lock-grace. The pointers must live until Stop().
   RollbackKeeper(std::optional<absl::Duration> grace, JoinFile* file);
-  void Start(const Member* member, Store* store, uint64_t starts);
+  void Start(const Member* member, Store* store, LockSources layers, uint64_t starts);
   void Stop() { job_.Stop(); }
 
   RollbackGate* gate() { return &gate_; }
@@ -32,11 +33,13 @@ class RollbackKeeper {
   JoinFile& file_;
   const Member* member_ = nullptr;
   Store* store_ = nullptr;
+  LockSources layers_;
   uint64_t starts_ = 0;
   RollbackGate gate_;
 
   // Only the job uses these.
   bool owes_;
+  std::optional<absl::Duration> proposed_grace_ = grace_;
   std::weak_ptr<bool> proposal_;  // It expires when the last proposal has been answered.
   uint64_t timed_index_ = 0;
   absl::Time grace_end_;

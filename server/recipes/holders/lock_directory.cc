@@ -69,6 +69,23 @@ class LockSurvey {
     return absl::OkStatus();
   }
 
+  absl::StatusOr<std::set<absl::Duration>> Ttls() const {
+    std::set<absl::Duration> ttls;
+    for (const LockSource* const source : sources_) {
+      std::set<std::string> names;
+      KEEL_RETURN_IF_ERROR(source->ForEachName(reading_, [&names](std::string_view name) { names.emplace(name); }));
+      for (const std::string& name : names) {
+        FoundLock found{.places_max = kPlacesOfLockMax};
+        KEEL_RETURN_IF_ERROR(source->Find(reading_, name, &found));
+        for (const auto& [position, place] : found.places) {
+          if (const auto lease = state_.Lease(storage::LeaseId(place.shown.lease())))
+            ttls.insert(absl::Seconds(lease->granted_ttl));
+        }
+      }
+    }
+    return ttls;
+  }
+
   // Returns a command without a bar if the session has run out already.
   absl::StatusOr<command::Command> PlanBreak(const api::LockBreakRequest& request,
                                              api::LockBreakResponse* response) const {
@@ -203,6 +220,12 @@ Needs NeedsOf(const api::LockBreakRequest& request) {
           .kind = request.dry_run() ? Needs::Kind::kRead : Needs::Kind::kChange,
           .keys = {{Access::kWrite, request.name()}},
           .is_checked_later = true};
+}
+
+absl::StatusOr<std::set<absl::Duration>> ReadLockTtls(const Store& store, const LockSources& layers) {
+  const Caller caller = Caller::Internal();
+  const storage::ReadView view = (*store.Read(caller, {}))->View();
+  return LockSurvey(&store, layers, &caller, &view).Ttls();
 }
 
 void ListLocks(Store& store, const LockSources& layers, const Caller& caller, const api::LockListRequest& request,

@@ -106,6 +106,18 @@ class RollbackTest(ZooKeeperCase):
         self.restore(member, "snapshot", "restore", "backup")
         self.assertIn("--lock-grace", member.up().ctl("doctor").text)
 
+    def test_the_default_grace_covers_default_sessions_and_the_locks_that_are_left(self):
+        for flags, take, grace in [([], None, "1m"), ([], Holder.service, "10m"), ([], Holder.key, "10m"),
+                                   ([f"--zookeeper-{end}-session-timeout=90s" for end in ("min", "max")], Holder.node, r"[12]m\d+s")]:
+            (member,) = self.begin(1, "--lock-grace=", *flags)
+            if take:
+                take(self.former)
+            member.do("snapshot", "save", "backup")
+            self.restore(member, "snapshot", "restore", "backup")
+            member.up()
+            line = eventually(lambda member=member: re.search("new locks wait until.*\n", member.log()))[0]
+            self.assertRegex(line, rf"lock-grace\W+{grace}\b")
+
     def test_no_fence_from_before_a_restore_holds(self):
         def fenced(key, operation, target="CREATE"):
             connection = member.connect()
