@@ -25,6 +25,8 @@ class ChecksTest(DiscoveryCase):
         for number, (check, expected) in enumerate([
             ({"HTTP": plain.url, "Method": "POST", "Body": "b", "Header": {"X-Probe": ["h"]}}, "^passing: .*answer 1"),
             ({"HTTP": plain.url + "/stream"}, "^passing: .{4096}$"),
+            ({"HTTP": plain.url + "/cut"}, "^passing"),
+            ({"HTTP": plain.url + "/a b", "TCP": "127.0.0.1:1", "SuccessBeforePassing": 1000}, "^passing"),
             ({"HTTP": plain.url + "/hang", "Timeout": "100ms"}, "^critical: no answer within 100ms"),
             ({"HTTP": plain.url + "/to//"}, "^passing"),
             ({"HTTP": plain.url + "/to//", "DisableRedirects": True}, "^critical: HTTP status 302"),

@@ -139,7 +139,7 @@ class Agent(Api):
 
 
 class Instance(http.server.ThreadingHTTPServer):
-    """Answers with `status`, or as the path says: /hang, /stream, or /to/URL for a redirect."""
+    """Answers with `status`, or as the path says: /hang, /cut, /stream, or /to/URL for a redirect."""
 
     request_queue_size = 1024
 
@@ -153,6 +153,8 @@ class Instance(http.server.ThreadingHTTPServer):
                     return
                 self.send_response(302 if self.path.startswith("/to/") else self.server.status)
                 self.send_header("Location", self.path.removeprefix("/to/"))
+                if self.path == "/cut":
+                    self.send_header("Content-Length", "1000")
                 self.end_headers()
                 self.wfile.write(f"answer {len(self.server.requests)} of {self.server.host}".encode())
                 while self.path == "/stream":

@@ -100,14 +100,15 @@ std::string Probe::GrpcFailure() const {
 
 Probe::Outcome Probe::Finish(CURLcode code) {
   if (code == CURLE_COULDNT_CONNECT && !refusal_.ok()) return {.failure = std::string(refusal_.message())};
+  const bool has_status = options_.kind == Kind::kHttp && curl_.http_status() >= 200 && curl_.http_status() / 100 != 3;
+  if (has_status && options_.ends_at_body_limit) return {.http_status = curl_.http_status(), .body = body_};
   if (code == CURLE_OPERATION_TIMEDOUT)
     return {.failure = "no answer within " + absl::FormatDuration(options_.timeout), .is_silent = true};
   const bool is_cut = code == CURLE_WRITE_ERROR && body_.size() == options_.body_bytes_max;
   long error = 0;
   curl_easy_getinfo(handle(), CURLINFO_OS_ERRNO, &error);
   // Many servers end a body by closing without TLS's close_notify, which newer versions of libcurl report.
-  const bool ends_abruptly = code == CURLE_RECV_ERROR && error != ECONNRESET && options_.kind == Kind::kHttp &&
-                             curl_.http_status() >= 200 && curl_.http_status() / 100 != 3;
+  const bool ends_abruptly = code == CURLE_RECV_ERROR && error != ECONNRESET && has_status;
   if (code != CURLE_OK && !is_cut && !ends_abruptly &&
       (options_.kind != Kind::kGrpc || curl_.header("grpc-status").empty())) {
     // A refusal, a reset or a bad certificate is an answer of the host.

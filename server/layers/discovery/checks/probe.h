@@ -25,7 +25,8 @@ class Probe {
     bool skips_verify = false;
     std::string user_agent;
     size_t body_bytes_max = 0;
-    bool ends_at_body_limit = false;  // Otherwise the rest of the body is read and dropped.
+    // With this, the status counts however the body ends. Otherwise the rest of the body is read and dropped.
+    bool ends_at_body_limit = false;
     std::string method;
     std::vector<std::string> headers;
     std::string body;

@@ -67,7 +67,7 @@ absl::StatusOr<Registration> ReadService(const JsonFields& fields, const char* n
 }
 
 absl::Status ReadHttpProbe(const JsonFields& fields, consulpb::Probe* probe) {
-  probe->set_url(fields.Text("HTTP"));
+  probe->set_url(absl::StrReplaceAll(fields.Text("HTTP"), {{" ", "%20"}}));
   probe->set_method(fields.Text("Method", "GET"));
   probe->set_body(fields.Text("Body"));
   probe->set_follows_redirects(!fields.Flag("DisableRedirects"));
@@ -145,8 +145,9 @@ absl::StatusOr<Check> ReadCheck(const JsonFields& fields, const Registrant& from
   check.set_file(from.file);
   check.set_kind(Check::TTL);
   check.set_period_ms(ToMilliseconds(fields.Duration("TTL")));
+  // As in Consul, HTTP counts before TCP, and TCP before GRPC.
   const int kinds =
-      (check.period_ms() > 0) + fields.Has("HTTP") + fields.Has("TCP") + fields.Has("GRPC") + fields.Has("Args");
+      (check.period_ms() > 0) + (fields.Has("HTTP") || fields.Has("TCP") || fields.Has("GRPC")) + fields.Has("Args");
   if (kinds != 1)
     return InvalidCheck(kinds == 0 ? "TTL must be > 0 for TTL checks" : "give only one of TTL, HTTP, TCP and GRPC");
   if (check.period_ms() == 0) KEEL_RETURN_IF_ERROR(ReadProbe(fields, from, &check));
