@@ -293,7 +293,6 @@ class AgentTest(DiscoveryCase):
         self.assertEqual(agent.get("agent/service/api"), own)
         for name in "api", "file":
             member.consul.put("catalog/deregister", {"Node": "host2", "ServiceID": name})
-        wanted.update(kept="critical", ready="critical")
         eventually(has_all)
         self.assertEqual(self.ever_healthy(member), {"dead", "file"})
 
@@ -305,7 +304,8 @@ class AgentTest(DiscoveryCase):
         agent.command += ("--data-dir=state",)
         agent.restart()
         agent.register("dead", Port=self.port())
-        agent.register("listens", Port=instance.server_address[1])
+        agent.register("listens", Port=instance.port)
+        agent.register("url", Address=instance.url)
         agent.register("fed", Check={"TTL": "1h", "Status": "passing"})
         agent.put("agent/check/register", {"Name": "disk", "TTL": "1h"})
         agent.put("agent/check/register", {"Name": "ready", "ServiceID": "fed", "TTL": "1h"})
@@ -317,16 +317,16 @@ class AgentTest(DiscoveryCase):
         since = member.revision()
         agent.restart()
         eventually(lambda: member.dig("listens.service.consul"))
-        self.assertEqual(self.ever_healthy(member, since), {"unstored", "listens", "foreign"})
-        self.assertEqual(list(agent.get("agent/services")), ["fed", "foreign", "listens", "unstored"])
+        self.assertEqual(self.ever_healthy(member, since) - {"url"}, {"unstored", "listens", "foreign"})
+        self.assertEqual(list(agent.get("agent/services")), ["fed", "foreign", "listens", "unstored", "url"])
         self.assertIn("removed the instance dead", agent.log())
         agent.register("fed")
-        eventually(lambda: agent.get("agent/checks") == {})
+        eventually(lambda: list(agent.get("agent/checks")) == ["service:fed"])
 
     def test_the_hosts_changes_outlast_a_restore_of_the_cluster(self):
         def catalog():
             return ({name: each["Tags"] for name, each in member.consul.get("catalog/node/host2")["Services"].items()},
-                    {each["CheckID"]: each["Name"] for each in member.consul.get("health/node/host2")})
+                    {each["CheckID"]: (each["Name"], each["Status"]) for each in member.consul.get("health/node/host2")})
 
         os.mkdir("d")
         write("d/a.json", '{"service": {"name": "file"}}')
@@ -336,19 +336,44 @@ class AgentTest(DiscoveryCase):
             agent.register(name, Tags=["primary"])
         agent.put("agent/check/register", {"ID": "disk", "Name": "old", "TTL": "1h"})
         agent.put("agent/maintenance?enable=true")
+        agent.put("agent/check/register", {"Name": "fails", "TTL": "1h", "Status": "passing"})
         agent.flush()
         member.do("snapshot", "save", "backup")
+        agent.restart()
+        agent.flush()
+        agent.register("new", Check={"TTL": "1h", "Status": "passing"})
         os.remove("d/a.json")
         agent.register("db", Tags=["replica"])
         agent.put("agent/check/register", {"ID": "disk", "Name": "new", "TTL": "1h"})
-        for path in "service/deregister/dead", "maintenance?enable=false", "service/maintenance/drained?enable=true", "reload":
+        for path in "check/fail/fails", "service/deregister/dead", "maintenance?enable=false", "service/maintenance/drained?enable=true", "reload":
             agent.put("agent/" + path)
         wanted = catalog()
         member.stop()
         shutil.rmtree(member.name)
         member.do("snapshot", "restore", "backup", f"--data-dir={member.name}", "--advance-revision")
         member.up()
-        eventually(lambda: catalog() == wanted)
+        eventually(lambda: catalog() == wanted, describe=lambda: (catalog(), wanted, agent.log()))
+        self.assertNotIn("another agent", agent.log())
+        member.consul.put("catalog/register", {"Node": "host2", "Address": "127.0.0.2", "Service": {"Service": "db"}, "Check": {"Name": "disk", "Status": "passing"}})
+        eventually(lambda: catalog() == wanted, describe=lambda: (catalog(), wanted, agent.log()))
+
+    def test_an_older_folder_and_a_forgotten_config_dir_cost_no_live_instance(self):
+        member, instance = self.member(), Instance(self)
+        os.mkdir("d")
+        write("d/a.json", json.dumps({"services": [{"name": "file", "port": instance.port}, {"name": "dead", "port": self.port()}]}))
+        agent = Agent(self, [member], 1, "--ttl=1m", "--data-dir=state", "--config-dir=d")
+        agent.flush()
+        older = read("state/registrations")
+        agent.register("live", Port=instance.port)
+        agent.flush()
+        agent.process.kill()
+        agent.process.wait()
+        write("state/registrations", older)
+        agent.command = agent.command[:-1]
+        agent.start()
+        eventually(lambda: "removed the instance dead" in agent.log())
+        agent.flush()
+        self.assertEqual(list(agent.get("agent/services")), ["file", "live"])
 
     def test_an_agent_refuses_what_it_cannot_remember(self):
         agent = Agent(self, [self.member()], 2)
@@ -419,7 +444,7 @@ class AgentTest(DiscoveryCase):
         agent.register("web", Check={"HTTP": instance.url, "Interval": "1s"})
         for instance.status in 200, 503:
             eventually(lambda: agent.ask("GET", "agent/health/service/name/web").status == instance.status)
-        eventually(lambda: "check/fail/service:silent" in read("state/registrations"))
+        eventually(lambda: "check/update/service:silent" in read("state/registrations"))
         forgetful.process.kill()
         forgetful.process.wait()
         self.spawn("forgetful.log", *forgetful.command)

@@ -52,6 +52,13 @@ class EurekaTest(DiscoveryCase):
         self.assertEqual((web.findtext("port[@enabled='true']"), web.findtext("metadata/zone")), ("80", "<a>"))
         self.assertEqual([self.api.ask("GET", path).status for path in ("apps/delta", "apps/NONE", "apps/DB/h:1")], [200, 404, 404])
 
+    def test_consuls_routes_cannot_change_an_instances_lease(self):
+        self.register(ipAddr="127.0.0.1")
+        (check,) = self.server.consul.get("health/checks/web")
+        for verb in "fail", "deregister":
+            self.assert_refused(self.server.consul.ask("PUT", f"agent/check/{verb}/{check['CheckID']}"), 400, "Eureka")
+        self.assert_refused(self.server.consul.ask("PUT", "catalog/deregister", {name: check[name] for name in ("Node", "CheckID")}), 400, "Eureka")
+
     def test_a_heartbeat_writes_nothing_and_silence_removes(self):
         self.register()
         revision = self.server.revision()

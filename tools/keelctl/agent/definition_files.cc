@@ -88,7 +88,8 @@ absl::Status AddFile(const std::filesystem::path& path, const std::string& file,
 
 DefinitionFiles ReadDefinitionFiles(const Options& options) {
   DefinitionFiles files;
-  if (options.config_dir.empty()) return files;
+  files.is_listed = options.config_dir.empty();
+  if (files.is_listed) return files;
   std::error_code error;
   std::set<std::filesystem::path> paths;
   for (std::filesystem::directory_iterator entry(options.config_dir, error), end; !error && entry != end;

@@ -22,7 +22,7 @@ struct DefinitionFiles {
   std::vector<Definition> definitions;  // The services come first, because a check may name one.
   // What these files have registered stays, because it is not certain that they no longer define it.
   std::set<std::string> doubtful;
-  bool is_listed = false;  // The folder could be read.
+  bool is_listed = false;  // The folder could be read, or the agent has none.
   std::vector<std::string> errors;
   std::vector<std::string> remarks;
 };

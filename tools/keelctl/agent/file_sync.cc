@@ -97,7 +97,8 @@ absl::Duration FileSync::Step() {
   std::erase_if(unregistered_, [&](const Definition& each) {
     return has_passed(Put(each.add.registrations().empty() ? "check/register" : "service/register", each));
   });
-  if (files_.is_listed) has_passed(RemoveUndefined());
+  // The flag may only have been forgotten, so without it the registrar removes just the dead instances.
+  if (files_.is_listed && !options_.config_dir.empty()) has_passed(RemoveUndefined());
   std::set<std::string> incomplete;
   for (const Definition& each : unregistered_) {
     for (const consulpb::Check& check : each.add.checks()) incomplete.insert(check.service_id());

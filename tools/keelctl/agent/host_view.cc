@@ -1,6 +1,7 @@
 #include "tools/keelctl/agent/host_view.h"
 
 #include <algorithm>
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "server/frontend/rest/call.h"
 #include "server/frontend/rest/json_text.h"
@@ -53,6 +54,16 @@ server::HttpResponse FilteredAnswer(const Json& entries, const server::HttpReque
     if ((*filter)(entry.value())) passed[entry.key()] = entry.value();
   }
   return JsonResponse(server::JsonText(passed));
+}
+
+server::HttpRequest HeartbeatOf(const consulpb::Check& check, const std::string& credential) {
+  const Json body = {{"Status", absl::AsciiStrToLower(consulpb::Health_Name(check.health()))},
+                     {"Output", check.output()}};
+  server::HttpRequest request{
+      .method = "PUT", .path = "/v1/agent/check/update/" + check.id(), .body = server::JsonText(body)};
+  if (!credential.empty())
+    request.headers.emplace_back(credential.starts_with("Basic ") ? "Authorization" : "X-Consul-Token", credential);
+  return request;
 }
 
 }  // namespace
@@ -152,13 +163,25 @@ std::vector<HostChange> HostView::Expiries(absl::Time fed_before, absl::Time now
     if (check.fed_at <= absl::UnixEpoch() || check.fed_at > fed_before ||
         WithPresentHealth(check.record, now - check.fed_at).health() == check.record.health())
       continue;
-    server::HttpRequest request{.method = "PUT", .path = "/v1/agent/check/fail/" + id, .query = "note=TTL%20expired"};
-    if (!check.feeder.empty())
-      request.headers.emplace_back(check.feeder.starts_with("Basic ") ? "Authorization" : "X-Consul-Token",
-                                   check.feeder);
+    const server::HttpRequest request = HeartbeatOf(WithPresentHealth(check.record, now - check.fed_at), check.feeder);
     if (auto expiry = HostChange::Of(request, node_, now); expiry.ok()) expiries.push_back(*std::move(expiry));
   }
   return expiries;
+}
+
+std::vector<HostChange> HostView::LostHeartbeats(const consulpb::NodeState& state, absl::Time now) const {
+  std::vector<HostChange> heartbeats;
+  for (const consulpb::Registration& record : state.records()) {
+    for (const consulpb::Check& listed : record.checks()) {
+      if (listed.kind() != consulpb::Check::TTL || !checks_.contains(listed.id())) continue;
+      const Known<consulpb::Check>& known = checks_.at(listed.id());
+      const consulpb::Check present = WithPresentHealth(known.record, now - known.fed_at);
+      if (!known.is_reported || present.health() == listed.health()) continue;
+      if (auto heartbeat = HostChange::Of(HeartbeatOf(present, known.feeder), node_, known.fed_at); heartbeat.ok())
+        heartbeats.push_back(*std::move(heartbeat));
+    }
+  }
+  return heartbeats;
 }
 
 consulpb::NodeState HostView::ProbedChecks() const {
@@ -199,6 +222,7 @@ void HostView::Apply(const HostChange& change) {
       check->second.record.set_health(report.health());
       check->second.record.set_output(report.output());
       check->second.fed_at = change.at;
+      check->second.is_reported = true;
       check->second.feeder = CredentialOf(change.request);
     }
     return;
@@ -214,9 +238,12 @@ void HostView::Apply(const HostChange& change) {
     instances_[instance.id()] = {instance, credential};
   for (consulpb::Check check : change.parsed.add().checks()) {
     if (!change.checks.contains(check.id())) continue;
-    if (const auto old = checks_.find(check.id()); old != checks_.end())
+    bool is_reported = change.file.empty() && change.at > absl::UnixEpoch() && check.health() != consulpb::CRITICAL;
+    if (const auto old = checks_.find(check.id()); old != checks_.end()) {
       check.set_health(WithPresentHealth(old->second.record, change.at - old->second.fed_at).health());
-    checks_[check.id()] = {check, credential, change.at, credential};
+      is_reported = old->second.is_reported;
+    }
+    checks_[check.id()] = {check, credential, change.at, credential, is_reported};
   }
 }
 
@@ -229,7 +256,7 @@ void HostView::Follow(const consulpb::NodeState& state) {
     for (const consulpb::Check& check : record.checks()) {
       if (check.id() == consul::kSerfHealth || check.id() == consul::HoldCheckId(record.id())) continue;
       Known<consulpb::Check>& known = checks_[check.id()] = std::move(checks[check.id()]);
-      if (!known.credential.has_value()) known.record = check;
+      if (!known.credential.has_value() && !known.is_reported) known.record = check;
       known.record.set_service_id(record.id());
       // A heartbeat may be newer than the state.
       if (check.kind() != consulpb::Check::TTL) known.record.set_health(check.health());

@@ -25,6 +25,8 @@ class HostView {
   bool HasExpired(const HostChange& heartbeat, absl::Time now) const;
   // Returns a failing heartbeat for each check whose TTL has run out, and that was last fed before `fed_before`.
   std::vector<HostChange> Expiries(absl::Time fed_before, absl::Time now) const;
+  // Returns the last heartbeat of each check that has another status in `state`.
+  std::vector<HostChange> LostHeartbeats(const consulpb::NodeState& state, absl::Time now) const;
   // Returns the checks that the agent has to run, in the form in which a member tells them.
   consulpb::NodeState ProbedChecks() const;
 
@@ -45,7 +47,8 @@ class HostView {
     Record record;
     std::optional<std::string> credential = std::nullopt;  // It is missing if the agent has not seen the definition.
     absl::Time fed_at = absl::InfinitePast();
-    std::string feeder = {};  // The credential of the last heartbeat or registration.
+    std::string feeder = {};   // The credential of the last heartbeat or registration.
+    bool is_reported = false;  // The check's program has given its status during this run.
   };
   using Checks = std::map<std::string, Known<consulpb::Check>>;
 

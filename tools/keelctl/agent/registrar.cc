@@ -7,7 +7,6 @@
 #include "base/clock.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/transport/http/http_text.h"
-#include "tools/keelctl/agent/origin.h"
 #include "tools/keelctl/service/health_check.h"
 
 namespace keel::ctl::agent {
@@ -22,7 +21,7 @@ constexpr absl::Duration kRepairPeriod = absl::Seconds(5);
 constexpr absl::Duration kStraysTimeMax = absl::Seconds(1);
 // A refusal may pass, as that of a rate does, but it must not hold up the later changes for long.
 constexpr int kChangeFailuresMax = 5;
-// No repair makes up for a lost removal of what the agent has not registered itself.
+// No repair makes up for a lost removal.
 constexpr int kRemovalFailuresMax = 60;
 
 bool IsSameRequest(const server::HttpRequest& a, const server::HttpRequest& b) {
@@ -63,7 +62,7 @@ Registrar::Registrar(const std::string& node, const StoredChanges& stored, State
     : link_(*link),
       say_(std::move(say)),
       file_(*file),
-      wanted_(stored.memory),
+      wanted_(file->is_open(), stored.rollback_revision),
       confirmed_(node, /*is_complete=*/file->is_open()) {
   for (const HostChange& change : stored.wanted) {
     wanted_.Note(change);
@@ -93,7 +92,8 @@ absl::Status Registrar::Save() {
   std::string lines;
   {
     absl::MutexLock lock(&mu_);
-    lines = file_.FirstLines(confirmed_.self(), wanted_.memory());
+    lines = file_.FirstLines(confirmed_.self(), wanted_.rollback_revision());
+    for (const HostChange& change : wanted_.removals()) lines += StateFile::Line(change, /*is_waiting=*/false);
     for (const HostChange& change : wanted_.changes()) lines += StateFile::Line(change, /*is_waiting=*/false);
     for (const Waiting& each : waiting_) {
       if (each.done == nullptr) lines += StateFile::Line(each.change, /*is_waiting=*/true);
@@ -280,8 +280,7 @@ server::HttpRequest Registrar::RequestFor(const Waiting& waiting) {
     request.path = "/v1/agent/check/update/" + change.parsed.report().check();
     request.body = R"({"Status": "critical", "Output": "TTL expired"})";
   }
-  if (change.parsed.has_add())
-    request.headers.emplace_back(server::consul::kOriginHeader, OriginOf(wanted_.memory(), change));
+  if (change.parsed.has_add()) request.headers.emplace_back(server::consul::kOriginHeader, wanted_.OriginOf(change));
   if (change.is_instance && !change.removes && (is_late || !change.file.empty() || wanted_.HasOtherChecks(change))) {
     request.headers.emplace_back(server::consul::kHoldHeader,
                                  absl::StrCat(absl::ToInt64Milliseconds(absl::AbsDuration(now - change.at))));
@@ -361,9 +360,8 @@ bool Registrar::RemoveStrays(const std::vector<Stray>& strays) {
       continue;
     }
     const server::HttpResponse answer = link_.Ask(OwnRemoval(stray.id, stray.is_instance), kChangePatience);
-    const std::string what =
-        absl::StrCat(stray.is_instance ? "the instance " : "the check ", stray.id, ", which ",
-                     stray.is_lost ? "only an earlier --data-dir knew" : "this host no longer has");
+    const std::string what = absl::StrCat(stray.is_instance ? "the instance " : "the check ", stray.id,
+                                          ", which shows no sign of life, and is neither in --data-dir nor in a file");
     if (answer.status == 200) say_("removed " + what);
     if (!std::exchange(is_removal_refused_, answer.status != 200) && is_removal_refused_)
       say_(absl::StrCat("cannot remove ", what, ", and will try again: ", answer.body.substr(0, 500)));
@@ -388,18 +386,28 @@ bool Registrar::RepairOnce() {
     absl::MutexLock lock(&mu_);
     is_unserved_ = false;
     if (awaits_files_ || HasBacklog()) return false;
+    const bool is_rolled_back = state.rollback_revision() != wanted_.rollback_revision();
     repairs = wanted_.Repairs(state, incomplete_, Clock::Real().Now());
     strays = strays_.Find(state, wanted_, knows_files_, Clock::Real().Now());
     if (repairs.empty() && strays.empty()) confirmed_.Follow(state);
     expected_.reset();
+    if (std::exchange(has_restored_, false) || is_rolled_back) {
+      for (HostChange& heartbeat : confirmed_.LostHeartbeats(state, absl::Now())) Accept(std::move(heartbeat));
+      last_outage_ = absl::Now();
+    }
   }
   std::string line;
   bool has_changed = false;
   for (const server::HttpRequest& request : repairs) {
-    if (line.empty() && !HeaderOf(request, server::consul::kRestoreHeader).empty())
-      line = "restored what the catalog had lost of this node";
     const server::HttpResponse answer = link_.Ask(request, kChangePatience);
-    if (answer.status != 200) line = "cannot restore a registration, and will try again: " + answer.body.substr(0, 500);
+    if (answer.status != 200) {
+      const absl::StatusOr<HostChange> change = HostChange::Of(request, "node", absl::UnixEpoch());
+      line = absl::StrCat("cannot repeat ", request.path, " (", change.ok() ? change->instance : "",
+                          "), and will try again: ", answer.body.substr(0, 500));
+    } else if (!HeaderOf(request, server::consul::kRestoreHeader).empty()) {
+      has_restored_ = true;
+      if (line.empty()) line = "restored what the catalog had lost of this node";
+    }
     if (IsOutage(answer)) return false;
     has_changed = has_changed || answer.status == 200;
   }

@@ -91,6 +91,7 @@ class Registrar {
   absl::Time last_outage_ = absl::InfinitePast();
   absl::Time expiries_at_ = absl::InfinitePast();
   std::string last_repair_;
+  bool has_restored_ = false;  // The restored TTL checks lack their last heartbeats.
   bool is_removal_refused_ = false;
   StrayFinder strays_;
   Job job_{"registrar", [this] { return Step(); }};

@@ -11,7 +11,6 @@
 #include "base/small_file.h"
 #include "base/status_macros.h"
 #include "storage/disk.h"
-#include "tools/keelctl/agent/origin.h"
 
 namespace keel::ctl::agent {
 namespace {
@@ -34,10 +33,7 @@ bool ReadStoredLine(absl::string_view line, const std::string& node, StoredChang
     if (fields[1] == node) stored->self = fields[2];
     return true;
   }
-  if (fields.size() == 2 && fields[0] == "memory") {
-    stored->memory = fields[1];
-    return stored->memory.starts_with(kFolderMemory);
-  }
+  if (fields.size() == 2 && fields[0] == "rollback") return absl::SimpleAtoi(fields[1], &stored->rollback_revision);
   int64_t millis = 0;
   if (fields.size() < kFixedFields || !absl::SimpleAtoi(fields[1], &millis)) return false;
   server::HttpRequest request{.method = "PUT", .path = fields[2], .query = fields[3], .body = fields[4]};
@@ -64,7 +60,6 @@ StateFile::~StateFile() {
 
 absl::StatusOr<StoredChanges> StateFile::Open(const std::string& dir, const std::string& node) {
   StoredChanges stored;
-  stored.memory = NewMemoryId(/*is_folder=*/!dir.empty());
   if (dir.empty()) return stored;
   KEEL_RETURN_IF_ERROR(storage::CreateDirs(dir));
   lock_ = open((dir + "/LOCK").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -96,8 +91,8 @@ std::string StateFile::Line(const HostChange& change, bool is_waiting) {
   return line + "\n";
 }
 
-std::string StateFile::FirstLines(const std::string& self, const std::string& memory) const {
-  return absl::StrCat("self\t", node_, "\t", absl::CEscape(self), "\nmemory\t", memory, "\n");
+std::string StateFile::FirstLines(const std::string& self, int64_t rollback_revision) const {
+  return absl::StrCat("self\t", node_, "\t", absl::CEscape(self), "\nrollback\t", rollback_revision, "\n");
 }
 
 absl::Status StateFile::Write(const std::string& lines) {

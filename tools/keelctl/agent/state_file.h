@@ -8,8 +8,8 @@ namespace keel::ctl::agent {
 struct StoredChanges {
   std::vector<HostChange> wanted;
   std::vector<HostChange> waiting;
-  std::string self;    // See HostView::self().
-  std::string memory;  // See origin.h.
+  std::string self;               // See HostView::self().
+  int64_t rollback_revision = 0;  // See WantedState::rollback_revision().
 };
 
 // Keeps the agent's changes in the file `registrations` of --data-dir. The file has tokens, so only its owner can read
@@ -18,7 +18,7 @@ struct StoredChanges {
 // The first line has the format's number and the SHA-256 of the rest. Each further line is a change, whose fields are
 // escaped as in C and separated by tabs: "wanted" or "waiting", the Unix time in milliseconds, the path, the query, the
 // body, and pairs of a header's name and value. A pair without a name is a check that the change still stands for.
-// One line has "self", the node's name and the answer to agent/self instead, and one has "memory" and the folder's id.
+// One line has "self", the node's name and the answer to agent/self instead, and one has "rollback" and a revision.
 class StateFile {
  public:
   StateFile() = default;
@@ -31,7 +31,7 @@ class StateFile {
   bool is_open() const { return lock_ >= 0; }
 
   static std::string Line(const HostChange& change, bool is_waiting);
-  std::string FirstLines(const std::string& self, const std::string& memory) const;
+  std::string FirstLines(const std::string& self, int64_t rollback_revision) const;
   // Replaces the file durably, unless it has these lines already.
   absl::Status Write(const std::string& lines);
 

@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <set>
 #include <utility>
+#include "base/url.h"
+#include "server/layers/discovery/checks/probe.h"
 #include "server/layers/discovery/model/public_records.h"
-#include "tools/keelctl/agent/origin.h"
 
 namespace keel::ctl::agent {
 namespace {
@@ -15,8 +16,17 @@ constexpr absl::Duration kStraySparedFor = absl::Minutes(1);
 // have failed only with its node.
 bool ChecksShowLife(const consulpb::Registration& instance, bool is_first_look) {
   return std::any_of(instance.checks().begin(), instance.checks().end(), [=](const consulpb::Check& check) {
-    return check.kind() >= consulpb::Check::TTL && (is_first_look || check.health() != consulpb::CRITICAL);
+    if (check.kind() < consulpb::Check::TTL) return false;
+    // The agent no longer has a stray's script, and cannot run it.
+    return is_first_look || (check.health() != consulpb::CRITICAL && check.kind() != consulpb::Check::SCRIPT);
   });
+}
+
+// Some programs register a URL as their address.
+std::string EndpointOf(consulpb::Registration instance, const consulpb::Registration& node) {
+  if (const absl::StatusOr<Url> url = ParseUrl(instance.address()); url.ok()) return url->Target();
+  if (const std::string host = server::HostOfUrl(instance.address()); !host.empty()) instance.set_address(host);
+  return instance.port() == 0 ? "" : server::consul::PublicAddress(instance, node);
 }
 
 }  // namespace
@@ -31,30 +41,26 @@ std::vector<Stray> StrayFinder::Find(const consulpb::NodeState& state, const Wan
     if (change.is_instance) instances.insert(change.instance);
     checks.insert(change.checks.begin(), change.checks.end());
   }
-  const auto is_lost = [&](const auto& each) { return IsFromLostFolder(each.origin(), wanted.memory()); };
   const auto is_stray = [&](const auto& each, const std::set<std::string>& known) {
-    return !known.contains(each.id()) && (knows_files || each.file().empty()) &&
-           (is_lost(each) || each.origin().starts_with(wanted.memory()));
+    return !known.contains(each.id()) && (each.file().empty() ? wanted.ShouldKnow(each.origin()) : knows_files);
   };
   auto spared_before = std::exchange(spared_until_, {});
   std::vector<Stray> strays;
   for (const consulpb::Registration& record : state.records()) {
     const std::string& id = record.id();
-    for (const consulpb::Check& check : record.checks()) {
-      // An instance that nobody has registered again must not become healthy by losing its checks.
-      const bool follows_instance =
-          is_lost(check) ? !id.empty() && !instances.contains(id) : is_stray(record, instances) && !is_lost(record);
-      if (is_stray(check, checks) && !follows_instance) strays.push_back({.id = check.id(), .is_lost = is_lost(check)});
-    }
-    if (id.empty() || !is_stray(record, instances)) continue;
-    Stray stray{.id = id, .is_instance = true, .is_lost = is_lost(record)};
-    if (stray.is_lost) {
+    // An instance that nobody has registered again must not become healthy by losing its checks.
+    if (id.empty() || instances.contains(id)) {
+      for (const consulpb::Check& check : record.checks()) {
+        if (is_stray(check, checks) &&
+            (check.health() == consulpb::CRITICAL || check.kind() == consulpb::Check::SCRIPT))
+          strays.push_back({.id = check.id()});
+      }
+    } else if (is_stray(record, instances)) {
       spared_until_.insert(spared_before.extract(id));
       if (ChecksShowLife(record, /*is_first_look=*/!spared_until_.contains(id))) Spare(id, now);
-      if (spared_until_.contains(id) && now < spared_until_.at(id)) continue;
-      if (record.port() != 0) stray.endpoint = server::consul::PublicAddress(record, state.records(0));
+      if (!spared_until_.contains(id) || now >= spared_until_.at(id))
+        strays.push_back({.id = id, .is_instance = true, .endpoint = EndpointOf(record, state.records(0))});
     }
-    strays.push_back(std::move(stray));
   }
   return strays;
 }

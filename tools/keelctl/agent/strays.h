@@ -11,11 +11,10 @@ namespace keel::ctl::agent {
 struct Stray {
   std::string id;
   bool is_instance = false;
-  bool is_lost = false;       // A lost folder had it. Otherwise the agent has removed it, and it is back.
   std::string endpoint = {};  // The instance must stay if it accepts connections at this HOST:PORT.
 };
 
-// Finds what the catalog has too much of this node (docs/agent.md, "Registrations"). Not thread-safe.
+// Finds the strays that show no sign of life (docs/agent.md, "Registrations"). Not thread-safe.
 class StrayFinder {
  public:
   // What a file has defined counts only if `knows_files`.

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "base/sha256.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/layers/discovery/model/maintenance.h"
-#include "tools/keelctl/agent/origin.h"
 
 namespace keel::ctl::agent {
 namespace {
@@ -14,6 +14,9 @@ namespace consul = server::consul;
 
 // The leader removes an instance after a critical minute at the earliest, and the agent sees its beginning late.
 constexpr absl::Duration kReapedAfter = absl::Seconds(30);
+constexpr char kStoredOrigin[] = "stored-";
+constexpr size_t kRemovalsMax = 1024;
+constexpr size_t kRemovalBytesMax = 4096;
 
 int RepairRank(const HostChange& change) {
   if (change.instance.empty()) return 0;
@@ -40,9 +43,14 @@ bool WantedState::HasRoomFor(const HostChange& change) const {
   return wanted_.size() < kHostChangesMax && bytes < kHostChangeBytesMax;
 }
 
-// A record without an origin has come through catalog/register, which may override an agent's tags.
-bool WantedState::IsOutdated(const std::string& origin, const HostChange& change) const {
-  return !origin.empty() && origin != OriginOf(memory_, change);
+std::string WantedState::OriginOf(const HostChange& change) const {
+  Sha256 hash;
+  hash.Update(change.request.body);
+  return absl::StrCat(is_stored_ ? kStoredOrigin : "", absl::BytesToHexString(hash.Finish().substr(0, 8)));
+}
+
+bool WantedState::ShouldKnow(const std::string& origin) const {
+  return is_stored_ && origin.starts_with(kStoredOrigin);
 }
 
 bool WantedState::HasOtherChecks(const HostChange& registration) const {
@@ -53,6 +61,12 @@ bool WantedState::HasOtherChecks(const HostChange& registration) const {
 
 void WantedState::Note(const HostChange& change) {
   if (change.is_heartbeat()) return;
+  std::erase_if(removals_, [&change](const HostChange& old) {
+    if (old.is_instance) return change.is_instance && change.instance == old.instance;
+    return std::ranges::includes(change.checks, old.checks);
+  });
+  if (change.removes && change.Bytes() <= kRemovalBytesMax) removals_.push_back(change);
+  if (removals_.size() > kRemovalsMax) removals_.pop_front();
   for (HostChange& old : wanted_) {
     for (const std::string& check : change.checks) old.checks.erase(check);
   }
@@ -83,14 +97,28 @@ void WantedState::ForgetReaped(const consulpb::NodeState& state, absl::Time now)
   });
 }
 
+std::vector<server::HttpRequest> WantedState::RepeatRemovals(const Origins& instances, const Origins& checks,
+                                                             bool is_rolled_back) {
+  std::vector<server::HttpRequest> requests;
+  std::erase_if(removals_, [&](const HostChange& each) {
+    const Origins& listed = each.is_instance ? instances : checks;
+    const auto found = listed.find(each.is_instance ? each.instance : *each.checks.begin());
+    if (found == listed.end()) return false;
+    if (!is_rolled_back) return true;  // Somebody has registered it anew.
+    requests.push_back(OwnRemoval(found->first, each.is_instance));
+    return false;
+  });
+  return requests;
+}
+
 std::vector<server::HttpRequest> WantedState::Repairs(const consulpb::NodeState& state,
                                                       const std::set<std::string>& incomplete, absl::Time now) {
   // What a rollback has taken away has not ended by right.
   const bool is_rolled_back = state.rollback_revision() != rollback_revision_;
   if (is_rolled_back) failing_since_.clear();
   ForgetReaped(state, now);
-  std::map<std::string, std::string> instances;  // Both maps give the origin of each id.
-  std::map<std::string, std::string> checks;
+  Origins instances;
+  Origins checks;
   std::set<std::string> held;
   for (const consulpb::Registration& record : state.records()) {
     instances[record.id()] = record.origin();
@@ -101,7 +129,7 @@ std::vector<server::HttpRequest> WantedState::Repairs(const consulpb::NodeState&
   for (const HostChange& each : wanted_) {
     if (each.is_instance && !incomplete.contains(each.instance)) latest[each.instance] = &each;
   }
-  std::vector<server::HttpRequest> repairs;
+  std::vector<server::HttpRequest> repairs = RepeatRemovals(instances, checks, is_rolled_back);
   std::set<std::string> restored;
   std::set<std::string> lacking;
   for (HostChange& each : wanted_) {
@@ -113,26 +141,27 @@ std::vector<server::HttpRequest> WantedState::Repairs(const consulpb::NodeState&
         !checks.contains(maintenance))
       each.checks.erase(maintenance);
     if (!each.is_instance && !is_listed && !restored.contains(each.instance)) each.checks.clear();
+    const std::string origin = OriginOf(each);
     std::string missing;
     for (const std::string& check : each.checks) {
-      if (!checks.contains(check) || IsOutdated(checks.at(check), each))
+      if (!checks.contains(check) || checks.at(check) != origin)
         absl::StrAppend(&missing, absl::BytesToHexString(check), ",");
     }
-    const bool is_due =
-        each.is_instance && (!is_listed || restored.contains(each.instance) ||
-                             (latest[each.instance] == &each && IsOutdated(instances.at(each.instance), each)));
+    const bool is_outdated = is_listed && latest[each.instance] == &each && instances.at(each.instance) != origin &&
+                             (is_rolled_back || !each.parsed.add().registrations(0).tag_override());
+    const bool is_due = each.is_instance && (!is_listed || is_outdated || restored.contains(each.instance));
     if (missing.empty() && !is_due) continue;
     if (each.is_instance) restored.insert(each.instance);
     repairs.emplace_back(each.request).headers.emplace_back(consul::kRestoreHeader, "," + missing);
     repairs.back().headers.emplace_back(consul::kHoldHeader, "0");
-    repairs.back().headers.emplace_back(consul::kOriginHeader, OriginOf(memory_, each));
+    repairs.back().headers.emplace_back(consul::kOriginHeader, origin);
     lacking.insert(each.instance);
   }
   for (const std::string& id : held) {
     if (lacking.contains(id) || lacking.contains("") || incomplete.contains(id)) continue;
     repairs.push_back(OwnRemoval(consul::HoldCheckId(id), /*is_instance=*/false));
   }
-  if (lacking.empty()) rollback_revision_ = state.rollback_revision();
+  if (repairs.empty()) rollback_revision_ = state.rollback_revision();
   return repairs;
 }
 

@@ -1,9 +1,9 @@
 #pragma once
 
+#include <deque>
 #include <map>
 #include <set>
 #include <string>
-#include <utility>
 #include <vector>
 #include "tools/keelctl/agent/host_change.h"
 
@@ -19,29 +19,43 @@ server::HttpRequest OwnRemoval(const std::string& id, bool is_instance);
 // Remembers what this host has registered, and finds out what the catalog lacks of it. Not thread-safe.
 class WantedState {
  public:
-  explicit WantedState(std::string memory) : memory_(std::move(memory)) {}
+  // `is_stored` says that the agent has a --data-dir.
+  WantedState(bool is_stored, int64_t rollback_revision)
+      : is_stored_(is_stored), rollback_revision_(rollback_revision) {}
 
   // Notes a change that the cluster has made.
   void Note(const HostChange& change);
   // Returns false if the change adds something, and a bound has been reached.
   bool HasRoomFor(const HostChange& change) const;
   void ForgetFilesExcept(const std::set<std::string>& kept);
-  // Returns the requests that restore what `state` lacks or has in an older form, in their order. It forgets what has
-  // ended by right. It also ends the hold of each instance that lacks nothing, unless the files have left it
-  // `incomplete`.
+  // Returns the requests that make `state` as the host wants it, in their order. It forgets what has ended by right.
+  // It also ends the hold of each instance that lacks nothing, unless the files have left it `incomplete`.
   std::vector<server::HttpRequest> Repairs(const consulpb::NodeState& state, const std::set<std::string>& incomplete,
                                            absl::Time now);
   // Returns whether the instance has checks that this registration of it does not bring along.
   bool HasOtherChecks(const HostChange& registration) const;
   const std::vector<HostChange>& changes() const { return wanted_; }
-  const std::string& memory() const { return memory_; }  // See origin.h.
+  // These are the latest removals that no registration has followed.
+  const std::deque<HostChange>& removals() const { return removals_; }
+  // The catalog has been as the host wants it after the restore or recovery at this revision.
+  int64_t rollback_revision() const { return rollback_revision_; }
+
+  // The catalog stores an origin with what a request registers. It has a digest of the request, and says whether a
+  // --data-dir was to keep it.
+  std::string OriginOf(const HostChange& change) const;
+  // Returns whether only a lost or older --data-dir can explain that the agent does not know such a record.
+  bool ShouldKnow(const std::string& origin) const;
 
  private:
-  void ForgetReaped(const consulpb::NodeState& state, absl::Time now);
-  bool IsOutdated(const std::string& origin, const HostChange& change) const;
+  using Origins = std::map<std::string, std::string>;  // By id.
 
-  const std::string memory_;
-  int64_t rollback_revision_ = 0;  // The catalog has been complete after this rollback.
+  void ForgetReaped(const consulpb::NodeState& state, absl::Time now);
+  // Returns the requests that repeat the removals which a rollback has undone.
+  std::vector<server::HttpRequest> RepeatRemovals(const Origins& instances, const Origins& checks, bool is_rolled_back);
+
+  const bool is_stored_;
+  int64_t rollback_revision_;
+  std::deque<HostChange> removals_;
   // The node's checks come first, then the instances from old to new, and then their checks.
   std::vector<HostChange> wanted_;
   std::map<std::string, absl::Time> failing_since_;  // The instances whose DeregisterCriticalServiceAfter is running.

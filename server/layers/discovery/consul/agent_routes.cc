@@ -1,5 +1,6 @@
 // The routes of `keelctl agent` (agent_protocol.h).
 
+#include <utility>
 #include "base/sha256.h"
 #include "base/status_macros.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
@@ -78,10 +79,13 @@ absl::Status JoinAgent(ApiCall& call) {
   lease.set_remove_after_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(kDeadNodeKept)));
   KEEL_RETURN_IF_ERROR(error);
   const HttpResponse self = SelfDuringOutage(call, add.registrations(0));
-  call.ReadThenChange(request, self, [](rest::Reading& reading, consulpb::Request* sent) -> absl::Status {
+  call.ReadThenChange(request, self, [&call](rest::Reading& reading, consulpb::Request* sent) -> absl::Status {
     const std::string& name = sent->add().node();
     const std::string stored = StoredNodeName(reading, name);
     sent->mutable_add()->set_inherits_from(NodeToInherit(reading, sent->add()));
+    // A rollback may have brought back the record of this agent's predecessor.
+    if (std::cmp_less_equal(ReadNode(reading.keys(), name).modify_index(), UndoneAt(call.backend.store, 0)))
+      sent->mutable_add()->set_restarts_agent(true);
     if (stored == name) return absl::OkStatus();
     KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + name)));
     return absl::FailedPreconditionError(

@@ -58,6 +58,7 @@ void NarrowIfRestored(const ApiCall& call, consulpb::Add* add) {
   if (!call.is_agent || missing.empty()) return;
   add->set_drops_other_checks(false);
   add->set_replaces_twins(false);
+  add->set_keeps_health(false);
   auto& checks = *add->mutable_checks();
   const auto is_unwanted = [&missing](const consulpb::Check& check) {
     return !absl::StrContains(missing, absl::StrCat(",", absl::BytesToHexString(check.id()), ","));
@@ -83,6 +84,14 @@ void HoldIfNew(Overlay& keys, uint64_t age_ms, consulpb::Add* add) {
 // A removal that names a caller needs the right to the service. An agent names none when it clears up after a file.
 void NameCaller(const ApiCall& call, consulpb::Request* request) {
   if (request->has_remove() && RegistrantOf(call).file.empty()) request->mutable_remove()->set_caller(call.node);
+}
+
+// Such a check is the instance's lease and status, which only Eureka's API keeps in step with its document.
+absl::Status RefuseEurekaCheck(rest::Reading& reading, const std::string& node, const std::string& id) {
+  const std::optional<consulpb::Registration> owner = OwnerOfCheck(reading.keys(), node, id);
+  if (!owner.has_value() || !FindCheck(*owner, id)->expiry_removes()) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kWrite, *owner)));
+  return absl::InvalidArgumentError("the check \"" + id + "\" belongs to an instance of Eureka; use Eureka's API");
 }
 
 absl::StatusOr<rest::Json> CatalogBody(const ApiCall& call, Body kind) {
@@ -147,7 +156,7 @@ absl::Status DeregisterCheck(ApiCall& call) {
   call.ReadThenChange({}, {}, [&call](rest::Reading& reading, consulpb::Request* request) {
     *request = Removal(NodeOfCheck(call, reading, call.subject), "", call.subject);
     NameCaller(call, request);
-    return absl::OkStatus();
+    return RefuseEurekaCheck(reading, request->remove().node(), call.subject);
   });
   return absl::OkStatus();
 }
@@ -161,7 +170,7 @@ absl::Status FeedCheck(ApiCall& call, consulpb::Health health, const std::string
     report->set_check(call.subject);
     report->set_health(health);
     report->set_output(output);
-    return absl::OkStatus();
+    return RefuseEurekaCheck(reading, report->node(), call.subject);
   });
   return absl::OkStatus();
 }
@@ -215,7 +224,7 @@ absl::Status DeregisterFromCatalog(ApiCall& call) {
   if (request.remove().node().empty()) return absl::FailedPreconditionError("Must provide node");
   call.ReadThenChange(request, rest::JsonResponse("true"), [](rest::Reading& reading, consulpb::Request* sent) {
     sent->mutable_remove()->set_node(StoredNodeName(reading, sent->remove().node()));
-    return absl::OkStatus();
+    return RefuseEurekaCheck(reading, sent->remove().node(), sent->remove().check());
   });
   return absl::OkStatus();
 }
