@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -30,6 +31,21 @@ std::vector<const ArchiveFile*> FilesBefore(const History& history, const FileNa
   }
   std::stable_partition(files.begin(), files.end(), [](const ArchiveFile* file) { return file->is_base(); });
   return files;
+}
+
+// A member numbers its files in a row. Only a base that has failed leaves a number out, and another one is due then.
+bool HasGapAfterNewestBase(const Catalog& catalog, uint64_t directory_id) {
+  std::set<uint64_t> sequences;
+  uint64_t base = 0;
+  for (const History& history : catalog.histories) {
+    for (const ArchiveFile& file : history.files) {
+      if (file.name.directory_id != directory_id) continue;
+      sequences.insert(file.name.sequence);
+      if (file.is_base() && file.is_usable()) base = std::max(base, file.name.sequence);
+    }
+  }
+  const auto skips = [](uint64_t a, uint64_t b) { return b != a + 1; };
+  return std::adjacent_find(sequences.find(base), sequences.end(), skips) != sequences.end();
 }
 
 absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, History* history, Pruned* pruned) {
@@ -77,6 +93,7 @@ absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rul
   if (absl::IsNotFound(catalog.status())) return pruned;
   KEEL_RETURN_IF_ERROR(catalog.status());
   for (History& history : catalog->histories) KEEL_RETURN_IF_ERROR(PruneHistory(dir, rule, &history, &pruned));
+  pruned.has_gap = HasGapAfterNewestBase(*catalog, rule.origin.directory_id);
   return pruned;
 }
 

@@ -325,7 +325,8 @@ void Sealer::StartJob() {
     job.base->header.origin = OwnOrigin();
     Seal(/*everything=*/true);  // Seals the entries before the base, or the archive would seem to have a gap.
   }
-  // Schedules retention even if nothing expires, because it also detects a directory that has lost its bases.
+  // Schedules retention even if nothing expires, because it also detects a directory that has lost files.
+  if (parts_.uploader->TakeDoubt()) pruned_at_ = absl::InfinitePast();
   const bool expires = options_.retention > absl::ZeroDuration();
   const bool is_due = retention_retry_.is_failing() || now - pruned_at_ >= RetentionPeriod(options_);
   if (!options_.dir.empty() && is_due && retention_retry_.IsDue(now)) {
@@ -412,6 +413,12 @@ void Sealer::JobEnded(const BaseWriter::Outcome& outcome) {
   if (pruned->files > 0) KEEL_LOG_INFO("removed expired files from the archive", {{"files", pruned->files}});
   if (!pruned->has_base && !progress_.needs_base) {
     KEEL_LOG_WARN("the archive has lost this member's base snapshots; a new one is taken", {{"dir", options_.dir}});
+    progress_.needs_base = true;
+  }
+  if (pruned->has_gap && !IsBaseDue()) {
+    KEEL_LOG_ERROR("the archive has lost files of this member; a new base snapshot closes the gap",
+                   {{"dir", options_.dir}});
+    ++gaps_;
     progress_.needs_base = true;
   }
 }

@@ -86,6 +86,8 @@ absl::Status Uploader::Store(const File& file) {
     KEEL_RETURN_IF_ERROR(archive_.Upload(name, [&](ChunkSink sink) { return ReadChunks(path, 0, sink); }));
   } else if (options_.command.empty()) {
     KEEL_RETURN_IF_ERROR(MoveToDirectory(name));
+    const std::string previous = std::exchange(last_stored_, absl::StrCat(options_.dir, "/", name));
+    if (access(previous.c_str(), F_OK) != 0) is_in_doubt_ = true;
   } else if (storage::KeysFor(path) != nullptr) {
     KEEL_RETURN_IF_ERROR(RunCommandOnCopy(options_, name, cancelled_));
   } else {

@@ -50,6 +50,8 @@ class Uploader {
   uint64_t failures() const { return retry_.failures(); }
   // Returns true if, since the last call, a file has vanished from the spool without reaching the archive.
   bool TakeLoss() { return lost_.exchange(false); }
+  // Returns true if, since the last call, a file has reached a directory that may lack the one before it.
+  bool TakeDoubt() { return is_in_doubt_.exchange(false); }
 
  private:
   absl::Status Store(const File& file);
@@ -60,6 +62,8 @@ class Uploader {
   std::atomic<bool> cancelled_ = false;
   const Location archive_{options_.dir, {.cancelled = &cancelled_}};
   std::atomic<bool> lost_ = false;
+  std::atomic<bool> is_in_doubt_ = false;
+  std::string last_stored_;  // The path in the archive's directory. Only Poll() uses it.
 
   mutable absl::Mutex mu_;
   std::deque<File> files_ ABSL_GUARDED_BY(mu_);  // By sequence number.
