@@ -85,7 +85,7 @@ std::string CommandOf(const WayOut& way, const std::string& token_file) {
 std::string HowToSettle(const joining::Standing& member) {
   if (HidesLog(member)) return absl::StrCat("restart ", member.name(), " with the newer version");
   if (member.state() == joining::Standing::UNREADABLE)
-    return "mend the cause that is named in the log of " + member.name();
+    return "mend the cause that is named in the log of " + member.name() + ", such as a wrong mount or missing rights";
   return "wait until a peer's state has been copied to " + member.name();
 }
 

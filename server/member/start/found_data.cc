@@ -52,13 +52,6 @@ absl::Status CheckDrillHasNoLinks(const Config& config) {
   return absl::OkStatus();
 }
 
-// Apart from this, a volume that is not mounted yet looks like a first start.
-std::optional<std::string> PendingMountOf(const Config& config) {
-  std::optional<std::string> advice =
-      FindPendingMount({config.data_dir, config.data_dir + "/state", config.data_dir + "/log", config.wal_dir});
-  return advice.has_value() ? advice : FindMissingVolume(config.data_dir, std::nullopt);
-}
-
 // Data that has lost its file MEMBER must not count as empty at the other members.
 absl::Status CheckIsEmpty(const Config& config) {
   KEEL_RETURN_IF_ERROR(CheckFirstStart(config));
@@ -109,15 +102,7 @@ absl::Status FoundData::Look() {
   KEEL_ASSIGN_OR_RETURN(const bool has_identity, storage::DataDir::HasIdentity(config_.data_dir));
   KEEL_RETURN_IF_ERROR(join_file_->Read());
   const bool has_vanished = found_.has_had_data && !join_file_->record().has_left() && !join_file_->record().leaves();
-  if (!has_identity && has_vanished) return absl::OkStatus();
-  if (has_identity) KEEL_RETURN_IF_ERROR(OpenDir());
-  if (const auto advice =
-          has_identity ? FindMissingVolume(config_.data_dir, member_->data_dir->identity()) : PendingMountOf(config_);
-      advice.has_value()) {
-    found_.own.set_state(Standing::UNREADABLE);
-    AddDamage(*advice);
-    return absl::OkStatus();
-  }
+  if (!has_identity && (AwaitsVolume() || has_vanished)) return absl::OkStatus();
   if (!has_identity && config_.join.empty()) return CheckIsEmpty(config_);
   KEEL_RETURN_IF_ERROR(OpenDir());
   if (!join_file_->record().aside_name().empty() && !config_.join.empty()) {
@@ -129,7 +114,7 @@ absl::Status FoundData::Look() {
   if (!identity.has_value()) return CheckIsEmpty(config_);
 
   member_->identity = *identity;
-  found_.has_had_data = true;
+  const bool had_data = std::exchange(found_.has_had_data, true);
   found_.own.set_cluster_id(identity->cluster_id);
   found_.own.set_member_id(identity->member_id);
   found_.own.set_directory_id(identity->directory_id);
@@ -141,7 +126,34 @@ absl::Status FoundData::Look() {
   KEEL_RETURN_IF_ERROR(LookAtState());
   KEEL_RETURN_IF_ERROR(HeedNote());
   KEEL_RETURN_IF_ERROR(LookAtLog());
-  return Describe();
+  if (!AwaitsVolume()) return Describe();
+  found_.has_had_data = had_data;
+  return absl::OkStatus();
+}
+
+bool FoundData::AwaitsVolume() {
+  const std::string& dir = config_.data_dir;
+  Standing& own = found_.own;
+  const bool is_empty = own.directory_id() == 0;
+  std::optional<std::string> advice;
+  if (is_empty) advice = FindPendingMount({dir, dir + "/state", dir + "/log", config_.wal_dir});
+  if (own.log() == Standing::MISSING) advice = FindPendingMount({dir + "/log"});
+  const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(dir);
+  if (note.has_value() && !advice.has_value()) {
+    const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
+    advice = FindWrongVolume(dir, *note, {own, member_->identity.starts, log_end, config_.has_run});
+  }
+  if (!advice.has_value()) return false;
+  Close();
+  // With its ids the member answers its peers, which then do not recover without it.
+  if (note.has_value()) {
+    own.set_cluster_id(note->cluster_id);
+    own.set_member_id(note->member_id);
+    own.set_directory_id(note->directory_id);
+  }
+  own.set_state(Standing::UNREADABLE);
+  found_.damage = *std::move(advice);
+  return true;
 }
 
 absl::Status FoundData::OpenDir() {
@@ -335,9 +347,15 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
     KEEL_RETURN_IF_ERROR(storage::SetStateAside(dir.state_dir()));
     KEEL_ASSIGN_OR_RETURN(member_->store, OpenStore(dir));
   }
+  if (member_->identity.starts == 0 && !join_file_->record().has_owed_rollback() && !config_.drill &&
+      member_->store->current_revision().value() > 1) {
+    KEEL_LOG_WARN(
+        "this restore has kept the sessions, as --keep-leases and a keelctl before 0.4 do; stop the clients that have "
+        "taken a lock since the backup");
+  }
   KEEL_RETURN_IF_ERROR(OpenLog(decision));
   KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
-  NoteVolume(config_.data_dir, member_->identity);
+  NoteVolumes(config_.data_dir, member_->identity, member_->store->applied().index);
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);
 }

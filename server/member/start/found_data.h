@@ -40,6 +40,8 @@ class FoundData {
   absl::StatusOr<Bootstrapped> Open(const Decision& decision);
 
  private:
+  // Returns true if the member must wait for a mount, and then describes it as one that cannot use its files.
+  bool AwaitsVolume();
   absl::Status OpenDir();
   absl::Status LookAtState();
   absl::Status HeedNote();

@@ -135,6 +135,7 @@ class Lobby {
 
   absl::StatusOr<Survey> AskPeers(const Situation& situation) {
     if (situation.own.cluster_id() != 0) {
+      if (situation.own.state() == joining::Standing::UNREADABLE) return inquiry_.Ask(situation, nullptr);
       const raftpb::PeerHello hello = data_.Hello();
       return inquiry_.Ask(situation, &hello);
     }

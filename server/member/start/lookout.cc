@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 #include "server/member/server.h"
+#include "server/member/start/volume_note.h"
 
 namespace keel::server {
 namespace {
@@ -44,6 +45,7 @@ void Lookout::Stop() {
   job_.Stop();
   donor_.Withdraw();
   NoteLeader(parts_.member->node->leader() != raft::kNobody);
+  NoteStop(config_.data_dir, data_.identity, data_.store->applied().index);
 }
 
 void Lookout::Serve(const joining::Request& request, absl::Time deadline,

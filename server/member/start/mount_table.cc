@@ -1,6 +1,8 @@
 #include "server/member/start/mount_table.h"
 
 #include <mntent.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <array>
 #include <climits>
 #include <filesystem>
@@ -58,11 +60,6 @@ std::string RealDir(const std::string& dir) {
   return std::filesystem::weakly_canonical(FollowLinks(dir).path, ignored) / "";
 }
 
-std::string AbsoluteDir(const std::string& dir) {
-  std::error_code ignored;
-  return (std::filesystem::absolute(dir, ignored) / "").lexically_normal();
-}
-
 struct MountEntry {
   std::string parent;
   std::string id;
@@ -103,19 +100,28 @@ const MountEntry* MountOf(const std::string& dir, const std::vector<MountEntry>&
 
 }  // namespace
 
+std::string AbsoluteDir(const std::string& dir) {
+  std::error_code ignored;
+  return (std::filesystem::absolute(dir, ignored) / "").lexically_normal();
+}
+
 std::optional<VolumePlace> FindVolumePlace(const std::string& dir) {
   const std::vector<MountEntry> entries = ReadMountInfo();
-  if (entries.empty()) return std::nullopt;
-  const std::string named = AbsoluteDir(dir);
-  const std::string real = RealDir(named);
+  const std::string real = RealDir(AbsoluteDir(dir));
   const MountEntry* const own = MountOf(real, entries);
   const MountEntry* const root = MountOf("/", entries);
-  if (own == nullptr) return VolumePlace{named, "root:" + real};  // The top of a chroot need not be a mount.
-  const bool is_on_root = root != nullptr && own->device == root->device;
-  return VolumePlace{.named = named,
-                     .within = absl::StrCat(is_on_root ? "root:" : "", own->root, real.substr(own->point.size())),
-                     .point_size = own->point.size(),
-                     .depends_on_mount = own != root && !own->is_tmpfs};
+  if (entries.empty()) return std::nullopt;
+  VolumePlace place{.within = "root:" + real, .depends_on_mount = own != root};
+  // The top of a chroot need not be a mount.
+  if (own != nullptr) {
+    const bool is_on_root = root != nullptr && own->device == root->device;
+    place.within = absl::StrCat(is_on_root ? "root:" : "", own->root, real.substr(own->point.size()));
+    place.is_tmpfs = own->is_tmpfs;
+    place.point_size = own->point.size();
+  }
+  if (struct statvfs system{}; ::statvfs(real.c_str(), &system) == 0) place.file_system = system.f_fsid;
+  if (struct stat file{}; ::stat(real.c_str(), &file) == 0) place.inode = file.st_ino;
+  return place;
 }
 
 std::optional<std::string> FindPendingMount(const std::vector<std::string>& dirs) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -10,13 +11,18 @@ namespace keel::server {
 // mounted.
 std::optional<std::string> FindPendingMount(const std::vector<std::string>& dirs);
 
+// Returns the absolute path with a final slash, without following links.
+std::string AbsoluteDir(const std::string& dir);
+
 struct VolumePlace {
-  std::string named;  // The absolute path, without following links.
   // The path within the file system that holds the directory. It stays the same for a replaced disk or in a sandbox,
   // and changes if a mount is missing. On the root file system it begins with "root:".
   std::string within;
-  size_t point_size = 0;          // The length of the mount point's path.
-  bool depends_on_mount = false;  // A tmpfs does not count, because it brings no data when it is mounted.
+  size_t point_size = 0;  // The length of the mount point's path.
+  bool depends_on_mount = false;
+  bool is_tmpfs = false;
+  uint64_t file_system = 0;  // These two ids are zero if the directory does not exist.
+  uint64_t inode = 0;
 };
 
 // Returns where `dir` lies or would be created, or nullopt if the kernel does not tell.

@@ -5,16 +5,16 @@
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
+#include <iomanip>
 #include <map>
+#include <sstream>
 #include "absl/strings/escaping.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "base/log.h"
 #include "base/sha256.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
-#include "server/member/start/mount_table.h"
 #include "storage/disk.h"
 
 namespace keel::server {
@@ -22,6 +22,7 @@ namespace {
 
 constexpr size_t kVolumeNotesMax = 1000;
 constexpr char kVolumeNoteExtension[] = ".volume";
+constexpr std::array<const char*, 3> kVolumeParts = {"", "/log", "/state"};
 
 absl::StatusOr<std::string> VolumeNoteFolder(bool creates) {
   if (const char* const given = std::getenv("CACHE_DIRECTORY"); given != nullptr && *given == '/') {
@@ -39,9 +40,9 @@ absl::StatusOr<std::string> VolumeNoteFolder(bool creates) {
   return folder;
 }
 
-std::string VolumeNotePath(const std::string& folder, const VolumePlace& place) {
+std::string VolumeNotePath(const std::string& folder, const std::string& dir) {
   Sha256 hash;
-  hash.Update(place.named);
+  hash.Update(AbsoluteDir(dir));
   return absl::StrCat(folder, "/", absl::BytesToHexString(hash.Finish().substr(0, 8)), kVolumeNoteExtension);
 }
 
@@ -56,56 +57,96 @@ void RemoveOldestVolumeNotes(const std::string& folder) {
     std::filesystem::remove(notes.begin()->second, error);
 }
 
-absl::Status WriteVolumeNote(const VolumePlace& place, const storage::MemberIdentity& identity) {
+absl::Status WriteVolumeNote(const std::string& dir, const VolumeNote& note) {
   KEEL_ASSIGN_OR_RETURN(const std::string folder, VolumeNoteFolder(/*creates=*/true));
-  const std::string path = VolumeNotePath(folder, place);
-  KEEL_RETURN_IF_ERROR(storage::ReplaceFile(
-      storage::Disk::Real(), path,
-      absl::StrCat(identity.directory_id, " ", identity.starts, " ", place.point_size, " ", place.within)));
-  RemoveOldestVolumeNotes(folder);
+  std::ostringstream text;
+  text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
+       << note.applied_index << "\n";
+  for (const VolumePlace& place : note.places) {
+    text << std::quoted(place.within) << " " << place.point_size << " " << place.depends_on_mount << " "
+         << place.file_system << " " << place.inode << "\n";
+  }
+  const std::string path = VolumeNotePath(folder, dir);
+  const bool is_new = ::access(path.c_str(), F_OK) != 0;
+  KEEL_RETURN_IF_ERROR(storage::ReplaceFile(storage::Disk::Real(), path, text.str()));
+  if (is_new) RemoveOldestVolumeNotes(folder);
   // The sticky bit keeps systemd from removing the file when it is old.
   return ::chmod(path.c_str(), S_ISVTX | S_IRUSR | S_IWUSR) == 0 ? absl::OkStatus() : absl::ErrnoToStatus(errno, path);
 }
 
-}  // namespace
-
-void NoteVolume(const std::string& dir, const storage::MemberIdentity& identity) {
-  const std::optional<VolumePlace> place = FindVolumePlace(dir);
-  if (!place.has_value()) return;
-  if (!place->depends_on_mount) {
-    if (const auto folder = VolumeNoteFolder(/*creates=*/false); folder.ok())
-      ::unlink(VolumeNotePath(*folder, *place).c_str());
-    return;
-  }
-  // A container often has no other place to write in, and its volumes are mounted before it starts.
-  if (const absl::Status written = WriteVolumeNote(*place, identity); !written.ok()) {
+// A failure is no warning, because a container often has no other place to write in, and its volumes are never late.
+void SaveVolumeNote(const std::string& dir, const VolumeNote& note) {
+  if (const absl::Status written = WriteVolumeNote(dir, note); !written.ok()) {
     KEEL_LOG_INFO(
         "cannot note the data's volume; if it can be mounted late, set CACHE_DIRECTORY to a folder outside it",
         {{"reason", std::string(written.message())}});
   }
 }
 
-std::optional<std::string> FindMissingVolume(const std::string& dir,
-                                             const std::optional<storage::MemberIdentity>& found) {
+// A further volume on the way shortens the path within it, and lengthens that of the mount point.
+bool LacksMount(const VolumePlace& noted, const VolumePlace& now) {
+  return noted.depends_on_mount && (!noted.within.ends_with(now.within) || now.point_size < noted.point_size);
+}
+
+}  // namespace
+
+std::optional<VolumeNote> ReadVolumeNote(const std::string& dir) {
   const absl::StatusOr<std::string> folder = VolumeNoteFolder(/*creates=*/false);
-  const std::optional<VolumePlace> place = folder.ok() ? FindVolumePlace(dir) : std::nullopt;
-  if (!place.has_value()) return std::nullopt;
-  const std::string path = VolumeNotePath(*folder, *place);
-  const std::vector<std::string> fields = absl::StrSplit(ReadSmallFile(path).value_or(""), absl::MaxSplits(' ', 3));
-  uint64_t id = 0;
-  uint64_t starts = 0;
-  size_t point_size = 0;
-  if (fields.size() != 4 || !absl::SimpleAtoi(fields[0], &id) || !absl::SimpleAtoi(fields[1], &starts) ||
-      !absl::SimpleAtoi(fields[2], &point_size))
-    return std::nullopt;
-  // A further volume on the way shortens the path within it, and lengthens that of the mount point.
-  if (fields[3].ends_with(place->within) && place->point_size >= point_size) return std::nullopt;
-  // An operator has moved the current data here, or has just restored a backup.
-  if (found.has_value() && (found->directory_id == id ? found->starts >= starts : found->starts == 0))
-    return std::nullopt;
-  return absl::StrCat(dir, " was on a volume of its own, which is not mounted",
-                      found.has_value() ? ", and now holds older or other data" : "", "; mount it, or remove ", path,
-                      " to go on without the data on it");
+  if (!folder.ok()) return std::nullopt;
+  VolumeNote note{.path = VolumeNotePath(*folder, dir)};
+  std::istringstream text(ReadSmallFile(note.path).value_or(""));
+  text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index;
+  for (VolumePlace& place : note.places)
+    text >> std::quoted(place.within) >> place.point_size >> place.depends_on_mount >> place.file_system >> place.inode;
+  return text.fail() ? std::nullopt : std::optional(note);
+}
+
+void NoteVolumes(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index) {
+  VolumeNote note{"", identity.cluster_id, identity.member_id, identity.directory_id, identity.starts, applied_index};
+  for (size_t i = 0; i < kVolumeParts.size(); ++i) {
+    const std::optional<VolumePlace> place = FindVolumePlace(dir + kVolumeParts[i]);
+    if (!place.has_value()) return;
+    note.places[i] = *place;
+  }
+  // A tmpfs brings no data when it is mounted, so there is nothing to wait for.
+  if (!note.places[0].is_tmpfs) return SaveVolumeNote(dir, note);
+  if (const std::optional<VolumeNote> former = ReadVolumeNote(dir); former.has_value()) ::unlink(former->path.c_str());
+}
+
+void NoteStop(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index) {
+  std::optional<VolumeNote> note = ReadVolumeNote(dir);
+  if (!note.has_value() || note->directory_id != identity.directory_id) return;
+  note->applied_index = applied_index;
+  SaveVolumeNote(dir, *note);
+}
+
+std::optional<std::string> FindWrongVolume(const std::string& dir, const VolumeNote& note,
+                                           const FoundOnVolumes& found) {
+  using joining::Standing;
+  const bool is_same = found.own.directory_id() == note.directory_id;
+  const bool is_restored = !is_same && found.own.directory_id() != 0 && found.starts == 0;
+  // An empty volume in the right place is a replaced disk, so what is absent counts only where a mount is missing.
+  const std::array<bool, 3> is_absent = {!is_same && !is_restored, is_same && found.own.log() == Standing::MISSING,
+                                         is_same && found.own.state() == Standing::MISSING};
+  // The log brings an older state up to date.
+  const std::array<bool, 3> is_older = {is_same && found.starts < note.starts,
+                                        is_same && !is_absent[1] && found.log_end < note.applied_index, false};
+  for (size_t i = 0; i < kVolumeParts.size(); ++i) {
+    const std::string part = dir + kVolumeParts[i];
+    const std::optional<VolumePlace> now = is_absent[i] || is_older[i] ? FindVolumePlace(part) : std::nullopt;
+    if (!now.has_value()) continue;
+    const VolumePlace& noted = note.places[i];
+    if (LacksMount(noted, *now)) {
+      return absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it, or remove ", note.path,
+                          " to go on without the data on it");
+    }
+    if (is_older[i] && (now->within != noted.within || now->file_system != noted.file_system ||
+                        (found.has_run && now->inode != noted.inode))) {
+      return absl::StrCat(part, " has been mounted over or exchanged, and is an older copy now; undo that, or remove ",
+                          note.path, " to give up the later writes");
+    }
+  }
+  return std::nullopt;
 }
 
 }  // namespace keel::server

@@ -1,22 +1,44 @@
 #pragma once
 
-// A member notes outside its data directory on which volume that lies. Without the note, a volume that is not mounted
-// would look like a first start, and an old copy below its mount point like the member's data.
+// A member notes outside its data directory on which volumes it has run, and how far. Without the note, a volume that
+// is not mounted would look like a first start or a lost log, and an old copy on another one like the member's data.
 //
-// The note is a file in $CACHE_DIRECTORY, which systemd provides, or else in /var/tmp/keel-UID. It has the directory's
-// id, its count of starts, and `point_size` and `within` of its VolumePlace, separated by spaces.
+// The note is a text file in $CACHE_DIRECTORY, which systemd provides, or else in /var/tmp/keel-UID. Its first line has
+// the numbers of a VolumeNote, and each further one a VolumePlace.
 
+#include <array>
 #include <optional>
 #include <string>
+#include "proto/joining.pb.h"
+#include "server/member/start/mount_table.h"
 #include "storage/data_dir.h"
 
 namespace keel::server {
 
-// Writes the note for a member that has started, or removes it if `dir` depends on no mount. A failure is only logged.
-void NoteVolume(const std::string& dir, const storage::MemberIdentity& identity);
+struct VolumeNote {
+  std::string path;
+  uint64_t cluster_id = 0;
+  uint64_t member_id = 0;
+  uint64_t directory_id = 0;
+  uint64_t starts = 0;
+  uint64_t applied_index = 0;         // It is that of the last start or stop.
+  std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
+};
 
-// Returns advice for the operator if the noted volume is missing. `found` is the member that `dir` holds now, if any.
-std::optional<std::string> FindMissingVolume(const std::string& dir,
-                                             const std::optional<storage::MemberIdentity>& found);
+// Returns nullopt if `dir` has no note that can be read.
+std::optional<VolumeNote> ReadVolumeNote(const std::string& dir);
+// These two write the note at a member's start and stop. A failure is only logged.
+void NoteVolumes(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index);
+void NoteStop(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index);
+
+struct FoundOnVolumes {
+  const joining::Standing& own;  // Its directory id is zero if the directory is empty.
+  uint64_t starts = 0;
+  uint64_t log_end = 0;
+  bool has_run = false;  // This process has written the note.
+};
+
+// Returns advice for the operator if the volumes are not those of the note, and lack something that the member had.
+std::optional<std::string> FindWrongVolume(const std::string& dir, const VolumeNote& note, const FoundOnVolumes& found);
 
 }  // namespace keel::server

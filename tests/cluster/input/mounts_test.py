@@ -88,6 +88,25 @@ class Mounts(Case):
         server.do("snapshot", "restore", "backup", "--data-dir=volume/keel")
         serve()
 
+    def test_a_missing_mount_is_neither_repaired_nor_recovered_from(self):
+        a, b, c = introduce([Server(self, "--wal-dir={name}.wal", "--election-timeout=500", "--heartbeat-interval=50") for _ in range(3)])
+        for name in "data", "log", a.name, b.name + ".wal":
+            os.mkdir(name)
+        a.launch(*after_mounting(f"--bind data {a.name}"))
+        b.launch(*after_mounting(f"--bind log {b.name}.wal"))
+        c.launch()
+        for member in a, b, c:
+            member.await_ready()
+        b.stop()
+        self.await_volume(b)
+        self.assertEqual(os.listdir(b.name + ".wal"), [])
+        for member in a, c:
+            member.stop()
+        a.launch()
+        eventually(lambda: "was on a volume of its own" in a.log())
+        c.launch()
+        eventually(lambda: f"the log of {a.name}, such as a wrong mount" in c.log())
+
     def test_an_empty_member_waits_for_an_enabled_mount_unit(self):
         os.makedirs("etc/systemd/system/local-fs.target.wants")
         for name, folder in ("a-b", "local-fs.target.wants"), ("disabled", ""):

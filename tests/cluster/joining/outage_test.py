@@ -133,6 +133,46 @@ class PassingFaultTest(OutageCase):
         self.launch(a)
         self.assertTrue(self.has(a, "below"))
 
+    def test_a_running_member_does_not_go_on_from_an_older_copy(self):
+        def paused(command):
+            a.process.send_signal(signal.SIGSTOP)
+            self.assertEqual(run("sh", "-c", command).returncode, 0)
+            a.process.send_signal(signal.SIGCONT)
+
+        (a,) = self.launch(*self.static(1))
+        for key, part in ("whole", a.name), ("log", a.name + "/log"):
+            a.stop()
+            shutil.copytree(part, key)
+            self.launch(a)
+            self.put(a, key)
+            swap = f"mv {part} between && mv {key} {part} && mv between {key}"
+            paused(swap)
+            self.says(a, f"{part} has been mounted over or exchanged, and is an older copy")
+            a.kill()
+            run("sh", "-c", swap)
+            self.launch(a)
+            self.assertTrue(self.has(a, key))
+
+    def test_an_archive_that_is_exchanged_for_an_older_one_gets_a_new_base(self):
+        def archive(key):
+            revision = a.call("kv/put", key=b64(key))["header"]["revision"]
+            self.wait(lambda: a.metric("keel_archive_lag_seconds") == 0)
+            return revision
+
+        (a,) = self.launch(*self.static(1, "--archive-dir=archive", "--archive-interval=100ms"))
+        archive("early")
+        a.stop()
+        os.rename("archive", "volume")
+        self.launch(a)
+        archive("hidden")
+        a.stop()
+        shutil.rmtree("archive")
+        os.rename("volume", "archive")
+        self.launch(a)
+        self.wait(lambda: "the archive has lost files of this member" in a.log())
+        revision = archive("late")
+        self.wait(lambda: a.ctl("restore", "--from=archive", f"--to-revision={revision}", "--data-dir=restored").returncode == 0)
+
     def test_every_low_limit_on_descriptors_is_named(self):
         (a,) = self.static(1)
         limit = 8

@@ -386,6 +386,9 @@ class Examination {
         Say(Severity::kProblem, "alarms", absl::StrCat(who, "NOSPACE: writes are refused"),
             "compact and delete, or raise --quota-backend-bytes; if the alarm does not go by itself then, `alarm "
             "disarm`");
+      } else if (id == 0) {
+        Say(Severity::kProblem, "alarms", absl::StrCat(who, "CORRUPT: the states differed, and no majority agreed"),
+            "compare `endpoint hashkv --cluster`, and `member replace` any that differs; then `alarm disarm`");
       } else {
         Say(Severity::kProblem, "alarms", absl::StrCat(who, "CORRUPT: its state differs from the others'"),
             "it repairs itself and ends the alarm; if the alarm stays, `member replace` it, then `alarm disarm`");
