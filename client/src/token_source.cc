@@ -66,7 +66,11 @@ void TokenSource::Release(uint64_t waiter) {
 }
 
 void TokenSource::LoggedIn(absl::StatusOr<std::string> token) {
-  if (token.status().message() == "etcdserver: authentication is not enabled") token = "";
+  if (token.status().message() == "etcdserver: authentication is not enabled") {
+    token = "";
+    // The user's rights may come into force while a lock is held, and must then cover every key of its lease.
+    core_.helper_keys_beside_name() = true;
+  }
   if (token.ok() && !IsSendable(*token)) token = absl::InternalError("the server's token is not printable");
   absl::ReleasableMutexLock lock(&mu_);
   logging_in_ = false;

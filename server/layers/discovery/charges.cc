@@ -64,8 +64,11 @@ FamilyRequest ChargeToServices(const consulpb::Request& change, const Store& sto
   const CheckedView view = store.Look("");  // The endpoint keys of a service begin with its name.
   Overlay before(&view);
   Overlay after(&view);
-  if (Execute(change, {after, "", note, OwnVersion()}).ok() && charged.stores)
-    request.refusal = CheckRoom(before, after, store.facts());
+  const auto tried = Execute(change, {after, "", note, OwnVersion()});
+  if (tried.ok() && charged.stores) request.refusal = CheckRoom(before, after, store.facts());
+  // The lease of an agent keeps its host's locks, so no rate may refuse it.
+  const bool joins = change.add().registrations_size() == 1 && !change.add().registrations(0).agent().empty();
+  if ((joins || change.report().check() == kSerfHealth) && tried.ok()) charged.who = Needs::Who::kAnyUser;
   return request;
 }
 

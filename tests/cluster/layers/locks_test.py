@@ -47,6 +47,11 @@ class LocksTest(LayersCase):
         member.do("lock", "/r/job", "true")
         self.assertEqual(member.must("lease/leases").get("leases", []), [])
 
+    def test_a_lock_needs_only_the_right_to_its_name_when_authentication_begins(self):
+        member = self.member()
+        keys = member.do("--user=ann:pw", "lock", "ann/job", "--", KEELCTL, f"--endpoints={member.url}", "get", "", "--prefix", "--keys-only")
+        self.assertEqual([key[:7] for key in keys.split() if "job" in key], ["ann/job"] * 2)
+
     def test_the_work_of_a_stopped_or_killed_keelctl_ends_with_its_lease(self):
         member = self.member()
         holders = {}

@@ -375,6 +375,13 @@ class AgentTest(DiscoveryCase):
         agent.flush()
         self.assertEqual(list(agent.get("agent/services")), ["file", "live"])
 
+    def test_no_rate_refuses_an_agent_its_node(self):
+        member = self.member()
+        member.do("namespace", "set", "/keel/", "--requests-per-second=1")
+        api = member.consul.but(X_Keel_Node="host2", X_Keel_Agent="secret")
+        for _ in range(10):
+            api.put("agent/keel/join", {"Node": "host2", "Address": "127.0.0.2", "TTL": "1h"})
+
     def test_an_agent_refuses_what_it_cannot_remember(self):
         agent = Agent(self, [self.member()], 2)
 
