@@ -118,5 +118,8 @@ inline constexpr ErrorType kMalformedVersion{Code::kInvalidArgument, "the versio
 inline constexpr ErrorType kBadDowngradeTarget{Code::kInvalidArgument, "no downgrade leads to this version"};
 inline constexpr ErrorType kProtocolDowngrade{Code::kUnimplemented, "no release speaks an older protocol"};
 
+// The refusal of a lock during the --lock-grace begins so.
+inline constexpr char kLockGraceText[] = "keel: no lock is granted for ";
+
 }  // namespace errors
 }  // namespace keel

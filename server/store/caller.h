@@ -84,6 +84,9 @@ struct Caller {
   RequestTimeline* timeline = nullptr;
   // Null: nobody will tell. Long work looks at it between steps.
   std::shared_ptr<Cancellation> cancellation = nullptr;
+  // The transport sets this when the client leaves, also for short calls. A request that is held back looks at it.
+  const std::atomic<bool>* has_left = nullptr;
+  bool waits_for_grace = true;  // Otherwise a lock is refused at once while the --lock-grace runs.
 
   const auth::Identity& who() const { return identity != nullptr ? *identity : auth::Identity::default_instance(); }
   bool is_cancelled() const { return cancellation != nullptr && cancellation->is_cancelled(); }

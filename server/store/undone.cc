@@ -11,4 +11,8 @@ int64_t UndoneAt(const Store& store, uint64_t known) {
   return known < revision || (known > revision && rollback.grace_millis() > 0) ? rollback.revision() : 0;
 }
 
+bool IsInLockGrace(const Store& store) {
+  return LayoutOf(**store.Read(Caller::Internal(), {})).rollback().grace_millis() > 0;
+}
+
 }  // namespace keel::server

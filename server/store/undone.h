@@ -8,4 +8,7 @@ namespace keel::server {
 // that has undone it, or zero.
 int64_t UndoneAt(const Store& store, uint64_t known);
 
+// Returns whether new locks wait after a restore or a recovery.
+bool IsInLockGrace(const Store& store);
+
 }  // namespace keel::server

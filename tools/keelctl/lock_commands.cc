@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "base/errors.h"
 #include "keel/election.h"
 #include "keel/mutex.h"
 #include "keel/session.h"
@@ -68,7 +69,7 @@ class CommandWarden {
   // The lock could not be kept until everything had ended.
   bool lost() const { return lost_; }
   const char* why_lost() const {
-    if (is_overdue_) return "the cluster was not reached in time";
+    if (is_overdue_) return "the cluster was not reached in time, or has refused the renewal";
     return session_.alive() ? kKeyIsGone : "its lease has expired or was revoked";
   }
 
@@ -165,6 +166,8 @@ Outcome AcquireLock(Context& context, Client& client, Mutex& mutex, const std::s
     return locked.status();
   };
   Outcome outcome = WaitFor(attempt, [&] { mutex.Unlock().IgnoreError(); });
+  if (const size_t grace = outcome.message.find(errors::kLockGraceText); grace != std::string::npos)
+    return {kExitLockBusy, outcome.message.substr(grace)};
   if (outcome.code != kExitOk || !is_busy) return outcome;
   const auto queue = ReadLockQueue(client, name);
   return {kExitLockBusy, absl::StrCat("the lock ", name, " is held by ",

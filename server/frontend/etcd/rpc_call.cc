@@ -56,6 +56,7 @@ void ExchangeBase::Run(std::unique_ptr<ExchangeBase> exchange, std::string* byte
   ExchangeBase& self = *exchange;
   Caller caller = self.record_.Called(*self.call_);
   caller.request_bytes = self.request_bytes_ = bytes->size();
+  caller.has_left = &self.call_->is_over();
   caller.timeline = &self.timeline_;
   caller.waits = self.shared_.method->shape != EtcdMethod::Shape::kUnary;
   if (caller.waits) {

@@ -56,6 +56,8 @@ void Call::Respond(HttpResponse response) {
 }
 
 void Call::Fail(const absl::Status& why) {
+  if (during_grace.has_value() && absl::StartsWith(why.message(), errors::kLockGraceText))
+    return Respond(*during_grace);
   Respond(has_changed_ ? Text(500, errors::kAnswerLost.text + std::string(why.message())) : word_error(why));
 }
 
@@ -78,6 +80,13 @@ void Call::Read(Needs needs, Consistency consistency, std::function<absl::Status
 }
 
 void Call::Execute(FamilyRequest change, std::function<void(const std::string&)> then) {
+  caller.waits_for_grace = !during_grace.has_value();
+  if (change.needs.takes_lock && request.caller != nullptr) {
+    caller.has_left = &has_left_;
+    request.caller->OnGone([weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->has_left_ = true;
+    });
+  }
   backend.store.Execute(caller, std::move(change),
                         [self = shared_from_this(), then = std::move(then)](const absl::StatusOr<FamilyReply>& reply) {
                           self->has_changed_ = reply.ok();

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include "server/frontend/rest/answer_cache.h"
 #include "server/frontend/rest/reading.h"
@@ -44,9 +46,12 @@ class Call : public std::enable_shared_from_this<Call> {
   const std::string token;
   Caller caller;
   HttpResponse (*word_error)(const absl::Status&);  // It begins as Consul's wording.
+  std::optional<HttpResponse>
+      during_grace;  // If it is set, a lock gets this answer instead of waiting for --lock-grace.
 
  private:
   HttpDone done_;
+  std::atomic<bool> has_left_ = false;
   bool has_changed_ = false;
   std::shared_ptr<ReplyShare> share_;
 };

@@ -8,9 +8,6 @@
 namespace keel::server::consul {
 namespace {
 
-// Consul's own client marks the keys of a semaphore with these flags.
-constexpr uint64_t kSemaphoreFlags = 0xe0f69a2baa414de0;
-
 bool MayReadLock(const LockReading& reading, std::string_view name) {
   return reading.allows(NeedsOfKey(Access::kRead, kKvPrefix + std::string(name)));
 }
@@ -48,7 +45,8 @@ class SessionLockSource final : public LockSource {
     shown.set_session(session->id());
     shown.set_lease(keys.Get(LeaseKey(SessionKey(session->id()))).value_or(Overlay::Stored()).lease);
     shown.set_breaking(IsExpired(keys, *session));
-    shown.set_lock_delay(LockDelaySeconds(*session));
+    // Each contender of a semaphore has its own key, so no delay holds the next one back.
+    if (entry.flags() != kSemaphoreFlags) shown.set_lock_delay(LockDelaySeconds(*session));
     shown.set_note(entry.value().substr(0, kLockNoteBytesMax));
     // Consul's API shows a session only to its user too.
     if (reading.allows({.who = Needs::Who::kNamedUser, .user = session->user()}))

@@ -18,6 +18,8 @@ constexpr int kTimeoutsToExpectRollback = 10;
 constexpr absl::Duration kDefaultGraceMin = absl::Seconds(60);
 // One lock with a TTL of days must not stop all the others for so long.
 constexpr absl::Duration kDefaultGraceMax = absl::Minutes(10);
+// A lease that holds no known lock counts as a session up to this TTL. Longer ones mostly let data expire.
+constexpr absl::Duration kIdleSessionTtlMax = absl::Minutes(3);
 // At this rate revisions stay below 10^14 until 2056. Clients in Lua print larger numbers inexactly.
 constexpr absl::Time kRevisionEpoch = absl::FromUnixSeconds(1'735'689'600);
 constexpr absl::Duration kTimePerRevision = absl::Microseconds(10);
@@ -29,14 +31,18 @@ int64_t UnusedRevision(int64_t current) {
   return by_clock > current ? by_clock : current + kSkipWithoutClock;
 }
 
-// The locks that are left are the only evidence that lost ones had longer TTLs than the default.
-absl::Duration DefaultGrace(const absl::StatusOr<std::set<absl::Duration>>& ttls) {
-  if (!ttls.ok()) {
+// The locks and sessions that are left are the only evidence that lost ones had longer TTLs than the default.
+absl::Duration DefaultGrace(const storage::StateStore& state, const absl::StatusOr<absl::Duration>& ttl) {
+  if (!ttl.ok()) {
     KEEL_LOG_WARN("cannot read the TTLs of the locks, so the longest grace applies",
-                  {{"error", ttls.status().ToString()}});
+                  {{"error", ttl.status().ToString()}});
     return kDefaultGraceMax;
   }
-  const absl::Duration longest = ttls->empty() ? kDefaultGraceMin : *ttls->rbegin();
+  absl::Duration longest = *ttl;
+  for (const storage::LeaseRecord& lease : state.Leases()) {
+    if (absl::Seconds(lease.granted_ttl) <= kIdleSessionTtlMax)
+      longest = std::max(longest, absl::Seconds(lease.granted_ttl));
+  }
   if (longest > kDefaultGraceMax) {
     KEEL_LOG_WARN("a lock has a longer TTL than the grace; stop its clients that cannot reach this cluster",
                   {{"ttl", absl::FormatDuration(longest)}, {"lock-grace", absl::FormatDuration(kDefaultGraceMax)}});
@@ -66,6 +72,13 @@ void RollbackKeeper::Start(const Member* member, Store* store, LockSources layer
   store_ = store;
   layers_ = std::move(layers);
   starts_ = starts;
+  index_at_start_ = LayoutOf(*member->state).rollback().index();
+  if (grace_.has_value() && *grace_ < kDefaultGraceMin) {
+    KEEL_LOG_WARN(
+        "--lock-grace is shorter than a default session, so a restore can give a lock two holders; remove the flag "
+        "unless all TTLs are that short",
+        {{"lock-grace", absl::FormatDuration(*grace_)}});
+  }
   job_.Start();
 }
 
@@ -112,7 +125,7 @@ bool RollbackKeeper::Settle(const joining::OwedRollback& owed) {
   joining::Rollback& rollback = *change.mutable_rollback();
   rollback.set_id(owed.id());
   rollback.set_index(applied);
-  if (!proposed_grace_.has_value()) proposed_grace_ = DefaultGrace(ReadLockTtls(*store_, layers_));
+  if (!proposed_grace_.has_value()) proposed_grace_ = DefaultGrace(state, LongestLockTtl(*store_, layers_));
   rollback.set_grace_millis(absl::ToInt64Milliseconds(*proposed_grace_));
   if (owed.advances_revision()) rollback.set_revision(UnusedRevision(state.current_revision().value()));
   Propose(change);
@@ -123,9 +136,11 @@ bool RollbackKeeper::Settle(const joining::OwedRollback& owed) {
 void RollbackKeeper::TimeGrace(const joining::Rollback& last) {
   if (last.grace_millis() == 0) return;
   if (timed_index_ != last.index()) {
-    const absl::Duration grace = absl::Milliseconds(last.grace_millis());
+    absl::Duration grace = absl::Milliseconds(last.grace_millis());
+    // A flag that is left over from an earlier incident must not shorten what another member has asked for.
+    if (last.index() == index_at_start_) grace = std::min(grace, grace_.value_or(grace));
     timed_index_ = last.index();
-    grace_end_ = member_->clock->Now() + std::min(grace, grace_.value_or(grace));
+    grace_end_ = member_->clock->Now() + grace;
     KEEL_LOG_INFO("a restore or recovery has ended all sessions; new locks wait until former holders must know",
                   {{"lock-grace", absl::FormatDuration(grace)}, {"revision", last.revision()}});
   }

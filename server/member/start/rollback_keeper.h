@@ -35,6 +35,7 @@ class RollbackKeeper {
   Store* store_ = nullptr;
   LockSources layers_;
   uint64_t starts_ = 0;
+  uint64_t index_at_start_ = 0;  // This is the last rollback before this start.
   RollbackGate gate_;
 
   // Only the job uses these.

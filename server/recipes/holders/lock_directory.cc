@@ -69,8 +69,8 @@ class LockSurvey {
     return absl::OkStatus();
   }
 
-  absl::StatusOr<std::set<absl::Duration>> Ttls() const {
-    std::set<absl::Duration> ttls;
+  absl::StatusOr<absl::Duration> LongestTtl() const {
+    absl::Duration longest;
     for (const LockSource* const source : sources_) {
       std::set<std::string> names;
       KEEL_RETURN_IF_ERROR(source->ForEachName(reading_, [&names](std::string_view name) { names.emplace(name); }));
@@ -79,11 +79,11 @@ class LockSurvey {
         KEEL_RETURN_IF_ERROR(source->Find(reading_, name, &found));
         for (const auto& [position, place] : found.places) {
           if (const auto lease = state_.Lease(storage::LeaseId(place.shown.lease())))
-            ttls.insert(absl::Seconds(lease->granted_ttl));
+            longest = std::max(longest, absl::Seconds(lease->granted_ttl));
         }
       }
     }
-    return ttls;
+    return longest;
   }
 
   // Returns a command without a bar if the session has run out already.
@@ -222,10 +222,10 @@ Needs NeedsOf(const api::LockBreakRequest& request) {
           .is_checked_later = true};
 }
 
-absl::StatusOr<std::set<absl::Duration>> ReadLockTtls(const Store& store, const LockSources& layers) {
+absl::StatusOr<absl::Duration> LongestLockTtl(const Store& store, const LockSources& layers) {
   const Caller caller = Caller::Internal();
   const storage::ReadView view = (*store.Read(caller, {}))->View();
-  return LockSurvey(&store, layers, &caller, &view).Ttls();
+  return LockSurvey(&store, layers, &caller, &view).LongestTtl();
 }
 
 void ListLocks(Store& store, const LockSources& layers, const Caller& caller, const api::LockListRequest& request,

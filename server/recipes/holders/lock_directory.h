@@ -2,7 +2,6 @@
 
 // Serves proto/keel_locks.proto, for the locks of leased keys and for those of `layers`.
 
-#include <set>
 #include <vector>
 #include "proto/keel_locks.pb.h"
 #include "server/store/store.h"
@@ -16,8 +15,8 @@ using LockSources = std::vector<const LockSource*>;
 Needs NeedsOf(const api::LockListRequest& request);
 Needs NeedsOf(const api::LockBreakRequest& request);
 
-// Returns the TTLs of all holders and waiters in this member's state. It blocks while it reads every lock.
-absl::StatusOr<std::set<absl::Duration>> ReadLockTtls(const Store& store, const LockSources& layers);
+// Returns the longest TTL of all holders and waiters in this member's state. It blocks while it reads every lock.
+absl::StatusOr<absl::Duration> LongestLockTtl(const Store& store, const LockSources& layers);
 
 // `store` and `layers` outlive the call.
 void ListLocks(Store& store, const LockSources& layers, const Caller& caller, const api::LockListRequest& request,

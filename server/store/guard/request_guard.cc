@@ -115,13 +115,15 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
     // A lock waits for as long as its client does, because many clients do not try again.
     if (!member_.rollback->is_due() && member_.node->leader() != raft::kNobody)
       caller_.deadline = std::min(caller_.client_deadline, due + member_.limits.request_timeout);
-    const bool must_answer = caller_.port_user != nullptr && needs_.kind == Needs::Kind::kRead;
+    const bool must_answer = (caller_.port_user != nullptr && needs_.kind == Needs::Kind::kRead) ||
+                             (!caller_.waits_for_grace && !member_.rollback->is_due());
     if (must_answer || caller_.is_cancelled() || due + kGatePoll >= caller_.deadline) return Refuse(closed);
     if (caller_.timeline != nullptr) caller_.timeline->was_delayed = true;
     parts_.refusals->Add(due, caller_.request_bytes, std::move(closed),
                          [this, due, self = shared_from_this()](const absl::Status& refusal) {
+                           const bool has_left = caller_.has_left != nullptr && *caller_.has_left;
                            // The call comes early if too many requests wait, or the member stops.
-                           member_.clock->Now() < due ? Refuse(refusal) : AwaitGate();
+                           has_left || member_.clock->Now() < due ? Refuse(refusal) : AwaitGate();
                          });
   }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include "absl/strings/str_cat.h"
+#include "base/errors.h"
 #include "server/cluster/joining/layout.h"
 
 namespace keel::server {
@@ -53,7 +54,7 @@ absl::Status RollbackGate::Check(const RequestTerms& terms, const storage::State
   const int64_t grace_millis = needs.takes_lock ? last.grace_millis() : 0;
   if (grace_millis == 0) return absl::OkStatus();
   return absl::UnavailableError(
-      absl::StrCat("keel: no lock is granted for ", absl::FormatDuration(absl::Milliseconds(grace_millis)),
+      absl::StrCat(errors::kLockGraceText, absl::FormatDuration(absl::Milliseconds(grace_millis)),
                    " after a restore or recovery, because a former holder may still act; try again"));
 }
 

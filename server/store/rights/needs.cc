@@ -35,8 +35,7 @@ void AddNeeds(const etcdserverpb::TxnRequest& request, Needs* needs) {
   using etcdserverpb::RequestOp;
   for (const etcdserverpb::Compare& compare : request.compare()) {
     needs->keys.push_back({Access::kRead, compare.key(), compare.range_end(), !AsksForAbsence(compare)});
-    needs->takes_lock |= AsksForAbsence(compare) || compare.target() == etcdserverpb::Compare::CREATE ||
-                         compare.target() == etcdserverpb::Compare::VERSION;
+    needs->takes_lock = true;
   }
   for (const auto* branch : {&request.success(), &request.failure()}) {
     for (const RequestOp& op : *branch) {
@@ -64,7 +63,7 @@ template <typename Request>
 Needs KeyNeeds(const Request& request) {
   Needs needs{.who = Needs::Who::kKeyUser, .kind = Needs::Kind::kRead};
   AddNeeds(request, &needs);
-  // Every recipe for a lock asks whether a key exists, and puts one on a lease.
+  // Every recipe for a lock puts a key on a lease under some condition.
   needs.takes_lock &= !needs.leases.empty();
   return needs;
 }

@@ -95,6 +95,7 @@ void ConnectionCall::DeliverMessages() {
 }
 
 void ConnectionCall::Close() {
+  MarkOver();
   timer_.reset();
   messages_.reset();
   if (const std::shared_ptr<CallHandler> handler = std::exchange(handler_, nullptr)) handler->OnClosed();

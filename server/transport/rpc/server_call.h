@@ -2,6 +2,7 @@
 
 // One call of a client as its server sees it, whichever way it came: over a connection, or out of the JSON gateway.
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <string>
@@ -36,6 +37,8 @@ class ServerCall {
   virtual ~ServerCall() = default;
 
   const RpcHeaders& headers() const { return headers_; }
+  // Becomes true when the call has ended, for whatever reason.
+  const std::atomic<bool>& is_over() const { return is_over_; }
 
   // From now on `handler` hears of the call. Before anything else, by whom RpcMethod::serve calls, and only if the
   // method lasts. The call keeps the handler until OnClosed().
@@ -57,8 +60,12 @@ class ServerCall {
   // Ends it now, whatever is on its way.
   virtual void Abort() = 0;
 
+ protected:
+  void MarkOver() { is_over_.store(true, std::memory_order_relaxed); }
+
  private:
   const RpcHeaders headers_;
+  std::atomic<bool> is_over_ = false;
 };
 
 }  // namespace keel::server

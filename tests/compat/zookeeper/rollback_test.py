@@ -37,7 +37,7 @@ class Holder:
         return [int(done["header"]["revision"])]
 
     def key(self):
-        assert json.load(self.consul("PUT", f"kv/job?acquire={self.session}"))
+        eventually(lambda: json.load(self.consul("PUT", f"kv/job?acquire={self.session}")))
         (entry,) = json.load(self.consul("GET", "kv/job"))
         return [entry["ModifyIndex"], entry["LockIndex"]]
 
@@ -99,16 +99,38 @@ class RollbackTest(ZooKeeperCase):
         self.assertIn("fencing tokens of locks can repeat", self.restore(member, "snapshot", "restore", "backup"))
         self.take_over(member, lost)
 
-    def test_doctor_shows_the_grace(self):
-        (member,) = self.begin(1, "--lock-grace=1m")
+    def test_clients_and_doctor_are_answered_during_the_grace(self):
+        (member,) = self.begin(1, "--lock-grace=1h")
         self.assertNotIn("--lock-grace", member.ctl("doctor").text)
         member.do("snapshot", "save", "backup")
         self.restore(member, "snapshot", "restore", "backup")
         self.assertIn("--lock-grace", member.up().ctl("doctor").text)
+        holder = Holder(self, member)
+        self.assertFalse(json.load(holder.consul("PUT", f"kv/job?acquire={holder.session}")))
+        holder.tree.send(wire.create("/job", flags=wire.EPHEMERAL), (wire.PING,))
+        eventually(lambda: member.ctl("lock", "--try", "--command-timeout=1s", "job", "true").returncode == 75)
+        self.assertEqual(holder.tree.frame().take("iqi")[0], -2)
+        member.stop()
+        member.set("--lock-grace=0s")
+        Holder(self, member.up()).key()
+        self.assertIn("shorter than a default session", member.log())
+
+    def test_a_request_that_is_abandoned_during_the_grace_never_runs(self):
+        (member,) = self.begin(1, "--lock-grace=8s")
+        member.do("snapshot", "save", "backup")
+        self.restore(member, "snapshot", "restore", "backup")
+        member.up()
+        connection = member.connect(port=member.consul)
+        connection.request("PUT", "/v1/txn", json.dumps([{"KV": {"Verb": "lock", "Key": "late/a", "Session": self.former.session}}]))
+        connection.close()
+        put = {"request_put": {"key": b64("/consul/late/b"), "lease": self.former.lease}}
+        member.send("kv/txn", body={"compare": [{"key": b64("none"), "target": "LEASE", "lease": 0}], "success": [put]}).close()
+        Holder(self, member).transaction()
+        self.assertEqual(member.do("get", "/consul/late/", "--prefix"), "")
 
     def test_the_default_grace_covers_default_sessions_and_the_locks_that_are_left(self):
         for flags, take, grace in [([], None, "1m"), ([], Holder.service, "10m"), ([], Holder.key, "10m"),
-                                   ([f"--zookeeper-{end}-session-timeout=90s" for end in ("min", "max")], Holder.node, r"[12]m\d+s")]:
+                                   ([f"--zookeeper-{end}-session-timeout=90s" for end in ("min", "max")], None, r"[12]m\d+s")]:
             (member,) = self.begin(1, "--lock-grace=", *flags)
             if take:
                 take(self.former)

@@ -17,7 +17,8 @@ namespace {
 
 // A blocking query lasts for ten minutes and a sixteenth at most.
 constexpr absl::Duration kReadPatience = absl::Minutes(11);
-constexpr absl::Duration kWritePatience = absl::Minutes(1);
+// A write may have to wait for the members' --lock-grace.
+constexpr absl::Duration kWritePatience = absl::Minutes(2);
 
 std::atomic<bool> g_must_reload = false;
 

@@ -2,6 +2,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/clock.h"
 #include "base/errors.h"
 #include "base/random.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
@@ -70,6 +71,8 @@ struct MemberLink::Exchange {
   server::HttpDone done;
   size_t* buffered_bytes = nullptr;
   std::shared_ptr<std::atomic<bool>> is_abandoned = std::make_shared<std::atomic<bool>>(false);
+  // A write gets a moment even if its caller has left, because some callers do not wait for the answer.
+  absl::Time kept_until = request.method == "GET" ? absl::InfinitePast() : Clock::Real().Now() + absl::Seconds(2);
   size_t member = 0;
   size_t attempts = 0;
   bool was_sent = false;
@@ -115,7 +118,7 @@ void MemberLink::Send(server::HttpRequest request, absl::Duration patience, serv
   auto exchange = std::make_unique<Exchange>(Exchange{std::move(request), patience, std::move(done), &buffered_bytes_});
   for (const auto& [name, value] : exchange->request.headers)
     exchange->headers.push_back(absl::StrCat(name, ":", value));
-  if (exchange->request.caller != nullptr && exchange->request.method == "GET")
+  if (exchange->request.caller != nullptr)
     exchange->request.caller->OnGone([flag = exchange->is_abandoned] { *flag = true; });
   absl::ReleasableMutexLock lock(&mu_);
   if (is_stopped_) {
@@ -208,7 +211,7 @@ absl::Duration MemberLink::Step() {
   }
   for (auto next = running_.begin(); next != running_.end();) {
     const auto& [handle, exchange] = *next++;
-    if (*exchange->is_abandoned) {
+    if (*exchange->is_abandoned && Clock::Real().Now() >= exchange->kept_until) {
       Take(handle)->done(server::Text(499, "the client has gone"));
     } else if (exchange->member != current_ && exchange->request.method == "GET") {
       // A query that waits at a member that hangs would miss every change.

@@ -199,8 +199,9 @@ std::string BreakPreview(const BreakTarget& target, const api::LockBreakResponse
   absl::StrAppend(&text, "The lock passes on when the holder lets go, or ", holder.ttl(), "s after its last renewal");
   if (holder.lock_delay() > 0) absl::StrAppend(&text, " and a lock delay of ", holder.lock_delay(), "s");
   return text +
-         ".\nA program that ignores the end of its session, such as `etcdctl lock`, then runs on beside the next "
-         "holder.\n";
+         ".\nA program that ignores the end of its session, such as `etcdctl lock` or a semaphore of Consul, then runs "
+         "on "
+         "beside the next holder.\n";
 }
 
 absl::Status AwaitHandOver(Client& client, const BreakTarget& target) {

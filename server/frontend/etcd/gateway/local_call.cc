@@ -85,6 +85,7 @@ void LocalCall::Pump() {
   PumpAnswers();
   if (!end_.has_value() || !answers_.empty() || caller_ == nullptr) return;
   Scheduler::Real().Cancel(timer_);
+  MarkOver();
   if (const auto handler = std::exchange(handler_, nullptr)) handler->OnClosed();
   std::exchange(caller_, nullptr)->OnEnd(*end_);
 }

@@ -102,9 +102,10 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
         return member.metrics.ok() && member.metrics->Sum("keel_lock_grace_running") > 0;
       })) {
     // The grace ends by itself, so it must not fail a script that checks a restore.
-    findings.push_back({Severity::kOk, "locks",
-                        "new locks wait until the --lock-grace after a restore or a recovery is over; if no former "
-                        "holder runs, a restart of one member with --lock-grace=0s ends it"});
+    findings.push_back(
+        {Severity::kOk, "locks",
+         "new locks wait until the --lock-grace after a restore or a recovery is over; if no former "
+         "holder runs, a restart of one member with --lock-grace=0s ends it; remove that flag afterwards"});
   }
   for (const MemberFacts& member : facts.members) {
     if (!member.metrics.ok() || member.metrics->Sum("keel_former_data_directories") == 0) continue;

@@ -84,6 +84,8 @@ absl::Status RunOperation(ApiCall& call, Operation::Verb verb,
   if (verb == Operation::SET) op.set_value(std::move(call.request.body));
   op.set_session(call.query.First(op.verb() == Operation::LOCK ? "acquire" : "release"));
   request.set_opens_unowned_sessions(call.options.opens_unowned_sessions);
+  // Clients know this answer from a lock delay, and try again. A semaphore would give up.
+  if (op.verb() == Operation::LOCK && flags != kSemaphoreFlags) call.during_grace = rest::JsonResponse("false");
   call.Change(request, [&call](const std::string& bytes) {
     consulpb::TxnReply reply;
     KEEL_CHECK(reply.ParseFromString(bytes));

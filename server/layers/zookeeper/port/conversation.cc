@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/layers/zookeeper/model/acl.h"
+#include "server/store/undone.h"
 
 namespace keel::server::zookeeper {
 namespace {
@@ -14,6 +15,7 @@ constexpr absl::Duration kTimePerAdvance = absl::Milliseconds(1);
 constexpr size_t kPingBytes = 12;
 // A client has this long to open its session, and to take the last output.
 constexpr absl::Duration kGraceTime = absl::Seconds(10);
+constexpr absl::Duration kPingDelayMax = absl::Seconds(1);
 
 constexpr int32_t kNotificationXid = -1;
 constexpr int32_t kConnectedState = 3;
@@ -79,6 +81,22 @@ void Conversation::OnSent(size_t bytes) {
 void Conversation::Tick(absl::Time now) {
   if (phase_ == Phase::kServing ? heartbeat_.HasLapsed(now) : now > deadline_) return Abort();
   if (phase_ == Phase::kServing && heartbeat_.IsDue(now)) Renew();
+  if (phase_ == Phase::kServing && now - locking_since_ > kPingDelayMax && IsInLockGrace(store_)) AnswerPingOutOfTurn();
+}
+
+// An ephemeral node may wait for the --lock-grace, and a client gives up a connection that leaves a ping unanswered.
+void Conversation::AnswerPingOutOfTurn() {
+  size_t position = 0;
+  std::optional<Frame> frame = FrameAt(position);
+  while (frame.has_value() && frame->type != Op::kPing) frame = FrameAt(position += frame->wire_size());
+  if (!frame.has_value() || output_.size() >= kBacklogBytes || !MayAnswer()) return;
+  ++service_.counts_.received;
+  ++received_;
+  Answer(frame->xid, {.zxid = answered_zxid_});
+  const std::string others = std::string(input_.view()).erase(position, frame->wire_size());
+  input_.Consume(input_.size());
+  input_.tail()->append(others);
+  service_.Wake(number_);
 }
 
 int Conversation::Advance(const TreeView& tree) {

@@ -58,6 +58,7 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   bool TakeStep(const TreeView& tree);
   // Returns nullopt if the frame at this position of the input is incomplete or has a bad length.
   std::optional<Frame> FrameAt(size_t position) const;
+  void AnswerPingOutOfTurn();
   bool HasBadLength(size_t position) const;
   void Answer(int32_t xid, const Reply& reply);
   void Notify(EventType type, int64_t zxid, const std::string& path);
@@ -136,6 +137,7 @@ class Conversation : public std::enable_shared_from_this<Conversation> {
   bool is_waiting_ = false;
   bool is_syncing_ = false;
   std::string throttled_frames_;
+  absl::Time locking_since_ = absl::InfiniteFuture();    // The creation of an ephemeral node is under way.
   absl::Time throttled_since_ = absl::InfiniteFuture();  // Every answer resets it.
   Step next_step_;                                       // It ends the wait, at a view of at least `next_revision_`.
   int64_t next_revision_ = 0;

@@ -161,9 +161,11 @@ size_t Conversation::ExecuteWrites() {
   request.needs.stores = named.stores;
   if (named.stores)
     request.command.set_stored_bytes(static_cast<int64_t>(bytes) + std::ssize(named.keys) * kWriteOverheadBytes);
+  if (named.takes_lock) locking_since_ = Now();
   Execute("write", std::move(request),
           [this, xids = std::move(xids), frames = std::string(input_.view().substr(0, bytes)), began = Now()](
               const absl::StatusOr<FamilyReply>& result, const TreeView& tree) {
+            locking_since_ = absl::InfiniteFuture();
             if (Throttle(result.status(), frames, xids.size())) return;
             if (!result.ok()) return AnswerFailure(xids, result.status(), tree);
             service_.latency_.Add(Now() - began);
