@@ -291,6 +291,9 @@ class AgentTest(DiscoveryCase):
 
         eventually(has_all)
         self.assertEqual(agent.get("agent/service/api"), own)
+        agent.flush()
+        agent.restart()
+        agent.flush()
         for name in "api", "file":
             member.consul.put("catalog/deregister", {"Node": "host2", "ServiceID": name})
         eventually(has_all)
@@ -319,9 +322,9 @@ class AgentTest(DiscoveryCase):
         eventually(lambda: member.dig("listens.service.consul"))
         self.assertEqual(self.ever_healthy(member, since) - {"url"}, {"unstored", "listens", "foreign"})
         self.assertEqual(list(agent.get("agent/services")), ["fed", "foreign", "listens", "unstored", "url"])
-        self.assertIn("removed the instance dead", agent.log())
+        self.assertIn("removed the dead instance dead", agent.log())
         agent.register("fed")
-        eventually(lambda: list(agent.get("agent/checks")) == ["service:fed"])
+        eventually(lambda: agent.get("agent/checks") == {})
 
     def test_the_hosts_changes_outlast_a_restore_of_the_cluster(self):
         def catalog():
@@ -371,7 +374,7 @@ class AgentTest(DiscoveryCase):
         write("state/registrations", older)
         agent.command = agent.command[:-1]
         agent.start()
-        eventually(lambda: "removed the instance dead" in agent.log())
+        eventually(lambda: "removed the dead instance dead" in agent.log())
         agent.flush()
         self.assertEqual(list(agent.get("agent/services")), ["file", "live"])
 

@@ -247,7 +247,7 @@ void HostView::Apply(const HostChange& change) {
   }
 }
 
-void HostView::Follow(const consulpb::NodeState& state) {
+void HostView::Follow(const consulpb::NodeState& state, absl::Time now) {
   is_complete_ = true;
   auto instances = std::exchange(instances_, {});
   auto checks = std::exchange(checks_, {});
@@ -260,6 +260,13 @@ void HostView::Follow(const consulpb::NodeState& state) {
       known.record.set_service_id(record.id());
       // A heartbeat may be newer than the state.
       if (check.kind() != consulpb::Check::TTL) known.record.set_health(check.health());
+      // After a restart only the catalog knows the last heartbeat, which came before now.
+      if (check.kind() == consulpb::Check::TTL && !known.is_reported && check.health() != consulpb::CRITICAL &&
+          known.credential.has_value()) {
+        known.record.set_health(check.health());
+        known.fed_at = now;
+        known.is_reported = true;
+      }
     }
   }
 }

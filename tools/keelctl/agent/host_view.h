@@ -35,7 +35,7 @@ class HostView {
   void Anticipate(const HostChange& change);
   void NoteProbe(const std::string& id, consulpb::Health health, const std::string& output);
   // Takes over which instances and checks the catalog has.
-  void Follow(const consulpb::NodeState& state);
+  void Follow(const consulpb::NodeState& state, absl::Time now);
 
   // This is the answer to agent/self. It is empty until a member has given it, because it names the datacenter.
   const std::string& self() const { return self_; }
@@ -48,7 +48,7 @@ class HostView {
     std::optional<std::string> credential = std::nullopt;  // It is missing if the agent has not seen the definition.
     absl::Time fed_at = absl::InfinitePast();
     std::string feeder = {};   // The credential of the last heartbeat or registration.
-    bool is_reported = false;  // The check's program has given its status during this run.
+    bool is_reported = false;  // The status is one that the check's program has given.
   };
   using Checks = std::map<std::string, Known<consulpb::Check>>;
 

@@ -360,8 +360,8 @@ bool Registrar::RemoveStrays(const std::vector<Stray>& strays) {
       continue;
     }
     const server::HttpResponse answer = link_.Ask(OwnRemoval(stray.id, stray.is_instance), kChangePatience);
-    const std::string what = absl::StrCat(stray.is_instance ? "the instance " : "the check ", stray.id,
-                                          ", which shows no sign of life, and is neither in --data-dir nor in a file");
+    const std::string what = absl::StrCat(stray.is_instance ? "the dead instance " : "the check ", stray.id,
+                                          ", which is neither in --data-dir nor in a file");
     if (answer.status == 200) say_("removed " + what);
     if (!std::exchange(is_removal_refused_, answer.status != 200) && is_removal_refused_)
       say_(absl::StrCat("cannot remove ", what, ", and will try again: ", answer.body.substr(0, 500)));
@@ -389,7 +389,7 @@ bool Registrar::RepairOnce() {
     const bool is_rolled_back = state.rollback_revision() != wanted_.rollback_revision();
     repairs = wanted_.Repairs(state, incomplete_, Clock::Real().Now());
     strays = strays_.Find(state, wanted_, knows_files_, Clock::Real().Now());
-    if (repairs.empty() && strays.empty()) confirmed_.Follow(state);
+    if (repairs.empty() && strays.empty()) confirmed_.Follow(state, absl::Now());
     expected_.reset();
     if (std::exchange(has_restored_, false) || is_rolled_back) {
       for (HostChange& heartbeat : confirmed_.LostHeartbeats(state, absl::Now())) Accept(std::move(heartbeat));

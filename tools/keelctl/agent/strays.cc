@@ -51,9 +51,7 @@ std::vector<Stray> StrayFinder::Find(const consulpb::NodeState& state, const Wan
     // An instance that nobody has registered again must not become healthy by losing its checks.
     if (id.empty() || instances.contains(id)) {
       for (const consulpb::Check& check : record.checks()) {
-        if (is_stray(check, checks) &&
-            (check.health() == consulpb::CRITICAL || check.kind() == consulpb::Check::SCRIPT))
-          strays.push_back({.id = check.id()});
+        if (is_stray(check, checks)) strays.push_back({.id = check.id()});
       }
     } else if (is_stray(record, instances)) {
       spared_until_.insert(spared_before.extract(id));

@@ -14,7 +14,8 @@ struct Stray {
   std::string endpoint = {};  // The instance must stay if it accepts connections at this HOST:PORT.
 };
 
-// Finds the strays that show no sign of life (docs/agent.md, "Registrations"). Not thread-safe.
+// Finds the stray checks, and the stray instances that show no sign of life (docs/agent.md, "Registrations"). Not
+// thread-safe.
 class StrayFinder {
  public:
   // What a file has defined counts only if `knows_files`.
