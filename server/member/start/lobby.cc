@@ -103,6 +103,8 @@ class Lobby {
     }
     const Situation situation = Current();
     Publish(situation.own);
+    // An empty member gives no advice, but it may have done so while it awaited its volume.
+    if (situation.own.cluster_id() == 0 && !inquiry_.advice().empty()) inquiry_.Rest();
     KEEL_ASSIGN_OR_RETURN(const Survey survey, AskPeers(situation));
     if (HasState(situation.own)) KEEL_RETURN_IF_ERROR(CheckFlags(config_, data_.member(), survey));
     Decision decision = Decide(situation, survey);

@@ -10,6 +10,7 @@ namespace {
 
 constexpr absl::Duration kLookoutPoll = absl::Milliseconds(500);
 constexpr absl::Duration kSurveyIntervalAlone = absl::Seconds(10);
+constexpr absl::Duration kVolumeNoteInterval = absl::Seconds(5);
 
 }  // namespace
 
@@ -34,7 +35,7 @@ void Lookout::Start(Parts parts) {
   if (config_.drill) return;
   donor_.Offer(data_.store.get(), data_.data_dir->incoming_dir());
   is_running_ = true;
-  led_at_ = Clock::Real().Now();
+  noted_at_ = led_at_ = Clock::Real().Now();
   job_.Start(kLookoutPoll);
 }
 
@@ -45,7 +46,7 @@ void Lookout::Stop() {
   job_.Stop();
   donor_.Withdraw();
   NoteLeader(parts_.member->node->leader() != raft::kNobody);
-  NoteStop(config_.data_dir, data_.identity, data_.store->applied().index);
+  NoteProgress(config_.data_dir, data_.identity, data_.store->applied().index);
 }
 
 void Lookout::Serve(const joining::Request& request, absl::Time deadline,
@@ -95,6 +96,10 @@ absl::Duration Lookout::Step() {
     return Job::kUntilWoken;
   }
   const absl::Time now = Clock::Real().Now();
+  if (now - noted_at_ >= kVolumeNoteInterval) {
+    noted_at_ = now;
+    NoteProgress(config_.data_dir, data_.identity, data_.store->applied().index);
+  }
   if (parts_.member->node->leader() != raft::kNobody) {
     led_at_ = now;
     NoteLeader(true);

@@ -55,7 +55,8 @@ class Lookout {
   std::atomic<bool> is_running_{false};
 
   // Only the job uses these.
-  absl::Time led_at_;         // When the member last had a leader, or started.
+  absl::Time led_at_;  // When the member last had a leader, or started.
+  absl::Time noted_at_;
   bool is_in_outage_ = true;  // The current recovery token may have been advised.
   absl::Time next_survey_alone_ = absl::InfinitePast();
   Job job_{"lookout", [this] { return Step(); }};

@@ -57,7 +57,9 @@ std::set<std::string> ReadUnitMountPoints() {
 
 std::string RealDir(const std::string& dir) {
   std::error_code ignored;
-  return std::filesystem::weakly_canonical(FollowLinks(dir).path, ignored) / "";
+  // The final slash would hide a link whose target is missing.
+  const std::string name = (std::filesystem::path(dir) / "").parent_path();
+  return std::filesystem::weakly_canonical(FollowLinks(name).path, ignored) / "";
 }
 
 struct MountEntry {
@@ -111,11 +113,16 @@ std::optional<VolumePlace> FindVolumePlace(const std::string& dir) {
   const MountEntry* const own = MountOf(real, entries);
   const MountEntry* const root = MountOf("/", entries);
   if (entries.empty()) return std::nullopt;
-  VolumePlace place{.within = "root:" + real, .depends_on_mount = own != root};
+  VolumePlace place{.within = "root:" + real};
   // The top of a chroot need not be a mount.
   if (own != nullptr) {
     const bool is_on_root = root != nullptr && own->device == root->device;
     place.within = absl::StrCat(is_on_root ? "root:" : "", own->root, real.substr(own->point.size()));
+    std::set<std::string> stacked;
+    for (const MountEntry& entry : entries) {
+      if (own != root && entry.point == own->point) stacked.insert(entry.device);
+    }
+    place.mounts = stacked.size();
     place.is_tmpfs = own->is_tmpfs;
     place.point_size = own->point.size();
   }

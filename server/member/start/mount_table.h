@@ -19,7 +19,7 @@ struct VolumePlace {
   // and changes if a mount is missing. On the root file system it begins with "root:".
   std::string within;
   size_t point_size = 0;  // The length of the mount point's path.
-  bool depends_on_mount = false;
+  size_t mounts = 0;  // So many file systems are mounted at that point, one over the other. It is zero for the root.
   bool is_tmpfs = false;
   uint64_t file_system = 0;  // These two ids are zero if the directory does not exist.
   uint64_t inode = 0;

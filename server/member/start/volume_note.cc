@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 #include <unistd.h>
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
@@ -63,8 +64,8 @@ absl::Status WriteVolumeNote(const std::string& dir, const VolumeNote& note) {
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << "\n";
   for (const VolumePlace& place : note.places) {
-    text << std::quoted(place.within) << " " << place.point_size << " " << place.depends_on_mount << " "
-         << place.file_system << " " << place.inode << "\n";
+    text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
+         << " " << place.inode << "\n";
   }
   const std::string path = VolumeNotePath(folder, dir);
   const bool is_new = ::access(path.c_str(), F_OK) != 0;
@@ -85,7 +86,7 @@ void SaveVolumeNote(const std::string& dir, const VolumeNote& note) {
 
 // A further volume on the way shortens the path within it, and lengthens that of the mount point.
 bool LacksMount(const VolumePlace& noted, const VolumePlace& now) {
-  return noted.depends_on_mount && (!noted.within.ends_with(now.within) || now.point_size < noted.point_size);
+  return noted.mounts > 0 && (!noted.within.ends_with(now.within) || now.point_size < noted.point_size);
 }
 
 }  // namespace
@@ -97,7 +98,7 @@ std::optional<VolumeNote> ReadVolumeNote(const std::string& dir) {
   std::istringstream text(ReadSmallFile(note.path).value_or(""));
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index;
   for (VolumePlace& place : note.places)
-    text >> std::quoted(place.within) >> place.point_size >> place.depends_on_mount >> place.file_system >> place.inode;
+    text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   return text.fail() ? std::nullopt : std::optional(note);
 }
 
@@ -113,20 +114,21 @@ void NoteVolumes(const std::string& dir, const storage::MemberIdentity& identity
   if (const std::optional<VolumeNote> former = ReadVolumeNote(dir); former.has_value()) ::unlink(former->path.c_str());
 }
 
-void NoteStop(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index) {
+void NoteProgress(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index) {
   std::optional<VolumeNote> note = ReadVolumeNote(dir);
-  if (!note.has_value() || note->directory_id != identity.directory_id) return;
+  if (!note.has_value() || note->directory_id != identity.directory_id || note->applied_index == applied_index) return;
   note->applied_index = applied_index;
-  SaveVolumeNote(dir, *note);
+  WriteVolumeNote(dir, *note).IgnoreError();  // The next call tries again.
 }
 
 std::optional<std::string> FindWrongVolume(const std::string& dir, const VolumeNote& note,
                                            const FoundOnVolumes& found) {
   using joining::Standing;
   const bool is_same = found.own.directory_id() == note.directory_id;
-  const bool is_restored = !is_same && found.own.directory_id() != 0 && found.starts == 0;
-  // An empty volume in the right place is a replaced disk, so what is absent counts only where a mount is missing.
-  const std::array<bool, 3> is_absent = {!is_same && !is_restored, is_same && found.own.log() == Standing::MISSING,
+  // A fresh restore has never been started, and is the operator's will.
+  const bool is_foreign = !is_same && found.starts > 0;
+  const std::array<bool, 3> is_absent = {found.own.directory_id() == 0 || is_foreign,
+                                         is_same && found.own.log() == Standing::MISSING,
                                          is_same && found.own.state() == Standing::MISSING};
   // The log brings an older state up to date.
   const std::array<bool, 3> is_older = {is_same && found.starts < note.starts,
@@ -136,15 +138,17 @@ std::optional<std::string> FindWrongVolume(const std::string& dir, const VolumeN
     const std::optional<VolumePlace> now = is_absent[i] || is_older[i] ? FindVolumePlace(part) : std::nullopt;
     if (!now.has_value()) continue;
     const VolumePlace& noted = note.places[i];
-    if (LacksMount(noted, *now)) {
-      return absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it, or remove ", note.path,
-                          " to go on without the data on it");
-    }
-    if (is_older[i] && (now->within != noted.within || now->file_system != noted.file_system ||
-                        (found.has_run && now->inode != noted.inode))) {
-      return absl::StrCat(part, " has been mounted over or exchanged, and is an older copy now; undo that, or remove ",
-                          note.path, " to give up the later writes");
-    }
+    const std::string or_else = absl::StrCat(", or remove ", note.path, " to go on without what this member had");
+    if (LacksMount(noted, *now))
+      return absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it", or_else);
+    const bool has_moved = now->within != noted.within || now->mounts > std::max<size_t>(noted.mounts, 1);
+    const bool is_exchanged = has_moved || now->file_system != noted.file_system;
+    if (is_older[i] && (is_exchanged || (found.has_run && now->inode != noted.inode)))
+      return absl::StrCat(part, " has been mounted over or exchanged, and is an older copy or damaged; undo that",
+                          or_else);
+    // An empty volume in the very same place is a replaced disk.
+    if (is_absent[i] && now->mounts > 0 && (is_foreign ? is_exchanged : has_moved))
+      return absl::StrCat(part, " is on another volume now, which lacks this member's files; unmount it", or_else);
   }
   return std::nullopt;
 }

@@ -21,15 +21,15 @@ struct VolumeNote {
   uint64_t member_id = 0;
   uint64_t directory_id = 0;
   uint64_t starts = 0;
-  uint64_t applied_index = 0;         // It is that of the last start or stop.
+  uint64_t applied_index = 0;         // After a crash it is a few seconds old.
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
 };
 
 // Returns nullopt if `dir` has no note that can be read.
 std::optional<VolumeNote> ReadVolumeNote(const std::string& dir);
-// These two write the note at a member's start and stop. A failure is only logged.
+// These two write the note at a member's start, and keep it up to date. A failure stops nothing.
 void NoteVolumes(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index);
-void NoteStop(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index);
+void NoteProgress(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index);
 
 struct FoundOnVolumes {
   const joining::Standing& own;  // Its directory id is zero if the directory is empty.

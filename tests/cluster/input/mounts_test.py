@@ -48,19 +48,20 @@ class Mounts(Case):
     def await_volume(self, server, *before, env=None):
         """Checks that the member waits, and returns the note that it names."""
         server.launch(*before, env=env)
-        note = eventually(lambda: re.search(r"was on a volume of its own.* or remove (\S+)", server.log()[server.log_start:]))[1]
+        note = eventually(lambda: re.search(r"the member is waiting.* or remove (\S+)", server.log()[server.log_start:]))[1]
         server.kill()
         return note
 
     def test_an_empty_member_waits_for_the_volume_of_its_last_start(self):
         server = Server(self, "--data-dir=volume/keel")
-        for name in "volume", "bound", "other":
+        for name in "volume", "other":
             os.mkdir(name)
-        # The last of these starts finds a new, empty volume, and does not wait.
-        for mount in "--bind bound", "-t ramfs none", "-t ramfs none":
-            self.assertTrue(server.start(*after_mounting(mount + " volume")), server.log())
+        # The second start finds a new, empty volume, and does not wait.
+        for _ in range(2):
+            self.assertTrue(server.start(*after_mounting("-t ramfs none volume")), server.log())
             server.stop()
-            note = self.await_volume(server)
+        note = self.await_volume(server)
+        self.await_volume(server, *after_mounting("-t ramfs none volume && mount -t ramfs over volume"))
         # A container gets its mount also if the host lacks the volume.
         self.await_volume(server, *after_mounting("--bind other volume"))
         self.assertEqual(os.listdir("volume") + os.listdir("other"), [])
@@ -82,14 +83,16 @@ class Mounts(Case):
         shutil.rmtree("volume")
         shutil.copytree("bound", "volume")
         serve()
+        os.remove(self.await_volume(server, *after_mounting("-t ramfs none volume"), env=env))
         serve(*after_mounting("-t ramfs none volume"))
         self.await_volume(server, env=env)
         shutil.rmtree("volume/keel")
         server.do("snapshot", "restore", "backup", "--data-dir=volume/keel")
         serve()
+        self.await_volume(server, *after_mounting("--bind bound volume"), env=env)
 
     def test_a_missing_mount_is_neither_repaired_nor_recovered_from(self):
-        a, b, c = introduce([Server(self, "--wal-dir={name}.wal", "--election-timeout=500", "--heartbeat-interval=50") for _ in range(3)])
+        a, b, c = introduce([Server(self, "--wal-dir={name}.wal/log", "--election-timeout=500", "--heartbeat-interval=50") for _ in range(3)])
         for name in "data", "log", a.name, b.name + ".wal":
             os.mkdir(name)
         a.launch(*after_mounting(f"--bind data {a.name}"))
@@ -100,7 +103,9 @@ class Mounts(Case):
         b.stop()
         self.await_volume(b)
         self.assertEqual(os.listdir(b.name + ".wal"), [])
-        for member in a, c:
+        shutil.rmtree("log/log")
+        self.assertTrue(b.start(*after_mounting(f"--bind log {b.name}.wal")), b.log())
+        for member in a, b, c:
             member.stop()
         a.launch()
         eventually(lambda: "was on a volume of its own" in a.log())
