@@ -138,10 +138,10 @@ bool FoundData::AwaitsVolume() {
   std::optional<std::string> advice;
   if (is_empty) advice = FindPendingMount({dir, dir + "/state", dir + "/log", config_.wal_dir});
   if (own.log() == Standing::MISSING) advice = FindPendingMount({dir + "/log"});
-  const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(dir);
+  const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(config_);
   if (note.has_value() && !advice.has_value()) {
     const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
-    advice = FindWrongVolume(dir, *note, {own, member_->identity.starts, log_end, config_.has_run});
+    advice = FindWrongVolume(config_, *note, {own, member_->identity.starts, log_end, config_.has_run});
   }
   if (!advice.has_value()) return false;
   Close();
@@ -355,7 +355,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   }
   KEEL_RETURN_IF_ERROR(OpenLog(decision));
   KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
-  NoteVolumes(config_.data_dir, member_->identity, member_->store->applied().index);
+  NoteVolumes(config_, member_->identity, member_->store->applied().index);
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);
 }

@@ -46,7 +46,7 @@ void Lookout::Stop() {
   job_.Stop();
   donor_.Withdraw();
   NoteLeader(parts_.member->node->leader() != raft::kNobody);
-  NoteProgress(config_.data_dir, data_.identity, data_.store->applied().index);
+  NoteProgress(config_, data_.identity, data_.store->applied().index);
 }
 
 void Lookout::Serve(const joining::Request& request, absl::Time deadline,
@@ -98,7 +98,7 @@ absl::Duration Lookout::Step() {
   const absl::Time now = Clock::Real().Now();
   if (now - noted_at_ >= kVolumeNoteInterval) {
     noted_at_ = now;
-    NoteProgress(config_.data_dir, data_.identity, data_.store->applied().index);
+    NoteProgress(config_, data_.identity, data_.store->applied().index);
   }
   if (parts_.member->node->leader() != raft::kNobody) {
     led_at_ = now;

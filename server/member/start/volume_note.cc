@@ -41,9 +41,9 @@ absl::StatusOr<std::string> VolumeNoteFolder(bool creates) {
   return folder;
 }
 
-std::string VolumeNotePath(const std::string& folder, const std::string& dir) {
+std::string VolumeNotePath(const std::string& folder, const Config& config) {
   Sha256 hash;
-  hash.Update(AbsoluteDir(dir));
+  hash.Update(AbsoluteDir(config.data_dir) + config.name);  // Members in sandboxes of one host may have the same path.
   return absl::StrCat(folder, "/", absl::BytesToHexString(hash.Finish().substr(0, 8)), kVolumeNoteExtension);
 }
 
@@ -58,7 +58,7 @@ void RemoveOldestVolumeNotes(const std::string& folder) {
     std::filesystem::remove(notes.begin()->second, error);
 }
 
-absl::Status WriteVolumeNote(const std::string& dir, const VolumeNote& note) {
+absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   KEEL_ASSIGN_OR_RETURN(const std::string folder, VolumeNoteFolder(/*creates=*/true));
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
@@ -67,7 +67,7 @@ absl::Status WriteVolumeNote(const std::string& dir, const VolumeNote& note) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
   }
-  const std::string path = VolumeNotePath(folder, dir);
+  const std::string path = VolumeNotePath(folder, config);
   const bool is_new = ::access(path.c_str(), F_OK) != 0;
   KEEL_RETURN_IF_ERROR(storage::ReplaceFile(storage::Disk::Real(), path, text.str()));
   if (is_new) RemoveOldestVolumeNotes(folder);
@@ -76,8 +76,8 @@ absl::Status WriteVolumeNote(const std::string& dir, const VolumeNote& note) {
 }
 
 // A failure is no warning, because a container often has no other place to write in, and its volumes are never late.
-void SaveVolumeNote(const std::string& dir, const VolumeNote& note) {
-  if (const absl::Status written = WriteVolumeNote(dir, note); !written.ok()) {
+void SaveVolumeNote(const Config& config, const VolumeNote& note) {
+  if (const absl::Status written = WriteVolumeNote(config, note); !written.ok()) {
     KEEL_LOG_INFO(
         "cannot note the data's volume; if it can be mounted late, set CACHE_DIRECTORY to a folder outside it",
         {{"reason", std::string(written.message())}});
@@ -91,10 +91,10 @@ bool LacksMount(const VolumePlace& noted, const VolumePlace& now) {
 
 }  // namespace
 
-std::optional<VolumeNote> ReadVolumeNote(const std::string& dir) {
+std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
   const absl::StatusOr<std::string> folder = VolumeNoteFolder(/*creates=*/false);
   if (!folder.ok()) return std::nullopt;
-  VolumeNote note{.path = VolumeNotePath(*folder, dir)};
+  VolumeNote note{.path = VolumeNotePath(*folder, config)};
   std::istringstream text(ReadSmallFile(note.path).value_or(""));
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index;
   for (VolumePlace& place : note.places)
@@ -102,27 +102,27 @@ std::optional<VolumeNote> ReadVolumeNote(const std::string& dir) {
   return text.fail() ? std::nullopt : std::optional(note);
 }
 
-void NoteVolumes(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index) {
+void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, uint64_t applied_index) {
   VolumeNote note{"", identity.cluster_id, identity.member_id, identity.directory_id, identity.starts, applied_index};
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
-    const std::optional<VolumePlace> place = FindVolumePlace(dir + kVolumeParts[i]);
+    const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);
     if (!place.has_value()) return;
     note.places[i] = *place;
   }
   // A tmpfs brings no data when it is mounted, so there is nothing to wait for.
-  if (!note.places[0].is_tmpfs) return SaveVolumeNote(dir, note);
-  if (const std::optional<VolumeNote> former = ReadVolumeNote(dir); former.has_value()) ::unlink(former->path.c_str());
+  if (!note.places[0].is_tmpfs) return SaveVolumeNote(config, note);
+  if (const std::optional<VolumeNote> former = ReadVolumeNote(config); former.has_value())
+    ::unlink(former->path.c_str());
 }
 
-void NoteProgress(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index) {
-  std::optional<VolumeNote> note = ReadVolumeNote(dir);
+void NoteProgress(const Config& config, const storage::MemberIdentity& identity, uint64_t applied_index) {
+  std::optional<VolumeNote> note = ReadVolumeNote(config);
   if (!note.has_value() || note->directory_id != identity.directory_id || note->applied_index == applied_index) return;
   note->applied_index = applied_index;
-  WriteVolumeNote(dir, *note).IgnoreError();  // The next call tries again.
+  WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
 }
 
-std::optional<std::string> FindWrongVolume(const std::string& dir, const VolumeNote& note,
-                                           const FoundOnVolumes& found) {
+std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNote& note, const FoundOnVolumes& found) {
   using joining::Standing;
   const bool is_same = found.own.directory_id() == note.directory_id;
   // A fresh restore has never been started, and is the operator's will.
@@ -134,7 +134,7 @@ std::optional<std::string> FindWrongVolume(const std::string& dir, const VolumeN
   const std::array<bool, 3> is_older = {is_same && found.starts < note.starts,
                                         is_same && !is_absent[1] && found.log_end < note.applied_index, false};
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
-    const std::string part = dir + kVolumeParts[i];
+    const std::string part = config.data_dir + kVolumeParts[i];
     const std::optional<VolumePlace> now = is_absent[i] || is_older[i] ? FindVolumePlace(part) : std::nullopt;
     if (!now.has_value()) continue;
     const VolumePlace& noted = note.places[i];

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include "proto/joining.pb.h"
+#include "server/member/config.h"
 #include "server/member/start/mount_table.h"
 #include "storage/data_dir.h"
 
@@ -25,11 +26,11 @@ struct VolumeNote {
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
 };
 
-// Returns nullopt if `dir` has no note that can be read.
-std::optional<VolumeNote> ReadVolumeNote(const std::string& dir);
+// Returns nullopt if the member has no note that can be read.
+std::optional<VolumeNote> ReadVolumeNote(const Config& config);
 // These two write the note at a member's start, and keep it up to date. A failure stops nothing.
-void NoteVolumes(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index);
-void NoteProgress(const std::string& dir, const storage::MemberIdentity& identity, uint64_t applied_index);
+void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, uint64_t applied_index);
+void NoteProgress(const Config& config, const storage::MemberIdentity& identity, uint64_t applied_index);
 
 struct FoundOnVolumes {
   const joining::Standing& own;  // Its directory id is zero if the directory is empty.
@@ -39,6 +40,6 @@ struct FoundOnVolumes {
 };
 
 // Returns advice for the operator if the volumes are not those of the note, and lack something that the member had.
-std::optional<std::string> FindWrongVolume(const std::string& dir, const VolumeNote& note, const FoundOnVolumes& found);
+std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNote& note, const FoundOnVolumes& found);
 
 }  // namespace keel::server
