@@ -9,6 +9,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import urllib.request
 
 from browser import Browser
 from discovery import Agent, Api, DiscoveryCase, Instance, dig
@@ -190,10 +191,17 @@ class ProgramsTest(DiscoveryCase):
         def await_both(tag, *hosts):
             self.await_output(lambda: all(dig(port, f"{tag}.db.service.consul") == list(hosts) for port in ports), "patroni.log", 180)
 
+        def wal_of(api, host):
+            rest = json.loads(read(f"{api.port}-{host}.yml"))["restapi"]["listen"]
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{rest}/patroni", timeout=60) as answer:
+                return json.load(answer)["xlog"]
+
         kills = [self.patroni(api, "127.0.0.2", env) for api in (self.api, consul)]
         await_both("primary", "127.0.0.2")
         kills += [self.patroni(api, host, env) for host in ("127.0.0.3", "127.0.0.4") for api in (self.api, consul)]
         await_both("replica", "127.0.0.3", "127.0.0.4")
+        # Patroni promotes no replica that lags.
+        eventually(lambda: all(wal_of(api, "127.0.0.4")["replayed_location"] >= wal_of(api, "127.0.0.2")["location"] for api in (self.api, consul)))
         self.kill_leader()
         stories = {port: [["127.0.0.2"]] for port in ports}
         for kill in kills[:4]:
