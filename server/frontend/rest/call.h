@@ -46,8 +46,8 @@ class Call : public std::enable_shared_from_this<Call> {
   const std::string token;
   Caller caller;
   HttpResponse (*word_error)(const absl::Status&);  // It begins as Consul's wording.
-  std::optional<HttpResponse>
-      during_grace;  // If it is set, a lock gets this answer instead of waiting for --lock-grace.
+  // If it is set, a lock gets this answer instead of waiting for --lock-grace.
+  std::optional<HttpResponse> during_grace;
 
  private:
   HttpDone done_;
