@@ -104,7 +104,8 @@ std::vector<server::HttpRequest> WantedState::RepeatRemovals(const Origins& inst
     const Origins& listed = each.is_instance ? instances : checks;
     const auto found = listed.find(each.is_instance ? each.instance : *each.checks.begin());
     if (found == listed.end()) return false;
-    if (!is_rolled_back) return true;  // Somebody has registered it anew.
+    // Without a rollback, a listed id is a new registration by another caller, so the old removal is forgotten.
+    if (!is_rolled_back) return true;
     requests.push_back(OwnRemoval(found->first, each.is_instance));
     return false;
   });
