@@ -103,6 +103,9 @@ bool JsonFields::Flag(std::string_view name) const {
 }
 
 absl::Duration JsonFields::Duration(std::string_view name) const {
+  // Clients in Python and JavaScript may write the nanoseconds as 1e10.
+  if (At(name).is_number_float() && At(name) >= 0 && At(name) < INT64_MAX)
+    return absl::Nanoseconds(At(name).get<double>());
   if (!At(name).is_string()) return absl::Nanoseconds(Number(name, INT64_MAX));
   const std::optional<absl::Duration> duration = ParseGoDuration(Text(name, "0"));
   if (!duration.has_value()) Refuse(name, "a duration such as 10s");

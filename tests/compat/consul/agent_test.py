@@ -257,6 +257,58 @@ class AgentTest(DiscoveryCase):
             api.put("agent/check/pass/ready")
         self.assertIn("(an agent or their program has them now): 1", member.do(*command))
 
+    def test_a_second_import_brings_nothing_back(self):
+        source, member = self.member(), self.member()
+        formers = [Agent(self, [source], number, "--ttl=1m") for number in (2, 3)]
+        for former in formers:
+            former.register("gone")
+            former.put("agent/maintenance?enable=true")
+            former.flush()
+        command = "import", "consul", f"--from=http://{source.consul.address}"
+        member.do(*command)
+        agent = Agent(self, [member], 2)
+        for api, former in zip((agent, member.consul.but("127.0.0.3")), formers):
+            api.put("agent/service/deregister/gone")
+            api.put("agent/maintenance?enable=false")
+            former.register("new")
+            former.flush()
+        agent.flush()
+        member.do(*command)
+        self.assertEqual((member.consul.get("catalog/service/gone"), member.dig("new.service.consul")), ([], ["127.0.0.2", "127.0.0.3"]))
+        member.do(*command, "--overwrite")
+        self.assertEqual([each["Node"] for each in member.consul.get("catalog/service/gone")], ["127.0.0.3"])
+        self.assertEqual(member.dig("new.service.consul"), ["127.0.0.2"])
+
+    def test_a_drain_outlasts_the_removal_of_its_instance_from_the_catalog(self):
+        member = self.member()
+        agent = Agent(self, [member], 2, "--data-dir=state")
+        agent.register("web", Port=80, Check={"TTL": 3.6e12, "Status": "passing"})
+        agent.flush()
+        member.do("service", "drain", "web", "127.0.0.2:80")
+        eventually(lambda: "maintenance" in read("state/registrations"))
+        since = member.revision()
+        for removal in {"ServiceID": "web"}, {}:
+            member.consul.put("catalog/deregister", {"Node": "host2", **removal})
+            eventually(lambda: [each["CheckID"] for each in member.consul.get("health/state/critical")] == ["_service_maintenance:web"])
+        self.assertEqual(self.ever_healthy(member, since), set())
+        member.do("service", "resume", "web", "127.0.0.2:80")
+        eventually(lambda: "_service_maintenance" not in read("state/registrations"))
+        self.assertEqual(member.dig("web.service.consul"), ["127.0.0.2"])
+
+    def test_what_the_catalog_adds_to_the_node_goes_unless_it_lives(self):
+        def add(**fields):
+            member.consul.put("catalog/register", {"Node": "host1", "Address": "127.0.0.1", **fields})
+
+        member, instance = self.member(), Instance(self)
+        add(Service={"Service": "earlier", "Port": self.port()})
+        agent = Agent(self, [member], 1)
+        agent.register("own")
+        agent.flush()
+        add(Service={"Service": "dead", "Port": self.port()})
+        add(Service={"Service": "alive", "Port": instance.port})
+        add(Checks=[{"Name": "of-node"}, {"Name": "of-own", "ServiceID": "own"}])
+        eventually(lambda: (list(agent.get("agent/services")), agent.get("agent/checks")) == (["alive", "own"], {}), seconds=150)
+
     def test_the_catalog_catches_up_with_what_the_host_wants(self):
         os.mkdir("d")
         write("d/a.json", '{"service": {"name": "file"}}')

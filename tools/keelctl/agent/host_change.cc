@@ -132,4 +132,10 @@ std::string CredentialOf(const server::HttpRequest& request) {
   return credential;
 }
 
+server::HttpRequest WithCredential(server::HttpRequest request, const std::string& credential) {
+  if (!credential.empty())
+    request.headers.emplace_back(credential.starts_with("Basic ") ? "Authorization" : "X-Consul-Token", credential);
+  return request;
+}
+
 }  // namespace keel::ctl::agent

@@ -30,5 +30,6 @@ struct HostChange {
 
 // Returns the request's token or password, or an empty string if it has the agent's rights.
 std::string CredentialOf(const server::HttpRequest& request);
+server::HttpRequest WithCredential(server::HttpRequest request, const std::string& credential);
 
 }  // namespace keel::ctl::agent

@@ -81,6 +81,7 @@ void HostChecks::FollowState(absl::Time now) {
   const bool is_sound = answer->status == 200 && state.ParseFromString(answer->body);
   index_ = server::HeaderOf({.headers = answer->headers}, "X-Consul-Index");
   ask_at_ = is_sound ? now : now + absl::Seconds(1);
+  if (is_sound) registrar_.AdoptDrains(state);
   // Without a member, the checks go on as the agent itself knows them.
   if (!is_sound) state = registrar_.ProbedChecks();
   std::set<std::string> gone = is_sound ? std::exchange(tracked_, {}) : std::set<std::string>();

@@ -59,11 +59,8 @@ server::HttpResponse FilteredAnswer(const Json& entries, const server::HttpReque
 server::HttpRequest HeartbeatOf(const consulpb::Check& check, const std::string& credential) {
   const Json body = {{"Status", absl::AsciiStrToLower(consulpb::Health_Name(check.health()))},
                      {"Output", check.output()}};
-  server::HttpRequest request{
-      .method = "PUT", .path = "/v1/agent/check/update/" + check.id(), .body = server::JsonText(body)};
-  if (!credential.empty())
-    request.headers.emplace_back(credential.starts_with("Basic ") ? "Authorization" : "X-Consul-Token", credential);
-  return request;
+  return WithCredential(
+      {.method = "PUT", .path = "/v1/agent/check/update/" + check.id(), .body = server::JsonText(body)}, credential);
 }
 
 }  // namespace

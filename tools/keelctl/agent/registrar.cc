@@ -125,6 +125,15 @@ void Registrar::NoteProbe(const std::string& id, consulpb::Health health, const 
   if (expected_.has_value()) expected_->NoteProbe(id, health, output);
 }
 
+void Registrar::AdoptDrains(const consulpb::NodeState& state) {
+  absl::MutexLock lock(&mu_);
+  for (const HostChange& drain : wanted_.UnknownDrains(state)) {
+    confirmed_.Apply(drain);
+    wanted_.Note(drain);
+    expected_.reset();
+  }
+}
+
 void Registrar::NoteSelf(std::string json) {
   absl::MutexLock lock(&mu_);
   confirmed_.set_self(std::move(json));
@@ -380,6 +389,7 @@ bool Registrar::RepairOnce() {
   consulpb::NodeState state;
   if (IsOutage(listed)) Defer(listed);
   if (listed.status != 200 || !state.ParseFromString(listed.body) || state.records().empty()) return false;
+  AdoptDrains(state);
   std::vector<server::HttpRequest> repairs;
   std::vector<Stray> strays;
   {

@@ -25,6 +25,8 @@ class Registrar {
   // These two let the agent run and show its checks while no member serves it.
   consulpb::NodeState ProbedChecks();
   void NoteProbe(const std::string& id, consulpb::Health health, const std::string& output);
+  // Makes the drains in `state` this host's own, so that a restored instance is drained again.
+  void AdoptDrains(const consulpb::NodeState& state);
   // Keeps the answer to agent/self for an outage. The next change or repair stores it.
   void NoteSelf(std::string json);
   // Returns whether the files have been read, no change waits for a member, and the catalog has been repaired since the

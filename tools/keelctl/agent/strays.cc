@@ -5,6 +5,7 @@
 #include <utility>
 #include "base/url.h"
 #include "server/layers/discovery/checks/probe.h"
+#include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/layers/discovery/model/public_records.h"
 
 namespace keel::ctl::agent {
@@ -41,8 +42,15 @@ std::vector<Stray> StrayFinder::Find(const consulpb::NodeState& state, const Wan
     if (change.is_instance) instances.insert(change.instance);
     checks.insert(change.checks.begin(), change.checks.end());
   }
+  auto foreign_before = std::exchange(foreign_since_, {});
   const auto is_stray = [&](const auto& each, const std::set<std::string>& known) {
-    return !known.contains(each.id()) && (each.file().empty() ? wanted.ShouldKnow(each.origin()) : knows_files);
+    if (known.contains(each.id())) return false;
+    if (each.origin() != server::consul::kCatalogOrigin)
+      return each.file().empty() ? wanted.ShouldKnow(each.origin()) : knows_files;
+    // Consul's agent also takes about a minute to remove such a record.
+    const absl::Time since = foreign_before.try_emplace(each.id(), now).first->second;
+    foreign_since_[each.id()] = since;
+    return now - since >= kStraySparedFor;
   };
   auto spared_before = std::exchange(spared_until_, {});
   std::vector<Stray> strays;

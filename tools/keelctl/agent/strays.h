@@ -7,7 +7,8 @@
 
 namespace keel::ctl::agent {
 
-// An instance or a check that has come through this node's agent, and that the agent no longer knows.
+// An instance or a check that the agent does not know. It has come through a former agent of this node, or through
+// catalog/register.
 struct Stray {
   std::string id;
   bool is_instance = false;
@@ -25,7 +26,9 @@ class StrayFinder {
   void Spare(const std::string& id, absl::Time now);
 
  private:
-  std::map<std::string, absl::Time> spared_until_;  // It has only the instances of the last Find().
+  // These have only the ids of the last Find().
+  std::map<std::string, absl::Time> spared_until_;
+  std::map<std::string, absl::Time> foreign_since_;  // When the agent first saw a record of catalog/register.
 };
 
 }  // namespace keel::ctl::agent

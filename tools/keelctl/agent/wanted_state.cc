@@ -4,6 +4,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "base/sha256.h"
+#include "records/drain.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/layers/discovery/model/maintenance.h"
 
@@ -79,6 +80,28 @@ void WantedState::Note(const HostChange& change) {
   if (!change.removes) wanted_.insert(std::ranges::upper_bound(wanted_, RepairRank(change), {}, RepairRank), change);
 }
 
+std::vector<HostChange> WantedState::UnknownDrains(const consulpb::NodeState& state) const {
+  std::set<std::string> drained;
+  for (const consulpb::Registration& record : state.records()) {
+    for (const consulpb::Check& check : record.checks()) {
+      if (check.kind() == consulpb::Check::MAINTENANCE && check.origin().empty()) drained.insert(record.id());
+    }
+  }
+  std::vector<HostChange> drains;
+  // An instance's checks come before it in this order, and its latest registration before the older ones.
+  for (auto each = wanted_.rbegin(); each != wanted_.rend() && !drained.empty(); ++each) {
+    if (each->checks.contains(consul::MaintenanceCheckId(each->instance))) drained.erase(each->instance);
+    if (!each->is_instance || drained.erase(each->instance) == 0) continue;
+    const server::HttpRequest request{.method = "PUT",
+                                      .path = "/v1/agent/service/maintenance/" + each->instance,
+                                      .query = "enable=true&reason=" + consul::EncodePath(records::kDrainNote)};
+    auto drain =
+        HostChange::Of(WithCredential(request, CredentialOf(each->request)), each->parsed.add().node(), each->at);
+    if (drain.ok()) drains.push_back(*std::move(drain));
+  }
+  return drains;
+}
+
 void WantedState::ForgetFilesExcept(const std::set<std::string>& kept) {
   std::erase_if(wanted_, [&kept](const HostChange& each) { return !each.file.empty() && !kept.contains(each.file); });
 }
@@ -145,7 +168,8 @@ std::vector<server::HttpRequest> WantedState::Repairs(const consulpb::NodeState&
     const std::string origin = OriginOf(each);
     std::string missing;
     for (const std::string& check : each.checks) {
-      if (!checks.contains(check) || checks.at(check) != origin)
+      if (!checks.contains(check) ||
+          (checks.at(check) != origin && !(check == maintenance && checks.at(check).empty())))
         absl::StrAppend(&missing, absl::BytesToHexString(check), ",");
     }
     const bool is_outdated = is_listed && latest[each.instance] == &each && instances.at(each.instance) != origin &&

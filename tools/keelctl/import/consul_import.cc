@@ -21,6 +21,17 @@ using server::rest::JsonFields;
 
 constexpr size_t kConsulPageBytesMax = size_t{2} << 30;
 
+// Returns the key that shows a later import that this instance or check of a node has been imported before.
+std::string ImportMark(const std::string& node, const char* kind, const std::string& id) {
+  using server::consul::Escape;
+  return absl::StrCat("/keel/imported/", Escape(node), "/", kind, "/", Escape(id));
+}
+
+// REQUIRES: `add` has passed FollowAgent().
+bool IsForAgent(const consulpb::Add& add) {
+  return add.node() == add.registrations(0).imported_name() && add.node() != add.registrations(0).address();
+}
+
 class ConsulImporter {
  public:
   ConsulImporter(const ConsulImportOptions& options, Client& client, ConsulImportReport* report)
@@ -170,14 +181,20 @@ class ConsulImporter {
     return absl::OkStatus();
   }
 
+  // What has happened through an agent is newer than anything in Consul.
+  bool Overwrites(const consulpb::Add& add) const { return options_.overwrites && !IsForAgent(add); }
+
+  // Returns whether an earlier import has copied a record, which must then not come back if Keel has removed it since.
+  absl::StatusOr<bool> IsSettled(const consulpb::Add& add, const std::string& mark) {
+    KEEL_ASSIGN_OR_RETURN(const auto found, client_.kv().Get(mark));
+    return !found.kvs.empty() && !Overwrites(add);
+  }
+
   // Returns whether Keel has the instance, and keeps it. Its program may have registered it on another node.
   absl::StatusOr<bool> Stays(const consulpb::Add& add, const consulpb::Registration& instance) {
     namespace consul = server::consul;
     KEEL_ASSIGN_OR_RETURN(const auto known, client_.kv().Get(consul::RegistrationKey(add.node(), instance.id())));
-    // What has been registered through an agent is newer than anything in Consul.
-    if (!known.kvs.empty())
-      return !options_.overwrites ||
-             (add.node() == add.registrations(0).imported_name() && add.node() != add.registrations(0).address());
+    if (!known.kvs.empty()) return !Overwrites(add);
     const std::string address = consul::PublicAddress(instance, add.registrations(0));
     const std::string key = consul::PublicPrefixes(instance.service()).catalog + address;
     KEEL_ASSIGN_OR_RETURN(const auto listed, client_.kv().Get(key, {.prefix = true}));
@@ -189,17 +206,26 @@ class ConsulImporter {
   }
 
   absl::Status WriteInstance(consulpb::Request request) {
-    KEEL_RETURN_IF_ERROR(FollowAgent(request.mutable_add()));
-    const consulpb::Add& add = request.add();
-    for (const consulpb::Registration& record : add.registrations()) {
-      if (record.id().empty()) continue;
-      KEEL_ASSIGN_OR_RETURN(const bool stays, Stays(add, record));
-      if (!stays) continue;
+    consulpb::Add& add = *request.mutable_add();
+    const std::string source = add.node();
+    const consulpb::Registration& instance = *add.registrations().rbegin();
+    KEEL_RETURN_IF_ERROR(FollowAgent(&add));
+    std::vector<std::string> marks = {ImportMark(source, "instances", instance.id())};
+    KEEL_ASSIGN_OR_RETURN(const bool is_settled, IsSettled(add, marks[0]));
+    KEEL_ASSIGN_OR_RETURN(const bool stays, Stays(add, instance));
+    if (is_settled || stays) {
       ++report_.existing;
-      return absl::OkStatus();
+      return is_settled ? absl::OkStatus() : client_.kv().Put(marks[0], "").status();
+    }
+    for (int i = add.checks_size() - 1; i >= 0; --i) {
+      if (!add.checks(i).service_id().empty()) continue;
+      std::string mark = ImportMark(source, "checks", add.checks(i).id());
+      KEEL_ASSIGN_OR_RETURN(const bool has_check, IsSettled(add, mark));
+      has_check ? add.mutable_checks()->DeleteSubrange(i, 1) : marks.push_back(std::move(mark));
     }
     KEEL_RETURN_IF_ERROR(Send(request).status());
-    copied_.insert(server::consul::RegistrationKey(add.node(), add.registrations().rbegin()->id()));
+    for (const std::string& mark : marks) KEEL_RETURN_IF_ERROR(client_.kv().Put(mark, "").status());
+    copied_.insert(server::consul::RegistrationKey(add.node(), instance.id()));
     ++report_.instances;
     report_.checks += add.checks_size();
     return absl::OkStatus();

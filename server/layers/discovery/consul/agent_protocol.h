@@ -6,7 +6,7 @@
 //   PUT alive   renews the node's lease. A node that has failed needs ?revive, and then passes again.
 //   GET state   is a blocking query for a consulpb::NodeState.
 //               With ?ids, it has every instance and check, but only their ids, origins, periods and health, and
-//               the addresses that an agent has registered.
+//               the addresses of the instances that have an origin.
 //   PUT report  takes the consulpb::Report of a check that the agent has run.
 
 #include <optional>
@@ -29,6 +29,8 @@ inline constexpr char kRestoreHeader[] = "X-Keel-Restore";
 inline constexpr char kHoldHeader[] = "X-Keel-Hold";
 // The instance and the checks of a registration store the value of this header as their origin.
 inline constexpr char kOriginHeader[] = "X-Keel-Origin";
+// This is the origin of what catalog/register has put on an agent's node.
+inline constexpr char kCatalogOrigin[] = "catalog";
 // This refusal makes an agent join again.
 inline constexpr char kUnknownAgentText[] = "the agent of this host is not registered as its node; see the agent's log";
 // This refusal makes an agent bring the catalog up to date, and then revive its node.

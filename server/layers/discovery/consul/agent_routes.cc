@@ -1,6 +1,7 @@
 // The routes of `keelctl agent` (agent_protocol.h).
 
 #include <utility>
+#include "absl/algorithm/container.h"
 #include "base/sha256.h"
 #include "base/status_macros.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
@@ -23,25 +24,35 @@ std::string DigestOfSecret(const ApiCall& call) {
   return hash.Finish();
 }
 
+consulpb::Check BriefOf(const consulpb::Check& check) {
+  consulpb::Check brief;
+  brief.set_id(check.id());
+  brief.set_file(check.file());
+  brief.set_origin(check.origin());
+  brief.set_kind(check.kind());
+  brief.set_period_ms(check.period_ms());
+  brief.set_health(check.health());
+  brief.set_remove_after_ms(check.remove_after_ms());
+  return brief;
+}
+
+// Such an instance has no origin if it is older than its node's agent.
+bool IsFromCatalog(const consulpb::Registration& instance) {
+  return instance.origin().empty() && !AwaitsItsProgram(instance) &&
+         absl::c_all_of(instance.checks(),
+                        [](const consulpb::Check& check) { return check.kind() < consulpb::Check::TTL; });
+}
+
 consulpb::Registration IdsAndHealthOf(const consulpb::Registration& instance) {
   consulpb::Registration shown;
   shown.set_id(instance.id());
   shown.set_file(instance.file());
-  shown.set_origin(instance.origin());
-  if (!instance.origin().empty()) {
+  shown.set_origin(IsFromCatalog(instance) ? kCatalogOrigin : instance.origin());
+  if (!shown.origin().empty()) {
     shown.set_address(instance.address());
     shown.set_port(instance.port());
   }
-  for (const consulpb::Check& check : instance.checks()) {
-    consulpb::Check& brief = *shown.add_checks();
-    brief.set_id(check.id());
-    brief.set_file(check.file());
-    brief.set_origin(check.origin());
-    brief.set_kind(check.kind());
-    brief.set_period_ms(check.period_ms());
-    brief.set_health(check.health());
-    brief.set_remove_after_ms(check.remove_after_ms());
-  }
+  for (const consulpb::Check& check : instance.checks()) *shown.add_checks() = BriefOf(check);
   return shown;
 }
 
@@ -129,6 +140,7 @@ absl::Status GetAgentState(ApiCall& call) {
       consulpb::Registration shown;
       for (const consulpb::Check& check : instance->checks()) {
         if (check.probe().runs_on_agent() || !check.file().empty()) *shown.add_checks() = check;
+        if (check.kind() == consulpb::Check::MAINTENANCE) *shown.add_checks() = BriefOf(check);
       }
       if (shown.checks().empty() && instance->file().empty()) return;
       shown.set_id(instance->id());

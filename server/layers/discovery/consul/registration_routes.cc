@@ -43,12 +43,15 @@ Registrant RegistrantOf(const ApiCall& call) {
   return {call.node, call.is_agent, call.is_agent ? HeaderOf(call.request, kFileHeader).substr(0, kFileBytesMax) : ""};
 }
 
+void SetOrigin(const std::string& origin, consulpb::Add* add) {
+  for (consulpb::Registration& instance : *add->mutable_registrations()) instance.set_origin(origin);
+  for (consulpb::Check& check : *add->mutable_checks()) check.set_origin(origin);
+}
+
 void SetOrigin(const ApiCall& call, consulpb::Request* request) {
   constexpr size_t kOriginBytesMax = 64;
   if (!call.is_agent || !request->has_add()) return;
-  const std::string origin = HeaderOf(call.request, kOriginHeader).substr(0, kOriginBytesMax);
-  for (consulpb::Registration& instance : *request->mutable_add()->mutable_registrations()) instance.set_origin(origin);
-  for (consulpb::Check& check : *request->mutable_add()->mutable_checks()) check.set_origin(origin);
+  SetOrigin(HeaderOf(call.request, kOriginHeader).substr(0, kOriginBytesMax), request->mutable_add());
 }
 
 // A restored registration adds only what is missing. Its checks are critical, because their first status is out of
@@ -209,6 +212,7 @@ absl::Status RegisterInCatalog(ApiCall& call) {
       request, rest::JsonResponse("true"), [needs_node](rest::Reading& reading, consulpb::Request* sent) {
         const std::string node = StoredNodeName(reading, sent->add().node());
         sent->mutable_add()->set_node(node);
+        if (!ReadNode(reading.keys(), node).agent().empty()) SetOrigin(kCatalogOrigin, sent->mutable_add());
         return needs_node ? reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + node)) : absl::OkStatus();
       });
   return absl::OkStatus();
