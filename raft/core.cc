@@ -401,6 +401,8 @@ void Core::Impl::CopyStatus(CoreStatus* out) const {
   out->applied = log_.applied();
   out->last = log_.last();
   out->first = log_.first();
+  if (out->committed_terms.empty() || out->committed_terms.back().term != log_.TermAt(log_.commit()))
+    out->committed_terms = log_.CommittedTerms();
   if (out->membership_version != memberships_.version()) {
     out->membership = membership();
     out->membership_version = memberships_.version();

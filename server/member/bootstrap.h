@@ -54,6 +54,7 @@ struct Bootstrapped {
   // Without a state yet: whom to look for. Without this member.
   std::vector<PeerAddress> peers;
   std::vector<PeerStart> seen;  // As in the file PEERS.
+  joining::Ancestry ancestry;
   // Whom the log names beyond the state, and in which entry.
   std::vector<std::pair<PeerAddress, raft::Index>> expected;
   // Where members may be by the flags, if not where the state has them.

@@ -506,6 +506,7 @@ class ServerImpl final : public Server {
     peer_options.recovered = {data_.initial.hard_state.term, data_.initial.last};
     peer_options.abstains = data_.KnowsOfLoss();
     peer_options.seen = data_.seen;
+    peer_options.ancestry = data_.ancestry;
     peer_options.peer_urls = Texts(config_.initial_advertise_peer_urls);
     peer_options.joining = !data_.store->bootstrapped();
     peer_options.beginning = data_.founding->id();

@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "base/crc32c.h"
 #include "server/cluster/founding/founder.h"
+#include "server/cluster/peer/ancestry.h"
 #include "storage/data_dir.h"
 
 namespace keel::server {
@@ -29,6 +30,10 @@ bool HasUnfinishedRecovery(const Situation& now) {
          now.record.recovery().founding_id() == now.own.founding_id();
 }
 
+bool Lists(const Standing& lister, const Standing& member) {
+  return std::ranges::count(lister.members(), member.member_id(), &Standing::Member::id) > 0;
+}
+
 bool IsOnlyVoter(const Standing& member) {
   return member.voters_size() == 1 && member.voters(0) == member.member_id() && member.outgoing_voters().empty();
 }
@@ -43,8 +48,8 @@ class StartRules {
     if (own_.state() == Standing::UNREADABLE) return {kWait, TroubleOf(own_) + "; its log names the cause"};
     if (own_.cluster_id() == 0) return Empty();
     for (const auto rule : {&StartRules::Drill, &StartRules::Copy, &StartRules::Foreign, &StartRules::Led,
-                            &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated, &StartRules::Repair,
-                            &StartRules::Consent, &StartRules::Damaged}) {
+                            &StartRules::Forked, &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated,
+                            &StartRules::Repair, &StartRules::SetBack, &StartRules::Consent, &StartRules::Damaged}) {
       if (std::optional<Decision> decision = (this->*rule)(); decision.has_value()) return *std::move(decision);
     }
     if (!flags_.forces || !own_.waits()) return {};
@@ -83,6 +88,9 @@ class StartRules {
   }
   bool AsksToRecover() const {
     return IsForced() || (!flags_.recover.empty() && flags_.recover == own_.recovery_token());
+  }
+  std::string LossToken(const std::string& incident) const {
+    return absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(own_.directory_id(), "/", incident)));
   }
   bool Accepts(const std::string& token) const {
     return !token.empty() && (flags_.accept_data_loss == token || flags_.recover == token);
@@ -173,6 +181,31 @@ class StartRules {
     return copy.donors.empty() ? std::nullopt : Verdict(std::move(copy));
   }
 
+  // Returns the leader of this member's founding if it lacks entries that this member has committed, or null.
+  const Standing* ForkedLeader() const {
+    const auto forked = std::ranges::find_if(fellows_.forked(), &Standing::leads);
+    if (forked != fellows_.forked().end() && !IsAmongTheLiving()) return *forked;
+    return fellows_.Newest([refused = now_.record.refused_term()](const Standing& other) {
+      return other.leads() && refused != 0 && other.last_term() <= refused;
+    });
+  }
+  Verdict Forked() const {
+    const Standing* const leader = ForkedLeader();
+    if (leader == nullptr) return std::nullopt;
+    const std::optional<uint64_t> fork = FindFork(own_.ancestry(), leader->ancestry());
+    const std::string why =
+        absl::StrCat("the cluster has gone on from older data, and lacks entries that ", own_.name(), " has committed");
+    const std::string token = LossToken(absl::StrCat(own_.last_term(), "/", own_.last_index()));
+    // A rollback after the fork shows that the operator has accepted this loss already.
+    if (!Accepts(token) && (!fork.has_value() || leader->rollback_index() < *fork)) {
+      return Decision{kWait, absl::StrCat(why, "; choose the side to keep (docs/outage.md, \"Older copies\"): restart ",
+                                          own_.name(), " with --accept-data-loss=", token, " to give its entries up")};
+    }
+    const bool keeps_id = Lists(*leader, own_) && !own_.is_outdated() && !now_.has_lost_vote && !now_.record.leaves();
+    if (keeps_id) return Decision{.step = kRepair, .reason = why, .drops_fork = true};
+    return flags_.joins ? JoinAnew(why) : Decision{kRefuse, absl::StrCat(why, ". ", storage::kLostMemberAdvice)};
+  }
+
   Verdict Removed() const {
     if (!own_.is_outside() && IsLastResort()) return std::nullopt;
     const bool is_replaced =
@@ -199,8 +232,7 @@ class StartRules {
              const bool has_applied = other.applied_index() == other.last_index() ||
                                       (HasState(own_) && other.applied_index() >= own_.last_index());
              return other.leads() && other.founding_id() == own_.founding_id() && has_applied &&
-                    other.last_term() > own_.last_term() &&
-                    std::ranges::count(other.members(), own_.member_id(), &Standing::Member::id) == 0;
+                    other.last_term() > own_.last_term() && !Lists(other, own_);
            }) != nullptr;
   }
 
@@ -223,8 +255,7 @@ class StartRules {
     if (heir == nullptr) return std::nullopt;
     const std::string why = Replaces(*heir) ? "the cluster has been recovered from another member"
                                             : "the cluster has gone on without this member";
-    const std::string token =
-        absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(own_.directory_id(), "/", heir->founding_id())));
+    const std::string token = LossToken(absl::StrCat(heir->founding_id()));
     if (!MayHoldMoreThanHeir() || Accepts(token)) return JoinAnew(why);
     return Decision{kWait, absl::StrCat(why, ", and may lack writes that ", own_.name(),
                                         " holds; read them from a copy with --drill, then restart it with "
@@ -242,6 +273,7 @@ class StartRules {
              const joining::Recovery& kept = other.recovery();
              return Replaces(other) && kept.founding_id() == own_.founding_id() &&
                     LogEnd(own_) <= std::pair(kept.last_term(), kept.last_index()) &&
+                    !FindFork(own_.ancestry(), other.ancestry()).has_value() &&
                     (own_.log() != Standing::MISSING || own_.synced_index() <= kept.last_index());
            }) == nullptr;
   }
@@ -290,16 +322,20 @@ class StartRules {
     const Standing* const kept = fellows_.Newest([this](const Standing& other) {
       return &other == &own_ || (!AsksToRecover() && CanVote(other) && IsVoter(other));
     });
-    const Standing* const newer = fellows_.Newest([kept](const Standing& other) {
-      const bool has_token = !other.recovery_token().empty() || CanAcceptLoss(other);
-      return has_token && LogEnd(other) > LogEnd(*kept);
-    });
+    const Standing* const newer =
+        fellows_.Newest([kept](const Standing& other) { return HasToken(other) && LogEnd(other) > LogEnd(*kept); });
     if (newer != nullptr) return newer->name() + " holds later writes";
     return AsksToRecover() || !fellows_.CouldPassOver(*kept, own_) ? "" : kept->name() + " holds later writes";
   }
 
   // Returns true if the operator wants to go on with this member, and nothing better answers.
   bool IsLastResort() const { return (AsksToRecover() || Accepts(own_.loss_token())) && Objection().empty(); }
+
+  Verdict SetBack() const {
+    if (!own_.is_set_back() || Leader() != nullptr || fellows_.NextSetBack() == &own_) return std::nullopt;
+    if (IsLastResort() || (IsForced() && IsOutage())) return std::nullopt;
+    return Decision{kWait, TroubleOf(own_) + "; it waits for a leader, or until all voters have been compared"};
+  }
 
   Verdict Consent() const {
     const bool accepts = Accepts(own_.loss_token());
@@ -365,6 +401,8 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->set_is_drill(now.flags.drills);
   if (!now.flags.joins) record->clear_is_new();
   record->clear_leaves();
+  record->clear_refused_term();
+  if (record->has_ancestry()) CutAncestry(decision.drops_fork ? 0 : now.own.last_index(), record->mutable_ancestry());
   if (decision.step == Decision::Step::kRecover) return RememberRecovery(now, record);
   if (!HasUnfinishedRecovery(now)) return;
   record->clear_recovery();

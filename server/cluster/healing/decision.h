@@ -60,6 +60,7 @@ struct Decision {
   bool accepts_loss = false;                                      // The member votes with what is left of its data.
   std::vector<uint64_t> donors;                                   // By Standing.process.
   absl::StatusCode code = absl::StatusCode::kFailedPrecondition;  // For kRefuse.
+  bool drops_fork = false;  // For kRepair: state and log are set aside even if they are sound.
 };
 
 Decision Decide(const Situation& situation, const Survey& survey);

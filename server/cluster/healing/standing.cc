@@ -9,6 +9,7 @@
 #include "base/crc32c.h"
 #include "raft/quorum.h"
 #include "server/cluster/joining/layout.h"
+#include "server/cluster/peer/ancestry.h"
 
 namespace keel::server {
 
@@ -21,6 +22,7 @@ StateSummary FactsOf(const storage::StateStore& store) {
 void DescribeState(const StateSummary& state, Standing* standing) {
   standing->set_applied_index(state.applied_index);
   standing->set_membership_index(state.membership_index);
+  standing->set_rollback_index(state.layout.rollback().index());
   *standing->mutable_former_foundings() = state.layout.former_foundings();
   for (const storage::MemberRecord& record : state.members) {
     Standing::Member* const listed = standing->add_members();
@@ -54,6 +56,8 @@ void DescribeRaft(const raft::CoreStatus& status, Standing* standing) {
 }
 
 void DescribeRecord(const joining::Record& record, Standing* standing) {
+  *standing->mutable_ancestry() = MergeAncestries(record.ancestry(), standing->ancestry());
+  CutAncestry(standing->last_index(), standing->mutable_ancestry());
   if (record.has_recovery()) *standing->mutable_recovery() = record.recovery();
   for (const uint64_t former : record.former_foundings()) {
     if (former != standing->founding_id() && !absl::c_linear_search(standing->former_foundings(), former))
@@ -76,13 +80,15 @@ bool HasState(const Standing& member) {
 }
 
 bool CanVote(const Standing& member) {
-  return !member.is_outside() && !member.is_outdated() && member.log() == Standing::SOUND &&
+  return !member.is_outside() && !member.is_outdated() && !member.is_set_back() && member.log() == Standing::SOUND &&
          (member.state() == Standing::SOUND || !member.waits());
 }
 
 bool CanAcceptLoss(const Standing& member) {
   return !member.loss_token().empty() && !member.is_outside() && !member.is_outdated();
 }
+
+bool HasToken(const Standing& member) { return !member.recovery_token().empty() || CanAcceptLoss(member); }
 
 bool IsVoter(const Standing& member) { return absl::c_linear_search(member.voters(), member.member_id()); }
 
@@ -93,6 +99,8 @@ bool HidesLog(const Standing& member) {
 std::string TroubleOf(const Standing& member) {
   if (member.state() == Standing::UNREADABLE) return absl::StrCat(member.name(), " cannot use its files");
   if (HidesLog(member)) return member.name() + " runs an older version, which does not tell how far its log goes";
+  if (member.is_set_back() || member.is_outdated())
+    return "the data directory of " + member.name() + " is an older copy";
   std::vector<std::string> parts;
   for (const auto& [part, condition] : {std::pair("state", member.state()), std::pair("log", member.log())}) {
     if (condition == Standing::SOUND) continue;
@@ -118,8 +126,8 @@ Fellows::Fellows(const Standing& own, const Survey& survey) : own_(own), all_{&o
   for (const Standing& other : survey.answers) {
     const bool shares_founding =
         own.founding_id() == 0 || other.founding_id() == 0 || other.founding_id() == own.founding_id();
-    if (other.cluster_id() == own.cluster_id() && shares_founding && other.member_id() != own.member_id())
-      all_.push_back(&other);
+    if (other.cluster_id() != own.cluster_id() || !shares_founding || other.member_id() == own.member_id()) continue;
+    (FindFork(own.ancestry(), other.ancestry()).has_value() ? forked_ : all_).push_back(&other);
   }
 }
 
@@ -181,6 +189,21 @@ std::vector<const Standing*> Fellows::DonorsFor(const Standing& member) const {
     return std::tuple(donor->leads(), donor->has_leader(), donor->applied_index());
   });
   return donors;
+}
+
+const Standing* Fellows::NextSetBack() const {
+  const Standing* const best =
+      Newest([](const Standing& member) { return IsVoter(member) && (CanVote(member) || member.is_set_back()); });
+  if (best == nullptr || CanElect(CanVote) || Unsettled() != nullptr) return nullptr;
+  const auto answers = [this](uint64_t id) { return std::ranges::count(all_, id, &Standing::member_id) > 0; };
+  const auto holds_more = [best](const Standing& member) {
+    return HasToken(member) && !member.is_set_back() && LogEnd(member) > LogEnd(*best);
+  };
+  if (!absl::c_all_of(best->voters(), answers) || Newest(holds_more) != nullptr) return nullptr;
+  return Newest([best](const Standing& member) {
+    return member.is_set_back() && (absl::c_linear_search(best->voters(), member.member_id()) ||
+                                    absl::c_linear_search(best->outgoing_voters(), member.member_id()));
+  });
 }
 
 const Standing* Fellows::Unsettled() const {

@@ -48,6 +48,8 @@ bool HasState(const joining::Standing& member);
 bool CanVote(const joining::Standing& member);
 bool IsVoter(const joining::Standing& member);
 bool CanAcceptLoss(const joining::Standing& member);
+// Returns true if the operator can make the cluster go on from this member's data.
+bool HasToken(const joining::Standing& member);
 // Returns true for a version before 0.4 without --join, which does not say where its log ends.
 bool HidesLog(const joining::Standing& member);
 // Names the parts that are not sound, as in "the log of n2 is missing". It names no files, so anybody may see it.
@@ -64,6 +66,8 @@ class Fellows {
   Fellows(const joining::Standing& own, const Survey& survey);
 
   const std::vector<const joining::Standing*>& all() const { return all_; }
+  // These have committed other entries than the asking member. They are not in all(), and count nowhere below.
+  const std::vector<const joining::Standing*>& forked() const { return forked_; }
   // Returns the member with the newest log among those that pass `test`, or null. A sound voter wins a tie.
   const joining::Standing* Newest(Test test) const;
   // Returns true if the members that pass `votes` would elect `candidate`.
@@ -74,12 +78,16 @@ class Fellows {
   bool CouldPassOver(const joining::Standing& best, const joining::Standing& damaged) const;
   // Returns the members that have a sound state from which the log of `member` goes on, the best one first.
   std::vector<const joining::Standing*> DonorsFor(const joining::Standing& member) const;
+  // Returns the one set-back member that may run although there is no leader, or null. They run once all voters answer,
+  // the newest first, and only until there is a majority. So only the newest log can win the election.
+  const joining::Standing* NextSetBack() const;
   // Returns a member that cannot be weighed yet, or null. It cannot read its files, hides its log, or copies a state.
   const joining::Standing* Unsettled() const;
 
  private:
   const joining::Standing& own_;
   std::vector<const joining::Standing*> all_;
+  std::vector<const joining::Standing*> forked_;
 };
 
 }  // namespace keel::server

@@ -21,6 +21,7 @@ std::vector<std::string> Remedies(const Fellows& fellows, const std::vector<std:
     remedies.emplace_back("bring back any other members");
   for (const joining::Standing* const member : fellows.all()) {
     if (member->state() == joining::Standing::MISSING) remedies.push_back("mount the state of " + member->name());
+    if (member->is_outdated()) remedies.push_back("start " + member->name() + " on its latest directory");
     if (member->log() == joining::Standing::MISSING) remedies.push_back("mount the log of " + member->name());
   }
   std::ranges::sort(remedies);
@@ -31,7 +32,8 @@ std::vector<std::string> AbsentMembers(const Fellows& fellows) {
   const joining::Standing& lister = **std::ranges::max_element(fellows.all(), {}, &joining::Standing::applied_index);
   std::vector<std::string> absent;
   for (const joining::Standing::Member& listed : lister.members()) {
-    if (std::ranges::count(fellows.all(), listed.id(), &joining::Standing::member_id) > 0) continue;
+    const auto is_it = [&listed](const joining::Standing* member) { return member->member_id() == listed.id(); };
+    if (absl::c_any_of(fellows.all(), is_it) || absl::c_any_of(fellows.forked(), is_it)) continue;
     absent.push_back(listed.name().empty() ? absl::StrJoin(listed.peer_urls(), ",") : listed.name());
   }
   return absent;
@@ -45,6 +47,8 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   const joining::Standing* const furthest = *std::ranges::max_element(fellows.all(), {}, reach);
   if (reach(furthest) > index) absl::StrAppend(&loss, "; ", furthest->name(), " had reached entry ", reach(furthest));
   if (!absent.empty()) absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "), " may have had more");
+  for (const joining::Standing* const member : fellows.forked())
+    absl::StrAppend(&loss, "; it also passes over the writes that only ", member->name(), " holds");
   for (const joining::Standing* const member : fellows.all()) {
     if (member->state() == joining::Standing::DOUBTFUL && CanAcceptLoss(*member))
       absl::StrAppend(&loss, "; keys in the damaged files of ", member->name(), " cannot be read there");
@@ -95,8 +99,7 @@ void WeighLosses(const Fellows& fellows, const std::string& token_file, WayOut* 
     way->advice = absl::StrCat(absl::StrJoin(remedies, ", and "), ", which loses nothing. If that is impossible, ");
   const joining::Standing& archivist =
       **std::ranges::max_element(fellows.all(), {}, &joining::Standing::archived_index);
-  const joining::Standing* const best = fellows.Newest(
-      [](const joining::Standing& member) { return !member.recovery_token().empty() || CanAcceptLoss(member); });
+  const joining::Standing* const best = fellows.Newest(HasToken);
   if (best != nullptr) {
     ChooseMember(*best, fellows, way);
     absl::StrAppend(&way->finding, "; of the members that answer, ", best->name(), " has the newest log (term ",
@@ -139,8 +142,12 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
     names.insert(member->name());
     if (const std::string trouble = TroubleOf(*member); !trouble.empty()) troubles.insert("; " + trouble);
   }
+  for (const joining::Standing* const member : fellows.forked()) {
+    names.insert(member->name());
+    troubles.insert(absl::StrCat("; the logs of ", own.name(), " and ", member->name(), " have forked"));
+  }
   WayOut way{.heard = absl::StrJoin(names, ","), .finding = "the quorum is lost" + absl::StrJoin(troubles, "")};
-  if (fellows.CanElect(CanVote)) {
+  if (fellows.CanElect(CanVote) || fellows.NextSetBack() != nullptr) {
     way.finding = "a sound majority answers, but has elected no leader";
     way.advice =
         "see in the members' logs whether they reach each other both ways, and whether their disks take writes";

@@ -46,7 +46,8 @@ PeerSelf SelfOf(const PeerNetworkOptions& options) {
           .beginning = options.beginning,
           .former_beginning = options.former_beginning,
           .is_admitted = options.is_admitted,
-          .abstains = options.abstains};
+          .abstains = options.abstains,
+                   .ancestry = options.ancestry};
 }
 
 absl::Status Check(const PeerNetworkOptions& options) {
@@ -257,6 +258,7 @@ class PeerNetworkImpl final : public PeerNetwork {
   uint64_t founding_id() const override { return identity_.founding_id(); }
   bool is_admitted() const override { return identity_.is_admitted(); }
   std::vector<PeerStart> SeenStarts() const override { return identity_.SeenStarts(); }
+  joining::Ancestry ExtendAncestry(const raft::CoreStatus& status) override { return identity_.ExtendAncestry(status); }
   raftpb::PeerHello Hello() const override { return identity_.HelloTo(raft::kNobody); }
   raftpb::PeerAck Introduce(raftpb::PeerHello hello) const override {
     hello.set_to(identity_.self().value());

@@ -66,7 +66,7 @@ void Repairer::AddMetrics() {
 
 void Repairer::OnFailure(const absl::Status& why) {
   if (why == raft::ForgottenEntriesError()) return OnForgotten(why);
-  if (why == raft::DivergedError()) data_.store->NoteIfDamage(absl::DataLossError(why.message())).IgnoreError();
+  if (why == raft::DivergedError()) return has_diverged_.store(true);
   if (!Damage().ok()) return has_failed_.store(true);
   if (!absl::IsDataLoss(why)) return options_.end(why);
   // The data is bad although its checksums are valid. Every peer may have the same data, so no repair is tried.
@@ -76,6 +76,13 @@ void Repairer::OnFailure(const absl::Status& why) {
 void Repairer::OnForgotten(const absl::Status& why) const {
   NoteForgotten(*data_.data_dir, std::string(why.message()));
   options_.end(options_.joins_anew ? RestartRequest() : why);
+}
+
+void Repairer::RefuseLeaderOf(raft::Term term, const absl::Status& why) const {
+  KEEL_LOG_WARN("this member stops serving", {{"reason", std::string(why.message())}});
+  const absl::Status saved =
+      data_.join_file->Update([term](joining::Record& record) { record.set_refused_term(term.value()); });
+  saved.ok() ? Restart() : options_.end(saved);
 }
 
 absl::Status Repairer::Damage() const {
@@ -94,6 +101,10 @@ absl::Status Repairer::Health() const {
 absl::Duration Repairer::Step() {
   RecordPeers();
   const raft::NodeStatus status = member_->node->status();
+  if (has_diverged_) {
+    RefuseLeaderOf(status.core.term, raft::DivergedError());
+    return Job::kUntilWoken;
+  }
   if (awaits_repair_) WatchAbstention(status.core);
   if (!awaits_repair_ && member_->HasCaughtUp()) WatchOwnAlarm();
   if (const absl::Status damage = Damage(); !damage.ok()) Repair(damage, status);

@@ -43,6 +43,8 @@ class Repairer {
   void OnFailure(const absl::Status& why);
   // Stops the member and blocks later starts. Called when a peer shows that the data directory is an outdated copy.
   void OnForgotten(const absl::Status& why) const;
+  // Restarts the member, which keeps its data. Called when the leader of `term` lacks what this member knows.
+  void RefuseLeaderOf(raft::Term term, const absl::Status& why) const;
   // Restarts the member, and tells that start about any damage of the state.
   void Restart(DamageNote::Kind kind = DamageNote::Kind::kReplaceState) const;
 
@@ -64,6 +66,7 @@ class Repairer {
   Store* store_ = nullptr;
   PeerNetwork* peers_ = nullptr;
   std::atomic<bool> awaits_repair_;  // The member started with lost data, and a leader has not repaired it yet.
+  std::atomic<bool> has_diverged_{false};
   std::atomic<bool> has_failed_ = false;
   std::atomic<int64_t> repaired_at_ = 0;  // In Unix seconds.
 

@@ -76,6 +76,13 @@ raft::Membership NewestMembership(const storage::RaftLog::Recovered& log, const 
   return log.memberships.empty() ? raft::Membership() : log.memberships.back().membership;
 }
 
+// An unsound log may have lost the record that replaced some of its entries, so then only the state counts.
+joining::Ancestry AncestryOnDisk(const storage::RaftLog::Recovered& log, bool is_sound, raft::EntryId applied) {
+  if (is_sound && log.TermAt(applied.index) == applied.term && !log.term_runs.empty())
+    return AncestryOfLog(log.term_runs, std::clamp(log.hard_state.commit, applied.index, log.last));
+  return AncestryOfLog({{{applied.index, applied.term}}}, applied.index);
+}
+
 }  // namespace
 
 FoundData::FoundData(const Config* config, storage::Keyring keys, storage::RaftLogObserver* observer, StateDonor* donor)
@@ -254,6 +261,7 @@ absl::Status FoundData::Describe() {
     const raft::EntryId applied = PositionOf(*store);
     if (log.TermAt(applied.index) != applied.term) last = applied;
     DescribeState(FactsOf(*store), &own);
+    *own.mutable_ancestry() = AncestryOnDisk(log, own.log() == Standing::SOUND, applied);
     found_.is_removed = std::ranges::binary_search(store->removed_members(), own.member_id());
     if (own.state() == Standing::SOUND) donor_.Offer(store, member_->data_dir->incoming_dir());
   }
@@ -266,11 +274,25 @@ absl::Status FoundData::Describe() {
                                              {.hard_state = log.hard_state, .last = last.index}));
   own.set_founding_id(founding.value_or(0));
   if (!founding.has_value()) own.set_is_outside(true);
+  CompareWithVolumeNote();
   // The file PEERS also knows the members that have joined since the state's last flush.
   KEEL_ASSIGN_OR_RETURN(member_->seen, ReadPeersFile(config_.data_dir));
   const size_t members = HasState(own) ? own.members_size() : config_.initial_cluster.size();
   found_.has_no_peers = config_.drill || (members <= 1 && own.voters_size() <= 1 && member_->seen.empty());
   return absl::OkStatus();
+}
+
+void FoundData::CompareWithVolumeNote() {
+  Standing& own = found_.own;
+  const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(config_);
+  if (!note.has_value() || note->directory_id != own.directory_id() || !CanVote(own) || !HasState(own) ||
+      !found_.damage.empty())
+    return;
+  if (member_->identity.starts > note->starts || own.last_index() >= note->applied_index) return;
+  own.set_is_set_back(true);
+  own.set_synced_index(note->applied_index);
+  AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ", note->applied_index,
+                         " according to ", note->path));
 }
 
 void FoundData::AddDamage(absl::string_view what) {
@@ -283,10 +305,9 @@ DamageNote FoundData::Incident() const {
   return {.start = is_known ? note_->start : member_->identity.starts, .what = found_.damage};
 }
 
-raftpb::PeerHello FoundData::Hello() const {
-  const Standing& own = found_.own;
+raftpb::PeerHello FoundData::Hello(const Standing& own) const {
   // A member that knows of its damage is judged only by its directory and its count of starts.
-  const bool knows_of_loss = !found_.damage.empty() || log_->log.facts.hard_state.abstains;
+  const bool knows_of_loss = (!found_.damage.empty() && !own.is_set_back()) || log_->log.facts.hard_state.abstains;
   const uint64_t term =
       knows_of_loss ? raft::kTermMax : std::max(log_->log.facts.hard_state.term.value(), own.last_term());
   return PeerIdentity({.cluster_id = own.cluster_id(),
@@ -294,7 +315,8 @@ raftpb::PeerHello FoundData::Hello() const {
                        .directory = {.id = own.directory_id(), .starts = member_->identity.starts + 1},
                        .process = process_,
                        .recovered = {raft::Term(term), raft::Index(own.last_index())},
-                       .beginning = own.founding_id()})
+                       .beginning = own.founding_id(),
+                       .ancestry = own.ancestry()})
       .HelloTo(raft::kNobody);
 }
 
@@ -341,7 +363,12 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   member_->damage = handled_;
   member_->damage.is_accepted = decision.accepts_loss;
   member_->is_forced = decision.step == Decision::Step::kRecover;
-  if (decision.step == Decision::Step::kRepair && found_.own.state() != Standing::SOUND) {
+  if (decision.drops_fork) {
+    AddDamage(decision.reason);
+    member_->seen.clear();  // The peers have forgotten those starts.
+    KEEL_RETURN_IF_ERROR(WritePeersFile(dir.path(), {}));
+  }
+  if (decision.drops_fork || (decision.step == Decision::Step::kRepair && found_.own.state() != Standing::SOUND)) {
     member_->store.reset();
     log_.reset();
     KEEL_RETURN_IF_ERROR(storage::SetStateAside(dir.state_dir()));

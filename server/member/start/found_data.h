@@ -30,7 +30,7 @@ class FoundData {
   // These describe what the last Look() has found. The situation lacks the record, the flags and the time.
   const Situation& situation() const { return found_; }
   const Bootstrapped& member() const { return *member_; }
-  raftpb::PeerHello Hello() const;
+  raftpb::PeerHello Hello(const joining::Standing& own) const;
   JoinFile& join_file() const { return *join_file_; }
 
   absl::Status ReplaceState(const std::string& checkpoint);
@@ -47,6 +47,7 @@ class FoundData {
   absl::Status HeedNote();
   absl::Status LookAtLog();
   absl::Status Describe();
+  void CompareWithVolumeNote();
   void AddDamage(absl::string_view what);
   DamageNote Incident() const;
   storage::RaftLogOptions LogOptions() const;

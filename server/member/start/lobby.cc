@@ -138,7 +138,7 @@ class Lobby {
   absl::StatusOr<Survey> AskPeers(const Situation& situation) {
     if (situation.own.cluster_id() != 0) {
       if (situation.own.state() == joining::Standing::UNREADABLE) return inquiry_.Ask(situation, nullptr);
-      const raftpb::PeerHello hello = data_.Hello();
+      const raftpb::PeerHello hello = data_.Hello(situation.own);
       return inquiry_.Ask(situation, &hello);
     }
     if (situation.flags.joins) return Survey();  // The applicant plans its own rounds.
@@ -195,8 +195,10 @@ class Lobby {
       }));
     }
     KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Open(decision));
+    if (!decision.drops_fork) member.ancestry = situation.own.ancestry();
     const Fellows fellows(situation.own, survey);
-    for (const joining::Standing* const fellow : fellows.all()) {
+    for (const joining::Standing* const fellow :
+         decision.drops_fork && !fellows.forked().empty() ? fellows.forked() : fellows.all()) {
       if (!member.store->bootstrapped()) AddPeersOf(*fellow, member.identity.member_id, &member.peers);
     }
     return Finish(std::move(member));

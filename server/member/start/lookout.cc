@@ -46,6 +46,7 @@ void Lookout::Stop() {
   job_.Stop();
   donor_.Withdraw();
   NoteLeader(parts_.member->node->leader() != raft::kNobody);
+  SaveAncestry();
   NoteProgress(config_, data_.identity, data_.store->applied().index);
 }
 
@@ -72,7 +73,9 @@ joining::Standing Lookout::DescribeData() const {
   // Until its admission, the network has the hash of the initial state in place of a founding.
   if (!own.is_outside()) own.set_founding_id(parts_.network->founding_id());
   DescribeState(FactsOf(*data_.store), &own);
-  DescribeRaft(parts_.member->node->status().core, &own);
+  const raft::CoreStatus status = parts_.member->node->status().core;
+  DescribeRaft(status, &own);
+  *own.mutable_ancestry() = parts_.network->ExtendAncestry(status);
   if (!data_.store->damage().ok()) own.set_state(joining::Standing::DOUBTFUL);
   if (own.log() != joining::Standing::SOUND) {
     if (!data_.store->bootstrapped()) own.set_state(joining::Standing::MISSING);
@@ -84,6 +87,7 @@ joining::Standing Lookout::DescribeData() const {
 joining::Standing Lookout::StandingFor(const joining::Request& request) const {
   joining::Standing own = DescribeData();
   inquiry_.Describe(data_.join_file->record(), &own);
+  if (own.leads()) own.set_hello(parts_.network->Hello().SerializeAsString());
   own.set_caller_is_removed(std::ranges::binary_search(data_.store->removed_members(), request.member_id()));
   if (raftpb::PeerHello hello; !request.hello().empty() && hello.ParseFromString(request.hello()))
     DescribeRefusal(parts_.network->Introduce(std::move(hello)), &own);
@@ -96,6 +100,7 @@ absl::Duration Lookout::Step() {
     return Job::kUntilWoken;
   }
   const absl::Time now = Clock::Real().Now();
+  SaveAncestry();
   if (now - noted_at_ >= kVolumeNoteInterval) {
     noted_at_ = now;
     NoteProgress(config_, data_.identity, data_.store->applied().index);
@@ -129,8 +134,28 @@ absl::Duration Lookout::Step() {
     CarryOut(decision);
     return Job::kUntilWoken;
   }
+  if (situation.waited >= kPatienceTimeouts && RefusesLeader(fellows)) return Job::kUntilWoken;
   inquiry_.Advise(situation, survey);
   return kLookoutPoll;
+}
+
+// The file changes once a term, because the log knows where the newest one ends. A write that fails is repeated.
+void Lookout::SaveAncestry() const {
+  joining::Ancestry ancestry = parts_.network->ExtendAncestry(parts_.member->node->status().core);
+  if (ancestry.terms().empty()) return;
+  CutAncestry(ancestry.terms().rbegin()->first_index(), &ancestry);
+  data_.join_file->Update([&ancestry](joining::Record& record) { *record.mutable_ancestry() = ancestry; }).IgnoreError();
+}
+
+// An observer does not learn which process leads a term, so only the count of starts may show it a fork.
+bool Lookout::RefusesLeader(const Fellows& fellows) const {
+  const joining::Standing* const leader = fellows.Newest(&joining::Standing::leads);
+  raftpb::PeerHello hello;
+  if (leader == nullptr || !hello.ParseFromString(leader->hello())) return false;
+  const raftpb::PeerAck ack = parts_.network->Introduce(std::move(hello));
+  if (ack.refusal() != raftpb::PeerAck::FORGETFUL) return false;
+  parts_.repairer->RefuseLeaderOf(raft::Term(leader->last_term()), absl::FailedPreconditionError(ack.reason()));
+  return true;
 }
 
 // A write that fails is repeated at the next call.

@@ -43,6 +43,9 @@ class Lookout {
   joining::Standing StandingFor(const joining::Request& request) const;
   absl::Duration Step();
   void NoteLeader(bool is_there);
+  void SaveAncestry() const;
+  // Returns true if the leader is an older copy. The member then restarts.
+  bool RefusesLeader(const Fellows& fellows) const;
   void LearnAddresses(const Fellows& fellows) const;
   void CarryOut(const Decision& decision) const;
 

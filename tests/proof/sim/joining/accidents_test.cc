@@ -24,6 +24,16 @@ struct Accident {
     Pass();
   }
 
+  // Two hosts return on older copies, and the third one after them.
+  void SetTwoBack(bool has_note) {
+    const std::array copies = {*site.hosts[0].data, *site.hosts[1].data};
+    Pass();
+    Power({0, 1, 2}, false);
+    for (const size_t index : {0, 1}) site.SetBack(site.hosts[index], copies[index], has_note);
+    Power({0, 1}, true);
+    Power({2}, true);
+  }
+
   World world{{.seed = 1}};
   Site site;
   Operator person{&world, &site};
@@ -86,6 +96,26 @@ TEST(AccidentTest, TwoLogVolumesAreMountedLate) {
     it.site.hosts[0].has_log_volume = it.site.hosts[1].has_log_volume = false;
     it.Power({0, 1, 2}, true);
     it.site.hosts[0].has_log_volume = it.site.hosts[1].has_log_volume = true;
+  });
+}
+
+TEST(AccidentTest, TwoDirectoriesAreSetBack) {
+  ExpectOnlyTheMistakeBreaks(Mistake::kIgnoresVolumeNote, "heals-by-itself",
+                             [](Accident& it) { it.SetTwoBack(/*has_note=*/true); });
+}
+
+TEST(AccidentTest, TwoMachinesAreSetBackAndTheOperatorKeepsTheThird) {
+  ExpectOnlyTheMistakeBreaks(Mistake::kGivesForkUpUnasked, "no-write-lost", [](Accident& it) {
+    it.SetTwoBack(/*has_note=*/false);
+    State held;
+    for (const Host& host : it.site.hosts) {
+      for (const auto& writes : {host.data->state.writes, WritesInLog(*host.data)})
+        held.writes.insert(held.writes.end(), writes.begin(), writes.end());
+    }
+    it.person.CheckWrites(held);
+    for (const size_t index : {0, 1}) it.site.Wipe(it.site.hosts[index]);
+    it.Pass();
+    while (it.person.FollowAdvice()) continue;
   });
 }
 

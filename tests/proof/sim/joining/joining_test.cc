@@ -103,9 +103,10 @@ class Scenario {
     Host& leader = *site_.Settled(size_);
     Host& host = AnyHost();
     site_.token = unused_token_;
-    const uint64_t how = size_ == 1 ? 0 : random_.Below(4);
+    const uint64_t how = size_ == 1 ? 0 : random_.Below(5);
     world_.Trace("slip ", how, " with ", host.name, "; the flags have the token ", site_.token);
     if (how == 0) return site_.StartCopy(host);
+    if (how == 4) return SetOthersBack(leader);
     if (how == 1) {
       site_.may_remove = host.has_founders_flags = true;
       leader.member->core().ProposeMembership({.remove = {raft::MemberId(host.data->member_id)}}, {}).IgnoreError();
@@ -122,6 +123,21 @@ class Scenario {
     *host.data = copy;
     host.data->flushed = copy.state;
     host.data->is_rolled_back = site_.may_remove = true;
+  }
+
+  // All hosts stop, and any but the leader return on older copies. The leader may return late.
+  void SetOthersBack(Host& leader) {
+    std::vector<Data> copies;
+    copies.reserve(site_.hosts.size());
+    for (const Host& host : site_.hosts) copies.push_back(*host.data);
+    world_.RunFor(5 * kSecond);
+    if (site_.Settled(size_) != &leader || leader.data->state.members != copies[0].state.members) return;
+    for (Host& host : site_.hosts)
+      &host == &leader || random_.Chance(0.2) ? site_.Crash(host)
+                                              : site_.SetBack(host, copies[host.index], /*has_note=*/true);
+    leader.is_powered = random_.Chance(0.5);
+    world_.RunFor(15 * kSecond);
+    Heal();
   }
 
   // The operator takes hosts and volumes for lost, which come back later.
@@ -185,7 +201,7 @@ TEST(JoiningSimTest, OneClusterFormsAndHeals) {
   for (const char* const what :
        {"crashes", "founds", "admits", "admits an observer", "replaces", "repeats an id", "hands over",
         "the member has been removed", "recovers", "accepts a loss", "is repaired", "copies a state", "is copied",
-        "the data directory is an older copy", "the cluster has been recovered from another member"}) {
+        "is set back", "the data directory is an older copy", "the cluster has been recovered from another member"}) {
     std::cout << what << ": " << counts[what] << "\n";
     EXPECT_GT(counts[what], 0);
   }

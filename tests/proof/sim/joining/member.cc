@@ -6,6 +6,7 @@
 #include "server/cluster/healing/standing.h"
 #include "server/cluster/joining/layout.h"
 #include "server/cluster/membership/stored_membership.h"
+#include "server/cluster/peer/ancestry.h"
 
 namespace keel::sim::join {
 namespace {
@@ -91,6 +92,10 @@ joining::Standing StandingAtRest(Data data, bool has_log_volume, bool has_state_
   const raft::Membership& newest =
       initial.memberships.empty() ? initial.membership : initial.memberships.back().membership;
   server::DescribeLog(data.base.index, data.log.empty() ? data.base : data.log.back().id, newest, &standing);
+  const raft::EntryId applied = data.state.applied;
+  *standing.mutable_ancestry() = data.log_is_damaged || data.log.empty() || applied.index == raft::Index(0)
+                                    ? server::AncestryOfLog({{{applied.index, applied.term}}}, applied.index)
+                                    : server::AncestryOfLog(initial.term_runs, initial.hard_state.commit);
   standing.set_waits(true);
   standing.set_synced_index(synced.value());
   if (data.state_is_damaged) standing.set_state(joining::Standing::DAMAGED);
@@ -192,9 +197,15 @@ void Member::Apply(const raft::Entry& entry) {
   }
 }
 
+joining::Ancestry Member::CommittedAncestry() const {
+  const raft::CoreStatus status = core_.status();
+  return server::AncestryOfLog(status.committed_terms, status.commit);
+}
+
 joining::Standing Member::StandingFor(uint64_t caller) const {
   joining::Standing standing = Identify(data_);
   server::DescribeRaft(core_.status(), &standing);
+  *standing.mutable_ancestry() = CommittedAncestry();
   standing.set_caller_is_removed(data_.state.members.removed().contains(caller));
   return WithLossToken(data_, standing);
 }

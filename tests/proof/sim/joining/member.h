@@ -33,6 +33,7 @@ struct Data {
   bool log_is_damaged = false;  // `log` is then the part that can still be read.
   bool is_rolled_back = false;  // Every running member knows a later start of this directory.
   bool is_marked_outdated = false;
+  uint64_t noted_index = 0;  // The note of the volumes says that the log has reached this entry.
 };
 
 // Makes the data of a member that founds a cluster alone.
@@ -56,6 +57,7 @@ class Member {
   // Stores and applies all that the core asks for. Returns what has to be sent.
   raft::Ready Drain();
   void OfferSnapshot(raft::MemberId from, raft::Term term, const State& state);
+  joining::Ancestry CommittedAncestry() const;
   joining::Standing StandingFor(uint64_t caller) const;
 
  private:

@@ -30,7 +30,7 @@ std::optional<server::WayOut> Operator::AskDoctor() const {
 bool Operator::FollowAdvice() {
   const std::string before = site_.token;
   for (const Host& host : site_.hosts) {
-    // A member that returns after a recovery asks for the consent that the recovery has had.
+    // A member that returns after a recovery or an accepted loss asks for the consent that those have had.
     if (const size_t at = host.waits_for.find("=loss-"); at != std::string::npos)
       site_.token = host.waits_for.substr(at + 1, host.waits_for.find(' ', at) - at - 1);
   }

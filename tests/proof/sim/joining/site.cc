@@ -4,6 +4,7 @@
 #include <stdexcept>
 #include "raft/divergence.h"
 #include "server/cluster/joining/layout.h"
+#include "server/cluster/peer/ancestry.h"
 
 namespace keel::sim::join {
 namespace {
@@ -75,6 +76,19 @@ void Site::Wipe(Host& host) {
   Leave(host);
   host.record.Clear();
   host.has_founders_flags = false;
+}
+
+void Site::SetBack(Host& host, const Data& copy, bool has_note) {
+  Count(host, "is set back");
+  const uint64_t reached = StandingOf(host).last_index();
+  *host.data = copy;
+  Crash(host);
+  server::CutAncestry(copy.state.applied.index.value(), host.record.mutable_ancestry());
+  if (has_note && mistake_ != Mistake::kIgnoresVolumeNote) {
+    host.data->noted_index = reached;
+  } else {
+    lossy_foundings_.insert(copy.founding_id);
+  }
 }
 
 void Site::Leave(Host& host) {
@@ -180,6 +194,9 @@ void Site::Apply(Host& host) {
 Host* Site::Reach(const Host& from, uint64_t member_id) {
   for (Host& to : hosts) {
     if (to.member == nullptr || to.data->member_id != member_id || is_cut[from.index][to.index] || &to == &from)
+      continue;
+    if (lossy_foundings_.contains(to.data->founding_id) &&
+        server::FindFork(from.record.ancestry(), to.record.ancestry()).has_value())
       continue;
     if (to.data->founding_id == from.data->founding_id && !from.data->is_rolled_back &&
         !to.data->state.members.removed().contains(from.data->member_id))
@@ -321,7 +338,7 @@ void Site::Drain(Host& host) {
       const absl::Status stepped = to->member->core().Step(message);
       if (stepped == raft::DivergedError()) {
         Require(lossy_foundings_.contains(to->data->founding_id), "no-fork-unasked");
-        to->data->state_is_damaged = true;
+        to->record.set_refused_term(to->member->core().status().term.value());
         return Restart(*to);
       }
       if (absl::IsDataLoss(stepped)) {

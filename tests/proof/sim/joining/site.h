@@ -27,6 +27,8 @@ enum class Mistake : uint8_t {
   kForgetsFormerCluster,
   kRepairsWithoutLeader,
   kCopyIgnoresOriginal,
+  kIgnoresVolumeNote,
+  kGivesForkUpUnasked,
 };
 
 struct Host {
@@ -70,6 +72,8 @@ class Site {
   void Wipe(Host& host);
   // Starts a copy of a running member at another address, on a sound network.
   void StartCopy(const Host& original);
+  // Puts a copy from the member's present run in the place of its directory, so no peer knows a later start.
+  void SetBack(Host& host, const Data& copy, bool has_note);
   void Propose(Host& host, const command::Command& command);
   joining::Standing StandingOf(const Host& host, uint64_t caller = 0) const;
   // Returns the answers that `host` would get on a sound network.
@@ -123,7 +127,7 @@ class Site {
   Random random_;
   const Mistake mistake_;
   uint64_t last_id_ = 0;
-  std::set<uint64_t> lossy_foundings_;  // An operator has accepted a loss in these, so their logs may have forked.
+  std::set<uint64_t> lossy_foundings_;  // A majority may have lost entries in these, so their logs may have forked.
   std::map<std::tuple<uint64_t, raft::Index, raft::Term>, uint64_t>
       digests_;  // By founding, index and, if lossy, term.
 };

@@ -1,6 +1,7 @@
 // The part of the site that stands in for the lobby and the lookout: it carries out what server::Decide() says.
 
 #include <algorithm>
+#include "server/cluster/peer/ancestry.h"
 #include "tests/proof/sim/joining/site.h"
 
 namespace keel::sim::join {
@@ -21,6 +22,7 @@ joining::Standing Site::StandingOf(const Host& host, uint64_t caller) const {
       })) {
     standing.set_caller_is_outdated("a later start of this directory was seen");
   }
+  standing.set_is_set_back(server::CanVote(standing) && standing.last_index() < host.data->noted_index);
   server::DescribeRecord(host.record, &standing);
   if (mistake_ == Mistake::kTokenOutlivesOutage && !standing.recovery_token().empty())
     standing.set_recovery_token(absl::StrCat(standing.member_id(), "-", standing.founding_id()));
@@ -47,6 +49,8 @@ server::Situation Site::SituationOf(const Host& host) const {
 }
 
 void Site::Watch(Host& host) {
+  if (host.member != nullptr)
+    *host.record.mutable_ancestry() = server::MergeAncestries(host.record.ancestry(), host.member->CommittedAncestry());
   if (host.member != nullptr && host.member->core().status().leader != raft::kNobody) {
     host.led_at = world_.now();
     if (std::exchange(host.is_in_outage, false)) server::EndOutage(&host.record);
@@ -63,6 +67,10 @@ void Site::Judge(Host& host, const server::Survey& survey) {
   server::Decision decision = server::Decide(situation, survey);
   if (mistake_ == Mistake::kRepairsWithoutLeader && situation.own.log() == joining::Standing::MISSING)
     decision = {Step::kRepair};
+  if (decision.reason.find("from older data") != std::string::npos) {
+    Require(lossy_foundings_.contains(host.data->founding_id), "no-fork-unasked");
+    if (mistake_ == Mistake::kGivesForkUpUnasked) decision = {.step = Step::kRepair, .drops_fork = true};
+  }
   Require(decision.reason.find("--join leads only to") == std::string::npos, "own-volume-is-not-foreign");
   server::Remember(situation, survey, decision, &host.record);
   if (MayCrash(host)) return;
@@ -104,9 +112,11 @@ void Site::CarryOut(Host& host, const server::Decision& decision) {
 
 void Site::Run(Host& host, const server::Decision& decision) {
   Data& data = *host.data;
+  data.noted_index = 0;
+  if (decision.drops_fork) Count(host, "gives a fork up");
   if (decision.step == Step::kRepair || decision.accepts_loss) {
     Count(host, decision.accepts_loss ? "accepts a loss" : "is repaired");
-    if (StandingOf(host).state() != joining::Standing::SOUND) data.state = data.flushed = {};
+    if (decision.drops_fork || StandingOf(host).state() != joining::Standing::SOUND) data.state = data.flushed = {};
     if (!host.has_log_volume) data.log.clear();
     data.state_is_damaged = data.log_is_damaged = false;
     host.has_log_volume = host.has_state_volume = true;

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/cluster/healing/token_expiry.h"
 #include "server/cluster/healing/way_out.h"
+#include "server/cluster/peer/ancestry.h"
 
 namespace keel::server {
 namespace {
@@ -52,6 +53,17 @@ TEST_F(DecisionTest, AForcedStartWaitsForTheOthersAndYieldsToANewerLogOrAMajorit
   EXPECT_EQ(Next(), kRefuse);
   Answers(3);
   EXPECT_EQ(Next(), kRun);
+}
+
+TEST_F(DecisionTest, OnlyARollbackAfterAForkGivesItUp) {
+  *now_.own.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(10));
+  joining::Standing& leader = Answers(2);
+  *leader.mutable_ancestry() = AncestryOfLog({{{raft::Index(8), raft::Term(3)}}}, raft::Index(10));
+  leader.set_leads(true);
+  leader.set_rollback_index(7);
+  EXPECT_EQ(Next(), kWait);
+  leader.set_rollback_index(9);
+  EXPECT_TRUE(Decide(now_, survey_).drops_fork);
 }
 
 TEST_F(DecisionTest, ATokenThatANewerLogHasOverruledIsVoid) {

@@ -1,0 +1,31 @@
+#pragma once
+
+// An ancestry lists the committed entries that a member knows of, term by term. Raft keeps the ancestries of one founding
+// in agreement, unless a majority forgets entries, as older copies of its directories do. The log has then forked.
+// Raft alone can miss that, because both sides may use the same term, and because a snapshot is compared with nothing.
+// These functions do no I/O.
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include "proto/joining.pb.h"
+#include "raft/core.h"
+
+namespace keel::server {
+
+// An ancestry keeps the newest terms.
+inline constexpr int kAncestryTermsMax = 256;
+
+// Returns the ancestry of a log that has these runs, and is committed up to `commit`.
+joining::Ancestry AncestryOfLog(std::span<const raft::TermRun> runs, raft::Index commit);
+
+// Returns what both say. If they disagree, the member's data has been replaced, and only `current` counts.
+joining::Ancestry MergeAncestries(const joining::Ancestry& earlier, const joining::Ancestry& current);
+
+// Drops what the ancestry says of the entries after `last_index`.
+void CutAncestry(uint64_t last_index, joining::Ancestry* ancestry);
+
+// Returns the lowest index at which the two are known to have different entries, or nullopt.
+std::optional<uint64_t> FindFork(const joining::Ancestry& a, const joining::Ancestry& b);
+
+}  // namespace keel::server
