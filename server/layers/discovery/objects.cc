@@ -113,6 +113,12 @@ class KeysAndInstances final : public LayerObjects {
       if (check.health() == consulpb::CRITICAL && !IsMaintenance(check))
         return "Resumed. It stays out of service until its other checks pass, and Eureka's status is UP.";
     }
+    KEEL_ASSIGN_OR_RETURN(const auto node,
+                          LoadPart<consulpb::Registration>(keys, RegistrationKey(instance->node, ""), 0));
+    for (const consulpb::Check& check : node.checks()) {
+      if (check.health() == consulpb::CRITICAL)
+        return "Resumed. It stays out of service while its node fails, or is in maintenance.";
+    }
     return "Resumed.";
   }
 };

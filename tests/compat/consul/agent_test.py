@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import hashlib
 import http.client
 import http.server
 import json
@@ -79,6 +80,7 @@ class AgentTest(DiscoveryCase):
         eventually(lambda: not api.get("kv/?keys"))
         self.assertEqual(member.dig("web.service.consul"), [])
         self.assert_refused(api.ask("PUT", "session/create", {"Node": "host2"}), 500, "critical")
+        self.assert_refused(api.ask("PUT", "catalog/deregister", {"Node": "host2", "CheckID": "serfHealth"}), 400, "whole node")
         self.assertIn("has instances", self.rival(member, "127.0.0.3"))
         agent.process.send_signal(signal.SIGCONT)
         eventually(lambda: member.dig("web.service.consul") == ["127.0.0.2"])
@@ -291,9 +293,64 @@ class AgentTest(DiscoveryCase):
             member.consul.put("catalog/deregister", {"Node": "host2", **removal})
             eventually(lambda: [each["CheckID"] for each in member.consul.get("health/state/critical")] == ["_service_maintenance:web"])
         self.assertEqual(self.ever_healthy(member, since), set())
+        removal = {"Node": "host2", "CheckID": "_service_maintenance:web"}
+        self.assert_refused(member.consul.ask("PUT", "catalog/deregister", removal), 400, "keelctl service resume")
+        member.do("snapshot", "save", "backup")
         member.do("service", "resume", "web", "127.0.0.2:80")
-        eventually(lambda: "_service_maintenance" not in read("state/registrations"))
-        self.assertEqual(member.dig("web.service.consul"), ["127.0.0.2"])
+        eventually(lambda: "check/deregister/_service_maintenance" in read("state/registrations"))
+        member.stop()
+        shutil.rmtree(member.name)
+        member.do("snapshot", "restore", "backup", f"--data-dir={member.name}", "--advance-revision")
+        member.up()
+        eventually(lambda: member.dig("web.service.consul") == ["127.0.0.2"])
+
+    def test_a_tag_override_changes_only_the_tags(self):
+        member = self.member()
+        agent = Agent(self, [member], 2)
+        agent.register("db", Port=80, EnableTagOverride=True)
+        agent.flush()
+        member.consul.put("catalog/register", {"Node": "host2", "Address": "127.0.0.2", "Service": {"Service": "db", "Tags": ["primary"]}})
+        agent.flush()
+        self.assertEqual([(each["ServicePort"], each["ServiceTags"]) for each in member.consul.get("catalog/service/db")], [(80, ["primary"])])
+
+    def test_a_broken_file_lets_no_dead_instance_pass(self):
+        os.mkdir("d")
+        write("alive", "")
+        write("d/old.json", json.dumps({"service": {"name": "old", "check": {"args": ["ls", "alive"], "interval": "1s"}}}))
+        member = self.member()
+        agent = Agent(self, [member], 2, "--config-dir=d", "--data-dir=state", "--enable-local-script-checks", "--ttl=1m")
+        agent.flush()
+        eventually(lambda: agent.checks("old") == {"old": "passing"})
+        since = member.revision()
+        write("d/new.json", '{"services": [{"name": "new"}, {"name": "other"}]}')
+        write("d/old.json", '{"check": {"service_id": "new", ')
+        agent.restart()
+        eventually(lambda: member.dig("other.service.consul"))
+        os.remove("alive")
+        eventually(lambda: agent.checks("old") == {"old": "critical"})
+        self.assertNotIn("new", self.ever_healthy(member, since))
+        os.remove("d/old.json")
+        agent.flush()
+        eventually(lambda: member.dig("new.service.consul"))
+
+    def test_a_restarted_agent_knows_its_last_heartbeats(self):
+        member = self.member()
+        agent = Agent(self, [member], 2, "--data-dir=state", "--ttl=1m")
+        for name, ttl in ("short", "1h"), ("long", "5h"):
+            agent.register(name, Check={"TTL": ttl})
+            agent.put("agent/check/pass/service:" + name)
+        eventually(lambda: "check/update/service:long" in read("state/registrations"))
+        agent.process.kill()
+        agent.process.wait()
+        member.stop()
+        # Two hours pass.
+        lines = re.sub(r"\t(\d{13})\t", lambda time: f"\t{int(time[1]) - 7_200_000}\t", read("state/registrations").split("\n", 1)[1])
+        write("state/registrations", f"keel-agent 1 {hashlib.sha256(lines.encode()).hexdigest()}\n{lines}")
+        agent.start()
+        self.assertEqual([each["Status"] for each in agent.get("agent/checks").values()], ["passing", "critical"])
+        member.up()
+        eventually(lambda: member.consul.checks("short") == {"short": "critical"})
+        self.assertEqual(member.consul.checks("long"), {"long": "passing"})
 
     def test_what_the_catalog_adds_to_the_node_goes_unless_it_lives(self):
         def add(**fields):

@@ -100,7 +100,7 @@ absl::Status Run(const Options& options, std::ostream& log) {
   MemberLink link(&options);
   Registrar registrar(options.node, stored, &state_file, &link, say);
   HostChecks checks(&options, &link, &registrar, say);
-  FileSync files(&options, &link, &registrar, &checks, say);
+  FileSync files(&options, stored, &link, &registrar, &checks, say);
   const auto on_joined = [&](std::string self) {
     registrar.NoteSelf(std::move(self));
     files.Reload();

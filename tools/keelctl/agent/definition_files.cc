@@ -1,6 +1,7 @@
 #include "tools/keelctl/agent/definition_files.h"
 
 #include <filesystem>
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
@@ -84,7 +85,33 @@ absl::Status AddFile(const std::filesystem::path& path, const std::string& file,
   return absl::OkStatus();
 }
 
+// A broken file cannot be parsed, but a check in it must name its instance.
+void NoteUnchecked(const std::filesystem::path& path, DefinitionFiles* files) {
+  const std::string text = ReadSmallFile(path).value_or("");
+  const std::string lower = absl::AsciiStrToLower(text);
+  if (!absl::StrContains(lower, "service_id") && !absl::StrContains(lower, "serviceid")) return;
+  for (const Definition& definition : files->definitions) {
+    for (const consulpb::Registration& instance : definition.add.registrations()) {
+      if (!absl::StrContains(text, "\"" + instance.id() + "\"")) continue;
+      files->unchecked.insert(instance.id());
+      files->remarks.push_back(absl::StrCat(path.string(), " may have a check for ", instance.id(),
+                                            "; if that instance is new, it is critical until the file is mended"));
+    }
+  }
+}
+
 }  // namespace
+
+std::map<std::string, Scripts> ScriptsOf(const std::vector<HostChange>& changes, const Options& options) {
+  std::map<std::string, Scripts> scripts;
+  for (const HostChange& change : changes) {
+    if (change.file.empty() || !change.parsed.has_add()) continue;
+    const Json json = server::rest::ParseJson(change.request.body).value_or(Json());
+    const Definition definition = ReadDefinition(json, change.is_instance, change.file, options).value_or(Definition());
+    for (const auto& [id, argv] : definition.scripts) scripts[change.file][id] = argv;
+  }
+  return scripts;
+}
 
 DefinitionFiles ReadDefinitionFiles(const Options& options) {
   DefinitionFiles files;
@@ -105,6 +132,9 @@ DefinitionFiles ReadDefinitionFiles(const Options& options) {
     files.doubtful.insert(file);
     files.errors.push_back(absl::StrCat(path.string(), " is left out, and what it has registered stays: ",
                                         absl::StripPrefix(added.message(), "Request decode failed: ")));
+  }
+  for (const std::filesystem::path& path : paths) {
+    if (files.doubtful.contains(consul::EncodePath(path.stem().string()))) NoteUnchecked(path, &files);
   }
   std::stable_partition(files.definitions.begin(), files.definitions.end(),
                         [](const Definition& each) { return !each.add.registrations().empty(); });

@@ -99,7 +99,7 @@ absl::Duration FileSync::Step() {
   });
   // The flag may only have been forgotten, so without it the registrar removes just the dead instances.
   if (files_.is_listed && !options_.config_dir.empty()) has_passed(RemoveUndefined());
-  std::set<std::string> incomplete;
+  std::set<std::string> incomplete = files_.unchecked;
   for (const Definition& each : unregistered_) {
     for (const consulpb::Check& check : each.add.checks()) incomplete.insert(check.service_id());
     for (const consulpb::Registration& instance : each.add.registrations()) incomplete.insert(instance.id());

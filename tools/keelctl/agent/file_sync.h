@@ -8,8 +8,14 @@ namespace keel::ctl::agent {
 // Registers what the agent's files define, and removes what they no longer define.
 class FileSync {
  public:
-  FileSync(const Options* options, MemberLink* link, Registrar* registrar, HostChecks* checks, Say say)
-      : options_(*options), link_(*link), registrar_(*registrar), checks_(*checks), say_(std::move(say)) {
+  FileSync(const Options* options, const StoredChanges& stored, MemberLink* link, Registrar* registrar,
+           HostChecks* checks, Say say)
+      : options_(*options),
+        link_(*link),
+        registrar_(*registrar),
+        checks_(*checks),
+        say_(std::move(say)),
+        scripts_(ScriptsOf(stored.wanted, *options)) {
     job_.Start(Job::kUntilWoken);
   }
 

@@ -156,7 +156,7 @@ bool HostView::HasExpired(const HostChange& heartbeat, absl::Time now) const {
 std::vector<HostChange> HostView::Expiries(absl::Time fed_before, absl::Time now) const {
   std::vector<HostChange> expiries;
   for (const auto& [id, check] : checks_) {
-    // After a restart the time of the last heartbeat is unknown.
+    // After a restart the time of the last heartbeat may be unknown.
     if (check.fed_at <= absl::UnixEpoch() || check.fed_at > fed_before ||
         WithPresentHealth(check.record, now - check.fed_at).health() == check.record.health())
       continue;
@@ -179,6 +179,35 @@ std::vector<HostChange> HostView::LostHeartbeats(const consulpb::NodeState& stat
     }
   }
   return heartbeats;
+}
+
+std::vector<HostChange> HostView::LastHeartbeats() const {
+  std::vector<HostChange> heartbeats;
+  for (const auto& [id, check] : checks_) {
+    if (check.record.kind() != consulpb::Check::TTL || check.record.health() == consulpb::CRITICAL ||
+        check.fed_at <= absl::UnixEpoch())
+      continue;
+    consulpb::Check brief;  // The outputs could fill the state file.
+    brief.set_id(id);
+    brief.set_health(check.record.health());
+    if (auto heartbeat = HostChange::Of(HeartbeatOf(brief, check.feeder), node_, check.fed_at); heartbeat.ok())
+      heartbeats.push_back(*std::move(heartbeat));
+  }
+  return heartbeats;
+}
+
+bool HostView::ChangesStatus(const HostChange& heartbeat) const {
+  const auto check = checks_.find(heartbeat.parsed.report().check());
+  return check != checks_.end() &&
+         WithPresentHealth(check->second.record, heartbeat.at - check->second.fed_at).health() !=
+             heartbeat.parsed.report().health();
+}
+
+void HostView::Recall(HostChange change, absl::Time until) {
+  if (change.is_heartbeat()) change.at = until;
+  Apply(change);
+  if (const auto check = checks_.find(change.parsed.report().check()); check != checks_.end())
+    check->second.is_reported = false;
 }
 
 consulpb::NodeState HostView::ProbedChecks() const {
@@ -256,12 +285,11 @@ void HostView::Follow(const consulpb::NodeState& state, absl::Time now) {
       if (!known.credential.has_value() && !known.is_reported) known.record = check;
       known.record.set_service_id(record.id());
       // A heartbeat may be newer than the state.
-      if (check.kind() != consulpb::Check::TTL) known.record.set_health(check.health());
-      // After a restart only the catalog knows the last heartbeat, which came before now.
+      if (check.kind() != consulpb::Check::TTL || !known.is_reported) known.record.set_health(check.health());
+      // After a restart the catalog may know of a later heartbeat, which came before now.
       if (check.kind() == consulpb::Check::TTL && !known.is_reported && check.health() != consulpb::CRITICAL &&
           known.credential.has_value()) {
-        known.record.set_health(check.health());
-        known.fed_at = now;
+        if (known.fed_at <= absl::UnixEpoch() || IsPastTtl(check, now - known.fed_at)) known.fed_at = now;
         known.is_reported = true;
       }
     }

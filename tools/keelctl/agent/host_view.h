@@ -27,10 +27,15 @@ class HostView {
   std::vector<HostChange> Expiries(absl::Time fed_before, absl::Time now) const;
   // Returns the last heartbeat of each check that has another status in `state`.
   std::vector<HostChange> LostHeartbeats(const consulpb::NodeState& state, absl::Time now) const;
+  // Returns the last heartbeat of each TTL check that has not failed, for Recall() after a restart.
+  std::vector<HostChange> LastHeartbeats() const;
+  bool ChangesStatus(const HostChange& heartbeat) const;
   // Returns the checks that the agent has to run, in the form in which a member tells them.
   consulpb::NodeState ProbedChecks() const;
 
   void Apply(const HostChange& change);
+  // Applies a stored change. A later heartbeat may have followed it until `until`, so the catalog's status wins.
+  void Recall(HostChange change, absl::Time until);
   // Applies a change that the cluster has not seen, unless it touches what another token has registered.
   void Anticipate(const HostChange& change);
   void NoteProbe(const std::string& id, consulpb::Health health, const std::string& output);

@@ -66,8 +66,9 @@ Registrar::Registrar(const std::string& node, const StoredChanges& stored, State
       confirmed_(node, /*is_complete=*/file->is_open()) {
   for (const HostChange& change : stored.wanted) {
     wanted_.Note(change);
-    confirmed_.Apply(change);
+    confirmed_.Recall(change, std::min(change.at + 2 * kRepairPeriod, absl::Now()));  // Each repair stores the times.
   }
+  last_outage_ = absl::Now();
   for (const HostChange& change : stored.waiting) waiting_.push_back({change, nullptr});
   confirmed_.set_self(stored.self);
   job_.Start();
@@ -95,6 +96,7 @@ absl::Status Registrar::Save() {
     lines = file_.FirstLines(confirmed_.self(), wanted_.rollback_revision());
     for (const HostChange& change : wanted_.removals()) lines += StateFile::Line(change, /*is_waiting=*/false);
     for (const HostChange& change : wanted_.changes()) lines += StateFile::Line(change, /*is_waiting=*/false);
+    for (const HostChange& change : confirmed_.LastHeartbeats()) lines += StateFile::Line(change, /*is_waiting=*/false);
     for (const Waiting& each : waiting_) {
       if (each.done == nullptr) lines += StateFile::Line(each.change, /*is_waiting=*/true);
     }
@@ -158,6 +160,7 @@ void Registrar::SendHeartbeat(const HostChange& change, server::HttpDone done) {
              [this, change, done = std::move(done)](server::HttpResponse answer) mutable {
                absl::ReleasableMutexLock lock(&mu_);
                if (answer.status == 200) {
+                 if (confirmed_.ChangesStatus(change) && !std::exchange(owes_save_, true)) job_.Wake();
                  confirmed_.Apply(change);
                  expected_.reset();
                }
@@ -434,6 +437,10 @@ void Registrar::Repair() {
 }
 
 absl::Duration Registrar::Step() {
+  if (absl::ReleasableMutexLock lock(&mu_); std::exchange(owes_save_, false)) {
+    lock.Release();
+    Save().IgnoreError();
+  }
   QueueExpiries();
   if (!SendFirst()) return kChangeRetry;
   if (absl::MutexLock lock(&mu_); !waiting_.empty()) return absl::ZeroDuration();

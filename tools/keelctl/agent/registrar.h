@@ -85,12 +85,13 @@ class Registrar {
   bool is_cut_off_ ABSL_GUARDED_BY(mu_) = false;           // Changes wait because of that.
   bool awaits_files_ ABSL_GUARDED_BY(mu_) = true;
   bool knows_files_ ABSL_GUARDED_BY(mu_) = false;
+  bool owes_save_ ABSL_GUARDED_BY(mu_) = false;
   bool owes_repair_ ABSL_GUARDED_BY(mu_) = true;
   std::set<std::string> incomplete_ ABSL_GUARDED_BY(mu_);
 
   // Only the job uses these.
   absl::Time repair_at_ = absl::InfinitePast();
-  absl::Time last_outage_ = absl::InfinitePast();
+  absl::Time last_outage_;  // The time before the agent's start counts as an outage.
   absl::Time expiries_at_ = absl::InfinitePast();
   std::string last_repair_;
   bool has_restored_ = false;  // The restored TTL checks lack their last heartbeats.

@@ -82,8 +82,9 @@ absl::StatusOr<StoredChanges> StateFile::Open(const std::string& dir, const std:
 
 std::string StateFile::Line(const HostChange& change, bool is_waiting) {
   const server::HttpRequest& request = change.request;
-  // A wanted change has no time, because the status that it gives a TTL check is out of date after a restart.
-  std::string line = is_waiting ? absl::StrCat("waiting\t", absl::ToUnixMillis(change.at)) : "wanted\t0";
+  // A wanted registration has no time, because the status that it gives a TTL check is out of date after a restart.
+  std::string line = absl::StrCat(is_waiting ? "waiting\t" : "wanted\t",
+                                  is_waiting || change.is_heartbeat() ? absl::ToUnixMillis(change.at) : 0);
   for (const std::string* field : {&request.path, &request.query, &request.body})
     absl::StrAppend(&line, "\t", absl::CEscape(*field));
   for (const auto& [name, value] : request.headers) absl::StrAppend(&line, "\t", name, "\t", absl::CEscape(value));

@@ -5,7 +5,7 @@
 #include <utility>
 #include "base/url.h"
 #include "server/layers/discovery/checks/probe.h"
-#include "server/layers/discovery/consul/agent_protocol.h"
+#include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/public_records.h"
 
 namespace keel::ctl::agent {

@@ -60,14 +60,18 @@ bool WantedState::HasOtherChecks(const HostChange& registration) const {
   });
 }
 
+void WantedState::NoteRemoval(const HostChange& change) {
+  if (change.Bytes() <= kRemovalBytesMax) removals_.push_back(change);
+  if (removals_.size() > kRemovalsMax) removals_.pop_front();
+}
+
 void WantedState::Note(const HostChange& change) {
   if (change.is_heartbeat()) return;
   std::erase_if(removals_, [&change](const HostChange& old) {
     if (old.is_instance) return change.is_instance && change.instance == old.instance;
     return std::ranges::includes(change.checks, old.checks);
   });
-  if (change.removes && change.Bytes() <= kRemovalBytesMax) removals_.push_back(change);
-  if (removals_.size() > kRemovalsMax) removals_.pop_front();
+  if (change.removes) NoteRemoval(change);
   for (HostChange& old : wanted_) {
     for (const std::string& check : change.checks) old.checks.erase(check);
   }
@@ -81,6 +85,7 @@ void WantedState::Note(const HostChange& change) {
 }
 
 std::vector<HostChange> WantedState::UnknownDrains(const consulpb::NodeState& state) const {
+  if (state.rollback_revision() != rollback_revision_) return {};  // It may have brought an ended drain back.
   std::set<std::string> drained;
   for (const consulpb::Registration& record : state.records()) {
     for (const consulpb::Check& check : record.checks()) {
@@ -162,8 +167,9 @@ std::vector<server::HttpRequest> WantedState::Repairs(const consulpb::NodeState&
     // An operator may end an instance's maintenance mode with `keelctl service drain`.
     const std::string maintenance = consul::MaintenanceCheckId(each.instance);
     if (is_listed && !is_rolled_back && !each.instance.empty() && !held.contains(each.instance) &&
-        !checks.contains(maintenance))
-      each.checks.erase(maintenance);
+        !checks.contains(maintenance) && each.checks.erase(maintenance) > 0)
+      NoteRemoval(
+          {.request = OwnRemoval(maintenance, /*is_instance=*/false), .checks = {maintenance}, .removes = true});
     if (!each.is_instance && !is_listed && !restored.contains(each.instance)) each.checks.clear();
     const std::string origin = OriginOf(each);
     std::string missing;
@@ -172,8 +178,7 @@ std::vector<server::HttpRequest> WantedState::Repairs(const consulpb::NodeState&
           (checks.at(check) != origin && !(check == maintenance && checks.at(check).empty())))
         absl::StrAppend(&missing, absl::BytesToHexString(check), ",");
     }
-    const bool is_outdated = is_listed && latest[each.instance] == &each && instances.at(each.instance) != origin &&
-                             (is_rolled_back || !each.parsed.add().registrations(0).tag_override());
+    const bool is_outdated = is_listed && latest[each.instance] == &each && instances.at(each.instance) != origin;
     const bool is_due = each.is_instance && (!is_listed || is_outdated || restored.contains(each.instance));
     if (missing.empty() && !is_due) continue;
     if (each.is_instance) restored.insert(each.instance);

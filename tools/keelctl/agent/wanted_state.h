@@ -51,6 +51,7 @@ class WantedState {
  private:
   using Origins = std::map<std::string, std::string>;  // By id.
 
+  void NoteRemoval(const HostChange& change);
   void ForgetReaped(const consulpb::NodeState& state, absl::Time now);
   // Returns the requests that repeat the removals which a rollback has undone.
   std::vector<server::HttpRequest> RepeatRemovals(const Origins& instances, const Origins& checks, bool is_rolled_back);

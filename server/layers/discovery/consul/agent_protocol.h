@@ -29,8 +29,6 @@ inline constexpr char kRestoreHeader[] = "X-Keel-Restore";
 inline constexpr char kHoldHeader[] = "X-Keel-Hold";
 // The instance and the checks of a registration store the value of this header as their origin.
 inline constexpr char kOriginHeader[] = "X-Keel-Origin";
-// This is the origin of what catalog/register has put on an agent's node.
-inline constexpr char kCatalogOrigin[] = "catalog";
 // This refusal makes an agent join again.
 inline constexpr char kUnknownAgentText[] = "the agent of this host is not registered as its node; see the agent's log";
 // This refusal makes an agent bring the catalog up to date, and then revive its node.

@@ -128,7 +128,7 @@ absl::Status GetAgentState(ApiCall& call) {
     consulpb::NodeState state;
     *state.add_records() = ReadNode(reading.keys(), call.node);
     KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kWrite, state.records(0))));
-    if (call.query.Has("ids")) state.set_rollback_revision(UndoneAt(call.backend.store, 0));
+    state.set_rollback_revision(UndoneAt(call.backend.store, 0));
     reading.ForEachKey(InstancePrefix(call.node), [&](const std::string& key) {
       const auto instance = IsLeaseKey(key) ? std::nullopt : reading.keys().Load<consulpb::Registration>(key);
       if (!instance.has_value()) return;

@@ -12,6 +12,7 @@
 #include "server/layers/discovery/consul/definitions.h"
 #include "server/layers/discovery/consul/field_names.h"
 #include "server/layers/discovery/consul/locate.h"
+#include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/maintenance.h"
 #include "server/layers/discovery/model/registrations.h"
@@ -95,6 +96,20 @@ absl::Status RefuseEurekaCheck(rest::Reading& reading, const std::string& node, 
   if (!owner.has_value() || !FindCheck(*owner, id)->expiry_removes()) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kWrite, *owner)));
   return absl::InvalidArgumentError("the check \"" + id + "\" belongs to an instance of Eureka; use Eureka's API");
+}
+
+// Consul soon restores these two checks. Here nobody could: a dead agent restores nothing, and a live one would take
+// the removal of a maintenance mode for `keelctl service resume`.
+absl::Status RefuseAgentsCheck(rest::Reading& reading, const std::string& node, const std::string& id) {
+  const std::optional<consulpb::Registration> owner = OwnerOfCheck(reading.keys(), node, id);
+  if (!owner.has_value()) return absl::OkStatus();
+  const bool is_lease = id == kSerfHealth && !owner->agent().empty();
+  if (!is_lease && !(IsFromAgent(*owner) && id == MaintenanceCheckId(owner->id()))) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kWrite, *owner)));
+  return absl::InvalidArgumentError(absl::StrCat("the check \"", id, "\" belongs to the node's agent; ",
+                                                 is_lease
+                                                     ? "deregister the whole node if its host is gone"
+                                                     : "end the maintenance there, or use `keelctl service resume`"));
 }
 
 absl::StatusOr<rest::Json> CatalogBody(const ApiCall& call, Body kind) {
@@ -228,6 +243,7 @@ absl::Status DeregisterFromCatalog(ApiCall& call) {
   if (request.remove().node().empty()) return absl::FailedPreconditionError("Must provide node");
   call.ReadThenChange(request, rest::JsonResponse("true"), [](rest::Reading& reading, consulpb::Request* sent) {
     sent->mutable_remove()->set_node(StoredNodeName(reading, sent->remove().node()));
+    KEEL_RETURN_IF_ERROR(RefuseAgentsCheck(reading, sent->remove().node(), sent->remove().check()));
     return RefuseEurekaCheck(reading, sent->remove().node(), sent->remove().check());
   });
   return absl::OkStatus();

@@ -60,6 +60,11 @@ absl::Status PutRegistration(consulpb::Registration given, const consulpb::Add& 
     if (given.agent().empty()) return absl::OkStatus();  // Only its agent describes such a node.
     KEEL_RETURN_IF_ERROR(CheckAgentClaim(add, given, *record, context.keys));
   }
+  if (has_new_rules && given.origin() == kCatalogOrigin && record.has_value() && record->tag_override() &&
+      IsFromAgent(*record)) {
+    *record->mutable_tags() = given.tags();  // Its agent describes the rest.
+    return absl::OkStatus();
+  }
   given.set_node(add.node());
   given.clear_checks();
   if (has_new_rules) {

@@ -55,6 +55,10 @@ bool IsCallersNode(const consulpb::Registration& node) {
   return node.agent().empty() && IpAddress::Parse(node.node()).has_value();
 }
 
+bool IsFromAgent(const consulpb::Registration& instance) {
+  return !instance.origin().empty() && instance.origin() != kCatalogOrigin;
+}
+
 bool IsImportedNode(const consulpb::Registration& node) {
   // Version 0.3 has left no other mark than a name that is the node's address.
   return IsCallersNode(node) &&

@@ -15,6 +15,8 @@ bool IsCallersNode(const consulpb::Registration& node);
 
 // Returns whether `keelctl import consul` has made the node for the host of one of Consul's agents.
 bool IsImportedNode(const consulpb::Registration& node);
+// Returns whether the instance was last registered by its node's agent.
+bool IsFromAgent(const consulpb::Registration& instance);
 // Returns whether the instance has a check that waits for its program to register it again.
 bool AwaitsItsProgram(const consulpb::Registration& instance);
 // Marks the checks that an import of version 0.3 has stored for the instance, as later imports mark theirs.

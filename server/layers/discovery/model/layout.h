@@ -28,6 +28,8 @@ inline constexpr char kNodeRightsPrefix[] = "/keel/nodes/";
 
 // The lease of a node's agent is a TTL check of this id. On a node that has no such check, it counts as passing.
 inline constexpr char kSerfHealth[] = "serfHealth";
+// This is the origin of what catalog/register has put on an agent's node.
+inline constexpr char kCatalogOrigin[] = "catalog";
 
 // Makes a name one part of a key, by escaping '%', '/' and '#'.
 std::string Escape(std::string_view name);
