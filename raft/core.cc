@@ -17,6 +17,7 @@ uint64_t StreamSeed(const CoreOptions& options) { return options.seed ^ (options
 // For how many election timeouts after the start elections are hurried while no leader is heard of, and by how much.
 constexpr uint64_t kHurryTimeouts = 4;
 constexpr uint64_t kHurryFactor = 3;
+constexpr uint64_t kYieldTimeouts = 10;  // See CoreOptions::known_commit.
 
 // Every Ready takes the message queues with their memory. A new queue begins with this capacity.
 constexpr size_t kMessagesReserved = 4;
@@ -138,6 +139,7 @@ void Core::Impl::Campaign() {
   if (has_silent_leader && !observing_ && !MayCampaign()) return BecomeFollower(term_, kNobody);
   // A member that cannot write could win no election and lead nobody; it would only raise the term.
   if (!MayCampaign() || is_installing() || DiskIsStalled() || LeavesElectionToOthers()) return;
+  if (log_.last().index < options_.known_commit && ticks_ < kYieldTimeouts * election_ticks()) return;
   StartElection(KEEL_MUTANT(kNoPreVote) ? Election::Kind::kVote : Election::Kind::kPreVote, Reason::kTimeout);
 }
 

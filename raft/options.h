@@ -28,6 +28,10 @@ struct CoreOptions {
   size_t uncommitted_bytes_max = 64 << 20;  // Leader: proposals beyond this are refused.
   size_t cached_log_bytes_max = 4 << 20;    // Entries kept in memory once they are durable and handed to apply.
 
+  // A peer has committed this entry. Without it, a member can win an election only among older copies of their
+  // directories, so for some timeouts after its start it does not campaign.
+  Index known_commit = {};
+
   // kInvalidArgument names the option.
   absl::Status Validate() const;
 };

@@ -36,6 +36,7 @@ struct StartDamage {
   bool is_repaired = false;         // Damage was repaired before the member began to run.
   bool is_accepted = false;         // The operator has accepted the damage with --accept-data-loss.
   bool has_new_state = false;       // The state was copied from a peer.
+  bool has_dropped_fork = false;    // The member has given up entries that it had committed.
 };
 
 // Members are in an order that allows their destruction.
@@ -55,6 +56,7 @@ struct Bootstrapped {
   std::vector<PeerAddress> peers;
   std::vector<PeerStart> seen;  // As in the file PEERS.
   joining::Ancestry ancestry;
+  raft::Index known_commit;  // See raft::CoreOptions.
   // Whom the log names beyond the state, and in which entry.
   std::vector<std::pair<PeerAddress, raft::Index>> expected;
   // Where members may be by the flags, if not where the state has them.

@@ -49,9 +49,10 @@ class StartRules {
     if (own_.cluster_id() == 0) return Empty();
     for (const auto rule : {&StartRules::Drill, &StartRules::Copy, &StartRules::Foreign, &StartRules::Led,
                             &StartRules::Forked, &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated,
-                            &StartRules::Repair, &StartRules::SetBack, &StartRules::Consent, &StartRules::Damaged}) {
+                            &StartRules::Repair, &StartRules::LeftBehind, &StartRules::Consent, &StartRules::Damaged}) {
       if (std::optional<Decision> decision = (this->*rule)(); decision.has_value()) return *std::move(decision);
     }
+    if (own_.is_set_back()) return {kRun, "starting from an older copy of the data directory"};
     if (!flags_.forces || !own_.waits()) return {};
     return {kRun, "ignoring --force-new-cluster, because the last start had it too; remove the flag"};
   }
@@ -206,19 +207,25 @@ class StartRules {
     return flags_.joins ? JoinAnew(why) : Decision{kRefuse, absl::StrCat(why, ". ", storage::kLostMemberAdvice)};
   }
 
+  // The peer that has told the member may be away when it decides next.
+  static Verdict AsSuperseded(Verdict verdict) {
+    if (verdict.has_value()) verdict->is_superseded = true;
+    return verdict;
+  }
+
   Verdict Removed() const {
     if (!own_.is_outside() && IsLastResort()) return std::nullopt;
-    const bool is_replaced =
-        !AwaitsAdmission(own_) && FindAnswer([this](const Standing& other) { return Replaces(other); }) != nullptr;
+    const bool is_replaced = !AwaitsAdmission(own_) && IsReplaced();
     const auto tells = [&](const Standing& other) {
       const bool is_own = other.founding_id() == own_.founding_id() || (own_.founding_id() == 0 && !is_replaced);
       return other.caller_is_removed() && is_own;
     };
     const bool is_told = FindAnswer(tells) != nullptr;
     // Without a founding id the answer may be that of a forced member, so Superseded() weighs it.
-    if (!flags_.joins)
-      return now_.is_removed || (is_told && own_.founding_id() != 0) ? Verdict(Decision{kRetire}) : std::nullopt;
-    if (now_.is_removed || is_told || now_.record.leaves()) return JoinAnew("the member has been removed");
+    if (!flags_.joins && now_.is_removed) return Decision{kRetire};
+    if (!flags_.joins) return is_told && own_.founding_id() != 0 ? AsSuperseded(Decision{kRetire}) : std::nullopt;
+    if (now_.is_removed || is_told || now_.record.leaves())
+      return AsSuperseded(JoinAnew("the member has been removed"));
     if (IsForgotten()) return JoinAnew("the cluster has lost the entry that added this member");
     if (own_.waits() || !AwaitsAdmission(own_) || own_.last_index() != 0 || now_.waited < kTimeoutsForAdmission)
       return std::nullopt;
@@ -239,6 +246,9 @@ class StartRules {
   Verdict Superseded() const {
     // The founding decides about a directory that it has not admitted yet.
     if (AwaitsAdmission(own_) || IsAmongTheLiving()) return std::nullopt;
+    return IsReplaced() ? AsSuperseded(YieldToOtherFounding()) : YieldToOtherFounding();
+  }
+  Verdict YieldToOtherFounding() const {
     if (!flags_.joins) {
       if (const Standing* const fork =
               FindAnswer([](const Standing& other) { return !other.caller_is_forked().empty(); }))
@@ -266,6 +276,9 @@ class StartRules {
     return other.founding_id() != own_.founding_id() &&
            (absl::c_linear_search(other.former_foundings(), own_.founding_id()) ||
             (other.has_recovery() && other.recovery().founding_id() == own_.founding_id()));
+  }
+  bool IsReplaced() const {
+    return FindAnswer([this](const Standing& other) { return Replaces(other); }) != nullptr;
   }
   bool MayHoldMoreThanHeir() const {
     if (own_.last_index() == 0 && IsSound()) return false;
@@ -331,10 +344,12 @@ class StartRules {
   // Returns true if the operator wants to go on with this member, and nothing better answers.
   bool IsLastResort() const { return (AsksToRecover() || Accepts(own_.loss_token())) && Objection().empty(); }
 
-  Verdict SetBack() const {
-    if (!own_.is_set_back() || Leader() != nullptr || fellows_.NextSetBack() == &own_) return std::nullopt;
+  // Such members could elect a leader that lacks the cluster's later writes.
+  Verdict LeftBehind() const {
+    if (!(own_.is_set_back() || own_.is_superseded()) || Leader() != nullptr || fellows_.NextSetBack() == &own_)
+      return std::nullopt;
     if (IsLastResort() || (IsForced() && IsOutage())) return std::nullopt;
-    return Decision{kWait, TroubleOf(own_) + "; it waits for a leader, or until all voters have been compared"};
+    return Decision{kWait, TroubleOf(own_) + "; it waits for the members that may hold later writes"};
   }
 
   Verdict Consent() const {
@@ -402,6 +417,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   if (!now.flags.joins) record->clear_is_new();
   record->clear_leaves();
   record->clear_refused_term();
+  record->clear_is_superseded();
   if (record->has_ancestry()) CutAncestry(decision.drops_fork ? 0 : now.own.last_index(), record->mutable_ancestry());
   if (decision.step == Decision::Step::kRecover) return RememberRecovery(now, record);
   if (!HasUnfinishedRecovery(now)) return;
@@ -420,6 +436,7 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   const bool has_token = !own.recovery_token().empty() && own.recovery_token() == situation.flags.recover;
   // A token that has been overruled must not fire later, when the member that spoke against it is away.
   if (has_token && decision.step == kRun && (own.waits() || situation.waited >= kPatienceTimeouts)) EndOutage(record);
+  if (decision.is_superseded) record->set_is_superseded(true);
   if (decision.step == kMarkCopy) record->set_is_copy(true);
   if (decision.step == kLeave) {
     record->set_leaves(true);

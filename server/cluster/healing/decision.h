@@ -60,7 +60,8 @@ struct Decision {
   bool accepts_loss = false;                                      // The member votes with what is left of its data.
   std::vector<uint64_t> donors;                                   // By Standing.process.
   absl::StatusCode code = absl::StatusCode::kFailedPrecondition;  // For kRefuse.
-  bool drops_fork = false;  // For kRepair: state and log are set aside even if they are sound.
+  bool drops_fork = false;     // For kRepair: state and log are set aside even if they are sound.
+  bool is_superseded = false;  // The member must remember that its cluster has gone on without it.
 };
 
 Decision Decide(const Situation& situation, const Survey& survey);

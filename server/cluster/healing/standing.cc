@@ -63,6 +63,8 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
     if (former != standing->founding_id() && !absl::c_linear_search(standing->former_foundings(), former))
       standing->add_former_foundings(former);
   }
+  standing->set_is_superseded(record.is_superseded());
+  if (record.is_superseded()) standing->clear_is_set_back();
   if (record.leaves() || record.is_copy()) standing->set_is_outside(true);
   if (!HasState(*standing)) standing->clear_loss_token();
   if (!HasState(*standing) || standing->is_outside() || !standing->loss_token().empty()) return;
@@ -80,8 +82,8 @@ bool HasState(const Standing& member) {
 }
 
 bool CanVote(const Standing& member) {
-  return !member.is_outside() && !member.is_outdated() && !member.is_set_back() && member.log() == Standing::SOUND &&
-         (member.state() == Standing::SOUND || !member.waits());
+  return !member.is_outside() && !member.is_outdated() && !member.is_set_back() && !member.is_superseded() &&
+         member.log() == Standing::SOUND && (member.state() == Standing::SOUND || !member.waits());
 }
 
 bool CanAcceptLoss(const Standing& member) {
@@ -102,6 +104,7 @@ std::string TroubleOf(const Standing& member) {
   if (member.is_set_back() || member.is_outdated())
     return "the data directory of " + member.name() + " is an older copy";
   std::vector<std::string> parts;
+  if (member.is_superseded()) parts.push_back("a recovery or a removal has left " + member.name() + " behind");
   for (const auto& [part, condition] : {std::pair("state", member.state()), std::pair("log", member.log())}) {
     if (condition == Standing::SOUND) continue;
     parts.push_back(absl::StrCat("the ", part, " of ", member.name(),
@@ -189,6 +192,14 @@ std::vector<const Standing*> Fellows::DonorsFor(const Standing& member) const {
     return std::tuple(donor->leads(), donor->has_leader(), donor->applied_index());
   });
   return donors;
+}
+
+raft::Index Fellows::KnownCommit() const {
+  uint64_t commit = 0;
+  for (const Standing* const member : all_) {
+    if (CanVote(*member)) commit = std::max(commit, member->applied_index());
+  }
+  return raft::Index(commit);
 }
 
 const Standing* Fellows::NextSetBack() const {

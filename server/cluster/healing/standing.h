@@ -78,6 +78,8 @@ class Fellows {
   bool CouldPassOver(const joining::Standing& best, const joining::Standing& damaged) const;
   // Returns the members that have a sound state from which the log of `member` goes on, the best one first.
   std::vector<const joining::Standing*> DonorsFor(const joining::Standing& member) const;
+  // Returns the highest index that a member with a vote knows to be committed.
+  raft::Index KnownCommit() const;
   // Returns the one set-back member that may run although there is no leader, or null. They run once all voters answer,
   // the newest first, and only until there is a majority. So only the newest log can win the election.
   const joining::Standing* NextSetBack() const;

@@ -75,7 +75,9 @@ void ChooseMember(const joining::Standing& best, const Fellows& fellows, WayOut*
   way->token = CanAcceptLoss(*chosen) ? chosen->loss_token() : chosen->recovery_token();
 }
 
-std::string CommandOf(const WayOut& way, const std::string& token_file) {
+std::string CommandOf(const WayOut& way, const std::string& own_file) {
+  // An older version does not name its file.
+  const std::string& token_file = way.member.directory_id() == 0 ? own_file : way.member.recover_file();
   const bool recovers = way.step == WayOut::Step::kRecover;
   const char* const purpose = recovers ? " to make it the only member" : " to let it vote with what is left";
   if (token_file.empty()) {

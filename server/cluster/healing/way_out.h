@@ -20,7 +20,7 @@ struct WayOut {
   joining::Standing member;  // The member that the step is about.
   std::string token;         // Set for kAcceptLoss and kRecover.
   std::string heard;         // The sorted names of the members that were weighed.
-  // These say what is the case, and what to do at which loss. They name no files but `token_file`.
+  // These say what is the case, and what to do at which loss. They name no files but a --recover-file.
   std::string finding;
   std::string advice;
 };

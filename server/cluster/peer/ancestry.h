@@ -1,9 +1,9 @@
 #pragma once
 
-// An ancestry lists the committed entries that a member knows of, term by term. Raft keeps the ancestries of one founding
-// in agreement, unless a majority forgets entries, as older copies of its directories do. The log has then forked.
-// Raft alone can miss that, because both sides may use the same term, and because a snapshot is compared with nothing.
-// These functions do no I/O.
+// An ancestry lists the committed entries that a member knows of, term by term. Raft keeps the ancestries of one
+// founding in agreement, unless a majority forgets entries, as older copies of its directories do. The log has then
+// forked. Raft alone can miss that, because both sides may use the same term, and because a snapshot is compared with
+// nothing. These functions do no I/O.
 
 #include <cstdint>
 #include <optional>

@@ -261,11 +261,12 @@ absl::Status FoundData::Describe() {
     const raft::EntryId applied = PositionOf(*store);
     if (log.TermAt(applied.index) != applied.term) last = applied;
     DescribeState(FactsOf(*store), &own);
-    *own.mutable_ancestry() = AncestryOnDisk(log, own.log() == Standing::SOUND, applied);
     found_.is_removed = std::ranges::binary_search(store->removed_members(), own.member_id());
     if (own.state() == Standing::SOUND) donor_.Offer(store, member_->data_dir->incoming_dir());
   }
   DescribeLog(log.start.index, last, NewestMembership(log, store), &own);
+  *own.mutable_ancestry() =
+      AncestryOnDisk(log, own.log() == Standing::SOUND, store != nullptr ? PositionOf(*store) : log.start);
   own.set_synced_index(log_->synced.value());
   if (own.state() != Standing::SOUND || own.log() != Standing::SOUND) own.set_loss_token(Incident().Token());
 
@@ -285,10 +286,14 @@ absl::Status FoundData::Describe() {
 void FoundData::CompareWithVolumeNote() {
   Standing& own = found_.own;
   const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(config_);
-  if (!note.has_value() || note->directory_id != own.directory_id() || !CanVote(own) || !HasState(own) ||
+  if (!note.has_value() || note->cluster_id != own.cluster_id() || !CanVote(own) || !HasState(own) ||
       !found_.damage.empty())
     return;
-  if (member_->identity.starts > note->starts || own.last_index() >= note->applied_index) return;
+  // The note may be that of the member's successor. A fresh restore has never been started.
+  const uint64_t starts = member_->identity.starts;
+  if ((note->directory_id == own.directory_id() ? starts > note->starts : starts == 0) ||
+      own.last_index() >= note->applied_index)
+    return;
   own.set_is_set_back(true);
   own.set_synced_index(note->applied_index);
   AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ", note->applied_index,
@@ -365,6 +370,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   member_->is_forced = decision.step == Decision::Step::kRecover;
   if (decision.drops_fork) {
     AddDamage(decision.reason);
+    member_->damage.has_dropped_fork = true;
     member_->seen.clear();  // The peers have forgotten those starts.
     KEEL_RETURN_IF_ERROR(WritePeersFile(dir.path(), {}));
   }

@@ -58,6 +58,7 @@ Inquiry::Inquiry(const Config* config, const PeerTls& tls)
 
 void Inquiry::Describe(const joining::Record& record, joining::Standing* own) const {
   own->set_name(config_.name);
+  own->set_recover_file(config_.recover_file);
   for (const std::string& url : UrlTexts(config_.initial_advertise_peer_urls)) own->add_peer_urls(url);
   DescribeRecord(record, own);
   absl::MutexLock lock(&mu_);

@@ -110,15 +110,16 @@ class Lobby {
     Decision decision = Decide(situation, survey);
     if (!HavePeersDrained(situation, survey) && decision.accepts_loss)
       decision = {kWait, "waiting until the other members hold their clients back"};
+    const auto remember = [&](joining::Record& record) { Remember(situation, survey, decision, &record); };
     if (decision.step == kWait) {
+      if (looks) KEEL_RETURN_IF_ERROR(data_.join_file().Update(remember));
       inquiry_.Advise(situation, survey);
       return Wait(situation, decision.reason);
     }
     // Nothing is done on the strength of an earlier look.
     next_look_ = absl::InfinitePast();
     if (!looks) return absl::OkStatus();
-    KEEL_RETURN_IF_ERROR(
-        data_.join_file().Update([&](joining::Record& record) { Remember(situation, survey, decision, &record); }));
+    KEEL_RETURN_IF_ERROR(data_.join_file().Update(remember));
     return CarryOut(decision, situation, survey);
   }
 
@@ -201,6 +202,7 @@ class Lobby {
          decision.drops_fork && !fellows.forked().empty() ? fellows.forked() : fellows.all()) {
       if (!member.store->bootstrapped()) AddPeersOf(*fellow, member.identity.member_id, &member.peers);
     }
+    if (decision.step == kRun && !decision.accepts_loss) member.known_commit = fellows.KnownCommit();
     return Finish(std::move(member));
   }
 

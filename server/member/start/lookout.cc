@@ -46,7 +46,7 @@ void Lookout::Stop() {
   job_.Stop();
   donor_.Withdraw();
   NoteLeader(parts_.member->node->leader() != raft::kNobody);
-  SaveAncestry();
+  SaveAncestry(/*in_any_case=*/true);
   NoteProgress(config_, data_.identity, data_.store->applied().index);
 }
 
@@ -100,7 +100,7 @@ absl::Duration Lookout::Step() {
     return Job::kUntilWoken;
   }
   const absl::Time now = Clock::Real().Now();
-  SaveAncestry();
+  SaveAncestry(/*in_any_case=*/now - noted_at_ >= kVolumeNoteInterval);
   if (now - noted_at_ >= kVolumeNoteInterval) {
     noted_at_ = now;
     NoteProgress(config_, data_.identity, data_.store->applied().index);
@@ -139,12 +139,15 @@ absl::Duration Lookout::Step() {
   return kLookoutPoll;
 }
 
-// The file changes once a term, because the log knows where the newest one ends. A write that fails is repeated.
-void Lookout::SaveAncestry() const {
-  joining::Ancestry ancestry = parts_.network->ExtendAncestry(parts_.member->node->status().core);
-  if (ancestry.terms().empty()) return;
-  CutAncestry(ancestry.terms().rbegin()->first_index(), &ancestry);
-  data_.join_file->Update([&ancestry](joining::Record& record) { *record.mutable_ancestry() = ancestry; }).IgnoreError();
+// The log does not suffice, because it records a commit only with the next entry.
+void Lookout::SaveAncestry(bool in_any_case) const {
+  const joining::Ancestry ancestry = parts_.network->ExtendAncestry(parts_.member->node->status().core);
+  const auto newest = [](const joining::Ancestry& each) {
+    return each.terms().empty() ? 0 : each.terms().rbegin()->term();
+  };
+  if (!in_any_case && newest(ancestry) == newest(data_.join_file->record().ancestry())) return;
+  data_.join_file->Update([&ancestry](joining::Record& record) { *record.mutable_ancestry() = ancestry; })
+      .IgnoreError();
 }
 
 // An observer does not learn which process leads a term, so only the count of starts may show it a fork.

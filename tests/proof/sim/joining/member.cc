@@ -94,8 +94,8 @@ joining::Standing StandingAtRest(Data data, bool has_log_volume, bool has_state_
   server::DescribeLog(data.base.index, data.log.empty() ? data.base : data.log.back().id, newest, &standing);
   const raft::EntryId applied = data.state.applied;
   *standing.mutable_ancestry() = data.log_is_damaged || data.log.empty() || applied.index == raft::Index(0)
-                                    ? server::AncestryOfLog({{{applied.index, applied.term}}}, applied.index)
-                                    : server::AncestryOfLog(initial.term_runs, initial.hard_state.commit);
+                                     ? server::AncestryOfLog({{{applied.index, applied.term}}}, applied.index)
+                                     : server::AncestryOfLog(initial.term_runs, initial.hard_state.commit);
   standing.set_waits(true);
   standing.set_synced_index(synced.value());
   if (data.state_is_damaged) standing.set_state(joining::Standing::DAMAGED);
