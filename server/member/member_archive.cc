@@ -77,6 +77,7 @@ archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrap
   const bool is_bucket = archive::s3::IsUrl(config.archive_dir);
   const auto recipients = archive::age::ParseRecipients(config.archive_recipients);
   KEEL_CHECK_OK(recipients.status());
+  const bool is_repairing = data.initial.hard_state.abstains && !data.damage.has_dropped_fork;
   return {.dir = config.archive_dir.empty() || is_bucket ? config.archive_dir : NormalDir(config.archive_dir),
           .command = config.archive_command,
           .command_timeout = config.archive_command_timeout,
@@ -86,6 +87,7 @@ archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrap
           // Archives a new snapshot if this member may have lost entries. A restore must not replay those entries from
           // another member's files.
           .base_at_start = data.is_forced || data.damage.is_accepted,
+          .kept_index = is_repairing ? UINT64_MAX : data.initial.last.value(),
           .is_quiet_when_idle = is_bucket,
           .recipients = *recipients,
           .backlog_bytes = config.archive_backlog_bytes,

@@ -26,6 +26,7 @@ struct ArchiverOptions {
   absl::Duration base_interval = absl::Hours(24);
   absl::Duration retention = absl::Hours(24 * 7);  // Zero keeps everything. It is ignored with `command`.
   bool base_at_start = false;
+  uint64_t kept_index = UINT64_MAX;  // The member has given up the later entries, also if it has archived them.
   // While nothing is applied, pieces and bases are written less often. This is for an archive that charges for them.
   bool is_quiet_when_idle = false;
   std::vector<age::Recipient> recipients;  // If there are any, files are encrypted before they reach a disk.

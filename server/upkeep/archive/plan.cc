@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
+#include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/time_search.h"
 
@@ -33,6 +34,8 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
   const bool is_id = absl::SimpleHexAtoi(wanted, &id);
   std::vector<History*> fitting;
   for (History& history : catalog.histories) {
+    if (history.is_abandoned && is_id && history.id == id) return std::move(history);
+    if (history.is_abandoned) continue;
     // Accepts any member's directory id, because the id that names a history changes as its files expire.
     const bool is_named =
         is_id && std::any_of(history.files.begin(), history.files.end(), [id](const ArchiveFile& file) {
@@ -257,6 +260,7 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
                                                         "; restore with the newer version that wrote it"));
     }
   }
+  SeparateBranches(&catalog);
   KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), selection));
   if (!selection.member.empty()) KEEL_RETURN_IF_ERROR(KeepMember(selection.member, &history));
   return Planner(dir, std::move(history));
@@ -275,7 +279,13 @@ absl::StatusOr<Plan> Planner::PlanFor(const Target& target) {
     for (const FileHeader& piece : plan.pieces) names.insert(FileName::Of(piece).ToString());
     const auto is_planned = [&names](const ArchiveFile& file) { return names.contains(file.name.ToString()); };
     KEEL_ASSIGN_OR_RETURN(const bool are_intact, CheckContents(dir_, is_planned, &history_));
-    if (are_intact) return plan;
+    if (!are_intact) continue;
+    if (history_.abandoned_id != 0) {
+      absl::StrAppend(&plan.warning, plan.warning.empty() ? "" : "; ",
+                      "the cluster once went back to an earlier state; `keelctl restore --history ",
+                      IdText(history_.abandoned_id), "` gives the writes that it left behind");
+    }
+    return plan;
   }
 }
 

@@ -48,6 +48,14 @@ bool HasGapAfterNewestBase(const Catalog& catalog, uint64_t directory_id) {
   return std::adjacent_find(sequences.find(base), sequences.end(), skips) != sequences.end();
 }
 
+// Returns true if the member has taken a base at a lower index afterwards, so it may have gone back (branches.h).
+bool MayBeAbandoned(const History& history, const ArchiveFile& base) {
+  return std::ranges::any_of(history.files, [&base](const ArchiveFile& other) {
+    return other.is_base() && other.is_usable() && other.name.directory_id == base.name.directory_id &&
+           other.name.last_index < base.name.last_index && other.header.first.time > base.header.first.time;
+  });
+}
+
 absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, History* history, Pruned* pruned) {
   for (auto base = history->files.rbegin(); base != history->files.rend(); ++base) {
     if (!base->is_base() || base->name.directory_id != rule.origin.directory_id) continue;
@@ -56,6 +64,7 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
     pruned->has_base = true;
     const absl::Time newer_base = std::exchange(pruned->first_base, base->header.first.time);
     if (base->header.first.time > rule.taken_by || base->header.running > rule.running_by) continue;
+    if (MayBeAbandoned(*history, *base)) continue;
     const std::vector<const ArchiveFile*> expired = FilesBefore(*history, base->name, rule.origin);
     if (expired.empty()) break;
     // Verifies this base before removing older files, because restores will depend on it.

@@ -23,6 +23,7 @@ constexpr size_t kLogReadBytes = 1u << 20;
 // This many stamps take 10 MB. Beyond that, which happens only while the archive is down, neighbouring stamps are
 // merged.
 constexpr size_t kPendingStampsMax = 1u << 17;
+constexpr int64_t kRevisionSkipMin = 100'000;
 
 // These two apply with ArchiverOptions::is_quiet_when_idle.
 constexpr absl::Duration kIdlePieceInterval = absl::Hours(1);
@@ -116,10 +117,14 @@ absl::Status Sealer::Open() {
                           .bytes = file.body_bytes,
                           .oldest_change = has_changes ? monotonic(file.first.time) : absl::InfiniteFuture()});
   }
+  if (progress_.sealed.has_value() && progress_.sealed->position.index > options_.kept_index) {
+    progress_.sealed.reset();
+    progress_.needs_base = true;
+  }
   if (progress_.sealed.has_value()) {
     uint64_t known = progress_.sealed->position.index;
     for (const Moment& moment : recovered.moments) {
-      if (moment.position.index <= known) continue;
+      if (moment.position.index <= known || moment.position.index > options_.kept_index) continue;
       known = moment.position.index;
       pending_.push_back({.moment = moment, .at = monotonic(moment.time)});
     }
@@ -208,6 +213,10 @@ void Sealer::Seal(bool everything) {
   const absl::Duration interval = is_quiet ? std::max(options_.interval, kIdlePieceInterval) : options_.interval;
   // Seals after 90% of the interval, so that the piece reaches the archive before the interval ends.
   everything = everything || now - sealed_at_ >= interval * 0.9;
+  // Readers see a recovery's skip only in a header, and need it to tell the branches apart (branches.h).
+  everything = everything ||
+               (!pending_.empty() &&
+                pending_.back().moment.position.revision - progress_.sealed->position.revision >= kRevisionSkipMin);
   // Records the current time even without writes, to show that the archive is up to date. Skips that if it would add a
   // file without entries to an upload backlog.
   if (everything && HasRoomForPiece() && (HasPendingChanges() || parts_.uploader->backlog().files == 0)) {

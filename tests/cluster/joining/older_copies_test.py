@@ -1,11 +1,14 @@
 """Older copies of a majority's directories cost no write that another member still holds (docs/outage.md)."""
 
+import json
 import os
+import re
 import shutil
 import signal
 
-from harness import b64, write
-from outage_test import QUICK, OutageCase, kill, set_aside
+from harness import KEELCTL, b64, must, write
+from members import listed, lose
+from outage_test import QUICK, OutageCase, kill, set_aside, spoil_log
 
 
 def copy(*members):
@@ -124,3 +127,122 @@ class OlderCopiesTest(OutageCase):
         self.put(a, "other side")
         b.launch()
         self.give_up(b, a)
+
+    def test_a_running_member_wins_the_election_against_copies_without_notes(self):
+        a, b, c = members = self.static(3)
+        c.set("--election-timeout=1500")
+        self.launch(*members)
+        copy(a, b)
+        self.put_everywhere("kept", *members)
+        for member in c, a, b:
+            member.stop()
+        c.launch()
+        self.advice("the quorum is lost", c)
+        self.launch(*without_notes(a, b))
+        self.assertTrue(all(map(self.has, members)))
+
+    def test_a_lost_state_does_not_cost_the_holder_its_last_entry(self):
+        a, b, c = members = self.launch(*self.static(3))
+        self.put_everywhere("early", *members)
+        copy(a, b)
+        self.put_everywhere("kept", *members)
+        kill(a, b)
+        c.stop()
+        shutil.rmtree(f"{c.name}/state")
+        self.launch(*without_notes(a, b))
+        c.launch()
+        self.token_of(c, a, b)
+
+
+class SupersededTest(OutageCase):
+    def test_a_former_majority_does_not_serve_while_the_recovered_member_is_away(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b)
+        c.set(self.advice(r"--recover=\S+", c)[0])
+        c.stop()
+        self.launch(c)
+        for member in a, b:
+            member.launch()
+            member.process.wait(120)
+        c.stop()
+        a.launch()
+        b.launch()
+        self.advice(f"(?s)has left {a.name} behind.*has left {b.name} behind.*bring back.*--recover=", a, b)
+
+    def test_the_directories_of_replaced_members_form_no_majority(self):
+        a, b, c = self.launch(*self.members(3, *QUICK, "--recover-file={name}.token"))
+        copy(a, b)
+        for member in a, b:
+            lose(member)
+            self.launch(member)
+            self.wait(lambda: [each.get("isLearner") for each in listed(c).values()] == [None] * 3)
+        self.put(c)
+        for member in c, a, b:
+            member.stop()
+        put_back(a, b)
+        a.launch()
+        b.launch()
+        self.advice("is an older copy", a, b)
+        c.launch()
+        write(f"{c.name}.token", self.advice(rf"write (\S+) into {c.name}.token of n11", a, b, c)[1])
+        self.assertTrue(self.has(c))
+
+
+class ArchiveBranchTest(OutageCase):
+    FLAGS = "--archive-dir=archive", "--archive-interval=100ms"
+
+    def archive(self, key, count, *members):
+        for _ in range(count):
+            self.put(members[0], key)
+        for member in members:
+            self.assertTrue(self.has(member, key))
+            self.wait(lambda: member.metric("keel_archive_lag_seconds") == 0)
+
+    def branches(self):
+        """Returns the keys that a restore gives for each abandoned history, and then by default."""
+        histories = json.loads(must(KEELCTL, "archive", "status", "archive", "-w", "json"))["histories"]
+        found = []
+        for flags in [["--history=" + each["id"]] for each in histories if each.get("abandoned")] + [[]]:
+            (member,) = self.static(1)
+            must(KEELCTL, "restore", "--from=archive", f"--data-dir={member.name}", f"--name={member.name}", *flags,
+                 f"--initial-cluster={member.name}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}")
+            self.launch(member)
+            found.append(member.do("get", "", "--prefix", "--keys-only").split())
+        return found
+
+    def test_each_start_on_older_copies_begins_a_branch(self):
+        members = self.launch(*self.static(3, *self.FLAGS))
+        for kept, lost in ("a", "x"), ("b", "y"):
+            self.archive(kept, 1, *members)
+            kill(*members)
+            copy(*members)
+            self.launch(*members)
+            self.archive(lost, 30, *members)
+            kill(*members)
+            put_back(*members)
+            self.launch(*members)
+        self.archive("c", 1, *members)
+        self.assertEqual(self.branches(), [["a", "x"], ["a", "b", "y"], ["a", "b", "c"]])
+
+    def test_a_recovery_from_a_lagging_member_begins_a_branch(self):
+        a, b, c = self.launch(*self.static(3, *self.FLAGS))
+        self.archive("a", 1, a, b, c)
+        c.stop()
+        self.archive("x", 30, a, b)
+        kill(a, b)
+        c.set("--force-new-cluster")
+        self.launch(c)
+        self.archive("b", 1, c)
+        self.assertEqual(self.branches(), [["a", "x"], ["a", "b"]])
+
+    def test_an_accepted_loss_of_archived_entries_begins_a_branch(self):
+        (a,) = self.launch(*self.static(1, *self.FLAGS))
+        self.archive("a", 1, a)
+        self.archive("LOST", 30, a)
+        kill(a)
+        spoil_log(a, b"LOST")
+        self.refuses(a, "--accept-data-loss=")
+        a.set(re.findall(r"--accept-data-loss=\S+", a.log())[-1])
+        self.launch(a)
+        self.archive("b", 1, a)
+        self.assertEqual(self.branches(), [["LOST", "a"], ["a", "b"]])

@@ -8,6 +8,7 @@
 #include "absl/time/clock.h"
 #include "base/log.h"
 #include "server/member/restore/archive_restore.h"
+#include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/retention.h"
 #include "tools/keelctl/backup/age_flags.h"
 #include "tools/keelctl/backup/archive_status.h"
@@ -139,6 +140,7 @@ Outcome RunArchiveStatus(Context& context, const ArchiveFlags& flags) {
         [&flags](const auto&) { return flags.quick ? Checked::kHeader : Checked::kContents; });
   }
   if (!catalog.ok()) return Outcome::Of(catalog.status());
+  server::archive::SeparateBranches(&*catalog);
   context.out << (context.flags.format == Format::kJson ? ArchiveStatusJson(*catalog) : ArchiveStatusText(*catalog));
   const std::string problems = ArchiveProblems(*catalog);
   if (problems.empty()) return Outcome::Ok();

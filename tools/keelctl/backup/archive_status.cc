@@ -80,6 +80,7 @@ std::string ArchiveStatusText(const archive::Catalog& catalog) {
   for (const archive::History& history : catalog.histories) {
     const HistorySummary summary = Summarize(catalog, history);
     absl::StrAppend(&out, "history ", archive::IdText(history.id), " of cluster ", archive::IdText(history.cluster_id),
+                    history.is_abandoned ? "; abandoned, because the cluster has gone on from an earlier state" : "",
                     "\n  members  ", absl::StrJoin(archive::MemberNames(history), ", "), "\n  files    ",
                     CountOf(summary.bases, "base"), ", ", CountOf(summary.pieces, "piece"), ", ",
                     HumanSize(summary.bytes), "\n");
@@ -117,6 +118,7 @@ std::string ArchiveStatusJson(const archive::Catalog& catalog) {
     Json& out = histories.emplace_back();
     out["id"] = archive::IdText(history.id);
     out["cluster_id"] = archive::IdText(history.cluster_id);
+    if (history.is_abandoned) out["abandoned"] = true;
     out["members"] = archive::MemberNames(history);
     out["bases"] = summary.bases;
     out["pieces"] = summary.pieces;
@@ -145,6 +147,7 @@ std::string ArchiveProblems(const archive::Catalog& catalog) {
   int64_t gaps = 0;
   int64_t unusable = 0;
   for (const archive::History& history : catalog.histories) {
+    if (history.is_abandoned) continue;
     const HistorySummary summary = Summarize(catalog, history);
     gaps += static_cast<int64_t>(summary.gaps.size());
     unusable += static_cast<int64_t>(summary.unusable.size());

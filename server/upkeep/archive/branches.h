@@ -1,0 +1,13 @@
+#pragma once
+
+#include "server/upkeep/archive/catalog.h"
+
+namespace keel::server::archive {
+
+// A cluster can go back behind what it has archived: in a recovery, or when its members start on older copies. Its
+// history then has two branches with the same indexes. This function leaves the branch that was written last in the
+// history, and inserts the other one before it as an abandoned history. Both have the files from before the fork, so
+// retention must not use the result. It judges by the headers, and does no I/O.
+void SeparateBranches(Catalog* catalog);
+
+}  // namespace keel::server::archive
