@@ -304,6 +304,33 @@ class AgentTest(DiscoveryCase):
         member.up()
         eventually(lambda: member.dig("web.service.consul") == ["127.0.0.2"])
 
+    def test_an_agent_moves_to_a_new_address_and_leaves(self):
+        member = self.member()
+        agent = Agent(self, [member], 2, "--data-dir=state", "--ttl=5s")
+        agent.register("web")
+        agent.flush()
+        agent.command = [word.replace("=127.0.0.2", "=127.0.0.3") for word in agent.command]
+        agent.restart()
+        eventually(lambda: member.dig("web.service.consul") == ["127.0.0.3"])
+        agent.put("agent/leave")
+        self.assertEqual((member.consul.get("catalog/service/web"), agent.process.wait(60)), ([], 0))
+
+    def test_reading_a_file_again_revives_no_ttl_check(self):
+        os.mkdir("d")
+        check = {"ttl": "1h", "status": "passing"}
+        write("d/a.json", json.dumps({"services": [{"name": "a", "check": check}, {"name": "b"}, {"name": "c", "check": {"ttl": "8s"}}],
+                                      "check": {"name": "of-b", "service_id": "b", **check}}))
+        member = self.member()
+        agent = Agent(self, [member], 2, "--config-dir=d", "--data-dir=state")
+        for path in "reload", "check/fail/service:a", "check/fail/of-b", "check/pass/service:c", "reload":
+            agent.put("agent/" + path)
+        eventually(lambda: agent.restart() or agent.flush() or member.consul.checks("c") == {"c": "critical"})
+        since = member.revision()
+        for _ in range(3):
+            member.consul.put("catalog/deregister", {"Node": "host2"})
+            eventually(lambda: agent.ask("PUT", "agent/reload").status == 200)
+        self.assertEqual(self.ever_healthy(member, since), set())
+
     def test_a_tag_override_changes_only_the_tags(self):
         member = self.member()
         agent = Agent(self, [member], 2)

@@ -35,6 +35,12 @@ class Relay final : public server::HttpHandler {
   void Handle(server::HttpRequest request, server::HttpDone done) override {
     if (std::optional<server::HttpResponse> refusal = Refusal(request)) return done(*std::move(refusal));
     if (request.path == "/v1/agent/reload" && request.method == "PUT") return files_.Reload(std::move(done));
+    if (request.path == "/v1/agent/leave" && request.method == "PUT") {
+      absl::MutexLock lock(&mu_);
+      if (leaver_ != nullptr) return done(server::Text(500, "the agent is already leaving"));
+      leaver_ = std::move(done);
+      return;
+    }
     server::HttpHeaders headers;
     for (const char* name : {"Accept", "Accept-Encoding", "Authorization", "X-Consul-Token"}) {
       if (std::string value = HeaderOf(request, name); !value.empty()) headers.emplace_back(name, std::move(value));
@@ -53,6 +59,12 @@ class Relay final : public server::HttpHandler {
                                     : renews                ? kRenewalPatience
                                                             : kWritePatience;
     link_.Send(std::move(request), patience, std::move(done));
+  }
+
+  // Returns the caller that waits for the agent to leave, or null.
+  server::HttpDone TakeLeaver() {
+    absl::MutexLock lock(&mu_);
+    return std::exchange(leaver_, nullptr);
   }
 
  private:
@@ -76,6 +88,8 @@ class Relay final : public server::HttpHandler {
   MemberLink& link_;
   Registrar& registrar_;
   FileSync& files_;
+  absl::Mutex mu_;
+  server::HttpDone leaver_ ABSL_GUARDED_BY(mu_);
 };
 
 }  // namespace
@@ -106,11 +120,18 @@ absl::Status Run(const Options& options, std::ostream& log) {
     files.Reload();
   };
   const auto has_caught_up = [&](absl::Time since) { return checks.Confirm(since) && registrar.HasDeliveredAll(); };
-  NodeLease lease(&options, &link, say, {on_joined, has_caught_up});
+  NodeLease lease(&options, &link, say, {on_joined, has_caught_up, !stored.self.empty()});
   Relay relay(options, &link, &registrar, &files);
   bool is_serving = false;
   while (lease.refusal().ok() && !Interrupt::Wait(absl::Milliseconds(is_serving ? 200 : 10))) {
     if (g_must_reload.exchange(false)) files.Reload();
+    if (server::HttpDone done = relay.TakeLeaver(); done != nullptr) {
+      server::HttpResponse answer = lease.Leave();
+      say(answer.status == 200 ? "the node has left"
+                               : "cannot remove the node, which fails after --ttl: " + answer.body);
+      done(std::move(answer));
+      break;
+    }
     // Until then callers wait in the listen queue, so that their first request finds the node.
     if (is_serving || !lease.has_tried()) continue;
     listener->Start(&relay);

@@ -190,7 +190,8 @@ std::vector<HostChange> HostView::LastHeartbeats() const {
     consulpb::Check brief;  // The outputs could fill the state file.
     brief.set_id(id);
     brief.set_health(check.record.health());
-    if (auto heartbeat = HostChange::Of(HeartbeatOf(brief, check.feeder), node_, check.fed_at); heartbeat.ok())
+    if (auto heartbeat = HostChange::Of(HeartbeatOf(brief, check.feeder), node_, check.fed_at - check.doubt);
+        heartbeat.ok())
       heartbeats.push_back(*std::move(heartbeat));
   }
   return heartbeats;
@@ -203,11 +204,21 @@ bool HostView::ChangesStatus(const HostChange& heartbeat) const {
              heartbeat.parsed.report().health();
 }
 
-void HostView::Recall(HostChange change, absl::Time until) {
-  if (change.is_heartbeat()) change.at = until;
+bool HostView::RepeatsFailedCheck(const HostChange& change) const {
+  return std::ranges::any_of(change.checks, [&](const std::string& id) {
+    const auto check = checks_.find(id);
+    return check != checks_.end() && check->second.record.kind() == consulpb::Check::TTL &&
+           WithPresentHealth(check->second.record, change.at - check->second.fed_at).health() != consulpb::PASSING;
+  });
+}
+
+void HostView::Recall(const HostChange& change, absl::Time until) {
   Apply(change);
-  if (const auto check = checks_.find(change.parsed.report().check()); check != checks_.end())
-    check->second.is_reported = false;
+  const auto check = checks_.find(change.parsed.report().check());
+  if (check == checks_.end()) return;
+  check->second.is_reported = false;
+  check->second.fed_at = until;
+  check->second.doubt = until - change.at;
 }
 
 consulpb::NodeState HostView::ProbedChecks() const {
@@ -248,6 +259,7 @@ void HostView::Apply(const HostChange& change) {
       check->second.record.set_health(report.health());
       check->second.record.set_output(report.output());
       check->second.fed_at = change.at;
+      check->second.doubt = {};
       check->second.is_reported = true;
       check->second.feeder = CredentialOf(change.request);
     }
@@ -268,15 +280,26 @@ void HostView::Apply(const HostChange& change) {
     if (const auto old = checks_.find(check.id()); old != checks_.end()) {
       check.set_health(WithPresentHealth(old->second.record, change.at - old->second.fed_at).health());
       is_reported = old->second.is_reported;
+      // Reading a file again is no sign of its program's life.
+      Known<consulpb::Check>& known = old->second;
+      if (!change.file.empty() && known.fed_at > absl::UnixEpoch() && known.record.kind() == check.kind()) {
+        check.set_health(known.record.health());
+        known.record = check;
+        known.credential = credential;
+        continue;
+      }
     }
     checks_[check.id()] = {check, credential, change.at, credential, is_reported};
   }
 }
 
-void HostView::Follow(const consulpb::NodeState& state, absl::Time now) {
+void HostView::Follow(const consulpb::NodeState& state, const std::set<std::string>& incomplete, absl::Time now) {
   is_complete_ = true;
   auto instances = std::exchange(instances_, {});
-  auto checks = std::exchange(checks_, {});
+  auto checks = checks_;
+  std::erase_if(checks_, [&incomplete](const auto& each) {
+    return each.second.record.kind() != consulpb::Check::TTL || !incomplete.contains(each.second.record.service_id());
+  });
   for (const consulpb::Registration& record : state.records()) {
     if (!record.id().empty()) instances_[record.id()] = std::move(instances[record.id()]);
     for (const consulpb::Check& check : record.checks()) {
@@ -286,10 +309,10 @@ void HostView::Follow(const consulpb::NodeState& state, absl::Time now) {
       known.record.set_service_id(record.id());
       // A heartbeat may be newer than the state.
       if (check.kind() != consulpb::Check::TTL || !known.is_reported) known.record.set_health(check.health());
-      // After a restart the catalog may know of a later heartbeat, which came before now.
+      // After a restart only the catalog may know the last heartbeat, which came before now.
       if (check.kind() == consulpb::Check::TTL && !known.is_reported && check.health() != consulpb::CRITICAL &&
           known.credential.has_value()) {
-        if (known.fed_at <= absl::UnixEpoch() || IsPastTtl(check, now - known.fed_at)) known.fed_at = now;
+        if (known.fed_at <= absl::UnixEpoch()) known.fed_at = now;
         known.is_reported = true;
       }
     }

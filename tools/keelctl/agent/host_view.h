@@ -29,18 +29,21 @@ class HostView {
   std::vector<HostChange> LostHeartbeats(const consulpb::NodeState& state, absl::Time now) const;
   // Returns the last heartbeat of each TTL check that has not failed, for Recall() after a restart.
   std::vector<HostChange> LastHeartbeats() const;
+  // Returns whether the change defines a TTL check again that has failed.
+  bool RepeatsFailedCheck(const HostChange& change) const;
   bool ChangesStatus(const HostChange& heartbeat) const;
   // Returns the checks that the agent has to run, in the form in which a member tells them.
   consulpb::NodeState ProbedChecks() const;
 
   void Apply(const HostChange& change);
   // Applies a stored change. A later heartbeat may have followed it until `until`, so the catalog's status wins.
-  void Recall(HostChange change, absl::Time until);
+  void Recall(const HostChange& change, absl::Time until);
   // Applies a change that the cluster has not seen, unless it touches what another token has registered.
   void Anticipate(const HostChange& change);
   void NoteProbe(const std::string& id, consulpb::Health health, const std::string& output);
-  // Takes over which instances and checks the catalog has.
-  void Follow(const consulpb::NodeState& state, absl::Time now);
+  // Takes over which instances and checks the catalog has. It keeps the TTL checks of the `incomplete` instances, whose
+  // files have yet to be registered again.
+  void Follow(const consulpb::NodeState& state, const std::set<std::string>& incomplete, absl::Time now);
 
   // This is the answer to agent/self. It is empty until a member has given it, because it names the datacenter.
   const std::string& self() const { return self_; }
@@ -52,8 +55,9 @@ class HostView {
     Record record;
     std::optional<std::string> credential = std::nullopt;  // It is missing if the agent has not seen the definition.
     absl::Time fed_at = absl::InfinitePast();
-    std::string feeder = {};   // The credential of the last heartbeat or registration.
-    bool is_reported = false;  // The status is one that the check's program has given.
+    std::string feeder = {};    // The credential of the last heartbeat or registration.
+    bool is_reported = false;   // The status is one that the check's program has given.
+    absl::Duration doubt = {};  // Recall() has added this to `fed_at`.
   };
   using Checks = std::map<std::string, Known<consulpb::Check>>;
 

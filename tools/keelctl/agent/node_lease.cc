@@ -5,7 +5,6 @@
 #include <nlohmann/json.hpp>
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "base/clock.h"
 #include "base/sha256.h"
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
@@ -82,6 +81,14 @@ server::HttpResponse NodeLease::Renew() {
   return answer;
 }
 
+server::HttpResponse NodeLease::Leave() {
+  job_.Stop();
+  const nlohmann::json node = {{"Node", options_.node}};
+  server::HttpResponse answer =
+      link_.Ask({.method = "PUT", .path = "/v1/catalog/deregister", .body = server::JsonText(node)}, options_.ttl);
+  return answer.status == 200 ? server::HttpResponse() : answer;
+}
+
 absl::Duration NodeLease::Step() {
   server::HttpResponse answer;
   if (has_joined_) answer = Renew();
@@ -104,8 +111,12 @@ absl::Duration NodeLease::Step() {
   if (answer.status == 404 || answer.status == 501)
     trouble = "--members must name the Consul ports of members of version 0.4 or later";
   const bool is_news = std::exchange(trouble_, trouble) != trouble;
-  if (!has_joined_ &&
-      (answer.status == 400 || answer.status == 403 || trouble.starts_with(server::consul::kNodeTakenText))) {
+  const bool is_taken = trouble.starts_with(server::consul::kNodeTakenText);
+  if (!has_joined_ && is_taken && host_.has_had_node && Clock::Real().Now() - started_at_ < 2 * options_.ttl) {
+    if (is_news) say_("waiting for the lease of this agent's last run to end: " + trouble);
+    return kCatchUpPeriod;
+  }
+  if (!has_joined_ && (answer.status == 400 || answer.status == 403 || is_taken)) {
     is_refused_ = true;
     return Job::kUntilWoken;
   }

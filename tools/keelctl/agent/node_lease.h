@@ -1,11 +1,12 @@
 #pragma once
 
 #include <atomic>
+#include "base/clock.h"
 #include "tools/keelctl/agent/member_link.h"
 
 namespace keel::ctl::agent {
 
-// Registers the node, and renews its lease. It never removes the node, so a restart within the TTL changes nothing.
+// Registers the node, and renews its lease. Only Leave() removes the node, so a restart within the TTL changes nothing.
 class NodeLease {
  public:
   struct Host {
@@ -13,6 +14,7 @@ class NodeLease {
     std::function<void(std::string self)> on_joined;
     // Returns whether the catalog has all that has happened on the host until that time. It must not block.
     std::function<bool(absl::Time)> has_caught_up;
+    bool has_had_node = false;  // The --data-dir has stood for this node before, perhaps at another address.
   };
 
   NodeLease(const Options* options, MemberLink* link, Say say, Host host)
@@ -25,6 +27,9 @@ class NodeLease {
   // Returns an error if the cluster has refused the first registration, and trying again would not help. Thread-safe.
   absl::Status refusal() const { return is_refused_ ? absl::FailedPreconditionError(trouble_) : absl::OkStatus(); }
 
+  // Ends the renewals, and removes the node with its instances.
+  server::HttpResponse Leave();
+
  private:
   absl::Duration Step();
   server::HttpResponse Join();
@@ -36,6 +41,7 @@ class NodeLease {
   const Host host_;
   // The lease outlasts a pause and three members that hang.
   const absl::Duration period_ = options_.ttl / 5;
+  const absl::Time started_at_ = Clock::Real().Now();
   std::string address_ = options_.address;
   bool has_joined_ = false;
   absl::Time back_since_ = absl::InfiniteFuture();  // Since then, each renewal has found the node failed.

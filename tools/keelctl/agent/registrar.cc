@@ -293,7 +293,12 @@ server::HttpRequest Registrar::RequestFor(const Waiting& waiting) {
     request.body = R"({"Status": "critical", "Output": "TTL expired"})";
   }
   if (change.parsed.has_add()) request.headers.emplace_back(server::consul::kOriginHeader, wanted_.OriginOf(change));
-  if (change.is_instance && !change.removes && (is_late || !change.file.empty() || wanted_.HasOtherChecks(change))) {
+  // If the catalog has lost such a check, the status in its file must not bring it back to life.
+  if (!change.file.empty() && !change.removes && confirmed_.RepeatsFailedCheck(change)) {
+    request.headers.emplace_back(server::consul::kHoldHeader, absl::StrCat(UINT64_MAX));
+    has_restored_ = true;
+  } else if (change.is_instance && !change.removes &&
+             (is_late || !change.file.empty() || wanted_.HasOtherChecks(change))) {
     request.headers.emplace_back(server::consul::kHoldHeader,
                                  absl::StrCat(absl::ToInt64Milliseconds(absl::AbsDuration(now - change.at))));
     repair_at_ = absl::InfinitePast();
@@ -402,7 +407,7 @@ bool Registrar::RepairOnce() {
     const bool is_rolled_back = state.rollback_revision() != wanted_.rollback_revision();
     repairs = wanted_.Repairs(state, incomplete_, Clock::Real().Now());
     strays = strays_.Find(state, wanted_, knows_files_, Clock::Real().Now());
-    if (repairs.empty() && strays.empty()) confirmed_.Follow(state, absl::Now());
+    if (repairs.empty() && strays.empty()) confirmed_.Follow(state, incomplete_, absl::Now());
     expected_.reset();
     if (std::exchange(has_restored_, false) || is_rolled_back) {
       for (HostChange& heartbeat : confirmed_.LostHeartbeats(state, absl::Now())) Accept(std::move(heartbeat));

@@ -25,7 +25,8 @@ inline constexpr char kFileHeader[] = "X-Keel-File";
 // A registration with this header restores an earlier one. It lists the missing checks' ids in hex, between commas.
 inline constexpr char kRestoreHeader[] = "X-Keel-Restore";
 // A registration with this header gives a new instance a critical check, the hold, which the agent removes once the
-// instance's other checks have followed. The value is the registration's age in milliseconds.
+// instance's other checks have followed. The value is the registration's age in milliseconds; a new check with a
+// shorter TTL is critical.
 inline constexpr char kHoldHeader[] = "X-Keel-Hold";
 // The instance and the checks of a registration store the value of this header as their origin.
 inline constexpr char kOriginHeader[] = "X-Keel-Origin";

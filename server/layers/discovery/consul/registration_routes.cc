@@ -71,10 +71,17 @@ void NarrowIfRestored(const ApiCall& call, consulpb::Add* add) {
   for (consulpb::Check& check : checks) check.set_health(consulpb::CRITICAL);
 }
 
-void HoldIfNew(Overlay& keys, uint64_t age_ms, consulpb::Add* add) {
+// Returns false if the request has no age.
+bool FailExpiredChecks(const ApiCall& call, consulpb::Add* add) {
+  uint64_t age_ms = 0;
+  if (!call.is_agent || !absl::SimpleAtoi(HeaderOf(call.request, kHoldHeader), &age_ms)) return false;
   for (consulpb::Check& check : *add->mutable_checks()) {
     if (check.kind() == consulpb::Check::TTL && check.period_ms() <= age_ms) check.set_health(consulpb::CRITICAL);
   }
+  return true;
+}
+
+void HoldIfNew(Overlay& keys, consulpb::Add* add) {
   const std::string& id = add->registrations(0).id();
   if (keys.Has(RegistrationKey(add->node(), id)) && !keys.Has(CheckOwnerKey(add->node(), HoldCheckId(id)))) return;
   consulpb::Check& hold = *add->add_checks();
@@ -132,9 +139,9 @@ absl::Status RegisterService(ApiCall& call) {
   SetOrigin(call, &request);
   NarrowIfRestored(call, request.mutable_add());
   KEEL_RETURN_IF_ERROR(CheckTargets(call, request.add(), request.add().registrations(0).address()));
-  if (uint64_t age_ms = 0; call.is_agent && absl::SimpleAtoi(HeaderOf(call.request, kHoldHeader), &age_ms)) {
-    call.ReadThenChange(request, {}, [age_ms](rest::Reading& reading, consulpb::Request* sent) {
-      HoldIfNew(reading.keys(), age_ms, sent->mutable_add());
+  if (FailExpiredChecks(call, request.mutable_add())) {
+    call.ReadThenChange(request, {}, [](rest::Reading& reading, consulpb::Request* sent) {
+      HoldIfNew(reading.keys(), sent->mutable_add());
       return absl::OkStatus();
     });
   } else {
@@ -164,6 +171,7 @@ absl::Status RegisterCheck(ApiCall& call) {
     if (owner.has_value()) KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kWrite, *owner)));
     SetOrigin(call, request);
     NarrowIfRestored(call, request->mutable_add());
+    FailExpiredChecks(call, request->mutable_add());
     return CheckTargets(call, request->add(), owner.has_value() ? owner->address() : "");
   });
   return absl::OkStatus();
