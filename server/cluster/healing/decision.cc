@@ -158,9 +158,11 @@ class StartRules {
   Verdict Foreign() const {
     const uint64_t foreign = ForeignCluster(own_, survey_);
     if (!flags_.joins || foreign == 0) return std::nullopt;
-    return Decision{kWait, absl::StrFormat("the data directory belongs to cluster %x, but --join leads only to cluster "
-                                           "%x; mount this member's own volume or an empty one, or correct --join",
-                                           own_.cluster_id(), foreign)};
+    return Decision{
+        kWait, absl::StrFormat("the data directory belongs to cluster %x, but --join leads only to cluster "
+                               "%x; mount this member's own volume or an empty one, or correct --join. If the others "
+                               "are the ones on wrong volumes, stop them: only this one may hold its cluster's writes",
+                               own_.cluster_id(), foreign)};
   }
 
   Verdict Led() const {
@@ -335,6 +337,8 @@ class StartRules {
     const Standing* const kept = fellows_.Newest([this](const Standing& other) {
       return &other == &own_ || (!AsksToRecover() && CanVote(other) && IsVoter(other));
     });
+    if (Accepts(own_.loss_token()) && kept->last_index() < flags_.promised_index)
+      return absl::StrCat("it was to keep entry ", flags_.promised_index, ", which no voter that answers has");
     const Standing* const newer =
         fellows_.Newest([kept](const Standing& other) { return HasToken(other) && LogEnd(other) > LogEnd(*kept); });
     if (newer != nullptr) return newer->name() + " holds later writes";

@@ -22,7 +22,8 @@ struct StartFlags {
   bool drills = false;           // --drill
   std::string recover;           // --recover, which takes a token of any kind.
   std::string accept_data_loss;
-  uint64_t cluster_id = 0;  // The ids that follow from --initial-cluster.
+  uint64_t promised_index = 0;  // The consent holds only if the log is kept up to this entry.
+  uint64_t cluster_id = 0;      // The ids that follow from --initial-cluster.
   uint64_t member_id = 0;
 };
 

@@ -3,6 +3,7 @@
 // A member that was down, or a copy of its volume, has not seen its outage end. So the tokens that an operator is given
 // carry an expiry in UTC, as in 4e-e93067c6-202701011530.
 
+#include <cstdint>
 #include <string>
 #include "absl/time/time.h"
 
@@ -13,5 +14,9 @@ std::string WithExpiry(const std::string& token, absl::Time now);
 
 // Returns the token without its expiry, or an empty string if it has expired. A token of version 0.3 has no expiry.
 std::string UnlessExpired(const std::string& token, absl::Time now);
+
+// A loss token can also name the entry up to which its advice has promised to keep the log, as in loss-e93067c6-40.
+// This removes that part from a token without an expiry, and returns the entry or zero.
+uint64_t TakePromisedIndex(std::string* token);
 
 }  // namespace keel::server

@@ -55,6 +55,13 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
     if (member->archive_is_unread())
       absl::StrAppend(&loss, "; the archive of ", member->name(), " has not been read, and may hold more");
   }
+  if (const auto* const archivist = fellows.Newest(&joining::Standing::archive_has_later_history);
+      archivist != nullptr) {
+    absl::StrAppend(&loss, ". The --archive-dir of ", archivist->name(),
+                    " has later writes of another cluster or branch; see `keelctl archive status`, and to keep those "
+                    "instead, restore it ",
+                    kRestoreSection);
+  }
   return loss;
 }
 
@@ -71,6 +78,7 @@ void ChooseMember(const joining::Standing& best, const Fellows& fellows, WayOut*
     if (voter != nullptr && !fellows.CouldPassOver(best, *voter)) chosen = voter;
   }
   way->member = *chosen;
+  if (chosen != &best) way->promised_index = best.last_index();
   way->step = CanAcceptLoss(*chosen) ? WayOut::Step::kAcceptLoss : WayOut::Step::kRecover;
   way->token = CanAcceptLoss(*chosen) ? chosen->loss_token() : chosen->recovery_token();
 }
@@ -147,6 +155,12 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
   for (const joining::Standing* const member : fellows.forked()) {
     names.insert(member->name());
     troubles.insert(absl::StrCat("; the logs of ", own.name(), " and ", member->name(), " have forked"));
+  }
+  for (const joining::Standing& other : survey.answers) {
+    if (!HasState(other) || other.is_outside() || !names.insert(other.name()).second) continue;
+    if (own.is_set_back() && !other.is_set_back()) return std::nullopt;  // The other one has the later data.
+    troubles.insert(absl::StrCat("; ", other.name(), " has the data of another cluster than ", own.name(),
+                                 ", so stop it unless that is the one to keep"));
   }
   WayOut way{.heard = absl::StrJoin(names, ","), .finding = "the quorum is lost" + absl::StrJoin(troubles, "")};
   if (fellows.CanElect(CanVote) || fellows.NextSetBack() != nullptr) {

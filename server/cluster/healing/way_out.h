@@ -17,9 +17,10 @@ struct WayOut {
     kRestore,     // The cluster begins anew from the archive or a backup.
   };
   Step step = Step::kMend;
-  joining::Standing member;  // The member that the step is about.
-  std::string token;         // Set for kAcceptLoss and kRecover.
-  std::string heard;         // The sorted names of the members that were weighed.
+  joining::Standing member;     // The member that the step is about.
+  std::string token;            // Set for kAcceptLoss and kRecover.
+  uint64_t promised_index = 0;  // Another member keeps the log up to here, if the token accepts a loss.
+  std::string heard;            // The sorted names of the members that were weighed.
   // These say what is the case, and what to do at which loss. They name no files but a --recover-file.
   std::string finding;
   std::string advice;

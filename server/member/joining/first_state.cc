@@ -27,20 +27,6 @@ absl::Status CheckMayBeginEmpty(const Config& config) {
       ", or with --form-empty to begin without data"));
 }
 
-archive::Moment LastMomentOf(const archive::History& history) {
-  archive::Moment last;
-  for (const archive::ArchiveFile& file : history.files) {
-    if (file.is_usable() && file.header.last.time >= last.time) last = file.header.last;
-  }
-  return last;
-}
-
-// Returns the cluster that has written last. One that was founded later may have been given up for it again.
-// REQUIRES: the catalog has a history.
-const archive::History& LastInUse(const archive::Catalog& catalog) {
-  return *std::ranges::max_element(catalog.histories, {}, [](const auto& each) { return LastMomentOf(each).time; });
-}
-
 // Returns the revision that the last cluster in the archive has reached. An archive that cannot be read counts as
 // empty, because its loss may be the reason for restoring a backup.
 int64_t ArchivedRevision(const Config& config) {

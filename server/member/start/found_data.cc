@@ -286,18 +286,17 @@ absl::Status FoundData::Describe() {
 void FoundData::CompareWithVolumeNote() {
   Standing& own = found_.own;
   const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(config_);
-  if (!note.has_value() || note->cluster_id != own.cluster_id() || !CanVote(own) || !HasState(own) ||
-      !found_.damage.empty())
-    return;
-  // The note may be that of the member's successor. A fresh restore has never been started.
+  if (!note.has_value() || !CanVote(own) || !HasState(own) || !found_.damage.empty()) return;
   const uint64_t starts = member_->identity.starts;
-  if ((note->directory_id == own.directory_id() ? starts > note->starts : starts == 0) ||
-      own.last_index() >= note->applied_index)
-    return;
-  own.set_is_set_back(true);
-  own.set_synced_index(note->applied_index);
-  AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ", note->applied_index,
-                         " according to ", note->path));
+  if (note->directory_id != own.directory_id()) {
+    // A fresh restore has never been started.
+    if (starts > 0) AddDamage("another directory has run here since, according to " + note->path);
+  } else if (starts <= note->starts && own.last_index() < note->applied_index) {
+    own.set_synced_index(note->applied_index);
+    AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ",
+                           note->applied_index, " according to ", note->path));
+  }
+  own.set_is_set_back(!found_.damage.empty());
 }
 
 void FoundData::AddDamage(absl::string_view what) {

@@ -11,31 +11,18 @@
 #include "server/cluster/healing/way_out.h"
 #include "server/member/joining/join_flags.h"
 #include "server/member/returning_member.h"
-#include "server/upkeep/archive/catalog.h"
 
 namespace keel::server {
 namespace {
 
 constexpr absl::Duration kArchiveLookInterval = absl::Seconds(30);
 
-// Returns the last entry that members with these directories have archived, or nullopt if the archive cannot be listed.
-std::optional<uint64_t> ArchivedIndex(const std::string& place, const std::set<uint64_t>& directories) {
-  const auto catalog = archive::ScanArchive(place, [](const archive::FileName&) { return archive::Checked::kName; });
-  if (!catalog.ok()) return std::nullopt;
-  uint64_t index = 0;
-  for (const archive::History& history : catalog->histories) {
-    for (const archive::ArchiveFile& file : history.files) {
-      if (directories.contains(file.name.directory_id)) index = std::max(index, file.name.last_index);
-    }
-  }
-  return index;
-}
-
-// Gives the advised token an expiry, unless its member runs version 0.3.
+// Gives the advised token its limits, unless its member runs version 0.3.
 void LimitToken(WayOut* way) {
   const std::string& token = CanAcceptLoss(way->member) ? way->member.loss_token() : way->member.recovery_token();
   if (token.empty() || way->member.directory_id() == 0) return;
-  const std::string limited = WithExpiry(token, absl::Now());
+  const std::string limited =
+      WithExpiry(way->promised_index == 0 ? token : absl::StrCat(token, "-", way->promised_index), absl::Now());
   for (std::string* const text : {&way->token, &way->advice}) absl::StrReplaceAll({{token, limited}}, text);
 }
 
@@ -62,8 +49,9 @@ void Inquiry::Describe(const joining::Record& record, joining::Standing* own) co
   for (const std::string& url : UrlTexts(config_.initial_advertise_peer_urls)) own->add_peer_urls(url);
   DescribeRecord(record, own);
   absl::MutexLock lock(&mu_);
-  own->set_archived_index(archived_index_.value_or(0));
-  own->set_archive_is_unread(!archived_index_.has_value() &&
+  own->set_archived_index(archive_reach_.value_or(ArchiveReach()).index);
+  own->set_archive_has_later_history(archive_reach_.value_or(ArchiveReach()).has_later_history);
+  own->set_archive_is_unread(!archive_reach_.has_value() &&
                              !(config_.archive_dir.empty() && config_.archive_command.empty()));
 }
 
@@ -80,6 +68,11 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
                       .accept_data_loss = UnlessExpired(config_.accept_data_loss, absl::Now()),
                       .cluster_id = ids.cluster_id,
                       .member_id = ids.self.value_or(0)};
+  StartFlags& flags = situation->flags;
+  for (std::string* const token : {&flags.recover, &flags.accept_data_loss}) {
+    if (const uint64_t index = TakePromisedIndex(token); *token == situation->own.loss_token())
+      flags.promised_index = index;
+  }
 }
 
 Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) {
@@ -106,14 +99,16 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
 
 void Inquiry::Advise(const Situation& situation, const Survey& survey) {
   std::optional<WayOut> way = FindWayOut(situation.own, survey, config_.recover_file);
-  if (way.has_value() && way->step != WayOut::Step::kMend) LookAtArchive(Fellows(situation.own, survey));
+  if (way.has_value() && way->step != WayOut::Step::kMend && situation.waited >= 1)
+    LookAtArchive(Fellows(situation.own, survey));
   Metrics::Labels labels;
   if (way.has_value() && situation.waited >= kPatienceTimeouts) {
     const std::string set = config_.accept_data_loss.empty() ? ReadRecoveryToken(config_) : config_.accept_data_loss;
-    const std::string valid = UnlessExpired(set, absl::Now());
+    std::string valid = UnlessExpired(set, absl::Now());
+    const bool has_same_promise = TakePromisedIndex(&valid) == way->promised_index;
     const char* const remark = valid.empty() ? "; the token that is set now has expired by this member's clock"
                                              : "; the token that is set now is another one";
-    const bool is_in_order = set.empty() || (!valid.empty() && valid == way->token);
+    const bool is_in_order = set.empty() || (!valid.empty() && valid == way->token && has_same_promise);
     LimitToken(&*way);
     labels = {{"member", way->member.name()},
               {"file", config_.recover_file},
@@ -134,17 +129,20 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
 void Inquiry::LookAtArchive(const Fellows& fellows) {
   absl::MutexLock lock(&mu_);
   if (config_.archive_dir.empty() || Clock::Real().Now() < next_archive_look_) return;
-  std::set<uint64_t> directories;
+  ArchiveQuestion question{.place = config_.archive_dir, .own_directory = fellows.all().front()->directory_id()};
+  if (const joining::Standing* const best = fellows.Newest(HasToken); best != nullptr)
+    question.held_index = best->last_index();
   for (const joining::Standing* const member : fellows.all()) {
-    directories.insert(member->directory_id());
-    for (const auto& listed : member->members()) directories.insert(listed.directory_id());
+    question.directories.insert(member->directory_id());
+    for (const auto& listed : member->members()) question.directories.insert(listed.directory_id());
   }
-  next_archive_look_ = Clock::Real().Now() + kArchiveLookInterval;
-  const auto index = std::make_shared<std::optional<uint64_t>>();
-  archive_looks_.Run([index, directories, place = config_.archive_dir] { *index = ArchivedIndex(place, directories); },
-                     [this, index] {
+  next_archive_look_ = absl::InfiniteFuture();
+  const auto reach = std::make_shared<std::optional<ArchiveReach>>();
+  archive_looks_.Run([reach, question] { *reach = FindArchiveReach(question); },
+                     [this, reach] {
                        absl::MutexLock report_lock(&mu_);
-                       archived_index_ = *index;
+                       archive_reach_ = *reach;
+                       next_archive_look_ = Clock::Real().Now() + kArchiveLookInterval;
                      });
 }
 
@@ -157,7 +155,7 @@ void Inquiry::Rest() {
   peers_.Rest();
   absl::MutexLock lock(&mu_);
   advice_.clear();
-  archived_index_.reset();
+  archive_reach_.reset();
   next_archive_look_ = absl::InfinitePast();
 }
 

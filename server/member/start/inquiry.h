@@ -10,6 +10,7 @@
 #include "server/cluster/joining/join_peers.h"
 #include "server/member/bootstrap.h"
 #include "server/member/joining/waiting_log.h"
+#include "server/member/start/archive_reach.h"
 #include "server/store/metrics.h"
 #include "server/transport/net/detached_tasks.h"
 
@@ -50,7 +51,7 @@ class Inquiry {
 
   mutable absl::Mutex mu_;
   Metrics::Labels advice_ ABSL_GUARDED_BY(mu_);
-  std::optional<uint64_t> archived_index_ ABSL_GUARDED_BY(mu_);
+  std::optional<ArchiveReach> archive_reach_ ABSL_GUARDED_BY(mu_);
   absl::Time next_archive_look_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
   DetachedTasks archive_looks_;
 };

@@ -233,6 +233,18 @@ Coverage CoverageOf(const History& history) {
   return coverage;
 }
 
+Moment LastMomentOf(const History& history) {
+  Moment last;
+  for (const ArchiveFile& file : history.files) {
+    if (file.is_usable() && file.header.last.time >= last.time) last = file.header.last;
+  }
+  return last;
+}
+
+const History& LastInUse(const Catalog& catalog) {
+  return *std::ranges::max_element(catalog.histories, {}, [](const auto& each) { return LastMomentOf(each).time; });
+}
+
 std::vector<std::string> MemberNames(const History& history) {
   std::set<std::string> names;
   for (const ArchiveFile& file : history.files) {

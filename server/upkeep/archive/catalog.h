@@ -81,6 +81,11 @@ Coverage CoverageOf(const History& history);
 // Returns the usable files of one kind, sorted by first index and then by time. The pointers point into `history`.
 std::vector<const ArchiveFile*> UsableFiles(const History& history, FileKind kind);
 
+Moment LastMomentOf(const History& history);
+// Returns the cluster that has written last. One that was founded later may have been given up for it again.
+// REQUIRES: the catalog has a history.
+const History& LastInUse(const Catalog& catalog);
+
 // Returns the names of the members that wrote `history`, ascending.
 std::vector<std::string> MemberNames(const History& history);
 

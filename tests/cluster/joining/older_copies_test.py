@@ -1,5 +1,6 @@
 """Older copies of a majority's directories cost no write that another member still holds (docs/outage.md)."""
 
+import glob
 import json
 import os
 import re
@@ -187,6 +188,25 @@ class SupersededTest(OutageCase):
         write(f"{c.name}.token", self.advice(rf"write (\S+) into {c.name}.token of n11", a, b, c)[1])
         self.assertTrue(self.has(c))
 
+    def test_directories_from_before_a_restore_do_not_displace_it(self):
+        a, b, c = members = self.launch(*self.members(3, *QUICK, "--archive-dir=archive", "--archive-interval=100ms"))
+        a.do("snapshot", "save", "backup")
+        kill(*members)
+        copy(b, c)
+        lose(*members)
+        for member in members:
+            member.set("--restore-from=backup")
+        self.launch(*members)
+        self.put(a)
+        self.wait(lambda: a.metric("keel_archive_lag_seconds") == 0)
+        kill(b, c)
+        put_back(b, c)
+        b.launch()
+        c.launch()
+        self.advice("(?s)n11 has the data of another cluster than n9.*restart n9 with --recover=", *members)
+        kill(a)
+        self.advice("has later writes of another cluster or branch", b, c)
+
 
 class ArchiveBranchTest(OutageCase):
     FLAGS = "--archive-dir=archive", "--archive-interval=100ms"
@@ -234,6 +254,20 @@ class ArchiveBranchTest(OutageCase):
         self.launch(c)
         self.archive("b", 1, c)
         self.assertEqual(self.branches(), [["a", "x"], ["a", "b"]])
+
+    def test_the_advice_counts_no_entry_behind_a_gap(self):
+        a, b, c = self.launch(*self.static(3, *self.FLAGS))
+        self.archive("a", 1, a, b, c)
+        c.stop()
+        self.archive("b", 5, a, b)
+        before = set(glob.glob("archive/*"))
+        reach = a.call("maintenance/status")["raftIndex"]
+        self.archive("c", 5, a, b)
+        for path in set(glob.glob("archive/*")) - before:
+            write(path, "damaged")
+        kill(a, b)
+        c.launch()
+        self.assertEqual(self.advice(r"the archive reaches entry (\d+)", c)[1], reach)
 
     def test_an_accepted_loss_of_archived_entries_begins_a_branch(self):
         (a,) = self.launch(*self.static(1, *self.FLAGS))

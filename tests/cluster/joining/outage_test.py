@@ -255,6 +255,24 @@ class ConsentTest(OutageCase):
             member.launch()
         self.assertTrue(self.has(c) and self.has(c, "EARLY"))
 
+    def test_a_token_is_void_once_it_would_lose_more_than_its_advice_said(self):
+        a, b, c = self.launch(*self.static(3))
+        self.put(a, "EARLY")
+        self.assertTrue(self.has(b, "EARLY"))
+        kill(b)
+        self.put(a)
+        kill(a, c)
+        spoil_log(a, b"EARLY")
+        a.launch()
+        c.launch()
+        a.set(self.advice(rf"{c.name} has the newest log.*\n.*restart {a.name} with (--accept-data-loss=\S+)", a, c)[1])
+        kill(a, c)
+        a.launch()
+        b.launch()
+        self.says(a, "which no voter that answers has")
+        self.launch(c)
+        self.assertTrue(self.has(a))
+
     def test_a_leftover_restore_flag_does_not_pass_over_the_archive(self):
         (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
         a.do("snapshot", "save", "backup")

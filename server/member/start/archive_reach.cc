@@ -1,0 +1,51 @@
+#include "server/member/start/archive_reach.h"
+
+#include <algorithm>
+#include "server/upkeep/archive/branches.h"
+
+namespace keel::server {
+namespace {
+
+// Returns the history that has the directory's latest file, or null. Of branches that share it, the last one counts.
+const archive::History* HistoryOfDirectory(const archive::Catalog& catalog, uint64_t directory_id) {
+  const archive::History* found = nullptr;
+  absl::Time latest = absl::InfinitePast();
+  for (const archive::History& history : catalog.histories) {
+    for (const archive::ArchiveFile& file : history.files) {
+      if (file.name.directory_id != directory_id || !file.is_usable() || file.header.last.time < latest) continue;
+      latest = file.header.last.time;
+      found = &history;
+    }
+  }
+  return found;
+}
+
+}  // namespace
+
+std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
+  const auto is_own = [&question](const archive::FileName& name) {
+    return question.directories.contains(name.directory_id);
+  };
+  uint64_t named_index = 0;
+  bool has_strangers = false;
+  auto catalog = archive::ScanArchive(question.place, [&](const archive::FileName& name) {
+    has_strangers = has_strangers || !is_own(name);
+    if (is_own(name)) named_index = std::max(named_index, name.last_index);
+    return archive::Checked::kName;
+  });
+  if (!catalog.ok()) return std::nullopt;
+  // Each header costs a request to a bucket.
+  if (named_index <= question.held_index && !has_strangers) return ArchiveReach{named_index};
+  catalog = archive::ScanArchive(question.place, [](const archive::FileName&) { return archive::Checked::kHeader; });
+  // A member may lack the right to read the files.
+  if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{named_index};
+  archive::SeparateBranches(&*catalog);
+  const archive::History& last = LastInUse(*catalog);
+  const archive::History* const own = HistoryOfDirectory(*catalog, question.own_directory);
+  if (own != nullptr ? own != &last : std::ranges::none_of(last.files, is_own, &archive::ArchiveFile::name))
+    return ArchiveReach{.has_later_history = true};
+  const std::vector<archive::Window> windows = CoverageOf(last).windows;
+  return ArchiveReach{windows.empty() ? 0 : windows.back().to.position.index};
+}
+
+}  // namespace keel::server

@@ -1,0 +1,27 @@
+#pragma once
+
+// Finds out in an outage what a restore from the archive would give.
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+
+namespace keel::server {
+
+struct ArchiveReach {
+  uint64_t index = 0;              // The last entry of the asking member's log that can be restored.
+  bool has_later_history = false;  // Another cluster or branch has written last, so `index` is zero.
+};
+
+struct ArchiveQuestion {
+  std::string place;
+  uint64_t own_directory = 0;
+  std::set<uint64_t> directories;  // Those of all members.
+  uint64_t held_index = 0;         // A member can go on from this entry, so a lower index need not be exact.
+};
+
+// Returns nullopt if the archive cannot be read. It may block for long.
+std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question);
+
+}  // namespace keel::server
