@@ -57,7 +57,8 @@ FileSet FindSetBackFiles(const FileList& latest_first) {
   FileSet abandoned;
   for (const auto& [id, own] : by_directory) {
     const Moment* const point = FindBranchPoint(own);
-    const FileList off = point != nullptr ? FilesOffTheChain(own, *point) : FileList();
+    if (point == nullptr) continue;
+    const FileList off = FilesOffTheChain(own, *point);
     if (off.empty()) continue;
     const absl::Time left = EndTime(std::ranges::max(off, {}, EndTime));
     absl::Time resumed = left;
