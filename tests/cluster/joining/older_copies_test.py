@@ -214,9 +214,8 @@ class ArchiveBranchTest(OutageCase):
     def archive(self, key, count, *members):
         for _ in range(count):
             self.put(members[0], key)
-        for member in members:
-            self.assertTrue(self.has(member, key))
-            self.wait(lambda: member.metric("keel_archive_lag_seconds") == 0)
+        self.assertTrue(all(self.has(member, key) for member in members))
+        self.wait(lambda: all(member.metric("keel_archive_lag_seconds") == 0 for member in members))
 
     def branches(self):
         """Returns the keys that a restore gives for each abandoned history, and then by default."""
