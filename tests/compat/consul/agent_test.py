@@ -211,12 +211,32 @@ class AgentTest(DiscoveryCase):
             self.assert_refused(agent.ask("PUT", "agent/reload"), 500, "does not read HCL")
         self.assertRegex(agent.log(), r"(?s)stands at the top.*ignores servise.*chek.*web.json is left out.*line 1")
         agent.restart()
-        eventually(lambda: agent.checks("web") == {"web": "warning"})
+        eventually(lambda: agent.checks("web") == {"web": "critical"})
         self.assertEqual(sorted(agent.get("agent/services")), ["api", "db", "web"])
         os.remove("d/db.hcl")
         write("d/web.json", '{"datacenter": "dc1", "service": {"name": "web"}}')
         agent.process.send_signal(signal.SIGHUP)
         eventually(lambda: (sorted(agent.get("agent/services")), agent.get("agent/checks")) == (["api", "web"], {}))
+
+    def test_an_instance_whose_script_is_unknown_leaves_dns_when_it_dies(self):
+        member, instance = self.member(), Instance(self, "127.0.0.2")
+        script = {"args": ["true"], "interval": "1s"}
+        os.mkdir("d")
+        write("d/web.json", json.dumps({"service": {"name": "web", "port": instance.port, "check": script}, "check": {"name": "disk", **script}}))
+        agent = Agent(self, [member], 2, "--config-dir=d", "--enable-local-script-checks", "--ttl=1m")
+
+        def statuses():
+            return [check["Status"] for check in agent.get("agent/checks").values()]
+
+        eventually(lambda: statuses() == ["passing"] * 2)
+        write("d/web.json", "{")
+        agent.restart()
+        eventually(lambda: statuses() == ["warning"] * 2)
+        self.assertEqual(member.dig("web.service.consul"), ["127.0.0.2"])
+        instance.shutdown()
+        instance.server_close()
+        eventually(lambda: member.dig("web.service.consul") == [])
+        self.assertEqual(list(agent.get("agent/services")), ["web"])
 
     def test_an_agent_takes_over_its_imported_node(self):
         source, member = self.member(), self.member()

@@ -39,7 +39,7 @@ class ChecksTest(DiscoveryCase):
             ({"GRPC": f"127.0.0.1:{member.client}/unknown"}, "^critical: the server does not know"),
         ]):
             self.assertRegex(first_result(member.consul, f"s{number}", **check), expected)
-        self.assertEqual(plain.requests[0], ("POST", "/", "h", b"b"))
+        self.assertEqual(plain.requests[0], ("POST", "/", "h", "text/plain, text/*, */*", b"b"))
 
     def test_a_check_calls_only_what_it_may(self):
         api = self.member("--check-networks=127.0.0.4").consul.but("127.0.0.2")

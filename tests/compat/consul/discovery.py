@@ -146,7 +146,7 @@ class Instance(http.server.ThreadingHTTPServer):
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            self.server.requests.append((self.command, self.path, self.headers.get("X-Probe"), body))
+            self.server.requests.append((self.command, self.path, self.headers.get("X-Probe"), self.headers.get("Accept"), body))
             with contextlib.suppress(OSError):
                 if self.path == "/hang":
                     self.rfile.read()

@@ -3,6 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/transport/http/http_text.h"
+#include "tools/keelctl/agent/instance_port.h"
 #include "tools/keelctl/service/health_check.h"
 
 namespace keel::ctl::agent {
@@ -21,6 +22,16 @@ consul::CheckResult RunScript(const std::vector<std::string>& argv, absl::Durati
   if (!end->by_itself) return {.output = "no answer within " + absl::FormatDuration(timeout)};
   if (end->exit_code <= 1) result.health = end->exit_code == 0 ? consulpb::PASSING : consulpb::WARNING;
   return result;
+}
+
+// A broken file must not take a live instance out of DNS, and a check that does not run must not pass. A node's check
+// needs no sign of life, because the lease gives one.
+consul::CheckResult JudgeWithoutScript(const consulpb::Check& check, const std::string& endpoint) {
+  const bool lives =
+      check.health() != consulpb::CRITICAL && (check.service_id().empty() || AcceptsConnections(endpoint));
+  return {.health = lives ? consulpb::WARNING : consulpb::CRITICAL,
+          .output = consul::kUnknownScriptOutput,
+          .is_silent = true};
 }
 
 }  // namespace
@@ -84,7 +95,8 @@ void HostChecks::FollowState(absl::Time now) {
   if (is_sound) registrar_.AdoptDrains(state);
   // Without a member, the checks go on as the agent itself knows them.
   if (!is_sound) state = registrar_.ProbedChecks();
-  std::set<std::string> gone = is_sound ? std::exchange(tracked_, {}) : std::set<std::string>();
+  std::map<std::string, std::string> gone;
+  if (is_sound) gone.swap(endpoints_);
   is_served_ = is_sound;
   for (const consulpb::Registration& record : state.records()) {
     std::vector<consul::MonitoredCheck> checks;
@@ -92,10 +104,10 @@ void HostChecks::FollowState(absl::Time now) {
       if (check.probe().runs_on_agent()) checks.push_back({.check = check, .service = record.id()});
     }
     monitor_.Track(record.id(), std::move(checks), now);
-    tracked_.insert(record.id());
+    endpoints_.try_emplace(record.id(), EndpointOf(record, state.records(0)));
     gone.erase(record.id());
   }
-  for (const std::string& id : gone) monitor_.Track(id, {}, now);
+  for (const auto& [id, endpoint] : gone) monitor_.Track(id, {}, now);
 }
 
 void HostChecks::ShareResults() {
@@ -120,11 +132,8 @@ void HostChecks::RunScripts(absl::Time now) {
       runs_.push_back({due, std::async(std::launch::async, RunScript, scripts_->at(due->check.id()),
                                        absl::Milliseconds(due->check.probe().timeout_ms()), stop_.get_token())});
     } else {
-      // A broken file must not take a live instance out of DNS, and a check that does not run must not pass.
-      due->OnProbed({.health = std::max(due->check.health(), consulpb::WARNING),
-                     .output = "the agent has no usable file with this script; see its log",
-                     .is_silent = true},
-                    now);
+      runs_.push_back(
+          {due, std::async(std::launch::async, JudgeWithoutScript, due->check, endpoints_.at(due->service))});
     }
   }
 }

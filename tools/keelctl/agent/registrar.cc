@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/transport/http/http_text.h"
-#include "tools/keelctl/service/health_check.h"
+#include "tools/keelctl/agent/instance_port.h"
 
 namespace keel::ctl::agent {
 namespace {
@@ -49,11 +49,6 @@ server::HttpResponse UnlessUnsaved(server::HttpResponse answer, const absl::Stat
   return server::Text(500,
                       absl::StrCat("the agent has taken this change, but cannot store it, so a restart may undo it: ",
                                    saved.message()));
-}
-
-bool AcceptsConnections(const std::string& endpoint) {
-  const absl::StatusOr<HealthCheck> check = ParseCheckUrl("tcp://" + endpoint);
-  return check.ok() && RunHealthCheck(*check, {.timeout = kStraysTimeMax}).ok();
 }
 
 }  // namespace

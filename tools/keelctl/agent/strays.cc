@@ -3,10 +3,8 @@
 #include <algorithm>
 #include <set>
 #include <utility>
-#include "base/url.h"
-#include "server/layers/discovery/checks/probe.h"
 #include "server/layers/discovery/model/layout.h"
-#include "server/layers/discovery/model/public_records.h"
+#include "tools/keelctl/agent/instance_port.h"
 
 namespace keel::ctl::agent {
 namespace {
@@ -21,13 +19,6 @@ bool ChecksShowLife(const consulpb::Registration& instance, bool is_first_look) 
     // The agent no longer has a stray's script, and cannot run it.
     return is_first_look || (check.health() != consulpb::CRITICAL && check.kind() != consulpb::Check::SCRIPT);
   });
-}
-
-// Some programs register a URL as their address.
-std::string EndpointOf(consulpb::Registration instance, const consulpb::Registration& node) {
-  if (const absl::StatusOr<Url> url = ParseUrl(instance.address()); url.ok()) return url->Target();
-  if (const std::string host = server::HostOfUrl(instance.address()); !host.empty()) instance.set_address(host);
-  return instance.port() == 0 ? "" : server::consul::PublicAddress(instance, node);
 }
 
 }  // namespace

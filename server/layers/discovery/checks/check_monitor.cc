@@ -59,7 +59,8 @@ void CheckMonitor::Track(const std::string& key, std::vector<MonitoredCheck> che
     monitored.check = std::move(given.check);
     monitored.lease = given.lease;
     monitored.reported_at = absl::InfinitePast();
-    const bool is_critical = monitored.check.health() == consulpb::CRITICAL;
+    const bool is_critical =
+        monitored.check.health() == consulpb::CRITICAL && monitored.check.output() != kUnknownScriptOutput;
     monitored.critical_since = is_critical ? std::min(monitored.critical_since, now) : absl::InfiniteFuture();
     if (monitored.lease != 0) {
       monitored.verdict.reset();
@@ -139,7 +140,10 @@ std::optional<Report::Kind> CheckMonitor::Decide(const Service& service, const M
   // A new check is critical without a reason, so its first failure is written too.
   const bool lacks_reason =
       check.health() == consulpb::CRITICAL && check.output().empty() && !monitored.verdict->output.empty();
-  if (monitored.verdict->health != check.health() || check.is_retained() || lacks_reason) return Report::RESULT;
+  const bool gains_or_loses_script =
+      (check.output() == kUnknownScriptOutput) != (monitored.verdict->output == kUnknownScriptOutput);
+  if (monitored.verdict->health != check.health() || check.is_retained() || lacks_reason || gains_or_loses_script)
+    return Report::RESULT;
   return std::nullopt;
 }
 

@@ -13,6 +13,9 @@
 
 namespace keel::server::consul {
 
+// A check with this output removes no instance, because it is not known to have failed.
+inline constexpr char kUnknownScriptOutput[] = "the agent has no usable file with this script; see its log";
+
 struct CheckResult {
   consulpb::Health health = consulpb::CRITICAL;
   std::string output;

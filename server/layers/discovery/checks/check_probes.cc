@@ -1,5 +1,7 @@
 #include "server/layers/discovery/checks/check_probes.h"
 
+#include <algorithm>
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "server/layers/discovery/checks/address_rule.h"
 #include "server/layers/discovery/model/registrations.h"
@@ -34,6 +36,8 @@ Probe::Options ProbeOptionsOf(const MonitoredCheck& monitored, const ProbeRules&
                          .follows_redirects = probe.follows_redirects(),
                          .may_connect = std::bind_front(
                              &AddressRule::Check, AddressRule{monitored.host, probe.registrant(), rules.networks})};
+  const auto is_accept = [](const std::string& header) { return absl::StartsWithIgnoreCase(header, "accept:"); };
+  if (std::ranges::none_of(options.headers, is_accept)) options.headers.emplace_back("Accept: text/plain, text/*, */*");
   if (monitored.check.kind() == consulpb::Check::TCP) options.kind = Probe::Kind::kTcp;
   if (monitored.check.kind() == consulpb::Check::GRPC) options.kind = Probe::Kind::kGrpc;
   if (probe.runs_on_agent()) {

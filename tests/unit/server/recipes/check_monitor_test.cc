@@ -145,5 +145,17 @@ TEST_F(CheckMonitorTest, RemovesAnInstanceThatStaysCritical) {
   EXPECT_EQ(After(1, "ffpp"), "-cpp");
 }
 
+TEST_F(CheckMonitorTest, AScriptThatCannotRunRemovesNoInstance) {
+  definition_.set_remove_after_ms(60'000);
+  definition_.set_health(consulpb::CRITICAL);
+  definition_.set_output(kUnknownScriptOutput);
+  definition_.mutable_probe()->set_runs_on_agent(true);
+  Register(consulpb::Check::SCRIPT);
+  stored_[0].check.set_output("the script has failed");
+  Track(0);
+  EXPECT_EQ(After(100, "hhhh").front(), '-');
+  EXPECT_EQ(writes_, 1);
+}
+
 }  // namespace
 }  // namespace keel::server::consul
