@@ -17,7 +17,6 @@ uint64_t StreamSeed(const CoreOptions& options) { return options.seed ^ (options
 // For how many election timeouts after the start elections are hurried while no leader is heard of, and by how much.
 constexpr uint64_t kHurryTimeouts = 4;
 constexpr uint64_t kHurryFactor = 3;
-constexpr uint64_t kYieldTimeouts = 10;  // See CoreOptions::known_commit.
 
 // Every Ready takes the message queues with their memory. A new queue begins with this capacity.
 constexpr size_t kMessagesReserved = 4;
@@ -139,7 +138,6 @@ void Core::Impl::Campaign() {
   if (has_silent_leader && !observing_ && !MayCampaign()) return BecomeFollower(term_, kNobody);
   // A member that cannot write could win no election and lead nobody; it would only raise the term.
   if (!MayCampaign() || is_installing() || DiskIsStalled() || LeavesElectionToOthers()) return;
-  if (log_.last().index < options_.known_commit && ticks_ < kYieldTimeouts * election_ticks()) return;
   StartElection(KEEL_MUTANT(kNoPreVote) ? Election::Kind::kVote : Election::Kind::kPreVote, Reason::kTimeout);
 }
 
@@ -403,8 +401,6 @@ void Core::Impl::CopyStatus(CoreStatus* out) const {
   out->applied = log_.applied();
   out->last = log_.last();
   out->first = log_.first();
-  if (out->committed_terms.empty() || out->committed_terms.back().term != log_.TermAt(log_.commit()))
-    out->committed_terms = log_.CommittedTerms();
   if (out->membership_version != memberships_.version()) {
     out->membership = membership();
     out->membership_version = memberships_.version();

@@ -77,7 +77,6 @@ struct CoreStatus {
   // This member neither votes nor campaigns until a leader has repaired its log. Never true of an observer.
   bool abstains = false;
   bool leader_repairs_another = false;  // The leader has said that another of its followers abstains.
-  std::vector<TermRun> committed_terms;  // Those of the log up to `commit`, from its base at the latest.
 };
 
 // One follower, as its leader sees it.

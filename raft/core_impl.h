@@ -167,7 +167,7 @@ class Core::Impl {
   // In ticks, after one that failed.
   int SnapshotPause(const Progress& progress) const;
   void NoteRoom(LeaderRole& leader, MemberId from, Progress& progress, Room room);
-  // This member lacks room, and leaves it to the others to stand for election, for a while.
+  // This member lacks room or committed entries, and leaves it to the others to stand for election, for a while.
   bool LeavesElectionToOthers() const;
   void HandOverForRoom(LeaderRole& leader);
 

@@ -17,8 +17,9 @@ constexpr uint64_t kAway = 5;
 constexpr uint64_t kYield = 3;
 // The pause between attempts to transfer leadership, each of which delays proposals.
 constexpr uint64_t kYieldPause = 4;
-constexpr uint64_t kElectionsLeft = 2;  // A member with a full disk waits this long before it campaigns.
-constexpr int kSnapshotPause = 30;      // The pause before resending a snapshot to a member low on disk space.
+constexpr uint64_t kYieldTimeouts = 10;  // See CoreOptions::known_commit.
+constexpr uint64_t kElectionsLeft = 2;   // A member with a full disk waits this long before it campaigns.
+constexpr int kSnapshotPause = 30;       // The pause before resending a snapshot to a member low on disk space.
 
 }  // namespace
 
@@ -106,6 +107,7 @@ void Core::Impl::NoteRoom(LeaderRole& leader, MemberId from, Progress& progress,
 }
 
 bool Core::Impl::LeavesElectionToOthers() const {
+  if (log_.last().index < options_.known_commit && ticks_ < kYieldTimeouts * election_ticks()) return true;
   const bool is_alone = membership().voters.size() <= 1 && !membership().is_joint();
   return room_ != Room::kEnough && !is_alone && ticks_ - led_at_ < kElectionsLeft * election_ticks();
 }

@@ -45,14 +45,6 @@ std::optional<Term> Log::TermAt(Index index) const {
   return RunOf(index)->term;
 }
 
-std::vector<TermRun> Log::CommittedTerms() const {
-  std::vector<TermRun> runs = {{base_.index, base_.term}};
-  for (const TermRun& run : runs_) {
-    if (run.term > base_.term && run.first <= commit_) runs.push_back(run);
-  }
-  return runs;
-}
-
 Index Log::FloorByTerm(Index at_most, Term term) const {
   if (at_most < base_.index) return at_most;
   Index index = std::min(at_most, last_.index);

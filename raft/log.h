@@ -43,8 +43,6 @@ class Log {
 
   // The term of the entry at `index`; nullopt outside [base, last].
   std::optional<Term> TermAt(Index index) const;
-  // Returns the runs of [base, commit].
-  std::vector<TermRun> CommittedTerms() const;
   bool Has(EntryId id) const { return TermAt(id.index) == id.term; }
   // The last index at or below `at_most` that may agree with a log whose entry at `at_most` has `term`: the terms of a
   // log never decrease, so nothing of a later term can (Raft §5.3, the optimisation of rejections). An index below the

@@ -11,6 +11,7 @@ namespace keel::storage {
 
 inline constexpr char kIdentityCopyName[] = "MEMBER.copy";
 inline constexpr char kVoteName[] = "VOTE";
+inline constexpr char kAppliedName[] = "APPLIED";
 inline constexpr char kFoundingName[] = "FOUNDING";
 inline constexpr char kPeersName[] = "PEERS";
 inline constexpr char kDamageName[] = "DAMAGE";
@@ -19,8 +20,8 @@ inline constexpr char kAdvertisedName[] = "ADVERTISED";
 inline constexpr char kRootResetName[] = "RESET_ROOT";
 
 // A member that joins anew sets these aside, together with its archive's spool. A new file belongs in this list.
-inline constexpr auto kMemberFileNames =
-    std::to_array<std::string_view>({kIdentityName, kIdentityCopyName, kVoteName, kFoundingName, kPeersName,
-                                     kDamageName, kOutgrownName, kAdvertisedName, kRootResetName, "log", "state"});
+inline constexpr auto kMemberFileNames = std::to_array<std::string_view>(
+    {kIdentityName, kIdentityCopyName, kVoteName, kAppliedName, kFoundingName, kPeersName, kDamageName, kOutgrownName,
+     kAdvertisedName, kRootResetName, "log", "state"});
 
 }  // namespace keel::storage

@@ -55,7 +55,7 @@ struct Bootstrapped {
   // Without a state yet: whom to look for. Without this member.
   std::vector<PeerAddress> peers;
   std::vector<PeerStart> seen;  // As in the file PEERS.
-  joining::Ancestry ancestry;
+  std::shared_ptr<LiveAncestry> ancestry = std::make_shared<LiveAncestry>();
   raft::Index known_commit;  // See raft::CoreOptions.
   // Whom the log names beyond the state, and in which entry.
   std::vector<std::pair<PeerAddress, raft::Index>> expected;

@@ -58,6 +58,7 @@
 #include "server/member/plain_text.h"
 #include "server/member/repair/repairer.h"
 #include "server/member/returning_member.h"
+#include "server/member/start/ancestry_keeper.h"
 #include "server/member/start/lobby.h"
 #include "server/member/start/lookout.h"
 #include "server/member/start_check.h"
@@ -377,10 +378,13 @@ class ServerImpl final : public Server {
                                .hidden = member_.hidden},
                               store, clock);
     leases_ = LeaseKeeper::Create({.election_timeout = ElectionTimeout()}, raft::MemberId{member_id}, clock, store);
+    ancestry_.emplace(&data_);
+    StopLater(ancestry_);
     applier_ = Applier::Create({.incoming_dir = data_.data_dir->incoming_dir(),
                                 .quota_bytes = config_.quota_backend_bytes,
                                 .answer_bytes_max = config_.max_reply_bytes,
                                 .on_full = [this](auto answer) { space_alarm_->Raise(std::move(answer)); },
+                                .on_committed = std::bind_front(&AncestryKeeper::NoteCommitted, &*ancestry_),
                                 .observer = &apply_times_,
                                 .families = member_.families,
                                 .hidden = member_.hidden},
@@ -389,8 +393,10 @@ class ServerImpl final : public Server {
         {.appended = [this](raft::Index index,
                             const std::vector<storage::MemberRecord>& members) { MembersAppended(index, members); },
          .applied = [this] { MembersApplied(); }});
-    applier_->SetLeadershipListener(
-        [this](raft::Role role, raft::Term, raft::MemberId leader) { LeadershipChanged(role, leader); });
+    applier_->SetLeadershipListener([this](raft::Role role, raft::Term term, raft::MemberId leader) {
+      if (role == raft::Role::kLeader) data_.ancestry->NoteLeader(term, data_.process, "").IgnoreError();
+      LeadershipChanged(role, leader);
+    });
   }
 
   void CreateArchiver() {
@@ -903,6 +909,7 @@ class ServerImpl final : public Server {
   std::optional<MemberJoining> joining_;
   std::optional<RollbackKeeper> rollback_;
   std::optional<Lookout> lookout_;
+  std::optional<AncestryKeeper> ancestry_;
   std::optional<Repairer> repairer_;
   std::optional<Scrubber> scrubber_;
   std::optional<Reencryptor> reencryptor_;

@@ -196,8 +196,12 @@ class StartRules {
     const Standing* const leader = ForkedLeader();
     if (leader == nullptr) return std::nullopt;
     const std::optional<uint64_t> fork = FindFork(own_.ancestry(), leader->ancestry());
-    const std::string why =
-        absl::StrCat("the cluster has gone on from older data, and lacks entries that ", own_.name(), " has committed");
+    const std::string why = IsTooOldToCompare(own_.ancestry(), leader->ancestry())
+                                ? absl::StrCat(own_.name(), " has missed over ", kAncestryTermsMax,
+                                               " elections, so nobody can tell whether the cluster has kept its "
+                                               "entries; it has unless a majority was started on older copies")
+                                : absl::StrCat("the cluster has gone on from older data, and lacks entries that ",
+                                               own_.name(), " has committed");
     const std::string token = LossToken(absl::StrCat(own_.last_term(), "/", own_.last_index()));
     // A rollback after the fork shows that the operator has accepted this loss already.
     if (!Accepts(token) && (!fork.has_value() || leader->rollback_index() < *fork)) {
@@ -288,7 +292,7 @@ class StartRules {
              const joining::Recovery& kept = other.recovery();
              return Replaces(other) && kept.founding_id() == own_.founding_id() &&
                     LogEnd(own_) <= std::pair(kept.last_term(), kept.last_index()) &&
-                    !FindFork(own_.ancestry(), other.ancestry()).has_value() &&
+                    !MayHaveForked(own_.ancestry(), other.ancestry()) &&
                     (own_.log() != Standing::MISSING || own_.synced_index() <= kept.last_index());
            }) == nullptr;
   }
@@ -422,7 +426,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_leaves();
   record->clear_refused_term();
   record->clear_is_superseded();
-  if (record->has_ancestry()) CutAncestry(decision.drops_fork ? 0 : now.own.last_index(), record->mutable_ancestry());
+  *record->mutable_ancestry() = decision.drops_fork ? joining::Ancestry() : now.own.ancestry();
   if (decision.step == Decision::Step::kRecover) return RememberRecovery(now, record);
   if (!HasUnfinishedRecovery(now)) return;
   record->clear_recovery();

@@ -130,7 +130,7 @@ Fellows::Fellows(const Standing& own, const Survey& survey) : own_(own), all_{&o
     const bool shares_founding =
         own.founding_id() == 0 || other.founding_id() == 0 || other.founding_id() == own.founding_id();
     if (other.cluster_id() != own.cluster_id() || !shares_founding || other.member_id() == own.member_id()) continue;
-    (FindFork(own.ancestry(), other.ancestry()).has_value() ? forked_ : all_).push_back(&other);
+    (MayHaveForked(own.ancestry(), other.ancestry()) ? forked_ : all_).push_back(&other);
   }
 }
 
@@ -197,7 +197,7 @@ std::vector<const Standing*> Fellows::DonorsFor(const Standing& member) const {
 raft::Index Fellows::KnownCommit() const {
   uint64_t commit = 0;
   for (const Standing* const member : all_) {
-    if (CanVote(*member)) commit = std::max(commit, member->applied_index());
+    if (CanVote(*member)) commit = std::max({commit, member->applied_index(), EndOf(member->ancestry()).index.value()});
   }
   return raft::Index(commit);
 }

@@ -6,6 +6,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "server/cluster/peer/ancestry.h"
 
 namespace keel::server {
 namespace {
@@ -13,8 +14,12 @@ namespace {
 constexpr char kRestoreSection[] = "(docs/outage.md, step 4)";
 
 // Lists what would end the outage without any loss.
-std::vector<std::string> Remedies(const Fellows& fellows, const std::vector<std::string>& absent) {
+std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, std::vector<std::string> absent) {
   std::vector<std::string> remedies;
+  for (const joining::Standing& other : survey.answers) {
+    if (HasState(other) && std::erase(absent, other.name()) > 0)
+      remedies.push_back("start " + other.name() + " on its latest directory");
+  }
   if (!absent.empty()) remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", ")));
   // A member that has just joined has no list of the others yet.
   if (std::ranges::all_of(fellows.all(), [](const joining::Standing* member) { return member->members().empty(); }))
@@ -25,6 +30,7 @@ std::vector<std::string> Remedies(const Fellows& fellows, const std::vector<std:
     if (member->log() == joining::Standing::MISSING) remedies.push_back("mount the log of " + member->name());
   }
   std::ranges::sort(remedies);
+  remedies.erase(std::ranges::unique(remedies).begin(), remedies.end());
   return remedies;
 }
 
@@ -103,9 +109,9 @@ std::string HowToSettle(const joining::Standing& member) {
   return "wait until a peer's state has been copied to " + member.name();
 }
 
-void WeighLosses(const Fellows& fellows, const std::string& token_file, WayOut* way) {
+void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string& token_file, WayOut* way) {
   const std::vector<std::string> absent = AbsentMembers(fellows);
-  if (const std::vector<std::string> remedies = Remedies(fellows, absent); !remedies.empty())
+  if (const std::vector<std::string> remedies = Remedies(fellows, survey, absent); !remedies.empty())
     way->advice = absl::StrCat(absl::StrJoin(remedies, ", and "), ", which loses nothing. If that is impossible, ");
   const joining::Standing& archivist =
       **std::ranges::max_element(fellows.all(), {}, &joining::Standing::archived_index);
@@ -154,7 +160,10 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
   }
   for (const joining::Standing* const member : fellows.forked()) {
     names.insert(member->name());
-    troubles.insert(absl::StrCat("; the logs of ", own.name(), " and ", member->name(), " have forked"));
+    if (IsTooOldToCompare(own.ancestry(), member->ancestry())) return std::nullopt;  // The other one gives the advice.
+    troubles.insert(absl::StrCat(
+        "; the logs of ", own.name(), " and ", member->name(),
+        IsTooOldToCompare(member->ancestry(), own.ancestry()) ? " are too far apart to compare" : " have forked"));
   }
   for (const joining::Standing& other : survey.answers) {
     if (!HasState(other) || other.is_outside() || !names.insert(other.name()).second) continue;
@@ -172,7 +181,7 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
     way.advice =
         absl::StrCat(HowToSettle(*unsettled), ", which loses nothing. If that is impossible, stop that member");
   } else {
-    WeighLosses(fellows, token_file, &way);
+    WeighLosses(fellows, survey, token_file, &way);
   }
   return way;
 }

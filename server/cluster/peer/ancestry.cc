@@ -1,7 +1,6 @@
 #include "server/cluster/peer/ancestry.h"
 
 #include <algorithm>
-#include <map>
 
 namespace keel::server {
 namespace {
@@ -20,54 +19,99 @@ std::optional<uint64_t> FindConflict(const Ancestry::Term& a, const Ancestry::Te
   return lower.last_index() >= higher.first_index() ? std::optional(higher.first_index()) : std::nullopt;
 }
 
+// Returns the position that the term has in the ancestry, or would have.
+int PlaceOf(const Ancestry::Term& term, const Ancestry& ancestry) {
+  const auto is_lower = [&term](const Ancestry::Term& each) { return each.term() < term.term(); };
+  return static_cast<int>(std::partition_point(ancestry.terms().begin(), ancestry.terms().end(), is_lower) -
+                          ancestry.terms().begin());
+}
+
+std::optional<uint64_t> LowerFork(std::optional<uint64_t> a, std::optional<uint64_t> b) {
+  return !a.has_value() || (b.has_value() && b < a) ? b : a;
+}
+
+// The indexes ascend with the terms, so a term that agrees with its neighbours agrees with all.
+std::optional<uint64_t> FindConflict(const Ancestry::Term& term, const Ancestry& ancestry) {
+  std::optional<uint64_t> fork;
+  const int place = PlaceOf(term, ancestry);
+  for (int i = std::max(place - 1, 0); i < std::min(place + 2, ancestry.terms_size()); ++i)
+    fork = LowerFork(fork, FindConflict(term, ancestry.terms(i)));
+  return fork;
+}
+
 }  // namespace
 
 Ancestry AncestryOfLog(std::span<const raft::TermRun> runs, raft::Index commit) {
   Ancestry ancestry;
-  for (size_t i = runs.size() - std::min<size_t>(runs.size(), kAncestryTermsMax); i < runs.size(); ++i) {
+  for (size_t i = 0; i < runs.size() && runs[i].first <= commit; ++i) {
     if (runs[i].first == raft::Index(0)) continue;
-    Ancestry::Term& term = *ancestry.add_terms();
+    Ancestry::Term term;
     term.set_term(runs[i].term.value());
     term.set_first_index(runs[i].first.value());
     term.set_last_index(i + 1 < runs.size() ? runs[i + 1].first.value() - 1 : commit.value());
+    ExtendAncestry(term, &ancestry);
   }
   CutAncestry(commit.value(), &ancestry);
   return ancestry;
 }
 
+raft::EntryId EndOf(const Ancestry& ancestry) {
+  if (ancestry.terms().empty()) return {};
+  return {raft::Term(ancestry.terms().rbegin()->term()), raft::Index(ancestry.terms().rbegin()->last_index())};
+}
+
+void RecallCommit(const Ancestry& ancestry, raft::InitialState* initial) {
+  const raft::EntryId end = EndOf(ancestry);
+  if (end.index <= initial->last && !initial->hard_state.abstains &&
+      EndOf(AncestryOfLog(initial->term_runs, end.index)) == end)
+    initial->hard_state.commit = std::max(initial->hard_state.commit, end.index);
+}
+
+void ExtendAncestry(const Ancestry::Term& term, Ancestry* ancestry) {
+  if (FindConflict(term, *ancestry).has_value()) ancestry->Clear();
+  auto& terms = *ancestry->mutable_terms();
+  const int place = PlaceOf(term, *ancestry);
+  if (place == terms.size() || terms[place].term() != term.term()) {
+    *terms.Add() = term;
+    std::rotate(terms.pointer_begin() + place, terms.pointer_end() - 1, terms.pointer_end());
+  }
+  Ancestry::Term& known = terms[place];
+  known.set_first_index(std::min(known.first_index(), term.first_index()));
+  known.set_last_index(std::max(known.last_index(), term.last_index()));
+  if (term.leader_process() != 0) known.set_leader_process(term.leader_process());
+  if (terms.size() <= kAncestryTermsMax) return;
+  terms.DeleteSubrange(0, terms.size() - kAncestryTermsMax);
+  ancestry->set_is_truncated(true);
+}
+
 Ancestry MergeAncestries(const Ancestry& earlier, const Ancestry& current) {
   if (FindFork(earlier, current).has_value()) return current;
-  std::map<uint64_t, Ancestry::Term> terms;
-  for (const Ancestry* const ancestry : {&earlier, &current}) {
-    for (const Ancestry::Term& term : ancestry->terms()) {
-      Ancestry::Term& known = terms.try_emplace(term.term(), term).first->second;
-      known.set_first_index(std::min(known.first_index(), term.first_index()));
-      known.set_last_index(std::max(known.last_index(), term.last_index()));
-      if (term.leader_process() != 0) known.set_leader_process(term.leader_process());
-    }
-  }
-  while (terms.size() > kAncestryTermsMax) terms.erase(terms.begin());
-  Ancestry merged;
-  for (auto& [number, term] : terms) *merged.add_terms() = std::move(term);
+  Ancestry merged = earlier;
+  for (const Ancestry::Term& term : current.terms()) ExtendAncestry(term, &merged);
+  if (current.is_truncated()) merged.set_is_truncated(true);
   return merged;
 }
 
 void CutAncestry(uint64_t last_index, Ancestry* ancestry) {
   auto& terms = *ancestry->mutable_terms();
   while (!terms.empty() && terms.rbegin()->first_index() > last_index) terms.RemoveLast();
-  if (!terms.empty()) terms.rbegin()->set_last_index(std::min(terms.rbegin()->last_index(), last_index));
+  if (terms.empty()) return ancestry->Clear();
+  terms.rbegin()->set_last_index(std::min(terms.rbegin()->last_index(), last_index));
 }
 
 std::optional<uint64_t> FindFork(const Ancestry& a, const Ancestry& b) {
   std::optional<uint64_t> fork;
-  // The bounds also hold for an ancestry from the network.
-  for (int i = 0; i < std::min(a.terms_size(), kAncestryTermsMax); ++i) {
-    for (int k = 0; k < std::min(b.terms_size(), kAncestryTermsMax); ++k) {
-      if (const std::optional<uint64_t> at = FindConflict(a.terms(i), b.terms(k)); at.has_value())
-        fork = std::min(*at, fork.value_or(*at));
-    }
-  }
+  for (const Ancestry::Term& term : a.terms()) fork = LowerFork(fork, FindConflict(term, b));
   return fork;
+}
+
+bool IsTooOldToCompare(const Ancestry& earlier, const Ancestry& later) {
+  return later.is_truncated() && !earlier.terms().empty() && !later.terms().empty() &&
+         EndOf(earlier).term.value() < later.terms(0).term();
+}
+
+bool MayHaveForked(const Ancestry& a, const Ancestry& b) {
+  return IsTooOldToCompare(a, b) || IsTooOldToCompare(b, a) || FindFork(a, b).has_value();
 }
 
 }  // namespace keel::server

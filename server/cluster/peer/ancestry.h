@@ -14,12 +14,21 @@
 namespace keel::server {
 
 // An ancestry keeps the newest terms.
-inline constexpr int kAncestryTermsMax = 256;
+inline constexpr int kAncestryTermsMax = 4096;
 
 // Returns the ancestry of a log that has these runs, and is committed up to `commit`.
 joining::Ancestry AncestryOfLog(std::span<const raft::TermRun> runs, raft::Index commit);
 
-// Returns what both say. If they disagree, the member's data has been replaced, and only `current` counts.
+// Returns the last entry that is known to be committed, or zeroes.
+raft::EntryId EndOf(const joining::Ancestry& ancestry);
+
+// Raises the commit index to the ancestry's end if the log has that entry, so that Raft lets no leader replace it.
+void RecallCommit(const joining::Ancestry& ancestry, raft::InitialState* initial);
+
+// Adds committed entries. If the ancestry disagrees, the member's data has been replaced, and only they count.
+void ExtendAncestry(const joining::Ancestry::Term& term, joining::Ancestry* ancestry);
+
+// Returns what both say. If they disagree, only `current` counts.
 joining::Ancestry MergeAncestries(const joining::Ancestry& earlier, const joining::Ancestry& current);
 
 // Drops what the ancestry says of the entries after `last_index`.
@@ -27,5 +36,11 @@ void CutAncestry(uint64_t last_index, joining::Ancestry* ancestry);
 
 // Returns the lowest index at which the two are known to have different entries, or nullopt.
 std::optional<uint64_t> FindFork(const joining::Ancestry& a, const joining::Ancestry& b);
+
+// Returns true if `later` has dropped all the terms that `earlier` knows, so that a fork would not show.
+bool IsTooOldToCompare(const joining::Ancestry& earlier, const joining::Ancestry& later);
+
+// Returns true if the two members must not exchange entries or states.
+bool MayHaveForked(const joining::Ancestry& a, const joining::Ancestry& b);
 
 }  // namespace keel::server

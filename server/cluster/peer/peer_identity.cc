@@ -132,12 +132,12 @@ raftpb::PeerHello PeerIdentity::HelloTo(raft::MemberId peer) const {
   hello.set_directory_id(self_.directory.id);
   hello.set_starts(self_.directory.starts);
   hello.set_process(self_.process);
+  hello.set_ancestry(self_.ancestry->Get().SerializeAsString());
   hello.mutable_recovered()->set_term(self_.recovered.term.value());
   // A loss that the member knows of is no reason to refuse it. Peers of every version accept the highest index.
   hello.mutable_recovered()->set_index(self_.abstains ? raft::kIndexMax : self_.recovered.index.value());
   absl::ReaderMutexLock lock(&mu_);
   hello.set_beginning(beginning_);
-  hello.set_ancestry(ancestry_.SerializeAsString());
   if (!moved_to_.empty()) {
     if (KEEL_MUTANT(kMovedHelloOmitsBeginning)) hello.clear_beginning();
     for (const std::string& url : moved_to_) hello.add_peer_urls(url);
@@ -205,12 +205,12 @@ PeerIdentity::Verdict PeerIdentity::JudgeLocked(const raftpb::PeerHello& hello) 
                                                     hello.from(), self_.cluster_id));
   }
   // Either side may be the one to keep, so this refusal ends nobody.
-  if (joining::Ancestry theirs; theirs.ParseFromString(hello.ancestry())) {
-    if (const std::optional<uint64_t> fork = FindFork(ancestry_, theirs); fork.has_value()) {
-      return Refuse(PeerAck::STRANGER,
-                    absl::StrFormat("the logs of members %x and %x have forked at entry %d; run `keelctl doctor`",
-                                    hello.from(), self_.id.value(), *fork));
-    }
+  if (joining::Ancestry theirs;
+      theirs.ParseFromString(hello.ancestry()) && MayHaveForked(self_.ancestry->Get(), theirs)) {
+    return Refuse(PeerAck::STRANGER,
+                  absl::StrFormat("the logs of members %x and %x have forked, or are too far apart to tell; run "
+                                  "`keelctl doctor`",
+                                  hello.from(), self_.id.value()));
   }
   if (from != self_.id && (known_.contains(from) || expected_.contains(from))) {
     std::string why = WhyForgetful(hello);
@@ -296,32 +296,12 @@ void PeerIdentity::RecallStarts(const std::vector<PeerStart>& starts) {
   }
 }
 
-absl::Status PeerIdentity::NoteLeader(uint64_t process, const raft::Message& message) {
+absl::Status PeerIdentity::NoteLeader(const raftpb::PeerHello& hello, const raft::Message& message) const {
   if (!std::holds_alternative<raft::AppendRequest>(message.body) &&
       !std::holds_alternative<raft::Heartbeat>(message.body)) {
     return absl::OkStatus();
   }
-  absl::MutexLock lock(&mu_);
-  if (message.term < leader_.first || leader_ == std::pair(message.term, process)) return absl::OkStatus();
-  for (const joining::Ancestry::Term& known : ancestry_.terms()) {
-    if (known.term() == message.term.value() && known.leader_process() != 0 && known.leader_process() != process) {
-      return absl::FailedPreconditionError(
-          absl::StrFormat("term %d has had another leader; run `keelctl doctor`", known.term()));
-    }
-  }
-  leader_ = {message.term, process};
-  return absl::OkStatus();
-}
-
-joining::Ancestry PeerIdentity::ExtendAncestry(const raft::CoreStatus& status) {
-  joining::Ancestry current = AncestryOfLog(status.committed_terms, status.commit);
-  absl::MutexLock lock(&mu_);
-  if (status.role == raft::Role::kLeader && status.term > leader_.first) leader_ = {status.term, self_.process};
-  for (joining::Ancestry::Term& term : *current.mutable_terms()) {
-    if (term.term() == leader_.first.value()) term.set_leader_process(leader_.second);
-  }
-  ancestry_ = MergeAncestries(ancestry_, current);
-  return ancestry_;
+  return self_.ancestry->NoteLeader(message.term, hello.process(), hello.ancestry());
 }
 
 void PeerIdentity::NotePromise(uint64_t process, const raft::Message& message) {

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -18,7 +19,7 @@
 #include "proto/raft.pb.h"
 #include "raft/message.h"
 #include "raft/types.h"
-#include "server/cluster/peer/ancestry.h"
+#include "server/cluster/peer/live_ancestry.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
@@ -61,7 +62,7 @@ struct PeerSelf {
   uint64_t former_beginning = 0;            // The identity before --force-new-cluster.
   bool is_admitted = true;                  // If false, the member neither calls nor accepts anybody until Admit().
   bool abstains = false;                    // The member knows that its log is shorter than it was.
-  joining::Ancestry ancestry = {};            // As this process found it on its disk.
+  std::shared_ptr<LiveAncestry> ancestry = std::make_shared<LiveAncestry>();
 };
 
 // The last process of a peer that this member has accepted.
@@ -88,8 +89,7 @@ PeerBook BookOf(const storage::StateStore& store);
 class PeerIdentity {
  public:
   explicit PeerIdentity(PeerSelf self)
-      : self_(std::move(self)), is_admitted_(self_.is_admitted), beginning_(self_.beginning),
-        ancestry_(self_.ancestry) {}
+      : self_(std::move(self)), is_admitted_(self_.is_admitted), beginning_(self_.beginning) {}
 
   uint64_t cluster_id() const { return self_.cluster_id; }
   raft::MemberId self() const { return self_.id; }
@@ -147,10 +147,8 @@ class PeerIdentity {
   std::vector<PeerStart> SeenStarts() const;
   void RecallStarts(const std::vector<PeerStart>& starts);
 
-  // Notes which process leads the term of a leader's message. Fails if this member has committed another's entries of it.
-  absl::Status NoteLeader(uint64_t process, const raft::Message& message);
-  // Adds what Raft has committed to this member's ancestry, and returns that.
-  joining::Ancestry ExtendAncestry(const raft::CoreStatus& status);
+  // Passes a leader's message on to LiveAncestry::NoteLeader().
+  absl::Status NoteLeader(const raftpb::PeerHello& hello, const raft::Message& message) const;
 
  private:
   // What a member was seen to be and to promise.
@@ -172,8 +170,6 @@ class PeerIdentity {
   std::atomic<bool> has_leader_{false};
   std::atomic<bool> is_admitted_;
   uint64_t beginning_ ABSL_GUARDED_BY(mu_);
-  joining::Ancestry ancestry_ ABSL_GUARDED_BY(mu_);
-  std::pair<raft::Term, uint64_t> leader_ ABSL_GUARDED_BY(mu_);  // The newest term with a known leader, and its process.
   std::vector<std::string> peer_urls_ ABSL_GUARDED_BY(mu_);  // This member's, as its state has them.
   std::vector<std::string> moved_to_ ABSL_GUARDED_BY(mu_);   // See SetMoved().
   bool joining_ ABSL_GUARDED_BY(mu_) = false;

@@ -258,7 +258,6 @@ class PeerNetworkImpl final : public PeerNetwork {
   uint64_t founding_id() const override { return identity_.founding_id(); }
   bool is_admitted() const override { return identity_.is_admitted(); }
   std::vector<PeerStart> SeenStarts() const override { return identity_.SeenStarts(); }
-  joining::Ancestry ExtendAncestry(const raft::CoreStatus& status) override { return identity_.ExtendAncestry(status); }
   raftpb::PeerHello Hello() const override { return identity_.HelloTo(raft::kNobody); }
   raftpb::PeerAck Introduce(raftpb::PeerHello hello) const override {
     hello.set_to(identity_.self().value());

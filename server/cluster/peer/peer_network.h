@@ -82,7 +82,7 @@ struct PeerNetworkOptions {
   std::vector<NamedFeeder> replicate_from;  // The first choice first.
   bool abstains = false;                    // See PeerSelf.
   std::vector<PeerStart> seen;              // SeenStarts() of the last process.
-  joining::Ancestry ancestry;                 // See PeerSelf.
+  std::shared_ptr<LiveAncestry> ancestry = std::make_shared<LiveAncestry>();
 };
 
 struct PeerCounters {
@@ -130,7 +130,6 @@ class PeerNetwork : public raft::Transport, public LeaseForwarder {
   virtual uint64_t founding_id() const = 0;
   virtual void SetHasLeader(bool has_leader) = 0;
   virtual std::vector<PeerStart> SeenStarts() const = 0;
-  virtual joining::Ancestry ExtendAncestry(const raft::CoreStatus& status) = 0;
   // For surveys, whose hellos name no callee: this member's own, and the answer to another's. Nothing is remembered.
   virtual raftpb::PeerHello Hello() const = 0;
   virtual raftpb::PeerAck Introduce(raftpb::PeerHello hello) const = 0;

@@ -259,7 +259,7 @@ absl::Status PeerService::ReadFrame(const raftpb::PeerHello& hello, Traffic* tra
                                                            said_from, said_to, from.value()));
     }
     if (message.ok()) {
-      if (absl::Status led = identity_.NoteLeader(hello.process(), *message); !led.ok()) message = std::move(led);
+      if (absl::Status led = identity_.NoteLeader(hello, *message); !led.ok()) message = std::move(led);
     }
     if (message.ok()) {
       identity_.NotePromise(hello.process(), *message);

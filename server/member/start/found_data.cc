@@ -13,8 +13,8 @@
 #include "server/member/first_start.h"
 #include "server/member/member_encryption.h"
 #include "server/member/repair/peers_file.h"
+#include "server/member/start/ancestry_keeper.h"
 #include "server/member/start/mount_table.h"
-#include "server/member/start/volume_note.h"
 #include "storage/data_files.h"
 #include "storage/member_disk.h"
 #include "storage/state/medium.h"
@@ -109,7 +109,8 @@ absl::Status FoundData::Look() {
   KEEL_ASSIGN_OR_RETURN(const bool has_identity, storage::DataDir::HasIdentity(config_.data_dir));
   KEEL_RETURN_IF_ERROR(join_file_->Read());
   const bool has_vanished = found_.has_had_data && !join_file_->record().has_left() && !join_file_->record().leaves();
-  if (!has_identity && (AwaitsVolume() || has_vanished)) return absl::OkStatus();
+  const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(config_);
+  if (!has_identity && (AwaitsVolume(note) || has_vanished)) return absl::OkStatus();
   if (!has_identity && config_.join.empty()) return CheckIsEmpty(config_);
   KEEL_RETURN_IF_ERROR(OpenDir());
   if (!join_file_->record().aside_name().empty() && !config_.join.empty()) {
@@ -133,19 +134,18 @@ absl::Status FoundData::Look() {
   KEEL_RETURN_IF_ERROR(LookAtState());
   KEEL_RETURN_IF_ERROR(HeedNote());
   KEEL_RETURN_IF_ERROR(LookAtLog());
-  if (!AwaitsVolume()) return Describe();
+  if (!AwaitsVolume(note)) return Describe(note);
   found_.has_had_data = had_data;
   return absl::OkStatus();
 }
 
-bool FoundData::AwaitsVolume() {
+bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
   const std::string& dir = config_.data_dir;
   Standing& own = found_.own;
   const bool is_empty = own.directory_id() == 0;
   std::optional<std::string> advice;
   if (is_empty) advice = FindPendingMount({dir, dir + "/state", dir + "/log", config_.wal_dir});
   if (own.log() == Standing::MISSING) advice = FindPendingMount({dir + "/log"});
-  const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(config_);
   if (note.has_value() && !advice.has_value()) {
     const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
     advice = FindWrongVolume(config_, *note, {own, member_->identity.starts, log_end, config_.has_run});
@@ -252,7 +252,7 @@ absl::Status FoundData::LookAtLog() {
   return absl::OkStatus();
 }
 
-absl::Status FoundData::Describe() {
+absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   const storage::RaftLog::Recovered& log = log_->log.facts;
   storage::StateStore* const store = member_->store.get();
   Standing& own = found_.own;
@@ -265,8 +265,9 @@ absl::Status FoundData::Describe() {
     if (own.state() == Standing::SOUND) donor_.Offer(store, member_->data_dir->incoming_dir());
   }
   DescribeLog(log.start.index, last, NewestMembership(log, store), &own);
-  *own.mutable_ancestry() =
-      AncestryOnDisk(log, own.log() == Standing::SOUND, store != nullptr ? PositionOf(*store) : log.start);
+  KEEL_ASSIGN_OR_RETURN(const joining::Ancestry noted, ReadAppliedFile(config_.data_dir, member_->identity));
+  *own.mutable_ancestry() = MergeAncestries(
+      noted, AncestryOnDisk(log, own.log() == Standing::SOUND, store != nullptr ? PositionOf(*store) : log.start));
   own.set_synced_index(log_->synced.value());
   if (own.state() != Standing::SOUND || own.log() != Standing::SOUND) own.set_loss_token(Incident().Token());
 
@@ -275,7 +276,7 @@ absl::Status FoundData::Describe() {
                                              {.hard_state = log.hard_state, .last = last.index}));
   own.set_founding_id(founding.value_or(0));
   if (!founding.has_value()) own.set_is_outside(true);
-  CompareWithVolumeNote();
+  CompareWithVolumeNote(note);
   // The file PEERS also knows the members that have joined since the state's last flush.
   KEEL_ASSIGN_OR_RETURN(member_->seen, ReadPeersFile(config_.data_dir));
   const size_t members = HasState(own) ? own.members_size() : config_.initial_cluster.size();
@@ -283,9 +284,8 @@ absl::Status FoundData::Describe() {
   return absl::OkStatus();
 }
 
-void FoundData::CompareWithVolumeNote() {
+void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   Standing& own = found_.own;
-  const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(config_);
   if (!note.has_value() || !CanVote(own) || !HasState(own) || !found_.damage.empty()) return;
   const uint64_t starts = member_->identity.starts;
   if (note->directory_id != own.directory_id()) {
@@ -320,7 +320,7 @@ raftpb::PeerHello FoundData::Hello(const Standing& own) const {
                        .process = process_,
                        .recovered = {raft::Term(term), raft::Index(own.last_index())},
                        .beginning = own.founding_id(),
-                       .ancestry = own.ancestry()})
+                       .ancestry = std::make_shared<LiveAncestry>(own.ancestry())})
       .HelloTo(raft::kNobody);
 }
 

@@ -10,6 +10,7 @@
 #include "server/cluster/healing/decision.h"
 #include "server/cluster/healing/state_copy.h"
 #include "server/member/bootstrap.h"
+#include "server/member/start/volume_note.h"
 #include "storage/log/diagnosis.h"
 
 namespace keel::server {
@@ -41,13 +42,13 @@ class FoundData {
 
  private:
   // Returns true if the member must wait for a mount, and then describes it as one that cannot use its files.
-  bool AwaitsVolume();
+  bool AwaitsVolume(const std::optional<VolumeNote>& note);
   absl::Status OpenDir();
   absl::Status LookAtState();
   absl::Status HeedNote();
   absl::Status LookAtLog();
-  absl::Status Describe();
-  void CompareWithVolumeNote();
+  absl::Status Describe(const std::optional<VolumeNote>& note);
+  void CompareWithVolumeNote(const std::optional<VolumeNote>& note);
   void AddDamage(absl::string_view what);
   DamageNote Incident() const;
   storage::RaftLogOptions LogOptions() const;

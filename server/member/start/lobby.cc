@@ -196,13 +196,16 @@ class Lobby {
       }));
     }
     KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Open(decision));
-    if (!decision.drops_fork) member.ancestry = situation.own.ancestry();
+    if (!decision.drops_fork) member.ancestry = std::make_shared<LiveAncestry>(situation.own.ancestry());
     const Fellows fellows(situation.own, survey);
     for (const joining::Standing* const fellow :
          decision.drops_fork && !fellows.forked().empty() ? fellows.forked() : fellows.all()) {
       if (!member.store->bootstrapped()) AddPeersOf(*fellow, member.identity.member_id, &member.peers);
     }
-    if (decision.step == kRun && !decision.accepts_loss) member.known_commit = fellows.KnownCommit();
+    if (decision.step == kRun && !decision.accepts_loss) {
+      member.known_commit = fellows.KnownCommit();
+      RecallCommit(situation.own.ancestry(), &member.initial);
+    }
     return Finish(std::move(member));
   }
 

@@ -46,7 +46,6 @@ void Lookout::Stop() {
   job_.Stop();
   donor_.Withdraw();
   NoteLeader(parts_.member->node->leader() != raft::kNobody);
-  SaveAncestry(/*in_any_case=*/true);
   NoteProgress(config_, data_.identity, data_.store->applied().index);
 }
 
@@ -73,9 +72,8 @@ joining::Standing Lookout::DescribeData() const {
   // Until its admission, the network has the hash of the initial state in place of a founding.
   if (!own.is_outside()) own.set_founding_id(parts_.network->founding_id());
   DescribeState(FactsOf(*data_.store), &own);
-  const raft::CoreStatus status = parts_.member->node->status().core;
-  DescribeRaft(status, &own);
-  *own.mutable_ancestry() = parts_.network->ExtendAncestry(status);
+  DescribeRaft(parts_.member->node->status().core, &own);
+  *own.mutable_ancestry() = data_.ancestry->Get();
   if (!data_.store->damage().ok()) own.set_state(joining::Standing::DOUBTFUL);
   if (own.log() != joining::Standing::SOUND) {
     if (!data_.store->bootstrapped()) own.set_state(joining::Standing::MISSING);
@@ -100,7 +98,6 @@ absl::Duration Lookout::Step() {
     return Job::kUntilWoken;
   }
   const absl::Time now = Clock::Real().Now();
-  SaveAncestry(/*in_any_case=*/now - noted_at_ >= kVolumeNoteInterval);
   if (now - noted_at_ >= kVolumeNoteInterval) {
     noted_at_ = now;
     NoteProgress(config_, data_.identity, data_.store->applied().index);
@@ -137,17 +134,6 @@ absl::Duration Lookout::Step() {
   if (situation.waited >= kPatienceTimeouts && RefusesLeader(fellows)) return Job::kUntilWoken;
   inquiry_.Advise(situation, survey);
   return kLookoutPoll;
-}
-
-// The log does not suffice, because it records a commit only with the next entry.
-void Lookout::SaveAncestry(bool in_any_case) const {
-  const joining::Ancestry ancestry = parts_.network->ExtendAncestry(parts_.member->node->status().core);
-  const auto newest = [](const joining::Ancestry& each) {
-    return each.terms().empty() ? 0 : each.terms().rbegin()->term();
-  };
-  if (!in_any_case && newest(ancestry) == newest(data_.join_file->record().ancestry())) return;
-  data_.join_file->Update([&ancestry](joining::Record& record) { *record.mutable_ancestry() = ancestry; })
-      .IgnoreError();
 }
 
 // An observer does not learn which process leads a term, so only the count of starts may show it a fork.

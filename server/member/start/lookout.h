@@ -43,8 +43,6 @@ class Lookout {
   joining::Standing StandingFor(const joining::Request& request) const;
   absl::Duration Step();
   void NoteLeader(bool is_there);
-  // Writes the ancestry if it has a new term, or `in_any_case`. A write that fails is repeated.
-  void SaveAncestry(bool in_any_case) const;
   // Returns true if the leader is an older copy. The member then restarts.
   bool RefusesLeader(const Fellows& fellows) const;
   void LearnAddresses(const Fellows& fellows) const;

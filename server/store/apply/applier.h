@@ -31,6 +31,8 @@ class Applier : public raft::StateMachine {
     std::function<void(absl::AnyInvocable<void()> answer)> on_full = [](absl::AnyInvocable<void()> answer) {
       if (answer) answer();
     };
+    // These entries of one term are about to be applied, or a snapshot that ends with them is installed. Must not block.
+    std::function<void(raft::Index first, raft::EntryId last)> on_committed = [](raft::Index, raft::EntryId) {};
     ApplyObserver* observer = nullptr;  // Null: nobody counts.
     const Families* families = &Families::None();
     const storage::HiddenPrefixes* hidden = &storage::HiddenPrefixes::None();  // See CommandExecutor.

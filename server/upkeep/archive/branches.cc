@@ -51,12 +51,14 @@ FileSet FindSetBackFiles(const FileList& latest_first) {
   std::map<uint64_t, FileList> by_directory;
   for (const ArchiveFile* const file : latest_first) by_directory[file->name.directory_id].push_back(file);
   FileList others;  // The files of the directories that have not been set back.
+  std::map<uint64_t, const Moment*> points;
   for (const auto& [id, own] : by_directory) {
-    if (FindBranchPoint(own) == nullptr) others.insert(others.end(), own.begin(), own.end());
+    points[id] = FindBranchPoint(own);
+    if (points[id] == nullptr) others.insert(others.end(), own.begin(), own.end());
   }
   FileSet abandoned;
   for (const auto& [id, own] : by_directory) {
-    const Moment* const point = FindBranchPoint(own);
+    const Moment* const point = points[id];
     if (point == nullptr) continue;
     const FileList off = FilesOffTheChain(own, *point);
     if (off.empty()) continue;

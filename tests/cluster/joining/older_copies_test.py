@@ -3,6 +3,7 @@
 import glob
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -154,6 +155,50 @@ class OlderCopiesTest(OutageCase):
         c.launch()
         self.token_of(c, a, b)
 
+    def crash_after_one_write(self, *members):
+        """Leaves copies of all members but the last, which lack only one write."""
+        self.put_everywhere("early", *self.launch(*members))
+        copy(*members[:-1])
+        self.put_everywhere("kept", *members)
+        index = int(members[-1].call("maintenance/status")["raftIndex"])
+        self.wait(lambda: all(int.from_bytes(path.read_bytes()[16:24], "little") >= index for path in pathlib.Path(members[-1].name).glob("APPLIED")))
+        kill(*members)
+
+    def test_a_crash_does_not_cost_the_holder_its_last_entry(self):
+        a, b, c = self.static(3)
+        self.crash_after_one_write(a, b, c)
+        self.launch(*without_notes(a, b))
+        c.launch()
+        self.token_of(c, a, b)
+
+    def test_a_holder_that_has_crashed_twice_wins_the_election(self):
+        a, b, c = members = self.static(3)
+        c.set("--election-timeout=1500")
+        self.crash_after_one_write(a, b, c)
+        c.launch()
+        self.advice("the quorum is lost", c)
+        kill(c)
+        c.launch()
+        self.advice("the quorum is lost", c)
+        self.launch(*without_notes(a, b))
+        self.assertTrue(all(map(self.has, members)))
+
+    def test_a_leader_that_has_joined_after_the_fork_knows_of_it(self):
+        a, b, c, d = self.members(4, *QUICK, "--snapshot-catchup-entries=5", "--snapshot-count=10", size=3)
+        self.launch(a, b, c)
+        copy(a, b)
+        self.put_everywhere("kept", a, b, c)
+        c.stop()
+        kill(a, b)
+        self.launch(*without_notes(a, b))
+        for _ in range(100):
+            self.put(a, "other side")
+        self.launch(d)
+        a.do("member", "remove", "n11")
+        self.wait(lambda: a.ctl("move-leader", "n12").returncode == 0)
+        c.launch()
+        self.token_of(c, a, b, d)
+
 
 class SupersededTest(OutageCase):
     def test_a_former_majority_does_not_serve_while_the_recovered_member_is_away(self):
@@ -203,7 +248,7 @@ class SupersededTest(OutageCase):
         put_back(b, c)
         b.launch()
         c.launch()
-        self.advice("(?s)n11 has the data of another cluster than n9.*restart n9 with --recover=", *members)
+        self.advice("(?s)n11 has the data of another cluster than n9.*start n11 on its latest directory.*restart n9 with --recover=", *members)
         kill(a)
         self.advice("has later writes of another cluster or branch", b, c)
 
@@ -242,6 +287,24 @@ class ArchiveBranchTest(OutageCase):
             self.launch(*members)
         self.archive("c", 1, *members)
         self.assertEqual(self.branches(), [["a", "x"], ["a", "b", "y"], ["a", "b", "c"]])
+
+    def test_an_abandoned_base_prunes_nothing_of_the_branch_that_goes_on(self):
+        (a,) = self.launch(*self.static(1, *self.FLAGS, "--archive-base-interval=1s"))
+
+        def archive_with_base(key, count):
+            self.archive(key, count, a)
+            before = set(glob.glob("archive/*.base"))
+            self.wait(lambda: self.archive(key, 1, a) or set(glob.glob("archive/*.base")) - before)
+            kill(a)
+
+        archive_with_base("a", 1)
+        copy(a)
+        self.launch(a)
+        archive_with_base("x", 200)
+        self.launch(*without_notes(a))
+        archive_with_base("b", 1)
+        self.assertRegex(must(KEELCTL, "archive", "prune", "archive", "--retention=1ms"), b"[1-9]")
+        self.assertEqual(self.branches()[-1], ["a", "b"])
 
     def test_a_recovery_from_a_lagging_member_begins_a_branch(self):
         a, b, c = self.launch(*self.static(3, *self.FLAGS))

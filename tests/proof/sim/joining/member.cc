@@ -11,7 +11,7 @@
 namespace keel::sim::join {
 namespace {
 
-raft::InitialState InitialStateOf(const Data& data) {
+raft::InitialState InitialStateOf(const Data& data, const joining::Ancestry& ancestry = {}) {
   raft::InitialState initial{.hard_state = data.hard_state,
                              .snapshot = data.base,
                              .last = data.base.index + data.log.size(),
@@ -26,6 +26,7 @@ raft::InitialState InitialStateOf(const Data& data) {
     const raft::MembershipEntry change = *raft::DecodeMembershipEntry(entry.payload.view());
     initial.memberships.push_back({entry.id.index, change.membership, raft::Payload(change.context)});
   }
+  server::RecallCommit(ancestry, &initial);
   return initial;
 }
 
@@ -130,8 +131,10 @@ void RecoverAlone(Data* data) {
                        .payload = raft::EncodeMembershipEntry({.voters = {self}}, "")});
 }
 
-Member::Member(Data* data, uint64_t seed)
-    : data_(*data), core_({.id = raft::MemberId(data->member_id), .seed = seed}, InitialStateOf(*data)) {}
+Member::Member(Data* data, joining::Record* record, uint64_t seed)
+    : data_(*data),
+      record_(*record),
+      core_({.id = raft::MemberId(data->member_id), .seed = seed}, InitialStateOf(*data, record->ancestry())) {}
 
 raft::Ready Member::Drain() {
   raft::Ready outgoing;
@@ -152,6 +155,7 @@ raft::Ready Member::Drain() {
     if (ready.install.has_value()) {
       data_.state = data_.flushed = offered_;
       data_.base = offered_.applied;
+      NoteCommitted(offered_.applied);
       data_.log.clear();
       core_.OnSnapshotInstalled(*ready.install);
     }
@@ -172,6 +176,7 @@ void Member::OfferSnapshot(raft::MemberId from, raft::Term term, const State& st
 void Member::Apply(const raft::Entry& entry) {
   State& state = data_.state;
   state.applied = entry.id;
+  NoteCommitted(entry.id);
   state.digest = state.digest * 1000003 + entry.id.term.value();
   std::vector<storage::MetaWrite> unused;
   if (entry.type == raft::EntryType::kMembership) {
@@ -197,15 +202,13 @@ void Member::Apply(const raft::Entry& entry) {
   }
 }
 
-joining::Ancestry Member::CommittedAncestry() const {
-  const raft::CoreStatus status = core_.status();
-  return server::AncestryOfLog(status.committed_terms, status.commit);
+void Member::NoteCommitted(raft::EntryId id) {
+  server::ExtendAncestry(server::AncestryOfLog({{{id.index, id.term}}}, id.index).terms(0), record_.mutable_ancestry());
 }
 
 joining::Standing Member::StandingFor(uint64_t caller) const {
   joining::Standing standing = Identify(data_);
   server::DescribeRaft(core_.status(), &standing);
-  *standing.mutable_ancestry() = CommittedAncestry();
   standing.set_caller_is_removed(data_.state.members.removed().contains(caller));
   return WithLossToken(data_, standing);
 }

@@ -48,25 +48,26 @@ std::vector<int64_t> WritesInLog(const Data& data);
 // Describes the data of a member that does not run. A part that is not mounted counts as missing.
 joining::Standing StandingAtRest(Data data, bool has_log_volume, bool has_state_volume);
 
-// A running member: the real Raft core, member book and layout on `data`, which outlives it.
+// A running member: the real Raft core, member book and layout on `data` and `record`, which outlive it.
 class Member {
  public:
-  Member(Data* data, uint64_t seed);
+  Member(Data* data, joining::Record* record, uint64_t seed);
 
   raft::Core& core() { return core_; }
   // Stores and applies all that the core asks for. Returns what has to be sent.
   raft::Ready Drain();
   void OfferSnapshot(raft::MemberId from, raft::Term term, const State& state);
-  joining::Ancestry CommittedAncestry() const;
   joining::Standing StandingFor(uint64_t caller) const;
 
  private:
   const raft::Entry& EntryAt(raft::Index index) const {
     return data_.log.at(index.value() - data_.base.index.value() - 1);
   }
+  void NoteCommitted(raft::EntryId id);
   void Apply(const raft::Entry& entry);
 
   Data& data_;
+  joining::Record& record_;
   raft::Core core_;
   State offered_;
 };

@@ -196,7 +196,7 @@ Host* Site::Reach(const Host& from, uint64_t member_id) {
     if (to.member == nullptr || to.data->member_id != member_id || is_cut[from.index][to.index] || &to == &from)
       continue;
     if (lossy_foundings_.contains(to.data->founding_id) &&
-        server::FindFork(from.record.ancestry(), to.record.ancestry()).has_value())
+        server::MayHaveForked(from.record.ancestry(), to.record.ancestry()))
       continue;
     if (to.data->founding_id == from.data->founding_id && !from.data->is_rolled_back &&
         !to.data->state.members.removed().contains(from.data->member_id))

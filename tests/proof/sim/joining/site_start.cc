@@ -1,7 +1,6 @@
 // The part of the site that stands in for the lobby and the lookout: it carries out what server::Decide() says.
 
 #include <algorithm>
-#include "server/cluster/peer/ancestry.h"
 #include "tests/proof/sim/joining/site.h"
 
 namespace keel::sim::join {
@@ -49,8 +48,6 @@ server::Situation Site::SituationOf(const Host& host) const {
 }
 
 void Site::Watch(Host& host) {
-  if (host.member != nullptr)
-    *host.record.mutable_ancestry() = server::MergeAncestries(host.record.ancestry(), host.member->CommittedAncestry());
   if (host.member != nullptr && host.member->core().status().leader != raft::kNobody) {
     host.led_at = world_.now();
     if (std::exchange(host.is_in_outage, false)) server::EndOutage(&host.record);
@@ -143,7 +140,7 @@ void Site::Run(Host& host, const server::Decision& decision) {
     data.base = data.state.applied;
   }
   host.waits_for.clear();
-  host.member = std::make_unique<Member>(&data, random_.Next());
+  host.member = std::make_unique<Member>(&data, &host.record, random_.Next());
   host.led_at = world_.now();
   host.counted_writes = data.state.writes.size();
   Later(host, kTick, [this, &host] { Tick(host); });

@@ -66,6 +66,21 @@ TEST_F(DecisionTest, OnlyARollbackAfterAForkGivesItUp) {
   EXPECT_TRUE(Decide(now_, survey_).drops_fork);
 }
 
+TEST_F(DecisionTest, DataThatIsTooOldToCompareIsGivenUpOnlyWithAToken) {
+  *now_.own.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(10));
+  joining::Standing& leader = Answers(2);
+  *leader.mutable_ancestry() = AncestryOfLog({{{raft::Index(20), raft::Term(3)}}}, raft::Index(30));
+  leader.set_leads(true);
+  leader.set_rollback_index(25);
+  EXPECT_EQ(Next(), kRun);
+  leader.mutable_ancestry()->set_is_truncated(true);
+  const Decision waiting = Decide(now_, survey_);
+  ASSERT_EQ(waiting.step, kWait);
+  const size_t token = waiting.reason.find('=') + 1;
+  now_.flags.accept_data_loss = waiting.reason.substr(token, waiting.reason.find(' ', token) - token);
+  EXPECT_TRUE(Decide(now_, survey_).drops_fork);
+}
+
 TEST_F(DecisionTest, ATokenThatANewerLogHasOverruledIsVoid) {
   now_.flags.recover = now_.own.recovery_token();
   Answers(2).set_last_index(11);

@@ -28,26 +28,57 @@ TEST(AncestryTest, OneLostEntryIsAForkAlsoAfterTheLogsTruncation) {
   EXPECT_EQ(FindFork(Committed({{1, 1}, {12, 2}}, 20), kept), 10u);
 }
 
-TEST(AncestryTest, AnAncestryKeepsItsNewestTermsAndYieldsToTheLog) {
-  joining::Ancestry ancestry;
-  for (uint64_t term = 1; term <= 300; ++term) ancestry = MergeAncestries(ancestry, Committed({{term, term}}, term));
+TEST(AncestryTest, AForkIsNeverOverlookedHoweverManyElectionsFollow) {
+  const joining::Ancestry holder = Committed({{1, 1}}, 2);
+  const joining::Ancestry laggard = Committed({{1, 1}}, 1);
+  joining::Ancestry ancestry = laggard;
+  for (uint64_t term = 2; term <= kAncestryTermsMax + 10; ++term) {
+    ExtendAncestry(Committed({{term, term}}, term).terms(0), &ancestry);
+    ASSERT_TRUE(MayHaveForked(holder, ancestry)) << term;
+    ASSERT_EQ(MayHaveForked(laggard, ancestry), term > kAncestryTermsMax) << term;
+  }
   EXPECT_EQ(ancestry.terms_size(), kAncestryTermsMax);
-  EXPECT_EQ(ancestry.terms().rbegin()->term(), 300u);
-  EXPECT_EQ(MergeAncestries(ancestry, Committed({{100, 400}}, 100)).terms_size(), 1);
+  EXPECT_TRUE(MayHaveForked(ancestry, holder));
+  EXPECT_FALSE(MayHaveForked(ancestry, Committed({{11, 11}}, 11)));
+  EXPECT_FALSE(MayHaveForked(ancestry, {}));
+  EXPECT_EQ(MergeAncestries(ancestry, Committed({{100, 9000}}, 100)).terms_size(), 1);
+}
+
+TEST(AncestryTest, OnlyAnEntryThatTheLogHasIsRecalledAsCommitted) {
+  const auto recalled = [](const joining::Ancestry& ancestry) {
+    raft::InitialState initial;
+    initial.term_runs = {{raft::Index(1), raft::Term(1)}, {raft::Index(5), raft::Term(3)}};
+    initial.last = raft::Index(9);
+    RecallCommit(ancestry, &initial);
+    return initial.hard_state.commit.value();
+  };
+  EXPECT_EQ(recalled(Committed({{5, 3}}, 8)), 8u);
+  EXPECT_EQ(recalled(Committed({{5, 3}}, 10)), 0u);
+  EXPECT_EQ(recalled(Committed({{5, 2}}, 8)), 0u);
+}
+
+TEST(AncestryTest, AMemberInheritsTheLeadersPastWithAnEntryOfItsTerm) {
+  LiveAncestry joiner;
+  ASSERT_TRUE(joiner.NoteLeader(raft::Term(4), 1, Committed({{1, 1}, {10, 2}, {20, 4}}, 30).SerializeAsString()).ok());
+  joiner.NoteCommitted(raft::Index(15), {raft::Term(2), raft::Index(15)});
+  EXPECT_EQ(joiner.Get().terms_size(), 1);
+  joiner.NoteCommitted(raft::Index(20), {raft::Term(4), raft::Index(21)});
+  EXPECT_EQ(FindFork(joiner.Get(), Committed({{1, 1}}, 10)), 10u);
+  EXPECT_EQ(joiner.NewestTerm().last_index(), 21u);
 }
 
 TEST(AncestryTest, TwoLeadersOfOneTermRefuseEachOther) {
-  const raft::CoreStatus leading{.role = raft::Role::kLeader,
-                                 .term = raft::Term(2),
-                                 .commit = raft::Index(9),
-                                 .committed_terms = {{raft::Index(5), raft::Term(2)}}};
+  const auto lead = [](const PeerSelf& self) {
+    ASSERT_TRUE(self.ancestry->NoteLeader(raft::Term(2), self.process, "").ok());
+    self.ancestry->NoteCommitted(raft::Index(5), {raft::Term(2), raft::Index(9)});
+  };
   PeerIdentity first({.id = raft::MemberId(1), .process = 11});
-  PeerIdentity second({.id = raft::MemberId(2), .process = 22});
+  const PeerIdentity second({.id = raft::MemberId(2), .process = 22});
   first.Expect(second.self(), 1);
-  first.ExtendAncestry(leading);
+  lead(first.own());
   EXPECT_TRUE(first.Judge(second.HelloTo(first.self())).accepted());
-  EXPECT_FALSE(first.NoteLeader(22, {.term = raft::Term(2), .body = raft::Heartbeat()}).ok());
-  second.ExtendAncestry(leading);
+  EXPECT_FALSE(first.NoteLeader(second.HelloTo(first.self()), {.term = raft::Term(2), .body = raft::Heartbeat()}).ok());
+  lead(second.own());
   EXPECT_FALSE(first.Judge(second.HelloTo(first.self())).accepted());
 }
 

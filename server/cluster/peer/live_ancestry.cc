@@ -1,0 +1,47 @@
+#include "server/cluster/peer/live_ancestry.h"
+
+#include "absl/strings/str_cat.h"
+
+namespace keel::server {
+
+absl::Status LiveAncestry::NoteLeader(raft::Term term, uint64_t process, const std::string& its_ancestry) {
+  absl::MutexLock lock(&mu_);
+  if (term < led_term_ || (term == led_term_ && process == leader_process_)) return absl::OkStatus();
+  for (const joining::Ancestry::Term& known : ancestry_.terms()) {
+    if (known.term() == term.value() && known.leader_process() != 0 && known.leader_process() != process)
+      return absl::FailedPreconditionError(
+          absl::StrCat("term ", known.term(), " has had another leader; run `keelctl doctor`"));
+  }
+  led_term_ = term;
+  leader_process_ = process;
+  leaders_ancestry_ = its_ancestry;
+  return absl::OkStatus();
+}
+
+void LiveAncestry::NoteCommitted(raft::Index first, raft::EntryId last) {
+  joining::Ancestry::Term term;
+  term.set_term(last.term.value());
+  term.set_first_index(first.value());
+  term.set_last_index(last.index.value());
+  absl::MutexLock lock(&mu_);
+  if (last.term == led_term_) term.set_leader_process(leader_process_);
+  ExtendAncestry(term, &ancestry_);
+  if (last.term != led_term_ || leaders_ancestry_.empty()) return;
+  // A member that commits a leader's own entry shares that leader's past, also the part that came in a snapshot.
+  joining::Ancestry inherited;
+  if (!inherited.ParseFromString(std::exchange(leaders_ancestry_, ""))) return;
+  CutAncestry(last.index.value(), &inherited);
+  ancestry_ = MergeAncestries(inherited, ancestry_);
+}
+
+joining::Ancestry LiveAncestry::Get() const {
+  absl::MutexLock lock(&mu_);
+  return ancestry_;
+}
+
+joining::Ancestry::Term LiveAncestry::NewestTerm() const {
+  absl::MutexLock lock(&mu_);
+  return ancestry_.terms().empty() ? joining::Ancestry::Term() : *ancestry_.terms().rbegin();
+}
+
+}  // namespace keel::server
