@@ -192,6 +192,8 @@ class AgentTest(DiscoveryCase):
         agent.put(f"session/renew/{session}")
         used.process.kill()
         eventually(lambda: len(agent.get("health/service/consul?passing")) == len(members[0].dig("consul.service.consul", "SRV")) == 2)
+        members[0].kill()
+        eventually(lambda: agent.poll("catalog/services?cached"))
 
     def test_files_define_instances_and_a_broken_one_removes_none(self):
         os.mkdir("d")
@@ -209,7 +211,7 @@ class AgentTest(DiscoveryCase):
         for broken in '{"name": "web"}', '{"servise": {"name": "web"}}', '{"service": {"name": "web", "chek": {"ttl": "1s"}}}', "{":
             write("d/web.json", broken)
             self.assert_refused(agent.ask("PUT", "agent/reload"), 500, "does not read HCL")
-        self.assertRegex(agent.log(), r"(?s)stands at the top.*ignores servise.*chek.*web.json is left out.*line 1")
+        self.assertRegex(agent.log(), r"(?s)stands at the top.*servise. seems.*chek.*web.json is left out.*line 1")
         agent.restart()
         eventually(lambda: agent.checks("web") == {"web": "critical"})
         self.assertEqual(sorted(agent.get("agent/services")), ["api", "db", "web"])
@@ -218,25 +220,44 @@ class AgentTest(DiscoveryCase):
         agent.process.send_signal(signal.SIGHUP)
         eventually(lambda: (sorted(agent.get("agent/services")), agent.get("agent/checks")) == (["api", "web"], {}))
 
-    def test_an_instance_whose_script_is_unknown_leaves_dns_when_it_dies(self):
-        member, instance = self.member(), Instance(self, "127.0.0.2")
-        script = {"args": ["true"], "interval": "1s"}
+    def test_a_definition_that_moves_into_a_broken_file_stays(self):
+        web, disk = {"service": {"name": "web"}}, {"check": {"name": "disk", "ttl": "1h"}}
         os.mkdir("d")
-        write("d/web.json", json.dumps({"service": {"name": "web", "port": instance.port, "check": script}, "check": {"name": "disk", **script}}))
-        agent = Agent(self, [member], 2, "--config-dir=d", "--enable-local-script-checks", "--ttl=1m")
+        write("d/a.json", json.dumps({**web, **disk, "services": [{"name": "gone"}], "node_meta": {"name": "x"}}))
+        agent = Agent(self, [self.member()], 2, "--config-dir=d")
+        agent.flush()
+        os.remove("d/a.json")
+        for broken in json.dumps({**web, **disk})[:-1], json.dumps({"consul": {**web, **disk}}):
+            write("d/b.json", broken)
+            self.assert_refused(agent.ask("PUT", "agent/reload"), 500, "b.json is left out")
+            self.assertEqual([list(agent.get("agent/" + part)) for part in ("services", "checks")], [["web"], ["disk"]])
 
-        def statuses():
-            return [check["Status"] for check in agent.get("agent/checks").values()]
+    def test_a_new_instance_waits_for_any_check_that_may_be_meant_for_it(self):
+        os.mkdir("d")
+        member = self.member()
+        agent = Agent(self, [member], 2, "--config-dir=d", "--ttl=1m")
+        for number, (path, text, is_held) in enumerate([
+            ("d/x.hcl", 'check = {\n name = "disk"\n ttl = "1h"\n}', True),
+            ("d/x.json", '{"checks": [{"name": "disk", "args": ["false"], "interval": "1s"}]}', True),
+            ("d/x.json", '{"check": {"name": "ready", "service_id": "misspelt", "ttl": "1h"}}', True),
+            ("d/x.hcl", '# check {\nenable_script_checks = true\nservice { name = "db"\n check { ttl = "1h" } }', False),
+        ]):
+            write(path, text)
+            write("d/web.json", json.dumps({"service": {"name": f"web{number}"}}))
+            self.assertEqual(agent.ask("PUT", "agent/reload").status, 500)
+            self.assertEqual(member.dig(f"web{number}.service.consul"), [] if is_held else ["127.0.0.2"], text)
+            os.remove(path)
 
-        eventually(lambda: statuses() == ["passing"] * 2)
-        write("d/web.json", "{")
+    def test_a_restart_waits_for_no_threshold_and_much_output_delays_no_script(self):
+        os.mkdir("d")
+        write("alive", "")
+        check = {"args": ["sh", "-c", "ls alive && head -c200M /dev/zero"], "interval": "1h", "failures_before_critical": 3}
+        write("d/a.json", json.dumps({"service": {"name": "web", "check": check}}))
+        agent = Agent(self, [self.member()], 2, "--config-dir=d", "--enable-local-script-checks", "--ttl=1m")
+        eventually(lambda: agent.checks("web") == {"web": "passing"})
+        os.remove("alive")
         agent.restart()
-        eventually(lambda: statuses() == ["warning"] * 2)
-        self.assertEqual(member.dig("web.service.consul"), ["127.0.0.2"])
-        instance.shutdown()
-        instance.server_close()
-        eventually(lambda: member.dig("web.service.consul") == [])
-        self.assertEqual(list(agent.get("agent/services")), ["web"])
+        eventually(lambda: agent.checks("web") == {"web": "critical"})
 
     def test_an_agent_takes_over_its_imported_node(self):
         source, member = self.member(), self.member()
@@ -475,6 +496,9 @@ class AgentTest(DiscoveryCase):
         shutil.rmtree("state")
         since = member.revision()
         agent.restart()
+        eventually(lambda: "critical node check disk" in agent.log() and "dead" not in agent.get("agent/services"))
+        self.assertEqual(member.dig("listens.service.consul"), [])
+        agent.put("agent/check/deregister/disk")
         eventually(lambda: member.dig("listens.service.consul"))
         self.assertEqual(self.ever_healthy(member, since) - {"url"}, {"unstored", "listens", "foreign"})
         self.assertEqual(list(agent.get("agent/services")), ["fed", "foreign", "listens", "unstored", "url"])

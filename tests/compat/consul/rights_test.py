@@ -119,6 +119,10 @@ class RightsTest(DiscoveryCase):
         eventually(lambda: self.ann.get("health/service/ann?passing"))
         elsewhere = self.ann.but(X_Keel_Node="host2", X_Keel_Agent="other")
         self.assert_refused(elsewhere.ask("PUT", "agent/service/register", {"Name": "ann"}), 500, "not registered as its node")
+        for secret in "misspelt", self.tokens["ann"]["secret"]:
+            self.assertEqual([agent.but(X_Consul_Token=secret).ask("PUT", "agent/" + path).status for path in ("reload", "leave")], [403, 403])
+        agent.but(X_Consul_Token=self.tokens["bob"]["secret"]).put("agent/leave")
+        self.assertEqual((self.ann.get("catalog/service/ann"), agent.process.wait(60)), ([], 0))
 
     def test_an_agent_removes_the_instance_of_a_deleted_file_without_its_token(self):
         self.server.do(ROOT, "role", "grant-permission", "bob", "readwrite", "/keel/nodes/host2")

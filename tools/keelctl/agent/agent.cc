@@ -1,6 +1,8 @@
 #include "tools/keelctl/agent/agent.h"
 
+#include <algorithm>
 #include <csignal>
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
@@ -34,13 +36,9 @@ class Relay final : public server::HttpHandler {
 
   void Handle(server::HttpRequest request, server::HttpDone done) override {
     if (std::optional<server::HttpResponse> refusal = Refusal(request)) return done(*std::move(refusal));
-    if (request.path == "/v1/agent/reload" && request.method == "PUT") return files_.Reload(std::move(done));
-    if (request.path == "/v1/agent/leave" && request.method == "PUT") {
-      absl::MutexLock lock(&mu_);
-      if (leaver_ != nullptr) return done(server::Text(500, "the agent is already leaving"));
-      leaver_ = std::move(done);
-      return;
-    }
+    const bool leaves = request.path == "/v1/agent/leave";
+    if ((leaves || request.path == "/v1/agent/reload") && request.method == "PUT")
+      return Control(leaves, CredentialOf(request), std::move(done));
     server::HttpHeaders headers;
     for (const char* name : {"Accept", "Accept-Encoding", "Authorization", "X-Consul-Token"}) {
       if (std::string value = HeaderOf(request, name); !value.empty()) headers.emplace_back(name, std::move(value));
@@ -68,11 +66,28 @@ class Relay final : public server::HttpHandler {
   }
 
  private:
+  // A caller's own token needs the right to the node, as the agent's does.
+  void Control(bool leaves, const std::string& credential, server::HttpDone done) {
+    if (!credential.empty()) {
+      const server::HttpRequest probe{
+          .method = "GET", .path = absl::StrCat(server::consul::kAgentRoutes, "state"), .query = "stale"};
+      return link_.Send(WithCredential(probe, credential), kRenewalPatience,
+                        [this, leaves, reply = std::move(done)](server::HttpResponse answer) mutable {
+                          answer.status == 200 ? Control(leaves, "", std::move(reply)) : reply(std::move(answer));
+                        });
+    }
+    if (!leaves) return files_.Reload(std::move(done));
+    absl::MutexLock lock(&mu_);
+    if (leaver_ != nullptr) return done(server::Text(500, "the agent is already leaving"));
+    leaver_ = std::move(done);
+  }
+
   std::optional<server::HttpResponse> Refusal(const server::HttpRequest& request) const {
     if (access_.Refusal(request).has_value())
       return server::Text(403, "the agent serves no web pages, and no other host name than localhost and its node's");
     if (!HeaderOf(request, server::consul::kSecretHeader).empty())
       return server::Text(400, "--members names an agent; give it the members' --listen-consul-urls");
+    if (std::ranges::any_of(CredentialOf(request), absl::ascii_iscntrl)) return server::Text(403, "ACL not found");
     // libcurl would cut the query at this character, and so drop the conditions behind it.
     if (request.query.find('#') != std::string::npos) return server::Text(400, "write # in the query as %23");
     if ((request.path != "/" && !request.path.starts_with("/v1/")) ||

@@ -1,7 +1,6 @@
 #include "tools/keelctl/agent/definition_files.h"
 
 #include <filesystem>
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
@@ -52,9 +51,12 @@ absl::StatusOr<Json> ReadJsonFile(const std::filesystem::path& path) {
   return json;
 }
 
-// Tells a misspelt "service" or "check" from Consul's other settings.
+// Tells a misspelt or misplaced "service" or "check" from Consul's other settings.
 bool LooksLikeDefinition(const Json& value) {
   if (value.is_array()) return std::any_of(value.begin(), value.end(), LooksLikeDefinition);
+  for (const char* const key : {"service", "services", "check", "checks"}) {
+    if (value.contains(key) && LooksLikeDefinition(value[key])) return true;
+  }
   return value.contains("name") || value.contains("Name") || value.contains("id") || value.contains("ID");
 }
 
@@ -70,8 +72,11 @@ absl::Status AddFile(const std::filesystem::path& path, const std::string& file,
           "'", given, R"(' stands at the top; put the definition into {"service": ...} or {"check": ...})"));
     const bool is_service = name == "service" || name == "services";
     if (!is_service && name != "check" && name != "checks") {
+      const bool may_have_names = name == "node_meta" || name == "watches" || name == "segments";
+      if (!may_have_names && LooksLikeDefinition(value))
+        return absl::InvalidArgumentError(absl::StrCat(
+            "'", given, R"(' seems to hold a definition; put that into {"service": ...} or {"check": ...})"));
       ignored.push_back(given);
-      if (LooksLikeDefinition(value)) files->doubtful.insert(file);
       continue;
     }
     for (const Json& each : value.is_array() ? value : Json::array({value})) {
@@ -85,30 +90,15 @@ absl::Status AddFile(const std::filesystem::path& path, const std::string& file,
   return absl::OkStatus();
 }
 
-// A broken file cannot be parsed, but a check in it must name its instance.
-void NoteUnchecked(const std::filesystem::path& path, DefinitionFiles* files) {
-  const std::string text = ReadSmallFile(path).value_or("");
-  const std::string lower = absl::AsciiStrToLower(text);
-  if (!absl::StrContains(lower, "service_id") && !absl::StrContains(lower, "serviceid")) return;
-  for (const Definition& definition : files->definitions) {
-    for (const consulpb::Registration& instance : definition.add.registrations()) {
-      if (!absl::StrContains(text, "\"" + instance.id() + "\"")) continue;
-      files->unchecked.insert(instance.id());
-      files->remarks.push_back(absl::StrCat(path.string(), " may have a check for ", instance.id(),
-                                            "; if that instance is new, it is critical until the file is mended"));
-    }
-  }
-}
-
 }  // namespace
 
-std::map<std::string, Scripts> ScriptsOf(const std::vector<HostChange>& changes, const Options& options) {
-  std::map<std::string, Scripts> scripts;
+Scripts ScriptsOf(const std::vector<HostChange>& changes, const Options& options) {
+  Scripts scripts;
   for (const HostChange& change : changes) {
     if (change.file.empty() || !change.parsed.has_add()) continue;
     const Json json = server::rest::ParseJson(change.request.body).value_or(Json());
     const Definition definition = ReadDefinition(json, change.is_instance, change.file, options).value_or(Definition());
-    for (const auto& [id, argv] : definition.scripts) scripts[change.file][id] = argv;
+    for (const auto& [id, argv] : definition.scripts) scripts[id] = argv;
   }
   return scripts;
 }
@@ -130,11 +120,10 @@ DefinitionFiles ReadDefinitionFiles(const Options& options) {
     const absl::Status added = AddFile(path, file, options, &files);
     if (added.ok()) continue;
     files.doubtful.insert(file);
+    absl::StatusOr<std::string> text = ReadSmallFile(path);
+    text.ok() ? files.broken.Add(*std::move(text)) : files.broken.AddUnreadable();
     files.errors.push_back(absl::StrCat(path.string(), " is left out, and what it has registered stays: ",
                                         absl::StripPrefix(added.message(), "Request decode failed: ")));
-  }
-  for (const std::filesystem::path& path : paths) {
-    if (files.doubtful.contains(consul::EncodePath(path.stem().string()))) NoteUnchecked(path, &files);
   }
   std::stable_partition(files.definitions.begin(), files.definitions.end(),
                         [](const Definition& each) { return !each.add.registrations().empty(); });

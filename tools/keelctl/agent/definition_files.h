@@ -4,6 +4,7 @@
 #include <set>
 #include "proto/consul.pb.h"
 #include "tools/keelctl/agent/agent.h"
+#include "tools/keelctl/agent/broken_files.h"
 #include "tools/keelctl/agent/host_change.h"
 
 namespace keel::ctl::agent {
@@ -23,14 +24,14 @@ struct DefinitionFiles {
   std::vector<Definition> definitions;  // The services come first, because a check may name one.
   // What these files have registered stays, because it is not certain that they no longer define it.
   std::set<std::string> doubtful;
-  std::set<std::string> unchecked;  // The instances for which a doubtful file may define a check.
-  bool is_listed = false;           // The folder could be read, or the agent has none.
+  BrokenFiles broken;      // The same files.
+  bool is_listed = false;  // The folder could be read, or the agent has none.
   std::vector<std::string> errors;
   std::vector<std::string> remarks;
 };
 
-// Returns the scripts of the changes that a former run has read from its files, by file.
-std::map<std::string, Scripts> ScriptsOf(const std::vector<HostChange>& changes, const Options& options);
+// Returns the scripts of the changes that a former run has read from its files.
+Scripts ScriptsOf(const std::vector<HostChange>& changes, const Options& options);
 
 // Reads the files of `options.config_dir`. A file with an error gives no definition.
 DefinitionFiles ReadDefinitionFiles(const Options& options);

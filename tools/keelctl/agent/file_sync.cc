@@ -27,14 +27,11 @@ void FileSync::Load() {
   unregistered_ = files_.definitions;
   failures_.clear();
   if (files_.is_listed) registrar_.ForgetFilesExcept(files_.doubtful);
-  std::erase_if(scripts_,
-                [this](const auto& file) { return files_.is_listed && !files_.doubtful.contains(file.first); });
-  Scripts all;
+  if (files_.is_listed && files_.doubtful.empty()) scripts_.clear();
   for (const Definition& definition : files_.definitions) {
-    for (const auto& [id, argv] : definition.scripts) all[id] = scripts_[definition.file][id] = argv;
+    for (const auto& [id, argv] : definition.scripts) scripts_[id] = argv;
   }
-  for (const auto& [file, scripts] : scripts_) all.insert(scripts.begin(), scripts.end());
-  checks_.SetScripts(std::move(all));
+  checks_.SetScripts(scripts_);
 }
 
 absl::Status FileSync::Put(const std::string& route, const Definition& definition) {
@@ -72,12 +69,36 @@ absl::Status FileSync::RemoveUndefined() {
     return true;
   };
   for (const consulpb::Registration& record : state.records()) {
+    // A definition may have moved into a broken file.
+    if (files_.broken.Names(record.id())) continue;
     if (!services.contains(record.id()) && remove(record.file(), "service/deregister/" + record.id())) continue;
     for (const consulpb::Check& check : record.checks()) {
-      if (!checks.contains(check.id())) remove(check.file(), "check/deregister/" + check.id());
+      if (!checks.contains(check.id()) && !files_.broken.Names(check.id()))
+        remove(check.file(), "check/deregister/" + check.id());
     }
   }
   return removed;
+}
+
+std::set<std::string> FileSync::FindIncomplete() const {
+  std::set<std::string> defined;
+  for (const Definition& each : files_.definitions) {
+    for (const consulpb::Registration& instance : each.add.registrations()) defined.insert(instance.id());
+  }
+  std::set<std::string> incomplete;
+  bool may_affect_all = false;
+  for (const Definition& each : unregistered_) {
+    for (const consulpb::Registration& instance : each.add.registrations()) incomplete.insert(instance.id());
+    for (const consulpb::Check& check : each.add.checks()) {
+      if (!check.service_id().empty()) incomplete.insert(check.service_id());
+      // The check is the node's, or its service_id may be misspelt.
+      if (!defined.contains(check.service_id()) && !files_.broken.Names(check.service_id())) may_affect_all = true;
+    }
+  }
+  for (const std::string& id : defined) {
+    if (may_affect_all || files_.broken.MayCheck(id)) incomplete.insert(id);
+  }
+  return incomplete;
 }
 
 absl::Duration FileSync::Step() {
@@ -99,11 +120,10 @@ absl::Duration FileSync::Step() {
   });
   // The flag may only have been forgotten, so without it the registrar removes just the dead instances.
   if (files_.is_listed && !options_.config_dir.empty()) has_passed(RemoveUndefined());
-  std::set<std::string> incomplete = files_.unchecked;
-  for (const Definition& each : unregistered_) {
-    for (const consulpb::Check& check : each.add.checks()) incomplete.insert(check.service_id());
-    for (const consulpb::Registration& instance : each.add.registrations()) incomplete.insert(instance.id());
-  }
+  std::set<std::string> incomplete = FindIncomplete();
+  if (!incomplete.empty() && !reloads.empty())
+    say_("these instances may lack a check, so the new ones are critical until all is loaded: " +
+         absl::StrJoin(incomplete, ", "));
   registrar_.EndFiles(std::move(incomplete), files_.is_listed && files_.doubtful.empty() && failures_.empty());
   std::vector<std::string> errors = files_.errors;
   errors.insert(errors.end(), failures_.begin(), failures_.end());

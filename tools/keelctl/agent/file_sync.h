@@ -27,6 +27,8 @@ class FileSync {
   void Load();
   absl::Status Put(const std::string& route, const Definition& definition);
   absl::Status RemoveUndefined();
+  // Returns the instances that may lack a check which the files were to give them.
+  std::set<std::string> FindIncomplete() const;
 
   const Options& options_;
   MemberLink& link_;
@@ -38,8 +40,8 @@ class FileSync {
 
   // Only the job uses these.
   DefinitionFiles files_;
-  std::map<std::string, Scripts> scripts_;  // By file. A file that has become doubtful keeps its own.
-  std::vector<Definition> unregistered_;    // Only these are sent again, because a registration restarts a TTL.
+  Scripts scripts_;                       // The former ones stay while a file is doubtful.
+  std::vector<Definition> unregistered_;  // Only these are sent again, because a registration restarts a TTL.
   std::vector<std::string> failures_;
   Job job_{"files", [this] { return Step(); }};
 };

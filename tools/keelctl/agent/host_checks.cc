@@ -3,7 +3,6 @@
 #include "absl/strings/str_cat.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/transport/http/http_text.h"
-#include "tools/keelctl/agent/instance_port.h"
 #include "tools/keelctl/service/health_check.h"
 
 namespace keel::ctl::agent {
@@ -22,16 +21,6 @@ consul::CheckResult RunScript(const std::vector<std::string>& argv, absl::Durati
   if (!end->by_itself) return {.output = "no answer within " + absl::FormatDuration(timeout)};
   if (end->exit_code <= 1) result.health = end->exit_code == 0 ? consulpb::PASSING : consulpb::WARNING;
   return result;
-}
-
-// A broken file must not take a live instance out of DNS, and a check that does not run must not pass. A node's check
-// needs no sign of life, because the lease gives one.
-consul::CheckResult JudgeWithoutScript(const consulpb::Check& check, const std::string& endpoint) {
-  const bool lives =
-      check.health() != consulpb::CRITICAL && (check.service_id().empty() || AcceptsConnections(endpoint));
-  return {.health = lives ? consulpb::WARNING : consulpb::CRITICAL,
-          .output = consul::kUnknownScriptOutput,
-          .is_silent = true};
 }
 
 }  // namespace
@@ -95,8 +84,7 @@ void HostChecks::FollowState(absl::Time now) {
   if (is_sound) registrar_.AdoptDrains(state);
   // Without a member, the checks go on as the agent itself knows them.
   if (!is_sound) state = registrar_.ProbedChecks();
-  std::map<std::string, std::string> gone;
-  if (is_sound) gone.swap(endpoints_);
+  std::set<std::string> gone = is_sound ? std::exchange(tracked_, {}) : std::set<std::string>();
   is_served_ = is_sound;
   for (const consulpb::Registration& record : state.records()) {
     std::vector<consul::MonitoredCheck> checks;
@@ -104,10 +92,10 @@ void HostChecks::FollowState(absl::Time now) {
       if (check.probe().runs_on_agent()) checks.push_back({.check = check, .service = record.id()});
     }
     monitor_.Track(record.id(), std::move(checks), now);
-    endpoints_.try_emplace(record.id(), EndpointOf(record, state.records(0)));
+    tracked_.insert(record.id());
     gone.erase(record.id());
   }
-  for (const auto& [id, endpoint] : gone) monitor_.Track(id, {}, now);
+  for (const std::string& id : gone) monitor_.Track(id, {}, now);
 }
 
 void HostChecks::ShareResults() {
@@ -132,8 +120,13 @@ void HostChecks::RunScripts(absl::Time now) {
       runs_.push_back({due, std::async(std::launch::async, RunScript, scripts_->at(due->check.id()),
                                        absl::Milliseconds(due->check.probe().timeout_ms()), stop_.get_token())});
     } else {
-      runs_.push_back(
-          {due, std::async(std::launch::async, JudgeWithoutScript, due->check, endpoints_.at(due->service))});
+      // An open port could not stand in for the script, which may tell a primary from a replica.
+      if (!due->verdict.has_value() || due->verdict->output != consul::kUnknownScriptOutput)
+        say_(absl::StrCat("the check ", due->check.id(),
+                          " is critical, because no usable file has its script; see to --config-dir and "
+                          "--enable-local-script-checks"));
+      due->streak = 0;  // No threshold of failures applies.
+      due->OnProbed({.output = consul::kUnknownScriptOutput}, now);
     }
   }
 }

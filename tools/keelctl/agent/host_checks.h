@@ -55,7 +55,7 @@ class HostChecks {
   std::string index_;
   bool is_served_ = false;
   absl::Time ask_at_ = absl::InfinitePast();
-  std::map<std::string, std::string> endpoints_;                                 // Those of all tracked records, by id.
+  std::set<std::string> tracked_;
   std::map<std::string, std::weak_ptr<server::consul::MonitoredCheck>> probed_;  // By id.
   server::consul::CheckMonitor monitor_{{.is_agent = true, .repeat_after = absl::Seconds(2)}};
   server::Prober prober_;

@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <future>
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "base/clock.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/transport/http/http_text.h"
-#include "tools/keelctl/agent/instance_port.h"
+#include "tools/keelctl/service/health_check.h"
 
 namespace keel::ctl::agent {
 namespace {
@@ -49,6 +50,11 @@ server::HttpResponse UnlessUnsaved(server::HttpResponse answer, const absl::Stat
   return server::Text(500,
                       absl::StrCat("the agent has taken this change, but cannot store it, so a restart may undo it: ",
                                    saved.message()));
+}
+
+bool AcceptsConnections(const std::string& endpoint) {
+  const absl::StatusOr<HealthCheck> check = ParseCheckUrl("tcp://" + endpoint);
+  return check.ok() && RunHealthCheck(*check, {.timeout = kStraysTimeMax}).ok();
 }
 
 }  // namespace
@@ -423,6 +429,10 @@ bool Registrar::RepairOnce() {
     }
     if (IsOutage(answer)) return false;
     has_changed = has_changed || answer.status == 200;
+  }
+  if (line.empty() && !strays_.kept_checks().empty()) {
+    line = absl::StrCat("a former --data-dir or --config-dir has left instances and the critical node check ",
+                        absl::StrJoin(strays_.kept_checks(), ", "), "; correct the flag, or deregister the check");
   }
   if (std::exchange(last_repair_, line) != line && !line.empty()) say_(line);
   if (!RemoveStrays(strays)) return has_changed;

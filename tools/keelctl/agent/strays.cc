@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <set>
 #include <utility>
+#include "base/url.h"
+#include "server/layers/discovery/checks/probe.h"
 #include "server/layers/discovery/model/layout.h"
-#include "tools/keelctl/agent/instance_port.h"
+#include "server/layers/discovery/model/public_records.h"
 
 namespace keel::ctl::agent {
 namespace {
@@ -19,6 +21,13 @@ bool ChecksShowLife(const consulpb::Registration& instance, bool is_first_look) 
     // The agent no longer has a stray's script, and cannot run it.
     return is_first_look || (check.health() != consulpb::CRITICAL && check.kind() != consulpb::Check::SCRIPT);
   });
+}
+
+// Some programs register a URL as their address.
+std::string EndpointOf(consulpb::Registration instance, const consulpb::Registration& node) {
+  if (const absl::StatusOr<Url> url = ParseUrl(instance.address()); url.ok()) return url->Target();
+  if (const std::string host = server::HostOfUrl(instance.address()); !host.empty()) instance.set_address(host);
+  return instance.port() == 0 ? "" : server::consul::PublicAddress(instance, node);
 }
 
 }  // namespace
@@ -45,12 +54,22 @@ std::vector<Stray> StrayFinder::Find(const consulpb::NodeState& state, const Wan
   };
   auto spared_before = std::exchange(spared_until_, {});
   std::vector<Stray> strays;
+  const bool has_former_instances = std::any_of(state.records().begin(), state.records().end(), [&](const auto& each) {
+    return !each.id().empty() && each.origin() != server::consul::kCatalogOrigin && is_stray(each, instances);
+  });
+  kept_checks_.clear();
   for (const consulpb::Registration& record : state.records()) {
     const std::string& id = record.id();
-    // An instance that nobody has registered again must not become healthy by losing its checks.
+    // An instance that nobody has registered again must not become healthy by losing its checks, or its node's.
     if (id.empty() || instances.contains(id)) {
       for (const consulpb::Check& check : record.checks()) {
-        if (is_stray(check, checks)) strays.push_back({.id = check.id()});
+        if (!is_stray(check, checks)) continue;
+        if (id.empty() && has_former_instances && check.health() == consulpb::CRITICAL &&
+            check.origin() != server::consul::kCatalogOrigin) {
+          kept_checks_.push_back(check.id());
+        } else {
+          strays.push_back({.id = check.id()});
+        }
       }
     } else if (is_stray(record, instances)) {
       spared_until_.insert(spared_before.extract(id));

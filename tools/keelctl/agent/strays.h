@@ -24,8 +24,11 @@ class StrayFinder {
                           absl::Time now);
   // Leaves out for a while an instance that has shown a sign of life.
   void Spare(const std::string& id, absl::Time now);
+  // Returns the node's stray checks that the last Find() has left out, because they keep stray instances out of DNS.
+  const std::vector<std::string>& kept_checks() const { return kept_checks_; }
 
  private:
+  std::vector<std::string> kept_checks_;
   // These have only the ids of the last Find().
   std::map<std::string, absl::Time> spared_until_;
   std::map<std::string, absl::Time> foreign_since_;  // When the agent first saw a record of catalog/register.

@@ -2,6 +2,7 @@
 
 #include <curl/curl.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -21,6 +22,7 @@ namespace keel::ctl {
 namespace {
 
 constexpr size_t kCheckOutputBytesMax = 400;
+constexpr int kOutputReadsMax = 256;  // The timeout is checked after this many reads.
 constexpr size_t kCommandOutputBytesMax = 4096;
 
 int IsCheckCancelled(void* cancel, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
@@ -112,8 +114,14 @@ absl::StatusOr<CommandEnd> RunCheckCommand(const std::vector<std::string>& argv,
   fcntl(ends[0], F_SETFL, O_NONBLOCK);
   const auto read_output = [&] {
     char buffer[65536];
-    const ssize_t size = read(ends[0], buffer, sizeof buffer);
-    if (size > 0) output->append(buffer, std::min(static_cast<size_t>(size), kCommandOutputBytesMax - output->size()));
+    // A command with much output would otherwise wait at a full pipe for most of its time.
+    pollfd more{.fd = ends[0], .events = POLLIN};
+    for (int reads = 0; reads < kOutputReadsMax; ++reads) {
+      const ssize_t size = read(ends[0], buffer, sizeof buffer);
+      if (size <= 0) break;
+      output->append(buffer, std::min(static_cast<size_t>(size), kCommandOutputBytesMax - output->size()));
+      if (output->size() == kCommandOutputBytesMax) poll(&more, 1, /*timeout=*/1);
+    }
   };
   const absl::Time deadline = Clock::Real().Now() + timeout;
   bool has_exited = false;

@@ -36,9 +36,9 @@ void MonitoredCheck::OnProbed(CheckResult result, absl::Time now) {
   }
   const bool has_failed = result.health == consulpb::CRITICAL;
   // As in Consul, no threshold holds back the first result of a new check. A new leader cannot tell whether a
-  // passing check is new, so it keeps the threshold of failures.
+  // passing check is new, so it keeps the threshold of failures. A restarted agent does not, as with Consul.
   const bool is_first =
-      streak == 0 && check.create_index() == check.modify_index() && (!has_failed || check.probe().runs_on_agent());
+      streak == 0 && (has_failed ? check.probe().runs_on_agent() : check.create_index() == check.modify_index());
   streak = has_failed ? std::min<int64_t>(streak, 0) - 1 : std::max<int64_t>(streak, 0) + 1;
   if (!is_first && std::abs(streak) < (has_failed ? check.probe().failures() : check.probe().passes())) return;
   if (!IsSilent(*this)) silent_since = probed_at;

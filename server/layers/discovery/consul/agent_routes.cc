@@ -145,8 +145,6 @@ absl::Status GetAgentState(ApiCall& call) {
       if (shown.checks().empty() && instance->file().empty()) return;
       shown.set_id(instance->id());
       shown.set_file(instance->file());
-      shown.set_address(instance->address());
-      shown.set_port(instance->port());
       reading.Reserve(shown.ByteSizeLong());
       *state.add_records() = std::move(shown);
     });

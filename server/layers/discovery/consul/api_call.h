@@ -42,7 +42,11 @@ class ApiCall : public CatalogCall {
   absl::StatusOr<JsonList> NewList(rest::Reading& reading, const rest::Json& sample,
                                    JsonList::Kind kind = JsonList::Kind::kArray) const;
   Consistency consistency() const {
-    return query.Has("stale") ? Consistency::kSerializable : Consistency::kLinearizable;
+    // Consul caches only these routes.
+    const bool is_cached =
+        query.Has("cached") && !query.Has("consistent") &&
+        (request.path.starts_with("/v1/catalog/service") || request.path.starts_with("/v1/health/service/"));
+    return query.Has("stale") || is_cached ? Consistency::kSerializable : Consistency::kLinearizable;
   }
   void AddReadHeaders(int64_t index, HttpResponse* response) const;
   // Returns whether a parameter is there, with no value or a true one.

@@ -134,10 +134,10 @@ absl::StatusOr<CommandContext> ContextOfAgent(const consulpb::Report& report, Co
   return context;
 }
 
-// The right to an agent's node suffices to take an instance or a check off it, except through the agent's API.
+// The right to an agent's node suffices to remove it or anything on it, except through the agent's API.
 bool RemovesByNodeRight(const consulpb::Remove& remove, const CommandContext& context) {
   return context.version >= kAgentRulesVersion && remove.caller().empty() && !remove.resumes() &&
-         !(remove.id().empty() && remove.check().empty()) && !ReadNode(context.keys, remove.node()).agent().empty() &&
+         !ReadNode(context.keys, remove.node()).agent().empty() &&
          context.authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + remove.node())).ok();
 }
 
