@@ -7,7 +7,7 @@ namespace keel::server::archive {
 // A cluster can go back behind what it has archived: in a recovery, or when its members start on older copies. Its
 // history then has two branches with the same indexes. This function leaves the branch that was written last in the
 // history, and inserts the other one before it as an abandoned history. Both have the files from before the fork, so
-// retention must not use the result. It judges by the headers, and does no I/O.
+// retention must not prune them one by one. It judges by the headers, and does no I/O.
 void SeparateBranches(Catalog* catalog);
 
 }  // namespace keel::server::archive

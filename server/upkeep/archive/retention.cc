@@ -3,12 +3,14 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/upkeep/archive/branches.h"
 
 namespace keel::server::archive {
 namespace {
@@ -48,15 +50,39 @@ bool HasGapAfterNewestBase(const Catalog& catalog, uint64_t directory_id) {
   return std::adjacent_find(sequences.find(base), sequences.end(), skips) != sequences.end();
 }
 
-// Returns true if the member has taken a base at a lower index afterwards, so it may have gone back (branches.h).
-bool MayBeAbandoned(const History& history, const ArchiveFile& base) {
-  return std::ranges::any_of(history.files, [&base](const ArchiveFile& other) {
-    return other.is_base() && other.is_usable() && other.name.directory_id == base.name.directory_id &&
-           other.name.last_index < base.name.last_index && other.header.first.time > base.header.first.time;
-  });
+bool IsReadable(const Location& dir, const FileName& name) {
+  return dir.is_bucket() || access(absl::StrCat(dir.name(), "/", name.ToString()).c_str(), R_OK) == 0;
+}
+
+// A member's sequence numbers ascend with its indexes, unless it has gone back.
+bool MayHaveBranches(const History& history) {
+  std::map<uint64_t, uint64_t> next_sequence;
+  for (const ArchiveFile& file : history.files) {
+    if (file.name.sequence < std::exchange(next_sequence[file.name.directory_id], file.name.sequence + 1)) return true;
+  }
+  return false;
+}
+
+// Returns the index after the last one of the abandoned branches, or zero. Only a base from there on may replace older
+// files: without the files around the fork, the rest of an abandoned branch would pass for the newest part of the log.
+absl::StatusOr<uint64_t> FirstIndexAfterBranches(const Location& dir, const History& history) {
+  if (!MayHaveBranches(history)) return 0;
+  Catalog catalog{.histories = {history}};
+  std::vector<ArchiveFile*> unread;
+  for (ArchiveFile& file : catalog.histories.front().files) {
+    if (file.checked == Checked::kName && IsReadable(dir, file.name)) unread.push_back(&file);
+  }
+  KEEL_RETURN_IF_ERROR(CheckFiles(dir, Checked::kHeader, unread));
+  SeparateBranches(&catalog);
+  uint64_t index = 0;
+  for (const History& branch : catalog.histories) {
+    if (branch.is_abandoned) index = std::max(index, branch.files.back().name.last_index + 1);
+  }
+  return index;
 }
 
 absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, History* history, Pruned* pruned) {
+  std::optional<uint64_t> index_min;
   for (auto base = history->files.rbegin(); base != history->files.rend(); ++base) {
     if (!base->is_base() || base->name.directory_id != rule.origin.directory_id) continue;
     if (base->is_forbidden() && !pruned->has_base) return base->problem;
@@ -64,9 +90,12 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
     pruned->has_base = true;
     const absl::Time newer_base = std::exchange(pruned->first_base, base->header.first.time);
     if (base->header.first.time > rule.taken_by || base->header.running > rule.running_by) continue;
-    if (MayBeAbandoned(*history, *base)) continue;
     const std::vector<const ArchiveFile*> expired = FilesBefore(*history, base->name, rule.origin);
     if (expired.empty()) break;
+    if (!index_min.has_value()) {
+      KEEL_ASSIGN_OR_RETURN(index_min, FirstIndexAfterBranches(dir, *history));
+    }
+    if (base->name.last_index < index_min) continue;
     // Verifies this base before removing older files, because restores will depend on it.
     KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &*base));
     if (!base->is_usable()) {
@@ -94,8 +123,7 @@ absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rul
     // A bucket charges for each request, so there the bases alone say which members belong together.
     if (dir.is_bucket()) return name.kind == FileKind::kBase ? Checked::kHeader : Checked::kName;
     // Judges an unreadable file by its name alone. It may belong to a member that runs as a different user.
-    const bool is_readable = name.directory_id == rule.origin.directory_id ||
-                             access(absl::StrCat(dir.name(), "/", name.ToString()).c_str(), R_OK) == 0;
+    const bool is_readable = name.directory_id == rule.origin.directory_id || IsReadable(dir, name);
     return is_readable ? Checked::kHeader : Checked::kName;
   });
   Pruned pruned;
