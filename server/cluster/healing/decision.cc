@@ -288,11 +288,13 @@ class StartRules {
   }
   bool MayHoldMoreThanHeir() const {
     if (own_.last_index() == 0 && IsSound()) return false;
-    return FindAnswer([this](const Standing& other) {
+    joining::Ancestry readable = own_.ancestry();
+    CutAncestry(own_.last_index(), &readable);
+    return FindAnswer([&](const Standing& other) {
              const joining::Recovery& kept = other.recovery();
              return Replaces(other) && kept.founding_id() == own_.founding_id() &&
                     LogEnd(own_) <= std::pair(kept.last_term(), kept.last_index()) &&
-                    !MayHaveForked(own_.ancestry(), other.ancestry()) &&
+                    !MayHaveForked(readable, other.ancestry()) &&
                     (own_.log() != Standing::MISSING || own_.synced_index() <= kept.last_index());
            }) == nullptr;
   }
@@ -337,6 +339,8 @@ class StartRules {
     if (!IsOutage()) return "a sound majority answers";
     if (const Standing* const unsettled = fellows_.Unsettled(); unsettled != nullptr)
       return TroubleOf(*unsettled) + ", but it may hold later writes";
+    if (const Standing* const longest = fellows_.LongestOfFork(); absl::c_linear_search(fellows_.forked(), longest))
+      return longest->name() + " holds more entries on the other side of a fork";
     // An election keeps the writes of every sound voter, but a recovery only this member's.
     const Standing* const kept = fellows_.Newest([this](const Standing& other) {
       return &other == &own_ || (!AsksToRecover() && CanVote(other) && IsVoter(other));
@@ -426,7 +430,8 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_leaves();
   record->clear_refused_term();
   record->clear_is_superseded();
-  *record->mutable_ancestry() = decision.drops_fork ? joining::Ancestry() : now.own.ancestry();
+  *record->mutable_ancestry() = now.own.ancestry();
+  CutAncestry(decision.drops_fork ? 0 : now.own.last_index(), record->mutable_ancestry());
   if (decision.step == Decision::Step::kRecover) return RememberRecovery(now, record);
   if (!HasUnfinishedRecovery(now)) return;
   record->clear_recovery();

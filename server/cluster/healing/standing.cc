@@ -57,7 +57,8 @@ void DescribeRaft(const raft::CoreStatus& status, Standing* standing) {
 
 void DescribeRecord(const joining::Record& record, Standing* standing) {
   *standing->mutable_ancestry() = MergeAncestries(record.ancestry(), standing->ancestry());
-  CutAncestry(standing->last_index(), standing->mutable_ancestry());
+  // The entries that an unsound log has lost may come back with their volume, so they still show a fork.
+  if (standing->log() == Standing::SOUND) CutAncestry(standing->last_index(), standing->mutable_ancestry());
   if (record.has_recovery()) *standing->mutable_recovery() = record.recovery();
   for (const uint64_t former : record.former_foundings()) {
     if (former != standing->founding_id() && !absl::c_linear_search(standing->former_foundings(), former))
@@ -207,14 +208,36 @@ const Standing* Fellows::NextSetBack() const {
       Newest([](const Standing& member) { return IsVoter(member) && (CanVote(member) || member.is_set_back()); });
   if (best == nullptr || CanElect(CanVote) || Unsettled() != nullptr) return nullptr;
   const auto answers = [this](uint64_t id) { return std::ranges::count(all_, id, &Standing::member_id) > 0; };
-  const auto holds_more = [best](const Standing& member) {
-    return HasToken(member) && !member.is_set_back() && LogEnd(member) > LogEnd(*best);
+  const auto name_answers = [this](const std::string& name) {
+    return std::ranges::count(all_, name, &Standing::name) > 0;
   };
-  if (!absl::c_all_of(best->voters(), answers) || Newest(holds_more) != nullptr) return nullptr;
+  const auto may_lead_to_more = [&](const Standing& member) {
+    const bool has_had_more = member.synced_index() > best->last_index();
+    if (member.archived_index() > best->last_index()) return true;
+    if (member.is_set_back())
+      return has_had_more && (member.awaits_archive() || !absl::c_all_of(member.noted_members(), name_answers));
+    if (member.is_outside()) return false;
+    return LogEnd(member) > LogEnd(*best) || member.log() == Standing::MISSING ||
+           (member.log() != Standing::SOUND && has_had_more);
+  };
+  if (!absl::c_all_of(best->voters(), answers) || Newest(may_lead_to_more) != nullptr) return nullptr;
   return Newest([best](const Standing& member) {
     return member.is_set_back() && (absl::c_linear_search(best->voters(), member.member_id()) ||
                                     absl::c_linear_search(best->outgoing_voters(), member.member_id()));
   });
+}
+
+const Standing* Fellows::LongestOfFork() const {
+  std::vector<const Standing*> usable;
+  for (const auto* const members : {&all_, &forked_})
+    std::ranges::copy_if(*members, std::back_inserter(usable), [](const Standing* each) { return HasToken(*each); });
+  if (usable.empty()) return nullptr;
+  const Standing* const longest = std::ranges::max(
+      usable, {}, [](const Standing* each) { return std::pair(each->last_index(), each->member_id()); });
+  const auto is_other_side = [longest](const Standing* each) {
+    return MayHaveForked(each->ancestry(), longest->ancestry());
+  };
+  return is_other_side(&own_) || std::ranges::any_of(usable, is_other_side) ? longest : nullptr;
 }
 
 const Standing* Fellows::Unsettled() const {

@@ -66,7 +66,8 @@ class Fellows {
   Fellows(const joining::Standing& own, const Survey& survey);
 
   const std::vector<const joining::Standing*>& all() const { return all_; }
-  // These have committed other entries than the asking member. They are not in all(), and count nowhere below.
+  // These have committed other entries than the asking member. They are not in all(), and count only in
+  // LongestOfFork().
   const std::vector<const joining::Standing*>& forked() const { return forked_; }
   // Returns the member with the newest log among those that pass `test`, or null. A sound voter wins a tie.
   const joining::Standing* Newest(Test test) const;
@@ -80,9 +81,12 @@ class Fellows {
   std::vector<const joining::Standing*> DonorsFor(const joining::Standing& member) const;
   // Returns the highest index that a member with a vote knows to be committed.
   raft::Index KnownCommit() const;
-  // Returns the one set-back member that may run although there is no leader, or null. They run once all voters answer,
-  // the newest first, and only until there is a majority. So only the newest log can win the election.
+  // Returns the one set-back member that may run although there is no leader, or null. They run once nobody
+  // else may hold more, the newest first, and only until there is a majority. So only the newest log can win the
+  // election.
   const joining::Standing* NextSetBack() const;
+  // If the logs of the answering members have forked, returns the member with the most entries. Otherwise returns null.
+  const joining::Standing* LongestOfFork() const;
   // Returns a member that cannot be weighed yet, or null. It cannot read its files, hides its log, or copies a state.
   const joining::Standing* Unsettled() const;
 

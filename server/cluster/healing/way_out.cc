@@ -17,8 +17,7 @@ constexpr char kRestoreSection[] = "(docs/outage.md, step 4)";
 std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, std::vector<std::string> absent) {
   std::vector<std::string> remedies;
   for (const joining::Standing& other : survey.answers) {
-    if (HasState(other) && std::erase(absent, other.name()) > 0)
-      remedies.push_back("start " + other.name() + " on its latest directory");
+    if (std::erase(absent, other.name()) > 0) remedies.push_back("start " + other.name() + " on its latest directory");
   }
   if (!absent.empty()) remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", ")));
   // A member that has just joined has no list of the others yet.
@@ -42,6 +41,13 @@ std::vector<std::string> AbsentMembers(const Fellows& fellows) {
     if (absl::c_any_of(fellows.all(), is_it) || absl::c_any_of(fellows.forked(), is_it)) continue;
     absent.push_back(listed.name().empty() ? absl::StrJoin(listed.peer_urls(), ",") : listed.name());
   }
+  for (const joining::Standing* const member : fellows.all()) {
+    for (const std::string& name : member->noted_members()) {
+      if (!absl::c_linear_search(absent, name) &&
+          std::ranges::count(fellows.all(), name, &joining::Standing::name) == 0)
+        absent.push_back(name);
+    }
+  }
   return absent;
 }
 
@@ -54,7 +60,8 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   if (reach(furthest) > index) absl::StrAppend(&loss, "; ", furthest->name(), " had reached entry ", reach(furthest));
   if (!absent.empty()) absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "), " may have had more");
   for (const joining::Standing* const member : fellows.forked())
-    absl::StrAppend(&loss, "; it also passes over the writes that only ", member->name(), " holds");
+    absl::StrAppend(&loss, "; it also passes over the writes that only ", member->name(), " holds, up to its entry ",
+                    member->last_index());
   for (const joining::Standing* const member : fellows.all()) {
     if (member->state() == joining::Standing::DOUBTFUL && CanAcceptLoss(*member))
       absl::StrAppend(&loss, "; keys in the damaged files of ", member->name(), " cannot be read there");
@@ -140,17 +147,7 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   way->token.clear();
 }
 
-}  // namespace
-
-std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
-  const bool is_overtaken = std::ranges::any_of(survey.answers, [&own](const joining::Standing& other) {
-    return other.cluster_id() == own.cluster_id() &&
-           (other.has_leader() || absl::c_linear_search(other.former_foundings(), own.founding_id()));
-  });
-  const bool is_being_founded = AwaitsAdmission(own) && HasState(own);
-  if (own.cluster_id() == 0 || own.has_leader() || is_overtaken || is_being_founded) return std::nullopt;
-  if (own.waits() && ForeignCluster(own, survey) != 0) return std::nullopt;
-
+std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
   const Fellows fellows(own, survey);
   std::set<std::string> names;
   std::set<std::string> troubles;
@@ -160,7 +157,6 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
   }
   for (const joining::Standing* const member : fellows.forked()) {
     names.insert(member->name());
-    if (IsTooOldToCompare(own.ancestry(), member->ancestry())) return std::nullopt;  // The other one gives the advice.
     troubles.insert(absl::StrCat(
         "; the logs of ", own.name(), " and ", member->name(),
         IsTooOldToCompare(member->ancestry(), own.ancestry()) ? " are too far apart to compare" : " have forked"));
@@ -184,6 +180,24 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
     WeighLosses(fellows, survey, token_file, &way);
   }
   return way;
+}
+
+}  // namespace
+
+std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
+  const bool is_overtaken = std::ranges::any_of(survey.answers, [&own](const joining::Standing& other) {
+    return other.cluster_id() == own.cluster_id() &&
+           (other.has_leader() || absl::c_linear_search(other.former_foundings(), own.founding_id()));
+  });
+  const bool is_being_founded = AwaitsAdmission(own) && HasState(own);
+  if (own.cluster_id() == 0 || own.has_leader() || is_overtaken || is_being_founded) return std::nullopt;
+  if (own.waits() && ForeignCluster(own, survey) != 0) return std::nullopt;
+
+  // All members must name the same step, so after a fork they all judge from the longer side.
+  const joining::Standing* const longest = Fellows(own, survey).LongestOfFork();
+  Survey everybody = survey;
+  everybody.answers.push_back(own);
+  return longest == nullptr ? WayOutOf(own, survey, token_file) : WayOutOf(*longest, everybody, token_file);
 }
 
 }  // namespace keel::server

@@ -26,7 +26,9 @@ std::string NotePath(const std::string& data_dir) { return data_dir + "/" + stor
 
 }  // namespace
 
-std::string DamageNote::Token() const { return absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(start, " ", what))); }
+std::string DamageNote::Token(uint64_t directory_id) const {
+  return absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(directory_id, " ", start, " ", what)));
+}
 
 absl::StatusOr<std::optional<DamageNote>> ReadDamageNote(const std::string& data_dir) {
   const absl::StatusOr<std::string> text = storage::ReadWhole(storage::Disk::Real(), NotePath(data_dir));

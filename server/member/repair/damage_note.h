@@ -30,7 +30,7 @@ struct DamageNote {
 
   // Returns the value that --accept-data-loss needs for this incident. Each incident has its own value, so a flag left
   // in the configuration cannot accept a later loss.
-  std::string Token() const;
+  std::string Token(uint64_t directory_id) const;
 };
 
 // Returns nullopt if the note is missing or garbled. The member will detect the damage again.

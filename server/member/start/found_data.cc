@@ -269,7 +269,8 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   *own.mutable_ancestry() = MergeAncestries(
       noted, AncestryOnDisk(log, own.log() == Standing::SOUND, store != nullptr ? PositionOf(*store) : log.start));
   own.set_synced_index(log_->synced.value());
-  if (own.state() != Standing::SOUND || own.log() != Standing::SOUND) own.set_loss_token(Incident().Token());
+  if (own.state() != Standing::SOUND || own.log() != Standing::SOUND)
+    own.set_loss_token(Incident().Token(own.directory_id()));
 
   KEEL_ASSIGN_OR_RETURN(const std::optional<uint64_t> founding,
                         FoundingFile::ReadId(&member_->data_dir->disk(), config_.data_dir, store,
@@ -292,11 +293,13 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
     // A fresh restore has never been started.
     if (starts > 0) AddDamage("another directory has run here since, according to " + note->path);
   } else if (starts <= note->starts && own.last_index() < note->applied_index) {
-    own.set_synced_index(note->applied_index);
     AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ",
                            note->applied_index, " according to ", note->path));
   }
   own.set_is_set_back(!found_.damage.empty());
+  if (!own.is_set_back() || note->cluster_id != own.cluster_id()) return;
+  own.set_synced_index(std::max(own.synced_index(), note->applied_index));
+  own.mutable_noted_members()->Add(note->members.begin(), note->members.end());
 }
 
 void FoundData::AddDamage(absl::string_view what) {
@@ -387,7 +390,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   }
   KEEL_RETURN_IF_ERROR(OpenLog(decision));
   KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
-  NoteVolumes(config_, member_->identity, member_->store->applied().index);
+  NoteVolumes(config_, member_->identity, *member_->store);
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);
 }

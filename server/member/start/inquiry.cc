@@ -51,6 +51,7 @@ void Inquiry::Describe(const joining::Record& record, joining::Standing* own) co
   absl::MutexLock lock(&mu_);
   own->set_archived_index(archive_reach_.value_or(ArchiveReach()).index);
   own->set_archive_has_later_history(archive_reach_.value_or(ArchiveReach()).has_later_history);
+  own->set_awaits_archive(!config_.archive_dir.empty() && !has_tried_archive_);
   own->set_archive_is_unread(!archive_reach_.has_value() &&
                              !(config_.archive_dir.empty() && config_.archive_command.empty()));
 }
@@ -142,6 +143,7 @@ void Inquiry::LookAtArchive(const Fellows& fellows) {
                      [this, reach] {
                        absl::MutexLock report_lock(&mu_);
                        archive_reach_ = *reach;
+                       has_tried_archive_ = true;
                        next_archive_look_ = Clock::Real().Now() + kArchiveLookInterval;
                      });
 }
@@ -156,6 +158,7 @@ void Inquiry::Rest() {
   absl::MutexLock lock(&mu_);
   advice_.clear();
   archive_reach_.reset();
+  has_tried_archive_ = false;
   next_archive_look_ = absl::InfinitePast();
 }
 

@@ -52,6 +52,7 @@ class Inquiry {
   mutable absl::Mutex mu_;
   Metrics::Labels advice_ ABSL_GUARDED_BY(mu_);
   std::optional<ArchiveReach> archive_reach_ ABSL_GUARDED_BY(mu_);
+  bool has_tried_archive_ ABSL_GUARDED_BY(mu_) = false;
   absl::Time next_archive_look_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
   DetachedTasks archive_looks_;
 };

@@ -196,7 +196,7 @@ class Lobby {
       }));
     }
     KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Open(decision));
-    if (!decision.drops_fork) member.ancestry = std::make_shared<LiveAncestry>(situation.own.ancestry());
+    member.ancestry = std::make_shared<LiveAncestry>(data_.join_file().record().ancestry());
     const Fellows fellows(situation.own, survey);
     for (const joining::Standing* const fellow :
          decision.drops_fork && !fellows.forked().empty() ? fellows.forked() : fellows.all()) {

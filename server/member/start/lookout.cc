@@ -46,7 +46,7 @@ void Lookout::Stop() {
   job_.Stop();
   donor_.Withdraw();
   NoteLeader(parts_.member->node->leader() != raft::kNobody);
-  NoteProgress(config_, data_.identity, data_.store->applied().index);
+  NoteProgress(config_, data_.identity, *data_.store);
 }
 
 void Lookout::Serve(const joining::Request& request, absl::Time deadline,
@@ -77,7 +77,8 @@ joining::Standing Lookout::DescribeData() const {
   if (!data_.store->damage().ok()) own.set_state(joining::Standing::DOUBTFUL);
   if (own.log() != joining::Standing::SOUND) {
     if (!data_.store->bootstrapped()) own.set_state(joining::Standing::MISSING);
-    own.set_loss_token(data_.damage.doubt.value_or(DamageNote::OfUnfinishedRepair(data_.identity.starts)).Token());
+    own.set_loss_token(
+        data_.damage.doubt.value_or(DamageNote::OfUnfinishedRepair(data_.identity.starts)).Token(own.directory_id()));
   }
   return own;
 }
@@ -100,7 +101,7 @@ absl::Duration Lookout::Step() {
   const absl::Time now = Clock::Real().Now();
   if (now - noted_at_ >= kVolumeNoteInterval) {
     noted_at_ = now;
-    NoteProgress(config_, data_.identity, data_.store->applied().index);
+    NoteProgress(config_, data_.identity, *data_.store);
   }
   if (parts_.member->node->leader() != raft::kNobody) {
     led_at_ = now;

@@ -67,6 +67,7 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
   }
+  for (const std::string& name : note.members) text << std::quoted(name) << "\n";
   const std::string path = VolumeNotePath(folder, config);
   const bool is_new = ::access(path.c_str(), F_OK) != 0;
   KEEL_RETURN_IF_ERROR(storage::ReplaceFile(storage::Disk::Real(), path, text.str()));
@@ -81,6 +82,14 @@ void SaveVolumeNote(const Config& config, const VolumeNote& note) {
     KEEL_LOG_INFO(
         "cannot note the data's volume; if it can be mounted late, set CACHE_DIRECTORY to a folder outside it",
         {{"reason", std::string(written.message())}});
+  }
+}
+
+void DescribeProgress(const storage::StateStore& store, VolumeNote* note) {
+  note->applied_index = store.applied().index;
+  note->members.clear();
+  for (const storage::MemberRecord& member : store.members()) {
+    if (!member.name.empty() && member.id != note->member_id) note->members.push_back(member.name);
   }
 }
 
@@ -99,11 +108,14 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index;
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
-  return text.fail() ? std::nullopt : std::optional(note);
+  if (text.fail()) return std::nullopt;
+  for (std::string name; text >> std::quoted(name);) note.members.push_back(name);
+  return note;
 }
 
-void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, uint64_t applied_index) {
-  VolumeNote note{"", identity.cluster_id, identity.member_id, identity.directory_id, identity.starts, applied_index};
+void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store) {
+  VolumeNote note{"", identity.cluster_id, identity.member_id, identity.directory_id, identity.starts};
+  DescribeProgress(store, &note);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);
     if (!place.has_value()) return;
@@ -115,10 +127,11 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
     ::unlink(former->path.c_str());
 }
 
-void NoteProgress(const Config& config, const storage::MemberIdentity& identity, uint64_t applied_index) {
+void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store) {
   std::optional<VolumeNote> note = ReadVolumeNote(config);
-  if (!note.has_value() || note->directory_id != identity.directory_id || note->applied_index == applied_index) return;
-  note->applied_index = applied_index;
+  if (!note.has_value() || note->directory_id != identity.directory_id || note->applied_index == store.applied().index)
+    return;
+  DescribeProgress(store, &*note);
   WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
 }
 

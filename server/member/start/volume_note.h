@@ -4,15 +4,17 @@
 // is not mounted would look like a first start or a lost log, and an old copy on another one like the member's data.
 //
 // The note is a text file in $CACHE_DIRECTORY, which systemd provides, or else in /var/tmp/keel-UID. Its first line has
-// the numbers of a VolumeNote, and each further one a VolumePlace.
+// the numbers of a VolumeNote, the next three have a VolumePlace each, and the others the members' names.
 
 #include <array>
 #include <optional>
 #include <string>
+#include <vector>
 #include "proto/joining.pb.h"
 #include "server/member/config.h"
 #include "server/member/start/mount_table.h"
 #include "storage/data_dir.h"
+#include "storage/state/state_store.h"
 
 namespace keel::server {
 
@@ -24,13 +26,14 @@ struct VolumeNote {
   uint64_t starts = 0;
   uint64_t applied_index = 0;         // After a crash it is a few seconds old.
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
+  std::vector<std::string> members = {};
 };
 
 // Returns nullopt if the member has no note that can be read.
 std::optional<VolumeNote> ReadVolumeNote(const Config& config);
 // These two write the note at a member's start, and keep it up to date. A failure stops nothing.
-void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, uint64_t applied_index);
-void NoteProgress(const Config& config, const storage::MemberIdentity& identity, uint64_t applied_index);
+void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store);
+void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store);
 
 struct FoundOnVolumes {
   const joining::Standing& own;  // Its directory id is zero if the directory is empty.

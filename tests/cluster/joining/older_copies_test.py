@@ -183,6 +183,75 @@ class OlderCopiesTest(OutageCase):
         self.launch(*without_notes(a, b))
         self.assertTrue(all(map(self.has, members)))
 
+    def test_a_damaged_log_does_not_end_the_holders_wait(self):
+        a, b, c = self.static(3)
+        self.crash_after_one_write(a, b, c)
+        spoil_log(c, b"early")
+        self.launch(*without_notes(a, b))
+        self.put(a, "other side")
+        c.launch()
+        self.give_up(c, a, b)
+
+    def test_copies_wait_for_the_log_of_the_member_that_holds_more(self):
+        a, b, c = members = self.launch(*self.static(3))
+        self.put_everywhere("early", *members)
+        copy(a, b)
+        self.put_everywhere("kept", *members)
+        kill(c)
+        a.stop()
+        b.stop()
+        put_back(a, b)
+        os.rename(f"{c.name}/log", "away")
+        for member in members:
+            member.launch()
+        self.advice(f"mount the log of {c.name}", *members)
+        os.rename("away", f"{c.name}/log")
+        self.assertTrue(all(map(self.has, members)))
+
+    def test_a_copy_waits_for_a_member_that_has_joined_after_it(self):
+        a, b = self.members(2, *QUICK, "--recover-file=token", size=1)
+        copy(*self.launch(a))
+        self.put_everywhere("kept", a, *self.launch(b))
+        b.stop()
+        a.stop()
+        put_back(a)
+        a.launch()
+        self.advice("bring back n10", a)
+        b.launch()
+        write("token", self.advice(r"write (\S+) into token of n10", a, b)[1])
+        self.assertTrue(self.has(b))
+
+    def test_both_sides_of_a_fork_name_the_longer_one(self):
+        a, b, c = members = self.launch(*self.static(3))
+        copy(a, b)
+        for _ in range(50):
+            self.put_everywhere("kept", *members)
+        kill(*members)
+        self.launch(*without_notes(a, b))
+        kill(b)
+        token = self.advice(r"--recover=\S+", a)[0]
+        c.launch()
+        for member in a, c:
+            self.advice(f"restart {c.name} with --recover=", member)
+        a.set(token)
+        a.stop()
+        a.launch()
+        self.says(a, "holds more entries on the other side of a fork")
+
+    def test_the_same_damage_gives_each_member_its_own_token(self):
+        tokens = set()
+        for _ in range(2):
+            (a,) = self.static(1)
+            a.set("--data-dir=data")
+            self.launch(a)
+            a.stop()
+            shutil.rmtree("data/log")
+            a.launch()
+            tokens.add(self.advice(r"loss-\w+", a)[0])
+            kill(a)
+            shutil.rmtree("data")
+        self.assertEqual(len(tokens), 2)
+
     def test_a_leader_that_has_joined_after_the_fork_knows_of_it(self):
         a, b, c, d = self.members(4, *QUICK, "--snapshot-catchup-entries=5", "--snapshot-count=10", size=3)
         self.launch(a, b, c)
@@ -195,7 +264,7 @@ class OlderCopiesTest(OutageCase):
             self.put(a, "other side")
         self.launch(d)
         a.do("member", "remove", "n11")
-        self.wait(lambda: a.ctl("move-leader", "n12").returncode == 0)
+        self.wait(lambda: any(each.ctl("move-leader", "n12").returncode == 0 for each in (a, b, d)))
         c.launch()
         self.token_of(c, a, b, d)
 
@@ -279,32 +348,53 @@ class ArchiveBranchTest(OutageCase):
         for kept, lost in ("a", "x"), ("b", "y"):
             self.archive(kept, 1, *members)
             kill(*members)
-            copy(*members)
+            for member in members:  # The notes of the original directories know nothing of these runs.
+                shutil.copytree(member.name, member.name + lost)
+                member.set(f"--data-dir={member.name}{lost}")
             self.launch(*members)
             self.archive(lost, 30, *members)
             kill(*members)
-            put_back(*members)
+            for member in members:
+                member.set(f"--data-dir={member.name}")
             self.launch(*members)
         self.archive("c", 1, *members)
         self.assertEqual(self.branches(), [["a", "x"], ["a", "b", "y"], ["a", "b", "c"]])
 
-    def test_an_abandoned_base_prunes_nothing_of_the_branch_that_goes_on(self):
+    def test_the_retention_lets_no_abandoned_branch_pass_for_the_newest(self):
         (a,) = self.launch(*self.static(1, *self.FLAGS, "--archive-base-interval=1s"))
 
         def archive_with_base(key, count):
             self.archive(key, count, a)
             before = set(glob.glob("archive/*.base"))
             self.wait(lambda: self.archive(key, 1, a) or set(glob.glob("archive/*.base")) - before)
+            index = int(a.call("maintenance/status")["raftIndex"])
             kill(a)
+            return index
 
         archive_with_base("a", 1)
         copy(a)
         self.launch(a)
-        archive_with_base("x", 200)
+        reach = archive_with_base("x", 200)
         self.launch(*without_notes(a))
         archive_with_base("b", 1)
-        self.assertRegex(must(KEELCTL, "archive", "prune", "archive", "--retention=1ms"), b"[1-9]")
+        must(KEELCTL, "archive", "prune", "archive", "--retention=1ms")
         self.assertEqual(self.branches()[-1], ["a", "b"])
+        self.launch(a)
+        archive_with_base("c", reach)
+        must(KEELCTL, "archive", "prune", "archive", "--retention=1ms")
+        self.assertEqual(self.branches(), [["a", "b", "c"]])
+
+    def test_older_copies_wait_if_the_archive_has_more(self):
+        (a,) = self.launch(*self.static(1, *self.FLAGS))
+        copy(a)
+        self.archive("kept", 1, a)
+        a.stop()
+        put_back(a)
+        a.launch()
+        self.advice("restore the --archive-dir", a)
+        self.says(a, "according to")
+        os.remove(re.findall(r"according to (\S+\.volume)", a.log())[-1])
+        self.assertFalse(self.has(a))
 
     def test_a_recovery_from_a_lagging_member_begins_a_branch(self):
         a, b, c = self.launch(*self.static(3, *self.FLAGS))

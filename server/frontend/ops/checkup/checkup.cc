@@ -203,6 +203,10 @@ class Examination {
       } else if (absl::IsUnimplemented(member.status.status())) {
         Say(Severity::kProblem, "members", absl::StrCat(Named(member), " is no client port"),
             "name client URLs in --endpoints and in --advertise-client-urls; on port 2380 are usually the peers");
+      } else if (!member.status.ok() && member.metrics.ok() && member.metrics->Sum("keel_recovery_info") > 0) {
+        Say(Severity::kProblem, "members",
+            absl::StrCat(Named(member), " is up, but tells no status: ", member.status.status().message()),
+            "follow the finding on recovery; a login needs a quorum");
       } else if (!member.status.ok()) {
         Say(Severity::kProblem, "members",
             absl::StrCat(Named(member), " does not answer: ", member.status.status().message()),

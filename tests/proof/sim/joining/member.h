@@ -34,6 +34,7 @@ struct Data {
   bool is_rolled_back = false;  // Every running member knows a later start of this directory.
   bool is_marked_outdated = false;
   uint64_t noted_index = 0;  // The note of the volumes says that the log has reached this entry.
+  std::vector<std::string> noted_members = {};
 };
 
 // Makes the data of a member that founds a cluster alone.

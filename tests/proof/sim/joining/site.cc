@@ -80,12 +80,15 @@ void Site::Wipe(Host& host) {
 
 void Site::SetBack(Host& host, const Data& copy, bool has_note) {
   Count(host, "is set back");
-  const uint64_t reached = StandingOf(host).last_index();
+  const joining::Standing reached = StandingOf(host);
   *host.data = copy;
   Crash(host);
   server::CutAncestry(copy.state.applied.index.value(), host.record.mutable_ancestry());
   if (has_note && mistake_ != Mistake::kIgnoresVolumeNote) {
-    host.data->noted_index = reached;
+    host.data->noted_index = reached.last_index();
+    for (const auto& listed : reached.members()) {
+      if (!listed.name().empty()) host.data->noted_members.push_back(listed.name());
+    }
   } else {
     lossy_foundings_.insert(copy.founding_id);
   }

@@ -22,6 +22,10 @@ joining::Standing Site::StandingOf(const Host& host, uint64_t caller) const {
     standing.set_caller_is_outdated("a later start of this directory was seen");
   }
   standing.set_is_set_back(server::CanVote(standing) && standing.last_index() < host.data->noted_index);
+  if (standing.is_set_back()) {
+    standing.set_synced_index(host.data->noted_index);
+    standing.mutable_noted_members()->Add(host.data->noted_members.begin(), host.data->noted_members.end());
+  }
   server::DescribeRecord(host.record, &standing);
   if (mistake_ == Mistake::kTokenOutlivesOutage && !standing.recovery_token().empty())
     standing.set_recovery_token(absl::StrCat(standing.member_id(), "-", standing.founding_id()));
