@@ -230,7 +230,15 @@ class AgentTest(DiscoveryCase):
         for broken in json.dumps({**web, **disk})[:-1], json.dumps({"consul": {**web, **disk}}):
             write("d/b.json", broken)
             self.assert_refused(agent.ask("PUT", "agent/reload"), 500, "b.json is left out")
-            self.assertEqual([list(agent.get("agent/" + part)) for part in ("services", "checks")], [["web"], ["disk"]])
+            self.assertEqual([list(agent.get("agent/" + part)) for part in ("services", "checks")], [["gone", "web"], ["disk"]])
+        write("d/b.json", json.dumps(web))
+        write("d/c.json", '{"check": {"name": "ready", "service_id": "web", "ttl": "1h"}}')
+        write("d/consul.hcl", 'watches = [{ type = "service", service = "gone" }]')
+        agent.flush()
+        self.assertEqual(list(agent.get("agent/services")), ["web"])
+        write("d/b.json", '{"service": {"name": "web", "id": "renamed"}}')
+        self.assert_refused(agent.ask("PUT", "agent/reload"), 500, "correct its service_id")
+        self.assertEqual(agent.get("health/service/web?passing"), [])
 
     def test_a_new_instance_waits_for_any_check_that_may_be_meant_for_it(self):
         os.mkdir("d")
@@ -496,7 +504,7 @@ class AgentTest(DiscoveryCase):
         shutil.rmtree("state")
         since = member.revision()
         agent.restart()
-        eventually(lambda: "critical node check disk" in agent.log() and "dead" not in agent.get("agent/services"))
+        eventually(lambda: "node's check disk" in agent.log() and "dead" not in agent.get("agent/services"))
         self.assertEqual(member.dig("listens.service.consul"), [])
         agent.put("agent/check/deregister/disk")
         eventually(lambda: member.dig("listens.service.consul"))
@@ -557,6 +565,8 @@ class AgentTest(DiscoveryCase):
         eventually(lambda: "removed the dead instance dead" in agent.log())
         agent.flush()
         self.assertEqual(list(agent.get("agent/services")), ["file", "live"])
+        agent.register("successor", Port=instance.port)
+        eventually(lambda: list(agent.get("agent/services")) == ["successor"])
 
     def test_no_rate_refuses_an_agent_its_node(self):
         member = self.member()

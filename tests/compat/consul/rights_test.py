@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import re
 
 from discovery import Agent, Answer, DiscoveryCase, Instance, Member
@@ -123,6 +124,19 @@ class RightsTest(DiscoveryCase):
             self.assertEqual([agent.but(X_Consul_Token=secret).ask("PUT", "agent/" + path).status for path in ("reload", "leave")], [403, 403])
         agent.but(X_Consul_Token=self.tokens["bob"]["secret"]).put("agent/leave")
         self.assertEqual((self.ann.get("catalog/service/ann"), agent.process.wait(60)), ([], 0))
+
+    def test_a_restore_lets_no_waiting_change_take_anothers_instance(self):
+        self.server.do(ROOT, "role", "grant-permission", "bob", "readwrite", "/keel/nodes/host2")
+        agent = Agent(self, [self.server], 2, "--token=" + self.tokens["bob"]["secret"])
+        self.server.do(ROOT, "snapshot", "save", "backup")
+        agent.but(X_Consul_Token=self.tokens["ann"]["secret"]).register("ann")
+        agent.flush()
+        self.server.stop()
+        agent.put("agent/service/deregister/ann")
+        shutil.rmtree(self.server.name)
+        self.server.do("snapshot", "restore", "backup", f"--data-dir={self.server.name}", "--advance-revision")
+        self.assertTrue(self.server.start())
+        eventually(lambda: "is refused now" in agent.log() and self.ann.poll("health/service/ann?passing"))
 
     def test_an_agent_removes_the_instance_of_a_deleted_file_without_its_token(self):
         self.server.do(ROOT, "role", "grant-permission", "bob", "readwrite", "/keel/nodes/host2")

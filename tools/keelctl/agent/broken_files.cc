@@ -36,6 +36,13 @@ std::vector<std::string> WordsAndBraces(const std::string& text) {
 
 }  // namespace
 
+bool HasDefinitions(const std::string& text) {
+  const std::vector<std::string> words = WordsAndBraces(text);
+  return std::ranges::adjacent_find(words, [](const std::string& key, const std::string& next) {
+           return next == "{" && (key == "service" || key == "services" || key == "check" || key == "checks");
+         }) != words.end();
+}
+
 void BrokenFiles::Add(std::string text) {
   const std::vector<std::string> words = WordsAndBraces(text);
   int depth = !words.empty() && words.front() == "{" ? -1 : 0;  // JSON has braces around the settings.
@@ -56,7 +63,7 @@ void BrokenFiles::Add(std::string text) {
 }
 
 bool BrokenFiles::Names(const std::string& id) const {
-  return has_unreadable_ || std::ranges::any_of(files_, [&id](const File& file) { return HasQuoted(file.text, id); });
+  return std::ranges::any_of(files_, [&id](const File& file) { return HasQuoted(file.text, id); });
 }
 
 bool BrokenFiles::MayCheck(const std::string& instance) const {

@@ -5,14 +5,16 @@
 
 namespace keel::ctl::agent {
 
+// Returns false if this HCL has only settings.
+bool HasDefinitions(const std::string& text);
+
 // Guesses from the text of definition files that cannot be loaded what they were to define. It does no I/O.
 class BrokenFiles {
  public:
   // `text` is JSON or HCL.
   void Add(std::string text);
-  // Notes a file that cannot be read, and so may name anything.
-  void AddUnreadable() { has_unreadable_ = true; }
 
+  bool empty() const { return files_.empty(); }
   bool Names(const std::string& id) const;
   // Returns true if a file has a separate check that may be for this instance, or for the whole node.
   bool MayCheck(const std::string& instance) const;
@@ -24,7 +26,6 @@ class BrokenFiles {
     bool has_node_check = false;
   };
   std::vector<File> files_;
-  bool has_unreadable_ = false;
 };
 
 }  // namespace keel::ctl::agent

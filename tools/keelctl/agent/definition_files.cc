@@ -119,10 +119,13 @@ DefinitionFiles ReadDefinitionFiles(const Options& options) {
     const std::string file = consul::EncodePath(path.stem().string());
     const absl::Status added = AddFile(path, file, options, &files);
     if (added.ok()) continue;
-    files.doubtful.insert(file);
-    absl::StatusOr<std::string> text = ReadSmallFile(path);
-    text.ok() ? files.broken.Add(*std::move(text)) : files.broken.AddUnreadable();
-    files.errors.push_back(absl::StrCat(path.string(), " is left out, and what it has registered stays: ",
+    const absl::StatusOr<std::string> text = ReadSmallFile(path);
+    if (path.extension() == ".hcl" && text.ok() && !HasDefinitions(*text)) {
+      files.remarks.push_back(path.string() + ": the agent does not read HCL; give it these settings as flags");
+      continue;
+    }
+    files.broken.Add(text.value_or(""));
+    files.errors.push_back(absl::StrCat(path.string(), " is left out, and nothing is removed until it is mended: ",
                                         absl::StripPrefix(added.message(), "Request decode failed: ")));
   }
   std::stable_partition(files.definitions.begin(), files.definitions.end(),

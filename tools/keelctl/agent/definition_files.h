@@ -22,12 +22,13 @@ struct Definition {
 
 struct DefinitionFiles {
   std::vector<Definition> definitions;  // The services come first, because a check may name one.
-  // What these files have registered stays, because it is not certain that they no longer define it.
-  std::set<std::string> doubtful;
-  BrokenFiles broken;      // The same files.
+  BrokenFiles broken;
   bool is_listed = false;  // The folder could be read, or the agent has none.
   std::vector<std::string> errors;
   std::vector<std::string> remarks;
+
+  // Otherwise nothing may be removed, because it or its successor may be in a file that is left out.
+  bool are_all_read() const { return is_listed && broken.empty(); }
 };
 
 // Returns the scripts of the changes that a former run has read from its files.

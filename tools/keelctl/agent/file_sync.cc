@@ -26,8 +26,10 @@ void FileSync::Load() {
   for (const std::string& line : files_.remarks) say_(line);
   unregistered_ = files_.definitions;
   failures_.clear();
-  if (files_.is_listed) registrar_.ForgetFilesExcept(files_.doubtful);
-  if (files_.is_listed && files_.doubtful.empty()) scripts_.clear();
+  if (files_.are_all_read()) {
+    registrar_.ForgetFiles();
+    scripts_.clear();
+  }
   for (const Definition& definition : files_.definitions) {
     for (const auto& [id, argv] : definition.scripts) scripts_[id] = argv;
   }
@@ -43,6 +45,7 @@ absl::Status FileSync::Put(const std::string& route, const Definition& definitio
   absl::StatusOr<HostChange> change = HostChange::Of(request, options_.node, absl::Now());
   const server::HttpResponse answer =
       change.ok() ? registrar_.Ask(*std::move(change)) : link_.Ask(std::move(request), kSyncPatience);
+  is_unserved_ = IsOutage(answer);
   if (answer.status == 200) return absl::OkStatus();
   return absl::UnavailableError(
       absl::StrCat(definition.file, ".json: ", route, " has failed, and will be tried again: ", answer.body));
@@ -64,17 +67,23 @@ absl::Status FileSync::RemoveUndefined() {
   absl::Status removed;
   const auto remove = [&](const std::string& file, const std::string& route) {
     const bool awaits_successor = std::ranges::count(unregistered_, file, &Definition::file) > 0;
-    if (file.empty() || files_.doubtful.contains(file) || awaits_successor) return false;
+    if (file.empty() || awaits_successor) return false;
     removed.Update(Put(route, {.file = file}));
     return true;
   };
   for (const consulpb::Registration& record : state.records()) {
-    // A definition may have moved into a broken file.
-    if (files_.broken.Names(record.id())) continue;
-    if (!services.contains(record.id()) && remove(record.file(), "service/deregister/" + record.id())) continue;
+    if (!services.contains(record.id()) && remove(record.file(), "service/deregister/" + record.id())) {
+      // A separate check has gone with the instance, so it counts as one with an unknown service_id.
+      for (const Definition& each : files_.definitions) {
+        if (each.add.checks().empty() || each.add.checks(0).service_id() != record.id()) continue;
+        unregistered_.push_back(each);
+        removed.Update(absl::NotFoundError(absl::StrCat(each.file, ".json has a check for ", record.id(),
+                                                        ", which no file defines; correct its service_id")));
+      }
+      continue;
+    }
     for (const consulpb::Check& check : record.checks()) {
-      if (!checks.contains(check.id()) && !files_.broken.Names(check.id()))
-        remove(check.file(), "check/deregister/" + check.id());
+      if (!checks.contains(check.id())) remove(check.file(), "check/deregister/" + check.id());
     }
   }
   return removed;
@@ -107,6 +116,7 @@ absl::Duration FileSync::Step() {
     absl::MutexLock lock(&mu_);
     reloads.swap(reloads_);
   }
+  is_unserved_ = false;
   registrar_.BeginFiles();
   if (!reloads.empty()) Load();
   const std::vector<std::string> known = std::exchange(failures_, {});
@@ -116,15 +126,16 @@ absl::Duration FileSync::Step() {
     return status.ok();
   };
   std::erase_if(unregistered_, [&](const Definition& each) {
-    return has_passed(Put(each.add.registrations().empty() ? "check/register" : "service/register", each));
+    return !is_unserved_ &&
+           has_passed(Put(each.add.registrations().empty() ? "check/register" : "service/register", each));
   });
   // The flag may only have been forgotten, so without it the registrar removes just the dead instances.
-  if (files_.is_listed && !options_.config_dir.empty()) has_passed(RemoveUndefined());
+  if (files_.are_all_read() && !options_.config_dir.empty() && !is_unserved_) has_passed(RemoveUndefined());
   std::set<std::string> incomplete = FindIncomplete();
   if (!incomplete.empty() && !reloads.empty())
     say_("these instances may lack a check, so the new ones are critical until all is loaded: " +
          absl::StrJoin(incomplete, ", "));
-  registrar_.EndFiles(std::move(incomplete), files_.is_listed && files_.doubtful.empty() && failures_.empty());
+  registrar_.EndFiles(std::move(incomplete), files_.are_all_read() && failures_.empty());
   std::vector<std::string> errors = files_.errors;
   errors.insert(errors.end(), failures_.begin(), failures_.end());
   for (server::HttpDone& done : reloads) {

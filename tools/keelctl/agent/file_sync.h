@@ -40,9 +40,10 @@ class FileSync {
 
   // Only the job uses these.
   DefinitionFiles files_;
-  Scripts scripts_;                       // The former ones stay while a file is doubtful.
+  Scripts scripts_;                       // The former ones stay while a file is broken.
   std::vector<Definition> unregistered_;  // Only these are sent again, because a registration restarts a TTL.
   std::vector<std::string> failures_;
+  bool is_unserved_ = false;  // No member has answered in this step, so the rest waits for the next one.
   Job job_{"files", [this] { return Step(); }};
 };
 

@@ -52,6 +52,10 @@ server::HttpResponse UnlessUnsaved(server::HttpResponse answer, const absl::Stat
                                    saved.message()));
 }
 
+server::HttpRequest ListingRequest() {
+  return {.method = "GET", .path = absl::StrCat(server::consul::kAgentRoutes, "state"), .query = "ids=1"};
+}
+
 bool AcceptsConnections(const std::string& endpoint) {
   const absl::StatusOr<HealthCheck> check = ParseCheckUrl("tcp://" + endpoint);
   return check.ok() && RunHealthCheck(*check, {.timeout = kStraysTimeMax}).ok();
@@ -224,9 +228,9 @@ server::HttpResponse Registrar::Ask(HostChange change) {
   return answer.get();
 }
 
-void Registrar::ForgetFilesExcept(const std::set<std::string>& kept) {
+void Registrar::ForgetFiles() {
   absl::MutexLock lock(&mu_);
-  wanted_.ForgetFilesExcept(kept);
+  wanted_.ForgetFiles();
 }
 
 void Registrar::BeginFiles() {
@@ -307,6 +311,28 @@ server::HttpRequest Registrar::RequestFor(const Waiting& waiting) {
   return request;
 }
 
+// The cluster can refuse a change of another token's registration only if it has that, and a rollback may have lost it.
+server::HttpResponse Registrar::RestoreBefore(const HostChange& change) {
+  const auto is_anothers = [&change](const HostChange& each) {
+    return Interferes(change, each) && CredentialOf(change.request) != CredentialOf(each.request);
+  };
+  if (absl::MutexLock lock(&mu_); change.is_heartbeat() || std::ranges::none_of(wanted_.changes(), is_anothers))
+    return {};
+  server::HttpResponse answer = link_.Ask(ListingRequest(), kChangePatience);
+  consulpb::NodeState state;
+  if (answer.status != 200 || !state.ParseFromString(answer.body)) return answer;
+  absl::ReleasableMutexLock lock(&mu_);
+  const std::vector<server::HttpRequest> repairs =
+      WantedState(wanted_).Repairs(state, incomplete_, Clock::Real().Now());
+  lock.Release();
+  for (const server::HttpRequest& request : repairs) {
+    if (IsOutage(answer) || HeaderOf(request, server::consul::kRestoreHeader).empty()) continue;
+    answer = link_.Ask(request, kChangePatience);
+    has_restored_ = true;
+  }
+  return answer;
+}
+
 bool Registrar::SendFirst() {
   Waiting* first = nullptr;
   server::HttpRequest request;
@@ -335,6 +361,11 @@ bool Registrar::SendFirst() {
   }
   const HostChange& change = first->change;
   const bool is_late = first->done == nullptr;
+  if (const server::HttpResponse restored = is_late ? RestoreBefore(change) : server::HttpResponse();
+      IsOutage(restored)) {
+    Defer(restored);
+    return false;
+  }
   auto pending = link_.Start(std::move(request), change.is_heartbeat() ? kRenewalPatience : kChangePatience);
   if (!is_late && change.file.empty() && !AwaitOrDefer(pending)) return true;  // The change is now a late one.
   server::HttpResponse answer = pending.get();
@@ -390,9 +421,7 @@ bool Registrar::RemoveStrays(const std::vector<Stray>& strays) {
 
 bool Registrar::RepairOnce() {
   if (absl::MutexLock lock(&mu_); awaits_files_ || HasBacklog()) return false;
-  auto pending =
-      link_.Start({.method = "GET", .path = absl::StrCat(server::consul::kAgentRoutes, "state"), .query = "ids=1"},
-                  kChangePatience);
+  auto pending = link_.Start(ListingRequest(), kChangePatience);
   AwaitOrDefer(pending);
   const server::HttpResponse listed = pending.get();
   consulpb::NodeState state;
@@ -431,7 +460,7 @@ bool Registrar::RepairOnce() {
     has_changed = has_changed || answer.status == 200;
   }
   if (line.empty() && !strays_.kept_checks().empty()) {
-    line = absl::StrCat("a former --data-dir or --config-dir has left instances and the critical node check ",
+    line = absl::StrCat("a former --data-dir or --config-dir has left instances and the node's check ",
                         absl::StrJoin(strays_.kept_checks(), ", "), "; correct the flag, or deregister the check");
   }
   if (std::exchange(last_repair_, line) != line && !line.empty()) say_(line);

@@ -38,8 +38,8 @@ class Registrar {
   // broken or refused.
   void BeginFiles();
   void EndFiles(std::set<std::string> incomplete, bool knows_files);
-  // Stops restoring what the other files have defined so far.
-  void ForgetFilesExcept(const std::set<std::string>& kept);
+  // Forgets what has come from files.
+  void ForgetFiles();
 
  private:
   struct Waiting {
@@ -59,6 +59,7 @@ class Registrar {
   absl::Duration Step();
   // Returns false if the next attempt needs a pause.
   bool SendFirst();
+  server::HttpResponse RestoreBefore(const HostChange& change);
   server::HttpRequest RequestFor(const Waiting& waiting) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void Defer(const server::HttpResponse& failure);
   // Waits for the answer. If it is slow to come, the agent answers its callers meanwhile, and returns false.

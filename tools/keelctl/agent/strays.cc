@@ -57,6 +57,10 @@ std::vector<Stray> StrayFinder::Find(const consulpb::NodeState& state, const Wan
   const bool has_former_instances = std::any_of(state.records().begin(), state.records().end(), [&](const auto& each) {
     return !each.id().empty() && each.origin() != server::consul::kCatalogOrigin && is_stray(each, instances);
   });
+  std::set<std::string> taken;  // The life at these endpoints is that of a known instance.
+  for (const consulpb::Registration& record : state.records()) {
+    if (instances.contains(record.id()) && record.port() != 0) taken.insert(EndpointOf(record, state.records(0)));
+  }
   kept_checks_.clear();
   for (const consulpb::Registration& record : state.records()) {
     const std::string& id = record.id();
@@ -64,13 +68,14 @@ std::vector<Stray> StrayFinder::Find(const consulpb::NodeState& state, const Wan
     if (id.empty() || instances.contains(id)) {
       for (const consulpb::Check& check : record.checks()) {
         if (!is_stray(check, checks)) continue;
-        if (id.empty() && has_former_instances && check.health() == consulpb::CRITICAL &&
-            check.origin() != server::consul::kCatalogOrigin) {
+        if (id.empty() && has_former_instances && check.origin() != server::consul::kCatalogOrigin) {
           kept_checks_.push_back(check.id());
         } else {
           strays.push_back({.id = check.id()});
         }
       }
+    } else if (is_stray(record, instances) && taken.contains(EndpointOf(record, state.records(0)))) {
+      strays.push_back({.id = id, .is_instance = true});
     } else if (is_stray(record, instances)) {
       spared_until_.insert(spared_before.extract(id));
       if (ChecksShowLife(record, /*is_first_look=*/!spared_until_.contains(id))) Spare(id, now);

@@ -24,7 +24,7 @@ class StrayFinder {
                           absl::Time now);
   // Leaves out for a while an instance that has shown a sign of life.
   void Spare(const std::string& id, absl::Time now);
-  // Returns the node's stray checks that the last Find() has left out, because they keep stray instances out of DNS.
+  // Returns the node's stray checks that the last Find() has left out, because stray instances depend on them.
   const std::vector<std::string>& kept_checks() const { return kept_checks_; }
 
  private:

@@ -107,8 +107,8 @@ std::vector<HostChange> WantedState::UnknownDrains(const consulpb::NodeState& st
   return drains;
 }
 
-void WantedState::ForgetFilesExcept(const std::set<std::string>& kept) {
-  std::erase_if(wanted_, [&kept](const HostChange& each) { return !each.file.empty() && !kept.contains(each.file); });
+void WantedState::ForgetFiles() {
+  std::erase_if(wanted_, [](const HostChange& each) { return !each.file.empty(); });
 }
 
 void WantedState::ForgetReaped(const consulpb::NodeState& state, absl::Time now) {

@@ -29,7 +29,8 @@ class WantedState {
   bool HasRoomFor(const HostChange& change) const;
   // Returns a change for each instance of this host that an operator has drained without the agent.
   std::vector<HostChange> UnknownDrains(const consulpb::NodeState& state) const;
-  void ForgetFilesExcept(const std::set<std::string>& kept);
+  // Forgets what has come from files.
+  void ForgetFiles();
   // Returns the requests that make `state` as the host wants it, in their order. It forgets what has ended by right.
   // It also ends the hold of each instance that lacks nothing, unless the files have left it `incomplete`.
   std::vector<server::HttpRequest> Repairs(const consulpb::NodeState& state, const std::set<std::string>& incomplete,
