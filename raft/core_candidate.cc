@@ -70,6 +70,9 @@ void Core::Impl::ConcludeElection() {
       return;
     case VoteOutcome::kWon:
       if (election.kind() == Election::Kind::kPreVote) {
+        const auto has_granted = [&election](MemberId id) { return election.HasGranted(id); };
+        const bool needs_all = options_.awaits_all_voters && led_at_ == 0 && ticks_ < election_ticks();
+        if (needs_all && !std::ranges::all_of(membership().voters, has_granted)) return;
         StartElection(Election::Kind::kVote, Reason::kTimeout);
       } else {
         BecomeLeader();

@@ -18,6 +18,7 @@ class Election {
 
   Kind kind() const { return kind_; }
   void Record(MemberId voter, bool granted) { votes_.try_emplace(voter, granted); }
+  bool HasGranted(MemberId voter) const { return votes_.contains(voter) && votes_.at(voter); }
   VoteOutcome Outcome(const Membership& membership) const;
 
   template <typename Sink>

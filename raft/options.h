@@ -31,6 +31,9 @@ struct CoreOptions {
   // A peer has committed this entry. Without it, a member can win an election only among older copies of their
   // directories, so for some timeouts after its start it does not campaign.
   Index known_commit = {};
+  // Until the first leader or timeout, a pre-vote needs all voters. So older copies cannot outrun a voter with a newer
+  // log that starts together with them.
+  bool awaits_all_voters = false;
 
   // kInvalidArgument names the option.
   absl::Status Validate() const;

@@ -39,6 +39,10 @@ absl::StatusOr<std::unique_ptr<LogClaim>> LogClaim::Take(const std::string& dir,
                                              OwnerMark(directory_id)));
 }
 
+bool LogClaim::IsMarked(const std::string& dir, uint64_t directory_id) {
+  return !dir.empty() && ::access(absl::StrCat(dir, "/", OwnerMark(directory_id)).c_str(), F_OK) == 0;
+}
+
 LogClaim::~LogClaim() { ::close(fd_); }
 
 absl::Status LogClaim::Mark(const std::string& dir, uint64_t directory_id) {

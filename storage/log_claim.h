@@ -21,6 +21,7 @@ class LogClaim {
 
   // Marks the log in `dir` with an empty file, and removes the marks of logs that were there before.
   static absl::Status Mark(const std::string& dir, uint64_t directory_id);
+  static bool IsMarked(const std::string& dir, uint64_t directory_id);
 
  private:
   explicit LogClaim(int fd) : fd_(fd) {}

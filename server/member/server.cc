@@ -561,6 +561,7 @@ class ServerImpl final : public Server {
     node_options.core.election_ticks = static_cast<int>(config_.election_ms / config_.heartbeat_ms);
     node_options.core.seed = Random::EntropySeed();
     node_options.core.known_commit = data_.known_commit;
+    node_options.core.awaits_all_voters = data_.identity.starts > 1;
     node_options.tick = absl::Milliseconds(config_.heartbeat_ms);
     node_options.log_entries_kept = config_.snapshot_catchup_entries;
     raft::StateMachine* state_machine = applier_.get();

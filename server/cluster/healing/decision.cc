@@ -84,7 +84,7 @@ class StartRules {
   }
   bool IsSound() const { return own_.state() == Standing::SOUND && own_.log() == Standing::SOUND; }
   bool IsForced() const {
-    const bool is_spent = flags_.drills ? now_.record.is_drill() : now_.record.was_forced();
+    const bool is_spent = flags_.drills ? now_.record.is_drill() : now_.record.was_forced() || now_.was_forced_since;
     return (flags_.forces || flags_.drills) && own_.waits() && (!is_spent || HasUnfinishedRecovery(now_));
   }
   bool AsksToRecover() const {
@@ -358,6 +358,13 @@ class StartRules {
 
   // Such members could elect a leader that lacks the cluster's later writes.
   Verdict LeftBehind() const {
+    if (const Standing* const witness = fellows_.WitnessOfLoss();
+        witness != nullptr && CanVote(own_) && IsVoter(own_) && HasState(own_)) {
+      return Decision{
+          .step = kWait,
+          .reason = witness->name() + " has committed entries that the voters lack, so some are older copies",
+          .witness = witness->name()};
+    }
     if (!(own_.is_set_back() || own_.is_superseded()) || Leader() != nullptr || fellows_.NextSetBack() == &own_)
       return std::nullopt;
     if (IsLastResort() || (IsForced() && IsOutage())) return std::nullopt;
@@ -430,6 +437,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_leaves();
   record->clear_refused_term();
   record->clear_is_superseded();
+  record->clear_witness();
   *record->mutable_ancestry() = now.own.ancestry();
   CutAncestry(decision.drops_fork ? 0 : now.own.last_index(), record->mutable_ancestry());
   if (decision.step == Decision::Step::kRecover) return RememberRecovery(now, record);
@@ -450,6 +458,7 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   // A token that has been overruled must not fire later, when the member that spoke against it is away.
   if (has_token && decision.step == kRun && (own.waits() || situation.waited >= kPatienceTimeouts)) EndOutage(record);
   if (decision.is_superseded) record->set_is_superseded(true);
+  if (decision.witness.has_value()) record->set_witness(*decision.witness);
   if (decision.step == kMarkCopy) record->set_is_copy(true);
   if (decision.step == kLeave) {
     record->set_leaves(true);

@@ -4,6 +4,7 @@
 // A starting member asks until it may run, and a running one asks whenever it has no leader. It does no I/O.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 #include "absl/status/status.h"
@@ -30,9 +31,10 @@ struct StartFlags {
 struct Situation {
   joining::Standing own;  // Its cluster id is zero if the directory is empty.
   joining::Record record;
-  std::string damage;          // Says what is wrong with which file, or why the directory is outdated.
-  bool is_removed = false;     // The member's own state says so.
-  bool has_lost_vote = false;  // The log is in doubt, and there is no second copy of the term and the vote.
+  std::string damage;             // Says what is wrong with which file, or why the directory is outdated.
+  bool is_removed = false;        // The member's own state says so.
+  bool has_lost_vote = false;     // The log is in doubt, and there is no second copy of the term and the vote.
+  bool was_forced_since = false;  // The directory is an older copy, and the last start here had --force-new-cluster.
   bool has_no_peers = false;
   bool has_had_data = false;  // This process has seen a member in the directory.
   bool has_served = false;    // The member runs, and has been up to date with a leader since its start.
@@ -61,8 +63,9 @@ struct Decision {
   bool accepts_loss = false;                                      // The member votes with what is left of its data.
   std::vector<uint64_t> donors;                                   // By Standing.process.
   absl::StatusCode code = absl::StatusCode::kFailedPrecondition;  // For kRefuse.
-  bool drops_fork = false;     // For kRepair: state and log are set aside even if they are sound.
-  bool is_superseded = false;  // The member must remember that its cluster has gone on without it.
+  bool drops_fork = false;                  // For kRepair: state and log are set aside even if they are sound.
+  bool is_superseded = false;               // The member must remember that its cluster has gone on without it.
+  std::optional<std::string> witness = {};  // The member must remember this peer, as in Record.
 };
 
 Decision Decide(const Situation& situation, const Survey& survey);

@@ -15,6 +15,15 @@ namespace keel::server {
 
 using joining::Standing;
 
+namespace {
+
+bool HasCommittedBeyond(const Standing& member, const Standing& other) {
+  const raft::EntryId end = EndOf(member.ancestry());
+  return std::pair(end.term.value(), end.index.value()) > LogEnd(other);
+}
+
+}  // namespace
+
 StateSummary FactsOf(const storage::StateStore& store) {
   return {store.applied().index, store.membership().index, store.members(), LayoutOf(store)};
 }
@@ -58,19 +67,27 @@ void DescribeRaft(const raft::CoreStatus& status, Standing* standing) {
 void DescribeRecord(const joining::Record& record, Standing* standing) {
   *standing->mutable_ancestry() = MergeAncestries(record.ancestry(), standing->ancestry());
   // The entries that an unsound log has lost may come back with their volume, so they still show a fork.
-  if (standing->log() == Standing::SOUND) CutAncestry(standing->last_index(), standing->mutable_ancestry());
+  if (standing->log() == Standing::SOUND && standing->state() != Standing::UNREADABLE)
+    CutAncestry(standing->last_index(), standing->mutable_ancestry());
   if (record.has_recovery()) *standing->mutable_recovery() = record.recovery();
   for (const uint64_t former : record.former_foundings()) {
     if (former != standing->founding_id() && !absl::c_linear_search(standing->former_foundings(), former))
       standing->add_former_foundings(former);
+  }
+  standing->set_owes_rollback(record.has_owed_rollback());
+  if (record.has_witness() && standing->waits() && HasState(*standing) && standing->log() == Standing::SOUND) {
+    standing->set_is_set_back(true);
+    standing->add_noted_members(record.witness());
   }
   standing->set_is_superseded(record.is_superseded());
   if (record.is_superseded()) standing->clear_is_set_back();
   if (record.leaves() || record.is_copy()) standing->set_is_outside(true);
   if (!HasState(*standing)) standing->clear_loss_token();
   if (!HasState(*standing) || standing->is_outside() || !standing->loss_token().empty()) return;
-  const std::string outage = absl::StrCat(standing->founding_id(), "/", standing->last_term(), "/",
-                                          standing->last_index(), "/", record.outages());
+  std::string outage = absl::StrCat(standing->founding_id(), "/", standing->last_term(), "/", standing->last_index(),
+                                    "/", record.outages());
+  // A token from the time of the copy was not meant to lose what has been written since.
+  if (standing->is_set_back()) absl::StrAppend(&outage, "/", standing->synced_index());
   standing->set_recovery_token(absl::StrFormat("%x-%08x", standing->member_id(), Crc32c(outage)));
 }
 
@@ -195,10 +212,26 @@ std::vector<const Standing*> Fellows::DonorsFor(const Standing& member) const {
   return donors;
 }
 
+// A member that cannot read its files knows its directory, but not its founding.
+bool Fellows::MayTestify(const Standing& member) const {
+  const bool is_listed = std::ranges::count(own_.members(), member.directory_id(), &Standing::Member::directory_id) > 0;
+  return !member.is_outside() && !member.is_set_back() && (member.founding_id() == own_.founding_id() || is_listed);
+}
+
+const Standing* Fellows::WitnessOfLoss() const {
+  const auto explains_it = [](const Standing& member) {
+    return member.has_leader() || member.owes_rollback() || HidesLog(member);
+  };
+  if (!CanElect(CanVote) || Newest(explains_it) != nullptr) return nullptr;
+  const Standing* const best = Newest([this](const Standing& member) { return WouldElect(member, CanVote); });
+  return Newest([&](const Standing& member) { return MayTestify(member) && HasCommittedBeyond(member, *best); });
+}
+
 raft::Index Fellows::KnownCommit() const {
   uint64_t commit = 0;
   for (const Standing* const member : all_) {
-    if (CanVote(*member)) commit = std::max({commit, member->applied_index(), EndOf(member->ancestry()).index.value()});
+    if (CanVote(*member)) commit = std::max(commit, member->applied_index());
+    if (MayTestify(*member)) commit = std::max(commit, EndOf(member->ancestry()).index.value());
   }
   return raft::Index(commit);
 }
@@ -215,9 +248,10 @@ const Standing* Fellows::NextSetBack() const {
     const bool has_had_more = member.synced_index() > best->last_index();
     if (member.archived_index() > best->last_index()) return true;
     if (member.is_set_back())
-      return has_had_more && (member.awaits_archive() || !absl::c_all_of(member.noted_members(), name_answers));
+      return (has_had_more || best->is_set_back()) &&
+             (member.awaits_archive() || !absl::c_all_of(member.noted_members(), name_answers));
     if (member.is_outside()) return false;
-    return LogEnd(member) > LogEnd(*best) || member.log() == Standing::MISSING ||
+    return LogEnd(member) > LogEnd(*best) || HasCommittedBeyond(member, *best) || member.log() == Standing::MISSING ||
            (member.log() != Standing::SOUND && has_had_more);
   };
   if (!absl::c_all_of(best->voters(), answers) || Newest(may_lead_to_more) != nullptr) return nullptr;

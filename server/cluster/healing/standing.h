@@ -79,8 +79,11 @@ class Fellows {
   bool CouldPassOver(const joining::Standing& best, const joining::Standing& damaged) const;
   // Returns the members that have a sound state from which the log of `member` goes on, the best one first.
   std::vector<const joining::Standing*> DonorsFor(const joining::Standing& member) const;
-  // Returns the highest index that a member with a vote knows to be committed.
+  // Returns the highest index that a member knows to be committed.
   raft::Index KnownCommit() const;
+  // Returns a member that has committed an entry which every possible leader lacks, or null. Raft rules that out, so
+  // some of the voters are older copies.
+  const joining::Standing* WitnessOfLoss() const;
   // Returns the one set-back member that may run although there is no leader, or null. They run once nobody
   // else may hold more, the newest first, and only until there is a majority. So only the newest log can win the
   // election.
@@ -91,6 +94,8 @@ class Fellows {
   const joining::Standing* Unsettled() const;
 
  private:
+  bool MayTestify(const joining::Standing& member) const;
+
   const joining::Standing& own_;
   std::vector<const joining::Standing*> all_;
   std::vector<const joining::Standing*> forked_;

@@ -19,7 +19,8 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
   for (const joining::Standing& other : survey.answers) {
     if (std::erase(absent, other.name()) > 0) remedies.push_back("start " + other.name() + " on its latest directory");
   }
-  if (!absent.empty()) remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", ")));
+  if (!absent.empty())
+    remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", "), " with the latest data"));
   // A member that has just joined has no list of the others yet.
   if (std::ranges::all_of(fellows.all(), [](const joining::Standing* member) { return member->members().empty(); }))
     remedies.emplace_back("bring back any other members");
@@ -154,6 +155,10 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
   for (const joining::Standing* const member : fellows.all()) {
     names.insert(member->name());
     if (const std::string trouble = TroubleOf(*member); !trouble.empty()) troubles.insert("; " + trouble);
+  }
+  for (const joining::Standing* const member : fellows.all()) {
+    if (AwaitsAdmission(*member) && HasState(*member))
+      troubles.insert("; " + member->name() + " has a new or restored directory, and a restore needs all members");
   }
   for (const joining::Standing* const member : fellows.forked()) {
     names.insert(member->name());

@@ -126,6 +126,7 @@ absl::Status FoundData::Look() {
   found_.own.set_cluster_id(identity->cluster_id);
   found_.own.set_member_id(identity->member_id);
   found_.own.set_directory_id(identity->directory_id);
+  KEEL_ASSIGN_OR_RETURN(*found_.own.mutable_ancestry(), ReadAppliedFile(config_.data_dir, *identity));
   member_->log_claim.reset();
   if (auto claim = storage::LogClaim::Take(member_->data_dir->log_dir(), identity->directory_id);
       !absl::IsNotFound(claim.status())) {
@@ -150,6 +151,10 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
     const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
     advice = FindWrongVolume(config_, *note, {own, member_->identity.starts, log_end, config_.has_run});
   }
+  if (note.has_value() && !advice.has_value() && is_empty && !config_.join.empty() &&
+      storage::LogClaim::IsMarked(config_.wal_dir, note->directory_id) && !join_file_->record().has_left() &&
+      !join_file_->record().leaves())
+    advice = absl::StrCat("--wal-dir has this member's log, but ", dir, " is empty; mount it, or empty --wal-dir too");
   if (!advice.has_value()) return false;
   Close();
   // With its ids the member answers its peers, which then do not recover without it.
@@ -265,9 +270,9 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
     if (own.state() == Standing::SOUND) donor_.Offer(store, member_->data_dir->incoming_dir());
   }
   DescribeLog(log.start.index, last, NewestMembership(log, store), &own);
-  KEEL_ASSIGN_OR_RETURN(const joining::Ancestry noted, ReadAppliedFile(config_.data_dir, member_->identity));
   *own.mutable_ancestry() = MergeAncestries(
-      noted, AncestryOnDisk(log, own.log() == Standing::SOUND, store != nullptr ? PositionOf(*store) : log.start));
+      own.ancestry(),
+      AncestryOnDisk(log, own.log() == Standing::SOUND, store != nullptr ? PositionOf(*store) : log.start));
   own.set_synced_index(log_->synced.value());
   if (own.state() != Standing::SOUND || own.log() != Standing::SOUND)
     own.set_loss_token(Incident().Token(own.directory_id()));
@@ -295,9 +300,12 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   } else if (starts <= note->starts && own.last_index() < note->applied_index) {
     AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ",
                            note->applied_index, " according to ", note->path));
+  } else if (starts < note->starts) {
+    AddDamage("the member has had a later start, according to " + note->path);
   }
   own.set_is_set_back(!found_.damage.empty());
   if (!own.is_set_back() || note->cluster_id != own.cluster_id()) return;
+  found_.was_forced_since = note->was_forced && note->directory_id == own.directory_id();
   own.set_synced_index(std::max(own.synced_index(), note->applied_index));
   own.mutable_noted_members()->Add(note->members.begin(), note->members.end());
 }

@@ -59,10 +59,7 @@ class Lobby {
       if (failure.ok()) continue;
       if (!MayPass(failure)) return failure;
       data_.Close();
-      Situation situation = Current();
-      situation.own.set_state(joining::Standing::UNREADABLE);
-      situation.own.clear_recovery_token();
-      situation.own.clear_loss_token();
+      Situation situation = Current(/*is_unreadable=*/true);
       situation.damage = std::string(failure.message());
       Publish(situation.own);
       inquiry_.Advise(situation, inquiry_.Ask(situation, nullptr));
@@ -86,9 +83,10 @@ class Lobby {
     return options_.on_wait && is_members && (!is_verdict || storage::IsDeviceError(failure));
   }
 
-  Situation Current() const {
+  Situation Current(bool is_unreadable = false) const {
     Situation situation = data_.situation();
     situation.own.set_waits(true);
+    if (is_unreadable) situation.own.set_state(joining::Standing::UNREADABLE);
     inquiry_.Complete(data_.join_file().record(), began_, &situation);
     return situation;
   }

@@ -62,7 +62,7 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   KEEL_ASSIGN_OR_RETURN(const std::string folder, VolumeNoteFolder(/*creates=*/true));
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
-       << note.applied_index << "\n";
+       << note.applied_index << " " << note.was_forced << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -105,7 +105,8 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
   if (!folder.ok()) return std::nullopt;
   VolumeNote note{.path = VolumeNotePath(*folder, config)};
   std::istringstream text(ReadSmallFile(note.path).value_or(""));
-  text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index;
+  text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
+      note.was_forced;
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;
@@ -115,6 +116,7 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
 
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store) {
   VolumeNote note{"", identity.cluster_id, identity.member_id, identity.directory_id, identity.starts};
+  note.was_forced = config.force_new_cluster;
   DescribeProgress(store, &note);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);

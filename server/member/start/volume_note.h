@@ -25,6 +25,7 @@ struct VolumeNote {
   uint64_t directory_id = 0;
   uint64_t starts = 0;
   uint64_t applied_index = 0;         // After a crash it is a few seconds old.
+  bool was_forced = false;            // The start had --force-new-cluster.
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
   std::vector<std::string> members = {};
 };

@@ -208,6 +208,44 @@ class OlderCopiesTest(OutageCase):
         os.rename("away", f"{c.name}/log")
         self.assertTrue(all(map(self.has, members)))
 
+    def test_copies_without_notes_wait_for_a_holder_that_awaits_its_log(self):
+        a, b, c = members = self.static(3)
+        self.crash_after_one_write(*members)
+        (mark,) = glob.glob(f"{c.name}/log/owner-*")
+        os.rename(mark, mark + "0")  # The log now looks like another member's volume.
+        c.launch()
+        self.advice("the quorum is lost", c)
+        for member in without_notes(a, b):
+            member.launch()
+        self.advice(f"(?s)is an older copy.*named in the log of {c.name}", *members)
+        os.rename(mark + "0", mark)
+        self.assertTrue(all(map(self.has, members)))
+
+    def test_a_spent_consent_does_not_fire_again_on_a_copy_from_before_it(self):
+        for flag in "--force-new-cluster", None:
+            a, b = self.launch(*self.static(2))
+            kill(b)
+            a.set(flag or self.advice(r"--recover=\S+", a)[0])
+            a.stop()
+            copy(a)
+            self.launch(a)
+            self.put(a)
+            kill(a)
+            put_back(a)
+            a.launch()
+            self.says(a, "is an older copy; of the members that answer")
+            self.advice("is an older copy", a)
+
+    def test_a_member_waits_for_the_data_directory_of_its_log(self):
+        (a,) = self.launch(*self.members(1, *QUICK, "--wal-dir=wal", size=1))
+        self.put(a)
+        a.stop()
+        os.rename(a.name, "away")
+        a.launch()
+        self.says(a, "or empty --wal-dir too")
+        os.rename("away", a.name)
+        self.assertTrue(self.has(a))
+
     def test_a_copy_waits_for_a_member_that_has_joined_after_it(self):
         a, b = self.members(2, *QUICK, "--recover-file=token", size=1)
         copy(*self.launch(a))

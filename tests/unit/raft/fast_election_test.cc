@@ -49,6 +49,23 @@ TEST(RaftFastElectionTest, FirstPreVoteIsRepeatedSoonButNotForEver) {
   EXPECT_LE(rig.Sent<VoteRequest>(2).size(), 6u) << "one per election timeout";
 }
 
+TEST(RaftFastElectionTest, ARestartedMemberAwaitsAllVotersForOneTimeout) {
+  CoreOptions options = RigOptions();
+  options.awaits_all_voters = true;
+  const auto stands = [&options](int ticks, std::initializer_list<uint64_t> voters) {
+    Rig rig(options, RigState(3));
+    rig.Tick(ticks);
+    rig.core.Campaign();
+    for (const uint64_t voter : voters) {
+      EXPECT_TRUE(rig.Receive(voter, 1, VoteResponse{.granted = true, .pre_vote = true}).ok());
+    }
+    return rig.core.status().role == Role::kCandidate;
+  };
+  EXPECT_FALSE(stands(kElectionTicks - 1, {2}));
+  EXPECT_TRUE(stands(0, {2, 3}));
+  EXPECT_TRUE(stands(kElectionTicks, {2}));
+}
+
 TEST(RaftFastElectionTest, OnceALeaderIsHeardOfTimeoutsAreWhole) {
   Rig rig(3);
   Follow(&rig, 2);

@@ -134,7 +134,8 @@ void RecoverAlone(Data* data) {
 Member::Member(Data* data, joining::Record* record, uint64_t seed)
     : data_(*data),
       record_(*record),
-      core_({.id = raft::MemberId(data->member_id), .seed = seed}, InitialStateOf(*data, record->ancestry())) {}
+      core_({.id = raft::MemberId(data->member_id), .seed = seed, .awaits_all_voters = true},
+            InitialStateOf(*data, record->ancestry())) {}
 
 raft::Ready Member::Drain() {
   raft::Ready outgoing;

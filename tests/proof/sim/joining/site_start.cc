@@ -54,6 +54,7 @@ server::Situation Site::SituationOf(const Host& host) const {
 void Site::Watch(Host& host) {
   if (host.member != nullptr && host.member->core().status().leader != raft::kNobody) {
     host.led_at = world_.now();
+    if (host.data->state.applied.term == host.data->hard_state.term) host.record.clear_owed_rollback();
     if (std::exchange(host.is_in_outage, false)) server::EndOutage(&host.record);
     return Later(host, kRound, [this, &host] { Watch(host); });
   }
@@ -127,6 +128,7 @@ void Site::Run(Host& host, const server::Decision& decision) {
   }
   if (decision.accepts_loss) {
     lossy_foundings_.insert(data.founding_id);
+    host.record.mutable_owed_rollback();
     data.hard_state = {.term = data.hard_state.term + 1};
   }
   if (!data.hard_state.abstains) ++data.incidents;
