@@ -145,7 +145,7 @@ class OlderCopiesTest(OutageCase):
 
     def test_a_lost_state_does_not_cost_the_holder_its_last_entry(self):
         a, b, c = members = self.launch(*self.static(3))
-        self.put_everywhere("early", *members)
+        self.put_everywhere("EARLY", *members)
         copy(a, b)
         self.put_everywhere("kept", *members)
         kill(a, b)
@@ -157,7 +157,7 @@ class OlderCopiesTest(OutageCase):
 
     def crash_after_one_write(self, *members):
         """Leaves copies of all members but the last, which lack only one write."""
-        self.put_everywhere("early", *self.launch(*members))
+        self.put_everywhere("EARLY", *self.launch(*members))
         copy(*members[:-1])
         self.put_everywhere("kept", *members)
         index = int(members[-1].call("maintenance/status")["raftIndex"])
@@ -186,7 +186,7 @@ class OlderCopiesTest(OutageCase):
     def test_a_damaged_log_does_not_end_the_holders_wait(self):
         a, b, c = self.static(3)
         self.crash_after_one_write(a, b, c)
-        spoil_log(c, b"early")
+        spoil_log(c, b"EARLY")
         self.launch(*without_notes(a, b))
         self.put(a, "other side")
         c.launch()
@@ -194,7 +194,7 @@ class OlderCopiesTest(OutageCase):
 
     def test_copies_wait_for_the_log_of_the_member_that_holds_more(self):
         a, b, c = members = self.launch(*self.static(3))
-        self.put_everywhere("early", *members)
+        self.put_everywhere("EARLY", *members)
         copy(a, b)
         self.put_everywhere("kept", *members)
         kill(c)
@@ -298,8 +298,12 @@ class OlderCopiesTest(OutageCase):
         c.stop()
         kill(a, b)
         self.launch(*without_notes(a, b))
-        for _ in range(100):
-            self.put(a, "other side")
+        for _ in range(2):  # The snapshot for the new member then tells nothing of the terms around the fork.
+            for _ in range(30):
+                self.put(a, "other side")
+            for member in a, b:
+                member.stop()
+            self.launch(a, b)
         self.launch(d)
         a.do("member", "remove", "n11")
         self.wait(lambda: any(each.ctl("move-leader", "n12").returncode == 0 for each in (a, b, d)))
