@@ -30,7 +30,7 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
     if (member->log() == joining::Standing::MISSING) remedies.push_back("mount the log of " + member->name());
   }
   std::ranges::sort(remedies);
-  remedies.erase(std::ranges::unique(remedies).begin(), remedies.end());
+  remedies.erase(std::unique(remedies.begin(), remedies.end()), remedies.end());
   return remedies;
 }
 

@@ -2,8 +2,8 @@
 
 import json
 import os
-import shutil
 import re
+import shutil
 
 from discovery import Agent, Answer, DiscoveryCase, Instance, Member
 from eureka_test import document
