@@ -240,6 +240,42 @@ class AgentTest(DiscoveryCase):
         self.assert_refused(agent.ask("PUT", "agent/reload"), 500, "correct its service_id")
         self.assertEqual(agent.get("health/service/web?passing"), [])
 
+    def test_hcl_and_an_empty_file_keep_only_what_is_theirs(self):
+        os.mkdir("d")
+        for name in "moved", "emptied", "deleted":
+            write(f"d/{name}.json", json.dumps({"service": {"name": name, "check": {"ttl": "1h"}}, "check": {"name": "of-" + name, "ttl": "1h"}}))
+        agent = Agent(self, [self.member()], 2, "--config-dir=d", "--ttl=1m")
+        agent.flush()
+        os.remove("d/moved.json")
+        os.remove("d/deleted.json")
+        write("d/emptied.json", "\n")
+        write("d/new.hcl", '/* service { id = "deleted" } */ service {\n name = "deleted" # }\n id = "moved"\n}\n'
+                           'checks = [{ notes = <<END\n}\nEND\n name = "of-moved" }]')
+        for _ in range(2):
+            self.assert_refused(agent.ask("PUT", "agent/reload"), 500, "does not read HCL")
+            self.assertEqual([list(agent.get("agent/" + part)) for part in ("services", "checks")],
+                             [["emptied", "moved"], ["of-emptied", "of-moved", "service:emptied", "service:moved"]])
+            agent.restart()
+
+    def test_the_files_say_which_node_it_is(self):
+        def node():
+            found = member.consul.get("catalog/node/web-7")
+            return found and (found["Node"]["Address"], found["Node"]["Meta"])
+
+        for folder in "d", "e":
+            os.mkdir(folder)
+        member = self.member()
+        command = KEELCTL, "agent", f"--members={member.consul.address}", f"--listen=127.0.0.1:{self.port()}", "--config-dir=d", "--config-dir=e"
+        write("d/consul.hcl", 'datacenter = "staging"\nnode_name = "web-7"\nbind_addr = "0.0.0.0"\nnode_meta {\n rack = "a"\n}')
+        self.assertIn("name the datacenter staging", run(*command).text)
+        self.assertIsNone(node())
+        write("e/a.json", '{"datacenter": "DC1", "advertise_addr": "127.0.0.7", "node_meta": {"Row": "1", "zone": "x"}}')
+        process = self.spawn("agent.log", *command, "--node-meta=zone=y")
+        self.assertEqual(eventually(node), ("127.0.0.7", {"rack": "a", "Row": "1", "zone": "y"}))
+        write("e/a.json", '{"datacenter": "dc1", "node_meta": {"rack": "b"}}')
+        process.send_signal(signal.SIGHUP)
+        eventually(lambda: node() == ("127.0.0.7", {"rack": "b", "zone": "y"}))
+
     def test_a_new_instance_waits_for_any_check_that_may_be_meant_for_it(self):
         os.mkdir("d")
         member = self.member()
@@ -428,19 +464,23 @@ class AgentTest(DiscoveryCase):
         eventually(lambda: member.consul.checks("short") == {"short": "critical"})
         self.assertEqual(member.consul.checks("long"), {"long": "passing"})
 
-    def test_what_the_catalog_adds_to_the_node_goes_unless_it_lives(self):
+    def test_what_the_catalog_adds_or_an_empty_file_leaves_goes_unless_it_lives(self):
         def add(**fields):
             member.consul.put("catalog/register", {"Node": "host1", "Address": "127.0.0.1", **fields})
 
         member, instance = self.member(), Instance(self)
         add(Service={"Service": "earlier", "Port": self.port()})
-        agent = Agent(self, [member], 1)
+        os.mkdir("d")
+        write("d/a.json", json.dumps({"services": [{"name": "ended"}, {"name": "running", "port": instance.port}]}))
+        agent = Agent(self, [member], 1, "--config-dir=d")
+        agent.flush()
+        write("d/a.json", "")
         agent.register("own")
         agent.flush()
         add(Service={"Service": "dead", "Port": self.port()})
         add(Service={"Service": "alive", "Port": instance.port})
         add(Checks=[{"Name": "of-node"}, {"Name": "of-own", "ServiceID": "own"}])
-        eventually(lambda: (list(agent.get("agent/services")), agent.get("agent/checks")) == (["alive", "own"], {}), seconds=150)
+        eventually(lambda: (list(agent.get("agent/services")), agent.get("agent/checks")) == (["alive", "own", "running"], {}), seconds=150)
 
     def test_the_catalog_catches_up_with_what_the_host_wants(self):
         os.mkdir("d")
@@ -627,8 +667,21 @@ class AgentTest(DiscoveryCase):
         self.assertIn("another process uses", run(*second).text)
         agent.process.terminate()
         self.assertEqual(agent.process.wait(), 0)
+
+    def test_a_damaged_state_file_costs_no_live_instance(self):
+        member, instance = self.member(), Instance(self)
+        agent = Agent(self, [member], 1, "--data-dir=state", "--ttl=1m")
+        agent.register("web", Port=instance.port)
+        agent.register("db")
+        agent.flush()
+        agent.process.terminate()
+        agent.process.wait()
         write("state/registrations", read("state/registrations").replace("web", "wet"))
-        self.assertIn("is damaged", run(*second).text)
+        member.consul.put("catalog/deregister", {"Node": "host1", "ServiceID": "db"})
+        agent.start()
+        agent.flush()
+        self.assertIn("is damaged", agent.log())
+        self.assertEqual([member.dig(name + ".service.consul") for name in ("web", "wet", "db")], [["127.0.0.1"], [], ["127.0.0.1"]])
 
     def test_a_cut_off_agent_runs_its_checks_and_reports_a_ttl_that_has_ended(self):
         member, instance = self.member(), Instance(self)

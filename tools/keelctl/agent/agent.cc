@@ -111,7 +111,7 @@ class Relay final : public server::HttpHandler {
 
 absl::Status Run(const Options& options, std::ostream& log) {
   if (options.node.empty() || !server::consul::IsHost(options.node))
-    return absl::InvalidArgumentError("--node: '" + options.node +
+    return absl::InvalidArgumentError("--node or node_name: '" + options.node +
                                       "' is not a name of letters, digits, dots and dashes");
   KEEL_ASSIGN_OR_RETURN(
       const auto listener,
@@ -126,6 +126,7 @@ absl::Status Run(const Options& options, std::ostream& log) {
   };
   StateFile state_file;
   KEEL_ASSIGN_OR_RETURN(const StoredChanges stored, state_file.Open(options.data_dir, options.node));
+  if (!stored.damage.empty()) say(stored.damage);
   MemberLink link(&options);
   Registrar registrar(options.node, stored, &state_file, &link, say);
   HostChecks checks(&options, &link, &registrar, say);
@@ -135,7 +136,8 @@ absl::Status Run(const Options& options, std::ostream& log) {
     files.Reload();
   };
   const auto has_caught_up = [&](absl::Time since) { return checks.Confirm(since) && registrar.HasDeliveredAll(); };
-  NodeLease lease(&options, &link, say, {on_joined, has_caught_up, !stored.self.empty()});
+  NodeLease lease(&options, &link, say,
+                  {on_joined, has_caught_up, [&files] { return files.node_meta(); }, !stored.self.empty()});
   Relay relay(options, &link, &registrar, &files);
   bool is_serving = false;
   while (lease.refusal().ok() && !Interrupt::Wait(absl::Milliseconds(is_serving ? 200 : 10))) {

@@ -18,10 +18,11 @@ struct Options {
   std::string token;  // It is the agent's own, and that of requests without one.
   Url listen;
   std::string node;
-  std::string address;  // Empty: the one that reaches a member.
+  std::string datacenter;  // If it is set, the node joins no other one.
+  std::string address;     // Empty: the one that reaches a member.
   std::map<std::string, std::string> meta;
   absl::Duration ttl;
-  std::string config_dir;
+  std::vector<std::string> config_dirs;
   std::string data_dir;  // If it is empty, the agent stores nothing.
   bool runs_scripts = false;
   std::string check_ca_file;

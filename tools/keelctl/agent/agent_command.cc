@@ -3,6 +3,7 @@
 #include "base/ip_address.h"
 #include "base/status_macros.h"
 #include "tools/keelctl/agent/agent.h"
+#include "tools/keelctl/agent/definition_files.h"
 #include "tools/keelctl/commands.h"
 #include "tools/keelctl/duration_flag.h"
 #include "tools/keelctl/labels.h"
@@ -42,6 +43,12 @@ absl::StatusOr<agent::Options> HostAgentOptions(const HostAgentFlags& flags, con
     return absl::InvalidArgumentError("--listen: the agent serves its own host, without TLS");
   KEEL_ASSIGN_OR_RETURN(options.meta, ParseLabels("--node-meta", flags.meta));
   KEEL_ASSIGN_OR_RETURN(options.ttl, DurationFlag("--ttl", flags.ttl, absl::Seconds(2)));
+  std::erase(options.config_dirs, "");
+  const agent::NodeSettings in_files = ReadDefinitionFiles(options).node;
+  options.datacenter = in_files.datacenter;
+  if (options.address.empty()) options.address = in_files.advertised_address;
+  if (options.address.empty()) options.address = in_files.bound_address;
+  if (options.node.empty()) options.node = in_files.name;
   if (char name[256] = ""; options.node.empty() && gethostname(name, sizeof name - 1) == 0) options.node = name;
   if (!options.address.empty() && !IpAddress::Parse(options.address).has_value())
     return absl::InvalidArgumentError("--address: '" + options.address + "' is not an IP address");
@@ -64,11 +71,12 @@ void AddAgentCommand(CLI::App& app, Context& context, Outcome& outcome) {
   command->add_option("--members", flags->members, "the members' Consul URLs; default: port 8500 of --endpoints");
   command->add_option("--listen", flags->listen, "where this host's programs ask")->capture_default_str();
   command->add_option("--token", options.token, "static token of the node and its programs; also KEELCTL_TOKEN");
-  command->add_option("--node", options.node, "name of the node; default: the host name");
+  command->add_option("--node", options.node, "name of the node; default: node_name in the files, or the host name");
   command->add_option("--address", options.address, "its IP address; default: the address that reaches the cluster");
   command->add_option("--node-meta", flags->meta, "NAME=VALUE; may be repeated");
   command->add_option("--ttl", flags->ttl, "the node fails after this time without the agent")->capture_default_str();
-  command->add_option("--config-dir", options.config_dir, "folder of JSON files that define services and checks");
+  command->add_option("--config-dir", options.config_dirs,
+                      "folder of JSON files that define services and checks; may be repeated");
   command->add_option("--data-dir", options.data_dir, "folder that keeps the registrations through a restart");
   command->add_flag("--enable-local-script-checks", options.runs_scripts, "run the script checks of those files");
   command->add_option("--check-cacert", options.check_ca_file, "authority for checks that use TLS");

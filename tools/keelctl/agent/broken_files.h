@@ -1,31 +1,32 @@
 #pragma once
 
+#include <set>
 #include <string>
-#include <vector>
+#include "tools/keelctl/agent/file_outline.h"
 
 namespace keel::ctl::agent {
 
-// Returns false if this HCL has only settings.
-bool HasDefinitions(const std::string& text);
-
-// Guesses from the text of definition files that cannot be loaded what they were to define. It does no I/O.
+// Says what the definition files that cannot be loaded were to define. It does no I/O.
 class BrokenFiles {
  public:
-  // `text` is JSON or HCL.
-  void Add(std::string text);
+  // Consul would load well-formed HCL and an empty file, so those do not keep the other files from taking effect.
+  void Add(const FileOutline& outline, bool is_hcl);
+  void AddEmpty(const std::string& file) { empty_files_.insert(file); }
 
-  bool empty() const { return files_.empty(); }
-  bool Names(const std::string& id) const;
+  bool empty() const { return !may_define_anything_ && ids_.empty() && empty_files_.empty(); }
+  // If so, nothing may be removed, because it or its successor may be in a file that is left out.
+  bool may_define_anything() const { return may_define_anything_; }
+  // Returns true if a file has an instance or a separate check with this id.
+  bool Defines(const std::string& id) const { return ids_.contains(id); }
+  bool IsEmpty(const std::string& file) const { return empty_files_.contains(file); }
   // Returns true if a file has a separate check that may be for this instance, or for the whole node.
-  bool MayCheck(const std::string& instance) const;
+  bool MayCheck(const std::string& instance) const { return checked_.contains("") || checked_.contains(instance); }
 
  private:
-  struct File {
-    std::string text;
-    bool has_service_check = false;
-    bool has_node_check = false;
-  };
-  std::vector<File> files_;
+  bool may_define_anything_ = false;
+  std::set<std::string> ids_;
+  std::set<std::string> checked_;
+  std::set<std::string> empty_files_;
 };
 
 }  // namespace keel::ctl::agent

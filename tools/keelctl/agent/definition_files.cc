@@ -41,16 +41,6 @@ absl::StatusOr<Definition> ReadDefinition(const Json& json, bool is_service, con
   return definition;
 }
 
-absl::StatusOr<Json> ReadJsonFile(const std::filesystem::path& path) {
-  if (path.extension() == ".hcl")
-    return absl::InvalidArgumentError("the agent does not read HCL; write its services and checks as JSON");
-  const absl::StatusOr<std::string> text = ReadSmallFile(path);
-  if (!text.ok()) return absl::InvalidArgumentError(WhyUnreadable(text.status()));
-  KEEL_ASSIGN_OR_RETURN(Json json, server::rest::ParseJson(*text));
-  if (!json.is_object()) return absl::InvalidArgumentError("it is not a JSON object");
-  return json;
-}
-
 // Tells a misspelt or misplaced "service" or "check" from Consul's other settings.
 bool LooksLikeDefinition(const Json& value) {
   if (value.is_array()) return std::any_of(value.begin(), value.end(), LooksLikeDefinition);
@@ -60,11 +50,9 @@ bool LooksLikeDefinition(const Json& value) {
   return value.contains("name") || value.contains("Name") || value.contains("id") || value.contains("ID");
 }
 
-absl::Status AddFile(const std::filesystem::path& path, const std::string& file, const Options& options,
-                     DefinitionFiles* files) {
-  KEEL_ASSIGN_OR_RETURN(const Json json, ReadJsonFile(path));
+absl::Status AddDefinitions(const Json& json, const std::string& file, const Options& options, DefinitionFiles* files) {
+  if (!json.is_object()) return absl::InvalidArgumentError("it is not a JSON object");
   std::vector<Definition> found;
-  std::vector<std::string> ignored;
   for (const auto& [given, value] : json.items()) {
     const std::string name = absl::AsciiStrToLower(given);
     if (name == "name" || name == "id")
@@ -76,7 +64,6 @@ absl::Status AddFile(const std::filesystem::path& path, const std::string& file,
       if (!may_have_names && LooksLikeDefinition(value))
         return absl::InvalidArgumentError(absl::StrCat(
             "'", given, R"(' seems to hold a definition; put that into {"service": ...} or {"check": ...})"));
-      ignored.push_back(given);
       continue;
     }
     for (const Json& each : value.is_array() ? value : Json::array({value})) {
@@ -84,10 +71,70 @@ absl::Status AddFile(const std::filesystem::path& path, const std::string& file,
     }
   }
   files->definitions.insert(files->definitions.end(), found.begin(), found.end());
-  if (ignored.empty()) return absl::OkStatus();
-  files->remarks.push_back(absl::StrCat(path.string(), ": the agent reads only services and checks, and ignores ",
-                                        absl::StrJoin(ignored, ", ")));
   return absl::OkStatus();
+}
+
+// A broken file counts too, so that a slip in it does not give the node another name.
+void AddSettings(const std::string& path, const FileOutline& outline, DefinitionFiles* files) {
+  std::set<std::string> ignored;
+  for (const auto& [key, value] : outline.settings) {
+    if (!files->node.Set(key, value)) ignored.insert(key);
+  }
+  for (const OutlineBlock& block : outline.blocks) {
+    if (!files->node.Set(block) && !block.is_definition()) ignored.insert(block.key);
+  }
+  if (ignored.empty()) return;
+  files->remarks.push_back(absl::StrCat(path, path.ends_with(".hcl") ? ": of this HCL," : ":", " the agent ignores ",
+                                        absl::StrJoin(ignored, ", "),
+                                        "; `keelctl agent --help` lists its own settings"));
+}
+
+absl::Status AddFile(const std::filesystem::path& path, const Options& options, DefinitionFiles* files) {
+  const std::string file = consul::EncodePath(path.stem().string());
+  const bool is_hcl = path.extension() == ".hcl";
+  const absl::StatusOr<std::string> text = ReadSmallFile(path);
+  if (!text.ok()) {
+    files->broken.Add({}, is_hcl);
+    return absl::InvalidArgumentError(WhyUnreadable(text.status()));
+  }
+  if (absl::StripAsciiWhitespace(*text).empty()) {
+    files->broken.AddEmpty(file);
+    files->remarks.push_back(path.string() + " is empty; what it has defined goes after a minute, unless it is alive");
+    return absl::OkStatus();
+  }
+  // The outline knows fewer escapes than JSON has.
+  const absl::StatusOr<Json> json = server::rest::ParseJson(*text);
+  const FileOutline outline = OutlineOf(json.ok() ? json->dump() : *text);
+  AddSettings(path, outline, files);
+  if (is_hcl && outline.is_balanced && std::ranges::none_of(outline.blocks, &OutlineBlock::is_definition))
+    return absl::OkStatus();
+  absl::Status added = json.status();
+  if (is_hcl)
+    added =
+        absl::InvalidArgumentError("the agent does not read HCL definitions; write its services and checks as JSON");
+  if (added.ok()) added = AddDefinitions(*json, file, options, files);
+  if (!added.ok()) files->broken.Add(outline, is_hcl);
+  return added;
+}
+
+void AddFolder(const std::string& dir, const Options& options, DefinitionFiles* files) {
+  std::error_code error;
+  std::set<std::filesystem::path> paths;
+  for (std::filesystem::directory_iterator entry(dir, error), end; !error && entry != end; entry.increment(error)) {
+    if (entry->path().extension() == ".json" || entry->path().extension() == ".hcl") paths.insert(entry->path());
+  }
+  if (error) {
+    files->broken.Add({}, /*is_hcl=*/false);
+    files->errors.push_back(absl::StrCat("--config-dir ", dir, ": ", error.message()));
+  }
+  for (const std::filesystem::path& path : paths) {
+    const absl::Status added = AddFile(path, options, files);
+    if (added.ok()) continue;
+    files->errors.push_back(
+        absl::StrCat(path.string(), " is left out",
+                     files->broken.may_define_anything() ? ", and nothing is removed until it is mended" : "", ": ",
+                     absl::StripPrefix(added.message(), "Request decode failed: ")));
+  }
 }
 
 }  // namespace
@@ -105,29 +152,8 @@ Scripts ScriptsOf(const std::vector<HostChange>& changes, const Options& options
 
 DefinitionFiles ReadDefinitionFiles(const Options& options) {
   DefinitionFiles files;
-  files.is_listed = options.config_dir.empty();
-  if (files.is_listed) return files;
-  std::error_code error;
-  std::set<std::filesystem::path> paths;
-  for (std::filesystem::directory_iterator entry(options.config_dir, error), end; !error && entry != end;
-       entry.increment(error)) {
-    if (entry->path().extension() == ".json" || entry->path().extension() == ".hcl") paths.insert(entry->path());
-  }
-  files.is_listed = !error;
-  if (error) files.errors.push_back(absl::StrCat("--config-dir ", options.config_dir, ": ", error.message()));
-  for (const std::filesystem::path& path : paths) {
-    const std::string file = consul::EncodePath(path.stem().string());
-    const absl::Status added = AddFile(path, file, options, &files);
-    if (added.ok()) continue;
-    const absl::StatusOr<std::string> text = ReadSmallFile(path);
-    if (path.extension() == ".hcl" && text.ok() && !HasDefinitions(*text)) {
-      files.remarks.push_back(path.string() + ": the agent does not read HCL; give it these settings as flags");
-      continue;
-    }
-    files.broken.Add(text.value_or(""));
-    files.errors.push_back(absl::StrCat(path.string(), " is left out, and nothing is removed until it is mended: ",
-                                        absl::StripPrefix(added.message(), "Request decode failed: ")));
-  }
+  for (const std::string& dir : options.config_dirs) AddFolder(dir, options, &files);
+  files.node.Set({"node_meta", options.meta});
   std::stable_partition(files.definitions.begin(), files.definitions.end(),
                         [](const Definition& each) { return !each.add.registrations().empty(); });
   return files;

@@ -6,6 +6,7 @@
 #include "tools/keelctl/agent/agent.h"
 #include "tools/keelctl/agent/broken_files.h"
 #include "tools/keelctl/agent/host_change.h"
+#include "tools/keelctl/agent/node_settings.h"
 
 namespace keel::ctl::agent {
 
@@ -23,18 +24,15 @@ struct Definition {
 struct DefinitionFiles {
   std::vector<Definition> definitions;  // The services come first, because a check may name one.
   BrokenFiles broken;
-  bool is_listed = false;  // The folder could be read, or the agent has none.
+  NodeSettings node;  // Its meta data includes that of the flags.
   std::vector<std::string> errors;
   std::vector<std::string> remarks;
-
-  // Otherwise nothing may be removed, because it or its successor may be in a file that is left out.
-  bool are_all_read() const { return is_listed && broken.empty(); }
 };
 
 // Returns the scripts of the changes that a former run has read from its files.
 Scripts ScriptsOf(const std::vector<HostChange>& changes, const Options& options);
 
-// Reads the files of `options.config_dir`. A file with an error gives no definition.
+// Reads the files of `options.config_dirs`. A file with an error gives no definition.
 DefinitionFiles ReadDefinitionFiles(const Options& options);
 
 }  // namespace keel::ctl::agent

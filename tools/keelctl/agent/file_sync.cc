@@ -20,16 +20,23 @@ void FileSync::Reload(server::HttpDone done) {
   job_.Wake();
 }
 
+std::map<std::string, std::string> FileSync::node_meta() {
+  absl::MutexLock lock(&mu_);
+  return node_meta_;
+}
+
 void FileSync::Load() {
   files_ = ReadDefinitionFiles(options_);
   for (const std::string& line : files_.errors) say_(line);
   for (const std::string& line : files_.remarks) say_(line);
   unregistered_ = files_.definitions;
   failures_.clear();
-  if (files_.are_all_read()) {
-    registrar_.ForgetFiles();
-    scripts_.clear();
+  if (!files_.broken.may_define_anything()) {
+    registrar_.ForgetFiles(files_.broken);
+    absl::MutexLock lock(&mu_);
+    node_meta_ = files_.node.meta;
   }
+  if (files_.broken.empty()) scripts_.clear();
   for (const Definition& definition : files_.definitions) {
     for (const auto& [id, argv] : definition.scripts) scripts_[id] = argv;
   }
@@ -67,12 +74,13 @@ absl::Status FileSync::RemoveUndefined() {
   absl::Status removed;
   const auto remove = [&](const std::string& file, const std::string& route) {
     const bool awaits_successor = std::ranges::count(unregistered_, file, &Definition::file) > 0;
-    if (file.empty() || awaits_successor) return false;
+    if (file.empty() || awaits_successor || files_.broken.IsEmpty(file)) return false;
     removed.Update(Put(route, {.file = file}));
     return true;
   };
   for (const consulpb::Registration& record : state.records()) {
-    if (!services.contains(record.id()) && remove(record.file(), "service/deregister/" + record.id())) {
+    const bool is_in_hcl = !services.contains(record.id()) && files_.broken.Defines(record.id());
+    if (!services.contains(record.id()) && !is_in_hcl && remove(record.file(), "service/deregister/" + record.id())) {
       // A separate check has gone with the instance, so it counts as one with an unknown service_id.
       for (const Definition& each : files_.definitions) {
         if (each.add.checks().empty() || each.add.checks(0).service_id() != record.id()) continue;
@@ -83,6 +91,7 @@ absl::Status FileSync::RemoveUndefined() {
       continue;
     }
     for (const consulpb::Check& check : record.checks()) {
+      if (files_.broken.Defines(check.id()) || (is_in_hcl && check.file() == record.file())) continue;
       if (!checks.contains(check.id())) remove(check.file(), "check/deregister/" + check.id());
     }
   }
@@ -101,7 +110,7 @@ std::set<std::string> FileSync::FindIncomplete() const {
     for (const consulpb::Check& check : each.add.checks()) {
       if (!check.service_id().empty()) incomplete.insert(check.service_id());
       // The check is the node's, or its service_id may be misspelt.
-      if (!defined.contains(check.service_id()) && !files_.broken.Names(check.service_id())) may_affect_all = true;
+      if (!defined.contains(check.service_id()) && !files_.broken.Defines(check.service_id())) may_affect_all = true;
     }
   }
   for (const std::string& id : defined) {
@@ -129,13 +138,15 @@ absl::Duration FileSync::Step() {
     return !is_unserved_ &&
            has_passed(Put(each.add.registrations().empty() ? "check/register" : "service/register", each));
   });
+  const bool knows_files = !files_.broken.may_define_anything();
   // The flag may only have been forgotten, so without it the registrar removes just the dead instances.
-  if (files_.are_all_read() && !options_.config_dir.empty() && !is_unserved_) has_passed(RemoveUndefined());
+  if (knows_files && !options_.config_dirs.empty() && !is_unserved_) has_passed(RemoveUndefined());
   std::set<std::string> incomplete = FindIncomplete();
   if (!incomplete.empty() && !reloads.empty())
     say_("these instances may lack a check, so the new ones are critical until all is loaded: " +
          absl::StrJoin(incomplete, ", "));
-  registrar_.EndFiles(std::move(incomplete), files_.are_all_read() && failures_.empty());
+  registrar_.EndFiles(std::move(incomplete),
+                      knows_files && failures_.empty() ? std::optional(files_.broken) : std::nullopt);
   std::vector<std::string> errors = files_.errors;
   errors.insert(errors.end(), failures_.begin(), failures_.end());
   for (server::HttpDone& done : reloads) {

@@ -15,12 +15,15 @@ class FileSync {
         registrar_(*registrar),
         checks_(*checks),
         say_(std::move(say)),
+        node_meta_(ReadDefinitionFiles(*options).node.meta),
         scripts_(ScriptsOf(stored.wanted, *options)) {
     job_.Start(Job::kUntilWoken);
   }
 
   // Reads the files again. If `done` is set, it learns of the errors of the first attempt. Thread-safe.
   void Reload(server::HttpDone done = nullptr);
+  // Returns the meta data of the files and the flags. Thread-safe.
+  std::map<std::string, std::string> node_meta();
 
  private:
   absl::Duration Step();
@@ -37,6 +40,7 @@ class FileSync {
   const Say say_;
   absl::Mutex mu_;
   std::vector<server::HttpDone> reloads_ ABSL_GUARDED_BY(mu_);
+  std::map<std::string, std::string> node_meta_ ABSL_GUARDED_BY(mu_);
 
   // Only the job uses these.
   DefinitionFiles files_;

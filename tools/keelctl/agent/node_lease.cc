@@ -9,6 +9,7 @@
 #include "server/frontend/rest/json_text.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/layers/discovery/model/identity.h"
+#include "server/transport/http/http_text.h"
 
 namespace keel::ctl::agent {
 namespace {
@@ -40,10 +41,11 @@ server::HttpResponse NodeLease::Join() {
     address_ = link_.local_address();
     if (address_.empty() && reached.status != 200) return reached;
   }
+  const std::map<std::string, std::string> meta = host_.meta();
   nlohmann::json node = {{"Node", options_.node},
                          {"ID", NodeId(options_)},
                          {"Address", address_},
-                         {"NodeMeta", options_.meta},
+                         {"NodeMeta", meta},
                          {"TTL", absl::FormatDuration(options_.ttl)},
                          {"Restarts", !has_joined_}};
   for (const char* network : {"lan", "wan"}) {
@@ -51,9 +53,17 @@ server::HttpResponse NodeLease::Join() {
     node["TaggedAddresses"][absl::StrCat(network, address_.find(':') == std::string::npos ? "_ipv4" : "_ipv6")] =
         address_;
   }
-  server::HttpResponse answer = link_.Ask(
-      {.method = "PUT", .path = absl::StrCat(server::consul::kAgentRoutes, "join"), .body = server::JsonText(node)},
-      std::max(period_, kCommitPatience));
+  server::HttpResponse answer = link_.Ask({.method = "PUT",
+                                           .path = absl::StrCat(server::consul::kAgentRoutes, "join"),
+                                           .query = "dc=" + server::consul::EncodePath(options_.datacenter),
+                                           .body = server::JsonText(node)},
+                                          std::max(period_, kCommitPatience));
+  if (answer.status == 200 || answer.status == 400) sent_meta_ = meta;
+  if (answer.body == server::consul::kOtherDatacenterText) {
+    return server::Text(400,
+                        absl::StrCat("the files of --config-dir name the datacenter ", options_.datacenter,
+                                     ", but the members have another --datacenter; correct the file or --members"));
+  }
   if (answer.status != 200) return answer;
   has_joined_ = true;
   trouble_.clear();
@@ -98,7 +108,8 @@ absl::Duration NodeLease::Step() {
     return kCatchUpPeriod;
   }
   const bool is_first = !has_joined_;
-  const bool joins = is_first || answer.body == server::consul::kUnknownAgentText;
+  const bool joins = is_first || answer.body == server::consul::kUnknownAgentText ||
+                     (answer.status == 200 && host_.meta() != sent_meta_);
   if (joins) answer = Join();
   if (answer.status == 200) {
     if (!std::exchange(trouble_, "").empty()) say_("the node's lease is renewed again");

@@ -14,6 +14,7 @@ class NodeLease {
     std::function<void(std::string self)> on_joined;
     // Returns whether the catalog has all that has happened on the host until that time. It must not block.
     std::function<bool(absl::Time)> has_caught_up;
+    std::function<std::map<std::string, std::string>()> meta;  // The node registers again when this changes.
     bool has_had_node = false;  // The --data-dir has stood for this node before, perhaps at another address.
   };
 
@@ -43,6 +44,7 @@ class NodeLease {
   const absl::Duration period_ = options_.ttl / 5;
   const absl::Time started_at_ = Clock::Real().Now();
   std::string address_ = options_.address;
+  std::map<std::string, std::string> sent_meta_;
   bool has_joined_ = false;
   absl::Time back_since_ = absl::InfiniteFuture();  // Since then, each renewal has found the node failed.
   absl::Duration held_for_;  // The failed node has waited so long for the catalog, not counting outages.

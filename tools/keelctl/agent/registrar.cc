@@ -228,9 +228,9 @@ server::HttpResponse Registrar::Ask(HostChange change) {
   return answer.get();
 }
 
-void Registrar::ForgetFiles() {
+void Registrar::ForgetFiles(const BrokenFiles& left_out) {
   absl::MutexLock lock(&mu_);
-  wanted_.ForgetFiles();
+  wanted_.ForgetFiles(left_out);
 }
 
 void Registrar::BeginFiles() {
@@ -238,11 +238,11 @@ void Registrar::BeginFiles() {
   awaits_files_ = true;
 }
 
-void Registrar::EndFiles(std::set<std::string> incomplete, bool knows_files) {
+void Registrar::EndFiles(std::set<std::string> incomplete, std::optional<BrokenFiles> left_out) {
   {
     absl::MutexLock lock(&mu_);
     awaits_files_ = false;
-    knows_files_ = knows_files;
+    left_out_ = std::move(left_out);
     incomplete_ = std::move(incomplete);
   }
   Ask({.file = "all"});
@@ -436,7 +436,7 @@ bool Registrar::RepairOnce() {
     if (awaits_files_ || HasBacklog()) return false;
     const bool is_rolled_back = state.rollback_revision() != wanted_.rollback_revision();
     repairs = wanted_.Repairs(state, incomplete_, Clock::Real().Now());
-    strays = strays_.Find(state, wanted_, knows_files_, Clock::Real().Now());
+    strays = strays_.Find(state, wanted_, left_out_, Clock::Real().Now());
     if (repairs.empty() && strays.empty()) confirmed_.Follow(state, incomplete_, absl::Now());
     expected_.reset();
     if (std::exchange(has_restored_, false) || is_rolled_back) {

@@ -34,12 +34,12 @@ class Registrar {
   bool HasDeliveredAll();
 
   // The files' changes come between these two calls, and their new instances are held meanwhile. EndFiles() blocks, and
-  // ends the holds, except for the instances of which a definition has failed. `knows_files` says that no file is
-  // broken or refused.
+  // ends the holds, except for the instances of which a definition has failed. `left_out` is as for
+  // StrayFinder::Find().
   void BeginFiles();
-  void EndFiles(std::set<std::string> incomplete, bool knows_files);
-  // Forgets what has come from files.
-  void ForgetFiles();
+  void EndFiles(std::set<std::string> incomplete, std::optional<BrokenFiles> left_out);
+  // Forgets what has come from files, unless `left_out` defines it.
+  void ForgetFiles(const BrokenFiles& left_out);
 
  private:
   struct Waiting {
@@ -85,7 +85,7 @@ class Registrar {
   bool is_unserved_ ABSL_GUARDED_BY(mu_) = false;          // The job's last request has failed.
   bool is_cut_off_ ABSL_GUARDED_BY(mu_) = false;           // Changes wait because of that.
   bool awaits_files_ ABSL_GUARDED_BY(mu_) = true;
-  bool knows_files_ ABSL_GUARDED_BY(mu_) = false;
+  std::optional<BrokenFiles> left_out_ ABSL_GUARDED_BY(mu_);
   bool owes_save_ ABSL_GUARDED_BY(mu_) = false;
   bool owes_repair_ ABSL_GUARDED_BY(mu_) = true;
   std::set<std::string> incomplete_ ABSL_GUARDED_BY(mu_);

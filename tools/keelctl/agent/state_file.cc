@@ -7,6 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "base/crc32c.h"
 #include "base/sha256.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
@@ -22,6 +23,10 @@ std::string HeadOf(const std::string& lines) {
   Sha256 hash;
   hash.Update(lines);
   return absl::StrCat("keel-agent 1 ", absl::BytesToHexString(hash.Finish()), "\n");
+}
+
+std::string CheckedLine(const std::string& fields) {
+  return absl::StrCat(absl::Hex(Crc32c(fields)), "\t", fields, "\n");
 }
 
 bool ReadStoredLine(absl::string_view line, const std::string& node, StoredChanges* stored) {
@@ -73,11 +78,18 @@ absl::StatusOr<StoredChanges> StateFile::Open(const std::string& dir, const std:
   KEEL_RETURN_IF_ERROR(text.status());
   const std::string lines = text->substr(text->find('\n') + 1);
   bool is_sound = text->starts_with(HeadOf(lines));
-  for (const absl::string_view line : absl::StrSplit(lines, '\n', absl::SkipEmpty()))
-    is_sound = is_sound && ReadStoredLine(line, node, &stored);
+  for (const absl::string_view line : absl::StrSplit(lines, '\n', absl::SkipEmpty())) {
+    const std::string fields(line.substr(line.find('\t') + 1));
+    const bool is_intact = is_sound || CheckedLine(fields) == absl::StrCat(line, "\n");
+    if (!is_intact || !ReadStoredLine(fields, node, &stored)) is_sound = false;
+  }
   if (is_sound) return stored;
-  return absl::DataLossError(
-      path_ + " is damaged, or from a newer version; remove it, and let the host's programs register again");
+  // An agent that does not start would take all instances of its host out of DNS.
+  const bool is_kept = storage::ReplaceFile(storage::Disk::Real(), path_ + ".damaged", *text).ok();
+  stored.damage =
+      absl::StrCat(path_, " is damaged, or from a newer version", is_kept ? ", and is kept as *.damaged" : "",
+                   "; the agent goes on with the lines that it can read, so let the host's programs register again");
+  return stored;
 }
 
 std::string StateFile::Line(const HostChange& change, bool is_waiting) {
@@ -89,11 +101,12 @@ std::string StateFile::Line(const HostChange& change, bool is_waiting) {
     absl::StrAppend(&line, "\t", absl::CEscape(*field));
   for (const auto& [name, value] : request.headers) absl::StrAppend(&line, "\t", name, "\t", absl::CEscape(value));
   for (const std::string& check : change.checks) absl::StrAppend(&line, "\t\t", absl::CEscape(check));
-  return line + "\n";
+  return CheckedLine(line);
 }
 
 std::string StateFile::FirstLines(const std::string& self, int64_t rollback_revision) const {
-  return absl::StrCat("self\t", node_, "\t", absl::CEscape(self), "\nrollback\t", rollback_revision, "\n");
+  return CheckedLine(absl::StrCat("self\t", node_, "\t", absl::CEscape(self))) +
+         CheckedLine(absl::StrCat("rollback\t", rollback_revision));
 }
 
 absl::Status StateFile::Write(const std::string& lines) {

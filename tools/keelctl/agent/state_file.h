@@ -10,6 +10,7 @@ struct StoredChanges {
   std::vector<HostChange> waiting;
   std::string self;               // See HostView::self().
   int64_t rollback_revision = 0;  // See WantedState::rollback_revision().
+  std::string damage;             // This is a line for the log if a part of the file could not be read.
 };
 
 // Keeps the agent's changes in the file `registrations` of --data-dir. The file has tokens, so only its owner can read
@@ -19,6 +20,7 @@ struct StoredChanges {
 // escaped as in C and separated by tabs: "wanted" or "waiting", the Unix time in milliseconds, the path, the query, the
 // body, and pairs of a header's name and value. A pair without a name is a check that the change still stands for.
 // One line has "self", the node's name and the answer to agent/self instead, and one has "rollback" and a revision.
+// Each of these lines begins with its own CRC-32C and a tab, so that damage costs no other line.
 class StateFile {
  public:
   StateFile() = default;

@@ -34,8 +34,8 @@ std::string EndpointOf(consulpb::Registration instance, const consulpb::Registra
 
 void StrayFinder::Spare(const std::string& id, absl::Time now) { spared_until_[id] = now + kStraySparedFor; }
 
-std::vector<Stray> StrayFinder::Find(const consulpb::NodeState& state, const WantedState& wanted, bool knows_files,
-                                     absl::Time now) {
+std::vector<Stray> StrayFinder::Find(const consulpb::NodeState& state, const WantedState& wanted,
+                                     const std::optional<BrokenFiles>& left_out, absl::Time now) {
   std::set<std::string> instances;
   std::set<std::string> checks;
   for (const HostChange& change : wanted.changes()) {
@@ -45,9 +45,12 @@ std::vector<Stray> StrayFinder::Find(const consulpb::NodeState& state, const Wan
   auto foreign_before = std::exchange(foreign_since_, {});
   const auto is_stray = [&](const auto& each, const std::set<std::string>& known) {
     if (known.contains(each.id())) return false;
-    if (each.origin() != server::consul::kCatalogOrigin)
-      return each.file().empty() ? wanted.ShouldKnow(each.origin()) : knows_files;
-    // Consul's agent also takes about a minute to remove such a record.
+    if (each.origin() != server::consul::kCatalogOrigin) {
+      if (each.file().empty()) return wanted.ShouldKnow(each.origin());
+      if (!left_out.has_value() || left_out->Defines(each.id())) return false;
+      if (!left_out->IsEmpty(each.file())) return true;
+    }
+    // Consul's agent also takes about a minute to remove what the catalog has added. An empty file may yet be written.
     const absl::Time since = foreign_before.try_emplace(each.id(), now).first->second;
     foreign_since_[each.id()] = since;
     return now - since >= kStraySparedFor;

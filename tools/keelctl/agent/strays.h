@@ -19,9 +19,9 @@ struct Stray {
 // thread-safe.
 class StrayFinder {
  public:
-  // What a file has defined counts only if `knows_files`.
-  std::vector<Stray> Find(const consulpb::NodeState& state, const WantedState& wanted, bool knows_files,
-                          absl::Time now);
+  // What a file has defined counts only if `left_out` is set, which says what the files that are not loaded define.
+  std::vector<Stray> Find(const consulpb::NodeState& state, const WantedState& wanted,
+                          const std::optional<BrokenFiles>& left_out, absl::Time now);
   // Leaves out for a while an instance that has shown a sign of life.
   void Spare(const std::string& id, absl::Time now);
   // Returns the node's stray checks that the last Find() has left out, because stray instances depend on them.
@@ -31,7 +31,7 @@ class StrayFinder {
   std::vector<std::string> kept_checks_;
   // These have only the ids of the last Find().
   std::map<std::string, absl::Time> spared_until_;
-  std::map<std::string, absl::Time> foreign_since_;  // When the agent first saw a record of catalog/register.
+  std::map<std::string, absl::Time> foreign_since_;  // These are records of catalog/register or of an empty file.
 };
 
 }  // namespace keel::ctl::agent

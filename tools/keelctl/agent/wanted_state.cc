@@ -107,8 +107,12 @@ std::vector<HostChange> WantedState::UnknownDrains(const consulpb::NodeState& st
   return drains;
 }
 
-void WantedState::ForgetFiles() {
-  std::erase_if(wanted_, [](const HostChange& each) { return !each.file.empty(); });
+void WantedState::ForgetFiles(const BrokenFiles& left_out) {
+  const auto is_kept = [&left_out](const std::string& id) { return left_out.Defines(id); };
+  std::erase_if(wanted_, [&](const HostChange& each) {
+    return !each.file.empty() &&
+           !(each.is_instance ? is_kept(each.instance) : std::ranges::any_of(each.checks, is_kept));
+  });
 }
 
 void WantedState::ForgetReaped(const consulpb::NodeState& state, absl::Time now) {

@@ -30,6 +30,7 @@ inline constexpr char kRestoreHeader[] = "X-Keel-Restore";
 inline constexpr char kHoldHeader[] = "X-Keel-Hold";
 // The instance and the checks of a registration store the value of this header as their origin.
 inline constexpr char kOriginHeader[] = "X-Keel-Origin";
+inline constexpr char kOtherDatacenterText[] = "No path to datacenter";
 // This refusal makes an agent join again.
 inline constexpr char kUnknownAgentText[] = "the agent of this host is not registered as its node; see the agent's log";
 // This refusal makes an agent bring the catalog up to date, and then revive its node.

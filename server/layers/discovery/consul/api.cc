@@ -95,7 +95,7 @@ constexpr std::pair<std::string_view, const char*> kNotServed[] = {
 absl::Status Dispatch(const Route& route, ApiCall& call) {
   const Query& query = call.query;
   if (const std::string dc = query.First("dc"); !dc.empty() && dc != call.options.datacenter)
-    return absl::FailedPreconditionError("No path to datacenter");
+    return absl::FailedPreconditionError(kOtherDatacenterText);
   if (query.Has("stale") && query.Has("consistent"))
     return absl::InvalidArgumentError("Cannot specify ?stale with ?consistent, conflicting semantics.");
   // A parameter that narrows an answer or guards a write must never be ignored.

@@ -1,0 +1,22 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include "tools/keelctl/agent/file_outline.h"
+
+namespace keel::ctl::agent {
+
+// The settings of Consul's configuration that say which node this is. An empty one is not set.
+struct NodeSettings {
+  std::string name;
+  std::string datacenter;
+  std::string advertised_address;
+  std::string bound_address;
+  std::map<std::string, std::string> meta;
+
+  // These overrule the files before, and return false for a setting that the agent ignores. `key` is in lower case.
+  bool Set(const std::string& key, const std::string& value);
+  bool Set(const OutlineBlock& block);
+};
+
+}  // namespace keel::ctl::agent
