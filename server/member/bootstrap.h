@@ -64,6 +64,7 @@ struct Bootstrapped {
   bool has_moved = false;  // The flags say where this member is, and not the state.
   bool is_forced = false;  // This start has made the member the only one.
   StartDamage damage;
+  std::string gone_back;  // Says why the cluster lacks writes that it had before this start. It names no files.
 
   // The log may be shorter than the peers remember it, and this member has taken that into account.
   bool KnowsOfLoss() const { return initial.hard_state.abstains || damage.is_accepted; }

@@ -73,6 +73,9 @@ class RaftLogImpl final : public RaftLog {
   // that are still readable. A crash in between leaves a log that abstains or is found damaged again.
   absl::Status Rebuild(const std::vector<std::string>& damaged) {
     const raft::EntryId applied = *options_.applied;
+    const std::vector<raft::Entry>& salvaged = options_.salvaged;
+    // Only a member that has lost its vote file can have forgotten a term.
+    if (!salvaged.empty() && salvaged.back().id.term > hard_state_.term) hard_state_ = {.term = salvaged.back().id.term};
     RecoveredLog empty{.next_sequence = next_sequence_};
     empty.facts.hard_state = {
         .term = hard_state_.term, .vote = hard_state_.vote, .commit = applied.index, .abstains = true};
@@ -83,8 +86,9 @@ class RaftLogImpl final : public RaftLog {
     options.spare_segments = 0;
     RaftLogImpl rebuilt(options, &disk_, std::move(empty));
     KEEL_RETURN_IF_ERROR(rebuilt.ResetTo(applied));
-    if (recovered_.TermAt(applied.index) != applied.term) return absl::OkStatus();
-    while (rebuilt.last_index() < last_index()) {
+    const raft::Index readable = recovered_.TermAt(applied.index) == applied.term ? last_index() : applied.index;
+    if (applied.index + salvaged.size() > readable) return rebuilt.Append({.entries = salvaged});
+    while (rebuilt.last_index() < readable) {
       KEEL_ASSIGN_OR_RETURN(std::vector<raft::Entry> entries,
                             Read(rebuilt.last_index() + 1, last_index(), kBufferBytesKept));
       KEEL_RETURN_IF_ERROR(rebuilt.Append({.entries = std::move(entries)}));
@@ -432,6 +436,7 @@ absl::StatusOr<std::unique_ptr<RaftLog>> OpenDiagnosedLog(const RaftLogOptions& 
     }
     RaftLogOptions strict = options;
     strict.on_damage = nullptr;
+    strict.salvaged.clear();
     return RaftLog::Open(strict);
   }
   if (KeysFor(options.dir) != nullptr) {

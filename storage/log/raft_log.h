@@ -54,6 +54,8 @@ struct RaftLogOptions {
   // segments are set aside, and the log holds what could be saved; HardState::abstains says whether that may be too
   // little. Null: damage is an error. REQUIRES: `applied`.
   std::function<absl::Status(const LogDamage&)> on_damage;
+  // These entries follow `applied`. They go into the new log if they reach further than the damaged one can be read.
+  std::vector<raft::Entry> salvaged;
 };
 
 class RaftLogObserver {

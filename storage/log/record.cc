@@ -137,6 +137,26 @@ bool IsTornRecord(uint32_t seed, uint32_t chain, std::string_view bytes) {
   return true;
 }
 
+uint64_t NextIntactRecord(uint32_t seed, std::string_view segment, uint64_t bad, uint64_t write_begin) {
+  // A value may look like many long records, and each of them costs a checksum.
+  constexpr uint64_t kCheckedBytesMax = uint64_t{1} << 32;
+  const auto field = [segment](uint64_t at) -> uint64_t { return ReadLittleEndian32(segment.data() + at); };
+  const auto fits = [segment](uint64_t at) { return at + kRecordHeaderBytes <= segment.size(); };
+  if (!fits(bad)) return segment.size();
+  // If the damaged record's length is right, its value need not be searched.
+  const uint64_t next = bad + EncodedRecordBytes(field(bad + kLengthAt));
+  if (fits(next) && field(next + kPreviousAt) == field(bad + kCrcAt) && DecodeRecord(seed, segment.substr(next)))
+    return next;
+  uint64_t checked = 0;
+  for (uint64_t at = bad + kRecordHeaderBytes; fits(at) && checked < kCheckedBytesMax; at += kRecordAlignment) {
+    const uint64_t claimed_begin = field(at + kWriteAt) * kRecordAlignment;
+    if (claimed_begin < write_begin || claimed_begin > at || field(at + kLengthAt) > segment.size() - at) continue;
+    checked += field(at + kLengthAt);
+    if (DecodeRecord(seed, segment.substr(at))) return at;
+  }
+  return segment.size();
+}
+
 std::optional<raft::HardState> HardStateOf(const LogRecord& record) {
   if (record.payload.size() != sizeof(uint64_t)) return std::nullopt;
   return raft::HardState{.term = record.id.term,

@@ -73,6 +73,10 @@ std::optional<LogRecord> DecodeRecord(uint32_t seed, std::string_view bytes);
 // record was written in full and damaged later. `chain` is the checksum that it should continue.
 bool IsTornRecord(uint32_t seed, uint32_t chain, std::string_view bytes);
 
+// Returns the offset of the first valid record behind the invalid one at `bad`, or the segment's size. The last valid
+// record before it belongs to the write at `write_begin`.
+uint64_t NextIntactRecord(uint32_t seed, std::string_view segment, uint64_t bad, uint64_t write_begin);
+
 // Of a hard state record. nullopt: the payload has a wrong size.
 std::optional<raft::HardState> HardStateOf(const LogRecord& record);
 

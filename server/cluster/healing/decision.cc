@@ -52,7 +52,9 @@ class StartRules {
                             &StartRules::Repair, &StartRules::LeftBehind, &StartRules::Consent, &StartRules::Damaged}) {
       if (std::optional<Decision> decision = (this->*rule)(); decision.has_value()) return *std::move(decision);
     }
-    if (own_.is_set_back()) return {kRun, "starting from an older copy of the data directory"};
+    if (own_.is_set_back()) return RunOlderCopy();
+    if (now_.reads_archive && Leader() == nullptr && !HasWaited())
+      return {kWait, "looking for later writes in the archive"};
     if (!flags_.forces || !own_.waits()) return {};
     return {kRun, "ignoring --force-new-cluster, because the last start had it too; remove the flag"};
   }
@@ -204,7 +206,7 @@ class StartRules {
                                                own_.name(), " has committed");
     const std::string token = LossToken(absl::StrCat(own_.last_term(), "/", own_.last_index()));
     // A rollback after the fork shows that the operator has accepted this loss already.
-    if (!Accepts(token) && (!fork.has_value() || leader->rollback_index() < *fork)) {
+    if (!Accepts(token) && (!fork.has_value() || leader->rollback_index() < *fork || leader->rollback_is_unasked())) {
       return Decision{kWait, absl::StrCat(why, "; choose the side to keep (docs/outage.md, \"Older copies\"): restart ",
                                           own_.name(), " with --accept-data-loss=", token, " to give its entries up")};
     }
@@ -313,7 +315,8 @@ class StartRules {
   Verdict Repair() const {
     const bool may_return = own_.state() == Standing::MISSING || own_.log() == Standing::MISSING;
     if ((may_return || !own_.waits()) && !HasWaited()) return std::nullopt;
-    if (Verdict copy = CopyState(); copy.has_value()) return copy;
+    // A sound state is kept for as long as a peer may yet lend the damaged entries.
+    if (Verdict copy = CopyState(); copy.has_value() && (own_.state() != Standing::SOUND || HasWaited())) return copy;
     const Standing* const leader = Leader();
     if (MayRun() || leader == nullptr) return std::nullopt;
     if (now_.has_lost_vote) {
@@ -371,6 +374,18 @@ class StartRules {
     return Decision{kWait, TroubleOf(own_) + "; it waits for the members that may hold later writes"};
   }
 
+  // Without a rollback, the cluster would give out revisions and fencing tokens a second time.
+  Decision RunOlderCopy() const {
+    Decision decision{kRun, "starting from an older copy of the data directory"};
+    const Standing* const debtor = fellows_.Newest(&Standing::unasked_rollback_id);
+    const Standing* const proof = fellows_.ProofOfGoingBack();
+    // The data of a former release opens unchanged, however often it is copied to the same place.
+    if (debtor == nullptr && (proof == nullptr || now_.record.started_at() == 0)) return decision;
+    decision.unasked_rollback = debtor != nullptr ? debtor->unasked_rollback_id() : 0;
+    decision.reason += "; no member has the later writes, so the cluster ends its sessions and advances its revision";
+    return decision;
+  }
+
   Verdict Consent() const {
     const bool accepts = Accepts(own_.loss_token());
     if (!accepts && !AsksToRecover()) return std::nullopt;
@@ -380,6 +395,7 @@ class StartRules {
                         absl::StrCat("--force-new-cluster would lose more than it must: ", objection,
                                      "; start without the flag and run `keelctl doctor`, or stop that member")};
       }
+      if (own_.is_set_back()) return RunOlderCopy();
       return Decision{
           MayRun() ? kRun : kWait,
           absl::StrCat("ignoring ", IsForced() ? "--force-new-cluster" : "the token", ", because ", objection)};

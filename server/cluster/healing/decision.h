@@ -35,6 +35,7 @@ struct Situation {
   bool is_removed = false;        // The member's own state says so.
   bool has_lost_vote = false;     // The log is in doubt, and there is no second copy of the term and the vote.
   bool was_forced_since = false;  // The directory is an older copy, and the last start here had --force-new-cluster.
+  bool reads_archive = false;     // The starting member is still looking whether its archive shows a later run.
   bool has_no_peers = false;
   bool has_had_data = false;  // This process has seen a member in the directory.
   bool has_served = false;    // The member runs, and has been up to date with a leader since its start.
@@ -66,6 +67,9 @@ struct Decision {
   bool drops_fork = false;                  // For kRepair: state and log are set aside even if they are sound.
   bool is_superseded = false;               // The member must remember that its cluster has gone on without it.
   std::optional<std::string> witness = {};  // The member must remember this peer, as in Record.
+  // For kRun: the cluster goes on from older copies, so the member owes the unasked rollback with this id. Zero stands
+  // for a new id.
+  std::optional<uint64_t> unasked_rollback = {};
 };
 
 Decision Decide(const Situation& situation, const Survey& survey);

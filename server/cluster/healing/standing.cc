@@ -32,6 +32,7 @@ void DescribeState(const StateSummary& state, Standing* standing) {
   standing->set_applied_index(state.applied_index);
   standing->set_membership_index(state.membership_index);
   standing->set_rollback_index(state.layout.rollback().index());
+  standing->set_rollback_is_unasked(state.layout.rollback().is_unasked());
   *standing->mutable_former_foundings() = state.layout.former_foundings();
   for (const storage::MemberRecord& record : state.members) {
     Standing::Member* const listed = standing->add_members();
@@ -74,7 +75,8 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
     if (former != standing->founding_id() && !absl::c_linear_search(standing->former_foundings(), former))
       standing->add_former_foundings(former);
   }
-  standing->set_owes_rollback(record.has_owed_rollback());
+  standing->set_owes_rollback(record.has_owed_rollback() && !record.owed_rollback().is_unasked());
+  if (record.owed_rollback().is_unasked()) standing->set_unasked_rollback_id(record.owed_rollback().id());
   if (record.has_witness() && standing->waits() && HasState(*standing) && standing->log() == Standing::SOUND) {
     standing->set_is_set_back(true);
     standing->add_noted_members(record.witness());
@@ -196,15 +198,19 @@ bool Fellows::CouldPassOver(const Standing& best, const Standing& damaged) const
 
 std::vector<const Standing*> Fellows::DonorsFor(const Standing& member) const {
   std::vector<const Standing*> donors;
-  if (member.state() == Standing::SOUND || member.is_outside() || member.is_outdated()) return donors;
+  const bool is_sound = member.state() == Standing::SOUND;
+  if (member.is_outside() || member.is_outdated() || (is_sound && (member.resumes_after() == 0 || CanElect(CanVote))))
+    return donors;
+  const uint64_t needed = is_sound ? std::max(member.resumes_after(), member.last_index() + 1) : member.log_start();
   for (const Standing* const donor : all_) {
     if (donor->state() != Standing::SOUND || donor->founding_id() != member.founding_id() || donor->is_outside())
       continue;
     // A missing log may come back and begin after the donor's state, unless that is up to date.
     if (member.log() == Standing::MISSING && !donor->has_leader()) continue;
+    if (is_sound && (donor->has_leader() || donor->last_index() >= member.synced_index())) continue;
     const bool knows_member = absl::c_any_of(
         donor->members(), [&member](const Standing::Member& listed) { return listed.id() == member.member_id(); });
-    if (knows_member && donor->applied_index() >= std::max<uint64_t>(member.log_start(), 1)) donors.push_back(donor);
+    if (knows_member && donor->applied_index() >= std::max<uint64_t>(needed, 1)) donors.push_back(donor);
   }
   std::ranges::stable_sort(donors, std::greater(), [](const Standing* donor) {
     return std::tuple(donor->leads(), donor->has_leader(), donor->applied_index());
@@ -236,24 +242,39 @@ raft::Index Fellows::KnownCommit() const {
   return raft::Index(commit);
 }
 
+const Standing* Fellows::BestVoter() const {
+  return Newest([](const Standing& member) { return IsVoter(member) && (CanVote(member) || member.is_set_back()); });
+}
+
+bool Fellows::MayLeadToMore(const Standing& member, const Standing& best) const {
+  if (member.archived_index() > best.last_index()) return true;
+  const bool has_had_more = member.synced_index() > best.last_index();
+  if (member.is_set_back()) {
+    const auto answers = [this](const std::string& name) {
+      return std::ranges::count(all_, name, &Standing::name) > 0;
+    };
+    return (has_had_more || best.is_set_back()) &&
+           (member.awaits_archive() || !absl::c_all_of(member.noted_members(), answers));
+  }
+  if (member.is_outside()) return false;
+  return LogEnd(member) > LogEnd(best) || HasCommittedBeyond(member, best) || member.log() == Standing::MISSING ||
+         (member.log() != Standing::SOUND && has_had_more);
+}
+
+const Standing* Fellows::ProofOfGoingBack() const {
+  const Standing* const best = BestVoter();
+  // A rollback since the copy was made explains a shorter log.
+  return best == nullptr || best->owes_rollback() ? nullptr : Newest([best](const Standing& member) {
+    return member.is_set_back() && member.forgotten_index() > (&member == best ? 0 : best->last_index()) &&
+           best->rollback_index() <= member.last_index();
+  });
+}
+
 const Standing* Fellows::NextSetBack() const {
-  const Standing* const best =
-      Newest([](const Standing& member) { return IsVoter(member) && (CanVote(member) || member.is_set_back()); });
+  const Standing* const best = BestVoter();
   if (best == nullptr || CanElect(CanVote) || Unsettled() != nullptr) return nullptr;
   const auto answers = [this](uint64_t id) { return std::ranges::count(all_, id, &Standing::member_id) > 0; };
-  const auto name_answers = [this](const std::string& name) {
-    return std::ranges::count(all_, name, &Standing::name) > 0;
-  };
-  const auto may_lead_to_more = [&](const Standing& member) {
-    const bool has_had_more = member.synced_index() > best->last_index();
-    if (member.archived_index() > best->last_index()) return true;
-    if (member.is_set_back())
-      return (has_had_more || best->is_set_back()) &&
-             (member.awaits_archive() || !absl::c_all_of(member.noted_members(), name_answers));
-    if (member.is_outside()) return false;
-    return LogEnd(member) > LogEnd(*best) || HasCommittedBeyond(member, *best) || member.log() == Standing::MISSING ||
-           (member.log() != Standing::SOUND && has_had_more);
-  };
+  const auto may_lead_to_more = [&](const Standing& member) { return MayLeadToMore(member, *best); };
   if (!absl::c_all_of(best->voters(), answers) || Newest(may_lead_to_more) != nullptr) return nullptr;
   return Newest([best](const Standing& member) {
     return member.is_set_back() && (absl::c_linear_search(best->voters(), member.member_id()) ||

@@ -77,7 +77,8 @@ class Fellows {
   // Returns true if the vote of `damaged` could elect an older log than that of `best`. That takes a member with an
   // older membership, such as one whose log has lost a change of members.
   bool CouldPassOver(const joining::Standing& best, const joining::Standing& damaged) const;
-  // Returns the members that have a sound state from which the log of `member` goes on, the best one first.
+  // Returns the members that have a sound state from which the log of `member` goes on, the best one first. A sound
+  // state is replaced only in an outage, by one that leads over a gap in the damaged log.
   std::vector<const joining::Standing*> DonorsFor(const joining::Standing& member) const;
   // Returns the highest index that a member knows to be committed.
   raft::Index KnownCommit() const;
@@ -88,6 +89,8 @@ class Fellows {
   // else may hold more, the newest first, and only until there is a majority. So only the newest log can win the
   // election.
   const joining::Standing* NextSetBack() const;
+  // Returns a member whose directory has had more than the cluster goes on with, or null.
+  const joining::Standing* ProofOfGoingBack() const;
   // If the logs of the answering members have forked, returns the member with the most entries. Otherwise returns null.
   const joining::Standing* LongestOfFork() const;
   // Returns a member that cannot be weighed yet, or null. It cannot read its files, hides its log, or copies a state.
@@ -95,6 +98,8 @@ class Fellows {
 
  private:
   bool MayTestify(const joining::Standing& member) const;
+  bool MayLeadToMore(const joining::Standing& member, const joining::Standing& best) const;
+  const joining::Standing* BestVoter() const;
 
   const joining::Standing& own_;
   std::vector<const joining::Standing*> all_;

@@ -92,7 +92,7 @@ void ChooseMember(const joining::Standing& best, const Fellows& fellows, WayOut*
     if (voter != nullptr && !fellows.CouldPassOver(best, *voter)) chosen = voter;
   }
   way->member = *chosen;
-  if (chosen != &best) way->promised_index = best.last_index();
+  if (chosen != &best || best.has_borrowed()) way->promised_index = best.last_index();
   way->step = CanAcceptLoss(*chosen) ? WayOut::Step::kAcceptLoss : WayOut::Step::kRecover;
   way->token = CanAcceptLoss(*chosen) ? chosen->loss_token() : chosen->recovery_token();
 }
@@ -200,9 +200,10 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
 
   // All members must name the same step, so after a fork they all judge from the longer side.
   const joining::Standing* const longest = Fellows(own, survey).LongestOfFork();
+  if (longest == nullptr) return WayOutOf(own, survey, token_file);
   Survey everybody = survey;
   everybody.answers.push_back(own);
-  return longest == nullptr ? WayOutOf(own, survey, token_file) : WayOutOf(*longest, everybody, token_file);
+  return WayOutOf(*longest, everybody, token_file);
 }
 
 }  // namespace keel::server

@@ -135,10 +135,19 @@ Survey JoinPeers::Ask(const Applicant::Round& round, const std::set<std::string>
   return survey;
 }
 
+template <typename Response, typename Request>
+absl::StatusOr<Response> JoinPeers::Fetch(uint64_t process, const char* method, const Request& request) {
+  return calls_.AskAndWait<Response>(channels_.at(found_at_.at(process)).get(),
+                                     absl::StrCat("/", kJoiningService, "/", method), request,
+                                     Clock::Real().Now() + kTimeoutsForCopy * options_.timeout);
+}
+
 absl::StatusOr<joining::CopyResponse> JoinPeers::Copy(uint64_t process, const joining::CopyRequest& request) {
-  return calls_.AskAndWait<joining::CopyResponse>(channels_.at(found_at_.at(process)).get(),
-                                                  absl::StrCat("/", kJoiningService, "/Copy"), request,
-                                                  Clock::Real().Now() + kTimeoutsForCopy * options_.timeout);
+  return Fetch<joining::CopyResponse>(process, "Copy", request);
+}
+
+absl::StatusOr<joining::LendResponse> JoinPeers::Lend(uint64_t process, const joining::LendRequest& request) {
+  return Fetch<joining::LendResponse>(process, "Lend", request);
 }
 
 void JoinPeers::Rest() {

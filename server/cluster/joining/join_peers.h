@@ -17,7 +17,7 @@
 
 namespace keel::server {
 
-// Only one thread at a time may call Ask(), Copy() or Rest(). The other methods are thread-safe.
+// Only one thread at a time may call Ask(), Copy(), Lend() or Rest(). The other methods are thread-safe.
 class JoinPeers {
  public:
   struct Options {
@@ -41,8 +41,9 @@ class JoinPeers {
   // Haste::kQuick they get half the time.
   enum class Haste : uint8_t { kPatient, kQuick };
   Survey Ask(const Applicant::Round& round, const std::set<std::string>& known, Haste haste = Haste::kPatient);
-  // Asks a process of the last survey for a piece of its state.
+  // These ask a process of the last survey for a piece of its state, and for entries of its log.
   absl::StatusOr<joining::CopyResponse> Copy(uint64_t process, const joining::CopyRequest& request);
+  absl::StatusOr<joining::LendResponse> Lend(uint64_t process, const joining::LendRequest& request);
   // Ends the connections and their thread, until the next Ask(). It must not run beside Ask().
   void Rest();
   // Makes all calls fail from now on.
@@ -52,6 +53,8 @@ class JoinPeers {
   using Results = std::map<std::string, absl::StatusOr<joining::Standing>>;  // By URL.
 
   std::vector<std::string> NoteCaller(const joining::Request& request);
+  template <typename Response, typename Request>
+  absl::StatusOr<Response> Fetch(uint64_t process, const char* method, const Request& request);
   Results Call(const std::set<std::string>& urls, const joining::Request& request);
   void AskOlderVersions(const joining::Request& request, Results* results);
   Survey AskEverybody(const joining::Request& request, std::set<std::string> urls);

@@ -68,7 +68,7 @@ void WarnOfUnusableRestore(const Config& config) {
   }
 }
 
-absl::Status PrepareFirstState(const Config& config) {
+absl::Status PrepareFirstState(const Config& config, std::string* gone_back) {
   if (config.restore_from.empty()) return CheckMayBeginEmpty(config);
   std::error_code ignored;
   std::filesystem::remove_all(RestoreWorkDir(config.data_dir), ignored);  // A crash may have left a partial copy.
@@ -90,6 +90,11 @@ absl::Status PrepareFirstState(const Config& config) {
                                                           ? " (keeld calls that flag --restore-identity)"
                                                           : ""));
   KEEL_LOG_INFO("restored the cluster", {{"keys", restored->keys}, {"revision", restored->revision}});
+  if (restored->revision < options.archived_revision) {
+    *gone_back = absl::StrCat("--restore-from has loaded revision ", restored->revision,
+                              ", but the archive has later writes, up to revision ", options.archived_revision);
+    KEEL_LOG_WARN(*gone_back + "; to keep those, restore from the archive instead (docs/outage.md)");
+  }
   return absl::OkStatus();
 }
 

@@ -66,6 +66,21 @@ raft::EntryId PositionOf(const storage::StateStore& store) {
   return {raft::Term(store.applied().term), raft::Index(store.applied().index)};
 }
 
+// Returns the last entry that can be read without a break. `store` may be null.
+raft::EntryId ReadableEnd(const storage::RaftLog::Recovered& log, const storage::StateStore* store) {
+  if (store != nullptr && log.TermAt(PositionOf(*store).index) != PositionOf(*store).term) return PositionOf(*store);
+  return {log.TermAt(log.last).value_or(raft::Term()), log.last};
+}
+
+raft::Membership NewestMembership(const storage::LogRun& log, const storage::StateStore& store) {
+  raft::Membership newest = FromStored(store.membership());
+  for (const raft::Entry& entry : log.entries) {
+    if (entry.type == raft::EntryType::kMembership)
+      newest = raft::DecodeMembershipEntry(entry.payload.view())->membership;
+  }
+  return newest;
+}
+
 // Returns the membership with which Raft would start. `store` may be null.
 raft::Membership NewestMembership(const storage::RaftLog::Recovered& log, const storage::StateStore* store) {
   if (store != nullptr) {
@@ -103,6 +118,8 @@ void FoundData::Close() {
 }
 
 absl::Status FoundData::Look() {
+  if (MountsOf(config_.data_dir) != mounts_) borrowed_.clear();
+  salvage_ = {};
   // A sound state stays open, because opening it may take long, and a peer may be copying it.
   if (found_.own.state() != Standing::SOUND || MountsOf(config_.data_dir) != mounts_) Close();
   found_ = {.has_had_data = found_.has_had_data};
@@ -257,19 +274,35 @@ absl::Status FoundData::LookAtLog() {
   return absl::OkStatus();
 }
 
+absl::Status FoundData::Salvage() {
+  Standing& own = found_.own;
+  if (!HasState(own) || own.log() == Standing::SOUND || !log_->damage.has_value() || log_->log.sequences.empty())
+    return absl::OkStatus();
+  const raft::EntryId applied = PositionOf(*member_->store);
+  KEEL_ASSIGN_OR_RETURN(const std::vector<storage::LogRun> runs,
+                        storage::ReadLogRuns(member_->data_dir->disk(), member_->data_dir->log_dir(), applied.index));
+  salvage_ = SalvageLog(applied, runs, borrowed_, MergeAncestries(join_file_->record().ancestry(), own.ancestry()));
+  if (salvage_.log.last() <= ReadableEnd(log_->log.facts, member_->store.get()).index) salvage_.log = {};
+  own.set_resumes_after(salvage_.resumes_after.value());
+  own.set_has_borrowed(salvage_.has_borrowed);
+  return absl::OkStatus();
+}
+
 absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   const storage::RaftLog::Recovered& log = log_->log.facts;
   storage::StateStore* const store = member_->store.get();
   Standing& own = found_.own;
-  raft::EntryId last{log.TermAt(log.last).value_or(raft::Term()), log.last};
   if (store != nullptr) {
-    const raft::EntryId applied = PositionOf(*store);
-    if (log.TermAt(applied.index) != applied.term) last = applied;
     DescribeState(FactsOf(*store), &own);
     found_.is_removed = std::ranges::binary_search(store->removed_members(), own.member_id());
     if (own.state() == Standing::SOUND) donor_.Offer(store, member_->data_dir->incoming_dir());
   }
-  DescribeLog(log.start.index, last, NewestMembership(log, store), &own);
+  KEEL_RETURN_IF_ERROR(Salvage());
+  if (store == nullptr || salvage_.log.entries.empty()) {
+    DescribeLog(log.start.index, ReadableEnd(log, store), NewestMembership(log, store), &own);
+  } else {
+    DescribeLog(log.start.index, salvage_.log.entries.back().id, NewestMembership(salvage_.log, *store), &own);
+  }
   *own.mutable_ancestry() = MergeAncestries(
       own.ancestry(),
       AncestryOnDisk(log, own.log() == Standing::SOUND, store != nullptr ? PositionOf(*store) : log.start));
@@ -279,7 +312,7 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
 
   KEEL_ASSIGN_OR_RETURN(const std::optional<uint64_t> founding,
                         FoundingFile::ReadId(&member_->data_dir->disk(), config_.data_dir, store,
-                                             {.hard_state = log.hard_state, .last = last.index}));
+                                             {.hard_state = log.hard_state, .last = raft::Index(own.last_index())}));
   own.set_founding_id(founding.value_or(0));
   if (!founding.has_value()) own.set_is_outside(true);
   CompareWithVolumeNote(note);
@@ -305,7 +338,10 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   }
   own.set_is_set_back(!found_.damage.empty());
   if (!own.is_set_back() || note->cluster_id != own.cluster_id()) return;
-  found_.was_forced_since = note->was_forced && note->directory_id == own.directory_id();
+  if (note->directory_id == own.directory_id()) {
+    found_.was_forced_since = note->was_forced;
+    own.set_forgotten_index(note->applied_index);
+  }
   own.set_synced_index(std::max(own.synced_index(), note->applied_index));
   own.mutable_noted_members()->Add(note->members.begin(), note->members.end());
 }
@@ -387,6 +423,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   if (decision.drops_fork || (decision.step == Decision::Step::kRepair && found_.own.state() != Standing::SOUND)) {
     member_->store.reset();
     log_.reset();
+    salvage_ = {};
     KEEL_RETURN_IF_ERROR(storage::SetStateAside(dir.state_dir()));
     KEEL_ASSIGN_OR_RETURN(member_->store, OpenStore(dir));
   }
@@ -420,6 +457,9 @@ absl::Status FoundData::OpenLog(const Decision& decision) {
   KEEL_RETURN_IF_ERROR(storage::LogClaim::Mark(dir.log_dir(), member_->identity.directory_id));
 
   storage::RaftLogOptions options = LogOptions();
+  options.salvaged = std::exchange(salvage_, {}).log.entries;
+  if (!options.salvaged.empty())
+    KEEL_LOG_INFO("keeping the entries behind the damage", {{"last-index", found_.own.last_index()}});
   options.on_damage = [&](const storage::LogDamage& damage) {
     if (damage.loss != storage::LogDamage::Loss::kNothing)
       return may_lose ? absl::OkStatus() : absl::DataLossError(damage.what);

@@ -8,6 +8,7 @@
 #include <string>
 #include "absl/status/statusor.h"
 #include "server/cluster/healing/decision.h"
+#include "server/cluster/healing/log_salvage.h"
 #include "server/cluster/healing/state_copy.h"
 #include "server/member/bootstrap.h"
 #include "server/member/start/volume_note.h"
@@ -33,6 +34,10 @@ class FoundData {
   const Bootstrapped& member() const { return *member_; }
   raftpb::PeerHello Hello(const joining::Standing& own) const;
   JoinFile& join_file() const { return *join_file_; }
+  const LogSalvage& salvage() const { return salvage_; }
+
+  // The next Look() uses these entries of the member `lender` to read on behind the damage in the log.
+  void AddBorrowed(uint64_t lender, const storage::LogRun& run) { borrowed_[{run.before, lender}] = run; }
 
   absl::Status ReplaceState(const std::string& checkpoint);
   absl::Status Leave();
@@ -47,6 +52,7 @@ class FoundData {
   absl::Status LookAtState();
   absl::Status HeedNote();
   absl::Status LookAtLog();
+  absl::Status Salvage();
   absl::Status Describe(const std::optional<VolumeNote>& note);
   void CompareWithVolumeNote(const std::optional<VolumeNote>& note);
   void AddDamage(absl::string_view what);
@@ -65,6 +71,8 @@ class FoundData {
   std::string mounts_;                    // Identifies the directories that `member_` has opened.
   std::optional<DamageNote> note_;
   std::optional<storage::LogDiagnosis> log_;
+  LogSalvage salvage_;  // Its log is empty unless it reaches further than `log_`.
+  BorrowedRuns borrowed_;
   Situation found_;
   StartDamage handled_;
 };

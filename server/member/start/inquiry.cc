@@ -28,7 +28,8 @@ void LimitToken(WayOut* way) {
 
 }  // namespace
 
-bool AcceptsLostEntries(const Situation& situation) {
+bool Inquiry::AnnouncesRollback(const Situation& situation) const {
+  if (goes_back_) return true;
   const joining::Standing& own = situation.own;
   return CanAcceptLoss(own) && own.log() != joining::Standing::SOUND &&
          (situation.flags.accept_data_loss == own.loss_token() || situation.flags.recover == own.loss_token());
@@ -90,7 +91,7 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
   Applicant::Round round;
   round.request.set_member_id(own.member_id());
   *round.request.mutable_peer_urls() = own.peer_urls();
-  round.request.set_gives_writes_up(AcceptsLostEntries(situation) || situation.record.owed_rollback().id() != 0);
+  round.request.set_gives_writes_up(AnnouncesRollback(situation) || situation.record.owed_rollback().id() != 0);
   if (hello != nullptr && !AwaitsAdmission(own)) round.request.set_hello(hello->SerializeAsString());
   // A peer whose host is down must not delay an ordinary restart for long.
   const bool is_ordinary = own.waits() && hello != nullptr && situation.damage.empty() && situation.waited < 1;

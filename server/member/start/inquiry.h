@@ -16,9 +16,6 @@
 
 namespace keel::server {
 
-// Returns true if the flags consent to the loss of this member's log. Its surveys then announce a rollback.
-bool AcceptsLostEntries(const Situation& situation);
-
 // Describe() and advice() are thread-safe. One thread at a time may call the other methods.
 class Inquiry {
  public:
@@ -35,6 +32,11 @@ class Inquiry {
   // Asks at every address that the flags, the state and the record name. `hello` is null for an empty directory.
   Survey Ask(const Situation& situation, const raftpb::PeerHello* hello);
 
+  // Returns true if Ask() announces a rollback. It does so if the flags consent to the loss of this member's log, and
+  // while the member is about to go on from an older copy.
+  bool AnnouncesRollback(const Situation& situation) const;
+  void set_goes_back(bool goes_back) { goes_back_ = goes_back; }
+
   // Logs the way out of an outage, and keeps it as the labels of keel_recovery_info.
   void Advise(const Situation& situation, const Survey& survey);
   Metrics::Labels advice() const;
@@ -47,6 +49,7 @@ class Inquiry {
   const Config& config_;
   const JoinPeers::Options peer_options_;
   JoinPeers peers_;
+  bool goes_back_ = false;
   WaitingLog outage_log_{"the member has no leader"};
 
   mutable absl::Mutex mu_;

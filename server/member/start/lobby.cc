@@ -9,11 +9,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
+#include "server/cluster/healing/entry_loan.h"
 #include "server/cluster/peer/peer_port.h"
 #include "server/member/first_start.h"
 #include "server/member/joining/first_state.h"
 #include "server/member/joining/join_flags.h"
 #include "server/member/returning_member.h"
+#include "server/member/start/archived_run.h"
 #include "server/member/start/found_data.h"
 #include "server/member/start/inquiry.h"
 #include "server/member/start/waiting_page.h"
@@ -83,10 +85,11 @@ class Lobby {
     return options_.on_wait && is_members && (!is_verdict || storage::IsDeviceError(failure));
   }
 
-  Situation Current(bool is_unreadable = false) const {
+  Situation Current(bool is_unreadable = false) {
     Situation situation = data_.situation();
     situation.own.set_waits(true);
     if (is_unreadable) situation.own.set_state(joining::Standing::UNREADABLE);
+    archived_run_.Compare(data_.join_file().record(), &situation);
     inquiry_.Complete(data_.join_file().record(), began_, &situation);
     return situation;
   }
@@ -105,8 +108,16 @@ class Lobby {
     if (situation.own.cluster_id() == 0 && !inquiry_.advice().empty()) inquiry_.Rest();
     KEEL_ASSIGN_OR_RETURN(const Survey survey, AskPeers(situation));
     if (HasState(situation.own)) KEEL_RETURN_IF_ERROR(CheckFlags(config_, data_.member(), survey));
+    if (Borrow(situation.own, survey)) {
+      next_look_ = absl::InfinitePast();
+      return absl::OkStatus();
+    }
     Decision decision = Decide(situation, survey);
-    if (!HavePeersDrained(situation, survey) && decision.accepts_loss)
+    const bool have_drained = HavePeersDrained(situation, survey);
+    const bool begins_rollback =
+        decision.unasked_rollback == 0U && absl::c_none_of(survey.answers, std::mem_fn(&joining::Standing::has_leader));
+    inquiry_.set_goes_back(begins_rollback);
+    if (!have_drained && (begins_rollback || (decision.accepts_loss && inquiry_.AnnouncesRollback(situation))))
       decision = {kWait, "waiting until the other members hold their clients back"};
     const auto remember = [&](joining::Record& record) { Remember(situation, survey, decision, &record); };
     if (decision.step == kWait) {
@@ -121,6 +132,26 @@ class Lobby {
     return CarryOut(decision, situation, survey);
   }
 
+  // In an outage, asks each peer once for the entries that the damaged log lacks. Returns true if one has lent some.
+  bool Borrow(const joining::Standing& own, const Survey& survey) {
+    const LogSalvage& salvage = data_.salvage();
+    if (salvage.wanted_through == raft::Index()) return false;
+    const Fellows fellows(own, survey);
+    if (fellows.Newest(&joining::Standing::has_leader) != nullptr) return false;
+    return std::ranges::any_of(fellows.all(), [&](const joining::Standing* lender) {
+      const std::string question = absl::StrCat(lender->process(), "/", lender->last_index(), "/",
+                                                salvage.wanted_after.value(), "/", salvage.wanted_through.value());
+      if (lender == &own || lender->directory_id() == 0 || borrowed_for_[lender->member_id()] == question) return false;
+      const absl::StatusOr<storage::LogRun> run = BorrowEntries(own, salvage, [&](const joining::LendRequest& request) {
+        return inquiry_.peers().Lend(lender->process(), request);
+      });
+      if (run.ok()) borrowed_for_[lender->member_id()] = question;
+      if (!run.ok() || run->entries.empty()) return false;
+      data_.AddBorrowed(lender->member_id(), *run);
+      return true;
+    });
+  }
+
   // A peer that hears of an accepted loss admits no more requests. Those that already wait there for a leader would
   // overtake the rollback, so they must time out first.
   bool HavePeersDrained(const Situation& situation, const Survey& survey) {
@@ -128,8 +159,9 @@ class Lobby {
     const absl::Duration request_timeout = absl::Seconds(5) + 2 * absl::Milliseconds(config_.election_ms);
     std::map<uint64_t, absl::Time> before = std::exchange(told_at_, {});
     for (const joining::Standing& other : survey.answers) {
-      if (AcceptsLostEntries(situation) && !other.waits())
-        told_at_.insert(*before.try_emplace(other.process(), now).first);
+      if (other.waits()) continue;
+      if (!inquiry_.AnnouncesRollback(situation)) return false;
+      told_at_.insert(*before.try_emplace(other.process(), now).first);
     }
     return std::ranges::all_of(told_at_, [&](const auto& told) { return now - told.second > request_timeout; });
   }
@@ -187,9 +219,13 @@ class Lobby {
     EndWait();
     if (!decision.reason.empty()) KEEL_LOG_WARN(decision.reason, {{"damage", situation.damage}});
     const bool loses_entries = decision.accepts_loss && situation.own.log() != joining::Standing::SOUND;
-    if ((decision.step == kRecover || loses_entries) && !config_.drill) {
-      KEEL_RETURN_IF_ERROR(data_.join_file().Update([](joining::Record& record) {
-        record.mutable_owed_rollback()->set_id(Random::EntropySeed() | 1);
+    const bool goes_back = decision.unasked_rollback.has_value();
+    if (goes_back) gone_back_ = "the members have started on older copies of their data directories";
+    if ((decision.step == kRecover || loses_entries || goes_back) && !config_.drill) {
+      KEEL_RETURN_IF_ERROR(data_.join_file().Update([&](joining::Record& record) {
+        const uint64_t shared_id = decision.unasked_rollback.value_or(0);
+        record.mutable_owed_rollback()->set_id(shared_id != 0 ? shared_id : Random::EntropySeed() | 1);
+        record.mutable_owed_rollback()->set_is_unasked(goes_back);
         record.mutable_owed_rollback()->set_advances_revision(true);
       }));
     }
@@ -209,13 +245,18 @@ class Lobby {
 
   absl::Status Finish(absl::StatusOr<Bootstrapped> member) {
     KEEL_RETURN_IF_ERROR(member.status());
+    // A failure only makes an abandoned branch of the archive look like a later run, so it must not stop the start.
+    data_.join_file()
+        .Update([](joining::Record& record) { record.set_started_at(absl::ToUnixMicros(absl::Now())); })
+        .IgnoreError();
+    member->gone_back = gone_back_;
     outcome_.emplace(std::move(member));
     return absl::OkStatus();
   }
 
   absl::Status CopyState(const Decision& decision, const Situation& situation, const Survey& survey) {
     // Each attempt would set another state aside.
-    if (has_copied_)
+    if (has_copied_ && situation.own.state() != joining::Standing::SOUND)
       return Wait(situation, decision.reason + " again after its repair; check the disk, and restart the member");
     inquiry_.Advise(situation, survey);
     KEEL_RETURN_IF_ERROR(Wait(situation, decision.reason + "; it is copying that of a peer"));
@@ -252,7 +293,7 @@ class Lobby {
 
     config_.initial_cluster_token = absl::StrCat(Random::EntropySeed());  // The cluster id follows from it.
     data_.Close();
-    const absl::Status prepared = PrepareFirstState(config_);
+    const absl::Status prepared = PrepareFirstState(config_, &gone_back_);
     if (prepared.ok()) return config_.restore_from.empty() ? Finish(data_.Create(std::nullopt)) : prepared;
     absl::SleepFor(kPauseAfterFailure);
     KEEL_RETURN_IF_ERROR(Wait(situation, std::string(prepared.message())));
@@ -325,6 +366,7 @@ class Lobby {
                                              const PeerAnswer<joining::Standing>& answer) { answer(Answer(request)); });
     inquiry_.peers().NoteRaftCallers(&methods_);
     donor_.AddTo(&methods_);
+    lender_.AddTo(&methods_);
     AddPeerMethod<founding::Request, founding::Response>(
         &methods_, "keel.founding.Founding", "Ask",
         [this](const founding::Request& request, absl::Time, const PeerAnswer<founding::Response>& answer) {
@@ -375,9 +417,12 @@ class Lobby {
   StateDonor donor_;
   FoundData data_;
   Inquiry inquiry_;
+  ArchivedRun archived_run_{&config_};
   absl::Time next_look_ = absl::InfinitePast();
   absl::Time observes_from_ = absl::InfinitePast();
-  std::map<uint64_t, absl::Time> told_at_;  // By Standing.process.
+  std::map<uint64_t, absl::Time> told_at_;        // By Standing.process.
+  std::map<uint64_t, std::string> borrowed_for_;  // The last question that each member has answered.
+  std::string gone_back_;
   bool has_copied_ = false;
   bool refuses_clients_ = false;
   WaitingLog forming_log_{"waiting to form or join a cluster"};
@@ -388,6 +433,10 @@ class Lobby {
   absl::Mutex mu_;
   joining::Standing own_ ABSL_GUARDED_BY(mu_);
   std::unique_ptr<Applicant> applicant_ ABSL_GUARDED_BY(mu_);
+  EntryLender lender_{config_.data_dir + "/log", [this] {
+                        absl::MutexLock lock(&mu_);
+                        return own_;
+                      }};
   RpcMethods methods_;
   std::unique_ptr<ClientIo> io_;
   std::unique_ptr<PeerPort> port_;  // Null until the member has to wait or to listen.

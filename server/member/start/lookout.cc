@@ -16,11 +16,16 @@ constexpr absl::Duration kVolumeNoteInterval = absl::Seconds(5);
 
 Lookout::Lookout(const Config* config, const PeerTls& tls, const Bootstrapped* data,
                  std::function<void(absl::Status)> end)
-    : config_(*config), data_(*data), end_(std::move(end)), inquiry_(config, tls) {}
+    : config_(*config),
+      data_(*data),
+      end_(std::move(end)),
+      inquiry_(config, tls),
+      lender_(config->data_dir + "/log", [this] { return is_running_ ? DescribeData() : joining::Standing(); }) {}
 
 void Lookout::AddTo(RpcMethods* methods, const PeerCallObserver& on_grant) {
   inquiry_.peers().AddTo(methods, std::bind_front(&Lookout::Serve, this), on_grant);
   donor_.AddTo(methods);
+  lender_.AddTo(methods);
 }
 
 void Lookout::Start(Parts parts) {
@@ -32,6 +37,12 @@ void Lookout::Start(Parts parts) {
   metrics.AddInfo("keel_member_waiting_info",
                   "1 while this member waits before its start, for the cause in the label reason.",
                   [] { return Metrics::Labels(); });
+  metrics.AddInfo(
+      "keel_gone_back_info",
+      "1 for an hour after a start that has passed over later writes, for the cause in the label reason.",
+      [reason = data_.gone_back, end = Clock::Real().Now() + absl::Hours(1)] {
+        return reason.empty() || Clock::Real().Now() > end ? Metrics::Labels() : Metrics::Labels{{"reason", reason}};
+      });
   if (config_.drill) return;
   donor_.Offer(data_.store.get(), data_.data_dir->incoming_dir());
   is_running_ = true;

@@ -7,6 +7,7 @@
 #include <functional>
 #include <string>
 #include "base/job.h"
+#include "server/cluster/healing/entry_loan.h"
 #include "server/cluster/healing/state_copy.h"
 #include "server/member/joining/member_joining.h"
 #include "server/member/repair/repairer.h"
@@ -53,6 +54,7 @@ class Lookout {
   const std::function<void(absl::Status)> end_;
   Inquiry inquiry_;
   StateDonor donor_;
+  EntryLender lender_;
   Parts parts_;  // It is set before `is_running_`.
   std::atomic<bool> is_running_{false};
 

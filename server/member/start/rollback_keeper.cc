@@ -124,6 +124,7 @@ bool RollbackKeeper::Settle(const joining::OwedRollback& owed) {
   joining::LayoutChange change;
   joining::Rollback& rollback = *change.mutable_rollback();
   rollback.set_id(owed.id());
+  rollback.set_is_unasked(owed.is_unasked());
   rollback.set_index(applied);
   if (!proposed_grace_.has_value()) proposed_grace_ = DefaultGrace(state, LongestLockTtl(*store_, layers_));
   rollback.set_grace_millis(absl::ToInt64Milliseconds(*proposed_grace_));

@@ -15,10 +15,10 @@ Location::Location(std::string name, Options options) : name_(std::move(name)), 
   if (s3::IsUrl(name_)) session_ = std::make_shared<s3::Session>(options_.cancelled);
 }
 
-absl::StatusOr<std::vector<std::string>> Location::List() const {
+absl::StatusOr<std::vector<std::string>> Location::List(const std::string& begin, const std::string& after) const {
   if (!is_bucket()) return storage::Disk::Real().List(name_);
   KEEL_ASSIGN_OR_RETURN(const s3::Address prefix, s3::ParsePrefix(name_));
-  return s3::ListObjects(*session_, prefix);
+  return s3::ListObjects(*session_, prefix, begin, after);
 }
 
 absl::StatusOr<uint64_t> Location::Read(const std::string& file, uint64_t offset, uint64_t bytes_max,

@@ -39,7 +39,8 @@ class Location {
   bool is_bucket() const { return session_ != nullptr; }
 
   // Returns the names of the files, ascending. A missing directory is kNotFound. A missing bucket is not.
-  absl::StatusOr<std::vector<std::string>> List() const;
+  // It may leave out the names that lack the beginning `begin`, or do not sort after `after`.
+  absl::StatusOr<std::vector<std::string>> List(const std::string& begin = "", const std::string& after = "") const;
   // Passes up to `bytes_max` bytes of a file to `sink`, and returns the size of the whole file.
   absl::StatusOr<uint64_t> Read(const std::string& file, uint64_t offset, uint64_t bytes_max, ChunkSink sink) const;
   absl::Status Remove(const std::string& file) const;

@@ -27,6 +27,11 @@ absl::StatusOr<Spool::Recovered> Spool::Recover(uint64_t directory_id) {
   return recovered;
 }
 
+absl::StatusOr<Progress> Spool::ReadProgress() const {
+  KEEL_ASSIGN_OR_RETURN(const std::string saved, ReadFileBytes(PathOf(kProgressName)));
+  return DecodeProgress(saved);
+}
+
 absl::Status Spool::RecoverFiles(bool has_progress, Recovered* recovered) {
   Progress& progress = recovered->progress;
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, disk_.List(dir_));

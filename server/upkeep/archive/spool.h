@@ -34,6 +34,7 @@ class Spool {
   // data directory, the returned progress asks for a new base.
   absl::StatusOr<Recovered> Recover(uint64_t directory_id);
 
+  absl::StatusOr<Progress> ReadProgress() const;
   absl::Status Save(const Progress& progress) { return Write(kProgressName, EncodeProgress(progress)); }
   // Saves a piece and the progress. After an error the caller must save the same entries again, in a piece that
   // replaces this one.

@@ -101,6 +101,20 @@ class RealServer(S3Case):
         must(KEELCTL, "archive", "status", "s3://backups/killed", "--identity=key")
         self.assert_restores("restore", "--from=s3://backups/killed", "--identity=key")
 
+    def test_the_bucket_shows_that_a_directory_is_an_older_copy(self):
+        server = self.started("--archive-dir=s3://backups/copied", "--archive-interval=100ms", "--election-timeout=3000")
+        archived(server)
+        server.stop()
+        shutil.copytree(server.name, "copy")
+        self.assertTrue(server.start())
+        server.do("put", KEY, VALUE)
+        archived(server)
+        server.stop()
+        server.set("--data-dir=copy")
+        server.launch()
+        eventually(lambda: "but the member has archived entry" in server.log())
+        self.assertIn("start-after", str(self.relay.seen))
+
     def test_retention_and_an_idle_member(self):
         flags = "--archive-interval=100ms", "--archive-base-interval=1s", "--archive-retention=1s"
         server = self.started("--archive-dir=s3://backups/kept", *flags)

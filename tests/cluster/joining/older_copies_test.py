@@ -33,6 +33,10 @@ def without_notes(*members):
     return members
 
 
+def revision(member):
+    return int(member.call("kv/range", key=b64("kept"))["header"]["revision"])
+
+
 class OlderCopiesTest(OutageCase):
     def put_everywhere(self, key, *members):
         self.put(members[0], key)
@@ -54,6 +58,7 @@ class OlderCopiesTest(OutageCase):
         a, b, c = members = self.launch(*self.static(3))
         copy(a, b)
         self.put_everywhere("kept", *members)
+        reached = revision(a)
         for member in c, a, b:
             member.stop()
         put_back(a, b)
@@ -62,7 +67,7 @@ class OlderCopiesTest(OutageCase):
         self.advice(f"(?s){a.name} is an older copy.*bring back", a, b)
         self.launch(c)
         self.assertTrue(all(map(self.has, members)))
-        self.assertEqual(set_aside(), [])
+        self.assertEqual((set_aside(), revision(a)), ([], reached))
 
     def test_copies_of_all_members_go_on_from_the_newest(self):
         a, b, c = members = self.launch(*self.members(3, *QUICK))
@@ -70,6 +75,7 @@ class OlderCopiesTest(OutageCase):
         self.put_everywhere("kept", *members)
         copy(c)
         self.put_everywhere("lost", *members)
+        reached = revision(a)
         for member in members:
             member.stop()
         put_back(*members)
@@ -78,6 +84,8 @@ class OlderCopiesTest(OutageCase):
         self.advice("bring back", a, b)
         self.launch(c)
         self.assertEqual([(self.has(member), self.has(member, "lost")) for member in members], [(True, False)] * 3)
+        self.assertGreater(min(map(revision, members)), reached)
+        self.advice("gone back", *members)
 
     def test_no_snapshot_replaces_the_writes_of_a_member_that_was_cut_off(self):
         a, b, c = members = self.launch(*self.static(3, "--snapshot-catchup-entries=5", "--snapshot-count=10"))
@@ -373,6 +381,15 @@ class ArchiveBranchTest(OutageCase):
         self.assertTrue(all(self.has(member, key) for member in members))
         self.wait(lambda: all(member.metric("keel_archive_lag_seconds") == 0 for member in members))
 
+    def go_back(self, *members):
+        """Starts older copies as the manual says: once without the archive."""
+        for member in members:
+            member.set("--archive-dir=")
+        kill(*self.launch(*members))
+        for member in members:
+            member.set(self.FLAGS[0])
+        self.launch(*members)
+
     def branches(self):
         """Returns the keys that a restore gives for each abandoned history, and then by default."""
         histories = json.loads(must(KEELCTL, "archive", "status", "archive", "-w", "json"))["histories"]
@@ -398,7 +415,7 @@ class ArchiveBranchTest(OutageCase):
             kill(*members)
             for member in members:
                 member.set(f"--data-dir={member.name}")
-            self.launch(*members)
+            self.go_back(*members)
         self.archive("c", 1, *members)
         self.assertEqual(self.branches(), [["a", "x"], ["a", "b", "y"], ["a", "b", "c"]])
 
@@ -417,7 +434,7 @@ class ArchiveBranchTest(OutageCase):
         copy(a)
         self.launch(a)
         reach = archive_with_base("x", 200)
-        self.launch(*without_notes(a))
+        self.go_back(*without_notes(a))
         archive_with_base("b", 1)
         must(KEELCTL, "archive", "prune", "archive", "--retention=1ms")
         self.assertEqual(self.branches()[-1], ["a", "b"])
@@ -436,7 +453,19 @@ class ArchiveBranchTest(OutageCase):
         self.advice("restore the --archive-dir", a)
         self.says(a, "according to")
         os.remove(re.findall(r"according to (\S+\.volume)", a.log())[-1])
+        self.says(a, "but the member has archived entry")
+        self.advice("restore the --archive-dir", a)
+        kill(a)
+        self.go_back(a)
         self.assertFalse(self.has(a))
+
+    def test_doctor_says_that_a_restored_backup_is_older_than_the_archive(self):
+        (a,) = self.launch(*self.members(1, *QUICK, *self.FLAGS, size=1))
+        a.do("snapshot", "save", "backup")
+        self.archive("later", 1, a)
+        lose(a)
+        a.set("--restore-from=backup")
+        self.advice("the archive has later writes", *self.launch(a))
 
     def test_a_recovery_from_a_lagging_member_begins_a_branch(self):
         a, b, c = self.launch(*self.static(3, *self.FLAGS))

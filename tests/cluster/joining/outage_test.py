@@ -257,9 +257,8 @@ class ConsentTest(OutageCase):
 
     def test_a_token_is_void_once_it_would_lose_more_than_its_advice_said(self):
         a, b, c = self.launch(*self.static(3))
-        self.put(a, "EARLY")
-        self.assertTrue(self.has(b, "EARLY"))
         kill(b)
+        self.put(a, "EARLY")
         self.put(a)
         kill(a, c)
         spoil_log(a, b"EARLY")

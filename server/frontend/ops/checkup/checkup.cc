@@ -127,9 +127,10 @@ class Examination {
       is_reported |= page.has("keel_member_damaged");
       const double set_aside = page.Sum("keel_repair_set_aside_bytes");
       const absl::Time repaired = absl::UnixEpoch() + absl::Seconds(page.Sum("keel_repair_last_timestamp_seconds"));
-      if (const std::string why = WhyWaiting(member); !why.empty()) {
+      if (!WhyWaiting(member).empty()) {
         if (page.Sum("keel_member_damaged") == 0) return;
-        Say(Severity::kProblem, "damage", why.substr(0, why.find(';')), "its log names the file");
+        Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged or missing data"),
+            "its log names the file");
       } else if (page.Sum("keel_member_abstains") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has lost data and abstains from elections"),
             page.Sum("etcd_server_has_leader") > 0

@@ -108,6 +108,15 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
          "holder runs, a restart of one member with --lock-grace=0s ends it; remove that flag afterwards"});
   }
   for (const MemberFacts& member : facts.members) {
+    const std::string reason = InfoOf(member, "keel_gone_back_info")["reason"];
+    if (reason.empty()) continue;
+    findings.push_back(
+        {Severity::kWarning, "gone back", reason,
+         "if you did not mean that, stop the clients, and restore the later writes from the archive or the "
+         "latest directories (docs/outage.md); otherwise this finding ends an hour after the start"});
+    break;
+  }
+  for (const MemberFacts& member : facts.members) {
     if (!member.metrics.ok() || member.metrics->Sum("keel_former_data_directories") == 0) continue;
     findings.push_back(
         {Severity::kWarning, "former data", absl::StrCat(Named(member), " has joined anew, and keeps its former data"),

@@ -61,11 +61,14 @@ std::string DecodeListedKey(const std::string& listed, const std::string& prefix
 
 }  // namespace
 
-absl::StatusOr<std::vector<std::string>> ListObjects(Session& session, const Address& prefix) {
+absl::StatusOr<std::vector<std::string>> ListObjects(Session& session, const Address& prefix, const std::string& begin,
+                                                     const std::string& after) {
   constexpr char kIsTruncated[] = "/ListBucketResult/IsTruncated";
   const std::string start = prefix.Child("").key;
   // XML cannot hold the control characters that somebody else's key may have.
-  Request request{.query = {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", start}, {"delimiter", "/"}}};
+  Request request{
+      .query = {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", start + begin}, {"delimiter", "/"}}};
+  if (!after.empty()) request.query["start-after"] = start + after;
   std::vector<std::string> names;
   for (int pages = 0; pages < kListedPagesMax && names.size() < kListedNamesMax; ++pages) {
     const absl::StatusOr<Response> response = session.Call(prefix, request, kIsTruncated);

@@ -15,8 +15,10 @@
 
 namespace keel::server::archive::s3 {
 
-// Returns the names of the objects directly below `prefix`, ascending.
-absl::StatusOr<std::vector<std::string>> ListObjects(Session& session, const Address& prefix);
+// Returns the names of the objects directly below `prefix`, ascending. It asks only for those that begin with
+// `begin` and sort after `after`.
+absl::StatusOr<std::vector<std::string>> ListObjects(Session& session, const Address& prefix,
+                                                     const std::string& begin = "", const std::string& after = "");
 
 // Passes up to `bytes_max` bytes from `offset` to `sink`, and sets `*size` to the object's size before it does. If the
 // object has nothing at `offset`, the size is 0. REQUIRES: `bytes_max` is positive.

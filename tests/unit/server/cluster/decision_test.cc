@@ -64,6 +64,32 @@ TEST_F(DecisionTest, OnlyARollbackAfterAForkGivesItUp) {
   EXPECT_EQ(Next(), kWait);
   leader.set_rollback_index(9);
   EXPECT_TRUE(Decide(now_, survey_).drops_fork);
+  leader.set_rollback_is_unasked(true);
+  EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(DecisionTest, OlderCopiesOweOneRollbackOnlyIfTheirLaterEntriesAreGone) {
+  const auto owed = [this] { return Decide(now_, survey_).unasked_rollback; };
+  now_.own.set_is_set_back(true);
+  now_.own.set_forgotten_index(12);
+  joining::Standing& leader = Answers(2);
+  leader.set_leads(true);
+  EXPECT_EQ(owed(), std::nullopt);  // A former release has written the directory.
+  now_.record.set_started_at(1);
+  EXPECT_EQ(owed(), 0U);
+  leader.set_last_index(12);
+  EXPECT_EQ(owed(), std::nullopt);
+  leader.set_unasked_rollback_id(77);
+  EXPECT_EQ(owed(), 77U);
+}
+
+TEST_F(DecisionTest, ASlowArchiveDelaysOnlyAStartWithoutALeaderAndNotForLong) {
+  now_.reads_archive = true;
+  EXPECT_EQ(Next(), kRun);
+  now_.waited = 0;
+  EXPECT_EQ(Next(), kWait);
+  Answers(2).set_leads(true);
+  EXPECT_EQ(Next(), kRun);
 }
 
 TEST_F(DecisionTest, DataThatIsTooOldToCompareIsGivenUpOnlyWithAToken) {

@@ -1,0 +1,72 @@
+#include "server/member/start/archived_run.h"
+
+#include <algorithm>
+#include <memory>
+#include "absl/strings/str_cat.h"
+#include "server/upkeep/archive/catalog.h"
+#include "server/upkeep/archive/options.h"
+#include "server/upkeep/archive/spool.h"
+
+namespace keel::server {
+namespace {
+
+// A member that gets its answer within this time does not have to refuse clients.
+constexpr std::chrono::milliseconds kQuickArchiveLook(300);
+constexpr size_t kLaterFilesReadMax = archive::kBucketReadsMax;
+
+// Returns the last entry beyond `held.last_index` that the directory has archived since `started`, or zero. An earlier
+// file with such entries belongs to a branch that the directory has left knowingly.
+uint64_t FindForgottenIndex(const archive::Location& place, const archive::FileName& held, absl::Time started) {
+  const std::string begin =
+      absl::StrCat(archive::IdText(held.cluster_id), "-", archive::IdText(held.directory_id), "-");
+  std::vector<archive::ArchiveFile> later;
+  for (const std::string& text : place.List(begin, held.ToString()).value_or(std::vector<std::string>())) {
+    const std::optional<archive::FileName> name = archive::FileName::Parse(text);
+    if (name.has_value() && text.starts_with(begin) && name->sequence > held.sequence &&
+        name->last_index > held.last_index)
+      later.push_back({.name = *name});
+  }
+  // A forgotten run goes on with the next sequence numbers, so the first files tell.
+  later.resize(std::min(later.size(), kLaterFilesReadMax));
+  std::vector<archive::ArchiveFile*> unread(later.size());
+  std::ranges::transform(later, unread.begin(), [](archive::ArchiveFile& file) { return &file; });
+  CheckFiles(place, archive::Checked::kHeader, unread).IgnoreError();  // A file that is not read is no evidence.
+  uint64_t index = 0;
+  for (const archive::ArchiveFile& file : later) {
+    if (file.is_usable() && file.header.last.time > started) index = std::max(index, file.name.last_index);
+  }
+  return index;
+}
+
+}  // namespace
+
+void ArchivedRun::Compare(const joining::Record& record, Situation* situation) {
+  joining::Standing& own = situation->own;
+  if (config_.archive_dir.empty() || !CanVote(own) || !HasState(own) || !situation->damage.empty()) return;
+  const std::string directory = absl::StrCat(own.directory_id(), "/", own.last_index(), "/", record.started_at());
+  if (std::exchange(asked_for_, directory) != directory) {
+    const archive::Spool spool(&storage::Disk::Real(), config_.data_dir + "/" + archive::kSpoolName);
+    const archive::Progress progress = spool.ReadProgress().value_or(archive::Progress());
+    const archive::FileName held{.cluster_id = own.cluster_id(),
+                                 .directory_id = own.directory_id(),
+                                 .sequence = progress.next_sequence - 1,
+                                 .last_index = own.last_index()};
+    // A version before 0.4 has not noted its start.
+    const absl::Time started =
+        std::max(absl::FromUnixMicros(record.started_at()), progress.sealed.value_or(archive::Moment()).time);
+    const auto found = std::make_shared<std::promise<uint64_t>>();
+    forgotten_index_ = found->get_future();
+    const auto look = [=, place = config_.archive_dir] { found->set_value(FindForgottenIndex(place, held, started)); };
+    if (!looks_.Run(look, [] {})) found->set_value(0);
+    forgotten_index_.wait_for(kQuickArchiveLook);
+  }
+  situation->reads_archive = forgotten_index_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
+  if (situation->reads_archive || forgotten_index_.get() == 0) return;
+  own.set_is_set_back(true);
+  own.set_forgotten_index(forgotten_index_.get());
+  own.set_synced_index(std::max(own.synced_index(), own.forgotten_index()));
+  situation->damage = absl::StrCat("the log ends with entry ", own.last_index(), ", but the member has archived entry ",
+                                   own.forgotten_index(), " in ", config_.archive_dir);
+}
+
+}  // namespace keel::server

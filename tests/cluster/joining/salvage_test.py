@@ -1,0 +1,69 @@
+"""A token keeps the intact entries behind a damaged record that any member still holds (docs/outage.md)."""
+
+import os
+import re
+
+from harness import b64, write
+from outage_test import OutageCase, kill, spoil_log
+
+
+class SalvageTest(OutageCase):
+    def start(self, count, *flags):
+        return self.launch(*self.static(count, "--recover-file=token", *flags))
+
+    def follow_advice(self, *members):
+        token = self.advice(rf"write (\S+) into token of {members[0].name}", *members)[1]
+        write("token", token)
+
+    def lose_quorum_after_a_write(self, a, b, lagging):
+        self.assertTrue(self.has(lagging, "EARLY"))
+        lagging.stop()
+        self.put(a)
+        kill(a, b)
+        spoil_log(a, b"EARLY")
+        a.launch()
+        lagging.launch()
+
+    def test_a_lagging_member_lends_the_damaged_entry(self):
+        a, b, c = self.start(3)
+        self.put(a, "EARLY")
+        self.lose_quorum_after_a_write(a, b, c)
+        self.follow_advice(a, c)
+        self.assertEqual((self.has(a, "EARLY"), self.has(c)), (True, True))
+        self.assertNotIn("damaged-1", os.listdir(f"{a.name}/state"))
+
+    def test_a_state_stands_in_for_an_entry_that_cannot_be_lent(self):
+        a, b, c = self.start(3, "--max-request-bytes=8000000")
+        self.wait(lambda: "header" in a.call("kv/put", key=b64("EARLY"), value=b64("x" * 4_000_000)))
+        self.lose_quorum_after_a_write(a, b, c)
+        self.follow_advice(a, c)
+        self.assertEqual((self.has(a, "EARLY"), self.has(c)), (True, True))
+
+    def test_logs_with_different_damage_complete_each_other(self):
+        members = self.start(2)
+        keys = "FIRST", "SECOND", "THIRD", "FOURTH", "kept"
+        for key in keys:
+            self.put(members[0], key)
+        kill(*members)
+        for member, key in zip(members * 2, keys):
+            spoil_log(member, key.encode())
+        for member in members:
+            member.launch()
+        token = "none"
+        for _ in members:
+            token = self.advice(rf"write (?!{token[:13]})(\S+) into", *members)[1]
+            write("token", token)
+        self.assertTrue(all(self.has(member, key) for member in members for key in keys))
+
+    def test_a_single_member_keeps_what_follows_damage_in_an_applied_entry(self):
+        (a,) = self.start(1)
+        self.put(a, "EARLY")
+        a.stop()
+        self.launch(a)
+        self.put(a)
+        kill(a)
+        spoil_log(a, b"EARLY")
+        self.refuses(a, "--accept-data-loss=")
+        a.set(re.findall(r"--accept-data-loss=\S+", a.log())[-1])
+        self.launch(a)
+        self.assertTrue(self.has(a))
