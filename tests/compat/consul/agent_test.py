@@ -265,16 +265,35 @@ class AgentTest(DiscoveryCase):
         for folder in "d", "e":
             os.mkdir(folder)
         member = self.member()
-        command = KEELCTL, "agent", f"--members={member.consul.address}", f"--listen=127.0.0.1:{self.port()}", "--config-dir=d", "--config-dir=e"
+        command = KEELCTL, "agent", f"--members={member.consul.address}", f"--listen=127.0.0.1:{self.port()}", "--config-dir=d", "--config-dir=e", "--data-dir=state"
         write("d/consul.hcl", 'datacenter = "staging"\nnode_name = "web-7"\nbind_addr = "0.0.0.0"\nnode_meta {\n rack = "a"\n}')
         self.assertIn("name the datacenter staging", run(*command).text)
         self.assertIsNone(node())
         write("e/a.json", '{"datacenter": "DC1", "advertise_addr": "127.0.0.7", "node_meta": {"Row": "1", "zone": "x"}}')
         process = self.spawn("agent.log", *command, "--node-meta=zone=y")
         self.assertEqual(eventually(node), ("127.0.0.7", {"rack": "a", "Row": "1", "zone": "y"}))
-        write("e/a.json", '{"datacenter": "dc1", "node_meta": {"rack": "b"}}')
+        write("e/a.json", '{"datacenter": "dc1", "advertise_addr": "127.0.0.7", "node_meta": {"rack": "b"}}')
         process.send_signal(signal.SIGHUP)
         eventually(lambda: node() == ("127.0.0.7", {"rack": "b", "zone": "y"}))
+        process.terminate()
+        process.wait()
+        write("d/consul.hcl", 'node_name = "web')
+        write("e/a.json", "{")
+        self.spawn("agent.log", *command)
+        eventually(lambda: node() == ("127.0.0.7", {"rack": "b"}) and "this HCL is cut off" in read("agent.log"))
+
+    def test_a_broken_file_goes_on_overruling_an_earlier_one(self):
+        os.makedirs("d/folder.json")
+        write("d/a.json", '{"service": {"name": "web", "port": 1}, "checks": null}')
+        write("d/b.json", '{"service": {"name": "web", "port": 2, "check": [{"ttl": "1h"}]}}')
+        write("d/c.json", "null")
+        agent = Agent(self, [self.member()], 2, "--config-dir=d", "--data-dir=state")
+        agent.flush()
+        write("d/b.json", "{")
+        for _ in range(2):
+            self.assert_refused(agent.ask("PUT", "agent/reload"), 500, "b.json is left out")
+            self.assertEqual((agent.get("agent/service/web")["Port"], list(agent.get("agent/checks"))), (2, ["service:web"]))
+            agent.restart()
 
     def test_a_new_instance_waits_for_any_check_that_may_be_meant_for_it(self):
         os.mkdir("d")

@@ -127,6 +127,9 @@ absl::Status Run(const Options& options, std::ostream& log) {
   StateFile state_file;
   KEEL_ASSIGN_OR_RETURN(const StoredChanges stored, state_file.Open(options.data_dir, options.node));
   if (!stored.damage.empty()) say(stored.damage);
+  if (!stored.former_node.empty())
+    say("this --data-dir has stood for the node " + stored.former_node +
+        " until now; if that was this host, remove it with catalog/deregister");
   MemberLink link(&options);
   Registrar registrar(options.node, stored, &state_file, &link, say);
   HostChecks checks(&options, &link, &registrar, say);

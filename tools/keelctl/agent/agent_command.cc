@@ -46,8 +46,7 @@ absl::StatusOr<agent::Options> HostAgentOptions(const HostAgentFlags& flags, con
   std::erase(options.config_dirs, "");
   const agent::NodeSettings in_files = ReadDefinitionFiles(options).node;
   options.datacenter = in_files.datacenter;
-  if (options.address.empty()) options.address = in_files.advertised_address;
-  if (options.address.empty()) options.address = in_files.bound_address;
+  if (options.address.empty()) options.address = in_files.Address();
   if (options.node.empty()) options.node = in_files.name;
   if (char name[256] = ""; options.node.empty() && gethostname(name, sizeof name - 1) == 0) options.node = name;
   if (!options.address.empty() && !IpAddress::Parse(options.address).has_value())

@@ -3,7 +3,7 @@
 namespace keel::ctl::agent {
 
 void BrokenFiles::Add(const FileOutline& outline, bool is_hcl) {
-  if (!is_hcl || !outline.is_balanced) may_define_anything_ = true;
+  if (!is_hcl || !outline.is_whole) may_define_anything_ = true;
   // A check may stand at the top, or under a misspelt key.
   if (const std::string id = OutlineBlock{"", outline.settings}.Field("serviceid"); !id.empty()) checked_.insert(id);
   for (const OutlineBlock& block : outline.blocks) {

@@ -10,6 +10,7 @@
 #include "server/layers/discovery/consul/definitions.h"
 #include "server/layers/discovery/consul/field_names.h"
 #include "server/layers/discovery/model/registrations.h"
+#include "storage/disk.h"
 
 namespace keel::ctl::agent {
 namespace {
@@ -17,6 +18,18 @@ namespace {
 namespace consul = server::consul;
 using server::rest::Json;
 using server::rest::JsonFields;
+
+constexpr char kNodeSettingsName[] = "/node-settings";
+
+// JSON that was converted from HCL has each object in a list.
+Json WithoutWrappingLists(Json definition) {
+  for (const char* const key : {"check", "meta", "weights", "header"}) {
+    if (!definition.contains(key)) continue;
+    Json& value = definition[key];
+    if (value.is_array() && value.size() <= 1) value = value.empty() ? Json() : Json(value.front());
+  }
+  return definition;
+}
 
 absl::StatusOr<Definition> ReadDefinition(const Json& json, bool is_service, const std::string& file,
                                           const Options& options) {
@@ -67,37 +80,37 @@ absl::Status AddDefinitions(const Json& json, const std::string& file, const Opt
       continue;
     }
     for (const Json& each : value.is_array() ? value : Json::array({value})) {
-      KEEL_ASSIGN_OR_RETURN(found.emplace_back(), ReadDefinition(each, is_service, file, options));
+      if (each.is_null()) continue;
+      KEEL_ASSIGN_OR_RETURN(found.emplace_back(),
+                            ReadDefinition(WithoutWrappingLists(each), is_service, file, options));
     }
   }
-  files->definitions.insert(files->definitions.end(), found.begin(), found.end());
+  for (const Definition& later : found) {
+    std::erase_if(files->definitions,
+                  [subject = SubjectOf(later.add)](const Definition& each) { return SubjectOf(each.add) == subject; });
+    files->definitions.push_back(later);
+  }
   return absl::OkStatus();
 }
 
 // A broken file counts too, so that a slip in it does not give the node another name.
 void AddSettings(const std::string& path, const FileOutline& outline, DefinitionFiles* files) {
-  std::set<std::string> ignored;
-  for (const auto& [key, value] : outline.settings) {
-    if (!files->node.Set(key, value)) ignored.insert(key);
-  }
-  for (const OutlineBlock& block : outline.blocks) {
-    if (!files->node.Set(block) && !block.is_definition()) ignored.insert(block.key);
-  }
+  const std::set<std::string> ignored = files->node.SetAll(outline);
   if (ignored.empty()) return;
   files->remarks.push_back(absl::StrCat(path, path.ends_with(".hcl") ? ": of this HCL," : ":", " the agent ignores ",
                                         absl::StrJoin(ignored, ", "),
                                         "; `keelctl agent --help` lists its own settings"));
 }
 
-absl::Status AddFile(const std::filesystem::path& path, const Options& options, DefinitionFiles* files) {
-  const std::string file = consul::EncodePath(path.stem().string());
+absl::Status AddFile(const std::filesystem::path& path, const std::string& file, const Options& options,
+                     DefinitionFiles* files) {
   const bool is_hcl = path.extension() == ".hcl";
   const absl::StatusOr<std::string> text = ReadSmallFile(path);
   if (!text.ok()) {
     files->broken.Add({}, is_hcl);
     return absl::InvalidArgumentError(WhyUnreadable(text.status()));
   }
-  if (absl::StripAsciiWhitespace(*text).empty()) {
+  if (const absl::string_view content = absl::StripAsciiWhitespace(*text); content.empty() || content == "null") {
     files->broken.AddEmpty(file);
     files->remarks.push_back(path.string() + " is empty; what it has defined goes after a minute, unless it is alive");
     return absl::OkStatus();
@@ -106,12 +119,14 @@ absl::Status AddFile(const std::filesystem::path& path, const Options& options, 
   const absl::StatusOr<Json> json = server::rest::ParseJson(*text);
   const FileOutline outline = OutlineOf(json.ok() ? json->dump() : *text);
   AddSettings(path, outline, files);
-  if (is_hcl && outline.is_balanced && std::ranges::none_of(outline.blocks, &OutlineBlock::is_definition))
+  if (is_hcl && outline.is_whole && std::ranges::none_of(outline.blocks, &OutlineBlock::is_definition))
     return absl::OkStatus();
   absl::Status added = json.status();
   if (is_hcl)
     added =
         absl::InvalidArgumentError("the agent does not read HCL definitions; write its services and checks as JSON");
+  if (is_hcl && !outline.is_whole)
+    added = absl::InvalidArgumentError("this HCL is cut off, or lacks a brace, a bracket or a quote");
   if (added.ok()) added = AddDefinitions(*json, file, options, files);
   if (!added.ok()) files->broken.Add(outline, is_hcl);
   return added;
@@ -125,11 +140,15 @@ void AddFolder(const std::string& dir, const Options& options, DefinitionFiles* 
   }
   if (error) {
     files->broken.Add({}, /*is_hcl=*/false);
+    files->lacks_folder = true;
     files->errors.push_back(absl::StrCat("--config-dir ", dir, ": ", error.message()));
   }
   for (const std::filesystem::path& path : paths) {
-    const absl::Status added = AddFile(path, options, files);
+    if (std::filesystem::is_directory(path, error)) continue;
+    const std::string file = consul::EncodePath(path.stem().string());
+    const absl::Status added = AddFile(path, file, options, files);
     if (added.ok()) continue;
+    files->failed.insert(file);
     files->errors.push_back(
         absl::StrCat(path.string(), " is left out",
                      files->broken.may_define_anything() ? ", and nothing is removed until it is mended" : "", ": ",
@@ -150,10 +169,26 @@ Scripts ScriptsOf(const std::vector<HostChange>& changes, const Options& options
   return scripts;
 }
 
+std::string SubjectOf(const consulpb::Add& add) {
+  if (!add.registrations().empty()) return "the instance " + add.registrations(0).id();
+  return add.checks().empty() ? "" : "the check " + add.checks(0).id();
+}
+
+absl::Status StoreNodeSettings(const Options& options, const NodeSettings& node) {
+  if (options.data_dir.empty()) return absl::OkStatus();
+  return storage::ReplaceFile(storage::Disk::Real(), options.data_dir + kNodeSettingsName, node.ToJson());
+}
+
 DefinitionFiles ReadDefinitionFiles(const Options& options) {
   DefinitionFiles files;
   for (const std::string& dir : options.config_dirs) AddFolder(dir, options, &files);
-  files.node.Set({"node_meta", options.meta});
+  if (files.broken.may_define_anything() && !options.data_dir.empty())
+    files.node.SetAll(OutlineOf(ReadSmallFile(options.data_dir + kNodeSettingsName).value_or("")));
+  if (options.address.empty() && files.node.Address().empty() &&
+      absl::StrContains(files.node.advertised_address + files.node.bound_address, "{{"))
+    files.remarks.emplace_back(
+        "the agent cannot resolve the template in advertise_addr or bind_addr, and takes the address that reaches the "
+        "cluster; give --address if that is wrong");
   std::stable_partition(files.definitions.begin(), files.definitions.end(),
                         [](const Definition& each) { return !each.add.registrations().empty(); });
   return files;

@@ -24,7 +24,9 @@ struct Definition {
 struct DefinitionFiles {
   std::vector<Definition> definitions;  // The services come first, because a check may name one.
   BrokenFiles broken;
-  NodeSettings node;  // Its meta data includes that of the flags.
+  NodeSettings node;             // While a file is broken, these are the last ones that were stored.
+  std::set<std::string> failed;  // These files are left out. They are named as in Definition.
+  bool lacks_folder = false;
   std::vector<std::string> errors;
   std::vector<std::string> remarks;
 };
@@ -32,7 +34,14 @@ struct DefinitionFiles {
 // Returns the scripts of the changes that a former run has read from its files.
 Scripts ScriptsOf(const std::vector<HostChange>& changes, const Options& options);
 
-// Reads the files of `options.config_dirs`. A file with an error gives no definition.
+// Returns a text that is the same for all definitions of one instance, or of one separate check.
+std::string SubjectOf(const consulpb::Add& add);
+
+// Keeps the settings in --data-dir, if there is one.
+absl::Status StoreNodeSettings(const Options& options, const NodeSettings& node);
+
+// Reads the files of `options.config_dirs`. A file with an error gives no definition, and of two definitions of one
+// subject the later one counts.
 DefinitionFiles ReadDefinitionFiles(const Options& options);
 
 }  // namespace keel::ctl::agent

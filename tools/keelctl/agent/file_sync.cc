@@ -22,7 +22,19 @@ void FileSync::Reload(server::HttpDone done) {
 
 std::map<std::string, std::string> FileSync::node_meta() {
   absl::MutexLock lock(&mu_);
-  return node_meta_;
+  std::map<std::string, std::string> meta = options_.meta;
+  meta.insert(node_meta_.begin(), node_meta_.end());
+  return meta;
+}
+
+void FileSync::AdoptSettings() {
+  const NodeSettings& node = files_.node;
+  if (node.name != at_start_.name || node.datacenter != at_start_.datacenter || node.Address() != at_start_.Address())
+    say_("the files have another node_name, datacenter or address now, which takes effect at the agent's next start");
+  if (const absl::Status stored = StoreNodeSettings(options_, node); !stored.ok())
+    say_(absl::StrCat("cannot store the node's settings: ", stored.message()));
+  absl::MutexLock lock(&mu_);
+  node_meta_ = node.meta;
 }
 
 void FileSync::Load() {
@@ -33,11 +45,18 @@ void FileSync::Load() {
   failures_.clear();
   if (!files_.broken.may_define_anything()) {
     registrar_.ForgetFiles(files_.broken);
-    absl::MutexLock lock(&mu_);
-    node_meta_ = files_.node.meta;
+    AdoptSettings();
+  } else {
+    // A definition must not take the place of the one in a broken file that has overruled it.
+    std::set<std::string> overruled;
+    for (const HostChange& change : registrar_.Wanted()) {
+      if (files_.lacks_folder ? !change.file.empty() : files_.failed.contains(change.file))
+        overruled.insert(SubjectOf(change.parsed.add()));
+    }
+    std::erase_if(unregistered_, [&](const Definition& each) { return overruled.contains(SubjectOf(each.add)); });
   }
   if (files_.broken.empty()) scripts_.clear();
-  for (const Definition& definition : files_.definitions) {
+  for (const Definition& definition : unregistered_) {
     for (const auto& [id, argv] : definition.scripts) scripts_[id] = argv;
   }
   checks_.SetScripts(scripts_);

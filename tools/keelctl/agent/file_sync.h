@@ -15,7 +15,8 @@ class FileSync {
         registrar_(*registrar),
         checks_(*checks),
         say_(std::move(say)),
-        node_meta_(ReadDefinitionFiles(*options).node.meta),
+        at_start_(ReadDefinitionFiles(*options).node),
+        node_meta_(at_start_.meta),
         scripts_(ScriptsOf(stored.wanted, *options)) {
     job_.Start(Job::kUntilWoken);
   }
@@ -28,6 +29,7 @@ class FileSync {
  private:
   absl::Duration Step();
   void Load();
+  void AdoptSettings();
   absl::Status Put(const std::string& route, const Definition& definition);
   absl::Status RemoveUndefined();
   // Returns the instances that may lack a check which the files were to give them.
@@ -38,6 +40,7 @@ class FileSync {
   Registrar& registrar_;
   HostChecks& checks_;
   const Say say_;
+  const NodeSettings at_start_;
   absl::Mutex mu_;
   std::vector<server::HttpDone> reloads_ ABSL_GUARDED_BY(mu_);
   std::map<std::string, std::string> node_meta_ ABSL_GUARDED_BY(mu_);

@@ -1,19 +1,39 @@
 #include "tools/keelctl/agent/node_settings.h"
 
+#include <ifaddrs.h>
+#include <netdb.h>
+#include <nlohmann/json.hpp>
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_split.h"
 #include "base/ip_address.h"
+#include "server/frontend/rest/json_text.h"
 
 namespace keel::ctl::agent {
+namespace {
+
+// Returns the first IPv4 address of a network interface, or an empty string.
+std::string AddressOfInterface(const std::string& name) {
+  ifaddrs* first = nullptr;
+  if (getifaddrs(&first) != 0) return "";
+  char host[NI_MAXHOST] = "";
+  for (const ifaddrs* each = first; each != nullptr && *host == '\0'; each = each->ifa_next) {
+    if (each->ifa_name == name && each->ifa_addr != nullptr && each->ifa_addr->sa_family == AF_INET)
+      getnameinfo(each->ifa_addr, sizeof(sockaddr_in), host, sizeof host, nullptr, 0, NI_NUMERICHOST);
+  }
+  freeifaddrs(first);
+  return host;
+}
+
+}  // namespace
 
 bool NodeSettings::Set(const std::string& key, const std::string& value) {
-  const bool is_address = IpAddress::Parse(value).has_value() && value != "0.0.0.0" && value != "::";
   if (key == "node_name") {
     name = value;
   } else if (key == "datacenter") {
     datacenter = absl::AsciiStrToLower(value);
-  } else if (key == "advertise_addr" && is_address) {
+  } else if (key == "advertise_addr") {
     advertised_address = value;
-  } else if (key == "bind_addr" && is_address) {
+  } else if (key == "bind_addr") {
     bound_address = value;
   } else {
     return false;
@@ -25,6 +45,33 @@ bool NodeSettings::Set(const OutlineBlock& block) {
   if (block.key != "node_meta") return false;
   for (const auto& [key, value] : block.fields) meta[key] = value;
   return true;
+}
+
+std::set<std::string> NodeSettings::SetAll(const FileOutline& outline) {
+  std::set<std::string> ignored;
+  for (const auto& [key, value] : outline.settings) {
+    if (value != "null" && !Set(key, value) && !OutlineBlock{key, {}}.is_definition()) ignored.insert(key);
+  }
+  for (const OutlineBlock& block : outline.blocks) {
+    if (!Set(block) && !block.is_definition()) ignored.insert(block.key);
+  }
+  return ignored;
+}
+
+std::string NodeSettings::Address() const {
+  const std::string& given = advertised_address.empty() ? bound_address : advertised_address;
+  const std::vector<std::string> words = absl::StrSplit(given, absl::ByAnyChar("{} \"`"), absl::SkipEmpty());
+  if (words.size() == 2 && words[0] == "GetInterfaceIP") return AddressOfInterface(words[1]);
+  return IpAddress::Parse(given).has_value() && given != "0.0.0.0" && given != "::" ? given : "";
+}
+
+std::string NodeSettings::ToJson() const {
+  const nlohmann::json json = {{"node_name", name},
+                               {"datacenter", datacenter},
+                               {"advertise_addr", advertised_address},
+                               {"bind_addr", bound_address},
+                               {"node_meta", meta}};
+  return server::JsonText(json);
 }
 
 }  // namespace keel::ctl::agent

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include "tools/keelctl/agent/file_outline.h"
 
@@ -17,6 +18,13 @@ struct NodeSettings {
   // These overrule the files before, and return false for a setting that the agent ignores. `key` is in lower case.
   bool Set(const std::string& key, const std::string& value);
   bool Set(const OutlineBlock& block);
+  // Returns the keys that it has ignored, other than those of definitions.
+  std::set<std::string> SetAll(const FileOutline& outline);
+
+  // Returns an empty string if the settings name no single address of this host.
+  std::string Address() const;
+  // Returns these settings as a file of Consul's configuration.
+  std::string ToJson() const;
 };
 
 }  // namespace keel::ctl::agent

@@ -233,6 +233,11 @@ void Registrar::ForgetFiles(const BrokenFiles& left_out) {
   wanted_.ForgetFiles(left_out);
 }
 
+std::vector<HostChange> Registrar::Wanted() {
+  absl::MutexLock lock(&mu_);
+  return {wanted_.changes().begin(), wanted_.changes().end()};
+}
+
 void Registrar::BeginFiles() {
   absl::MutexLock lock(&mu_);
   awaits_files_ = true;
@@ -445,12 +450,14 @@ bool Registrar::RepairOnce() {
     }
   }
   std::string line;
+  std::set<std::string> refused;
   bool has_changed = false;
   for (const server::HttpRequest& request : repairs) {
     const server::HttpResponse answer = link_.Ask(request, kChangePatience);
     if (answer.status != 200) {
       const absl::StatusOr<HostChange> change = HostChange::Of(request, "node", absl::UnixEpoch());
-      line = absl::StrCat("cannot repeat ", request.path, " (", change.ok() ? change->instance : "",
+      refused.insert(change.ok() ? change->instance : "");
+      line = absl::StrCat("cannot repeat ", request.path, " (", absl::StrJoin(refused, ", ").substr(0, 500),
                           "), and will try again: ", answer.body.substr(0, 500));
     } else if (!HeaderOf(request, server::consul::kRestoreHeader).empty()) {
       has_restored_ = true;

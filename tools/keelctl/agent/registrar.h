@@ -38,6 +38,7 @@ class Registrar {
   // StrayFinder::Find().
   void BeginFiles();
   void EndFiles(std::set<std::string> incomplete, std::optional<BrokenFiles> left_out);
+  std::vector<HostChange> Wanted();
   // Forgets what has come from files, unless `left_out` defines it.
   void ForgetFiles(const BrokenFiles& left_out);
 

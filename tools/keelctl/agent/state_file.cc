@@ -36,6 +36,7 @@ bool ReadStoredLine(absl::string_view line, const std::string& node, StoredChang
   }
   if (fields.size() == 3 && fields[0] == "self") {
     if (fields[1] == node) stored->self = fields[2];
+    if (fields[1] != node && !fields[2].empty()) stored->former_node = fields[1];
     return true;
   }
   if (fields.size() == 2 && fields[0] == "rollback") return absl::SimpleAtoi(fields[1], &stored->rollback_revision);

@@ -10,6 +10,7 @@ struct StoredChanges {
   std::vector<HostChange> waiting;
   std::string self;               // See HostView::self().
   int64_t rollback_revision = 0;  // See WantedState::rollback_revision().
+  std::string former_node;        // The last run has had this other name.
   std::string damage;             // This is a line for the log if a part of the file could not be read.
 };
 
