@@ -99,3 +99,20 @@ class IdentityTest(DiscoveryCase):
         for n in 2, 3:
             self.host(n).put("agent/service/deregister/Orders")
         eventually(lambda: self.server.do("get", "--prefix", "Orders/") == "Orders/127.0.0.3:80\nanother client's\n")
+
+
+class NodeIdTest(DiscoveryCase):
+    def test_the_catalog_knows_a_node_by_its_id(self):
+        member = self.member()
+
+        def register(name, number, host, instance="Web", **more):
+            return member.consul.ask("PUT", "catalog/register", {"Node": name, "ID": f"00000000-0000-0000-0000-{number:012}", "Address": f"127.0.0.{host}",
+                                                                 "Service": {"Service": "web", "ID": instance}, **more})
+
+        for count in range(300):
+            self.assertEqual(register("old", 1, 2, f"web{count}").status, 200)
+        register("new", 1, 3, Check={"CheckID": "serfHealth", "Name": "serf", "Status": "passing"})
+        self.assert_refused(register("new", 2, 4), 500, "Node name new is reserved")
+        self.assertEqual(member.dig("web.service.consul"), ["127.0.0.3"])
+        member.consul.put("catalog/deregister", {"Node": "new", "ServiceID": "WEB"})
+        self.assertEqual(member.dig("web.service.consul"), [])

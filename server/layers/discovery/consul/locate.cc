@@ -2,6 +2,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
 #include "base/string_view.h"
 #include "server/layers/discovery/model/departures.h"
 #include "server/layers/discovery/model/identity.h"
@@ -56,6 +57,17 @@ class InstanceChoice {
   std::optional<std::string> readable_;
 };
 
+// Returns `name` as a key below `prefix` spells it, or unchanged if there is none.
+std::string SpellingBelow(Overlay& keys, const std::string& prefix, const std::string& name) {
+  std::string found = name;
+  keys.ForEach(prefix, [&found, wanted = Escape(name)](std::string_view stored) {
+    if (!absl::EqualsIgnoreCase(ToAbsl(stored), wanted)) return true;
+    found = Unescape(stored);
+    return false;
+  });
+  return found;
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> NodeOfInstance(const ApiCall& call, rest::Reading& reading, const std::string& id,
@@ -97,14 +109,30 @@ std::string NodeOfCheck(const ApiCall& call, rest::Reading& reading, const std::
 }
 
 std::string StoredNodeName(rest::Reading& reading, const std::string& name) {
-  if (reading.keys().Has(RegistrationKey(name, ""))) return name;
-  std::string found = name;
-  reading.keys().ForEach(kNodePrefix, [&found, wanted = Escape(name)](std::string_view stored) {
-    if (!absl::EqualsIgnoreCase(ToAbsl(stored), wanted)) return true;
-    found = Unescape(stored);
-    return false;
-  });
-  return found;
+  return reading.keys().Has(RegistrationKey(name, "")) ? name : SpellingBelow(reading.keys(), kNodePrefix, name);
+}
+
+std::string StoredInstanceId(rest::Reading& reading, const std::string& node, const std::string& id) {
+  if (id.empty() || reading.keys().Has(RegistrationKey(node, id))) return id;
+  return SpellingBelow(reading.keys(), InstancePrefix(node), id);
+}
+
+absl::StatusOr<std::string> FormerNodeName(rest::Reading& reading, const consulpb::Add& add) {
+  Overlay& keys = reading.keys();
+  const std::string id = NodeIdIn(add);
+  const consulpb::Registration stored = ReadNode(keys, add.node());
+  if (id.empty() || id == stored.node_uuid() || !stored.agent().empty()) return "";
+  if (add.keeps_node() && keys.Has(RegistrationKey(add.node(), ""))) return "";
+  const consulpb::Check* const health = FindCheck(stored, kSerfHealth);
+  if (!stored.node_uuid().empty() && health != nullptr && health->health() != consulpb::CRITICAL) {
+    KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + add.node())));
+    return absl::FailedPreconditionError(absl::StrCat("Node name ", add.node(), " is reserved by node ",
+                                                      stored.node_uuid(), "; deregister that node first"));
+  }
+  for (const std::string& name : keys.Below(kNodePrefix)) {
+    if (!IsLeaseKey(kNodePrefix + name) && IsRenamedBy(add, ReadNode(keys, Unescape(name)))) return Unescape(name);
+  }
+  return "";
 }
 
 std::string NodeToInherit(rest::Reading& reading, const consulpb::Add& add) {

@@ -232,9 +232,11 @@ absl::Status RegisterInCatalog(ApiCall& call) {
   const bool needs_node =
       !is_open && request.add().registrations_size() == 1 && !request.add().registrations(0).id().empty();
   call.ReadThenChange(
-      request, rest::JsonResponse("true"), [needs_node](rest::Reading& reading, consulpb::Request* sent) {
+      request, rest::JsonResponse("true"),
+      [needs_node](rest::Reading& reading, consulpb::Request* sent) -> absl::Status {
         const std::string node = StoredNodeName(reading, sent->add().node());
         sent->mutable_add()->set_node(node);
+        KEEL_ASSIGN_OR_RETURN(*sent->mutable_add()->mutable_former_name(), FormerNodeName(reading, sent->add()));
         if (!ReadNode(reading.keys(), node).agent().empty()) SetOrigin(kCatalogOrigin, sent->mutable_add());
         return needs_node ? reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + node)) : absl::OkStatus();
       });
@@ -251,6 +253,7 @@ absl::Status DeregisterFromCatalog(ApiCall& call) {
   if (request.remove().node().empty()) return absl::FailedPreconditionError("Must provide node");
   call.ReadThenChange(request, rest::JsonResponse("true"), [](rest::Reading& reading, consulpb::Request* sent) {
     sent->mutable_remove()->set_node(StoredNodeName(reading, sent->remove().node()));
+    sent->mutable_remove()->set_id(StoredInstanceId(reading, sent->remove().node(), sent->remove().id()));
     KEEL_RETURN_IF_ERROR(RefuseAgentsCheck(reading, sent->remove().node(), sent->remove().check()));
     return RefuseEurekaCheck(reading, sent->remove().node(), sent->remove().check());
   });

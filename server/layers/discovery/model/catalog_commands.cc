@@ -145,6 +145,13 @@ bool RemovesByNodeRight(const consulpb::Remove& remove, const CommandContext& co
 
 absl::Status AddToCatalog(consulpb::Add add, const CommandContext& context) {
   KEEL_RETURN_IF_ERROR(Validate(add, context.version));
+  if (context.version >= kAgentRulesVersion && !add.former_name().empty() &&
+      IsRenamedBy(add, ReadNode(context.keys, add.former_name()))) {
+    consulpb::Remove whole;
+    whole.set_node(add.former_name());
+    KEEL_RETURN_IF_ERROR(RemoveFromCatalog(whole, context));
+    if (context.keys.is_unfinished()) return absl::OkStatus();
+  }
   std::vector<std::string> former_nodes = {add.former_node()};
   if (context.version >= kAgentRulesVersion && add.registrations_size() == 1 && !add.registrations(0).id().empty()) {
     if (const auto newer = NewerThan(add, context.keys)) return context.authorize(NeedsOf(Access::kWrite, *newer));

@@ -130,6 +130,18 @@ bool HasOwnId(Overlay& keys, const consulpb::Registration& instance) {
   return keys.Get(NodesOfIdPrefix(instance.id()) + Escape(instance.node())).value_or(Overlay::Stored()).value.empty();
 }
 
+std::string NodeIdIn(const consulpb::Add& add) {
+  for (const consulpb::Registration& given : add.registrations()) {
+    if (given.id().empty()) return given.node_uuid();
+  }
+  return "";
+}
+
+bool IsRenamedBy(const consulpb::Add& add, const consulpb::Registration& node) {
+  return !node.node_uuid().empty() && node.node_uuid() == NodeIdIn(add) && node.node() != add.node() &&
+         node.agent().empty() && !IsCallersNode(node);
+}
+
 absl::Status CheckAgentClaim(const consulpb::Add& add, const consulpb::Registration& given,
                              const consulpb::Registration& stored, Overlay& keys) {
   if (stored.agent().empty() || stored.agent() == given.agent()) return absl::OkStatus();

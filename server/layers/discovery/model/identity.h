@@ -38,6 +38,11 @@ void NoteFormerOwners(Overlay& keys, const consulpb::Registration& instance, con
 // Returns whether the id alone names the instance, so that a caller on another host may mean it.
 bool HasOwnId(Overlay& keys, const consulpb::Registration& instance);
 
+// Returns the ID that `add` gives its node, or an empty string.
+std::string NodeIdIn(const consulpb::Add& add);
+// Returns whether `add` gives the ID of `node` another name. That holds neither for an agent's node nor for a caller's.
+bool IsRenamedBy(const consulpb::Add& add, const consulpb::Registration& node);
+
 // Returns an error if the agent that sends the node's record `given` must not replace the one in `stored`.
 absl::Status CheckAgentClaim(const consulpb::Add& add, const consulpb::Registration& given,
                              const consulpb::Registration& stored, Overlay& keys);
