@@ -194,6 +194,13 @@ class StartRules {
       return other.leads() && refused != 0 && other.last_term() <= refused;
     });
   }
+  // Returns true if this side of a fork may be a majority, which has taken writes since the operator's consent.
+  bool CouldHaveGoneOn() const {
+    const auto on_this_side = absl::c_count_if(own_.voters(), [this](uint64_t id) {
+      return std::ranges::count(fellows_.forked(), id, &Standing::member_id) == 0;
+    });
+    return 2 * on_this_side > own_.voters_size();
+  }
   Verdict Forked() const {
     const Standing* const leader = ForkedLeader();
     if (leader == nullptr) return std::nullopt;
@@ -206,7 +213,8 @@ class StartRules {
                                                own_.name(), " has committed");
     const std::string token = LossToken(absl::StrCat(own_.last_term(), "/", own_.last_index()));
     // A rollback after the fork shows that the operator has accepted this loss already.
-    if (!Accepts(token) && (!fork.has_value() || leader->rollback_index() < *fork || leader->rollback_is_unasked())) {
+    const bool is_accepted = fork.has_value() && leader->rollback_index() >= *fork && !leader->rollback_is_unasked();
+    if (!Accepts(token) && (!is_accepted || CouldHaveGoneOn())) {
       return Decision{kWait, absl::StrCat(why, "; choose the side to keep (docs/outage.md, \"Older copies\"): restart ",
                                           own_.name(), " with --accept-data-loss=", token, " to give its entries up")};
     }
@@ -226,7 +234,7 @@ class StartRules {
     const bool is_replaced = !AwaitsAdmission(own_) && IsReplaced();
     const auto tells = [&](const Standing& other) {
       const bool is_own = other.founding_id() == own_.founding_id() || (own_.founding_id() == 0 && !is_replaced);
-      return other.caller_is_removed() && is_own;
+      return other.caller_is_removed() && is_own && !MayHaveForked(own_.ancestry(), other.ancestry());
     };
     const bool is_told = FindAnswer(tells) != nullptr;
     // Without a founding id the answer may be that of a forced member, so Superseded() weighs it.
@@ -412,7 +420,8 @@ class StartRules {
     if (MayRun()) return std::nullopt;
     if (own_.state() == Standing::MISSING || own_.log() == Standing::MISSING)
       return Decision{kWait, TroubleOf(own_) + "; it waits for the volume, or for a peer that can replace it"};
-    if (now_.has_no_peers) return Lost("No other member can repair this one: restore a backup (docs/outage.md)");
+    if (now_.has_no_peers)
+      return Lost("No other member can repair this one: restore a backup or its archive (docs/outage.md)");
     return Decision{kWait, TroubleOf(own_) + "; it changes nothing until a peer can replace it"};
   }
   Decision Lost(const char* advice) const {

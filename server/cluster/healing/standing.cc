@@ -263,10 +263,12 @@ bool Fellows::MayLeadToMore(const Standing& member, const Standing& best) const 
 
 const Standing* Fellows::ProofOfGoingBack() const {
   const Standing* const best = BestVoter();
-  // A rollback since the copy was made explains a shorter log.
-  return best == nullptr || best->owes_rollback() ? nullptr : Newest([best](const Standing& member) {
-    return member.is_set_back() && member.forgotten_index() > (&member == best ? 0 : best->last_index()) &&
-           best->rollback_index() <= member.last_index();
+  if (best == nullptr || best->owes_rollback()) return nullptr;
+  return Newest([best](const Standing& member) {
+    if (!member.is_set_back()) return false;
+    if (&member == best) return member.forgotten_index() > 0 || member.has_missed_rollback();
+    // A rollback since the copy was made explains a shorter log.
+    return member.forgotten_index() > best->last_index() && best->rollback_index() <= member.last_index();
   });
 }
 

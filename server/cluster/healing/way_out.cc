@@ -60,6 +60,11 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   const joining::Standing* const furthest = *std::ranges::max_element(fellows.all(), {}, reach);
   if (reach(furthest) > index) absl::StrAppend(&loss, "; ", furthest->name(), " had reached entry ", reach(furthest));
   if (!absent.empty()) absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "), " may have had more");
+  if (reach(furthest) > index && absent.size() + furthest->unlisted_peers() > fellows.all().size()) {
+    loss +=
+        "; the absent members, with any that the lost entries have added, may be a majority and serve as a second "
+        "cluster, so later start them only one by one beside this one";
+  }
   for (const joining::Standing* const member : fellows.forked())
     absl::StrAppend(&loss, "; it also passes over the writes that only ", member->name(), " holds, up to its entry ",
                     member->last_index());
@@ -113,7 +118,8 @@ std::string CommandOf(const WayOut& way, const std::string& own_file) {
 std::string HowToSettle(const joining::Standing& member) {
   if (HidesLog(member)) return absl::StrCat("restart ", member.name(), " with the newer version");
   if (member.state() == joining::Standing::UNREADABLE)
-    return "mend the cause that is named in the log of " + member.name() + ", such as a wrong mount or missing rights";
+    return "mend the cause that is named in the log of " + member.name() +
+           ", such as a wrong mount, an older copy or missing rights";
   return "wait until a peer's state has been copied to " + member.name();
 }
 
@@ -129,7 +135,12 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
     absl::StrAppend(&way->finding, "; of the members that answer, ", best->name(), " has the newest log (term ",
                     best->last_term(), ", entry ", best->last_index(), ")");
     if (archivist.archived_index() <= best->last_index()) {
-      return absl::StrAppend(&way->advice, CommandOf(*way, token_file), ". ",
+      const bool suffices =
+          way->step == WayOut::Step::kRecover || fellows.CanElect([way](const joining::Standing& each) {
+            return CanVote(each) || each.member_id() == way->member.member_id();
+          });
+      return absl::StrAppend(&way->advice, CommandOf(*way, token_file),
+                             suffices ? ". " : ", and ask for the next step. ",
                              LossAfter(best->last_index(), fellows, absent));
     }
   } else {

@@ -200,17 +200,17 @@ PeerIdentity::Verdict PeerIdentity::JudgeLocked(const raftpb::PeerHello& hello) 
                         "restore all members from the same backup (docs/operations.md, \"Founding\")",
                         hello.from(), hello.beginning(), self_.id.value(), beginning_));
   }
-  if (removed_.contains(from)) {
-    return Refuse(PeerAck::REMOVED, absl::StrFormat("member %x has been permanently removed from cluster %x",
-                                                    hello.from(), self_.cluster_id));
-  }
-  // Either side may be the one to keep, so this refusal ends nobody.
+  // Either side may be the one to keep, so this refusal ends nobody, not even one whom this side has removed.
   if (joining::Ancestry theirs;
       theirs.ParseFromString(hello.ancestry()) && MayHaveForked(self_.ancestry->Get(), theirs)) {
     return Refuse(PeerAck::STRANGER,
                   absl::StrFormat("the logs of members %x and %x have forked, or are too far apart to tell; run "
                                   "`keelctl doctor`",
                                   hello.from(), self_.id.value()));
+  }
+  if (removed_.contains(from)) {
+    return Refuse(PeerAck::REMOVED, absl::StrFormat("member %x has been permanently removed from cluster %x",
+                                                    hello.from(), self_.cluster_id));
   }
   if (from != self_.id && (known_.contains(from) || expected_.contains(from))) {
     std::string why = WhyForgetful(hello);

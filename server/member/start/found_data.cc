@@ -6,6 +6,7 @@
 #include <utility>
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "base/log.h"
 #include "base/random.h"
 #include "base/status_macros.h"
@@ -298,11 +299,9 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
     if (own.state() == Standing::SOUND) donor_.Offer(store, member_->data_dir->incoming_dir());
   }
   KEEL_RETURN_IF_ERROR(Salvage());
-  if (store == nullptr || salvage_.log.entries.empty()) {
-    DescribeLog(log.start.index, ReadableEnd(log, store), NewestMembership(log, store), &own);
-  } else {
-    DescribeLog(log.start.index, salvage_.log.entries.back().id, NewestMembership(salvage_.log, *store), &own);
-  }
+  const bool is_salvaged = store != nullptr && !salvage_.log.entries.empty();
+  const raft::Membership newest = is_salvaged ? NewestMembership(salvage_.log, *store) : NewestMembership(log, store);
+  DescribeLog(log.start.index, is_salvaged ? salvage_.log.entries.back().id : ReadableEnd(log, store), newest, &own);
   *own.mutable_ancestry() = MergeAncestries(
       own.ancestry(),
       AncestryOnDisk(log, own.log() == Standing::SOUND, store != nullptr ? PositionOf(*store) : log.start));
@@ -318,6 +317,13 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   CompareWithVolumeNote(note);
   // The file PEERS also knows the members that have joined since the state's last flush.
   KEEL_ASSIGN_OR_RETURN(member_->seen, ReadPeersFile(config_.data_dir));
+  if (own.log() != Standing::SOUND && HasState(own)) {
+    own.set_unlisted_peers(std::ranges::count_if(member_->seen, [&](const PeerStart& peer) {
+      return !newest.Contains(raft::MemberId(peer.member_id)) &&
+             std::ranges::count(own.members(), peer.member_id, &Standing::Member::id) == 0 &&
+             !std::ranges::binary_search(member_->store->removed_members(), peer.member_id);
+    }));
+  }
   const size_t members = HasState(own) ? own.members_size() : config_.initial_cluster.size();
   found_.has_no_peers = config_.drill || (members <= 1 && own.voters_size() <= 1 && member_->seen.empty());
   return absl::OkStatus();
@@ -327,20 +333,26 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   Standing& own = found_.own;
   if (!note.has_value() || !CanVote(own) || !HasState(own) || !found_.damage.empty()) return;
   const uint64_t starts = member_->identity.starts;
+  // Two copies may have had the same number of starts.
+  const int64_t started_at = join_file_->record().started_at();
+  const bool has_missed_start = starts < note->starts || (started_at != 0 && started_at < note->started_at);
   if (note->directory_id != own.directory_id()) {
     // A fresh restore has never been started.
     if (starts > 0) AddDamage("another directory has run here since, according to " + note->path);
+    own.set_has_missed_rollback(note->restored_revision > member_->store->current_revision().value());
   } else if (starts <= note->starts && own.last_index() < note->applied_index) {
     AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ",
                            note->applied_index, " according to ", note->path));
-  } else if (starts < note->starts) {
+  } else if (has_missed_start) {
     AddDamage("the member has had a later start, according to " + note->path);
   }
   own.set_is_set_back(!found_.damage.empty());
   if (!own.is_set_back() || note->cluster_id != own.cluster_id()) return;
   if (note->directory_id == own.directory_id()) {
     found_.was_forced_since = note->was_forced;
-    own.set_forgotten_index(note->applied_index);
+    // A log that is ahead of the vote file is on a volume that has not been set back.
+    const bool has_current_log = own.last_index() > own.synced_index() && own.last_index() >= note->applied_index;
+    if (!has_current_log) own.set_forgotten_index(note->applied_index);
   }
   own.set_synced_index(std::max(own.synced_index(), note->applied_index));
   own.mutable_noted_members()->Add(note->members.begin(), note->members.end());
@@ -435,7 +447,10 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   }
   KEEL_RETURN_IF_ERROR(OpenLog(decision));
   KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
-  NoteVolumes(config_, member_->identity, *member_->store);
+  const int64_t now = std::max(absl::ToUnixMicros(absl::Now()), join_file_->record().started_at() + 1);
+  // The time only helps to tell copies apart, so a full disk must not stop the start here.
+  join_file_->Update([now](joining::Record& record) { record.set_started_at(now); }).IgnoreError();
+  NoteVolumes(config_, member_->identity, *member_->store, join_file_->record().started_at());
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);
 }

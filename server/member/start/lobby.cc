@@ -245,10 +245,6 @@ class Lobby {
 
   absl::Status Finish(absl::StatusOr<Bootstrapped> member) {
     KEEL_RETURN_IF_ERROR(member.status());
-    // A failure only makes an abandoned branch of the archive look like a later run, so it must not stop the start.
-    data_.join_file()
-        .Update([](joining::Record& record) { record.set_started_at(absl::ToUnixMicros(absl::Now())); })
-        .IgnoreError();
     member->gone_back = gone_back_;
     outcome_.emplace(std::move(member));
     return absl::OkStatus();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include "server/cluster/joining/layout.h"
 #include "server/member/server.h"
 #include "server/member/start/volume_note.h"
 
@@ -110,7 +111,8 @@ absl::Duration Lookout::Step() {
     return Job::kUntilWoken;
   }
   const absl::Time now = Clock::Real().Now();
-  if (now - noted_at_ >= kVolumeNoteInterval) {
+  const uint64_t rollback = LayoutOf(*data_.store).rollback().index();
+  if (std::exchange(noted_rollback_, rollback) != rollback || now - noted_at_ >= kVolumeNoteInterval) {
     noted_at_ = now;
     NoteProgress(config_, data_.identity, *data_.store);
   }

@@ -60,6 +60,7 @@ class Lookout {
 
   // Only the job uses these.
   absl::Time led_at_;  // When the member last had a leader, or started.
+  uint64_t noted_rollback_ = 0;
   absl::Time noted_at_;
   bool is_in_outage_ = true;  // The current recovery token may have been advised.
   absl::Time next_survey_alone_ = absl::InfinitePast();

@@ -16,6 +16,7 @@
 #include "base/sha256.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
+#include "server/cluster/joining/layout.h"
 #include "storage/disk.h"
 
 namespace keel::server {
@@ -62,7 +63,8 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   KEEL_ASSIGN_OR_RETURN(const std::string folder, VolumeNoteFolder(/*creates=*/true));
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
-       << note.applied_index << " " << note.was_forced << "\n";
+       << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision
+       << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -87,6 +89,7 @@ void SaveVolumeNote(const Config& config, const VolumeNote& note) {
 
 void DescribeProgress(const storage::StateStore& store, VolumeNote* note) {
   note->applied_index = store.applied().index;
+  if (LayoutOf(store).has_rollback()) note->restored_revision = store.current_revision().value();
   note->members.clear();
   for (const storage::MemberRecord& member : store.members()) {
     if (!member.name.empty() && member.id != note->member_id) note->members.push_back(member.name);
@@ -106,7 +109,7 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
   VolumeNote note{.path = VolumeNotePath(*folder, config)};
   std::istringstream text(ReadSmallFile(note.path).value_or(""));
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
-      note.was_forced;
+      note.was_forced >> note.started_at >> note.restored_revision;
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;
@@ -114,9 +117,11 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
   return note;
 }
 
-void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store) {
+void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
+                 int64_t started_at) {
   VolumeNote note{"", identity.cluster_id, identity.member_id, identity.directory_id, identity.starts};
   note.was_forced = config.force_new_cluster;
+  note.started_at = started_at;
   DescribeProgress(store, &note);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);

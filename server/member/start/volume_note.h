@@ -26,6 +26,8 @@ struct VolumeNote {
   uint64_t starts = 0;
   uint64_t applied_index = 0;         // After a crash it is a few seconds old.
   bool was_forced = false;            // The start had --force-new-cluster.
+  int64_t started_at = 0;             // As in joining::Record.
+  int64_t restored_revision = 0;      // It is the revision at `applied_index` if the cluster has ever had a rollback.
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
   std::vector<std::string> members = {};
 };
@@ -33,7 +35,8 @@ struct VolumeNote {
 // Returns nullopt if the member has no note that can be read.
 std::optional<VolumeNote> ReadVolumeNote(const Config& config);
 // These two write the note at a member's start, and keep it up to date. A failure stops nothing.
-void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store);
+void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
+                 int64_t started_at);
 void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store);
 
 struct FoundOnVolumes {

@@ -87,6 +87,35 @@ class OlderCopiesTest(OutageCase):
         self.assertGreater(min(map(revision, members)), reached)
         self.advice("gone back", *members)
 
+    def test_revisions_grow_when_a_return_to_a_copy_or_a_restore_is_undone(self):
+        (a,) = self.launch(*self.members(1, *QUICK, size=1))
+        a.do("snapshot", "save", "backup")
+        a.stop()
+        copy(a)
+        self.launch(a)
+        for _ in range(30):
+            self.put(a)
+        for go_back in lambda: os.rename(a.name + ".copy", a.name), lambda: a.set("--restore-from=backup"):
+            a.stop()
+            os.rename(a.name, "latest")
+            go_back()
+            reached = revision(*self.launch(a))
+            a.stop()
+            os.rename("latest", a.name + ".copy")
+            put_back(a)
+            self.assertGreater(revision(*self.launch(a)), reached)
+            self.assertTrue(self.has(a))
+
+    def test_a_copy_with_its_current_log_keeps_its_revision(self):
+        (a,) = self.launch(*self.static(1, "--wal-dir=wal"))
+        a.stop()
+        shutil.copytree(a.name, a.name + ".copy", symlinks=True)
+        self.put(*self.launch(a))
+        reached = revision(a)
+        a.stop()
+        put_back(a)
+        self.assertEqual(revision(*self.launch(a)), reached)
+
     def test_no_snapshot_replaces_the_writes_of_a_member_that_was_cut_off(self):
         a, b, c = members = self.launch(*self.static(3, "--snapshot-catchup-entries=5", "--snapshot-count=10"))
         copy(a, b)

@@ -73,6 +73,7 @@ class Examination {
     });
     if (!is_seen) return std::move(findings_);
     Quorum();
+    RivalLeaders();
     Leader();
     Read();
     // Of members that say nothing there is nothing else to tell.
@@ -310,6 +311,24 @@ class Examination {
     } else {
       Say(Severity::kOk, "quorum", absl::StrCat(text, "; ", following - quorum, " more may fail"));
     }
+  }
+
+  // A leader that has been replaced steps down within an election timeout, unless the logs have forked.
+  void RivalLeaders() {
+    std::map<uint64_t, std::string> leading;
+    std::set<std::pair<uint64_t, std::string>> clusters;
+    for (const auto* list : {&facts_.members, &facts_.other_endpoints}) {
+      for (const MemberFacts& member : *list) {
+        if (!member.status.ok() || !member.status->is_leader()) continue;
+        leading.emplace(member.status->leader, Named(member));
+        clusters.emplace(member.status->header.cluster_id, FoundingOf(member));
+      }
+    }
+    if (leading.size() < 2 || clusters.size() > 1) return;
+    Say(Severity::kProblem, "clusters",
+        absl::StrCat(leading.begin()->second, " and ", leading.rbegin()->second, " both lead"),
+        "ask again; if it stays so, their logs have forked and both sides take writes: stop the clients, back each side "
+        "up, stop the side to give up, and start its members one by one (docs/outage.md, \"Older copies\")");
   }
 
   void Leader() {

@@ -56,6 +56,7 @@ TEST_F(DecisionTest, AForcedStartWaitsForTheOthersAndYieldsToANewerLogOrAMajorit
 }
 
 TEST_F(DecisionTest, OnlyARollbackAfterAForkGivesItUp) {
+  survey_.answers.reserve(3);
   *now_.own.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(10));
   joining::Standing& leader = Answers(2);
   *leader.mutable_ancestry() = AncestryOfLog({{{raft::Index(8), raft::Term(3)}}}, raft::Index(10));
@@ -63,9 +64,23 @@ TEST_F(DecisionTest, OnlyARollbackAfterAForkGivesItUp) {
   leader.set_rollback_index(7);
   EXPECT_EQ(Next(), kWait);
   leader.set_rollback_index(9);
+  *Answers(3).mutable_ancestry() = leader.ancestry();
+  EXPECT_EQ(Next(), kWait);  // The other three may have served since.
+  *Answers(4).mutable_ancestry() = leader.ancestry();
   EXPECT_TRUE(Decide(now_, survey_).drops_fork);
   leader.set_rollback_is_unasked(true);
   EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(DecisionTest, TheOtherSideOfAForkRemovesNoMemberOfAMajority) {
+  *now_.own.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(10));
+  Answers(2);
+  Answers(3);
+  joining::Standing& other = Answers(4);
+  other.set_caller_is_removed(true);
+  EXPECT_EQ(Next(), kRetire);
+  *other.mutable_ancestry() = AncestryOfLog({{{raft::Index(8), raft::Term(3)}}}, raft::Index(10));
+  EXPECT_EQ(Next(), kRun);
 }
 
 TEST_F(DecisionTest, OlderCopiesOweOneRollbackOnlyIfTheirLaterEntriesAreGone) {

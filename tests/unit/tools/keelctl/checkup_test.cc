@@ -230,6 +230,7 @@ TEST(CheckupTest, EveryThingThatIsWrongIsFoundAndHasAdvice) {
       {"no leader", [](ClusterFacts& f) { StatusOf(f, 1).leader = 0; }, "leader", Severity::kProblem,
        "knows no leader"},
       {"two leaders", [](ClusterFacts& f) { StatusOf(f, 1).leader = 12; }, "leader", Severity::kWarning, "disagree"},
+      {"a fork", [](ClusterFacts& f) { StatusOf(f, 1).leader = 12; }, "clusters", Severity::kProblem, "both lead"},
       {"reads fail", [](ClusterFacts& f) { f.read = absl::DeadlineExceededError("late"); }, "reads", Severity::kProblem,
        "late"},
       {"reads are slow", [](ClusterFacts& f) { f.read = absl::Seconds(2); }, "reads", Severity::kWarning, "2s"},
