@@ -70,30 +70,23 @@ class RaftLogImpl final : public RaftLog {
   }
 
   // Replaces this damaged log by a new one that abstains. It begins at the state's position and takes over the entries
-  // that are still readable. A crash in between leaves a log that abstains or is found damaged again.
+  // that are still readable. They are all in its first write, so a crash leaves either the old log or the whole new one.
   absl::Status Rebuild(const std::vector<std::string>& damaged) {
     const raft::EntryId applied = *options_.applied;
-    const std::vector<raft::Entry>& salvaged = options_.salvaged;
+    std::vector<raft::Entry> entries = options_.salvaged;
+    if (recovered_.TermAt(applied.index) == applied.term && applied.index + entries.size() <= last_index()) {
+      KEEL_ASSIGN_OR_RETURN(entries, Read(applied.index + 1, last_index(), SIZE_MAX));
+    }
     // Only a member that has lost its vote file can have forgotten a term.
-    if (!salvaged.empty() && salvaged.back().id.term > hard_state_.term) hard_state_ = {.term = salvaged.back().id.term};
+    if (!entries.empty() && entries.back().id.term > hard_state_.term) hard_state_ = {.term = entries.back().id.term};
     RecoveredLog empty{.next_sequence = next_sequence_};
     empty.facts.hard_state = {
         .term = hard_state_.term, .vote = hard_state_.vote, .commit = applied.index, .abstains = true};
-    // No segment reaches this position, so whatever a crash leaves of them counts as damaged.
-    KEEL_RETURN_IF_ERROR(WriteVoteFile({.sequence = next_sequence_}, last().index));
-    KEEL_RETURN_IF_ERROR(SetAside(disk_, options_.dir, damaged));
     RaftLogOptions options = options_;
     options.spare_segments = 0;
     RaftLogImpl rebuilt(options, &disk_, std::move(empty));
-    KEEL_RETURN_IF_ERROR(rebuilt.ResetTo(applied));
-    const raft::Index readable = recovered_.TermAt(applied.index) == applied.term ? last_index() : applied.index;
-    if (applied.index + salvaged.size() > readable) return rebuilt.Append({.entries = salvaged});
-    while (rebuilt.last_index() < readable) {
-      KEEL_ASSIGN_OR_RETURN(std::vector<raft::Entry> entries,
-                            Read(rebuilt.last_index() + 1, last_index(), kBufferBytesKept));
-      KEEL_RETURN_IF_ERROR(rebuilt.Append({.entries = std::move(entries)}));
-    }
-    return absl::OkStatus();
+    KEEL_RETURN_IF_ERROR(rebuilt.AddSegment(applied, /*resets=*/true, 0, 0, entries));
+    return SetAside(disk_, options_.dir, damaged);
   }
 
   absl::Status Append(const raft::StableBatch& batch) override {
@@ -202,11 +195,11 @@ class RaftLogImpl final : public RaftLog {
 
   absl::Status WriteVoteFile() {
     const Segment& segment = active();
-    return WriteVoteFile({.sequence = segment.header.sequence, .offset = segment.end}, last().index);
-  }
-  absl::Status WriteVoteFile(LogPosition synced, raft::Index last) {
-    return vote_file_.Write(
-        {.start = options_.starts + 1, .term = hard_state_.term, .vote = hard_state_.vote, .synced = synced, .last = last});
+    return vote_file_.Write({.start = options_.starts + 1,
+                             .term = hard_state_.term,
+                             .vote = hard_state_.vote,
+                             .synced = {.sequence = segment.header.sequence, .offset = segment.end},
+                             .last = last().index});
   }
 
   // Zeroes take the place of the filler behind a segment that has a successor. Should that be lost, they read as damage.
@@ -283,13 +276,16 @@ class RaftLogImpl final : public RaftLog {
   }
 
   // Begins a segment with room for `bytes`. It gets its name, by which recovery finds it, only when its header and hard
-  // state are durable, so a crash leaves it whole or not there.
-  absl::Status AddSegment(raft::EntryId start, bool resets, uint32_t previous, uint64_t bytes) {
+  // state are durable, so a crash leaves it whole or not there. The same holds for `entries`, which only the next
+  // opening of the log finds.
+  absl::Status AddSegment(raft::EntryId start, bool resets, uint32_t previous, uint64_t bytes,
+                          const std::vector<raft::Entry>& entries = {}) {
     auto segment = std::make_shared<Segment>();
     segment->header = {.sequence = next_sequence_, .start = start, .previous = previous, .resets = resets};
     std::string begin = EncodeSegmentHeader(&segment->header);
     WriteEncoder encoder(next_sequence_, begin.size(), segment->header.crc, &begin);
     encoder.AddHardState(hard_state_);
+    for (const raft::Entry& entry : entries) encoder.AddEntry(entry);
     segment->chain = encoder.Finish(/*before_filler=*/true);
     segment->end = begin.size();
     segment->ends_in_filler = true;
@@ -439,6 +435,9 @@ absl::StatusOr<std::unique_ptr<RaftLog>> OpenDiagnosedLog(const RaftLogOptions& 
     strict.salvaged.clear();
     return RaftLog::Open(strict);
   }
+  // A crash may have kept Rebuild() from setting the damaged segments aside.
+  if (found.log.facts.hard_state.abstains && !found.log.obsolete.empty())
+    KEEL_RETURN_IF_ERROR(SetAside(*disk, options.dir, std::exchange(found.log.obsolete, {})));
   if (KeysFor(options.dir) != nullptr) {
     // These files may hold records that are plain or under an old key, and would keep them until they are reused.
     for (std::vector<std::string>* paths : {&found.log.obsolete, &found.log.spares}) {

@@ -101,6 +101,22 @@ TEST_F(LogDamageTest, EveryFlipZeroingAndCutOfTheLastWriteIsDamageWithoutTheVote
   }
 }
 
+TEST_F(LogDamageTest, AnInterruptedRebuildCostsNoReadableEntry) {
+  Flip(3, kEnd - 1);
+  RaftLogOptions options = options_;
+  options.on_damage = [](const LogDamage&) { return absl::OkStatus(); };
+  for (int writes = 0;; ++writes) {
+    ASSERT_LT(writes, 50);
+    FaultyDisk disk;
+    disk.FailWriteAfter(writes, 0);
+    options.disk = &disk;
+    if (RaftLog::Open(options).ok()) break;
+  }
+  EXPECT_EQ(Open(), std::nullopt);
+  EXPECT_EQ(log_->last_index(), raft::Index(9));
+  EXPECT_TRUE(log_->recovered().hard_state.abstains);
+}
+
 TEST_F(LogDamageTest, ADamagedLastWriteCostsNeitherTheVoteInItNorTheFile) {
   Flip(3, kEnd - 1);
   const std::string damaged = Content(3);
