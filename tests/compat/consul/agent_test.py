@@ -279,8 +279,33 @@ class AgentTest(DiscoveryCase):
         process.wait()
         write("d/consul.hcl", 'node_name = "web')
         write("e/a.json", "{")
-        self.spawn("agent.log", *command)
+        process = self.spawn("agent.log", *command)
         eventually(lambda: node() == ("127.0.0.7", {"rack": "b"}) and "this HCL is cut off" in read("agent.log"))
+        process.terminate()
+        process.wait()
+        write("d/consul.hcl", 'node_name = "web-8"')
+        write("e/a.json", '{"service": {"name": "web"}}')
+        write("e/unrelated.json", "{")
+        self.spawn("agent.log", *command)
+        eventually(lambda: [each["Node"] for each in member.consul.get("catalog/service/web")] == ["web-8"])
+
+    def test_a_reload_in_an_outage_keeps_and_adds_definitions(self):
+        def define(name):
+            write(f"d/{name}.json", json.dumps({"service": {"name": name, "check": {"ttl": "1h", "status": "passing"}}}))
+
+        os.mkdir("d")
+        define("old")
+        member = self.member()
+        agent = Agent(self, [member], 2, "--config-dir=d", "--data-dir=state", "--ttl=1m")
+        agent.flush()
+        member.stop()
+        define("new")
+        agent.put("agent/reload")
+        agent.put("agent/check/warn/service:new")
+        agent.restart()
+        agent.put("agent/check/fail/service:old")
+        member.up()
+        eventually(lambda: (member.consul.checks("old"), member.consul.checks("new")) == ({"old": "critical"}, {"new": "warning"}))
 
     def test_a_broken_file_goes_on_overruling_an_earlier_one(self):
         os.makedirs("d/folder.json")

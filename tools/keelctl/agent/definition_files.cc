@@ -21,12 +21,18 @@ using server::rest::JsonFields;
 
 constexpr char kNodeSettingsName[] = "/node-settings";
 
-// JSON that was converted from HCL has each object in a list.
-Json WithoutWrappingLists(Json definition) {
+// A file that was converted from HCL has each object in a list, and a file's weights have other defaults than the
+// API's.
+Json AsRequestBody(Json definition) {
   for (const char* const key : {"check", "meta", "weights", "header"}) {
     if (!definition.contains(key)) continue;
     Json& value = definition[key];
     if (value.is_array() && value.size() <= 1) value = value.empty() ? Json() : Json(value.front());
+  }
+  if (definition.contains("weights") && definition["weights"].is_object()) {
+    Json& weights = definition["weights"];
+    if (!weights.contains("Passing")) weights.emplace("passing", 1);
+    if (!weights.contains("Warning")) weights.emplace("warning", 1);
   }
   return definition;
 }
@@ -81,8 +87,7 @@ absl::Status AddDefinitions(const Json& json, const std::string& file, const Opt
     }
     for (const Json& each : value.is_array() ? value : Json::array({value})) {
       if (each.is_null()) continue;
-      KEEL_ASSIGN_OR_RETURN(found.emplace_back(),
-                            ReadDefinition(WithoutWrappingLists(each), is_service, file, options));
+      KEEL_ASSIGN_OR_RETURN(found.emplace_back(), ReadDefinition(AsRequestBody(each), is_service, file, options));
     }
   }
   for (const Definition& later : found) {
@@ -95,7 +100,7 @@ absl::Status AddDefinitions(const Json& json, const std::string& file, const Opt
 
 // A broken file counts too, so that a slip in it does not give the node another name.
 void AddSettings(const std::string& path, const FileOutline& outline, DefinitionFiles* files) {
-  const std::set<std::string> ignored = files->node.SetAll(outline);
+  const std::set<std::string> ignored = files->node.SetAll(outline, path);
   if (ignored.empty()) return;
   files->remarks.push_back(absl::StrCat(path, path.ends_with(".hcl") ? ": of this HCL," : ":", " the agent ignores ",
                                         absl::StrJoin(ignored, ", "),
@@ -106,18 +111,21 @@ absl::Status AddFile(const std::filesystem::path& path, const std::string& file,
                      DefinitionFiles* files) {
   const bool is_hcl = path.extension() == ".hcl";
   const absl::StatusOr<std::string> text = ReadSmallFile(path);
+  files->illegible.insert(path);
   if (!text.ok()) {
     files->broken.Add({}, is_hcl);
     return absl::InvalidArgumentError(WhyUnreadable(text.status()));
   }
   if (const absl::string_view content = absl::StripAsciiWhitespace(*text); content.empty() || content == "null") {
     files->broken.AddEmpty(file);
-    files->remarks.push_back(path.string() + " is empty; what it has defined goes after a minute, unless it is alive");
+    files->remarks.push_back(path.string() +
+                             " is empty; what only it has defined goes after a minute, unless it is alive");
     return absl::OkStatus();
   }
   // The outline knows fewer escapes than JSON has.
   const absl::StatusOr<Json> json = server::rest::ParseJson(*text);
   const FileOutline outline = OutlineOf(json.ok() ? json->dump() : *text);
+  if (is_hcl ? outline.is_whole : json.ok()) files->illegible.erase(path);
   AddSettings(path, outline, files);
   if (is_hcl && outline.is_whole && std::ranges::none_of(outline.blocks, &OutlineBlock::is_definition))
     return absl::OkStatus();
@@ -156,6 +164,18 @@ void AddFolder(const std::string& dir, const Options& options, DefinitionFiles* 
   }
 }
 
+void RecallSettings(const std::string& data_dir, DefinitionFiles* files) {
+  const NodeSettings stored = NodeSettings::FromJson(ReadSmallFile(data_dir + kNodeSettingsName).value_or(""));
+  const auto is_illegible = [files](const std::string& path) {
+    std::error_code ignored;
+    return files->illegible.contains(path) || (files->lacks_folder && !std::filesystem::exists(path, ignored));
+  };
+  const auto source = std::ranges::find_if(stored.sources, is_illegible);
+  if (source == stored.sources.end()) return;
+  files->node = stored;
+  files->remarks.push_back("the node keeps its former settings until " + *source + " is mended or removed");
+}
+
 }  // namespace
 
 Scripts ScriptsOf(const std::vector<HostChange>& changes, const Options& options) {
@@ -182,8 +202,7 @@ absl::Status StoreNodeSettings(const Options& options, const NodeSettings& node)
 DefinitionFiles ReadDefinitionFiles(const Options& options) {
   DefinitionFiles files;
   for (const std::string& dir : options.config_dirs) AddFolder(dir, options, &files);
-  if (files.broken.may_define_anything() && !options.data_dir.empty())
-    files.node.SetAll(OutlineOf(ReadSmallFile(options.data_dir + kNodeSettingsName).value_or("")));
+  if (!options.data_dir.empty()) RecallSettings(options.data_dir, &files);
   if (options.address.empty() && files.node.Address().empty() &&
       absl::StrContains(files.node.advertised_address + files.node.bound_address, "{{"))
     files.remarks.emplace_back(

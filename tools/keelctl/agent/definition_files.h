@@ -24,8 +24,9 @@ struct Definition {
 struct DefinitionFiles {
   std::vector<Definition> definitions;  // The services come first, because a check may name one.
   BrokenFiles broken;
-  NodeSettings node;             // While a file is broken, these are the last ones that were stored.
-  std::set<std::string> failed;  // These files are left out. They are named as in Definition.
+  NodeSettings node;                // While a file of theirs is illegible, these are the last ones that were stored.
+  std::set<std::string> failed;     // These files are left out. They are named as in Definition.
+  std::set<std::string> illegible;  // The files at these paths are unreadable, empty or malformed.
   bool lacks_folder = false;
   std::vector<std::string> errors;
   std::vector<std::string> remarks;

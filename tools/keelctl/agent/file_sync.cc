@@ -12,6 +12,33 @@ namespace {
 constexpr absl::Duration kSyncPatience = absl::Seconds(10);
 constexpr absl::Duration kSyncRetry = absl::Seconds(5);
 
+struct DefinedIds {
+  std::set<std::string> services;
+  std::set<std::string> checks;
+};
+
+DefinedIds IdsOf(const DefinitionFiles& files) {
+  DefinedIds ids;
+  for (const Definition& definition : files.definitions) {
+    for (const consulpb::Registration& instance : definition.add.registrations()) ids.services.insert(instance.id());
+    for (const consulpb::Check& check : definition.add.checks()) ids.checks.insert(check.id());
+  }
+  return ids;
+}
+
+const char* RouteOf(const Definition& definition) {
+  return definition.add.registrations().empty() ? "check/register" : "service/register";
+}
+
+server::HttpRequest FileRequest(const std::string& route, const Definition& definition) {
+  server::HttpRequest request{.method = "PUT",
+                              .path = "/v1/agent/" + route,
+                              .headers = {{server::consul::kFileHeader, definition.file}},
+                              .body = definition.json};
+  if (!definition.token.empty()) request.headers.emplace_back("X-Consul-Token", definition.token);
+  return request;
+}
+
 }  // namespace
 
 void FileSync::Reload(server::HttpDone done) {
@@ -43,9 +70,14 @@ void FileSync::Load() {
   for (const std::string& line : files_.remarks) say_(line);
   unregistered_ = files_.definitions;
   failures_.clear();
+  AdoptSettings();
   if (!files_.broken.may_define_anything()) {
-    registrar_.ForgetFiles(files_.broken);
-    AdoptSettings();
+    const auto is_in_hcl = [this](const std::string& id) { return files_.broken.Defines(id); };
+    registrar_.ForgetFiles([&is_in_hcl, ids = IdsOf(files_)](const HostChange& each) {
+      if (each.is_instance ? is_in_hcl(each.instance) : std::ranges::any_of(each.checks, is_in_hcl)) return true;
+      return (!each.is_instance || ids.services.contains(each.instance)) &&
+             std::ranges::includes(ids.checks, each.checks);
+    });
   } else {
     // A definition must not take the place of the one in a broken file that has overruled it.
     std::set<std::string> overruled;
@@ -63,11 +95,7 @@ void FileSync::Load() {
 }
 
 absl::Status FileSync::Put(const std::string& route, const Definition& definition) {
-  server::HttpRequest request{.method = "PUT",
-                              .path = "/v1/agent/" + route,
-                              .headers = {{server::consul::kFileHeader, definition.file}},
-                              .body = definition.json};
-  if (!definition.token.empty()) request.headers.emplace_back("X-Consul-Token", definition.token);
+  server::HttpRequest request = FileRequest(route, definition);
   absl::StatusOr<HostChange> change = HostChange::Of(request, options_.node, absl::Now());
   const server::HttpResponse answer =
       change.ok() ? registrar_.Ask(*std::move(change)) : link_.Ask(std::move(request), kSyncPatience);
@@ -78,18 +106,16 @@ absl::Status FileSync::Put(const std::string& route, const Definition& definitio
 }
 
 absl::Status FileSync::RemoveUndefined() {
-  const server::HttpResponse answer =
-      link_.Ask({.method = "GET", .path = absl::StrCat(server::consul::kAgentRoutes, "state")}, kSyncPatience);
+  // This request queues behind the definitions that have waited through an outage, so the list has them.
+  server::HttpResponse answer = registrar_.Ask({.file = "all"});
+  if (answer.status == 200)
+    answer = link_.Ask({.method = "GET", .path = absl::StrCat(server::consul::kAgentRoutes, "state")}, kSyncPatience);
+  is_unserved_ = IsOutage(answer);
   consulpb::NodeState state;
   if (answer.status != 200 || !state.ParseFromString(answer.body))
     return absl::UnavailableError("cannot list the node's instances, and will try again: " +
                                   answer.body.substr(0, 500));
-  std::set<std::string> services;
-  std::set<std::string> checks;
-  for (const Definition& definition : files_.definitions) {
-    for (const consulpb::Registration& instance : definition.add.registrations()) services.insert(instance.id());
-    for (const consulpb::Check& check : definition.add.checks()) checks.insert(check.id());
-  }
+  const auto [services, checks] = IdsOf(files_);
   absl::Status removed;
   const auto remove = [&](const std::string& file, const std::string& route) {
     const bool awaits_successor = std::ranges::count(unregistered_, file, &Definition::file) > 0;
@@ -118,10 +144,7 @@ absl::Status FileSync::RemoveUndefined() {
 }
 
 std::set<std::string> FileSync::FindIncomplete() const {
-  std::set<std::string> defined;
-  for (const Definition& each : files_.definitions) {
-    for (const consulpb::Registration& instance : each.add.registrations()) defined.insert(instance.id());
-  }
+  const std::set<std::string> defined = IdsOf(files_).services;
   std::set<std::string> incomplete;
   bool may_affect_all = false;
   for (const Definition& each : unregistered_) {
@@ -133,7 +156,8 @@ std::set<std::string> FileSync::FindIncomplete() const {
     }
   }
   for (const std::string& id : defined) {
-    if (may_affect_all || files_.broken.MayCheck(id)) incomplete.insert(id);
+    const bool may_be_overruled = files_.broken.may_define_anything() && files_.broken.Defines(id);
+    if (may_affect_all || may_be_overruled || files_.broken.MayCheck(id)) incomplete.insert(id);
   }
   return incomplete;
 }
@@ -153,10 +177,14 @@ absl::Duration FileSync::Step() {
       say_(failures_.back());
     return status.ok();
   };
-  std::erase_if(unregistered_, [&](const Definition& each) {
-    return !is_unserved_ &&
-           has_passed(Put(each.add.registrations().empty() ? "check/register" : "service/register", each));
-  });
+  std::erase_if(unregistered_,
+                [&](const Definition& each) { return !is_unserved_ && has_passed(Put(RouteOf(each), each)); });
+  if (is_unserved_ && !reloads.empty()) {
+    for (const Definition& each : unregistered_) {
+      absl::StatusOr<HostChange> change = HostChange::Of(FileRequest(RouteOf(each), each), options_.node, absl::Now());
+      if (change.ok()) registrar_.AcceptDuringOutage(*std::move(change));
+    }
+  }
   const bool knows_files = !files_.broken.may_define_anything();
   // The flag may only have been forgotten, so without it the registrar removes just the dead instances.
   if (knows_files && !options_.config_dirs.empty() && !is_unserved_) has_passed(RemoveUndefined());
@@ -167,7 +195,8 @@ absl::Duration FileSync::Step() {
   registrar_.EndFiles(std::move(incomplete),
                       knows_files && failures_.empty() ? std::optional(files_.broken) : std::nullopt);
   std::vector<std::string> errors = files_.errors;
-  errors.insert(errors.end(), failures_.begin(), failures_.end());
+  // An outage is the last failure. It does not fail a reload, just as it fails no registration.
+  errors.insert(errors.end(), failures_.begin(), failures_.end() - (is_unserved_ && !failures_.empty() ? 1 : 0));
   for (server::HttpDone& done : reloads) {
     if (done != nullptr) done(server::Text(errors.empty() ? 200 : 500, absl::StrJoin(errors, "\n")));
   }

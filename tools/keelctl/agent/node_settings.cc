@@ -47,15 +47,28 @@ bool NodeSettings::Set(const OutlineBlock& block) {
   return true;
 }
 
-std::set<std::string> NodeSettings::SetAll(const FileOutline& outline) {
+std::set<std::string> NodeSettings::SetAll(const FileOutline& outline, const std::string& source) {
   std::set<std::string> ignored;
+  const auto note = [&](const std::string& key, bool is_set) {
+    if (is_set) sources.insert(source);
+    if (!is_set && !OutlineBlock{key, {}}.is_definition()) ignored.insert(key);
+  };
   for (const auto& [key, value] : outline.settings) {
-    if (value != "null" && !Set(key, value) && !OutlineBlock{key, {}}.is_definition()) ignored.insert(key);
+    if (value != "null") note(key, Set(key, value));
   }
-  for (const OutlineBlock& block : outline.blocks) {
-    if (!Set(block) && !block.is_definition()) ignored.insert(block.key);
-  }
+  for (const OutlineBlock& block : outline.blocks) note(block.key, Set(block));
   return ignored;
+}
+
+NodeSettings NodeSettings::FromJson(const std::string& text) {
+  const FileOutline outline = OutlineOf(text);
+  NodeSettings settings;
+  if (!outline.is_whole) return settings;
+  for (const auto& [key, value] : outline.settings) settings.Set(key, value);
+  for (const OutlineBlock& block : outline.blocks) {
+    if (!settings.Set(block)) settings.sources.insert(block.Field("path"));
+  }
+  return settings;
 }
 
 std::string NodeSettings::Address() const {
@@ -66,11 +79,12 @@ std::string NodeSettings::Address() const {
 }
 
 std::string NodeSettings::ToJson() const {
-  const nlohmann::json json = {{"node_name", name},
-                               {"datacenter", datacenter},
-                               {"advertise_addr", advertised_address},
-                               {"bind_addr", bound_address},
-                               {"node_meta", meta}};
+  nlohmann::json json = {{"node_name", name},
+                         {"datacenter", datacenter},
+                         {"advertise_addr", advertised_address},
+                         {"bind_addr", bound_address},
+                         {"node_meta", meta}};
+  for (const std::string& source : sources) json["sources"].push_back({{"path", source}});
   return server::JsonText(json);
 }
 

@@ -228,9 +228,20 @@ server::HttpResponse Registrar::Ask(HostChange change) {
   return answer.get();
 }
 
-void Registrar::ForgetFiles(const BrokenFiles& left_out) {
+void Registrar::ForgetFiles(absl::FunctionRef<bool(const HostChange&)> is_kept) {
   absl::MutexLock lock(&mu_);
-  wanted_.ForgetFiles(left_out);
+  wanted_.ForgetFiles(is_kept);
+}
+
+void Registrar::AcceptDuringOutage(HostChange change) {
+  const auto is_same = [&change](const HostChange& each) { return IsSameRequest(each.request, change.request); };
+  absl::MutexLock lock(&mu_);
+  if (std::ranges::any_of(wanted_.changes(), is_same) || waiting_.size() >= kHostChangesMax ||
+      !wanted_.HasRoomFor(change))
+    return;
+  Accept(std::move(change));
+  owes_save_ = true;
+  job_.Wake();
 }
 
 std::vector<HostChange> Registrar::Wanted() {

@@ -38,9 +38,11 @@ class Registrar {
   // StrayFinder::Find().
   void BeginFiles();
   void EndFiles(std::set<std::string> incomplete, std::optional<BrokenFiles> left_out);
+  // Accepts a file's new or changed definition while no member serves the agent, so that the host's programs find it.
+  void AcceptDuringOutage(HostChange change);
   std::vector<HostChange> Wanted();
-  // Forgets what has come from files, unless `left_out` defines it.
-  void ForgetFiles(const BrokenFiles& left_out);
+  // Forgets what has come from files, unless it is to be kept.
+  void ForgetFiles(absl::FunctionRef<bool(const HostChange&)> is_kept);
 
  private:
   struct Waiting {

@@ -3,6 +3,7 @@
 #include <map>
 #include <string>
 #include <vector>
+#include "tools/keelctl/agent/broken_files.h"
 #include "tools/keelctl/agent/wanted_state.h"
 
 namespace keel::ctl::agent {

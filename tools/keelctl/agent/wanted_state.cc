@@ -107,12 +107,8 @@ std::vector<HostChange> WantedState::UnknownDrains(const consulpb::NodeState& st
   return drains;
 }
 
-void WantedState::ForgetFiles(const BrokenFiles& left_out) {
-  const auto is_kept = [&left_out](const std::string& id) { return left_out.Defines(id); };
-  std::erase_if(wanted_, [&](const HostChange& each) {
-    return !each.file.empty() &&
-           !(each.is_instance ? is_kept(each.instance) : std::ranges::any_of(each.checks, is_kept));
-  });
+void WantedState::ForgetFiles(absl::FunctionRef<bool(const HostChange&)> is_kept) {
+  std::erase_if(wanted_, [is_kept](const HostChange& each) { return !each.file.empty() && !is_kept(each); });
 }
 
 void WantedState::ForgetReaped(const consulpb::NodeState& state, absl::Time now) {

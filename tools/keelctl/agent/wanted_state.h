@@ -5,7 +5,7 @@
 #include <set>
 #include <string>
 #include <vector>
-#include "tools/keelctl/agent/broken_files.h"
+#include "absl/functional/function_ref.h"
 #include "tools/keelctl/agent/host_change.h"
 
 namespace keel::ctl::agent {
@@ -31,7 +31,7 @@ class WantedState {
   // Returns a change for each instance of this host that an operator has drained without the agent.
   std::vector<HostChange> UnknownDrains(const consulpb::NodeState& state) const;
   // Forgets what has come from files.
-  void ForgetFiles(const BrokenFiles& left_out);
+  void ForgetFiles(absl::FunctionRef<bool(const HostChange&)> is_kept);
   // Returns the requests that make `state` as the host wants it, in their order. It forgets what has ended by right.
   // It also ends the hold of each instance that lacks nothing, unless the files have left it `incomplete`.
   std::vector<server::HttpRequest> Repairs(const consulpb::NodeState& state, const std::set<std::string>& incomplete,
