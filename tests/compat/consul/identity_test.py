@@ -112,6 +112,7 @@ class NodeIdTest(DiscoveryCase):
         for count in range(300):
             self.assertEqual(register("old", 1, 2, f"web{count}").status, 200)
         register("new", 1, 3, Check={"CheckID": "serfHealth", "Name": "serf", "Status": "passing"})
+        register("new", 1, 3, "WEB")
         self.assert_refused(register("new", 2, 4), 500, "Node name new is reserved")
         self.assertEqual(member.dig("web.service.consul"), ["127.0.0.3"])
         member.consul.put("catalog/deregister", {"Node": "new", "ServiceID": "WEB"})

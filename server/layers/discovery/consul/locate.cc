@@ -117,22 +117,17 @@ std::string StoredInstanceId(rest::Reading& reading, const std::string& node, co
   return SpellingBelow(reading.keys(), InstancePrefix(node), id);
 }
 
-absl::StatusOr<std::string> FormerNodeName(rest::Reading& reading, const consulpb::Add& add) {
-  Overlay& keys = reading.keys();
+absl::Status CheckNodeName(rest::Reading& reading, const consulpb::Add& add) {
   const std::string id = NodeIdIn(add);
-  const consulpb::Registration stored = ReadNode(keys, add.node());
-  if (id.empty() || id == stored.node_uuid() || !stored.agent().empty()) return "";
-  if (add.keeps_node() && keys.Has(RegistrationKey(add.node(), ""))) return "";
+  if (id.empty() || add.keeps_node()) return absl::OkStatus();
+  const consulpb::Registration stored = ReadNode(reading.keys(), add.node());
   const consulpb::Check* const health = FindCheck(stored, kSerfHealth);
-  if (!stored.node_uuid().empty() && health != nullptr && health->health() != consulpb::CRITICAL) {
-    KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + add.node())));
-    return absl::FailedPreconditionError(absl::StrCat("Node name ", add.node(), " is reserved by node ",
-                                                      stored.node_uuid(), "; deregister that node first"));
-  }
-  for (const std::string& name : keys.Below(kNodePrefix)) {
-    if (!IsLeaseKey(kNodePrefix + name) && IsRenamedBy(add, ReadNode(keys, Unescape(name)))) return Unescape(name);
-  }
-  return "";
+  if (stored.node_uuid().empty() || absl::EqualsIgnoreCase(id, stored.node_uuid()) || health == nullptr ||
+      health->health() == consulpb::CRITICAL)
+    return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + add.node())));
+  return absl::FailedPreconditionError(absl::StrCat("Node name ", add.node(), " is reserved by node ",
+                                                    stored.node_uuid(), "; deregister that node first"));
 }
 
 std::string NodeToInherit(rest::Reading& reading, const consulpb::Add& add) {

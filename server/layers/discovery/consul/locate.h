@@ -22,9 +22,8 @@ std::string NodeOfCheck(const ApiCall& call, rest::Reading& reading, const std::
 std::string StoredNodeName(rest::Reading& reading, const std::string& name);
 // Does the same for the id of one of the node's instances.
 std::string StoredInstanceId(rest::Reading& reading, const std::string& node, const std::string& id);
-// Returns the other name under which the catalog has the ID of the node in `add`, or an empty string. Returns an error
-// if the name belongs to a healthy node with another ID.
-absl::StatusOr<std::string> FormerNodeName(rest::Reading& reading, const consulpb::Add& add);
+// Returns an error if the node's name in `add` belongs to a healthy node with another ID.
+absl::Status CheckNodeName(rest::Reading& reading, const consulpb::Add& add);
 // Returns the caller's node from which the agent that joins with `add` may take over, or an empty string.
 std::string NodeToInherit(rest::Reading& reading, const consulpb::Add& add);
 

@@ -231,15 +231,20 @@ absl::Status RegisterInCatalog(ApiCall& call) {
   const bool is_open = call.options.callers.opens_names || request.add().node() == call.address;
   const bool needs_node =
       !is_open && request.add().registrations_size() == 1 && !request.add().registrations(0).id().empty();
-  call.ReadThenChange(
-      request, rest::JsonResponse("true"),
-      [needs_node](rest::Reading& reading, consulpb::Request* sent) -> absl::Status {
-        const std::string node = StoredNodeName(reading, sent->add().node());
-        sent->mutable_add()->set_node(node);
-        KEEL_ASSIGN_OR_RETURN(*sent->mutable_add()->mutable_former_name(), FormerNodeName(reading, sent->add()));
-        if (!ReadNode(reading.keys(), node).agent().empty()) SetOrigin(kCatalogOrigin, sent->mutable_add());
-        return needs_node ? reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + node)) : absl::OkStatus();
-      });
+  call.ReadThenChange(request, rest::JsonResponse("true"),
+                      [needs_node](rest::Reading& reading, consulpb::Request* sent) -> absl::Status {
+                        const std::string node = StoredNodeName(reading, sent->add().node());
+                        sent->mutable_add()->set_node(node);
+                        for (consulpb::Registration& each : *sent->mutable_add()->mutable_registrations())
+                          each.set_id(StoredInstanceId(reading, node, each.id()));
+                        for (consulpb::Check& each : *sent->mutable_add()->mutable_checks())
+                          each.set_service_id(StoredInstanceId(reading, node, each.service_id()));
+                        KEEL_RETURN_IF_ERROR(CheckNodeName(reading, sent->add()));
+                        if (!ReadNode(reading.keys(), node).agent().empty())
+                          SetOrigin(kCatalogOrigin, sent->mutable_add());
+                        return needs_node ? reading.Authorize(NeedsOfKey(Access::kWrite, kNodeRightsPrefix + node))
+                                          : absl::OkStatus();
+                      });
   return absl::OkStatus();
 }
 

@@ -145,10 +145,9 @@ bool RemovesByNodeRight(const consulpb::Remove& remove, const CommandContext& co
 
 absl::Status AddToCatalog(consulpb::Add add, const CommandContext& context) {
   KEEL_RETURN_IF_ERROR(Validate(add, context.version));
-  if (context.version >= kAgentRulesVersion && !add.former_name().empty() &&
-      IsRenamedBy(add, ReadNode(context.keys, add.former_name()))) {
-    consulpb::Remove whole;
-    whole.set_node(add.former_name());
+  consulpb::Remove whole;
+  if (context.version >= kAgentRulesVersion) whole.set_node(NodeRenamedBy(context.keys, add));
+  if (!whole.node().empty()) {
     KEEL_RETURN_IF_ERROR(RemoveFromCatalog(whole, context));
     if (context.keys.is_unfinished()) return absl::OkStatus();
   }

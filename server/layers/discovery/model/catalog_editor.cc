@@ -171,6 +171,8 @@ bool CatalogEditor::SaveRecord(const std::string& id, Change* change) {
   if (context_.version >= kAgentRulesVersion && !before.id().empty() &&
       (!change->after.has_value() || change->after->address() != before.address()))
     NoteFormerOwners(keys_, before, "");
+  if (context_.version >= kAgentRulesVersion && id.empty())
+    IndexNodeUuid(keys_, before, change->after.has_value() ? *change->after : Registration::default_instance());
   if (!change->after.has_value()) {
     keys_.Delete(key);
     keys_.Delete(id_key);

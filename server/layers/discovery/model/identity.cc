@@ -49,6 +49,10 @@ std::vector<consulpb::Registration> FirstNamesakes(Overlay& keys, const std::str
   return found;
 }
 
+std::string IndexedNode(Overlay& keys, const std::string& uuid) {
+  return keys.Get(NodeOfUuidKey(uuid)).value_or(Overlay::Stored()).value;
+}
+
 }  // namespace
 
 bool IsCallersNode(const consulpb::Registration& node) {
@@ -137,9 +141,22 @@ std::string NodeIdIn(const consulpb::Add& add) {
   return "";
 }
 
-bool IsRenamedBy(const consulpb::Add& add, const consulpb::Registration& node) {
-  return !node.node_uuid().empty() && node.node_uuid() == NodeIdIn(add) && node.node() != add.node() &&
-         node.agent().empty() && !IsCallersNode(node);
+std::string NodeRenamedBy(Overlay& keys, const consulpb::Add& add) {
+  const std::string uuid = NodeIdIn(add);
+  if (uuid.empty() || !ReadNode(keys, add.node()).agent().empty()) return "";
+  if (add.keeps_node() && keys.Has(RegistrationKey(add.node(), ""))) return "";
+  const std::string name = IndexedNode(keys, uuid);
+  // Version 0.3 may have changed the node without the index.
+  return !name.empty() && name != add.node() && absl::EqualsIgnoreCase(ReadNode(keys, name).node_uuid(), uuid) ? name
+                                                                                                               : "";
+}
+
+void IndexNodeUuid(Overlay& keys, const consulpb::Registration& before, const consulpb::Registration& after) {
+  const std::string uuid = after.agent().empty() && !IsCallersNode(after) ? after.node_uuid() : "";
+  if (!before.node_uuid().empty() && before.node_uuid() != uuid &&
+      IndexedNode(keys, before.node_uuid()) == before.node())
+    keys.Delete(NodeOfUuidKey(before.node_uuid()));
+  if (!uuid.empty() && IndexedNode(keys, uuid) != after.node()) keys.Put(NodeOfUuidKey(uuid), after.node());
 }
 
 absl::Status CheckAgentClaim(const consulpb::Add& add, const consulpb::Registration& given,

@@ -40,8 +40,10 @@ bool HasOwnId(Overlay& keys, const consulpb::Registration& instance);
 
 // Returns the ID that `add` gives its node, or an empty string.
 std::string NodeIdIn(const consulpb::Add& add);
-// Returns whether `add` gives the ID of `node` another name. That holds neither for an agent's node nor for a caller's.
-bool IsRenamedBy(const consulpb::Add& add, const consulpb::Registration& node);
+// Returns the node that has this ID under another name, or an empty string. It is no agent's node, and no caller's.
+std::string NodeRenamedBy(Overlay& keys, const consulpb::Add& add);
+// Keeps the index for NodeRenamedBy() up to date when a node's record changes. A record that is absent is empty.
+void IndexNodeUuid(Overlay& keys, const consulpb::Registration& before, const consulpb::Registration& after);
 
 // Returns an error if the agent that sends the node's record `given` must not replace the one in `stored`.
 absl::Status CheckAgentClaim(const consulpb::Add& add, const consulpb::Registration& given,

@@ -1,5 +1,6 @@
 #include "server/layers/discovery/model/layout.h"
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
 #include "base/string_view.h"
 
@@ -11,6 +12,10 @@ std::string Escape(std::string_view name) {
 
 std::string Unescape(std::string_view part) {
   return absl::StrReplaceAll(ToAbsl(part), {{"%25", "%"}, {"%2F", "/"}, {"%23", "#"}});
+}
+
+std::string NodeOfUuidKey(const std::string& uuid) {
+  return "/keel/consul/uuids/" + Escape(absl::AsciiStrToLower(uuid));
 }
 
 }  // namespace keel::server::consul

@@ -48,6 +48,8 @@ inline std::string RegistrationKey(std::string_view node, std::string_view id) {
   return id.empty() ? kNodePrefix + Escape(node) : InstancePrefix(node) + Escape(id);
 }
 inline std::string NodesOfIdPrefix(std::string_view id) { return "/keel/consul/ids/" + Escape(id) + "/"; }
+// The value is the name of the node with this ID.
+std::string NodeOfUuidKey(const std::string& uuid);
 inline std::string CheckOwnerKey(std::string_view node, std::string_view check) {
   return kCheckOwnerPrefix + Escape(node) + "/" + Escape(check);
 }
