@@ -264,6 +264,8 @@ bool Fellows::MayLeadToMore(const Standing& member, const Standing& best) const 
 const Standing* Fellows::ProofOfGoingBack() const {
   const Standing* const best = BestVoter();
   if (best == nullptr || best->owes_rollback()) return nullptr;
+  // A leader that has not answered may hold more than its followers.
+  if (Newest(&Standing::has_leader) != nullptr && Newest(&Standing::leads) == nullptr) return nullptr;
   return Newest([best](const Standing& member) {
     if (!member.is_set_back()) return false;
     if (&member == best) return member.forgotten_index() > 0 || member.has_missed_rollback();

@@ -338,7 +338,7 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   const bool has_missed_start = starts < note->starts || (started_at != 0 && started_at < note->started_at);
   if (note->directory_id != own.directory_id()) {
     // A fresh restore has never been started.
-    if (starts > 0) AddDamage("another directory has run here since, according to " + note->path);
+    if (starts > 0 && note->has_served) AddDamage("another directory has run here since, according to " + note->path);
     own.set_has_missed_rollback(note->restored_revision > member_->store->current_revision().value());
   } else if (starts <= note->starts && own.last_index() < note->applied_index) {
     AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ",

@@ -228,6 +228,11 @@ class Lobby {
         record.mutable_owed_rollback()->set_is_unasked(goes_back);
         record.mutable_owed_rollback()->set_advances_revision(true);
       }));
+    } else if (!told_at_.empty()) {
+      // The peers hold their clients back for a rollback that will not come.
+      Situation without_consent = situation;
+      without_consent.flags = {};
+      inquiry_.Ask(without_consent, nullptr);
     }
     KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Open(decision));
     member.ancestry = std::make_shared<LiveAncestry>(data_.join_file().record().ancestry());

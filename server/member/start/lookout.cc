@@ -65,7 +65,9 @@ void Lookout::Serve(const joining::Request& request, absl::Time deadline,
                     const PeerAnswer<joining::Standing>& answer) const {
   if (!is_running_)
     return answer(absl::UnavailableError(config_.drill ? "this is a drill" : "the member is starting or stopping"));
-  if (request.gives_writes_up() && parts_.member->node->leader() == raft::kNobody) parts_.rollback->Expect();
+  if (request.gives_writes_up() && parts_.member->node->leader() == raft::kNobody)
+    parts_.rollback->Expect(request.member_id());
+  if (!request.gives_writes_up()) parts_.rollback->ExpectNone(request.member_id());
   if (request.kind() != joining::Request::JOIN) return answer(StandingFor(request));
   parts_.joining->Admit(request, inquiry_.peer_options(), deadline, [this, answer](const absl::StatusOr<uint64_t>& id) {
     if (!id.ok()) return answer(id.status());
@@ -111,8 +113,8 @@ absl::Duration Lookout::Step() {
     return Job::kUntilWoken;
   }
   const absl::Time now = Clock::Real().Now();
-  const uint64_t rollback = LayoutOf(*data_.store).rollback().index();
-  if (std::exchange(noted_rollback_, rollback) != rollback || now - noted_at_ >= kVolumeNoteInterval) {
+  const std::pair milestone(parts_.member->HasCaughtUp(), LayoutOf(*data_.store).rollback().index());
+  if (std::exchange(noted_milestone_, milestone) != milestone || now - noted_at_ >= kVolumeNoteInterval) {
     noted_at_ = now;
     NoteProgress(config_, data_.identity, *data_.store);
   }

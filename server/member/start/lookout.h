@@ -59,8 +59,8 @@ class Lookout {
   std::atomic<bool> is_running_{false};
 
   // Only the job uses these.
-  absl::Time led_at_;  // When the member last had a leader, or started.
-  uint64_t noted_rollback_ = 0;
+  absl::Time led_at_;                          // When the member last had a leader, or started.
+  std::pair<bool, uint64_t> noted_milestone_;  // Catching up and a rollback are noted at once.
   absl::Time noted_at_;
   bool is_in_outage_ = true;  // The current recovery token may have been advised.
   absl::Time next_survey_alone_ = absl::InfinitePast();

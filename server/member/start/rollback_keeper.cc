@@ -82,8 +82,14 @@ void RollbackKeeper::Start(const Member* member, Store* store, LockSources layer
   job_.Start();
 }
 
-void RollbackKeeper::Expect() {
+void RollbackKeeper::ExpectNone(uint64_t announcer) {
   absl::MutexLock lock(&mu_);
+  if (announcer != 0 && announcer == announcer_) expected_until_ = absl::InfinitePast();
+}
+
+void RollbackKeeper::Expect(uint64_t announcer) {
+  absl::MutexLock lock(&mu_);
+  announcer_ = announcer == announcer_ || member_->clock->Now() >= expected_until_ ? announcer : 0;
   expected_after_ = LayoutOf(*member_->state).rollback().index();
   expected_until_ = member_->clock->Now() + kTimeoutsToExpectRollback * member_->limits.election_timeout;
   gate_.set_is_due(true);

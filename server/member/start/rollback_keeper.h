@@ -21,7 +21,8 @@ class RollbackKeeper {
 
   RollbackGate* gate() { return &gate_; }
   // Holds clients back for a few seconds, or until the rollback that another member has announced.
-  void Expect();
+  void Expect(uint64_t announcer);
+  void ExpectNone(uint64_t announcer);
 
  private:
   absl::Duration Step();
@@ -46,6 +47,7 @@ class RollbackKeeper {
   absl::Time grace_end_;
 
   absl::Mutex mu_;
+  uint64_t announcer_ ABSL_GUARDED_BY(mu_) = 0;  // It is zero if there are several.
   uint64_t expected_after_ ABSL_GUARDED_BY(mu_) = 0;
   absl::Time expected_until_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
   Job job_{"rollback", [this] { return Step(); }};

@@ -63,8 +63,8 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   KEEL_ASSIGN_OR_RETURN(const std::string folder, VolumeNoteFolder(/*creates=*/true));
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
-       << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision
-       << "\n";
+       << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
+       << note.has_served << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -109,7 +109,7 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
   VolumeNote note{.path = VolumeNotePath(*folder, config)};
   std::istringstream text(ReadSmallFile(note.path).value_or(""));
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
-      note.was_forced >> note.started_at >> note.restored_revision;
+      note.was_forced >> note.started_at >> note.restored_revision >> note.has_served;
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;
@@ -122,6 +122,8 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   VolumeNote note{"", identity.cluster_id, identity.member_id, identity.directory_id, identity.starts};
   note.was_forced = config.force_new_cluster;
   note.started_at = started_at;
+  const std::optional<VolumeNote> former = ReadVolumeNote(config);
+  note.has_served = former.has_value() && former->directory_id == note.directory_id && former->has_served;
   DescribeProgress(store, &note);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);
@@ -130,14 +132,14 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   }
   // A tmpfs brings no data when it is mounted, so there is nothing to wait for.
   if (!note.places[0].is_tmpfs) return SaveVolumeNote(config, note);
-  if (const std::optional<VolumeNote> former = ReadVolumeNote(config); former.has_value())
-    ::unlink(former->path.c_str());
+  if (former.has_value()) ::unlink(former->path.c_str());
 }
 
 void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store) {
   std::optional<VolumeNote> note = ReadVolumeNote(config);
   if (!note.has_value() || note->directory_id != identity.directory_id || note->applied_index == store.applied().index)
     return;
+  note->has_served = true;
   DescribeProgress(store, &*note);
   WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
 }

@@ -106,6 +106,18 @@ class OlderCopiesTest(OutageCase):
             self.assertGreater(revision(*self.launch(a)), reached)
             self.assertTrue(self.has(a))
 
+    def test_a_directory_that_never_served_makes_no_copy_of_the_latest_one(self):
+        a, b, c = self.launch(*self.static(3))
+        self.put(a)
+        kill(a, b, c)
+        os.rename(a.name, a.name + ".copy")
+        a.launch()
+        self.wait(lambda: a.log().count("serving client traffic") == 2)
+        a.stop()
+        put_back(a)
+        self.launch(a, b)
+        self.assertTrue(self.has(a))
+
     def test_a_copy_with_its_current_log_keeps_its_revision(self):
         (a,) = self.launch(*self.static(1, "--wal-dir=wal"))
         a.stop()

@@ -3,7 +3,7 @@
 import os
 import re
 
-from harness import b64, write
+from harness import b64, eventually, write
 from outage_test import OutageCase, kill, spoil_log
 
 
@@ -31,6 +31,17 @@ class SalvageTest(OutageCase):
         self.follow_advice(a, c)
         self.assertEqual((self.has(a, "EARLY"), self.has(c)), (True, True))
         self.assertNotIn("damaged-1", os.listdir(f"{a.name}/state"))
+
+    def test_a_token_that_is_overtaken_holds_no_client_back(self):
+        a, b, c = self.start(3)
+        c.set("--election-timeout=4000")  # It would expect the rollback for 40 s.
+        self.put(a, "EARLY")
+        self.lose_quorum_after_a_write(a, b, c)
+        self.follow_advice(a, c)
+        self.says(a, "hold their clients back")
+        self.launch(b)
+        self.assertTrue(self.has(a))
+        eventually(lambda: "kvs" in c.call("kv/range", key=b64("kept")), seconds=20)
 
     def test_a_state_stands_in_for_an_entry_that_cannot_be_lent(self):
         a, b, c = self.start(3, "--max-request-bytes=8000000")

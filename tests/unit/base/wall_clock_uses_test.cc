@@ -67,6 +67,7 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/member/joining/join_file.cc",
       "server/member/member_tls.cc",
       "server/member/repair/repairer.cc",
+      "server/member/start/found_data.cc",  // The time of a start is compared with those in the archive.
       "server/member/start/inquiry.cc",
       "server/member/start/rollback_keeper.cc",
       "server/layers/zookeeper/objects.cc",

@@ -92,6 +92,10 @@ TEST_F(DecisionTest, OlderCopiesOweOneRollbackOnlyIfTheirLaterEntriesAreGone) {
   EXPECT_EQ(owed(), std::nullopt);  // A former release has written the directory.
   now_.record.set_started_at(1);
   EXPECT_EQ(owed(), 0U);
+  leader.set_has_leader(true);
+  leader.set_leads(false);
+  EXPECT_EQ(owed(), std::nullopt);  // A follower may only lag.
+  leader.set_leads(true);
   leader.set_last_index(12);
   EXPECT_EQ(owed(), std::nullopt);
   leader.set_unasked_rollback_id(77);
