@@ -307,6 +307,49 @@ class AgentTest(DiscoveryCase):
         member.up()
         eventually(lambda: (member.consul.checks("old"), member.consul.checks("new")) == ({"old": "critical"}, {"new": "warning"}))
 
+    def test_a_later_slip_undoes_no_reload_of_an_outage(self):
+        def define(script):
+            write("d/web.json", json.dumps({"service": {"name": "web", "check": {"args": [script], "interval": "1s"}}}))
+
+        os.mkdir("d")
+        define("true")
+        write("d/gone.json", '{"service": {"name": "gone"}}')
+        member = self.member()
+        agent = Agent(self, [member], 2, "--config-dir=d", "--data-dir=state", "--ttl=1m", "--enable-local-script-checks")
+        agent.flush()
+        member.stop()
+        os.remove("d/gone.json")
+        agent.put("agent/reload")
+        write("d/slip.json", '{"advertise_addr": "127.0.0.2/8",')
+        self.assert_refused(agent.ask("PUT", "agent/reload"), 500, "give one IP address")
+        member.up()
+        eventually(lambda: not member.consul.get("catalog/service/gone"))
+        member.stop()
+        define("false")
+        agent.ask("PUT", "agent/reload")
+        write("d/web.json", "{")
+        agent.restart()
+        member.up()
+        eventually(lambda: member.consul.checks("web") == {"web": "warning"})
+
+    def test_heartbeats_and_removals_outlast_a_rename(self):
+        member = self.member()
+        for node in "one", "two":
+            agent = Agent(self, [member], 2, "--data-dir=state", "--ttl=3s", node=node)
+            agent.flush()
+            if node == "one":
+                agent.register("web", Check={"TTL": "1h"})
+                agent.put("agent/check/pass/service:web")
+            else:
+                eventually(lambda: "two" in [each["Node"]["Node"] for each in member.consul.get("health/service/web?passing")])
+                agent.put("agent/service/deregister/web")
+            agent.flush()
+            agent.process.terminate()
+            agent.process.wait()
+        eventually(lambda: "critical" in [each["Status"] for each in member.consul.get("health/node/one")])
+        Agent(self, [member], 2, "--data-dir=state", node="one")
+        eventually(lambda: not member.consul.get("catalog/service/web"))
+
     def test_a_broken_file_goes_on_overruling_an_earlier_one(self):
         os.makedirs("d/folder.json")
         write("d/a.json", '{"service": {"name": "web", "port": 1}, "checks": null}')

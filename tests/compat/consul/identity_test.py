@@ -117,3 +117,6 @@ class NodeIdTest(DiscoveryCase):
         self.assertEqual(member.dig("web.service.consul"), ["127.0.0.3"])
         member.consul.put("catalog/deregister", {"Node": "new", "ServiceID": "WEB"})
         self.assertEqual(member.dig("web.service.consul"), [])
+        for host in 5, 6:
+            register(f"host{host}", 0, host, ID="web")
+        self.assertCountEqual(member.dig("web.service.consul"), ["127.0.0.5", "127.0.0.6"])

@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "base/ip_address.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
 #include "server/layers/discovery/consul/agent_protocol.h"
@@ -101,6 +102,14 @@ absl::Status AddDefinitions(const Json& json, const std::string& file, const Opt
 // A broken file counts too, so that a slip in it does not give the node another name.
 void AddSettings(const std::string& path, const FileOutline& outline, DefinitionFiles* files) {
   const std::set<std::string> ignored = files->node.SetAll(outline, path);
+  for (const auto& [key, value] : outline.settings) {
+    const bool is_unset = value.empty() || value == "null" || value == "[::]";
+    if ((key != "advertise_addr" && key != "bind_addr") || is_unset || absl::StrContains(value, "{{") ||
+        IpAddress::Parse(value).has_value())
+      continue;
+    files->illegible.insert(path);
+    files->errors.push_back(absl::StrCat(path, ": ", key, " is '", value, "'; give one IP address"));
+  }
   if (ignored.empty()) return;
   files->remarks.push_back(absl::StrCat(path, path.ends_with(".hcl") ? ": of this HCL," : ":", " the agent ignores ",
                                         absl::StrJoin(ignored, ", "),
@@ -173,7 +182,8 @@ void RecallSettings(const std::string& data_dir, DefinitionFiles* files) {
   const auto source = std::ranges::find_if(stored.sources, is_illegible);
   if (source == stored.sources.end()) return;
   files->node = stored;
-  files->remarks.push_back("the node keeps its former settings until " + *source + " is mended or removed");
+  files->remarks.push_back("the node has the settings that were last loaded, until " + *source +
+                           " is mended or removed");
 }
 
 }  // namespace

@@ -93,7 +93,7 @@ FileOutline OutlineOf(std::string_view text) {
       if (depth == 1) outline.blocks.back().fields[token.word] = tokens[i + 2].word;
       i += 2;
     } else if (depth == 0 && tokens[i + 2].sign == '[') {
-      outline.settings[key] = "";
+      outline.settings[key] = "[]";
     } else if (tokens[i + 1].sign == 0 && tokens[i + 2].sign == '{') {
       ++i;  // The next word is the block's label.
     }

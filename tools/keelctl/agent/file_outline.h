@@ -22,7 +22,7 @@ struct OutlineBlock {
 };
 
 struct FileOutline {
-  std::map<std::string, std::string> settings;  // These are the values at the top. A list has an empty one.
+  std::map<std::string, std::string> settings;  // These are the values at the top. Any list is "[]".
   std::vector<OutlineBlock> blocks;
   bool is_whole = false;  // Each brace, bracket and quote has its partner, and the last key has a value.
 };

@@ -73,8 +73,10 @@ void FileSync::Load() {
   AdoptSettings();
   if (!files_.broken.may_define_anything()) {
     const auto is_in_hcl = [this](const std::string& id) { return files_.broken.Defines(id); };
-    registrar_.ForgetFiles([&is_in_hcl, ids = IdsOf(files_)](const HostChange& each) {
+    registrar_.ForgetFiles([&, ids = IdsOf(files_)](const HostChange& each) {
       if (each.is_instance ? is_in_hcl(each.instance) : std::ranges::any_of(each.checks, is_in_hcl)) return true;
+      if (each.is_instance && !ids.services.contains(each.instance))
+        dropped_[each.instance] = each.parsed.add().registrations(0).service();
       return (!each.is_instance || ids.services.contains(each.instance)) &&
              std::ranges::includes(ids.checks, each.checks);
     });
@@ -123,7 +125,15 @@ absl::Status FileSync::RemoveUndefined() {
     removed.Update(Put(route, {.file = file}));
     return true;
   };
+  auto dropped_before = std::exchange(dropped_, {});
   for (const consulpb::Registration& record : state.records()) {
+    if (!services.contains(record.id())) dropped_.insert(dropped_before.extract(record.id()));
+    const auto succeeds_it = [&](const Definition& each) {
+      return !each.add.registrations().empty() && each.add.registrations(0).service() == dropped_.at(record.id());
+    };
+    if (dropped_.contains(record.id()) ? std::ranges::any_of(unregistered_, succeeds_it)
+                                       : files_.broken.may_define_anything())
+      continue;
     const bool is_in_hcl = !services.contains(record.id()) && files_.broken.Defines(record.id());
     if (!services.contains(record.id()) && !is_in_hcl && remove(record.file(), "service/deregister/" + record.id())) {
       // A separate check has gone with the instance, so it counts as one with an unknown service_id.
@@ -187,9 +197,10 @@ absl::Duration FileSync::Step() {
   }
   const bool knows_files = !files_.broken.may_define_anything();
   // The flag may only have been forgotten, so without it the registrar removes just the dead instances.
-  if (knows_files && !options_.config_dirs.empty() && !is_unserved_) has_passed(RemoveUndefined());
+  if ((knows_files || !dropped_.empty()) && !options_.config_dirs.empty() && !is_unserved_)
+    has_passed(RemoveUndefined());
   std::set<std::string> incomplete = FindIncomplete();
-  if (!incomplete.empty() && !reloads.empty())
+  if (!incomplete.empty() && !reloads.empty() && !is_unserved_)
     say_("these instances may lack a check, so the new ones are critical until all is loaded: " +
          absl::StrJoin(incomplete, ", "));
   registrar_.EndFiles(std::move(incomplete),

@@ -17,7 +17,8 @@ class FileSync {
         say_(std::move(say)),
         at_start_(ReadDefinitionFiles(*options).node),
         node_meta_(at_start_.meta),
-        scripts_(ScriptsOf(stored.wanted, *options)) {
+        scripts_(ScriptsOf(stored.waiting, *options)) {
+    scripts_.merge(ScriptsOf(stored.wanted, *options));
     job_.Start(Job::kUntilWoken);
   }
 
@@ -50,6 +51,8 @@ class FileSync {
   Scripts scripts_;                       // The former ones stay while a file is broken.
   std::vector<Definition> unregistered_;  // Only these are sent again, because a registration restarts a TTL.
   std::vector<std::string> failures_;
+  // Sound files have dropped these instances, which may still be registered. The values are their services.
+  std::map<std::string, std::string> dropped_;
   bool is_unserved_ = false;  // No member has answered in this step, so the rest waits for the next one.
   Job job_{"files", [this] { return Step(); }};
 };

@@ -72,6 +72,8 @@ Registrar::Registrar(const std::string& node, const StoredChanges& stored, State
   for (const HostChange& change : stored.wanted) {
     wanted_.Note(change);
     confirmed_.Recall(change, std::min(change.at + 2 * kRepairPeriod, absl::Now()));  // Each repair stores the times.
+    // The catalog may know a later heartbeat, so a stored one is repeated only for a node with a new name.
+    if (change.is_heartbeat() && !stored.former_node.empty()) confirmed_.Apply(change);
   }
   last_outage_ = absl::Now();
   for (const HostChange& change : stored.waiting) waiting_.push_back({change, nullptr});

@@ -84,6 +84,8 @@ absl::StatusOr<StoredChanges> StateFile::Open(const std::string& dir, const std:
     const bool is_intact = is_sound || CheckedLine(fields) == absl::StrCat(line, "\n");
     if (!is_intact || !ReadStoredLine(fields, node, &stored)) is_sound = false;
   }
+  // The node of another name lacks the host's last heartbeats and removals, as a catalog does after a rollback.
+  if (!stored.former_node.empty()) stored.rollback_revision = -1;
   if (is_sound) return stored;
   // An agent that does not start would take all instances of its host out of DNS.
   const bool is_kept = storage::ReplaceFile(storage::Disk::Real(), path_ + ".damaged", *text).ok();

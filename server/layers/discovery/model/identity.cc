@@ -49,6 +49,13 @@ std::vector<consulpb::Registration> FirstNamesakes(Overlay& keys, const std::str
   return found;
 }
 
+// Version 0.3 has accepted any text as a node's ID, and several nodes may share one by mistake.
+std::string UuidOfNode(const consulpb::Registration& node) {
+  std::string form = node.node_uuid();
+  std::ranges::replace_if(form, absl::ascii_isxdigit, '0');
+  return form == "00000000-0000-0000-0000-000000000000" ? node.node_uuid() : "";
+}
+
 std::string IndexedNode(Overlay& keys, const std::string& uuid) {
   return keys.Get(NodeOfUuidKey(uuid)).value_or(Overlay::Stored()).value;
 }
@@ -136,7 +143,7 @@ bool HasOwnId(Overlay& keys, const consulpb::Registration& instance) {
 
 std::string NodeIdIn(const consulpb::Add& add) {
   for (const consulpb::Registration& given : add.registrations()) {
-    if (given.id().empty()) return given.node_uuid();
+    if (given.id().empty()) return UuidOfNode(given);
   }
   return "";
 }
@@ -152,7 +159,7 @@ std::string NodeRenamedBy(Overlay& keys, const consulpb::Add& add) {
 }
 
 void IndexNodeUuid(Overlay& keys, const consulpb::Registration& before, const consulpb::Registration& after) {
-  const std::string uuid = after.agent().empty() && !IsCallersNode(after) ? after.node_uuid() : "";
+  const std::string uuid = after.agent().empty() && !IsCallersNode(after) ? UuidOfNode(after) : "";
   if (!before.node_uuid().empty() && before.node_uuid() != uuid &&
       IndexedNode(keys, before.node_uuid()) == before.node())
     keys.Delete(NodeOfUuidKey(before.node_uuid()));
