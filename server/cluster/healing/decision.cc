@@ -167,9 +167,17 @@ class StartRules {
                                own_.cluster_id(), foreign)};
   }
 
+  // The member has served nobody since its consent, but its log already says that it is the only one.
+  Decision ResumeRecovery() const {
+    const auto serves_on = [this](const Standing& other) {
+      return other.has_leader() && other.founding_id() == own_.founding_id();
+    };
+    if (FindAnswer(serves_on) == nullptr) return {kRecover, "completing an interrupted recovery"};
+    const std::string why = "a recovery of this member was interrupted, and the other members serve again";
+    return flags_.joins ? JoinAnew(why) : Decision{kRefuse, absl::StrCat(why, ". ", storage::kLostMemberAdvice)};
+  }
   Verdict Led() const {
-    if (own_.waits() && IsSound() && IsOnlyVoter(own_) && HasUnfinishedRecovery(now_))
-      return Decision{kRecover, "completing an interrupted recovery"};
+    if (own_.waits() && IsSound() && IsOnlyVoter(own_) && HasUnfinishedRecovery(now_)) return ResumeRecovery();
     return own_.has_leader() ? Verdict(Decision()) : std::nullopt;
   }
 

@@ -125,8 +125,13 @@ std::string HowToSettle(const joining::Standing& member) {
 
 void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string& token_file, WayOut* way) {
   const std::vector<std::string> absent = AbsentMembers(fellows);
-  if (const std::vector<std::string> remedies = Remedies(fellows, survey, absent); !remedies.empty())
-    way->advice = absl::StrCat(absl::StrJoin(remedies, ", and "), ", which loses nothing. If that is impossible, ");
+  if (const std::vector<std::string> remedies = Remedies(fellows, survey, absent); !remedies.empty()) {
+    const bool is_left_behind = fellows.Newest(&joining::Standing::is_superseded) != nullptr;
+    way->advice = absl::StrCat(
+        absl::StrJoin(remedies, ", and "),
+        is_left_behind ? " to go on with the later cluster. To keep the data of the answering members instead, "
+                       : ", which loses nothing. If that is impossible, ");
+  }
   const joining::Standing& archivist =
       **std::ranges::max_element(fellows.all(), {}, &joining::Standing::archived_index);
   const joining::Standing* const best = fellows.Newest(HasToken);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include "server/upkeep/archive/branches.h"
+#include "server/upkeep/archive/files.h"
 
 namespace keel::server {
 namespace {
@@ -20,6 +21,24 @@ const archive::History* HistoryOfDirectory(const archive::Catalog& catalog, uint
   return found;
 }
 
+// An encrypted piece gives nothing, because a member has no identity.
+std::shared_ptr<const storage::LogRun> ReadWantedEntries(const archive::History& history,
+                                                         const ArchiveQuestion& question) {
+  const archive::Location place(question.place);
+  const auto run = std::make_shared<storage::LogRun>(storage::LogRun{question.wanted_after, std::nullopt});
+  for (const archive::ArchiveFile* const file : UsableFiles(history, archive::FileKind::kPiece)) {
+    const archive::Position& first = file->header.first.position;
+    if (run->last() >= question.wanted_through || first.index > run->last().value()) break;
+    if (file->name.last_index <= run->last().value() || file->header.is_encrypted) continue;
+    const storage::LogRun piece{raft::Index(first.index), raft::Term(first.term),
+                                ReadPiece(place, file->header).value_or(archive::Piece()).entries};
+    if (run->entries.empty()) run->term_before = piece.TermAt(run->before);
+    if (piece.TermAt(run->last()) != run->TermAt(run->last())) continue;
+    for (const raft::Entry& entry : piece.entries) run->Append(entry);  // It refuses those that it has already.
+  }
+  return run->entries.empty() ? nullptr : run;
+}
+
 }  // namespace
 
 std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
@@ -35,7 +54,8 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   });
   if (!catalog.ok()) return std::nullopt;
   // Each header costs a request to a bucket.
-  if (named_index <= question.held_index && !has_strangers) return ArchiveReach{named_index};
+  const bool may_fill_gap = question.wanted_through > raft::Index() && named_index > question.wanted_after.value();
+  if (named_index <= question.held_index && !may_fill_gap && !has_strangers) return ArchiveReach{named_index};
   catalog = archive::ScanArchive(question.place, [](const archive::FileName&) { return archive::Checked::kHeader; });
   // A member may lack the right to read the files.
   if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{named_index};
@@ -45,7 +65,8 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   if (own != nullptr ? own != &last : std::ranges::none_of(last.files, is_own, &archive::ArchiveFile::name))
     return ArchiveReach{.has_later_history = true};
   const std::vector<archive::Window> windows = CoverageOf(last).windows;
-  return ArchiveReach{windows.empty() ? 0 : windows.back().to.position.index};
+  return ArchiveReach{.index = windows.empty() ? 0 : windows.back().to.position.index,
+                      .wanted = ReadWantedEntries(last, question)};
 }
 
 }  // namespace keel::server

@@ -3,15 +3,18 @@
 // Finds out in an outage what a restore from the archive would give.
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
+#include "storage/log/log_runs.h"
 
 namespace keel::server {
 
 struct ArchiveReach {
   uint64_t index = 0;              // The last entry of the asking member's log that can be restored.
   bool has_later_history = false;  // Another cluster or branch has written last, so `index` is zero.
+  std::shared_ptr<const storage::LogRun> wanted = nullptr;  // The first of the wanted entries. It may be null.
 };
 
 struct ArchiveQuestion {
@@ -19,6 +22,8 @@ struct ArchiveQuestion {
   uint64_t own_directory = 0;
   std::set<uint64_t> directories;  // Those of all members.
   uint64_t held_index = 0;         // A member can go on from this entry, so a lower index need not be exact.
+  raft::Index wanted_after = {};   // These are as in LogSalvage.
+  raft::Index wanted_through = {};
 };
 
 // Returns nullopt if the archive cannot be read. It may block for long.

@@ -138,6 +138,7 @@ void Inquiry::LookAtArchive(const Fellows& fellows) {
     question.directories.insert(member->directory_id());
     for (const auto& listed : member->members()) question.directories.insert(listed.directory_id());
   }
+  std::tie(question.wanted_after, question.wanted_through) = wanted_entries_;
   next_archive_look_ = absl::InfiniteFuture();
   const auto reach = std::make_shared<std::optional<ArchiveReach>>();
   archive_looks_.Run([reach, question] { *reach = FindArchiveReach(question); },
@@ -147,6 +148,12 @@ void Inquiry::LookAtArchive(const Fellows& fellows) {
                        has_tried_archive_ = true;
                        next_archive_look_ = Clock::Real().Now() + kArchiveLookInterval;
                      });
+}
+
+std::shared_ptr<const storage::LogRun> Inquiry::TakeArchivedEntries(const LogSalvage& salvage) {
+  wanted_entries_ = {salvage.wanted_after, salvage.wanted_through};
+  absl::MutexLock lock(&mu_);
+  return archive_reach_.has_value() ? std::exchange(archive_reach_->wanted, nullptr) : nullptr;
 }
 
 Metrics::Labels Inquiry::advice() const {

@@ -7,6 +7,7 @@
 #include <string>
 #include "absl/synchronization/mutex.h"
 #include "server/cluster/healing/decision.h"
+#include "server/cluster/healing/log_salvage.h"
 #include "server/cluster/joining/join_peers.h"
 #include "server/member/bootstrap.h"
 #include "server/member/joining/waiting_log.h"
@@ -40,6 +41,8 @@ class Inquiry {
   // Logs the way out of an outage, and keeps it as the labels of keel_recovery_info.
   void Advise(const Situation& situation, const Survey& survey);
   Metrics::Labels advice() const;
+  // Lets Advise() look in the archive for the entries that `salvage` wants. Returns once what it has found, or null.
+  std::shared_ptr<const storage::LogRun> TakeArchivedEntries(const LogSalvage& salvage);
   // Call it while the member has a leader.
   void Rest();
 
@@ -49,6 +52,7 @@ class Inquiry {
   const Config& config_;
   const JoinPeers::Options peer_options_;
   JoinPeers peers_;
+  std::pair<raft::Index, raft::Index> wanted_entries_;
   bool goes_back_ = false;
   WaitingLog outage_log_{"the member has no leader"};
 

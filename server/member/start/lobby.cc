@@ -132,9 +132,14 @@ class Lobby {
     return CarryOut(decision, situation, survey);
   }
 
-  // In an outage, asks each peer once for the entries that the damaged log lacks. Returns true if one has lent some.
+  // In an outage, asks the archive and each peer once for the entries that the damaged log lacks. Returns true if one
+  // has lent some.
   bool Borrow(const joining::Standing& own, const Survey& survey) {
     const LogSalvage& salvage = data_.salvage();
+    if (const auto archived = inquiry_.TakeArchivedEntries(salvage); archived != nullptr) {
+      data_.AddBorrowed(own.member_id(), *archived);
+      return true;
+    }
     if (salvage.wanted_through == raft::Index()) return false;
     const Fellows fellows(own, survey);
     if (fellows.Newest(&joining::Standing::has_leader) != nullptr) return false;

@@ -43,6 +43,21 @@ class SalvageTest(OutageCase):
         self.assertTrue(self.has(a))
         eventually(lambda: "kvs" in c.call("kv/range", key=b64("kept")), seconds=20)
 
+    def test_the_archive_lends_the_damaged_entry(self):
+        a, b = self.start(2, "--archive-dir=archive", "--archive-interval=100ms")
+        self.put(a, "EARLY")
+        self.wait(lambda: a.metric("keel_archive_lag_seconds") == 0)
+        archived = set(os.listdir("archive"))
+        self.put(a)
+        kill(a, b)
+        for name in set(os.listdir("archive")) - archived:
+            os.remove(f"archive/{name}")
+        spoil_log(a, b"EARLY")
+        a.launch()
+        write("token", self.advice(r"write (loss-\w+-\d+-\S+) into", a)[1])
+        write("token", self.advice(r"write (?!loss)(\S+) into", a)[1])
+        self.assertEqual((self.has(a, "EARLY"), self.has(a)), (True, True))
+
     def test_a_state_stands_in_for_an_entry_that_cannot_be_lent(self):
         a, b, c = self.start(3, "--max-request-bytes=8000000")
         self.wait(lambda: "header" in a.call("kv/put", key=b64("EARLY"), value=b64("x" * 4_000_000)))

@@ -226,6 +226,13 @@ class Examination {
     }
     const size_t count = facts_.members.size();
     SayOkUnlessFound("members", count == 1 ? "the only one answers" : absl::StrCat("all ", count, " answer"));
+    for (const MemberFacts& member : facts_.other_endpoints) {
+      if (member.status.ok() || member.metrics.ok()) continue;
+      // A list of endpoints often outlives a member, so this must not fail a script.
+      Say(Severity::kOk, "endpoints",
+          absl::StrCat(Named(member), " is no member's client URL and does not answer, so it was not checked; if a "
+                                      "recovery or a restore has left it behind, its directory may hold later writes"));
+    }
   }
 
   // Whether a member counts for the quorum. To the outside a new one is a voter at once, but it has no vote before it

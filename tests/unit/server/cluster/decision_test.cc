@@ -83,6 +83,17 @@ TEST_F(DecisionTest, TheOtherSideOfAForkRemovesNoMemberOfAMajority) {
   EXPECT_EQ(Next(), kRun);
 }
 
+TEST_F(DecisionTest, AnInterruptedRecoveryIsNotCompletedBesideALeader) {
+  now_.own.mutable_voters()->Truncate(1);
+  now_.record.set_recovers(true);
+  now_.record.mutable_recovery()->set_founding_id(now_.own.founding_id());
+  EXPECT_EQ(Next(), kRecover);
+  Answers(2).set_has_leader(true);
+  EXPECT_EQ(Next(), kRefuse);
+  now_.flags.joins = true;
+  EXPECT_EQ(Next(), kLeave);
+}
+
 TEST_F(DecisionTest, OlderCopiesOweOneRollbackOnlyIfTheirLaterEntriesAreGone) {
   const auto owed = [this] { return Decide(now_, survey_).unasked_rollback; };
   now_.own.set_is_set_back(true);
