@@ -79,12 +79,12 @@ std::string WhyNoLeader(const Contacts& contacts) {
                       " must run and reach each other");
 }
 
-std::vector<std::string> InterfaceAddresses() {
+std::vector<std::string> InterfaceAddresses(const std::string& name) {
   std::vector<std::string> addresses;
   ifaddrs* first = nullptr;
   if (getifaddrs(&first) != 0) return addresses;
   for (const ifaddrs* interface = first; interface != nullptr; interface = interface->ifa_next) {
-    if (interface->ifa_addr == nullptr) continue;
+    if (interface->ifa_addr == nullptr || (!name.empty() && name != interface->ifa_name)) continue;
     const int family = interface->ifa_addr->sa_family;
     if (family != AF_INET && family != AF_INET6) continue;
     char host[NI_MAXHOST] = "";

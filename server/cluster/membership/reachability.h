@@ -32,6 +32,7 @@ struct Contacts {
 std::string WhyNoLeader(const Contacts& contacts);
 
 // Returns the IP addresses of this machine's network interfaces, in the format of Url::host.
-std::vector<std::string> InterfaceAddresses();
+// With a `name`, only that interface counts.
+std::vector<std::string> InterfaceAddresses(const std::string& name = "");
 
 }  // namespace keel::server

@@ -346,9 +346,33 @@ class AgentTest(DiscoveryCase):
             agent.flush()
             agent.process.terminate()
             agent.process.wait()
-        eventually(lambda: "critical" in [each["Status"] for each in member.consul.get("health/node/one")])
+        eventually(lambda: {"serfHealth": "passing"} not in [{each["CheckID"]: each["Status"]} for each in member.consul.get("health/node/one")])
         Agent(self, [member], 2, "--data-dir=state", node="one")
         eventually(lambda: not member.consul.get("catalog/service/web"))
+
+    def test_a_renamed_agent_removes_its_former_nodes_but_not_that_of_a_copied_folder(self):
+        member = self.member()
+        for host, node in (3, "template"), (2, "one"), (2, "two"), (2, "three"):
+            agent = Agent(self, [member], host, "--data-dir=state", "--ttl=3s", node=node)
+            agent.register("web")
+            agent.flush()
+            if node != "three":
+                agent.process.kill()
+                agent.process.wait()
+        eventually(lambda: sorted(each["Node"] for each in member.consul.get("catalog/service/web")) == ["template", "three"])
+
+    def test_an_agents_id_finds_its_node_and_no_other_node_gets_it(self):
+        member = self.member()
+        api, agent = member.consul, Agent(self, [member], 2, node="one")
+        agent.register("web")
+        agent.flush()
+        uuid = agent.get("agent/self")["Config"]["NodeID"]
+        other = {"Node": "other", "Address": "127.0.0.9"}
+        self.assert_refused(api.ask("PUT", "catalog/register", {**other, "ID": uuid}), 500, "that of an agent's node")
+        for text in uuid.upper(), uuid[:8]:
+            self.assertEqual((list(api.get("catalog/node/" + text)["Services"]), member.dig(text + ".node.consul")), (["web"], ["127.0.0.2"]))
+        api.put("catalog/register", {**other, "ID": uuid[:-12] + "0" * 12})
+        self.assertEqual((api.get("catalog/node/" + uuid[:8]), member.dig(uuid[:8] + ".node.consul")), (None, []))
 
     def test_a_broken_file_goes_on_overruling_an_earlier_one(self):
         os.makedirs("d/folder.json")

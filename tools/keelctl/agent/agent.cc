@@ -11,6 +11,7 @@
 #include "server/layers/discovery/model/registrations.h"
 #include "server/transport/http/client_listener.h"
 #include "tools/keelctl/agent/file_sync.h"
+#include "tools/keelctl/agent/former_nodes.h"
 #include "tools/keelctl/agent/node_lease.h"
 #include "tools/keelctl/interrupt.h"
 
@@ -127,9 +128,6 @@ absl::Status Run(const Options& options, std::ostream& log) {
   StateFile state_file;
   KEEL_ASSIGN_OR_RETURN(const StoredChanges stored, state_file.Open(options.data_dir, options.node));
   if (!stored.damage.empty()) say(stored.damage);
-  if (!stored.former_node.empty())
-    say("this --data-dir has stood for the node " + stored.former_node +
-        " until now; if that was this host, remove it with catalog/deregister");
   MemberLink link(&options);
   Registrar registrar(options.node, stored, &state_file, &link, say);
   HostChecks checks(&options, &link, &registrar, say);
@@ -141,6 +139,7 @@ absl::Status Run(const Options& options, std::ostream& log) {
   const auto has_caught_up = [&](absl::Time since) { return checks.Confirm(since) && registrar.HasDeliveredAll(); };
   NodeLease lease(&options, &link, say,
                   {on_joined, has_caught_up, [&files] { return files.node_meta(); }, !stored.self.empty()});
+  FormerNodes former(&options, stored.former_nodes, &link, say, [&state_file] { state_file.ForgetFormerNodes(); });
   Relay relay(options, &link, &registrar, &files);
   bool is_serving = false;
   while (lease.refusal().ok() && !Interrupt::Wait(absl::Milliseconds(is_serving ? 200 : 10))) {

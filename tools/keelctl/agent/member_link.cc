@@ -16,7 +16,6 @@ constexpr long kConnectTimeoutMs = 2000;
 constexpr int kPollMs = 200;
 constexpr long kIdleSecondsMax = 60;
 constexpr size_t kBufferedBytesMax = 512u << 20;
-constexpr char kStoppingText[] = "the agent is stopping";
 constexpr char kNoAnswerText[] = "rpc error: the agent has no answer from ";
 
 // A registration or a renewal may be repeated, unlike a conditional write or the creation of a session.

@@ -14,6 +14,8 @@ namespace keel::ctl::agent {
 
 // A heartbeat must reach the next member well before its TTL is over.
 inline constexpr absl::Duration kRenewalPatience = absl::Seconds(3);
+// Each request gets this answer after MemberLink::Stop().
+inline constexpr char kStoppingText[] = "the agent is stopping";
 
 // Returns whether an answer of MemberLink only says that the cluster cannot serve this agent at present.
 bool IsOutage(const server::HttpResponse& response);

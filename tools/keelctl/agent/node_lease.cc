@@ -20,20 +20,23 @@ constexpr absl::Duration kCatchUpMax = absl::Seconds(30);
 constexpr absl::Duration kCallersWaitMax = absl::Seconds(3);
 constexpr absl::Duration kCommitPatience = absl::Seconds(2);
 
-// The agent may store nothing, so its id comes from its place. Only one process on a host can listen there.
-std::string NodeId(const Options& options) {
+}  // namespace
+
+std::string NodeId(const Options& options, const std::string& node) {
   std::string machine;
   std::ifstream("/etc/machine-id") >> machine;
   char host[256] = "";
   gethostname(host, sizeof host - 1);
   Sha256 hash;
-  hash.Update(absl::StrCat(machine, " ", host, " ", options.listen.ToString(), " ", options.node));
+  hash.Update(absl::StrCat(machine, " ", host, " ", options.listen.ToString(), " ", node));
   std::string id = absl::BytesToHexString(hash.Finish().substr(0, 16));
   for (const size_t dash : {8u, 13u, 18u, 23u}) id.insert(dash, 1, '-');
   return id;
 }
 
-}  // namespace
+server::HttpRequest NodeRemoval(const std::string& node) {
+  return {.method = "PUT", .path = "/v1/catalog/deregister", .body = server::JsonText(nlohmann::json{{"Node", node}})};
+}
 
 server::HttpResponse NodeLease::Join() {
   if (address_.empty()) {
@@ -42,12 +45,9 @@ server::HttpResponse NodeLease::Join() {
     if (address_.empty() && reached.status != 200) return reached;
   }
   const std::map<std::string, std::string> meta = host_.meta();
-  nlohmann::json node = {{"Node", options_.node},
-                         {"ID", NodeId(options_)},
-                         {"Address", address_},
-                         {"NodeMeta", meta},
-                         {"TTL", absl::FormatDuration(options_.ttl)},
-                         {"Restarts", !has_joined_}};
+  nlohmann::json node = {
+      {"Node", options_.node}, {"ID", NodeId(options_, options_.node)},     {"Address", address_},
+      {"NodeMeta", meta},      {"TTL", absl::FormatDuration(options_.ttl)}, {"Restarts", !has_joined_}};
   for (const char* network : {"lan", "wan"}) {
     node["TaggedAddresses"][network] = address_;
     node["TaggedAddresses"][absl::StrCat(network, address_.find(':') == std::string::npos ? "_ipv4" : "_ipv6")] =
@@ -93,9 +93,7 @@ server::HttpResponse NodeLease::Renew() {
 
 server::HttpResponse NodeLease::Leave() {
   job_.Stop();
-  const nlohmann::json node = {{"Node", options_.node}};
-  server::HttpResponse answer =
-      link_.Ask({.method = "PUT", .path = "/v1/catalog/deregister", .body = server::JsonText(node)}, options_.ttl);
+  server::HttpResponse answer = link_.Ask(NodeRemoval(options_.node), options_.ttl);
   return answer.status == 200 ? server::HttpResponse() : answer;
 }
 
@@ -117,6 +115,7 @@ absl::Duration NodeLease::Step() {
     has_tried_ = true;
     return joins ? kCatchUpPeriod : period_;
   }
+  if (answer.body == kStoppingText) return Job::kUntilWoken;
   std::string trouble = answer.body.substr(0, 500);
   if (answer.status == 403) trouble += "; --token must be allowed to write the key /keel/nodes/" + options_.node;
   if (answer.status == 404 || answer.status == 501)

@@ -6,6 +6,11 @@
 
 namespace keel::ctl::agent {
 
+// The agent may store nothing, so its node's ID comes from its place. Only one process on a host can listen there.
+std::string NodeId(const Options& options, const std::string& node);
+// Returns the request that removes a node with its instances.
+server::HttpRequest NodeRemoval(const std::string& node);
+
 // Registers the node, and renews its lease. Only Leave() removes the node, so a restart within the TTL changes nothing.
 class NodeLease {
  public:

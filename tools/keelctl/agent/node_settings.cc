@@ -1,11 +1,10 @@
 #include "tools/keelctl/agent/node_settings.h"
 
-#include <ifaddrs.h>
-#include <netdb.h>
 #include <nlohmann/json.hpp>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
 #include "base/ip_address.h"
+#include "server/cluster/membership/reachability.h"
 #include "server/frontend/rest/json_text.h"
 
 namespace keel::ctl::agent {
@@ -13,15 +12,10 @@ namespace {
 
 // Returns the first IPv4 address of a network interface, or an empty string.
 std::string AddressOfInterface(const std::string& name) {
-  ifaddrs* first = nullptr;
-  if (getifaddrs(&first) != 0) return "";
-  char host[NI_MAXHOST] = "";
-  for (const ifaddrs* each = first; each != nullptr && *host == '\0'; each = each->ifa_next) {
-    if (each->ifa_name == name && each->ifa_addr != nullptr && each->ifa_addr->sa_family == AF_INET)
-      getnameinfo(each->ifa_addr, sizeof(sockaddr_in), host, sizeof host, nullptr, 0, NI_NUMERICHOST);
+  for (const std::string& address : server::InterfaceAddresses(name)) {
+    if (address.find(':') == std::string::npos) return address;
   }
-  freeifaddrs(first);
-  return host;
+  return "";
 }
 
 }  // namespace

@@ -73,7 +73,7 @@ Registrar::Registrar(const std::string& node, const StoredChanges& stored, State
     wanted_.Note(change);
     confirmed_.Recall(change, std::min(change.at + 2 * kRepairPeriod, absl::Now()));  // Each repair stores the times.
     // The catalog may know a later heartbeat, so a stored one is repeated only for a node with a new name.
-    if (change.is_heartbeat() && !stored.former_node.empty()) confirmed_.Apply(change);
+    if (change.is_heartbeat() && stored.is_renamed) confirmed_.Apply(change);
   }
   last_outage_ = absl::Now();
   for (const HostChange& change : stored.waiting) waiting_.push_back({change, nullptr});
@@ -83,6 +83,12 @@ Registrar::Registrar(const std::string& node, const StoredChanges& stored, State
 
 bool Registrar::HasBacklog() const {
   return std::ranges::any_of(waiting_, [](const Waiting& each) { return each.done == nullptr; });
+}
+
+bool Registrar::IsQueueFull() const {
+  size_t bytes = 0;
+  for (const Waiting& each : waiting_) bytes += each.change.Bytes();
+  return waiting_.size() >= kHostChangesMax || bytes >= kHostChangeBytesMax;
 }
 
 HostView& Registrar::Expected() {
@@ -181,9 +187,7 @@ void Registrar::SendHeartbeat(const HostChange& change, server::HttpDone done) {
 
 void Registrar::Enqueue(HostChange change, server::HttpDone done) {
   absl::ReleasableMutexLock lock(&mu_);
-  size_t bytes = 0;
-  for (const Waiting& each : waiting_) bytes += each.change.Bytes();
-  if (waiting_.size() >= kHostChangesMax || bytes >= kHostChangeBytesMax) {
+  if (IsQueueFull()) {
     lock.Release();
     return done(server::Text(429, "too many changes wait in the agent for a member; try again later"));
   }
@@ -238,9 +242,7 @@ void Registrar::ForgetFiles(absl::FunctionRef<bool(const HostChange&)> is_kept) 
 void Registrar::AcceptDuringOutage(HostChange change) {
   const auto is_same = [&change](const HostChange& each) { return IsSameRequest(each.request, change.request); };
   absl::MutexLock lock(&mu_);
-  if (std::ranges::any_of(wanted_.changes(), is_same) || waiting_.size() >= kHostChangesMax ||
-      !wanted_.HasRoomFor(change))
-    return;
+  if (std::ranges::any_of(wanted_.changes(), is_same) || IsQueueFull() || !wanted_.HasRoomFor(change)) return;
   Accept(std::move(change));
   owes_save_ = true;
   job_.Wake();

@@ -56,6 +56,7 @@ class Registrar {
   // Returns the agent's own answer, and queues the change if that is 200.
   server::HttpResponse Accept(HostChange change) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   bool HasBacklog() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  bool IsQueueFull() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   HostView& Expected() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   absl::Status Save() ABSL_LOCKS_EXCLUDED(mu_);
 

@@ -17,6 +17,7 @@ namespace keel::ctl::agent {
 namespace {
 
 constexpr size_t kStateFileBytesMax = 64u << 20;
+constexpr size_t kFormerNodesMax = 16;
 constexpr size_t kFixedFields = 5;
 
 std::string HeadOf(const std::string& lines) {
@@ -36,7 +37,12 @@ bool ReadStoredLine(absl::string_view line, const std::string& node, StoredChang
   }
   if (fields.size() == 3 && fields[0] == "self") {
     if (fields[1] == node) stored->self = fields[2];
-    if (fields[1] != node && !fields[2].empty()) stored->former_node = fields[1];
+    stored->is_renamed = fields[1] != node && !fields[2].empty();
+    if (stored->is_renamed) stored->former_nodes.insert(fields[1]);
+    return true;
+  }
+  if (fields.size() == 2 && fields[0] == "former") {
+    if (fields[1] != node && stored->former_nodes.size() < kFormerNodesMax) stored->former_nodes.insert(fields[1]);
     return true;
   }
   if (fields.size() == 2 && fields[0] == "rollback") return absl::SimpleAtoi(fields[1], &stored->rollback_revision);
@@ -85,7 +91,8 @@ absl::StatusOr<StoredChanges> StateFile::Open(const std::string& dir, const std:
     if (!is_intact || !ReadStoredLine(fields, node, &stored)) is_sound = false;
   }
   // The node of another name lacks the host's last heartbeats and removals, as a catalog does after a rollback.
-  if (!stored.former_node.empty()) stored.rollback_revision = -1;
+  if (stored.is_renamed) stored.rollback_revision = -1;
+  for (const std::string& name : stored.former_nodes) former_lines_ += CheckedLine("former\t" + name);
   if (is_sound) return stored;
   // An agent that does not start would take all instances of its host out of DNS.
   const bool is_kept = storage::ReplaceFile(storage::Disk::Real(), path_ + ".damaged", *text).ok();
@@ -109,7 +116,7 @@ std::string StateFile::Line(const HostChange& change, bool is_waiting) {
 
 std::string StateFile::FirstLines(const std::string& self, int64_t rollback_revision) const {
   return CheckedLine(absl::StrCat("self\t", node_, "\t", absl::CEscape(self))) +
-         CheckedLine(absl::StrCat("rollback\t", rollback_revision));
+         CheckedLine(absl::StrCat("rollback\t", rollback_revision)) + (keeps_former_nodes_ ? former_lines_ : "");
 }
 
 absl::Status StateFile::Write(const std::string& lines) {

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <atomic>
+#include <set>
 #include <vector>
 #include "tools/keelctl/agent/host_change.h"
 
@@ -8,10 +10,11 @@ namespace keel::ctl::agent {
 struct StoredChanges {
   std::vector<HostChange> wanted;
   std::vector<HostChange> waiting;
-  std::string self;               // See HostView::self().
-  int64_t rollback_revision = 0;  // See WantedState::rollback_revision().
-  std::string former_node;        // The last run has had this other name.
-  std::string damage;             // This is a line for the log if a part of the file could not be read.
+  std::string self;                    // See HostView::self().
+  int64_t rollback_revision = 0;       // See WantedState::rollback_revision().
+  bool is_renamed = false;             // The last run has had another node name.
+  std::set<std::string> former_nodes;  // The nodes of earlier names may still be registered.
+  std::string damage;                  // This is a line for the log if a part of the file could not be read.
 };
 
 // Keeps the agent's changes in the file `registrations` of --data-dir. The file has tokens, so only its owner can read
@@ -21,6 +24,7 @@ struct StoredChanges {
 // escaped as in C and separated by tabs: "wanted" or "waiting", the Unix time in milliseconds, the path, the query, the
 // body, and pairs of a header's name and value. A pair without a name is a check that the change still stands for.
 // One line has "self", the node's name and the answer to agent/self instead, and one has "rollback" and a revision.
+// A line with "former" has an earlier name of the node.
 // Each of these lines begins with its own CRC-32C and a tab, so that damage costs no other line.
 class StateFile {
  public:
@@ -37,10 +41,14 @@ class StateFile {
   std::string FirstLines(const std::string& self, int64_t rollback_revision) const;
   // Replaces the file durably, unless it has these lines already.
   absl::Status Write(const std::string& lines);
+  // Lets FirstLines() leave the former nodes out. Thread-safe.
+  void ForgetFormerNodes() { keeps_former_nodes_ = false; }
 
  private:
   int lock_ = -1;
   std::string node_;
+  std::string former_lines_;
+  std::atomic<bool> keeps_former_nodes_ = true;
   std::string path_;
   std::string written_head_;
 };

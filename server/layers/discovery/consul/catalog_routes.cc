@@ -10,6 +10,7 @@
 #include "server/layers/discovery/consul/api_call.h"
 #include "server/layers/discovery/consul/shapes.h"
 #include "server/layers/discovery/listings.h"
+#include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
 
@@ -195,11 +196,17 @@ absl::Status GetNode(ApiCall& call) {
         call.request.path.starts_with("/v1/catalog/node/") ? JsonList::Kind::kObject : JsonList::Kind::kArray;
     KEEL_ASSIGN_OR_RETURN(JsonList services, call.NewList(reading, ServiceJson(SampleListing().instance), kind));
     Json node;
-    WalkAll(call, reading, [&](const Registration& record) {
-      if (!absl::EqualsIgnoreCase(record.node(), call.subject)) return;
-      if (!record.id().empty()) return services.Add(ServiceJson(record), record.id());
-      node = NodeJson(record, call.options.datacenter);
-    });
+    std::set<std::string> with_id;
+    const auto collect = [&](const std::string& name) {
+      WalkAll(call, reading, [&](const Registration& record) {
+        if (AbbreviatesNodeId(call.subject, record.node_uuid())) with_id.insert(record.node());
+        if (!absl::EqualsIgnoreCase(record.node(), name)) return;
+        if (!record.id().empty()) return services.Add(ServiceJson(record), record.id());
+        node = NodeJson(record, call.options.datacenter);
+      });
+    };
+    collect(call.subject);
+    if (node.is_null() && with_id.size() == 1) collect(*with_id.begin());
     return rest::JsonResponse(
         node.is_null() && kind == JsonList::Kind::kObject
             ? "null"

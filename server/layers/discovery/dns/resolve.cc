@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/errors.h"
 #include "base/status_macros.h"
+#include "server/layers/discovery/model/identity.h"
 #include "server/layers/discovery/services/servers.h"
 
 namespace keel::server::dns {
@@ -191,10 +192,21 @@ class Resolution {
     return reply;
   }
 
+  absl::StatusOr<std::optional<CatalogNode>> NodeByNameOrId(const std::string& text) const {
+    KEEL_ASSIGN_OR_RETURN(auto node, directory_.node([&](const CatalogNode& each) { return each.name == text; }));
+    if (node.has_value()) return node;
+    const auto has_id = [&](const CatalogNode& each) {
+      return consul::AbbreviatesNodeId(text, each.id) && (!node.has_value() || each.name != node->name);
+    };
+    KEEL_ASSIGN_OR_RETURN(node, directory_.node(has_id));
+    if (!node.has_value()) return node;
+    KEEL_ASSIGN_OR_RETURN(const auto second, directory_.node(has_id));
+    return second.has_value() ? std::nullopt : node;
+  }
+
   absl::StatusOr<Reply> Node(const Subject& subject, Type type) const {
     Reply reply{.zone = subject.zone};
-    KEEL_ASSIGN_OR_RETURN(auto node,
-                          directory_.node([&](const CatalogNode& each) { return each.name == subject.node; }));
+    KEEL_ASSIGN_OR_RETURN(auto node, NodeByNameOrId(subject.node));
     // A caller's node is its address, and has no record.
     if (!node.has_value() && !AddressBytes(subject.node).empty()) node = CatalogNode{subject.node, subject.node};
     if (!node.has_value()) {

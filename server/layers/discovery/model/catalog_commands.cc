@@ -146,7 +146,9 @@ bool RemovesByNodeRight(const consulpb::Remove& remove, const CommandContext& co
 absl::Status AddToCatalog(consulpb::Add add, const CommandContext& context) {
   KEEL_RETURN_IF_ERROR(Validate(add, context.version));
   consulpb::Remove whole;
-  if (context.version >= kAgentRulesVersion) whole.set_node(NodeRenamedBy(context.keys, add));
+  if (context.version >= kAgentRulesVersion) {
+    KEEL_ASSIGN_OR_RETURN(*whole.mutable_node(), NodeRenamedBy(context.keys, add));
+  }
   if (!whole.node().empty()) {
     KEEL_RETURN_IF_ERROR(RemoveFromCatalog(whole, context));
     if (context.keys.is_unfinished()) return absl::OkStatus();

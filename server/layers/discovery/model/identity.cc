@@ -17,6 +17,7 @@ namespace {
 
 // A command looks at this many instances of one id, so the number is part of its effect.
 constexpr int kNamesakesMax = 16;
+constexpr size_t kShortNodeIdDigits = 8;
 constexpr char kSharedIdMark[] = "shared";
 
 bool IsLoopbackHost(const std::string& host) {
@@ -148,22 +149,34 @@ std::string NodeIdIn(const consulpb::Add& add) {
   return "";
 }
 
-std::string NodeRenamedBy(Overlay& keys, const consulpb::Add& add) {
+absl::StatusOr<std::string> NodeRenamedBy(Overlay& keys, const consulpb::Add& add) {
   const std::string uuid = NodeIdIn(add);
-  if (uuid.empty() || !ReadNode(keys, add.node()).agent().empty()) return "";
+  const bool is_from_agent = !uuid.empty() && !add.registrations(0).agent().empty();
+  if (uuid.empty() || (!is_from_agent && !ReadNode(keys, add.node()).agent().empty())) return "";
   if (add.keeps_node() && keys.Has(RegistrationKey(add.node(), ""))) return "";
   const std::string name = IndexedNode(keys, uuid);
+  if (name.empty() || name == add.node()) return "";
+  const consulpb::Registration holder = ReadNode(keys, name);
   // Version 0.3 may have changed the node without the index.
-  return !name.empty() && name != add.node() && absl::EqualsIgnoreCase(ReadNode(keys, name).node_uuid(), uuid) ? name
-                                                                                                               : "";
+  if (!absl::EqualsIgnoreCase(holder.node_uuid(), uuid)) return "";
+  if (holder.agent().empty()) return is_from_agent ? "" : name;
+  return absl::FailedPreconditionError("the ID " + uuid +
+                                       " is that of an agent's node; give this node another, or none");
+}
+
+bool AbbreviatesNodeId(const std::string& text, const std::string& id) {
+  return text.size() >= kShortNodeIdDigits && absl::StartsWithIgnoreCase(id, text);
 }
 
 void IndexNodeUuid(Overlay& keys, const consulpb::Registration& before, const consulpb::Registration& after) {
-  const std::string uuid = after.agent().empty() && !IsCallersNode(after) ? UuidOfNode(after) : "";
+  const std::string uuid = IsCallersNode(after) ? "" : UuidOfNode(after);
   if (!before.node_uuid().empty() && before.node_uuid() != uuid &&
       IndexedNode(keys, before.node_uuid()) == before.node())
     keys.Delete(NodeOfUuidKey(before.node_uuid()));
-  if (!uuid.empty() && IndexedNode(keys, uuid) != after.node()) keys.Put(NodeOfUuidKey(uuid), after.node());
+  if (uuid.empty()) return;
+  const std::string holder = IndexedNode(keys, uuid);
+  if (holder == after.node()) return;
+  if (holder.empty() || ReadNode(keys, holder).agent().empty()) keys.Put(NodeOfUuidKey(uuid), after.node());
 }
 
 absl::Status CheckAgentClaim(const consulpb::Add& add, const consulpb::Registration& given,

@@ -40,8 +40,11 @@ bool HasOwnId(Overlay& keys, const consulpb::Registration& instance);
 
 // Returns the ID that `add` gives its node, or an empty string.
 std::string NodeIdIn(const consulpb::Add& add);
-// Returns the node that has this ID under another name, or an empty string. It is no agent's node, and no caller's.
-std::string NodeRenamedBy(Overlay& keys, const consulpb::Add& add);
+// Returns the node that has this ID under another name, or an empty string. It is no caller's node. An agent's node
+// cannot be renamed, so its ID gives an error. An agent gets its own ID, whoever has registered that meanwhile.
+absl::StatusOr<std::string> NodeRenamedBy(Overlay& keys, const consulpb::Add& add);
+// Returns whether a lookup of `text` may mean the node with this ID. Its first eight digits suffice.
+bool AbbreviatesNodeId(const std::string& text, const std::string& id);
 // Keeps the index for NodeRenamedBy() up to date when a node's record changes. A record that is absent is empty.
 void IndexNodeUuid(Overlay& keys, const consulpb::Registration& before, const consulpb::Registration& after);
 

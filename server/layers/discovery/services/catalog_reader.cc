@@ -37,7 +37,7 @@ std::vector<std::pair<std::string, CatalogNode>> ReadCatalogNodes(Overlay& keys)
     if (consul::IsLeaseKey(name)) continue;
     const consulpb::Registration stored = consul::ReadNode(keys, consul::Unescape(name));
     CatalogNode node{absl::AsciiStrToLower(stored.node()), consul::HostOf(stored, stored)};
-    nodes.emplace_back(stored.node(), node);
+    nodes.emplace_back(stored.node(), node).second.id = stored.node_uuid();
     node.name = absl::AsciiStrToLower(stored.imported_name());
     if (!node.name.empty()) imported.emplace_back(stored.node(), node);
   }

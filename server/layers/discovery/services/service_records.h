@@ -35,6 +35,7 @@ struct CatalogNode {
   std::string host;
   std::vector<std::pair<std::string, std::string>> metadata = {};
   std::string second_host = {};  // The tagged address of the other IP version than that of `host`, if any.
+  std::string id = {};
 };
 
 // Returns nullopt if the instance is failing or leaving, or if its address or its catalog value is malformed.
